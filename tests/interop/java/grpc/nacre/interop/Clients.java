@@ -30,7 +30,8 @@ final class Clients {
     private final PrintStream output = new PrintStream(System.out, true, "UTF-8");
 
     private Clients(String[] arguments) throws IOException {
-        properties.setProperty(PropertyKeyConst.SERVER_ADDR, "127.0.0.1:" + arguments[0]);
+        // The ports of a cluster are separated by commas.
+        properties.setProperty(PropertyKeyConst.SERVER_ADDR, "127.0.0.1:" + arguments[0].replace(",", ",127.0.0.1:"));
         properties.setProperty(PropertyKeyConst.NAMESPACE, arguments[1]);
         group = arguments[2];
         service = arguments[3];

@@ -1,0 +1,191 @@
+"""Fills a node with every kind of data, and lists the requests that read these data again.
+
+All data exist twice, in two namespaces. So each kind can lie both before and after a compaction, and a member can both
+have and miss it. Nothing here changes by itself: ephemeral instances have very long timeouts, and the only instance
+that is checked actively is unhealthy and has a closed port.
+"""
+
+from functools import partial
+
+from nodes import eventually, target, that
+
+EARLY, LATE = NAMESPACES = ("public", "late")
+ADMIN_PASSWORD = "correct-horse-battery"
+USER_PASSWORD = "second-password-of-a-user"
+ODD_TEXT = 'Grüße, 你好 🦪 & a=b "c" {d}\\\n'
+DAY_MS = "86400000"
+LASTING = {"preserved.heart.beat.timeout": DAY_MS, "preserved.ip.delete.timeout": DAY_MS}
+BRIEF = {"preserved.heart.beat.interval": "100", "preserved.heart.beat.timeout": "200", "preserved.ip.delete.timeout": "300"}
+
+EPHEMERAL = "DEFAULT_GROUP@@orders"
+PERSISTENT = "ODD_GROUP@@providers:stock.Api:1.0"
+CHECKED = "DEFAULT_GROUP@@checked"
+DELETED = "DEFAULT_GROUP@@deleted"
+CONNECTED = "connected"
+
+CHECKERS = {
+    "tcp": {"type": "TCP"},
+    "http": {"type": "HTTP", "path": "/health?full=1", "headers": "A:b|C:d", "expectedResponseCode": 204},
+    "mysql": {"type": "MYSQL", "user": "probe", "pwd": "probe-password", "cmd": "select 1"},
+    "bare-mysql": {"type": "MYSQL"},
+    "none": {"type": "NONE"},
+}
+SWITCHES = {
+    "distroThreshold": "0.25",
+    "clientBeatInterval": "4000",
+    "pushVersion": "python:0.5.1",
+    "defaultCacheMillis": "4321",
+    "masters": "127.0.0.1:1,127.0.0.1:2",
+    "distro": "true",
+    "check": "true",
+    "pushEnabled": "true",
+    "serviceStatusSynchronizationPeriodMillis": "6000",
+    "serverStatusSynchronizationPeriodMillis": "16000",
+    "healthCheckTimes": "4",
+    "disableAddIP": "false",
+    "sendBeatOnly": "true",
+    "limitedUrlMap": "/nacos/v1/ns/limited:503",
+    "overriddenServerStatus": "null",
+    "defaultInstanceEphemeral": "true",
+    "distroServerExpiredMillis": "12000",
+    "lightBeatEnabled": "false",
+    "autoChangeHealthCheckEnabled": "false",
+}
+
+
+def instance_calls(node, namespace, service):
+    """Returns `node.call` with the parameters that most instances of this service share."""
+    shared = {"namespaceId": namespace, "serviceName": service, "clusterName": "c-1", "ip": "127.0.0.1"}
+    return partial(node.call, ephemeral=service == EPHEMERAL, **shared)
+
+
+def set_checker(node, namespace, service, cluster, checker):
+    place = {"namespaceId": namespace, "serviceName": service, "clusterName": cluster}
+    settings = {"checkPort": 1, "useInstancePort4Check": cluster == "tcp", "metadata": {"cluster": cluster}}
+    node.call("PUT", "ns/cluster", healthChecker=CHECKERS[checker], **place, **settings)
+
+
+def create_instances(node, namespace, service):
+    register = partial(instance_calls(node, namespace, service), "POST", "ns/instance", metadata=LASTING)
+    for port in range(1, 9):
+        register(port=port, weight=port / 10, metadata={**LASTING, "zone": "a", "dropped": "yes"})
+    register(port=0, weight=0, app="shop")
+    register(port=65535, weight=10000, metadata={**LASTING, ODD_TEXT: ODD_TEXT, "empty": "", "long": "x" * 3000})
+    register(port=9, enabled=False)
+    register(port=10, ip="localhost")
+    register(port=11, ip="[::1]")
+    register(port=12, metadata={**LASTING, "preserved.instance.id.generator": "snowflake"})
+    if service == EPHEMERAL:
+        register(port=1, clusterName="DEFAULT")
+    else:
+        register(port=13, healthy=False, metadata="")
+        register(port=14, metadata="null")
+
+
+def change_instances(node, namespace, service):
+    call = instance_calls(node, namespace, service)
+    call("DELETE", "ns/instance", port=2)
+    call("DELETE", "ns/instance", port=3)
+    call("POST", "ns/instance", port=3, weight=33, metadata=LASTING)
+    call("PUT", "ns/instance", port=4, weight=44, metadata={**LASTING, "replaced": "yes"})
+    call("PATCH", "ns/instance", port=5, weight=55, app="patched")
+    one = [{"ip": "127.0.0.1", "port": 6, "clusterName": "c-1", "ephemeral": service == EPHEMERAL}]
+    call("PUT", "ns/instance/metadata/batch", instances=one, metadata={"merged": "yes"})
+    call("DELETE", "ns/instance/metadata/batch", instances=one, metadata={"dropped": ""})
+
+
+def let_an_instance_expire(node):
+    instance_calls(node, EARLY, EPHEMERAL)("POST", "ns/instance", port=20, metadata=BRIEF)
+    eventually(lambda: that(all(host["port"] != 20 for host in node.hosts(EPHEMERAL)), "the instance does not expire"))
+
+
+def subscribe(node, namespace):
+    # A subscription lasts as long as its client may cache a list.
+    node.call("PUT", "ns/operator/switches", entry="pushCacheMillis", value=DAY_MS)
+    ask = partial(node.get, "ns/instance/list", namespaceId=namespace, serviceName=EPHEMERAL, clientIP="127.0.0.1")
+    ask(udpPort=9, app="shop")
+    ask(udpPort=10, clusters="c-1,DEFAULT")
+
+
+def connect(clients):
+    instance = {"ip": "127.0.0.1", "weight": 2.5, "clusterName": "c-1", "metadata": {**LASTING, "text": ODD_TEXT}}
+    clients.ask("single", "register", {**instance, "port": 1})
+    clients.ask("batch", "register", [{**instance, "port": 2}, {**instance, "port": 3}])
+    clients.ask("gone", "register", {**instance, "port": 4})
+    clients.ask("gone", "deregister", {**instance, "port": 4})
+
+
+def create_agreed(node, namespace):
+    """Creates the data that a cluster agrees on with Raft."""
+    create = partial(node.call, "POST", "ns/service", namespaceId=namespace)
+    selector = {"type": "label", "expression": "CONSUMER.label.zone = PROVIDER.label.zone"}
+    create(serviceName=CHECKED, protectThreshold=0.75, selector=selector, metadata={"owner": ODD_TEXT})
+    create(serviceName=PERSISTENT)
+    create(serviceName=DELETED)
+    for name in CHECKERS:
+        set_checker(node, namespace, CHECKED, name, name)
+    instance_calls(node, namespace, CHECKED)("POST", "ns/instance", clusterName="tcp", port=1, healthy=False)
+    set_checker(node, namespace, PERSISTENT, "c-1", "none")
+    create_instances(node, namespace, PERSISTENT)
+    for name in (f"{namespace}-kept", f"{namespace}-changed", f"{namespace}-gone"):
+        node.call("POST", "console/namespaces", customNamespaceId=name, namespaceName=name)
+        node.call("POST", "auth/users", username=name, password="first-password-of-a-user")
+        node.call("POST", "auth/roles", username=name, role=name)
+        for resource, action in ((f"{namespace}:*:*", "r"), (f"{name}:*:*", "rw")):
+            node.call("POST", "auth/permissions", role=name, resource=resource, action=action)
+
+
+def change_agreed(node, namespace):
+    change_instances(node, namespace, PERSISTENT)
+    call = instance_calls(node, namespace, PERSISTENT)
+    call("PUT", "ns/health/instance", port=7, healthy=False)
+    call("PUT", "ns/service", protectThreshold=0.125, selector={"type": "none"}, metadata={"changed": "yes"})
+    call("DELETE", "ns/service", serviceName=DELETED)
+    changed, gone = f"{namespace}-changed", f"{namespace}-gone"
+    node.call("PUT", "console/namespaces", namespace=changed, namespaceShowName="生产", namespaceDesc=ODD_TEXT)
+    node.call("DELETE", "console/namespaces", namespaceId=gone)
+    node.call("PUT", "auth/users", username=changed, newPassword=USER_PASSWORD)
+    node.call("DELETE", "auth/permissions", role=changed, resource=f"{changed}:*:*", action="rw")
+    node.call("DELETE", "auth/roles", role=gone, username=gone)
+    node.call("DELETE", "auth/users", username=gone)
+
+
+def change_switches(node):
+    switches = {**node.get("ns/operator/switches"), "adWeightMap": {"a": 3}, "healthCheckWhiteList": ["b"]}
+    for entry, value in {"batch": switches, **SWITCHES}.items():
+        node.call("PUT", "ns/operator/switches", entry=entry, value=value)
+
+
+def write_last(node):
+    """Makes some writes that change no answer to `questions`, and returns the request that shows them."""
+    for port in range(1, 6):
+        instance_calls(node, "last", PERSISTENT)("POST", "ns/instance", port=port, healthy=False)
+    instance_calls(node, "last", PERSISTENT)("DELETE", "ns/instance", port=1)
+    return target("ns/instance/list", namespaceId="last", serviceName=PERSISTENT)
+
+
+def logins():
+    return {"nacos": ADMIN_PASSWORD, **{f"{namespace}-changed": USER_PASSWORD for namespace in NAMESPACES}}
+
+
+def questions():
+    """Yields the requests that all members answer alike."""
+    page = {"pageNo": 1, "pageSize": 100}
+    yield target("ns/instance/list", serviceName=CONNECTED)
+    yield target("ns/operator/switches")
+    yield target("console/namespaces")
+    for kind in ("users", "roles", "permissions"):
+        yield target(f"auth/{kind}", **page)
+    for namespace in NAMESPACES:
+        yield target("ns/service/list", namespaceId=namespace, **page)
+        for service in (EPHEMERAL, PERSISTENT, CHECKED):
+            for path in ("ns/instance/list", "ns/service", "ns/catalog/service"):
+                yield target(path, namespaceId=namespace, serviceName=service)
+        for service in (EPHEMERAL, PERSISTENT):
+            yield target("ns/catalog/instances", namespaceId=namespace, serviceName=service, clusterName="c-1", **page)
+
+
+def questions_about_subscribers():
+    for namespace in NAMESPACES:
+        page = {"pageNo": 1, "pageSize": 100, "aggregation": False}
+        yield target("ns/service/subscribers", namespaceId=namespace, serviceName=EPHEMERAL, **page)

@@ -1,0 +1,69 @@
+"""Runs real Nacos clients for Java. `tests/interop/witness/program.py` describes the commands that they take."""
+
+import json
+import os
+import queue
+import subprocess
+import tempfile
+import threading
+from pathlib import Path
+
+from nodes import LIMIT_S, that
+from programs import CACHE, ROOT, Unavailable
+
+HTTP_VERSION = "1.4.8"
+GRPC_VERSION = "2.5.1"
+
+
+def class_path(version):
+    """Builds the program for this version of the client, and returns its class path."""
+    story = ["bash", ROOT / "tests/interop/java/grpc/story", version]
+    if missing := subprocess.check_output([*story, "needs"], text=True).split():
+        raise Unavailable(f"no {' '.join(missing)}")
+    folder = CACHE / f"java-{version}"
+    folder.mkdir(parents=True, exist_ok=True)
+    subprocess.run([*story, "build", folder], check=True)
+    return f"{folder}/classes:{(folder / 'classpath').read_text()}"
+
+
+class Clients:
+    """One Java process holds any number of clients, which all use one service. A `with` block kills it at its end."""
+
+    def __init__(self, version, nodes, service, password=None):
+        classes = class_path(version)
+        self.service = service
+        self.answers = queue.Queue()
+        # These are the lists that subscribers have received.
+        self.notified = []
+        self.home = tempfile.TemporaryDirectory()
+        java = Path(os.environ["JAVA_HOME"], "bin/java") if os.environ.get("JAVA_HOME") else "java"
+        command = [java, "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx256m", f"-Duser.home={self.home.name}"]
+        command += ["-Dcom.alibaba.nacos.client.naming.local.ip=127.0.0.1", "-Dcom.alibaba.nacos.client.local.ip=127.0.0.1"]
+        command += [f"-Dorg.slf4j.simpleLogger.logFile={self.home.name}/client.log"]
+        ports = ",".join(str(node.port) for node in nodes)
+        command += ["-cp", classes, "nacre.interop.Clients", ports, "public", "DEFAULT_GROUP", service]
+        variables = {**os.environ, "NACRE_AUTH_ADMIN_PASSWORD": password} if password else None
+        self.process = subprocess.Popen(command, env=variables, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        threading.Thread(target=self.read, daemon=True).start()
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.process.kill()
+        self.process.wait()
+        self.home.cleanup()
+
+    def read(self):
+        for line in self.process.stdout:
+            message = json.loads(line)
+            if "notified" in message:
+                self.notified.append(message["notified"])
+            else:
+                self.answers.put(message)
+        self.answers.put({"error": "the program has ended"})
+
+    def ask(self, client, command, *instance):
+        print(client, command, *map(json.dumps, instance), file=self.process.stdin, flush=True)
+        answer = self.answers.get(timeout=LIMIT_S)
+        that("error" not in answer, f"{client} {command}: {answer}")

@@ -1,0 +1,138 @@
+"""Makes the test data of a release with its real program: python3 -B tests/upgrade/make_data.py COMMIT
+
+The script writes three archives to tests/upgrade/data/COMMIT/, which tests/it/upgrade.rs opens.
+
+    stopped.tar.gz   A single node was stopped with SIGTERM.
+    killed.tar.gz    A single node was killed right after it had acknowledged writes.
+    cluster.tar.gz   Three members were killed. The last one was killed earlier, and missed Raft entries of all kinds.
+
+Each archive contains these files:
+
+    node0/, ...              the data folder of each node
+    backup.jsonl             the result of `nacre store export` for the first node
+    application.properties   the settings of the nodes
+    expected.json            the answers of the first node, passwords, and a token
+
+The token is valid for ten years, which is the most that a node allows. All keys and passwords exist only for tests.
+"""
+
+import argparse
+import base64
+import contextlib
+import json
+import shutil
+import subprocess
+import tarfile
+import time
+
+import content
+import java
+from content import EARLY, EPHEMERAL, LATE, NAMESPACES
+from nodes import eventually, start, temporary_nodes, that, wait_up
+from programs import HERE, releases
+
+# The Raft log remembers these ports. They lie below those that tests use, so a node never calls one of another test.
+PORTS = (10101, 10102, 10103)
+PROPERTIES = f"""\
+nacos.core.auth.enabled=true
+nacos.core.auth.default.token.expire.seconds={10 * 365 * 24 * 3600}
+nacos.naming.empty-service.auto-clean=false
+"""
+# A single node generates the key of its tokens, but members must share one.
+CLUSTER_PROPERTIES = f"""{PROPERTIES}\
+nacos.core.auth.default.token.secret.key={base64.b64encode(b"This key only signs tokens in tests of upgrades.").decode()}
+nacos.core.auth.server.identity.key=upgrade-test
+nacos.core.auth.server.identity.value=members-of-the-upgrade-test
+"""
+# Subscriptions are stored, and ephemeral instances are replicated, some time after the answer.
+SETTLE_S = 3
+
+
+def log_in(nodes):
+    answer = nodes[0].call("POST", "auth/login", username="nacos", password=content.ADMIN_PASSWORD)
+    for node in nodes:
+        node.token = json.loads(answer)["accessToken"]
+
+
+def record(node, questions):
+    return {question: json.loads(node.send("GET", question)) for question in questions}
+
+
+def fill(release, nodes, stack):
+    """Writes all data and returns the content of expected.json. The gRPC clients stay connected until `stack` ends."""
+    first = nodes[0]
+    start(nodes, release.program())
+    eventually(log_in, nodes)
+    content.create_agreed(first, EARLY)
+    content.create_instances(first, EARLY, EPHEMERAL)
+    content.subscribe(first, EARLY)
+    if len(nodes) == 1:
+        first.stop()
+        subprocess.run([release.program(), "store", "compact", first.data], check=True)
+        start(nodes, release.program())
+    content.create_instances(first, LATE, EPHEMERAL)
+    content.let_an_instance_expire(first)
+    if release.has_grpc():
+        clients = java.Clients(java.GRPC_VERSION, [first], content.CONNECTED, content.ADMIN_PASSWORD)
+        content.connect(stack.enter_context(clients))
+    for namespace in NAMESPACES:
+        content.change_instances(first, namespace, EPHEMERAL)
+        content.subscribe(first, namespace)
+    time.sleep(SETTLE_S)
+    if len(nodes) > 1:
+        nodes[-1].kill()
+        wait_up(nodes[:-1])
+    # The killed member may have been the leader. Unlike the later changes, these can be repeated.
+    eventually(content.change_switches, first)
+    content.create_agreed(first, LATE)
+    for namespace in NAMESPACES:
+        content.change_agreed(first, namespace)
+    time.sleep(SETTLE_S)
+    subscribers = record(first, content.questions_about_subscribers())
+    that(all(answer["count"] == 2 for answer in subscribers.values()), f"subscribers are missing: {subscribers}")
+    answers = record(first, content.questions())
+    answers.update(record(first, [content.write_last(first)]))
+    return {"token": first.token, "logins": content.logins(), "answers": answers, "subscribers": subscribers}
+
+
+def without_owner(entry):
+    entry.uid = entry.gid = entry.mtime = 0
+    entry.uname = entry.gname = ""
+    return entry
+
+
+def make(release, name):
+    ports, properties = (PORTS, CLUSTER_PROPERTIES) if name == "cluster" else (PORTS[:1], PROPERTIES)
+    # The archive lacks the password property. Otherwise a node that has lost the user would create it again.
+    with temporary_nodes(ports, f"{properties}nacre.auth.admin.password={content.ADMIN_PASSWORD}\n") as nodes:
+        with contextlib.ExitStack() as stack:
+            expected = fill(release, nodes, stack)
+            for node in nodes:
+                if name == "stopped":
+                    node.stop()
+                else:
+                    node.kill()
+        folder = nodes[0].home / "archive"
+        for node in nodes:
+            shutil.copytree(node.data, folder / node.home.name)
+        subprocess.run([release.program(), "store", "export", nodes[0].data, folder / "backup.jsonl"], check=True)
+        (folder / "application.properties").write_text(properties)
+        (folder / "expected.json").write_text(json.dumps(expected, indent=1))
+        file = HERE / "data" / release.commit / f"{name}.tar.gz"
+        file.parent.mkdir(parents=True, exist_ok=True)
+        with tarfile.open(file, "w:gz") as archive:
+            archive.add(folder, ".", filter=without_owner)
+        print(f"{file.relative_to(HERE)}: {file.stat().st_size} bytes")
+
+
+def main():
+    known = {release.commit: release for release in releases()}
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("commit", choices=known)
+    release = known[parser.parse_args().commit]
+    for name in ("stopped", "killed", "cluster"):
+        make(release, name)
+
+
+if __name__ == "__main__":
+    main()

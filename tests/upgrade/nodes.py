@@ -1,0 +1,155 @@
+"""Runs nodes of any release on the loopback interface, and sends HTTP requests to them."""
+
+import contextlib
+import http.client
+import json
+import os
+import random
+import socket
+import subprocess
+import tempfile
+import time
+from pathlib import Path
+from urllib.parse import urlencode
+
+LIMIT_S = 60
+GRPC_OFFSET = 1000
+AGENT = "Nacos-Java-Client:v1.4.8"
+
+
+class Failure(Exception):
+    """A node or a client did not do what was expected."""
+
+
+def that(holds, reason):
+    if not holds:
+        raise Failure(reason)
+
+
+def eventually(attempt, *arguments, limit_s=LIMIT_S):
+    """Repeats `attempt` until it raises no failure, and returns its result."""
+    end = time.monotonic() + limit_s
+    while True:
+        try:
+            return attempt(*arguments)
+        except Failure:
+            if time.monotonic() > end:
+                raise
+        time.sleep(0.05)
+
+
+def target(path, **parameters):
+    """Returns the path and query of a request. Values that are not texts are sent as JSON."""
+    texts = {name: value if isinstance(value, str) else json.dumps(value) for name, value in parameters.items()}
+    return f"/nacos/v1/{path}?{urlencode(texts)}"
+
+
+def free_ports(count):
+    """Returns ports below those that the system gives to connections, so none is taken while its node is down."""
+    found = []
+    for port in random.sample(range(20_000, 20_000 + GRPC_OFFSET), 100):
+        with socket.socket() as for_http, socket.socket() as for_grpc, contextlib.suppress(OSError):
+            for_http.bind(("127.0.0.1", port))
+            for_grpc.bind(("127.0.0.1", port + GRPC_OFFSET))
+            found.append(port)
+        if len(found) == count:
+            return found
+    raise Failure("no ports are free")
+
+
+class Node:
+    """A node keeps its home folder and its port, while its program may change with each start."""
+
+    def __init__(self, home, port, properties):
+        self.home = home
+        self.data = home / "data"
+        self.log = home / "output.txt"
+        self.port = port
+        self.process = None
+        self.token = None
+        (home / "conf").mkdir(parents=True)
+        (home / "conf/application.properties").write_text(properties)
+
+    def spawn(self, program):
+        variables = {name: value for name, value in os.environ.items() if not name.startswith(("NACRE_", "NACOS_"))}
+        command = [program, "--home", ".", "--port", str(self.port), "--bind", "127.0.0.1", "--ip", "127.0.0.1"]
+        with self.log.open("a") as log:
+            self.process = subprocess.Popen(command, cwd=self.home, env=variables, stdout=log, stderr=log)
+
+    def check_ready(self):
+        if self.process.poll() is not None:
+            raise ChildProcessError(f"{self.home.name} has ended with status {self.process.returncode}")
+        self.call("GET", "console/health/readiness")
+        that(self.get("ns/operator/metrics")["status"] == "UP", f"{self.home.name} serves no clients")
+
+    def kill(self):
+        if self.process:
+            self.process.kill()
+            self.process.wait()
+
+    def stop(self):
+        self.process.terminate()
+        that(self.process.wait(LIMIT_S) == 0, f"{self.home.name} has ended with status {self.process.returncode}")
+
+    def send(self, method, path_and_query):
+        """Returns the text of the answer, which must have the status 200."""
+        headers = {"User-Agent": AGENT}
+        if self.token:
+            headers["Authorization"] = f"Bearer {self.token}"
+        request = f"{self.home.name}: {method} {path_and_query}"
+        try:
+            with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.port, timeout=20)) as connection:
+                connection.request(method, path_and_query, headers=headers)
+                answer = connection.getresponse()
+                text = answer.read().decode()
+        except (OSError, http.client.HTTPException) as error:
+            raise Failure(f"{request}: {error!r}") from error
+        that(answer.status == 200, f"{request}: {answer.status} {text}")
+        return text
+
+    def call(self, method, path, **parameters):
+        return self.send(method, target(path, **parameters))
+
+    def get(self, path, **parameters):
+        return json.loads(self.call("GET", path, **parameters))
+
+    def hosts(self, service, namespace="public"):
+        return self.get("ns/instance/list", serviceName=service, namespaceId=namespace)["hosts"]
+
+    def check_members(self, count):
+        members = self.get("core/cluster/simple/nodes")["data"]
+        that(len(members) == count, f"{self.home.name} regards {members} as healthy")
+
+
+@contextlib.contextmanager
+def temporary_nodes(ports, properties):
+    """Yields nodes that don't run yet, and kills them at the end. Several nodes form a cluster."""
+    with tempfile.TemporaryDirectory() as folder:
+        nodes = [Node(Path(folder, f"node{number}"), port, properties) for number, port in enumerate(ports)]
+        if len(nodes) > 1:
+            for node in nodes:
+                (node.home / "conf/cluster.conf").write_text("".join(f"127.0.0.1:{port}\n" for port in ports))
+        try:
+            yield nodes
+        except Exception:
+            for node in nodes:
+                if node.log.exists():
+                    print(f"--- end of the output of {node.home.name}", *node.log.read_text().splitlines()[-15:], sep="\n")
+            raise
+        finally:
+            for node in nodes:
+                node.kill()
+
+
+def start(nodes, program):
+    for node in nodes:
+        node.spawn(program)
+    wait_up(nodes)
+
+
+def wait_up(nodes):
+    """Waits until these nodes are ready and regard exactly each other as healthy."""
+    for node in nodes:
+        eventually(node.check_ready)
+    for node in nodes:
+        eventually(node.check_members, len(nodes))
