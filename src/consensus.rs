@@ -68,6 +68,7 @@ use crate::store::ledger::{self, Ledger};
 pub use alone::go_on_alone;
 use async_ledger::AsyncLedger;
 use log::Log;
+pub use log::check_format;
 pub use message::GROUP;
 use message::{Envelope, Request, Response};
 use network::Network;

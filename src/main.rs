@@ -250,6 +250,7 @@ fn run_store(command: &StoreCommand, job: &Job<'_>, file: Option<&Path>) -> Resu
         }
         StoreCommand::Verify { json, .. } => {
             let found = tools::verify(job)?;
+            node::check_format(&job.dir)?;
             let code = if found.is_sound() { ExitCode::SUCCESS } else { ExitCode::from(FAILED) };
             return Ok((if *json { json_of(&found)? } else { found.to_string() }, code));
         }

@@ -12,6 +12,8 @@ pub mod account;
 pub mod clock;
 pub mod command;
 pub mod fact;
+pub(crate) mod format;
+pub(crate) mod kind;
 pub mod lifetime;
 pub mod member;
 pub mod restart;

@@ -44,7 +44,7 @@ use crate::cluster::ownership;
 use crate::commit::{self, Listener, Started};
 use crate::config::{self, Config, Flags};
 use crate::consensus::Consensus;
-pub use crate::consensus::go_on_alone;
+pub use crate::consensus::{check_format, go_on_alone};
 use crate::error::{Error, Result};
 use crate::health::{self, AskPeers, Health, Inbox, IsOwner};
 use crate::http::actuator::{Actuator, Collect, MetricsServer};
@@ -87,6 +87,7 @@ pub fn run(mut config: Config, flags: Flags) -> Result<()> {
     let notes = PendingChanges::default();
     let events = Arc::new(Events::new(registry.clone()));
     let listeners = listeners(&config, &inbox, &push, &events, &notes);
+    restore::check_format(&config)?;
     let display = restore::ProgressDisplay::start();
     let options = commit_options(&config, &members);
     let started = commit::start(registry.clone(), clock.clone(), options, listeners, &|at| display.show(at))?;

@@ -60,7 +60,9 @@ use parking_lot::RwLock;
 use crate::model::clock::Now;
 use crate::model::command::Cause;
 use crate::model::fact::Fact;
+use crate::model::kind::RowKind;
 use crate::model::{Instance, InstanceKey, Row, ServiceKey};
+use rows::Table;
 
 /// Hash tables with a smaller capacity than this never shrink, because that would save hardly any memory.
 const MIN_CAPACITY: usize = 128;
@@ -224,8 +226,14 @@ impl Registry {
     /// Returns the data that are equal on all members of a cluster, because Raft replicates them: settings and
     /// persistent instances.
     pub fn agreed_rows(&self) -> Vec<Row> {
-        let mut rows = self.settings.agreed_rows();
-        rows.extend(self.services().iter().flat_map(|service| service.agreed_rows()));
+        let mut rows = Vec::new();
+        for table in Table::holding(RowKind::is_agreed) {
+            match table {
+                Table::Settings => rows.extend(self.settings.agreed_rows()),
+                Table::Services => rows.extend(self.services().iter().flat_map(|service| service.agreed_rows())),
+                Table::Unlisted | Table::Subscriptions => {}
+            }
+        }
         rows
     }
 

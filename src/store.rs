@@ -31,6 +31,7 @@
 pub mod codec;
 mod engine;
 mod folder;
+mod format1;
 pub mod ledger;
 mod lock;
 mod log;
@@ -45,6 +46,7 @@ mod tail;
 #[cfg(test)]
 mod tests;
 pub mod tools;
+pub(crate) mod upgrade;
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -55,6 +57,7 @@ use std::time::Instant;
 
 use crate::error::{Error, Result};
 use crate::model::Row;
+use crate::model::kind::RowKind;
 use log::{Generation, Log};
 use pending::Pending;
 use replay::Replay;
@@ -62,6 +65,7 @@ use replay::Replay;
 pub use crate::model::restart::RestoreReport;
 pub use codec::check_size;
 pub use folder::replace_file;
+pub(crate) use log::of_later_level;
 pub use options::{COMPACT_FACTOR, COMPACT_MIN_BYTES, Durability, INTERVAL_MS, Options};
 pub use report::{Progress, StoreStats};
 
@@ -163,12 +167,13 @@ impl Store {
     /// Opens the store in the data folder and creates the folder if it is missing. All stored rows are passed to the
     /// callback `rows` in the order in which they were written, so a later row replaces an earlier one with the same
     /// key. Some replaced rows may be left out. If the log is damaged, some rows may be passed twice.
+    /// A folder of format 1 is converted first.
     ///
     /// Damage is no error: the report describes it, and all rows that are still readable are passed on. The store
     /// accepts no writes until [`start_generation`](Self::start_generation) has been called.
     ///
     /// # Errors
-    /// [`Error::Setup`] when the folder can't be used, another process uses it, or another version of nacre wrote it.
+    /// [`Error::Setup`] when the folder can't be used, another process uses it, or a later version of nacre wrote it.
     /// The folder is left unchanged.
     pub fn open(
         options: Options,
@@ -182,6 +187,7 @@ impl Store {
             return Ok((Self { options, stats, disk: None }, report));
         }
         let started = Instant::now();
+        let old_damage = upgrade::run(&options.dir, progress)?;
         let checkpoint = log::last_checkpoint(&options.dir);
         let expected_rows = checkpoint.map(|checkpoint| checkpoint.rows);
         let skip_replaced =
@@ -201,7 +207,8 @@ impl Store {
             }
             reading.join().unwrap_or_else(|_| Err(Error::Setup("the thread that reads the store panicked".into())))
         });
-        let (log, found, totals, last_batch) = opened?;
+        let (log, mut found, totals, last_batch) = opened?;
+        found.damage.extend(old_damage);
         let checkpoint = found.checkpoint.filter(|checkpoint| checkpoint.alive_ms > 0);
         let report = RestoreReport {
             bytes: totals.bytes,
@@ -401,7 +408,7 @@ impl Store {
 impl Disk {
     fn add_pending<'r>(&mut self, rows: impl IntoIterator<Item = &'r Row>) -> Result<()> {
         let (rows_before, bytes_before) = (self.pending.rows(), self.pending.byte_count());
-        self.pending.push(rows)?;
+        self.pending.push(rows.into_iter().inspect(|row| self.log.raise_level(RowKind::of(row).level())))?;
         self.totals.add(self.pending.rows() - rows_before, self.pending.byte_count() - bytes_before);
         Ok(())
     }
@@ -478,6 +485,7 @@ impl Disk {
                 Some(batch) => batch,
                 None => batches.push_mut(Vec::new()),
             };
+            self.log.raise_level(RowKind::of(&row).level());
             let before = batch.len();
             codec::push(batch, &row).map_err(|error| error.message().to_owned())?;
             let row_bytes = batch.len() - before;

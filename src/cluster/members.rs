@@ -12,7 +12,9 @@ use parking_lot::RwLock;
 
 use super::host::Host;
 use super::ownership::Ownership;
-use crate::model::member::{Extend, Member, State};
+use crate::error::{Error, Result};
+use crate::model::format::{self, Level};
+use crate::model::member::{Extend, FORMAT_LEVEL, Member, State};
 use crate::wire::member::state_word;
 
 /// When a member fails, many requests often fail at the same moment. All failures within this time count as one.
@@ -75,6 +77,9 @@ impl Members {
         let others = others.into_iter().map(|other| (other.address(), Entry::new(other, false)));
         let others: BTreeMap<String, Entry> = others.filter(|(other, _)| *other != address).collect();
         own.extend.nacre = (!others.is_empty()).then_some(PROTOCOL);
+        if own.is_nacre() {
+            own.extend.others.push((FORMAT_LEVEL.to_owned(), format::KNOWN.to_string()));
+        }
         let list = List { own_host: Host::new(&own.ip), own, others };
         let ownership = RwLock::new(Arc::new(list.ownership()));
         Self { list: RwLock::new(list), ownership, max_failures }
@@ -122,6 +127,20 @@ impl Members {
     /// for a member that hasn't reported itself yet.
     pub fn is_nacos(&self, address: &str) -> bool {
         self.list.read().others.get(address).is_some_and(|entry| entry.member.is_nacos())
+    }
+
+    /// Fails with the names of the peers that haven't reported the format level `needed`. Nacos nodes don't count,
+    /// because they get no data in nacre's formats.
+    pub(crate) fn require_level(&self, needed: Level) -> Result<()> {
+        let list = self.list.read();
+        let is_behind = |member: &Member| !member.is_nacos() && member.format_level() < needed;
+        let behind = list.others.iter().filter(|(_, entry)| is_behind(&entry.member));
+        let behind: Vec<&str> = behind.map(|(address, _)| address.as_str()).collect();
+        if behind.is_empty() {
+            return Ok(());
+        }
+        let behind = behind.join(", ");
+        Err(Error::Refused(format!("this change needs format level {needed}; upgrade these members first: {behind}")))
     }
 
     /// Returns the state of the member at `address`, or `None` if there is no such member.

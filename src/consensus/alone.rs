@@ -11,12 +11,12 @@ use std::path::Path;
 
 use openraft::{BasicNode, CommittedLeaderId, EntryPayload, Vote};
 
-use super::log::{ID, LINEAGE, State, VOTE, json, record};
+use super::log::{ID, LINEAGE, State, VOTE, check_format, json, record};
 use super::types::{Entry, Fault, Id, Position};
 use super::{FOLDER, wall_now_ms};
 use crate::error::{Error, Result};
-use crate::store::Durability;
 use crate::store::ledger::{Ledger, LedgerUpdate};
+use crate::store::{Durability, upgrade};
 
 /// Makes a stopped node the only voter of a new Raft group, which succeeds the node's old group. `data` is the data
 /// folder of the node. Returns a message for the operator.
@@ -31,6 +31,8 @@ pub fn go_on_alone(data: &Path) -> Result<String> {
     if !dir.is_dir() {
         return Err(none());
     }
+    check_format(data)?;
+    upgrade::run(data, &|_| {})?;
     let mut ledger = Ledger::open(&dir, Durability::Synced, wall_now_ms())?;
     let last = succeed(&mut ledger)?.ok_or_else(none)?;
     Ok(format!(

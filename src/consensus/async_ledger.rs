@@ -10,6 +10,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 
 use super::types::{Fault, read_fault, write_fault};
+use crate::model::format::{self, Level};
 use crate::store::ledger::{Content, Ledger, LedgerUpdate, Snapshot};
 
 /// Shortest and longest pause between two attempts to write the Raft log to a new file after a failure.
@@ -43,7 +44,16 @@ impl AsyncLedger {
     /// Writes Raft log entries and records, and returns when they are on disk. A record is a small named value, such as
     /// this node's vote.
     pub(super) async fn write(&self, writing: LedgerUpdate) -> Result<(), Fault> {
-        let Err(reason) = self.with(|ledger| ledger.write(writing)).await? else { return Ok(()) };
+        self.write_at(format::BASE, writing).await
+    }
+
+    /// Like [`write`](Self::write), for entries that only a program with this format level can read.
+    pub(super) async fn write_at(&self, level: Level, writing: LedgerUpdate) -> Result<(), Fault> {
+        let write = move |ledger: &mut Ledger| {
+            ledger.raise_level(level);
+            ledger.write(writing)
+        };
+        let Err(reason) = self.with(write).await? else { return Ok(()) };
         tracing::error!(reason, "can't write the Raft log; this node takes no part in its group until that works");
         let mut pause = HEAL_BACKOFF.0;
         loop {

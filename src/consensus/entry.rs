@@ -1,22 +1,24 @@
 //! Encodes commands for the Raft log, and their outcomes for messages between members.
 //!
-//! An encoded command consists of a version byte and a [`LoggedCommand`] in bincode format. During an update of a
+//! An encoded command consists of its format level and a [`LoggedCommand`] in bincode format. During an update of a
 //! cluster, old and new versions of nacre read the same log. The existing variants of [`LoggedCommand`] must therefore
-//! never change. Add a new variant at the end instead, or increase the version. A test compares the encoded bytes.
+//! never change. Add a new variant at the end instead, with a new level. A test compares the encoded bytes.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
+use openraft::EntryPayload;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+use super::types::Entry;
 use crate::error::{Error, Result};
 use crate::model::account::AccountChange;
 use crate::model::command::{
     Address, Command, LabelChange, MetadataChange, Outcome, Patch, Scope, Switch, SwitchChange,
 };
+use crate::model::format::{self, Level};
 use crate::model::{ClusterKey, ClusterSettings, Instance, InstanceKey, ServiceKey, ServiceSettings};
 use crate::store::codec;
 
-const VERSION: u8 = 2;
 /// Maximum size of an encoded command in bytes. The limit exists because the messages that replicate commands have a
 /// maximum size too.
 pub(super) const MAX_BYTES: usize = 1024 * 1024;
@@ -72,7 +74,34 @@ enum LoggedCommand {
     Account(AccountChange),
 }
 
+impl LoggedCommand {
+    /// Returns the lowest format level that knows this command.
+    fn level(&self) -> Level {
+        match self {
+            Self::Register(..) | Self::Deregister(_) | Self::Replace(..) | Self::Patch(..) => format::BASE,
+            Self::ChangeMetadata(..) | Self::CreateService(..) | Self::UpdateService(..) => format::BASE,
+            Self::DeleteService(_) | Self::CleanService(_) | Self::UpdateCluster(..) => format::BASE,
+            Self::Switch(_) | Self::AllSwitches(_) | Self::Label(_) | Self::Account(_) => format::BASE,
+        }
+    }
+}
+
+/// Returns the commands in `entries`.
+pub(super) fn commands_in<'e>(
+    entries: impl IntoIterator<Item = &'e Entry>,
+) -> impl Iterator<Item = &'e EncodedCommand> {
+    entries.into_iter().flat_map(|entry| match &entry.payload {
+        EntryPayload::Normal(commands) => commands.0.as_slice(),
+        EntryPayload::Blank | EntryPayload::Membership(_) => &[],
+    })
+}
+
 impl EncodedCommand {
+    /// Returns the format level that a member needs to read this command.
+    pub(super) fn level(&self) -> Level {
+        self.0.first().copied().unwrap_or(format::BASE)
+    }
+
     /// Encodes `command` for the Raft log.
     ///
     /// # Errors
@@ -99,9 +128,20 @@ impl EncodedCommand {
             Command::Switch(SwitchChange { switch, .. }) => LoggedCommand::Switch(switch),
             Command::Label(change) => LoggedCommand::Label(change),
             Command::Account(change) => LoggedCommand::Account(change),
-            _ => return Err(Error::Refused("this command is not replicated by Raft".into())),
+            Command::SetHealth(..)
+            | Command::TurnHealthy(_)
+            | Command::TurnUnhealthy { .. }
+            | Command::Expire { .. }
+            | Command::CheckedHealth { .. }
+            | Command::CleanClusters(..)
+            | Command::Subscriptions(_)
+            | Command::Merge(_)
+            | Command::Forget(_)
+            | Command::PeerHealth(..)
+            | Command::Nothing
+            | Command::Install(_) => return Err(Error::Refused("this command is not replicated by Raft".into())),
         };
-        let mut bytes = vec![VERSION];
+        let mut bytes = vec![form.level()];
         bytes.extend(codec::encode(&form)?);
         if bytes.len() > MAX_BYTES {
             return Err(Error::Input(format!("one change can't have more than {MAX_BYTES} bytes")));
@@ -116,7 +156,7 @@ impl EncodedCommand {
     /// entries.
     pub(super) fn command(&self) -> Result<Command> {
         let form = match self.0.split_first() {
-            Some((&VERSION, form)) => codec::decode(form, MAX_BYTES)?,
+            Some((level, form)) if format::is_readable(*level) => codec::decode(form, MAX_BYTES)?,
             Some((version, _)) => {
                 return Err(Error::Storage(format!("the Raft log has a command of the unknown version {version}")));
             }

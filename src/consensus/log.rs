@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::ops::RangeBounds;
+use std::path::Path;
 use std::sync::Arc;
 
 use openraft::storage::{LogFlushed, LogState, RaftLogStorage};
@@ -13,10 +14,12 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::async_ledger::AsyncLedger;
+use super::entry::{EncodedCommand, commands_in};
 use super::group::Lineage;
 use super::types::{Config, Entry, Fault, Id, Position, write_fault};
 use crate::error::{Error, Result};
-use crate::store::ledger::{Content, LedgerUpdate, Shared};
+use crate::store::ledger::{self, Content, LedgerUpdate, Shared};
+use crate::store::of_later_level;
 
 /// Names of the values that are stored beside the Raft log entries: the number of this node, its vote, the lineage that
 /// identifies its group, and a position. All entries up to that position have been deleted, because the snapshot
@@ -71,6 +74,20 @@ pub(super) fn record<T: DeserializeOwned>(content: &Content, name: &str) -> Resu
 
 fn unreadable(what: &str, fault: &serde_json::Error) -> Error {
     Error::Setup(format!("can't read {what} in the Raft log: {fault}"))
+}
+
+/// Checks that this program can read the Raft log in the data folder `data`, and changes nothing. Call this before
+/// anything in the folder is opened for writing.
+///
+/// # Errors
+/// [`Error::Setup`] if the log or its snapshot has data of a later format level.
+pub fn check_format(data: &Path) -> Result<()> {
+    let dir = data.join(super::FOLDER);
+    let state = State::read(&ledger::peek(&dir)?)?;
+    if commands_in(state.entries.values()).any(|command| command.command().is_err()) {
+        return Err(of_later_level(&dir, "it has a command of an unknown kind"));
+    }
+    Ok(())
 }
 
 impl State {
@@ -203,7 +220,8 @@ impl RaftLogStorage<Config> for Log {
     {
         let entries: Vec<Entry> = entries.into_iter().collect();
         let put = entries.iter().map(|entry| Ok((entry.log_id.index, json(entry)?))).collect::<Result<_, Fault>>()?;
-        self.ledger.write(LedgerUpdate { put, ..LedgerUpdate::default() }).await?;
+        let level = commands_in(&entries).map(EncodedCommand::level).max().unwrap_or_default();
+        self.ledger.write_at(level, LedgerUpdate { put, ..LedgerUpdate::default() }).await?;
         self.state.write().entries.extend(entries.into_iter().map(|entry| (entry.log_id.index, entry)));
         callback.log_io_completed(Ok(()));
         Ok(())

@@ -13,10 +13,11 @@ use openraft::raft::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::entry::{CommandOutcome, EncodedCommand};
+use super::entry::{CommandOutcome, EncodedCommand, commands_in};
 use super::group::Lineage;
 use super::types::{Config, Id, Position};
 use crate::error::{Error, Result};
+use crate::model::format;
 
 /// Name of the Raft group. It is the same as in Nacos.
 pub const GROUP: &str = "naming_persistent_service";
@@ -122,7 +123,7 @@ impl Envelope {
     /// Decodes a request.
     ///
     /// # Errors
-    /// [`Error::Input`] if the bytes are not a request to this Raft group.
+    /// [`Error::Input`] if the bytes are not a request to this Raft group, or bring data of a later format level.
     pub(super) fn decode(bytes: &[u8]) -> Result<Self> {
         let wrong = || Error::Input("this is not a Raft message".into());
         let (length, rest) = bytes.split_first_chunk::<4>().ok_or_else(wrong)?;
@@ -136,6 +137,23 @@ impl Envelope {
             _ if !tail.is_empty() => return Err(wrong()),
             _ => {}
         }
+        if !envelope.request.is_readable() {
+            let known = format::KNOWN;
+            return Err(Error::Input(format!(
+                "this node knows the format levels up to {known} and can't read these data"
+            )));
+        }
         Ok(envelope)
+    }
+}
+
+impl Request {
+    /// Whether this node can read the data that a leader asks it to store. Other data would stop its next start.
+    fn is_readable(&self) -> bool {
+        match self {
+            Self::Append(request) => commands_in(&request.entries).all(|command| command.command().is_ok()),
+            Self::Snapshot(chunk) => chunk.offset > 0 || chunk.data.first().is_none_or(|level| *level <= format::KNOWN),
+            Self::Vote(_) | Self::Propose(_) | Self::ReadIndex | Self::GroupStatus => true,
+        }
     }
 }

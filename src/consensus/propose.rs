@@ -104,6 +104,8 @@ impl Consensus {
             commit::check(&inner.base.registry, &command)?;
         }
         let command = EncodedCommand::of(&command)?;
+        // The leader checks this too, unless it is one of the members that are behind.
+        inner.members.require_level(command.level())?;
         loop {
             match self.ask_leader(Request::Propose(command.clone()), deadline).await {
                 Response::Agreed(outcome, index) => {
@@ -169,11 +171,27 @@ impl Consensus {
             return read
                 .map_or(Response::NotLeader, |(read, _)| Response::ReadIndex(read.map(|position| position.index)));
         };
+        if let Err(error) = self.check_readable(&command) {
+            tracing::warn!(%error, "a command is not appended to the Raft log");
+            // Every release understands this answer, and nobody has to wait for the entry 0.
+            return Response::Agreed(Err(error).into(), 0);
+        }
         let (done, answer) = oneshot::channel();
         if inner.writer.try_send(Writing { command, done }).is_err() {
             return Response::Busy;
         }
         answer.await.unwrap_or_else(|_| Response::Undecided("the node is stopping".to_owned()))
+    }
+
+    /// Fails unless every member can read `command`. A member can't skip an entry, so it would stop there for good.
+    fn check_readable(&self, command: &EncodedCommand) -> Result<()> {
+        if command.0.len() > MAX_BYTES || command.command().is_err() {
+            let (leader, level) = (&self.inner.base.network.own, command.level());
+            return Err(Error::Refused(format!(
+                "the leader {leader} can't decode this command of format level {level}"
+            )));
+        }
+        self.inner.members.require_level(command.level())
     }
 
     /// Waits until this node has applied the log entry with this index, but not longer than `limit`. A client that has

@@ -5,6 +5,8 @@ mod entries;
 mod founding;
 mod group;
 mod joining;
+mod kinds;
+mod levels;
 mod partition;
 mod simulation;
 mod storage;

@@ -1,5 +1,9 @@
 //! Describes the members of a cluster, as a node sees them (`spec/members.md` 2 and 3).
 
+use super::format::{self, Level};
+
+/// The name under which a member reports the highest format level that it knows, see [`Extend::others`].
+pub(crate) const FORMAT_LEVEL: &str = "nacreFormatLevel";
 /// The port for Raft messages in Nacos is the HTTP port minus this number.
 const RAFT_PORT_OFFSET: i32 = 1_000;
 
@@ -73,6 +77,12 @@ impl Member {
     /// Returns whether the member has reported that it is a nacre node.
     pub fn is_nacre(&self) -> bool {
         self.extend.nacre.is_some()
+    }
+
+    /// Returns the highest format level that the member has reported.
+    pub(crate) fn format_level(&self) -> Level {
+        let reported = self.extend.others.iter().find(|(name, _)| name == FORMAT_LEVEL);
+        reported.and_then(|(_, level)| level.parse().ok()).unwrap_or(format::BASE).max(format::BASE)
     }
 
     /// Returns whether the member is known to be a real Nacos node. Such nodes don't belong to the Raft group of the

@@ -4,6 +4,7 @@
 use super::systemd::RestoreNotifier;
 pub(super) use crate::commit::wall_now_ms;
 use crate::config::{self, Config};
+use crate::error::Result;
 use crate::model::restart::{Restart, RestoredCounts};
 use crate::push::Push;
 use crate::registry::Registry;
@@ -25,6 +26,11 @@ impl ProgressDisplay {
         self.bar.show("restoring rows", progress.rows, progress.expected_rows);
         self.service_manager.show(progress);
     }
+}
+
+/// Fails if the Raft log has a later format level. The store is opened first, and it must stay untouched then.
+pub(super) fn check_format(config: &Config) -> Result<()> {
+    if durability(config) == Durability::Off { Ok(()) } else { crate::consensus::check_format(&config.data_dir) }
 }
 
 /// Completes the start after all stored data have been read. Clients that had subscribed to changes are subscribed

@@ -6,16 +6,45 @@
 //! moment in which it is written. Later changes are appended to the new copy as well. So replaying the copy from its
 //! beginning gives the current state.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::vec::IntoIter;
 
 use super::{Registry, Service, Slot};
+use crate::model::kind::RowKind;
 use crate::model::settings::SettingKey;
 use crate::model::subscription::SubscriptionKey;
 use crate::model::{InstanceKey, Row, ServiceKey};
 
+/// A part of the registry that holds rows.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Table {
+    Settings,
+    Services,
+    Unlisted,
+    Subscriptions,
+}
+
+impl Table {
+    /// Returns the tables that hold rows of the kinds for which `is_wanted` returns true.
+    pub(super) fn holding(is_wanted: impl Fn(RowKind) -> bool) -> BTreeSet<Self> {
+        RowKind::ALL.iter().copied().filter(|kind| is_wanted(*kind)).flat_map(Self::of).copied().collect()
+    }
+
+    fn of(kind: RowKind) -> &'static [Self] {
+        match kind {
+            RowKind::EphemeralInstances => &[Self::Services, Self::Unlisted],
+            RowKind::PersistentInstances | RowKind::Services | RowKind::Clusters => &[Self::Services],
+            RowKind::Switches | RowKind::Namespaces | RowKind::RaftPosition => &[Self::Settings],
+            RowKind::Users | RowKind::Roles | RowKind::Permissions => &[Self::Settings],
+            RowKind::Subscriptions => &[Self::Subscriptions],
+        }
+    }
+}
+
 /// Remembers which entries of a registry are still to be read. It only holds their keys. The value is read when its
 /// turn comes, so that it is up to date.
+#[derive(Default)]
 pub struct RowCursor {
     settings: IntoIter<SettingKey>,
     subscriptions: IntoIter<SubscriptionKey>,
@@ -30,15 +59,19 @@ pub struct RowCursor {
 impl RowCursor {
     /// Returns a cursor that has not read any entry of `registry` yet.
     pub fn start(registry: &Registry) -> Self {
-        let services: Vec<ServiceKey> = registry.services().iter().map(|service| service.key().clone()).collect();
-        Self {
-            settings: registry.settings.keys().into_iter(),
-            subscriptions: registry.subscriptions.keys().into_iter(),
-            unlisted: registry.unlisted.keys().into_iter(),
-            services: services.into_iter(),
-            service_settings: Vec::new().into_iter(),
-            slots: None,
+        let mut cursor = Self::default();
+        for table in Table::holding(|_| true) {
+            match table {
+                Table::Settings => cursor.settings = registry.settings.keys().into_iter(),
+                Table::Services => {
+                    let keys: Vec<_> = registry.services().iter().map(|service| service.key().clone()).collect();
+                    cursor.services = keys.into_iter();
+                }
+                Table::Unlisted => cursor.unlisted = registry.unlisted.keys().into_iter(),
+                Table::Subscriptions => cursor.subscriptions = registry.subscriptions.keys().into_iter(),
+            }
         }
+        cursor
     }
 
     /// Reads all entries of `registry` that this cursor hasn't read yet, such as instances and settings. Only the

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use parking_lot::RwLock;
 
 use crate::model::Row;
+use crate::model::kind::RowKind;
 use crate::model::settings::{Namespace, Setting, SettingKey, Switches, User};
 
 /// All settings that operators have made, as this node knows them.
@@ -163,8 +164,8 @@ impl Settings {
     /// Returns all settings that are equal on all members of a cluster, because Raft replicates them.
     pub fn agreed_rows(&self) -> Vec<Row> {
         let stored = self.stored.read();
-        let agreed = stored.iter().filter(|(key, _)| **key != SettingKey::RaftPosition);
-        agreed.map(|(key, setting)| Row::Setting(key.clone(), Some(setting.clone()))).collect()
+        let rows = stored.iter().map(|(key, setting)| Row::Setting(key.clone(), Some(setting.clone())));
+        rows.filter(|row| RowKind::of(row).is_agreed()).collect()
     }
 
     /// The position in the Raft log up to which this node has applied all entries. It is a text that only the module

@@ -1,15 +1,16 @@
 //! Converts rows (the stored facts, such as an instance or a user) and other values to bytes and back. This is the only
 //! file that uses bincode.
 //!
-//! The format of a row follows from the types in [`crate::model`], because serde derives it. Whoever changes one of
-//! these types also changes the stored format and must increase `record::VERSION`, so that
-//! nacre never misreads older data. The test `golden_bytes` fails when that was forgotten.
+//! The format of a row follows from the types in [`crate::model`], because serde derives it. These types may only
+//! grow by new variants at the end (see [`format`](mod@format)). The test `golden_bytes` fails after any other change.
 
 use bincode::Options;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::error::{Error, Result};
+use crate::model::format;
+use crate::model::kind::RowKind;
 use crate::model::{MAX_ROW_BYTES, Row};
 
 /// Each stored row begins with two big-endian `u32` numbers: the length of the row and the length of its key.
@@ -20,6 +21,9 @@ const VERSION_BYTES: usize = 19;
 /// A tombstone is a row that remembers a removed instance. It takes this many bytes in addition to the key and the
 /// version of the instance.
 const TOMBSTONE_BYTES: u64 = 15;
+
+/// The reason why a row of a later format level can't be decoded. All other reasons mean that the row is damaged.
+pub(super) const UNKNOWN_KIND: &str = "a row has an unknown kind";
 
 fn format() -> impl Options {
     bincode::DefaultOptions::new().reject_trailing_bytes()
@@ -35,7 +39,7 @@ pub fn check_size(row: &Row) -> Result<()> {
     let bytes = match row {
         Row::Instance(_, Some(instance)) => bytes - format().serialized_size(&instance.version).unwrap_or_default(),
         Row::Instance(_, None) => bytes.saturating_add(TOMBSTONE_BYTES),
-        _ => bytes,
+        Row::Service(..) | Row::Cluster(..) | Row::Setting(..) | Row::Subscription(..) => bytes,
     };
     if bytes <= MAX_ROW_BYTES as u64 {
         return Ok(());
@@ -55,7 +59,11 @@ pub(super) struct Encoded<'b> {
 impl Encoded<'_> {
     /// Decodes the row. If that fails, the error text gives the reason.
     pub(super) fn decode(self) -> Result<Row, String> {
-        format().deserialize(self.row).map_err(|error| format!("a row can't be decoded: {error}"))
+        format().deserialize(self.row).map_err(|error| match *error {
+            // serde has no type for this error, only a text.
+            bincode::ErrorKind::Custom(text) if text.contains("variant index") => UNKNOWN_KIND.to_owned(),
+            other => format!("a row can't be decoded: {other}"),
+        })
     }
 }
 
@@ -105,13 +113,13 @@ fn split_first(bytes: &[u8]) -> Option<(Encoded<'_>, &[u8])> {
     Some((Encoded { key, row }, rest))
 }
 
-/// Encodes `rows` so that they can be sent to other nodes. The bytes begin with the version of the format and end with
+/// Encodes `rows` so that they can be sent to other nodes. The bytes begin with their format level and end with
 /// a checksum.
 ///
 /// # Errors
 /// [`Error::Limit`] when a row is too large.
 pub fn pack(rows: &[Row]) -> Result<Vec<u8>> {
-    let mut bytes = vec![super::record::VERSION];
+    let mut bytes = vec![rows.iter().map(|row| RowKind::of(row).level()).fold(format::BASE, Ord::max)];
     rows.iter().try_for_each(|row| push(&mut bytes, row))?;
     let crc = crc32fast::hash(&bytes);
     bytes.extend(crc.to_be_bytes());
@@ -129,7 +137,7 @@ pub fn unpack(bytes: &[u8]) -> Result<Vec<Row>> {
         return Err(damaged());
     }
     let (version, body) = body.split_first().ok_or_else(damaged)?;
-    if *version != super::record::VERSION {
+    if !format::is_readable(*version) {
         return Err(Error::Storage(format!(
             "the received rows have version {version}, so another version of nacre sent them"
         )));

@@ -21,17 +21,21 @@ use std::fs::{self, File};
 use std::panic::{self, AssertUnwindSafe};
 use std::path::{Path, PathBuf};
 use std::sync::Once;
+use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
+use std::time::Duration;
 
 use super::folder::{DB_FILE, is_same_file, sync_dir};
 
-/// Size of sled's page cache in bytes. nacre never reads through sled, so the cache only has to hold the pages that are
+/// Size of sled's page cache in bytes. nacre never reads a page twice, so the cache only has to hold the pages that are
 /// being written.
 const CACHE_BYTES: u64 = 1 << 20;
 /// The file is synced whenever this many bytes have been written to it. sled sometimes moves a page within the file,
 /// and overwrites its old place after at least 1 MiB of further writes. By then, a sync has brought the moved page to
 /// the disk. So a power cut can't destroy both copies.
 const MAX_UNSYNCED_BYTES: usize = 512 << 10;
+/// Longest time that sled may take to open a database of format 1, or to read its next value.
+const READ_PATIENCE: Duration = Duration::from_secs(120);
 /// The names of sled's own threads begin with one of these texts. If such a thread panics, nacre logs that as an error.
 const BACKGROUND_THREADS: [&str; 2] = ["log flusher", "sled-io-"];
 
@@ -113,6 +117,12 @@ impl Engine {
         Ok(())
     }
 
+    /// Adds a key and a value that are no part of the log.
+    pub(super) fn insert_marker(&self, (key, value): (&[u8], Vec<u8>)) -> Result<(), String> {
+        let db = self.db()?;
+        flatten(catch_panic(|| db.insert(key, value).map(drop)))
+    }
+
     /// Hands all inserted records to the operating system. They then survive if this process is killed, but not a power
     /// cut.
     pub(super) fn flush(&self) -> Result<(), String> {
@@ -158,6 +168,37 @@ impl Drop for Engine {
         // because all data have been flushed already. If the thread can't be started, the database is closed right
         // here.
         drop(thread::Builder::new().name("nacre-store-drop".to_owned()).spawn(close));
+    }
+}
+
+/// Passes all keys and values of the sled database in `dir` to `on_pair`, ordered by key, until it returns an error.
+/// sled changes the files that it opens, so `dir` must be a copy. It may also hang on damaged files, so it runs on a
+/// thread of its own, which is left behind when it delivers nothing for [`READ_PATIENCE`].
+pub(super) fn read_pairs(
+    dir: &Path,
+    mut on_pair: impl FnMut(&[u8], &[u8]) -> Result<(), String>,
+) -> Result<(), String> {
+    let config = sled::Config::new().path(dir).cache_capacity(CACHE_BYTES).flush_every_ms(None);
+    let (sender, pairs) = mpsc::sync_channel(64);
+    let read = move || {
+        flatten(catch_panic(move || {
+            let db = config.open()?;
+            for pair in db.iter() {
+                if sender.send(pair?).is_err() {
+                    break;
+                }
+            }
+            Ok(())
+        }))
+    };
+    let reading = thread::Builder::new().name("nacre-store-read".to_owned()).spawn(read);
+    let reading = reading.map_err(|error| error.to_string())?;
+    loop {
+        match pairs.recv_timeout(READ_PATIENCE) {
+            Ok((key, value)) => on_pair(&key, &value)?,
+            Err(RecvTimeoutError::Timeout) => return Err(format!("the engine hangs for {READ_PATIENCE:?}")),
+            Err(RecvTimeoutError::Disconnected) => return reading.join().map_err(|panic| message(panic.as_ref()))?,
+        }
     }
 }
 

@@ -7,6 +7,7 @@
 //! | `tail` | the number of the last acknowledged batch, see [`super::tail`] |
 //! | `lock` | a file that is locked while a process writes to the folder; it contains the process ID |
 //! | `damaged-<UTC time>-store-NNNNNN/` | a damaged generation, which nacre keeps for examination and never deletes |
+//! | `format-1/`, `upgrade/` | the files from before an upgrade, and those of a running one, see [`super::upgrade`] |
 //!
 //! The log consists of the generation named in `CURRENT` and all later ones, ordered by number. Earlier generations are
 //! leftovers of a compaction.
@@ -28,9 +29,6 @@ const GENERATION: &str = "store-";
 const ASIDE: &str = "damaged-";
 /// Name of sled's data file. The log is stored in several folders, and each of them contains one such file.
 pub(super) const DB_FILE: &str = "db";
-/// Versions of nacre before the first release stored a file with this name. Its presence identifies their incompatible
-/// layout.
-const OLDER_LAYOUT: &str = "sidecar";
 
 /// The content of the file `CURRENT`. It names the folder with which the log begins, such as `store-000058`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -64,20 +62,6 @@ impl Folder {
             self.dir.ancestors().skip(1).take(4).for_each(|dir| drop(sync_dir(dir)));
         }
         Ok(())
-    }
-
-    /// Fails when the folder was written by a version of nacre before the first release. Nothing in the folder is
-    /// changed.
-    pub(super) fn check_layout(&self) -> Result<()> {
-        if !self.dir.join(OLDER_LAYOUT).exists() {
-            return Ok(());
-        }
-        let dir = self.dir.display();
-        Err(Error::Setup(format!(
-            "{dir} holds a store in the layout of a nacre from before its first release (there is a file \
-             `{OLDER_LAYOUT}`), which this version can't read. It is untouched: move it away, or export it with the \
-             version that wrote it and import it here"
-        )))
     }
 
     /// Returns the path of the data folder.

@@ -16,10 +16,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::codec;
-use super::folder::{free_name, replace_file, sync_dir, utc};
+use super::folder::{Folder, free_name, replace_file, sync_dir, utc};
 use super::log::{self, Log};
 use super::options::Durability;
 use crate::error::{Error, Result};
+use crate::model::format::{self, Level};
 
 /// The ledger (the stored Raft log entries and votes of this node) is rewritten when its files have become too large.
 /// This happens when they have more than `COMPACT_MIN_BYTES` and are also larger than [`COMPACT_FACTOR`] times the
@@ -128,6 +129,13 @@ impl Ledger {
         &self.content
     }
 
+    /// Notes that the next update has data of this format level.
+    pub(crate) fn raise_level(&mut self, level: Level) {
+        if let Some(disk) = &mut self.disk {
+            disk.log.raise_level(level);
+        }
+    }
+
     /// Applies `update` to the content in memory and writes it to disk. The content in memory changes even when the
     /// write fails.
     ///
@@ -221,15 +229,30 @@ pub fn move_aside(dir: &Path, why: &str, wall_now_ms: u64) -> Result<Option<Path
     }
 }
 
+/// Returns what can be read of the ledger in `dir`, and changes nothing. A ledger of format 1 looks empty.
+///
+/// # Errors
+/// [`Error::Setup`] when the files can't be read, or when they or the snapshot have a later format level.
+pub(crate) fn peek(dir: &Path) -> Result<Content> {
+    let mut content = Content::default();
+    if !dir.is_dir() {
+        return Ok(content);
+    }
+    content.replay(&Folder::at(dir))?;
+    let snapshot = fs::read(dir.join(SNAPSHOT)).ok().and_then(|bytes| parse_snapshot(&bytes));
+    match snapshot.map(|snapshot| (snapshot.body.first().copied(), codec::unpack(&snapshot.body))) {
+        Some((level, Err(error))) if level > Some(format::KNOWN) || error.message() == codec::UNKNOWN_KIND => {
+            Err(log::of_later_level(dir, "its snapshot has rows of an unknown kind"))
+        }
+        _ => Ok(content),
+    }
+}
+
 /// Reads the stored Raft data in the folder `dir`. Returns the open log, its content, and a description of the damage
 /// if there is any.
 fn read(dir: &Path) -> Result<(Log, Content, Option<String>)> {
     let mut content = Content::default();
-    let mut take = |_, bytes: &[u8]| {
-        content.apply(codec::decode(bytes, MAX_BYTES).map_err(|error| error.message().to_owned())?);
-        Ok(())
-    };
-    let (log, found) = Log::open(dir, |folder| log::read(folder, &mut take))?;
+    let (log, found) = Log::open(dir, |folder| content.replay(folder))?;
     let damage = (!found.damage.is_empty()).then(|| found.damage.join("; "));
     let gap = content.entries.keys().zip(content.entries.keys().skip(1)).find(|(one, next)| **one + 1 != **next);
     let gap = gap.map(|(one, next)| format!("the entries between {one} and {next} are missing"));
@@ -237,6 +260,13 @@ fn read(dir: &Path) -> Result<(Log, Content, Option<String>)> {
 }
 
 impl Content {
+    fn replay(&mut self, folder: &Folder) -> Result<log::LogReport> {
+        log::read(folder, &mut |_, bytes| {
+            self.apply(codec::decode(bytes, MAX_BYTES).map_err(|error| error.message().to_owned())?);
+            Ok(())
+        })
+    }
+
     fn apply(&mut self, (remove, put, records): Stored) {
         if let Some((from, to)) = remove {
             self.entries.retain(|number, _| *number < from || *number >= to);

@@ -30,9 +30,10 @@ use super::engine::Engine;
 use super::folder::{Current, Folder};
 use super::lock::Lock;
 use super::reader::{LostBatches, OnBatch, ReadError, Reader, Source};
-use super::record;
 use super::tail::{Checkpoint, Tail, TailState};
+use super::{codec, format1, record};
 use crate::error::{Error, Result};
+use crate::model::format::{self, Level};
 
 /// A new file of the log is only begun when the disk has at least this many free bytes. With less space, one of the
 /// next writes would fail anyway.
@@ -67,6 +68,8 @@ pub(super) struct LogReport {
     pub(super) checkpoint: Option<Checkpoint>,
     /// Number of the last batch in the log. A batch is a piece of data that was written at once.
     pub(super) last: u64,
+    /// The format level of the log; 0 when there is no log.
+    pub(super) level: Level,
 }
 
 /// A log to which batches (groups of rows that are stored together) can be written. Errors are plain texts. After an
@@ -84,6 +87,8 @@ pub(super) struct Log {
     next: u64,
     /// Number of the last batch that is certain to have reached the operating system.
     last: u64,
+    /// The format level with which new records are marked. It never falls.
+    level: Level,
     older: OlderGenerations,
     tail: Option<Tail>,
     checkpoint: Checkpoint,
@@ -106,7 +111,6 @@ pub(super) fn last_checkpoint(dir: &Path) -> Option<Checkpoint> {
 /// # Errors
 /// [`Error::Setup`] when the files can't be read or were written by another version of nacre.
 pub(super) fn read(folder: &Folder, on_batch: &mut OnBatch<'_>) -> Result<LogReport> {
-    folder.check_layout()?;
     // Read the file `tail` before the batches. A running node writes a batch first and its number to `tail` afterwards,
     // so every batch that `tail` mentions is complete by now.
     let tail = Tail::read(&folder.tail());
@@ -138,29 +142,40 @@ pub(super) fn read(folder: &Folder, on_batch: &mut OnBatch<'_>) -> Result<LogRep
         damage.push(format!("the tail is {what}, so missing batches at the end can't be noticed"));
     }
     let end = checkpoint.map_or(reader.last(), |checkpoint| checkpoint.batch);
-    let result = reader.read((begin, end), on_batch);
+    let mut has_unknown_kind = false;
+    let result = reader.read((begin, end), &mut |batch, bytes| {
+        on_batch(batch, bytes).inspect_err(|why| has_unknown_kind |= why == codec::UNKNOWN_KIND)
+    });
+    if has_unknown_kind {
+        return Err(of_later_level(folder.path(), codec::UNKNOWN_KIND));
+    }
     damage.extend(result.lost.iter().take(MAX_DESCRIBED).map(LostBatches::to_string));
     if result.lost.len() > MAX_DESCRIBED {
         damage.push(format!("and {} more gaps", result.lost.len() - MAX_DESCRIBED));
     }
-    Ok(LogReport { created: false, damage, lost: result.lost, checkpoint, last: result.last })
+    Ok(LogReport { created: false, damage, lost: result.lost, checkpoint, last: result.last, level: reader.level })
 }
 
 fn refusal(folder: &Folder, why: ReadError) -> Error {
-    let dir = folder.path().display();
-    Error::Setup(match why {
-        ReadError::Version(version) if version < record::VERSION => format!(
-            "{dir} was written by an older nacre (its batches have version {version}, and this nacre reads version {}). \
-             It is untouched: export it with the version that wrote it and import it here, or move it away",
-            record::VERSION
-        ),
-        ReadError::Version(version) => format!(
-            "{dir} was written by a later nacre (its batches have version {version}, and this nacre reads version {}). \
-             It is untouched: use a later nacre",
-            record::VERSION
-        ),
-        ReadError::Io(path, error) => format!("{} can't be read: {error}", path.display()),
-    })
+    match why {
+        ReadError::Version(version) if version < format::BASE => Error::Setup(format!(
+            "{} was written by an older nacre that was never released (its batches have version {version}). It is \
+             untouched: export it with the version that wrote it and import it here, or move it away",
+            folder.path().display()
+        )),
+        ReadError::Version(level) => of_later_level(folder.path(), &format!("it has format level {level}")),
+        ReadError::Io(path, error) => Error::Setup(format!("{} can't be read: {error}", path.display())),
+    }
+}
+
+/// Returns the error that stops a start because `dir` holds data of a later format level. `sign` says how that shows.
+pub(crate) fn of_later_level(dir: &Path, sign: &str) -> Error {
+    Error::Setup(format!(
+        "{} was written by a later nacre ({sign}, and this nacre knows the format levels up to {}). It is untouched: use \
+         a later nacre",
+        dir.display(),
+        format::KNOWN
+    ))
 }
 
 impl Log {
@@ -172,7 +187,6 @@ impl Log {
     /// it. The files are left unchanged.
     pub(super) fn open(dir: &Path, read_all: impl FnOnce(&Folder) -> Result<LogReport>) -> Result<(Self, LogReport)> {
         let folder = Folder::at(dir);
-        folder.check_layout()?;
         folder.create()?;
         let lock = Lock::take(dir)?;
         let found = read_all(&folder)?;
@@ -185,6 +199,7 @@ impl Log {
             first: last + 1,
             next: last + 1,
             last,
+            level: found.level.max(format::BASE),
             older,
             tail: None,
             checkpoint: Checkpoint { batch: last, cut: last + 1, ..checkpoint },
@@ -219,6 +234,7 @@ impl Log {
         let unable = |what: &str, error: std::io::Error| format!("{what} can't be written: {error}");
         self.remove_stale_generations().map_err(|error| unable("a generation", error))?;
         let engine = Engine::create(&self.folder.generation(self.next))?;
+        engine.insert_marker(format1::later_schema())?;
         if self.tail.is_none() {
             self.tail =
                 Some(Tail::open(&self.folder.tail(), &self.checkpoint).map_err(|error| unable("the tail", error))?);
@@ -293,12 +309,18 @@ impl Log {
         self.older != OlderGenerations::Sound
     }
 
+    /// Marks all further records with at least `level`, so that releases which don't know this level refuse the log.
+    /// Call this before data of that level are appended.
+    pub(super) fn raise_level(&mut self, level: Level) {
+        self.level = self.level.max(level);
+    }
+
     /// Adds `batches` to the buffer of the database: either all of them or none. A crash can lose them until
     /// [`flush`](Self::flush) or [`record`](Self::record) has been called.
     pub(super) fn append<'b>(&mut self, batches: impl IntoIterator<Item = &'b [u8]>) -> Result<(), String> {
         let (mut records, mut next) = (Vec::new(), self.next);
         for batch in batches {
-            records.extend(record::encode(next, batch).ok_or("the batch is too large")?);
+            records.extend(record::encode(self.level, next, batch).ok_or("the batch is too large")?);
             next += 1;
         }
         let inserted = self.engine()?.insert(records);

@@ -19,7 +19,8 @@ use std::path::PathBuf;
 
 use memchr::memmem;
 
-use super::record::{self, HEAD_BYTES, Header, MAGIC, MAX_BYTES, VERSION};
+use super::record::{self, HEAD_BYTES, Header, MAGIC, MAX_BYTES};
+use crate::model::format::{self, Level};
 
 /// A file is first searched for records, which are the stored pieces of data. The search reads this many bytes at once.
 const CHUNK_BYTES: usize = 1 << 20;
@@ -79,6 +80,8 @@ pub(super) struct Reader {
     files: Vec<File>,
     positions: Vec<RecordPosition>,
     window: Window,
+    /// The highest format level of the records.
+    pub(super) level: Level,
 }
 
 /// The reason why a log can't be read at all.
@@ -98,7 +101,7 @@ impl Reader {
     /// So batches in the old file count only if their numbers are lower than `cut`, the first batch number of the new
     /// file. The caller passes this number, because the new file may not exist yet.
     pub(super) fn scan(sources: &[Source], cut: u64) -> Result<Self, ReadError> {
-        let (mut files, mut positions) = (Vec::new(), Vec::new());
+        let (mut files, mut positions, mut level) = (Vec::new(), Vec::new(), format::BASE);
         for (at, source) in sources.iter().enumerate() {
             let next = sources.get(at + 1).map_or(u64::MAX, |next| next.first);
             let end = if source.first < cut { next.min(cut) } else { next };
@@ -111,28 +114,29 @@ impl Reader {
             let number = u16::try_from(files.len()).unwrap_or(u16::MAX);
             let mut other_version = None;
             search(&file, |position, head| {
-                if head.version != VERSION {
-                    other_version = other_version.or(Some((position, head)));
+                if !format::is_readable(head.version) {
+                    other_version = other_version.or_else(|| is_intact(&file, position, head).then_some(head.version));
                 } else if (source.first..end).contains(&head.batch) {
+                    if head.version > level && is_intact(&file, position, head) {
+                        level = head.version;
+                    }
                     positions.push(RecordPosition { batch: head.batch, part: head.part, file: number, at: position });
                 }
             })
             .map_err(unreadable)?;
-            if let Some((position, head)) = other_version
-                && is_intact(&file, position, head)
-            {
-                return Err(ReadError::Version(head.version));
+            if let Some(version) = other_version {
+                return Err(ReadError::Version(version));
             }
             files.push(file);
         }
         positions.sort_unstable();
-        Ok(Self { files, positions, window: Window::default() })
+        Ok(Self { files, positions, window: Window::default(), level })
     }
 
     /// Returns the highest batch number in the files, or 0 when they contain no batch. A large batch is stored in
     /// several parts, and one intact part is enough here.
     pub(super) fn last(&mut self) -> u64 {
-        let Self { files, positions, window } = self;
+        let Self { files, positions, window, .. } = self;
         let is_intact = |position: &&RecordPosition| {
             let record =
                 files.get(usize::from(position.file)).and_then(|file| record::decode(window.at(file, **position)));
@@ -147,7 +151,7 @@ impl Reader {
     /// `end` weren't certain to survive a crash. So if one of them is missing, that is no damage, and the log ends
     /// there.
     pub(super) fn read(&mut self, (begin, end): (u64, u64), on_batch: &mut OnBatch<'_>) -> ReadResult {
-        let Self { files, positions, window } = self;
+        let Self { files, positions, window, .. } = self;
         let mut result = ReadResult { last: begin.saturating_sub(1), lost: Vec::new() };
         let mut bytes = Vec::new();
         for copies in positions.chunk_by(|one, next| one.batch == next.batch) {

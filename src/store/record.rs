@@ -11,10 +11,10 @@
 //! A record can be found and verified anywhere in sled's file without sled's help. Clients can't forge one: everything
 //! that they send is stored as UTF-8, and the first three bytes never occur in UTF-8.
 
+use crate::model::format::Level;
+
 /// Every record (a part of a batch, as it is stored in sled's file) begins with these bytes.
 pub(super) const MAGIC: [u8; 3] = [0xFF, 0xFE, 0xF9];
-/// Version of the record format and of the rows in it. Increase it whenever the encoding of a stored type changes.
-pub(super) const VERSION: u8 = 2;
 /// Size of the header with which each stored record begins, in bytes.
 pub(super) const HEAD_BYTES: usize = 18;
 /// Largest size of a whole record in bytes. sled keeps up to 18 values on a page, and a page must stay below 128 KiB.
@@ -26,7 +26,8 @@ const MAX_CONTENT_BYTES: usize = MAX_BYTES - HEAD_BYTES - CRC_BYTES;
 /// The header of a record, which says to which batch the record belongs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Header {
-    pub(super) version: u8,
+    /// The format level of the log when the record was written.
+    pub(super) version: Level,
     pub(super) batch: u64,
     /// A large batch is stored in several parts. This is the position of this part, counted from 0.
     pub(super) part: u16,
@@ -67,7 +68,7 @@ pub(super) fn decode(bytes: &[u8]) -> Option<(Header, &[u8])> {
 
 /// Splits the batch `bytes` into parts of up to 7,000 bytes, and returns them as pairs of a key and a value for sled.
 /// Returns `None` for a batch above 457 MB, which would need too many parts.
-pub(super) fn encode(batch: u64, bytes: &[u8]) -> Option<Vec<([u8; 10], Vec<u8>)>> {
+pub(super) fn encode(level: Level, batch: u64, bytes: &[u8]) -> Option<Vec<([u8; 10], Vec<u8>)>> {
     let parts = u16::try_from(bytes.len().div_ceil(MAX_CONTENT_BYTES).max(1)).ok()?;
     let mut rest = bytes;
     let mut records = Vec::with_capacity(usize::from(parts));
@@ -76,7 +77,7 @@ pub(super) fn encode(batch: u64, bytes: &[u8]) -> Option<Vec<([u8; 10], Vec<u8>)
         let length = u16::try_from(content.len()).ok()?;
         let mut value = Vec::with_capacity(HEAD_BYTES + content.len() + CRC_BYTES);
         value.extend(MAGIC);
-        value.push(VERSION);
+        value.push(level);
         value.extend(batch.to_be_bytes());
         value.extend([part, parts, length].iter().flat_map(|number| number.to_be_bytes()));
         value.extend_from_slice(content);
@@ -104,7 +105,7 @@ mod tests {
     fn a_batch_of_any_size_is_cut_into_small_records_that_check_themselves() {
         for size in [0, 1, MAX_CONTENT_BYTES, MAX_CONTENT_BYTES + 1, 100_000] {
             let bytes: Vec<u8> = (0..size).map(|at| at as u8).collect();
-            let records = encode(7, &bytes).unwrap();
+            let records = encode(2, 7, &bytes).unwrap();
             let mut whole = Vec::new();
             for (at, (key, value)) in records.iter().enumerate() {
                 assert!(value.len() <= MAX_BYTES && key.starts_with(&7_u64.to_be_bytes()));
@@ -115,12 +116,12 @@ mod tests {
             }
             assert_eq!(whole, bytes);
         }
-        assert!(encode(1, &vec![0; MAX_CONTENT_BYTES * 65_536]).is_none());
+        assert!(encode(2, 1, &vec![0; MAX_CONTENT_BYTES * 65_536]).is_none());
     }
 
     #[test]
     fn a_changed_bit_anywhere_is_seen() {
-        let (_, value) = encode(7, b"some content").unwrap().remove(0);
+        let (_, value) = encode(2, 7, b"some content").unwrap().remove(0);
         for bit in 0..value.len() * 8 {
             let mut changed = value.clone();
             changed[bit / 8] ^= 1 << (bit % 8);

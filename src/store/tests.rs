@@ -5,6 +5,7 @@ mod damage;
 mod failure;
 mod format;
 mod kill;
+mod levels;
 mod model;
 mod newest;
 mod power;

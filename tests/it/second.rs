@@ -198,18 +198,18 @@ fn a_store_of_a_later_version_is_refused_and_kept() {
     check_complete(&server);
 }
 
-/// Versions before the first release used different files. The node must neither read nor change them.
+/// A node that started without data would give its clients empty lists.
 #[test]
-fn a_store_in_an_old_layout_is_refused_and_kept() {
+fn an_unreadable_store_of_format_1_is_refused_and_kept() {
     let home = tempfile::tempdir().expect("a folder");
     let data = home.path().join("data");
     fs::create_dir_all(data.join("store-000001")).expect("a folder");
-    let files = [("CURRENT", "store-000001\n"), ("sidecar", "NACRESC1"), ("lock", "7\n"), ("store-000001/db", "rows")];
+    let files = [("CURRENT", "store-000001\n"), ("sidecar", "NACRESC1"), ("store-000001/db", "rows")];
     for (name, text) in files {
         fs::write(data.join(name), text).expect("a file");
     }
     let line = failed_start(1, &[], home.path());
-    assert!(line.contains("`sidecar`") && line.contains("before its first release"), "{line}");
+    assert!(line.contains("format 1") && line.contains("untouched"), "{line}");
     for (name, text) in files {
         assert_eq!(fs::read_to_string(data.join(name)).expect("a file"), text);
     }

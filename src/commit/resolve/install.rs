@@ -28,8 +28,9 @@ impl Snapshot {
                 Row::Service(key, Some(settings)) => drop(snapshot.services.insert(key, settings)),
                 Row::Cluster(key, Some(settings)) => drop(snapshot.clusters.insert(key, settings)),
                 Row::Instance(key, Some(instance)) if !key.ephemeral => drop(snapshot.instances.insert(key, instance)),
-                // Ignore all other rows, for example subscriptions. Raft doesn't replicate them.
-                _ => {}
+                // Raft doesn't replicate ephemeral instances and subscriptions, and a snapshot has no removals.
+                Row::Instance(..) | Row::Subscription(..) => {}
+                Row::Setting(_, None) | Row::Service(_, None) | Row::Cluster(_, None) => {}
             }
         }
         snapshot
@@ -54,34 +55,35 @@ pub(super) fn install(registry: &Registry, rows: &[Row]) -> Resolved {
     // service, and a later step may create it again. So the instances in the registry are not looked up here, but when
     // the steps are applied.
     let mut steps = Vec::new();
+    let Snapshot { settings, services, clusters, instances } = &snapshot;
     let gone = registry.settings().agreed_rows().into_iter().filter(|row| !snapshot.has(row));
     steps.extend(gone.map(|row| Step::row(row.removal())));
-    for (key, setting) in &snapshot.settings {
+    for (key, setting) in settings {
         if registry.settings().get(key).as_ref() != Some(setting) {
             steps.push(Step::row(Row::Setting(key.clone(), Some(setting.clone()))));
         }
     }
     for service in registry.services() {
-        if service.is_stored() && !snapshot.services.contains_key(service.key()) {
+        if service.is_stored() && !services.contains_key(service.key()) {
             steps.extend(remove_agreed_parts(&service));
             continue;
         }
         let gone = service.agreed_rows().into_iter().filter(|row| !snapshot.has(row));
         steps.extend(gone.map(|row| Step::row(row.removal())));
     }
-    for (key, settings) in &snapshot.services {
+    for (key, settings) in services {
         let before = registry.find_service(key).filter(|service| service.is_stored());
         if before.is_none_or(|service| service.settings() != *settings) {
             steps.push(Step::row(Row::Service(key.clone(), Some(settings.clone()))));
         }
     }
-    for (key, settings) in &snapshot.clusters {
+    for (key, settings) in clusters {
         let before = registry.find_service(&key.service).and_then(|service| service.cluster(&key.name));
         if before.and_then(|cluster| cluster.settings).as_ref() != Some(settings) {
             steps.push(Step::row(Row::Cluster(key.clone(), Some(settings.clone()))));
         }
     }
-    for (key, instance) in &snapshot.instances {
+    for (key, instance) in instances {
         // Keep the health that this node knows. Raft doesn't replicate changes of health. They come from the node that
         // owns the service.
         let before = registry.find(key).map(|slot| slot.instance());

@@ -143,23 +143,18 @@ fn other_layouts_and_versions_are_refused_and_left_alone() {
         close(store);
         let path = dir.join("store-000001/db");
         let mut bytes = fs::read(&path).unwrap();
-        let (_, mut record) = record::encode(2, b"something else").unwrap().remove(0);
-        record[3] = version;
-        let body = record.len() - 4;
-        let crc = crc32fast::hash(&record[..body]).to_be_bytes();
-        record[body..].copy_from_slice(&crc);
+        let (_, record) = record::encode(version, 2, b"something else").unwrap().remove(0);
+        // A damaged record must not hide the intact one behind it.
+        bytes.extend(&record[..record.len() - 1]);
         bytes.extend(record);
         fs::write(&path, bytes).unwrap();
         fs::remove_file(dir.join("lock")).unwrap();
         dir
     };
-    let before = of_version("before", record::VERSION - 1);
-    let later = of_version("later", record::VERSION + 1);
-    let to_export = "was written by an older nacre (its batches have version 1, and this nacre reads version 2). It is \
-                     untouched: export it with the version that wrote it and import it here";
-    for (dir, said) in
-        [(older, "from before its first release"), (before, to_export), (later, "untouched: use a later nacre")]
-    {
+    let before = of_version("before", 1);
+    let later = of_version("later", crate::model::format::KNOWN + 1);
+    let to_export = "It is untouched: export it with the version that wrote it and import it here";
+    for (dir, said) in [(older, "They are untouched"), (before, to_export), (later, "untouched: use a later nacre")] {
         let before = names_in(&dir);
         let Err(Error::Setup(text)) = open_with(Options::new(&dir)).map(drop) else { panic!("it opened") };
         assert!(text.contains(said) && text.contains(dir.to_str().unwrap()), "{text}");

@@ -3,8 +3,7 @@
 use super::*;
 
 /// Compares the encoded rows with the bytes in `golden.txt`. The test fails when a change to the model has changed the
-/// stored form. In that case, increase `record::VERSION`, check that `tools::line` can still read older exports, and
-/// write the new bytes to `golden.txt`.
+/// stored form. Released lines must never change; a new kind of row adds lines at the end.
 #[test]
 fn golden_bytes() {
     let rows = [every_form(), every_setting(), every_subscription(), vec![instance("s", 1, 1.0).removal()]].concat();

@@ -10,12 +10,12 @@ use super::compact::open;
 use super::export::{FORMAT, HeaderRead, Trailer};
 use super::kind::Counts;
 use super::line::Line;
-use super::reading::{PROGRESS_EVERY, Rows, check_sound, wall_now_ms};
+use super::reading::{self, PROGRESS_EVERY, Rows, check_sound, wall_now_ms};
 use super::{Job, nacos};
 use crate::error::{Error, Result};
 use crate::model::settings::{Setting, SettingKey};
 use crate::model::{Row, RowKey};
-use crate::store::check_size;
+use crate::store::{check_size, format1};
 
 /// Longest line in bytes that an import accepts. A row has at most 64 KiB, and its JSON can be up to six times as long.
 const MAX_LINE_BYTES: u64 = 1 << 20;
@@ -47,14 +47,16 @@ pub struct Imported {
 /// - [`Error::Input`] when `from` contains an invalid row. The text names the line or file.
 /// - [`Error::Storage`] when the existing store is damaged or the disk is full.
 pub fn import(job: &Job<'_>, from: Option<&Path>, merge: bool) -> Result<Imported> {
-    let (mut store, mut rows, report) = open(job)?;
-    check_sound(&report.damage.clone().into_iter().collect::<Vec<_>>())?;
-    let is_empty = rows.0.is_empty();
-    if !is_empty && !merge {
-        let dir = job.dir.display();
-        let text = format!("there is a store in {dir} already: import into an empty folder or --merge");
-        return Err(Error::Setup(text));
-    }
+    // Opening a folder of format 1 converts it. That waits until the input is checked, so that a refusal changes nothing.
+    let opened = if format1::is_in(&job.dir) {
+        let old = reading::read(job)?;
+        check_target(job, &old.rows, &old.found.damage, merge)?;
+        None
+    } else {
+        let (store, rows, report) = open(job)?;
+        check_target(job, &rows, report.damage.as_slice(), merge)?;
+        Some((store, rows, report))
+    };
     let mut incoming = IncomingRows { rows: Rows::default(), job };
     let alive_ms = match from {
         Some(path) if path.is_dir() => {
@@ -67,6 +69,8 @@ pub fn import(job: &Job<'_>, from: Option<&Path>, merge: bool) -> Result<Importe
         }
         None => read_export(&mut io::stdin().lock(), &mut incoming)?,
     };
+    let (mut store, mut rows, report) = opened.map_or_else(|| open(job), Ok)?;
+    let is_empty = rows.0.is_empty();
     let kinds = incoming.rows.counts();
     let position = RowKey::Setting(SettingKey::RaftPosition);
     if rows.0.contains_key(&position) {
@@ -87,6 +91,16 @@ pub fn import(job: &Job<'_>, from: Option<&Path>, merge: bool) -> Result<Importe
     let from_nacos = from.is_some_and(Path::is_dir);
     let from = from.map_or_else(|| PathBuf::from("standard input"), Path::to_owned);
     Ok(Imported { from, kinds, rows: all, from_nacos })
+}
+
+/// Fails unless a store with these `rows` and this `damage` can take an import.
+fn check_target(job: &Job<'_>, rows: &Rows, damage: &[String], merge: bool) -> Result<()> {
+    check_sound(damage)?;
+    if rows.0.is_empty() || merge {
+        return Ok(());
+    }
+    let dir = job.dir.display();
+    Err(Error::Setup(format!("there is a store in {dir} already: import into an empty folder or --merge")))
 }
 
 /// The rows to import. They have been read and checked, but they are not stored yet.

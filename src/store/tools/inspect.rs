@@ -13,8 +13,8 @@ use super::reading::wall_now_ms;
 use super::{Bytes, Job, reading};
 use crate::error::Result;
 use crate::model::{RowKey, ServiceKey};
+use crate::store::codec;
 use crate::store::folder::Folder;
-use crate::store::{codec, record};
 
 /// The result of [`inspect`]: what the data folder of a node contains, how large the data are, and whether they are
 /// damaged. It can be printed as text or serialized as JSON.
@@ -24,7 +24,7 @@ pub struct Inspection {
     dir: PathBuf,
     /// True while a node is running on the data folder.
     in_use: bool,
-    /// Version of the format in which the rows are stored.
+    /// The format level in which the rows are stored.
     version: u8,
     /// Names and sizes of the folders in which the rows are stored, the oldest folder first.
     generations: Vec<NamedSize>,
@@ -85,7 +85,7 @@ pub fn inspect(job: &Job<'_>) -> Result<Inspection> {
     Ok(Inspection {
         dir: job.dir.clone(),
         in_use: reading.is_in_use,
-        version: record::VERSION,
+        version: reading.found.level,
         generations: folder.generations()?.into_iter().map(|first| named_size(&folder.generation(first))).collect(),
         rows: reading.rows.len(),
         live_bytes: live_bytes.sum::<Result<u64>>()?,

@@ -7,10 +7,10 @@ use super::Job;
 use super::kind::{Counts, count};
 use crate::error::{Error, Result};
 use crate::model::{Row, RowKey};
-use crate::store::codec;
 use crate::store::folder::Folder;
 use crate::store::lock::Lock;
 use crate::store::log::{self, LogReport};
+use crate::store::{codec, format1, upgrade};
 
 /// A running node may move data within a file while a command such as `nacre store verify` reads the file. The command
 /// can then miss data that are there. So it reads the data of a running node up to this many times before it reports
@@ -67,24 +67,38 @@ pub(super) fn read(job: &Job<'_>) -> Result<StoreContent> {
     if !job.dir.is_dir() {
         return Err(Error::Setup(format!("{dir} is not a folder")));
     }
+    if upgrade::is_interrupted(&job.dir) {
+        return Err(Error::Setup(format!(
+            "the upgrade of {dir} is not finished; the next start of the node finishes it"
+        )));
+    }
     let is_in_use = Lock::is_held(&job.dir);
     let mut left = if is_in_use { TRIES } else { 1 };
     loop {
         left -= 1;
         let (mut rows, mut batch, mut read_rows) = (Rows::default(), Vec::new(), 0);
         let expected = log::last_checkpoint(&job.dir).map(|checkpoint| checkpoint.rows);
-        let found = log::read(&folder, &mut |_, bytes| {
-            batch.clear();
-            codec::read(bytes, &mut batch)?;
-            for row in batch.drain(..) {
-                rows.apply(row);
-                read_rows += 1;
-                if read_rows % PROGRESS_EVERY == 0 {
-                    (job.progress)("reading rows", read_rows as u64, expected);
-                }
+        let mut take = |row| {
+            rows.apply(row);
+            read_rows += 1;
+            if read_rows % PROGRESS_EVERY == 0 {
+                (job.progress)("reading rows", read_rows as u64, expected);
             }
             Ok(())
-        })?;
+        };
+        let found = if format1::is_in(&job.dir) {
+            match format1::read(&job.dir, &tempfile::env::temp_dir(), &mut take) {
+                // The running node may have changed its files while they were copied.
+                Err(_) if left > 0 => continue,
+                found => found?,
+            }
+        } else {
+            log::read(&folder, &mut |_, bytes| {
+                batch.clear();
+                codec::read(bytes, &mut batch)?;
+                batch.drain(..).try_for_each(&mut take)
+            })?
+        };
         if found.created {
             return Err(Error::Setup(format!("there is no store in {dir}")));
         }

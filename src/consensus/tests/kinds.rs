@@ -1,0 +1,87 @@
+//! Takes a row of every kind along every way that rows go.
+
+use super::*;
+use crate::model::kind::RowKind;
+use crate::model::settings::{Namespace, Setting, SettingKey, User};
+use crate::model::subscription::{SubscriberKey, Subscription, SubscriptionKey};
+use crate::model::{ClusterKey, Row};
+use crate::store::tools::{self, Job};
+use crate::store::{Store, codec};
+
+fn example(kind: RowKind) -> Row {
+    let setting = |key, value| Row::Setting(key, Some(Arc::new(value)));
+    match kind {
+        RowKind::EphemeralInstances => Row::Instance(key(1, true), Some(Arc::default())),
+        RowKind::PersistentInstances => Row::Instance(key(2, false), Some(Arc::default())),
+        RowKind::Services => Row::Service(service(), Some(Arc::default())),
+        RowKind::Clusters => Row::Cluster(ClusterKey { service: service(), name: "c".into() }, Some(Arc::default())),
+        RowKind::Switches => setting(SettingKey::Switches, Setting::Switches(Box::default())),
+        RowKind::Namespaces => {
+            let namespace = Namespace { name: "n".into(), description: None, created: 1 };
+            setting(SettingKey::Namespace("dev".into()), Setting::Namespace(namespace))
+        }
+        RowKind::Users => {
+            setting(SettingKey::User("u".into()), Setting::User(User { password_hash: "h".into(), created: 2 }))
+        }
+        RowKind::Roles => setting(SettingKey::Role { role: "r".into(), user: "u".into() }, Setting::Role(3)),
+        RowKind::Permissions => {
+            let key = SettingKey::Permission { role: "r".into(), resource: "dev:*:*".into(), action: "r".into() };
+            setting(key, Setting::Permission(4))
+        }
+        RowKind::RaftPosition => setting(SettingKey::RaftPosition, Setting::RaftPosition("{}".into())),
+        RowKind::Subscriptions => {
+            let to = "127.0.0.1:5".parse().unwrap();
+            let subscriber = Arc::new(SubscriberKey { listed: to, to, clusters: "".into(), agent: "a".into() });
+            let value = Subscription { source: to.ip(), app: "shop".into(), grouped_names: true };
+            Row::Subscription(SubscriptionKey { service: service(), subscriber }, Some(Arc::new(value)))
+        }
+    }
+}
+
+fn restart(dir: &Path) -> (Store, Registry) {
+    let registry = Registry::default();
+    let mut apply = |rows: Vec<Row>| rows.into_iter().for_each(|row| drop(registry.apply(row, 0, false)));
+    let (mut store, _) = Store::open(StoreOptions::new(dir), 1, &mut apply, &|_| {}).unwrap();
+    store.start_generation(&mut registry.rows()).unwrap();
+    (store, registry)
+}
+
+fn rows_of(registry: &Registry) -> Vec<Row> {
+    let mut rows: Vec<Row> = registry.rows().collect();
+    assert_eq!(rows.len(), registry.row_count());
+    rows.sort_by_key(RowKind::of);
+    rows
+}
+
+#[tokio::test]
+async fn every_kind_of_row_survives_restart_compaction_export_import_and_snapshot() {
+    let dirs = Dirs::new();
+    let all: Vec<Row> = RowKind::ALL.iter().copied().map(example).collect();
+    assert_eq!(all.iter().map(RowKind::of).collect::<Vec<_>>(), RowKind::ALL);
+    restart(&dirs.of(1)).0.append(&all).unwrap();
+    let (mut store, registry) = restart(&dirs.of(1));
+    assert_eq!(rows_of(&registry), all, "restart");
+
+    assert!(store.compact(&mut registry.rows()).unwrap());
+    until("the end of the compaction", || {
+        store.tick(1, || 0).unwrap();
+        store.stats().compactions.load(Ordering::Relaxed) == 1
+    })
+    .await;
+    drop(store);
+    assert_eq!(rows_of(&restart(&dirs.of(1)).1), all, "compaction");
+
+    let job = |number| Job { dir: dirs.of(number), progress: &|_, _, _| {} };
+    tools::export(&job(1), Some(&dirs.of(2)), false).unwrap();
+    tools::import(&job(3), Some(&dirs.of(2)), false).unwrap();
+    assert_eq!(rows_of(&restart(&dirs.of(3)).1), all, "export and import");
+
+    let (agreed, own): (Vec<Row>, Vec<Row>) = all.into_iter().partition(|row| RowKind::of(row).is_agreed());
+    let install = |registry: &Registry, rows| {
+        commit::direct::carry_out(registry, Command::Install(rows), <_>::default(), 0).outcome.unwrap();
+        rows_of(registry)
+    };
+    let snapshot = codec::unpack(&codec::pack(&registry.agreed_rows()).unwrap()).unwrap();
+    assert_eq!(install(&Registry::default(), snapshot), agreed, "a snapshot brings the agreed rows");
+    assert_eq!(install(&registry, Vec::new()), own, "a snapshot removes the agreed rows that it lacks");
+}

@@ -1,0 +1,90 @@
+//! Tests with commands and members of other format levels.
+
+use openraft::raft::AppendEntriesRequest;
+use openraft::{CommittedLeaderId, EntryPayload, Vote};
+
+use super::*;
+use crate::consensus::entry::{CommandList, CommandOutcome, EncodedCommand};
+use crate::consensus::types::{Entry, Position};
+use crate::model::format::{BASE, KNOWN};
+use crate::model::member::{Extend, FORMAT_LEVEL};
+use crate::store::ledger::{LedgerUpdate, Snapshot};
+
+fn unreadable_commands() -> [EncodedCommand; 4] {
+    let mut later = EncodedCommand::of(&register(9)).unwrap().0;
+    later[0] = KNOWN + 1;
+    [later, vec![KNOWN, 200], vec![KNOWN, 0, 5], Vec::new()].map(EncodedCommand)
+}
+
+fn entry_with(command: EncodedCommand) -> Entry {
+    let log_id = Position::new(CommittedLeaderId::new(1, 1), 1);
+    Entry { log_id, payload: EntryPayload::Normal(CommandList(vec![command])) }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_leader_appends_no_command_that_it_cannot_decode() {
+    let (net, dirs) = (Arc::new(Net::default()), Dirs::new());
+    let server = Server::start(&net, 1, &[1], &dirs.of(1)).await;
+    led(&[&server], &[1]).await;
+    server.group.run(register(1)).await.unwrap();
+    for command in unreadable_commands() {
+        let answer = server.group.lead(Request::Propose(command)).await;
+        let Response::Agreed(CommandOutcome::Failed(_, text), 0) = answer else { panic!("{answer:?}") };
+        assert!(text.contains(&address(1)), "{text}");
+    }
+    server.group.run(register(2)).await.unwrap();
+    assert_eq!(server.ports(), [1, 2]);
+    assert_eq!(check_format(&server.stop(&net).await), Ok(()));
+}
+
+#[test]
+fn a_follower_stores_no_command_that_it_cannot_decode() {
+    let is_accepted = |command| {
+        let (vote, entries) = (Vote::new_committed(1, 1), vec![entry_with(command)]);
+        let request = Request::Append(AppendEntriesRequest { vote, prev_log_id: None, entries, leader_commit: None });
+        let sent =
+            Envelope { group: GROUP.into(), from: address(1), id: 1, to: None, lineage: <_>::default(), request };
+        Envelope::decode(&sent.encode().unwrap()).is_ok()
+    };
+    assert!(is_accepted(EncodedCommand::of(&register(1)).unwrap()));
+    assert_eq!(unreadable_commands().map(is_accepted), [false; 4]);
+}
+
+#[test]
+fn later_data_in_the_raft_log_stop_the_start() {
+    let assert_stops = |write: &dyn Fn(&mut Ledger) -> Result<(), String>| {
+        let dir = tempfile::tempdir().unwrap();
+        write(&mut Ledger::open(&dir.path().join(FOLDER), Durability::Synced, 0).unwrap()).unwrap();
+        assert!(check_format(dir.path()).unwrap_err().message().contains("use a later nacre"));
+    };
+    for command in unreadable_commands() {
+        let put = vec![(1, log::json(&entry_with(command)).unwrap())];
+        assert_stops(&|ledger| ledger.write(LedgerUpdate { put: put.clone(), ..LedgerUpdate::default() }));
+    }
+    assert_stops(&|ledger| ledger.save_snapshot(Snapshot { head: Vec::new(), body: vec![KNOWN + 1] }));
+    assert_stops(&|ledger| {
+        ledger.raise_level(KNOWN + 1);
+        ledger.write(LedgerUpdate::default())
+    });
+}
+
+#[test]
+fn a_level_is_used_when_all_members_have_reported_it() {
+    let members = Members::new(member(1), [2, 3, 4].map(member), 3);
+    let report = |number, level: Option<u8>| {
+        let others = level.map(|level| (FORMAT_LEVEL.to_owned(), level.to_string())).into_iter().collect();
+        members.note_report(&address(number), Extend { nacre: Some(1), others, ..Extend::default() }, 0);
+    };
+    let behind =
+        || members.require_level(BASE + 1).map_err(|error| error.message().split_once(": ").unwrap().1.to_owned());
+    members.note_report(&address(4), Extend { version: Some("1.4.8".into()), ..Extend::default() }, 0);
+    assert_eq!(members.own().extend.others, [(FORMAT_LEVEL.to_owned(), KNOWN.to_string())]);
+    assert_eq!(members.require_level(BASE), Ok(()));
+    assert_eq!(behind(), Err(format!("{}, {}", address(2), address(3))));
+    report(2, Some(BASE + 2));
+    assert_eq!(behind(), Err(address(3)));
+    report(3, Some(BASE + 1));
+    assert_eq!(behind(), Ok(()));
+    report(2, None);
+    assert_eq!(behind(), Err(address(2)));
+}

@@ -1,0 +1,27 @@
+//! Numbers the formats in which nacre stores and exchanges data.
+//!
+//! One *format level* covers rows, entries of the Raft log and messages between nodes. From level 2 on, stored types
+//! only grow by new variants at the end, and each variant belongs to the level that introduced it. Data are marked
+//! with the lowest level that can read them. So a new release writes what the previous one reads until somebody uses a
+//! new feature.
+//!
+//! These rules always hold:
+//! - A node reads every level up to [`KNOWN`].
+//! - Data of a later level are not damage. They stop a start and stay untouched.
+//! - A cluster uses a level only after all members have reported it.
+//!
+//! A new level raises [`KNOWN`], names itself in [`RowKind::level`](super::kind::RowKind::level) or in
+//! `consensus::entry`, and gets test data in `tests/upgrade`.
+
+/// The number of a format.
+pub(crate) type Level = u8;
+
+/// The first level with today's layout of files. A member that reports no level has this one.
+pub(crate) const BASE: Level = 2;
+/// The highest level that this program knows.
+pub(crate) const KNOWN: Level = 2;
+
+/// Whether data of this level can be decoded with the types of this program. Level 1 has a reader of its own.
+pub(crate) fn is_readable(level: Level) -> bool {
+    (BASE..=KNOWN).contains(&level)
+}
