@@ -9,20 +9,27 @@ import threading
 from pathlib import Path
 
 from nodes import LIMIT_S, that
-from programs import CACHE, ROOT, Unavailable
+from programs import CACHE, ROOT
 
 HTTP_VERSION = "1.4.8"
 GRPC_VERSION = "2.5.1"
+STORY = ROOT / "tests/interop/java/grpc/story"
+
+
+class NoJava(Exception):
+    """The JDK or Maven is missing."""
+
+
+def require():
+    if missing := subprocess.check_output(["bash", STORY, GRPC_VERSION, "needs"], text=True).split():
+        raise NoJava(f"these tools are missing: {', '.join(missing)}")
 
 
 def class_path(version):
     """Builds the program for this version of the client, and returns its class path."""
-    story = ["bash", ROOT / "tests/interop/java/grpc/story", version]
-    if missing := subprocess.check_output([*story, "needs"], text=True).split():
-        raise Unavailable(f"no {' '.join(missing)}")
     folder = CACHE / f"java-{version}"
     folder.mkdir(parents=True, exist_ok=True)
-    subprocess.run([*story, "build", folder], check=True)
+    subprocess.run(["bash", STORY, version, "build", folder], check=True)
     return f"{folder}/classes:{(folder / 'classpath').read_text()}"
 
 
@@ -38,12 +45,17 @@ class Clients:
         self.home = tempfile.TemporaryDirectory()
         java = Path(os.environ["JAVA_HOME"], "bin/java") if os.environ.get("JAVA_HOME") else "java"
         command = [java, "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx256m", f"-Duser.home={self.home.name}"]
-        command += ["-Dcom.alibaba.nacos.client.naming.local.ip=127.0.0.1", "-Dcom.alibaba.nacos.client.local.ip=127.0.0.1"]
+        command += [
+            "-Dcom.alibaba.nacos.client.naming.local.ip=127.0.0.1",
+            "-Dcom.alibaba.nacos.client.local.ip=127.0.0.1",
+        ]
         command += [f"-Dorg.slf4j.simpleLogger.logFile={self.home.name}/client.log"]
         ports = ",".join(str(node.port) for node in nodes)
         command += ["-cp", classes, "nacre.interop.Clients", ports, "public", "DEFAULT_GROUP", service]
         variables = {**os.environ, "NACRE_AUTH_ADMIN_PASSWORD": password} if password else None
-        self.process = subprocess.Popen(command, env=variables, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        self.process = subprocess.Popen(
+            command, env=variables, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
+        )
         threading.Thread(target=self.read, daemon=True).start()
 
     def __enter__(self):

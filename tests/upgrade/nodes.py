@@ -134,7 +134,9 @@ def temporary_nodes(ports, properties):
         except Exception:
             for node in nodes:
                 if node.log.exists():
-                    print(f"--- end of the output of {node.home.name}", *node.log.read_text().splitlines()[-15:], sep="\n")
+                    print(
+                        f"--- end of the output of {node.home.name}", *node.log.read_text().splitlines()[-15:], sep="\n"
+                    )
             raise
         finally:
             for node in nodes:

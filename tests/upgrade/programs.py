@@ -15,8 +15,8 @@ TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
 CACHE = TARGET / "upgrade"
 
 
-class Unavailable(Exception):
-    """This machine lacks something that a test needs."""
+class NoHistory(Exception):
+    """The source code of a release is not available."""
 
 
 class Release(NamedTuple):
@@ -49,7 +49,7 @@ def build(commit, name):
     try:
         archive = subprocess.run(["git", "archive", commit], cwd=ROOT, capture_output=True, check=True).stdout
     except (FileNotFoundError, subprocess.CalledProcessError) as error:
-        raise Unavailable(f"git or the commit {commit} is missing; a full clone of the repository has it") from error
+        raise NoHistory(f"git or the commit {commit} is missing; a full clone of the repository has it") from error
     print(f"   building {name}", flush=True)
     CACHE.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(dir=CACHE) as source:

@@ -87,7 +87,7 @@ final class Clients {
             NamingService.class.getMethod(method, String.class, String.class, List.class)
                     .invoke(client, service, group, instances);
         } catch (ReflectiveOperationException e) {
-            throw new NacosException(NacosException.CLIENT_ERROR, method, e);
+            throw new NacosException(NacosException.CLIENT_INVALID_PARAM, method, e);
         }
     }
 

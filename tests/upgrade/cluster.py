@@ -1,0 +1,184 @@
+"""Replaces the three members of a cluster while real clients and a writer of persistent data use it.
+
+A member may refuse requests while it is replaced. But every list that a member serves or pushes must contain all
+instances of the clients as healthy, and after each step every member must have exactly the acknowledged writes.
+"""
+
+import contextlib
+import itertools
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+import java
+from nodes import Failure, eventually, free_ports, start, temporary_nodes, that, wait_up
+
+# Each instance has a client of its own, which picks its member at random.
+CLIENT_PORTS = frozenset(range(1, 7))
+WRITTEN = "written"
+# Each mixture of releases lasts longer than the interval of beats.
+MIXED_S = 7
+# An instance whose client has not come back is removed within this time.
+AFTERWARDS_S = 35
+PAUSE_S = 0.1
+
+
+@contextlib.contextmanager
+def repeating(step):
+    """Repeats `step` in a thread during a `with` block. An exception of the step is raised at the end of the block."""
+    ended = threading.Event()
+
+    def repeat():
+        while not ended.wait(PAUSE_S):
+            step()
+
+    with ThreadPoolExecutor(1) as pool:
+        result = pool.submit(repeat)
+        try:
+            yield
+        finally:
+            ended.set()
+            result.result()
+
+
+def check_whole(hosts, source):
+    healthy = {host["port"] for host in hosts if host["healthy"]}
+    that(healthy == CLIENT_PORTS, f"{source} lacks the healthy instances {sorted(CLIENT_PORTS - healthy)}: {hosts}")
+
+
+class Watcher:
+    """A watcher asks one member for the lists of the clients' services."""
+
+    def __init__(self, node, services):
+        self.node = node
+        self.services = services
+        self.lists = 0
+
+    def look(self, may_refuse=True):
+        for service in self.services:
+            try:
+                hosts = self.node.hosts(service)
+            except Failure:
+                if may_refuse:
+                    return
+                raise
+            check_whole(hosts, f"the list of {service} on {self.node.home.name}")
+            self.lists += 1
+
+    def wait_whole(self):
+        eventually(lambda: self.look(may_refuse=False))
+
+
+class Writer:
+    """The writer registers and removes persistent instances through all members in turn."""
+
+    def __init__(self, nodes):
+        self.nodes = nodes
+        self.turns = itertools.cycle(nodes)
+        self.ports = itertools.count(1)
+        self.lock = threading.Lock()
+        self.registered = set()
+        # A request for each of these ports has failed, so it may or may not have taken effect.
+        self.uncertain = set()
+        self.acknowledged = 0
+        # Without a checker, no member connects to the instances.
+        settings = {"clusterName": "DEFAULT", "checkPort": 1, "useInstancePort4Check": False}
+        eventually(self.send, nodes[0], "POST", 0)
+        nodes[0].call("PUT", "ns/cluster", serviceName=WRITTEN, healthChecker={"type": "NONE"}, **settings)
+
+    def send(self, node, method, port):
+        node.call(method, "ns/instance", serviceName=WRITTEN, ip="127.0.0.1", port=port, ephemeral=False)
+        self.acknowledged += 1
+        if method == "POST":
+            self.registered.add(port)
+        else:
+            self.registered.remove(port)
+
+    def write(self):
+        with self.lock:
+            port = next(self.ports)
+            try:
+                self.send(next(self.turns), "POST", port)
+                if port % 4 == 0:
+                    self.send(next(self.turns), "DELETE", port)
+            except Failure:
+                self.uncertain.add(port)
+
+    def check(self):
+        """Checks that every member accepts a write and has all acknowledged ones."""
+        with self.lock:
+            for node in self.nodes:
+                eventually(self.send, node, "POST", next(self.ports))
+            for node in self.nodes:
+                eventually(self.check_list, node)
+
+    def check_list(self, node):
+        listed = {host["port"] for host in node.hosts(WRITTEN)} - self.uncertain
+        wanted = self.registered - self.uncertain
+        that(listed == wanted, f"{node.home.name} lacks {wanted - listed} and still has {listed - wanted}")
+
+
+def replace_one_by_one(nodes, program, writer):
+    for node in nodes:
+        # The member in the middle is killed, so that both ways to end are tested.
+        if node is nodes[1]:
+            node.kill()
+        else:
+            node.stop()
+        node.spawn(program)
+        wait_up(nodes)
+        time.sleep(MIXED_S)
+        writer.check()
+        print(f"   {node.home.name} is replaced")
+
+
+def replace_together(nodes, program, writer):
+    for node in nodes:
+        node.kill()
+    start(nodes, program)
+    writer.check()
+
+
+def upgrade(release, program):
+    java.require()
+    versions = {"http": java.HTTP_VERSION}
+    if release.has_grpc():
+        versions["grpc"] = java.GRPC_VERSION
+    replace = replace_one_by_one if release.works_beside_later_releases() else replace_together
+    old_program = release.program()
+    with temporary_nodes(free_ports(3), "") as nodes, contextlib.ExitStack() as stack:
+        start(nodes, old_program)
+        writer = Writer(nodes)
+        applications = [stack.enter_context(java.Clients(versions[service], nodes, service)) for service in versions]
+        for clients, port in itertools.product(applications, CLIENT_PORTS):
+            clients.ask(f"provider-{port}", "register", {"ip": "127.0.0.1", "port": port})
+        watchers = [Watcher(node, list(versions)) for node in nodes]
+        for watcher in watchers:
+            watcher.wait_whole()
+        for clients in applications:
+            clients.ask("consumer", "subscribe")
+
+        with contextlib.ExitStack() as load:
+            for step in (writer.write, *(watcher.look for watcher in watchers)):
+                load.enter_context(repeating(step))
+            time.sleep(MIXED_S)
+            replace(nodes, program, writer)
+            time.sleep(AFTERWARDS_S)
+            # Another restart shows that the new programs can read what they have stored since the upgrade.
+            replace_together(nodes, program, writer)
+        for watcher in watchers:
+            watcher.wait_whole()
+        for clients in applications:
+            check_subscriber(clients)
+        lists = sum(watcher.lists for watcher in watchers)
+        print(f"   {lists} whole lists, {writer.acknowledged} acknowledged writes, {len(writer.uncertain)} refused")
+
+
+def check_subscriber(clients):
+    """Checks that the subscriber has never received a short list, and that it still learns of changes."""
+    for hosts in list(clients.notified):
+        check_whole(hosts, f"the subscriber of {clients.service}")
+    port = max(CLIENT_PORTS) + 1
+    eventually(clients.ask, "latecomer", "register", {"ip": "127.0.0.1", "port": port})
+    reason = f"the subscriber of {clients.service} has not learned of a new instance"
+    eventually(lambda: that(any(host["port"] == port for hosts in clients.notified for host in hosts), reason))

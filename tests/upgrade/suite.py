@@ -1,0 +1,91 @@
+"""Upgrades running nodes of each release in tests/upgrade/releases to the current program.
+
+    single    A node is killed under a Java client 1.4.8, and the current program is started in its place.
+    cluster   Three members are replaced under Java clients and a writer of persistent data. They are replaced
+              one by one, except those of format level 1, which are replaced together.
+    large     A folder with many instances is opened, and time and memory are printed. It only runs if it is named.
+
+The earlier programs are built from the git history and kept in target/upgrade/. Without that history, the tests are
+skipped. If the variable UPGRADE_PROGRAMS names a folder with programs `nacre-COMMIT`, these are used instead.
+Without Java and Maven the tests are skipped too, but with CI=true that is a failure.
+"""
+
+import argparse
+import os
+import signal
+import subprocess
+import sys
+import time
+import traceback
+from collections import Counter
+from functools import partial
+from pathlib import Path
+
+import cluster
+import java
+import large
+from nodes import that
+from programs import ROOT, TARGET, NoHistory, releases
+
+
+def upgrade_single(release, program):
+    """Runs the client's story from tests/interop. It fails if a list is short or the client registers again."""
+    java.require()
+    command = ["bash", ROOT / "tests/interop/run", "--server-bin", program, f"java-{java.HTTP_VERSION}"]
+    variables = {**os.environ, "INTEROP_FIRST_SERVER_BIN": str(release.program())}
+    story = subprocess.run(command, env=variables, stdout=subprocess.PIPE, text=True, check=False)
+    for line in story.stdout.splitlines():
+        if not line.startswith("PASS "):
+            print(f"   {line}")
+    that(story.returncode == 0, "the story of the client has failed")
+
+
+def outcome(test, release, program):
+    """Runs one test and returns PASS, FAIL or SKIP."""
+    try:
+        test(release, program)
+    except NoHistory as error:
+        print(f"   {error}")
+        return "SKIP"
+    except java.NoJava as error:
+        print(f"   {error}")
+        return "FAIL" if os.environ.get("CI") == "true" else "SKIP"
+    except Exception:
+        traceback.print_exc()
+        return "FAIL"
+    return "PASS"
+
+
+def main():
+    parser = argparse.ArgumentParser(
+        "tests/upgrade/run", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
+    parser.add_argument("--server-bin", type=Path, default=TARGET / "debug/nacre", help="the current program")
+    parser.add_argument("--release", choices=[release.commit for release in releases()], help="test only this release")
+    parser.add_argument("--instances", type=int, default=1_000_000, help="for `large` (default: %(default)s)")
+    parser.add_argument("tests", nargs="*", default=["single", "cluster"], metavar="TEST")
+    flags = parser.parse_args()
+    tests = {"single": upgrade_single, "cluster": cluster.upgrade, "large": partial(large.upgrade, flags.instances)}
+    if not set(flags.tests) <= set(tests):
+        parser.error(f"the tests are {', '.join(tests)}")
+    if not flags.server_bin.is_file():
+        parser.error(f"there is no program at {flags.server_bin}; `cargo build` makes one")
+    # SIGTERM raises an exception like Ctrl-C, so that nodes and clients are killed on the way out.
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+
+    counts = Counter()
+    for release in releases():
+        if flags.release not in (None, release.commit):
+            continue
+        for name in flags.tests:
+            began = time.monotonic()
+            result = outcome(tests[name], release, flags.server_bin.resolve())
+            print(f"{result} {name} from {release.commit} ({time.monotonic() - began:.0f} s)")
+            counts[result] += 1
+    skipped = f", {counts['SKIP']} skipped" if counts["SKIP"] else ""
+    print(f"{counts['PASS']} passed, {counts['FAIL']} failed{skipped}")
+    return 1 if counts["FAIL"] else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
