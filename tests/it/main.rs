@@ -43,4 +43,5 @@ mod sync;
 mod systemd;
 mod tls;
 mod tools;
+mod upgrade;
 mod wait;

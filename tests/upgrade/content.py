@@ -1,8 +1,8 @@
 """Fills a node with every kind of data, and lists the requests that read these data again.
 
 All data exist twice, in two namespaces. So each kind can lie both before and after a compaction, and a member can both
-have and miss it. Nothing here changes by itself: ephemeral instances have very long timeouts, and the only instance
-that is checked actively is unhealthy and has a closed port.
+have and miss it. Nothing here changes by itself: ephemeral instances have very long timeouts, and health checks are
+switched off in the end.
 """
 
 from functools import partial
@@ -15,7 +15,11 @@ USER_PASSWORD = "second-password-of-a-user"
 ODD_TEXT = 'Grüße, 你好 🦪 & a=b "c" {d}\\\n'
 DAY_MS = "86400000"
 LASTING = {"preserved.heart.beat.timeout": DAY_MS, "preserved.ip.delete.timeout": DAY_MS}
-BRIEF = {"preserved.heart.beat.interval": "100", "preserved.heart.beat.timeout": "200", "preserved.ip.delete.timeout": "300"}
+BRIEF = {
+    "preserved.heart.beat.interval": "100",
+    "preserved.heart.beat.timeout": "200",
+    "preserved.ip.delete.timeout": "300",
+}
 
 EPHEMERAL = "DEFAULT_GROUP@@orders"
 PERSISTENT = "ODD_GROUP@@providers:stock.Api:1.0"
@@ -37,7 +41,6 @@ SWITCHES = {
     "defaultCacheMillis": "4321",
     "masters": "127.0.0.1:1,127.0.0.1:2",
     "distro": "true",
-    "check": "true",
     "pushEnabled": "true",
     "serviceStatusSynchronizationPeriodMillis": "6000",
     "serverStatusSynchronizationPeriodMillis": "16000",
@@ -99,6 +102,22 @@ def let_an_instance_expire(node):
     eventually(lambda: that(all(host["port"] != 20 for host in node.hosts(EPHEMERAL)), "the instance does not expire"))
 
 
+def stop_health_checks(node):
+    """Instances of gRPC clients ignore the timeouts in their metadata, so they would expire during a slow test."""
+    node.call("PUT", "ns/operator/switches", entry="check", value=False)
+
+
+def set_health(nodes):
+    """Raft doesn't replicate health, so a member can't catch up on it. This waits until all members have it."""
+
+    def check(node):
+        that(any(host["port"] == 7 and not host["healthy"] for host in node.hosts(PERSISTENT)), "it is still healthy")
+
+    instance_calls(nodes[0], EARLY, PERSISTENT)("PUT", "ns/health/instance", port=7, healthy=False)
+    for node in nodes:
+        eventually(check, node)
+
+
 def subscribe(node, namespace):
     # A subscription lasts as long as its client may cache a list.
     node.call("PUT", "ns/operator/switches", entry="pushCacheMillis", value=DAY_MS)
@@ -138,7 +157,6 @@ def create_agreed(node, namespace):
 def change_agreed(node, namespace):
     change_instances(node, namespace, PERSISTENT)
     call = instance_calls(node, namespace, PERSISTENT)
-    call("PUT", "ns/health/instance", port=7, healthy=False)
     call("PUT", "ns/service", protectThreshold=0.125, selector={"type": "none"}, metadata={"changed": "yes"})
     call("DELETE", "ns/service", serviceName=DELETED)
     changed, gone = f"{namespace}-changed", f"{namespace}-gone"

@@ -39,8 +39,9 @@ nacos.core.auth.default.token.expire.seconds={10 * 365 * 24 * 3600}
 nacos.naming.empty-service.auto-clean=false
 """
 # A single node generates the key of its tokens, but members must share one.
+SHARED_KEY = base64.b64encode(b"This key only signs tokens in tests of upgrades.").decode()
 CLUSTER_PROPERTIES = f"""{PROPERTIES}\
-nacos.core.auth.default.token.secret.key={base64.b64encode(b"This key only signs tokens in tests of upgrades.").decode()}
+nacos.core.auth.default.token.secret.key={SHARED_KEY}
 nacos.core.auth.server.identity.key=upgrade-test
 nacos.core.auth.server.identity.value=members-of-the-upgrade-test
 """
@@ -71,7 +72,9 @@ def fill(release, nodes, stack):
         subprocess.run([release.program(), "store", "compact", first.data], check=True)
         start(nodes, release.program())
     content.create_instances(first, LATE, EPHEMERAL)
+    content.set_health(nodes)
     content.let_an_instance_expire(first)
+    content.stop_health_checks(first)
     if release.has_grpc():
         clients = java.Clients(java.GRPC_VERSION, [first], content.CONNECTED, content.ADMIN_PASSWORD)
         content.connect(stack.enter_context(clients))

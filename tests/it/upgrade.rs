@@ -1,0 +1,333 @@
+//! Opens data folders and backups that the real programs of earlier releases have written.
+//!
+//! `tests/upgrade/make_data.py` makes the archives and describes their content. Each contains the answers that the old
+//! program gave before it ended, and the current program must give the same ones.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::net::Ipv4Addr;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+
+use serde::Deserialize;
+use serde_json::Value;
+use tempfile::TempDir;
+
+use crate::client::form;
+use crate::cluster::trio::{Trio, healthy};
+use crate::server::Server;
+use crate::wait::wait_until;
+
+const LIMIT: Duration = Duration::from_secs(60);
+const ARCHIVES: [&str; 3] = ["stopped", "killed", "cluster"];
+/// This is the highest value of `nacre.restore.max-downtime-ms`. The archives can become older than that.
+const YEAR_MS: u64 = 365 * 24 * 3_600_000;
+/// These fields of an answer depend on the time of the request.
+const CHANGING_FIELDS: [&str; 3] = ["lastRefTime", "lastBeat", "checksum"];
+/// These arrays of an answer have no defined order.
+const UNORDERED_FIELDS: [&str; 5] = ["hosts", "list", "clusters", "doms", "subscribers"];
+
+/// The content of expected.json.
+#[derive(Deserialize)]
+struct Expected {
+    token: String,
+    /// Passwords by user name.
+    logins: BTreeMap<String, String>,
+    /// Answers by request. All members must give them.
+    answers: BTreeMap<String, Value>,
+    /// Answers by request. Only the first node has subscribers.
+    subscribers: BTreeMap<String, Value>,
+}
+
+/// An unpacked archive of one release.
+struct Archive {
+    level: u32,
+    folder: TempDir,
+    expected: Expected,
+}
+
+/// Unpacks the archive with this name for each release.
+fn archives(name: &str) -> impl Iterator<Item = Archive> {
+    let releases = include_str!("../upgrade/releases").lines().filter(|line| !line.starts_with('#'));
+    releases.map(move |line| {
+        let (commit, level) = line.split_once(' ').expect("a commit and a level");
+        let file = format!("{}/tests/upgrade/data/{commit}/{name}.tar.gz", env!("CARGO_MANIFEST_DIR"));
+        println!("opening {file}");
+        let folder = tempfile::tempdir().expect("a temporary folder");
+        run(Command::new("tar").args(["-xzf", &file, "-C"]).arg(folder.path()));
+        let expected = fs::read(folder.path().join("expected.json")).expect("the recorded answers");
+        Archive { level: level.parse().expect("a level"), folder, expected: serde_json::from_slice(&expected).unwrap() }
+    })
+}
+
+impl Archive {
+    fn path(&self, name: &str) -> PathBuf {
+        self.folder.path().join(name)
+    }
+
+    fn data(&self, number: usize) -> PathBuf {
+        self.path(&format!("node{number}"))
+    }
+
+    fn properties(&self, max_downtime_ms: u64) -> String {
+        let recorded = fs::read_to_string(self.path("application.properties")).expect("the recorded settings");
+        format!("{recorded}nacre.restore.max-downtime-ms={max_downtime_ms}\n")
+    }
+
+    fn copy_data(&self, number: usize, home: &Path) {
+        run(Command::new("cp").arg("-R").arg(self.data(number)).arg(home.join("data")));
+    }
+
+    /// Starts a single node whose home folder was prepared by `fill`.
+    fn start(&self, max_downtime_ms: u64, fill: impl FnOnce(&Path)) -> Server {
+        let mut server = Server::stopped(&[], fill);
+        server.configure(&self.properties(max_downtime_ms));
+        server.restart();
+        server
+    }
+
+    /// Checks the report of the first start. Returns the subscribers that the first node must have from now on.
+    ///
+    /// After a long downtime, a node drops its subscriptions and waits for beats. This function then sends the beats.
+    fn resume(&self, server: &Server, token: &str) -> BTreeMap<String, Value> {
+        let report = get(server, token, "/nacos/v1/ns/operator/restore").unwrap();
+        assert!(report["damage"].is_null() && report["skipped_rows"] == 0 && report["created"] == false, "{report}");
+        if report["unhealthy_until_beat"] == 0 {
+            return self.expected.subscribers.clone();
+        }
+        for (target, answer) in &self.expected.answers {
+            let (_, query) = target.split_once('?').expect("a query");
+            let service: Vec<_> = query.split('&').filter(|pair| !pair.starts_with("clusterName=")).collect();
+            let hosts = ["hosts", "list"].into_iter().filter_map(|field| answer[field].as_array()).flatten();
+            for host in hosts.filter(|host| host["ephemeral"] == true) {
+                let place = form(&["ip", "clusterName"].map(|field| (field, host[field].as_str().unwrap())));
+                let beat = format!("/nacos/v1/ns/instance/beat?{}&{place}&port={}", service.join("&"), host["port"]);
+                send(server, token, "PUT", &beat).unwrap();
+            }
+        }
+        wait_until(LIMIT, "the beats take effect", || compare(server, token, &self.expected.answers));
+        BTreeMap::new()
+    }
+
+    /// Logs in with every recorded password, and returns the new token of the administrator.
+    fn log_in(&self, server: &Server) -> String {
+        let mut answers = BTreeMap::new();
+        for (user, password) in &self.expected.logins {
+            let target = format!("/nacos/v1/auth/login?{}", form(&[("username", user), ("password", password)]));
+            let answer = server.client().send("POST", &target, &[], None).expect("an answer");
+            assert_eq!(answer.status, 200, "{user}: {}", answer.text());
+            answers.insert(user.as_str(), serde_json::from_slice::<Value>(&answer.body).expect("JSON"));
+        }
+        answers["nacos"]["accessToken"].as_str().expect("a token").to_owned()
+    }
+
+    /// The files of level 1 are the way back to the old program, so a node must keep them as they are.
+    fn assert_old_files_stay(&self, number: usize, server: &Server) {
+        if self.level > 1 {
+            return;
+        }
+        let now = files(&server.home().join("data/format-1"));
+        // A lock file only holds the ID of the process that uses the folder.
+        for (name, bytes) in files(&self.data(number)).iter().filter(|(name, _)| !name.ends_with("lock")) {
+            assert!(now.get(name) == Some(bytes), "{} was changed or removed", name.display());
+        }
+    }
+
+    fn assert_imports_whole(&self, backup: &Path) {
+        let server = self.start(YEAR_MS, |home| {
+            run(store("import", &home.join("data")).arg(backup));
+        });
+        // A backup doesn't contain the generated key, so the old token isn't valid.
+        let token = self.log_in(&server);
+        let subscribers = self.resume(&server, &token);
+        compare(&server, &token, &self.expected.answers).unwrap();
+        compare(&server, &token, &subscribers).unwrap();
+    }
+}
+
+/// Runs a command that must succeed, and returns its output.
+fn run(command: &mut Command) -> String {
+    let output = command.output().expect("the program starts");
+    assert!(output.status.success(), "{command:?}: {output:?}");
+    String::from_utf8_lossy(&output.stdout).into_owned()
+}
+
+fn store(tool: &str, data: &Path) -> Command {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_nacre"));
+    command.args(["store", tool]).arg(data);
+    command
+}
+
+/// Returns the content of all files below a folder, by their relative paths.
+fn files(root: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    let mut found = BTreeMap::new();
+    let mut pending = vec![root.to_owned()];
+    while let Some(path) = pending.pop() {
+        if path.is_dir() {
+            pending.extend(fs::read_dir(&path).unwrap().map(|entry| entry.unwrap().path()));
+        } else {
+            found.insert(path.strip_prefix(root).unwrap().to_owned(), fs::read(&path).unwrap());
+        }
+    }
+    found
+}
+
+fn send(server: &Server, token: &str, method: &str, target: &str) -> Result<String, String> {
+    let headers = [
+        ("Authorization".to_owned(), format!("Bearer {token}")),
+        ("User-Agent".to_owned(), "Nacos-Java-Client:v1.4.8".to_owned()),
+    ];
+    let answer = server.client().send(method, target, &headers, None).map_err(|error| format!("{target}: {error}"))?;
+    if answer.status == 200 { Ok(answer.text()) } else { Err(format!("{target}: {} {}", answer.status, answer.text())) }
+}
+
+fn get(server: &Server, token: &str, target: &str) -> Result<Value, String> {
+    send(server, token, "GET", target).map(|text| serde_json::from_str(&text).expect("JSON"))
+}
+
+/// Removes all that may differ between two right answers.
+fn normalize(value: &mut Value) {
+    if let Value::Array(items) = value {
+        items.iter_mut().for_each(normalize);
+    } else if let Value::Object(fields) = value {
+        fields.retain(|name, _| !CHANGING_FIELDS.contains(&name.as_str()));
+        fields.values_mut().for_each(normalize);
+        for name in UNORDERED_FIELDS {
+            if let Some(Value::Array(items)) = fields.get_mut(name) {
+                items.sort_by_cached_key(Value::to_string);
+            }
+        }
+    }
+}
+
+/// Repeats the recorded requests. The error describes the first answer that differs.
+fn compare(server: &Server, token: &str, recorded: &BTreeMap<String, Value>) -> Result<(), String> {
+    for (target, wanted) in recorded {
+        let [wanted, seen] = [wanted.clone(), get(server, token, target)?].map(|mut answer| {
+            normalize(&mut answer);
+            answer.to_string()
+        });
+        if seen != wanted {
+            let same = wanted.chars().zip(seen.chars()).take_while(|(left, right)| left == right).count();
+            let excerpt = |text: &str| text.chars().skip(same.saturating_sub(150)).take(400).collect::<String>();
+            return Err(format!("{}{target} has `{}`, not `{}`", server.address(), excerpt(&seen), excerpt(&wanted)));
+        }
+    }
+    Ok(())
+}
+
+/// Registers a persistent instance that changes no recorded answer. Returns the request that finds it.
+fn write_new(server: &Server, token: &str, port: usize) -> String {
+    let target =
+        format!("/nacos/v1/ns/instance?namespaceId=new&serviceName=new&ip=127.0.0.1&port={port}&ephemeral=false");
+    wait_until(LIMIT, "a persistent write", || send(server, token, "POST", &target).map(drop));
+    target
+}
+
+fn assert_single_node_opens_whole(name: &str, max_downtime_ms: u64) {
+    for archive in archives(name) {
+        let Expected { token, answers, .. } = &archive.expected;
+        let mut server = archive.start(max_downtime_ms, |home| archive.copy_data(0, home));
+        let subscribers = archive.resume(&server, token);
+        compare(&server, token, answers).unwrap();
+        compare(&server, token, &subscribers).unwrap();
+        let written = write_new(&server, token, 1);
+
+        server.kill9();
+        server.configure(&archive.properties(YEAR_MS));
+        server.restart();
+        compare(&server, token, answers).unwrap();
+        compare(&server, token, &subscribers).unwrap();
+        get(&server, token, &written).unwrap();
+        archive.log_in(&server);
+        assert!(server.term().success());
+        archive.assert_old_files_stay(0, &server);
+    }
+}
+
+#[test]
+fn the_folder_of_a_stopped_node_opens_whole() {
+    assert_single_node_opens_whole("stopped", YEAR_MS);
+}
+
+#[test]
+fn the_folder_of_a_killed_node_opens_whole() {
+    assert_single_node_opens_whole("killed", YEAR_MS);
+}
+
+#[test]
+fn after_a_long_downtime_the_old_instances_only_need_a_beat() {
+    assert_single_node_opens_whole("stopped", 0);
+}
+
+/// Starts all members. `Trio::start_again` would ask for a list without a token.
+fn start_all(trio: &mut Trio) {
+    trio.servers.iter_mut().for_each(Server::spawn);
+    for server in &mut trio.servers {
+        server.wait_ready().unwrap();
+        wait_until(LIMIT, "all three are up", || match healthy(server.address()) {
+            Some(members) if members.len() == 3 => Ok(()),
+            other => Err(format!("{other:?}")),
+        });
+    }
+}
+
+/// The members get new ports here. `tests/upgrade/run` upgrades members that keep their addresses.
+#[test]
+fn the_folders_of_a_killed_cluster_open_whole_although_one_member_is_behind() {
+    for archive in archives("cluster") {
+        let Expected { token, answers, .. } = &archive.expected;
+        let mut trio = Trio::stopped(&archive.properties(YEAR_MS), |_, _| Ipv4Addr::LOCALHOST);
+        // The member that is behind gets the first address, so that it would win where the address decides.
+        let numbers = [2, 1, 0];
+        for (server, number) in trio.servers.iter().zip(numbers) {
+            archive.copy_data(number, &server.home());
+        }
+        start_all(&mut trio);
+        let [_, _, subscribers] = trio.servers.each_ref().map(|server| archive.resume(server, token));
+        let mut written = Vec::new();
+        for round in 0..2 {
+            if round > 0 {
+                start_all(&mut trio);
+            }
+            for server in &trio.servers {
+                written.push(write_new(server, token, written.len() + 1));
+            }
+            for server in &trio.servers {
+                wait_until(LIMIT, "the member has all data", || {
+                    written.iter().try_for_each(|target| get(server, token, target).map(drop))?;
+                    compare(server, token, answers)
+                });
+                archive.log_in(server);
+            }
+            compare(&trio.servers[2], token, &subscribers).unwrap();
+            trio.kill9(&[0, 1, 2]);
+        }
+        for (server, number) in trio.servers.iter().zip(numbers) {
+            archive.assert_old_files_stay(number, server);
+        }
+    }
+}
+
+#[test]
+fn the_store_tools_read_every_folder_without_changing_it() {
+    for archive in ARCHIVES.into_iter().flat_map(archives) {
+        for data in (0..3).map(|number| archive.data(number)).filter(|data| data.exists()) {
+            let before = files(&data);
+            run(&mut store("verify", &data));
+            let summary = run(&mut store("inspect", &data));
+            assert!(summary.contains("instance"), "{summary}");
+            run(store("export", &data).arg(data.with_extension("jsonl")));
+            assert!(files(&data) == before, "the tools have changed {}", data.display());
+        }
+        archive.assert_imports_whole(&archive.path("node0.jsonl"));
+    }
+}
+
+#[test]
+fn every_backup_imports_whole() {
+    for archive in ARCHIVES.into_iter().flat_map(archives) {
+        archive.assert_imports_whole(&archive.path("backup.jsonl"));
+    }
+}
