@@ -98,6 +98,7 @@
 //! - An instance never expires because of a time during which this process didn't run. It doesn't expire either while
 //!   another node within reach receives its beats or is connected to its client.
 //! - An older change never replaces a later one. No instance is removed merely because another node doesn't mention it.
+//! - Data of every earlier release are read. Data of a later one stop the start and stay untouched (`model::format`).
 //! - Damaged data are always reported and never deleted.
 //!
 //! The test `tests/tidy.rs` checks which module may import which, and limits the size of files and functions.

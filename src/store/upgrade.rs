@@ -182,6 +182,11 @@ fn swap(dir: &Path) -> io::Result<PathBuf> {
 
 /// Renames a file or folder and waits for the disk, so that the steps keep their order after a power cut.
 fn move_durably(from: &Path, to: &Path) -> io::Result<()> {
+    #[cfg(test)]
+    tests::count_move()?;
     fs::rename(from, to)?;
     [to, from].into_iter().filter_map(Path::parent).try_for_each(sync_dir)
 }
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,78 @@
+//! Interrupts and disturbs the conversion of a member's folder that the program of format 1 has written.
+
+use std::cell::Cell;
+use std::process::Command;
+
+use super::*;
+use crate::store::ledger::{self, Content};
+use crate::store::tools::{self, Job};
+
+thread_local! {
+    /// How many more files the conversion may move before it is interrupted.
+    static MOVES_LEFT: Cell<usize> = const { Cell::new(usize::MAX) };
+}
+
+pub(super) fn count_move() -> io::Result<()> {
+    MOVES_LEFT.set(MOVES_LEFT.get().checked_sub(1).ok_or_else(|| io::Error::other("interrupted as asked"))?);
+    Ok(())
+}
+
+fn old_member() -> tempfile::TempDir {
+    let dir = tempfile::tempdir().unwrap();
+    let archive = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/upgrade/data/e449886/cluster.tar.gz");
+    let arguments = ["-xzf", archive, "--strip-components=2", "./node0"];
+    assert!(Command::new("tar").args(arguments).current_dir(&dir).status().unwrap().success());
+    dir
+}
+
+/// Returns the rows in `dir` as the lines of an export.
+fn rows(dir: &Path) -> Vec<String> {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    tools::export(&Job { dir: dir.to_owned(), progress: &|_, _, _| {} }, Some(file.path()), true).unwrap();
+    fs::read_to_string(&file).unwrap().lines().filter(|line| line.starts_with("{\"kind")).map(str::to_owned).collect()
+}
+
+fn raft_log(dir: &Path) -> Content {
+    ledger::peek(&dir.join(raft::FOLDER)).unwrap()
+}
+
+#[test]
+fn an_interruption_at_any_step_loses_nothing() {
+    let whole = old_member();
+    let expected = rows(whole.path());
+    run(whole.path(), &|_| {}).unwrap();
+    assert!(expected.len() > 10 && !raft_log(whole.path()).entries.is_empty());
+    for moves in 0.. {
+        let folder = old_member();
+        let dir = folder.path();
+        MOVES_LEFT.set(moves);
+        let first = run(dir, &|_| {});
+        MOVES_LEFT.set(usize::MAX);
+        assert_eq!(run(dir, &|_| {}), Ok(Vec::new()), "after {moves} moves");
+        assert!(rows(dir) == expected && rows(&dir.join(KEPT)) == expected, "after {moves} moves");
+        assert!(raft_log(dir) == raft_log(whole.path()), "after {moves} moves");
+        assert!(!format1::is_in(dir) && !dir.join(WORK).exists());
+        if first.is_ok() {
+            assert!(moves > 5);
+            break;
+        }
+    }
+}
+
+#[test]
+fn a_store_without_its_sidecar_is_converted_and_reported() {
+    let dir = old_member();
+    let mut expected = rows(dir.path());
+    expected.retain(|row| !row.contains("\"kind\":\"agreed\""));
+    fs::remove_file(dir.path().join(SIDECAR)).unwrap();
+    assert!(run(dir.path(), &|_| {}).unwrap().concat().contains("the sidecar"));
+    assert!(rows(dir.path()) == expected);
+}
+
+#[test]
+fn a_folder_in_use_is_not_converted() {
+    let dir = old_member();
+    let _lock = Lock::take(dir.path()).unwrap();
+    assert!(run(dir.path(), &|_| {}).unwrap_err().message().contains("in use"));
+    assert!(format1::is_in(dir.path()) && !dir.path().join(WORK).exists());
+}
