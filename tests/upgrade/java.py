@@ -9,7 +9,7 @@ import threading
 from pathlib import Path
 
 from nodes import LIMIT_S, that
-from programs import CACHE, ROOT
+from programs import ROOT
 
 HTTP_VERSION = "1.4.8"
 GRPC_VERSION = "2.5.1"
@@ -27,7 +27,8 @@ def require():
 
 def class_path(version):
     """Builds the program for this version of the client, and returns its class path."""
-    folder = CACHE / f"java-{version}"
+    # The builds in this folder share a lock, so that only one Maven runs at a time.
+    folder = ROOT / f"target/interop/upgrade-java-{version}"
     folder.mkdir(parents=True, exist_ok=True)
     subprocess.run(["bash", STORY, version, "build", folder], check=True)
     return f"{folder}/classes:{(folder / 'classpath').read_text()}"

@@ -47,7 +47,7 @@ def target(path, **parameters):
 def free_ports(count):
     """Returns ports below those that the system gives to connections, so none is taken while its node is down."""
     found = []
-    for port in random.sample(range(20_000, 20_000 + GRPC_OFFSET), 100):
+    for port in random.sample(range(18_000, 18_000 + GRPC_OFFSET), 100):
         with socket.socket() as for_http, socket.socket() as for_grpc, contextlib.suppress(OSError):
             for_http.bind(("127.0.0.1", port))
             for_grpc.bind(("127.0.0.1", port + GRPC_OFFSET))

@@ -6,6 +6,7 @@ If the variable UPGRADE_PROGRAMS names a folder, the programs `nacre-COMMIT` in 
 import os
 import subprocess
 import tempfile
+import threading
 from pathlib import Path
 from typing import NamedTuple
 
@@ -13,6 +14,7 @@ HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
 TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
 CACHE = TARGET / "upgrade"
+BUILDING = threading.Lock()
 
 
 class NoHistory(Exception):
@@ -34,8 +36,9 @@ class Release(NamedTuple):
         name = f"nacre-{self.commit}"
         if folder := os.environ.get("UPGRADE_PROGRAMS"):
             return Path(folder, name).resolve(strict=True)
-        if not (CACHE / name).exists():
-            build(self.commit, name)
+        with BUILDING:
+            if not (CACHE / name).exists():
+                build(self.commit, name)
         return CACHE / name
 
 

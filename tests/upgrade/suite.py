@@ -12,12 +12,12 @@ Without Java and Maven the tests are skipped too, but with CI=true that is a fai
 
 import argparse
 import os
-import signal
 import subprocess
 import sys
 import time
 import traceback
 from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
 
@@ -56,6 +56,13 @@ def outcome(test, release, program):
     return "PASS"
 
 
+def report(tests, release, program, name):
+    began = time.monotonic()
+    result = outcome(tests[name], release, program)
+    print(f"{result} {name} from {release.commit} ({time.monotonic() - began:.0f} s)")
+    return result
+
+
 def main():
     parser = argparse.ArgumentParser(
         "tests/upgrade/run", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
@@ -70,18 +77,18 @@ def main():
         parser.error(f"the tests are {', '.join(tests)}")
     if not flags.server_bin.is_file():
         parser.error(f"there is no program at {flags.server_bin}; `cargo build` makes one")
-    # SIGTERM raises an exception like Ctrl-C, so that nodes and clients are killed on the way out.
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
 
+    sys.stdout.reconfigure(line_buffering=True)
     counts = Counter()
     for release in releases():
         if flags.release not in (None, release.commit):
             continue
-        for name in flags.tests:
-            began = time.monotonic()
-            result = outcome(tests[name], release, flags.server_bin.resolve())
-            print(f"{result} {name} from {release.commit} ({time.monotonic() - began:.0f} s)")
-            counts[result] += 1
+        run = partial(report, tests, release, flags.server_bin.resolve())
+        # These tests wait most of the time, so they run side by side. The measurement needs the machine for itself.
+        with ThreadPoolExecutor() as pool:
+            counts.update(pool.map(run, set(flags.tests) - {"large"}))
+        if "large" in flags.tests:
+            counts[run("large")] += 1
     skipped = f", {counts['SKIP']} skipped" if counts["SKIP"] else ""
     print(f"{counts['PASS']} passed, {counts['FAIL']} failed{skipped}")
     return 1 if counts["FAIL"] else 0
