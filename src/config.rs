@@ -43,7 +43,7 @@ pub use keys::{Key, keys};
 pub use log::{LogFileSettings, LogFormat, LogLimits, LogSettings};
 pub use members::{Member, parse as parse_members, read_file as read_members};
 pub use metrics::MetricsSettings;
-use settings::ServerProperties;
+use settings::{CheckSettings, ServerProperties};
 pub use settings::{
     CommitLimits, Durability, GrpcPort, HttpLimits, NamingSettings, OnFailure, RaftSettings, RestoreSettings,
     StoreSettings,
@@ -144,6 +144,7 @@ impl Config {
         }
         let metrics = MetricsSettings::read(&mut sources)?;
         metrics.check_bind(&sources, bind, port)?;
+        CheckSettings::read(&mut sources)?;
         let has_peers = members.iter().any(|member| !member.is_own(ip.as_deref(), bind, port));
         Ok(Self {
             data_dir: data_dir(&sources, &home, &server.data_dir)?,
@@ -198,6 +199,12 @@ impl Config {
     /// a DNS lookup. So it doesn't recognize every name of the node.
     pub fn is_own(&self, member: &Member) -> bool {
         member.is_own(self.ip.as_deref(), self.bind, self.port)
+    }
+
+    /// Returns the settings of the health checks. They are not a field, because a new field would break programs that
+    /// build a `Config` themselves. [`Config::load`] has already refused wrong values.
+    pub(crate) fn checks(&self) -> Result<CheckSettings> {
+        CheckSettings::read(&mut Sources::of(&self.settings))
     }
 
     /// Returns the path of the folder `conf`, which contains the configuration files of this node.

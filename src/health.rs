@@ -33,6 +33,7 @@ use crate::model::settings::Switches;
 use crate::registry::{Before, Change, Registry, Service, Slot};
 use checks::Checks;
 use checks::params::{CheckParams, SharedParams};
+use checks::reach::Reach;
 use counters::HealthCounters;
 use expiry::{Expirations, Expiry};
 use sweep::Sweep;
@@ -140,11 +141,30 @@ impl Health {
         inbox: Inbox,
         options: Options,
     ) -> Result<Self> {
+        Self::start_within(Reach::default(), registry, commit, clock, inbox, options)
+    }
+
+    /// Works like [`Health::start`], but only checks the persistent instances that `reach` allows.
+    pub(crate) fn start_within(
+        reach: Reach,
+        registry: Arc<Registry>,
+        commit: Commit,
+        clock: AwakeClock,
+        inbox: Inbox,
+        options: Options,
+    ) -> Result<Self> {
         let check_params = SharedParams::default();
         let counters = Arc::<HealthCounters>::default();
         let (counted, is_owner) = (counters.clone(), options.is_owner.clone());
-        let checks =
-            Checks::start(commit.clone(), clock.clone(), inbox.clone(), check_params.clone(), counted, is_owner)?;
+        let checks = Checks::start_within(
+            reach,
+            commit.clone(),
+            clock.clone(),
+            inbox.clone(),
+            check_params.clone(),
+            counted,
+            is_owner,
+        )?;
         let stop = Arc::new(AtomicBool::new(false));
         let mut health_loop = HealthLoop {
             expiry: Expiry::new(

@@ -46,6 +46,7 @@ use crate::config::{self, Config, Flags};
 use crate::consensus::Consensus;
 pub use crate::consensus::{check_format, go_on_alone};
 use crate::error::{Error, Result};
+use crate::health::checks::reach::Reach;
 use crate::health::{self, AskPeers, Health, Inbox, IsOwner};
 use crate::http::actuator::{Actuator, Collect, MetricsServer};
 use crate::http::call::App;
@@ -75,7 +76,7 @@ use reload::Reload;
 /// single line.
 pub fn run(mut config: Config, flags: Flags) -> Result<()> {
     let (watch, started_ms) = (ProcessMeter::start(), restore::wall_now_ms());
-    let runtime = runtime()?;
+    let (runtime, reach) = (runtime()?, check_reach(&config)?);
     let hangups = signals::hangups(&runtime)?;
     let sockets = Sockets::bind(&config)?;
     let port = listener::port(&sockets.http).unwrap_or(config.port);
@@ -98,7 +99,7 @@ pub fn run(mut config: Config, flags: Flags) -> Result<()> {
     let console = Arc::new(Console::new(restart, events, store_stats, &config));
     let auth = accounts::auth(&config)?;
     let health_options = health_options(&config, cluster::is_owner(members.clone(), registry.clone()), &notes);
-    let health = Health::start(registry.clone(), commit.clone(), clock.clone(), inbox, health_options)?;
+    let health = Health::start_within(reach, registry.clone(), commit.clone(), clock.clone(), inbox, health_options)?;
     let shared = SharedState { registry, members, commit, clock };
     let (cluster, driver) = cluster::start(&config, &shared, notes, &report, &runtime)?.unzip();
     let group = runtime.block_on(consensus::start(&config, &shared, &report, cluster.as_ref()))?;
@@ -380,6 +381,12 @@ fn commit_options(config: &Config, members: &Members) -> commit::Options {
             config::OnFailure::Memory => commit::OnFailure::Memory,
         },
     }
+}
+
+/// Returns the hosts that health checks may contact.
+fn check_reach(config: &Config) -> Result<Reach> {
+    let checks = config.checks()?;
+    Ok(Reach { networks: checks.networks, allows_names: checks.allows_names })
 }
 
 fn health_options(config: &Config, is_owner: IsOwner, notes: &PendingChanges) -> health::Options {

@@ -31,6 +31,8 @@ impl Server {
         let log = log.map_err(|error| format!("no file for the output: {error}"))?;
         let mut command = command(Path::new(env!("CARGO_BIN_EXE_nacre")));
         command.env("MANAGEMENT_ENDPOINTS_WEB_EXPOSURE_INCLUDE", "prometheus").env("NACRE_GRPC_PORT", "off");
+        // The instances have made-up addresses, and no packet may leave this machine.
+        command.env("NACRE_HEALTH_ALLOW_NETWORKS", "127.0.0.0/8,::1");
         command.args(["--bind", "127.0.0.1", "--ip", "127.0.0.1", "--port", &self.address.port().to_string()]);
         command.arg("--home").arg(&self.home).current_dir(&self.home);
         command.stdout(log.try_clone().map_err(|error| error.to_string())?).stderr(log);

@@ -172,7 +172,8 @@ mod tests {
 
     #[tokio::test]
     async fn the_last_addresses_stay_when_a_name_is_not_found() {
-        let host = Host::new("nowhere.invalid");
+        // The resolver refuses a name with two dots in a row without asking a name server.
+        let host = Host::new("nowhere..invalid");
         let ip: IpAddr = [10, 0, 0, 3].into();
         host.move_to(ip);
         host.look_up().await;

@@ -9,7 +9,8 @@ use super::cluster::{AddressServer, ClusterSettings, MemberProperties};
 use super::log::LogProperties;
 use super::metrics::MetricsSettings;
 use super::settings::{
-    CommitLimits, HttpLimits, NamingSettings, RaftSettings, RestoreSettings, ServerProperties, StoreSettings,
+    CheckSettings, CommitLimits, HttpLimits, NamingSettings, RaftSettings, RestoreSettings, ServerProperties,
+    StoreSettings,
 };
 use super::tls::TlsProperties;
 
@@ -51,6 +52,7 @@ pub fn keys() -> impl Iterator<Item = &'static Key> {
         MemberProperties::KEYS,
         AddressServer::KEYS,
         MetricsSettings::KEYS,
+        CheckSettings::KEYS,
         AuthProperties::KEYS,
         LogProperties::KEYS,
         ClusterSettings::KEYS,

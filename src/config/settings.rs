@@ -31,6 +31,16 @@ settings! {
 }
 
 settings! {
+    /// Which hosts the health checks of persistent instances may contact.
+    pub(crate) struct CheckSettings {
+        /// The allowed networks. An empty list allows all hosts.
+        pub(crate) networks: Vec<IpNet> = key("nacre.health.allow-networks", ""), value::networks;
+        /// Whether host names are looked up although `networks` is not empty.
+        pub(crate) allows_names: bool = key("nacre.health.allow-names", "false"), boolean;
+    }
+}
+
+settings! {
     /// How the store on disk is written.
     pub struct StoreSettings {
         /// How safely a change must be stored before the client gets a success.

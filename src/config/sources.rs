@@ -105,6 +105,15 @@ impl Sources {
         Ok(sources)
     }
 
+    /// Collects the values of properties that have been read before.
+    pub(super) fn of(settings: &[Setting]) -> Self {
+        let mut sources = Self::default();
+        for setting in settings {
+            sources.add(setting.key.name, &setting.text.0, setting.source.clone());
+        }
+        sources
+    }
+
     /// Adds the values of the properties file. Does nothing if the file doesn't exist.
     pub(super) fn add_file(&mut self, path: &Path) -> Result<()> {
         let bytes = properties::read_file(path)?.unwrap_or_default();

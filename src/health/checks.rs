@@ -7,6 +7,7 @@
 mod http;
 mod mysql;
 pub mod params;
+pub(crate) mod reach;
 pub mod result;
 pub mod schedule;
 mod target;
@@ -29,6 +30,7 @@ use crate::error::{Error, Result};
 use crate::model::HealthChecker;
 use crate::model::clock::AwakeClock;
 use params::{CheckType, SharedParams};
+use reach::Reach;
 use result::CheckResult;
 use schedule::{Job, Schedule};
 
@@ -58,6 +60,19 @@ impl Checks {
         counters: Arc<HealthCounters>,
         is_owner: IsOwner,
     ) -> Result<Self> {
+        Self::start_within(Reach::default(), commit, clock, inbox, params, counters, is_owner)
+    }
+
+    /// Works like [`Checks::start`], but only checks the instances that `reach` allows.
+    pub(super) fn start_within(
+        reach: Reach,
+        commit: Commit,
+        clock: AwakeClock,
+        inbox: Inbox,
+        params: SharedParams,
+        counters: Arc<HealthCounters>,
+        is_owner: IsOwner,
+    ) -> Result<Self> {
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_all()
             .max_blocking_threads(LOOKUP_THREADS)
@@ -74,6 +89,7 @@ impl Checks {
             params,
             counters,
             is_owner,
+            reach: Arc::new(reach),
             waiting: VecDeque::new(),
             running: JoinSet::new(),
             started: HashMap::new(),
@@ -108,7 +124,8 @@ struct Checker {
     /// Checks that have to wait because the maximum number of checks ([`IN_FLIGHT`]) is running. Each instance has at
     /// most one check here.
     waiting: VecDeque<Job>,
-    running: JoinSet<CheckResult>,
+    running: JoinSet<Option<CheckResult>>,
+    reach: Arc<Reach>,
     counters: Arc<HealthCounters>,
     is_owner: IsOwner,
     /// The running checks, by the id of the tokio task that runs each check. The number says which instance is checked.
@@ -125,7 +142,7 @@ impl Checker {
                 Some(done) = self.running.join_next_with_id() => {
                     let (id, result) = done.unwrap_or_else(|error| {
                         tracing::error!(%error, "a health check has panicked");
-                        (error.id(), CheckResult::Unknown)
+                        (error.id(), Some(CheckResult::Unknown))
                     });
                     self.finish(id, result);
                 }
@@ -147,13 +164,15 @@ impl Checker {
             && let Some(job) = self.waiting.pop_front()
         {
             let given = (job.number, job.kind);
-            let task = self.running.spawn(async move { check(&job).await });
+            let reach = self.reach.clone();
+            let task = self.running.spawn(async move { check(&job, &reach).await });
             self.started.insert(task.id(), given);
         }
     }
 
-    fn finish(&mut self, id: Id, result: CheckResult) {
+    fn finish(&mut self, id: Id, result: Option<CheckResult>) {
         let Some((number, kind)) = self.started.remove(&id) else { return };
+        let Some(result) = result else { return self.skip(number) };
         self.counters.count_check(kind);
         tracing::debug!(target: "nacre::rt", number, ?result, "a health check has ended");
         let Some(command) = self.schedule.finish(number, result, &self.params.get()) else { return };
@@ -163,25 +182,45 @@ impl Checker {
             tracing::debug!("the commit queue is full; the result of a health check is dropped");
         }
     }
+
+    /// Reports a check that was not allowed. The metrics count every such check, and the log names each instance once.
+    fn skip(&mut self, number: u64) {
+        self.counters.count_skipped_check();
+        if let Some(key) = self.schedule.skip(number) {
+            tracing::warn!(
+                namespace = &*key.service.namespace,
+                service = &*key.service.name,
+                ip = &*key.ip,
+                port = key.port,
+                "an instance is not checked and keeps its health, see nacre.health.allow-networks"
+            );
+        }
+    }
 }
 
-async fn check(job: &Job) -> CheckResult {
+/// Runs one health check. Returns `None` if `reach` doesn't allow it.
+async fn check(job: &Job, reach: &Reach) -> Option<CheckResult> {
     let (ip, port) = (job.slot.ip(), job.slot.port());
     let settings = job.settings.as_deref();
     let check_port = match settings {
-        Some(settings) if !settings.use_instance_port => settings.check_port,
+        Some(settings) if !settings.use_instance_port && job.kind != CheckType::Mysql => settings.check_port,
         _ => port,
     };
-    match (job.kind, settings.map(|settings| &settings.checker)) {
+    let address = match target::address(ip, check_port, reach).await {
+        Ok(allowed) => allowed?,
+        Err(result) => return Some(result),
+    };
+    let result = match (job.kind, settings.map(|settings| &settings.checker)) {
         (CheckType::Http, Some(HealthChecker::Http { path, headers, .. })) => {
-            Box::pin(http::check(ip, check_port, path, headers)).await
+            Box::pin(http::check(address, ip, path, headers)).await
         }
         (CheckType::Mysql, Some(HealthChecker::Mysql { user, pwd, cmd })) => {
             let login = mysql::Login { user: user.as_deref(), password: pwd.as_deref(), command: cmd.as_deref() };
-            Box::pin(mysql::check(ip, port, login)).await
+            Box::pin(mysql::check(address, login)).await
         }
-        _ => tcp::check(ip, check_port).await,
-    }
+        _ => tcp::check(address).await,
+    };
+    Some(result)
 }
 
 #[cfg(test)]

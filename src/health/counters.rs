@@ -10,6 +10,7 @@ use crate::telemetry::daily::Daily;
 pub struct HealthCounters {
     paused_ms: AtomicU64,
     checks: [Checked; 3],
+    skipped_checks: AtomicU64,
 }
 
 #[derive(Debug, Default)]
@@ -32,6 +33,15 @@ impl HealthCounters {
     /// Returns the number of finished checks of this type since midnight, local time.
     pub fn checks_today(&self, kind: CheckType) -> u64 {
         self.of(kind).today.since_midnight(self.checks(kind))
+    }
+
+    /// Returns the number of checks that were left out because the address of the instance is not allowed.
+    pub(crate) fn skipped_checks(&self) -> u64 {
+        self.skipped_checks.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn count_skipped_check(&self) {
+        self.skipped_checks.fetch_add(1, Ordering::Relaxed);
     }
 
     pub(super) fn add_pause(&self, lost_ms: u64) {

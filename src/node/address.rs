@@ -225,7 +225,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_name_that_leads_here_is_this_node() {
-        let found = resolve(["localhost", "nowhere.invalid"].into_iter().map(str::to_owned)).await;
+        // The resolver refuses a name with two dots in a row without asking a name server.
+        let found = resolve(["localhost", "nowhere..invalid"].into_iter().map(str::to_owned)).await;
         let here =
             exactly_one(found.iter().filter(|(_, ips)| ips.iter().any(|ip| own(None, None, "x").has_address(*ip))));
         assert_eq!(here.map(|(name, _)| name.as_str()), Some("localhost"));

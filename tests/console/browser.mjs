@@ -14,7 +14,9 @@ export const NARROW = { width: 390, height: 800 };
 const LOCALES = { en: "en-US", zh: "zh-CN" };
 
 export function openBrowser() {
-  return chromium.launch({ executablePath: process.env.CHROMIUM });
+  // Chromium calls its vendor's services in the background, unless it can't resolve their names.
+  const args = ["--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.*, EXCLUDE localhost"];
+  return chromium.launch({ executablePath: process.env.CHROMIUM, args });
 }
 
 /** Opens a tab for a new user with these preferences. `tab.complaints` collects the errors that the browser reports. */

@@ -52,7 +52,8 @@ class Server {
   async start() {
     const log = await open(join(this.home, "server.log"), "a");
     const flags = ["--home", this.home, "--port", this.port, "--bind", HOST, ...this.flags];
-    const env = { ...process.env, NACRE_GRPC_PORT: "off" };
+    // Tests register instances at made-up addresses, and no packet may leave this machine.
+    const env = { ...process.env, NACRE_GRPC_PORT: "off", NACRE_HEALTH_ALLOW_NETWORKS: "127.0.0.0/8,::1" };
     const started = spawn(process.env.SERVER_BIN, flags, { env, stdio: ["ignore", log.fd, log.fd] });
     this.#process = started;
     await log.close();

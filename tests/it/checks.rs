@@ -1,9 +1,11 @@
 //! Tests of active health checks with real sockets, and of what a restart remembers of their results.
 
+use std::io::ErrorKind;
 use std::net::TcpListener;
 use std::time::Duration;
 
 use crate::client::form;
+use crate::metrics::{OPENED, Page};
 use crate::server::Server;
 use crate::wait::wait_until;
 
@@ -54,4 +56,25 @@ fn results_of_health_checks_survive_a_restart() {
     server.restart();
     assert_eq!(statuses(&server), found, "the first answer after the restart");
     wait_for(&server, "restored instances are checked", &format!("127.0.0.1:{open}_false"));
+}
+
+#[test]
+fn an_instance_outside_the_allowed_networks_is_reported_and_not_contacted() {
+    let mut server = Server::stopped(&[], |_| {});
+    server.configure(OPENED);
+    server.set_variable("NACRE_HEALTH_ALLOW_NETWORKS", "127.0.0.2");
+    server.restart();
+    let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
+    listener.set_nonblocking(true).expect("a listener that doesn't wait");
+    let port = listener.local_addr().expect("an address").port().to_string();
+    let instance = [("serviceName", "s"), ("ip", "127.0.0.1"), ("port", &port), ("ephemeral", "false")];
+    write(&server, "POST", "instance", &instance);
+    wait_until(2 * LIMIT, "two checks are skipped", || match Page::of(&server).get("nacre_checks_skipped_total") {
+        2.0.. => Ok(()),
+        count => Err(count.to_string()),
+    });
+    assert_eq!(listener.accept().expect_err("no connection").kind(), ErrorKind::WouldBlock);
+    assert_eq!(statuses(&server), format!("127.0.0.1:{port}_true"));
+    assert!(server.term().success());
+    assert_eq!(server.whole_log().matches("is not checked").count(), 1, "{}", server.log());
 }

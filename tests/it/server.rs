@@ -122,6 +122,8 @@ impl Server {
         command.args(["--port", &self.port.to_string(), "--bind", &self.host.to_string(), "--home"]).arg(self.home());
         // Few tests need the port for gRPC, and another process could use it.
         command.env("NACRE_GRPC_PORT", "off");
+        // Tests register instances at made-up addresses, and no packet may leave this machine.
+        command.env("NACRE_HEALTH_ALLOW_NETWORKS", "127.0.0.0/8,::1");
         command.envs(self.environment.iter().map(|(name, value)| (name, value)));
         command.args(&self.flags).current_dir(self.folder.path());
         command.stdin(Stdio::null()).stdout(log.try_clone().expect("a second handle")).stderr(log);

@@ -131,7 +131,8 @@ async fn an_incomplete_answer_is_an_error_and_the_request_is_not_repeated() {
 async fn a_refused_connection_differs_from_other_failures() {
     let peers = peers();
     assert_eq!(peers.send(&nobody().await, ask()).await.unwrap_err(), Failure::Refused);
-    for nonsense in ["", "no port", "nowhere.invalid:1", "127.0.0.1:99999"] {
+    // The resolver refuses a name with two dots in a row without asking a name server.
+    for nonsense in ["", "no port", "nowhere..invalid:1", "127.0.0.1:99999"] {
         let failure = peers.send(nonsense, ask()).await.unwrap_err();
         assert!(matches!(failure, Failure::Broken(_)), "{nonsense}: {failure}");
     }
@@ -147,7 +148,7 @@ async fn a_request_to_the_old_address_of_a_member_is_given_up() {
     let old = Fake::start(|number, _| if number == 0 { Does::Says(answer(200, "x")) } else { Does::Hangs }).await;
     let port = old.address.rsplit_once(':').unwrap().1.parse().unwrap();
     // The name can't be resolved, so the host keeps the address that the test sets.
-    let member = Member::new("member.invalid", port);
+    let member = Member::new("member..invalid", port);
     let address = member.address();
     let members = Arc::new(Members::new(Member::new("10.0.0.1", 8848), [member], 3));
     let host = members.host(&address).unwrap();

@@ -28,12 +28,11 @@ const AGENT: HeaderValue = HeaderValue::from_static("VIPServer");
 /// Headers of the HTTP health checks that operators can't set, because the checks need their own values.
 const RESERVED: [HeaderName; 4] = [CONNECTION, CONTENT_LENGTH, TRANSFER_ENCODING, USER_AGENT];
 
-/// Sends a GET request to the instance at `host` (an IP address or a host name) and `port`. Only the response headers
-/// are read.
-pub(super) async fn check(host: &str, port: i32, path: &str, headers: &str) -> CheckResult {
+/// Sends a GET request to the instance at `address`, which is registered as `host` (an IP address or a host name). Only
+/// the response headers are read.
+pub(super) async fn check(address: SocketAddr, host: &str, path: &str, headers: &str) -> CheckResult {
     let checked = async {
-        let request = request(host, port, path, headers).ok_or(CheckResult::Fail)?;
-        let address: SocketAddr = target::address(host, port).await?;
+        let request = request(host, address.port().into(), path, headers).ok_or(CheckResult::Fail)?;
         let start = Instant::now();
         let stream = target::connect(address).await?;
         let answer = timeout(ANSWER_LIMIT, ask(stream, request)).await.map_err(|_| CheckResult::Busy)?;

@@ -1,5 +1,6 @@
 //! Checks the health of a MySQL server by logging in and running a command (`spec/health.md` 2.6).
 
+use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use mysql_async::prelude::Queryable;
@@ -33,11 +34,9 @@ pub(super) struct Login<'a> {
     pub(super) command: Option<&'a str>,
 }
 
-/// Checks the MySQL server at `host` (an IP address or a host name) and `port`. Each check opens a new connection,
-/// whereas Nacos keeps one open.
-pub(super) async fn check(host: &str, port: i32, login: Login<'_>) -> CheckResult {
+/// Checks the MySQL server at `address`. Each check opens a new connection, whereas Nacos keeps one open.
+pub(super) async fn check(address: SocketAddr, login: Login<'_>) -> CheckResult {
     let checked = async {
-        let address = target::address(host, port).await?;
         let options = OptsBuilder::default()
             .ip_or_hostname(address.ip().to_string())
             .tcp_port(address.port())

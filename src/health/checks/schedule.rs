@@ -15,7 +15,7 @@ use super::params::{CheckParams, CheckType};
 use super::result::{CheckResult, HealthTracker};
 use crate::health::wheel::Wheel;
 use crate::model::command::Command;
-use crate::model::{ClusterSettings, HealthChecker, Instance};
+use crate::model::{ClusterSettings, HealthChecker, Instance, InstanceKey};
 use crate::registry::{CheckTimes, Service, Slot};
 
 /// A service divides its instances into clusters. The health checks of a cluster begin at least this many ms after its
@@ -55,6 +55,8 @@ struct CheckedInstance {
     tracker: HealthTracker,
     /// Type of the check that is running at the moment, if there is one.
     running: Option<CheckType>,
+    /// Whether the last check of this instance was not allowed.
+    was_skipped: bool,
 }
 
 /// Plans the health checks of all persistent instances.
@@ -108,7 +110,8 @@ impl Schedule {
         if let Some(cluster) = self.clusters.get_mut(&id) {
             cluster.instances.push(self.last_number);
         }
-        let instance = CheckedInstance { slot, cluster: id, tracker: HealthTracker::default(), running: None };
+        let instance =
+            CheckedInstance { slot, cluster: id, tracker: HealthTracker::default(), running: None, was_skipped: false };
         self.instances.insert(self.last_number, instance);
     }
 
@@ -146,6 +149,7 @@ impl Schedule {
     pub fn finish(&mut self, number: u64, result: CheckResult, params: &CheckParams) -> Option<Command> {
         let instance = self.instances.get_mut(&number)?;
         let kind = instance.running.take()?;
+        instance.was_skipped = false;
         let cluster = self.clusters.get_mut(&instance.cluster)?;
         let smoothing = params.smoothing(kind);
         let sample_ms = result.sample_ms(cluster.rt_ms, smoothing.max_ms);
@@ -156,6 +160,16 @@ impl Schedule {
         }
         let healthy = instance.tracker.record(result, instance.slot.with(|known| known.healthy), params.check_times)?;
         Some(Command::CheckedHealth { key: instance.slot.key(cluster.service.key()), healthy })
+    }
+
+    /// Ends a check that was not allowed, and leaves the health as it is. Returns the key of the instance, unless its
+    /// previous check was skipped too.
+    pub(super) fn skip(&mut self, number: u64) -> Option<InstanceKey> {
+        let instance = self.instances.get_mut(&number)?;
+        instance.running = None;
+        let was_skipped = std::mem::replace(&mut instance.was_skipped, true);
+        let service = &self.clusters.get(&instance.cluster)?.service;
+        (!was_skipped).then(|| instance.slot.key(service.key()))
     }
 }
 

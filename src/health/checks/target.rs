@@ -8,6 +8,7 @@ use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
+use super::reach::Reach;
 use super::result::CheckResult;
 
 /// Time limit for opening a connection (`spec/health.md` 2.4 to 2.6).
@@ -22,16 +23,23 @@ const NO_BUFFER: i32 = 105;
 
 /// Returns the socket address of an instance. `host` is a host name or an IP address, with or without brackets. If the
 /// port is invalid or the host name can't be resolved, the health check ends with the returned error as its result.
-pub(super) async fn address(host: &str, port: i32) -> Result<SocketAddr, CheckResult> {
+/// Returns `None` if `reach` doesn't allow the host.
+pub(super) async fn address(host: &str, port: i32, reach: &Reach) -> Result<Option<SocketAddr>, CheckResult> {
     let port = u16::try_from(port).map_err(|_| CheckResult::Fail)?;
     let bare = host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).unwrap_or(host);
     if let Ok(ip) = bare.parse::<IpAddr>() {
-        return Ok(SocketAddr::new(ip, port));
+        return Ok(reach.allows(ip).then_some(SocketAddr::new(ip, port)));
+    }
+    if !reach.may_look_up(bare) {
+        return Ok(None);
     }
     let found = timeout(LOOKUP_LIMIT, tokio::net::lookup_host((bare, port))).await.map_err(|_| CheckResult::Busy)?;
-    let all: Vec<SocketAddr> = found.map_err(|_| CheckResult::Fail)?.collect();
-    let first = all.iter().find(|address| address.is_ipv4()).or(all.first());
-    first.copied().ok_or(CheckResult::Fail)
+    let mut all: Vec<SocketAddr> = found.map_err(|_| CheckResult::Fail)?.collect();
+    if all.is_empty() {
+        return Err(CheckResult::Fail);
+    }
+    all.retain(|address| reach.allows(address.ip()));
+    Ok(all.iter().find(|address| address.is_ipv4()).or(all.first()).copied())
 }
 
 /// Connects to an instance within the time limit. If that fails, the error is the result of the health check.

@@ -29,11 +29,30 @@ fn hanging() -> (Vec<Socket>, i32) {
 }
 
 fn job(port: i32, settings: Option<ClusterSettings>, kind: CheckType) -> Job {
+    job_at("127.0.0.1", port, settings, kind)
+}
+
+fn job_at(host: &str, port: i32, settings: Option<ClusterSettings>, kind: CheckType) -> Job {
     let service = ServiceKey::new("public", "g@@s");
-    let key = InstanceKey { service, cluster: "c".into(), ip: "127.0.0.1".into(), port, ephemeral: false };
+    let key = InstanceKey { service, cluster: "c".into(), ip: host.into(), port, ephemeral: false };
     let row = Row::Instance(key, Some(Arc::new(Instance::default())));
     let Some(Change::Put { slot, .. }) = Registry::default().apply(row, 0, true) else { panic!("not put") };
     Job { number: 1, slot, kind, settings: settings.map(Arc::new) }
+}
+
+async fn check(job: &Job) -> CheckResult {
+    super::check(job, &Reach::default()).await.unwrap()
+}
+
+/// Checks an instance at its own port, with all networks allowed.
+pub(super) async fn check_with(checker: HealthChecker, host: &str, port: i32) -> CheckResult {
+    let kind = match checker {
+        HealthChecker::Http { .. } => CheckType::Http,
+        HealthChecker::Mysql { .. } => CheckType::Mysql,
+        _ => CheckType::Tcp,
+    };
+    let settings = ClusterSettings { checker, use_instance_port: true, ..ClusterSettings::default() };
+    check(&job_at(host, port, Some(settings), kind)).await
 }
 
 async fn closed_port() -> i32 {
@@ -45,19 +64,22 @@ async fn every_result_of_the_tcp_check() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let open = i32::from(listener.local_addr().unwrap().port());
     for host in ["127.0.0.1", "localhost"] {
-        assert!(matches!(tcp::check(host, open).await, CheckResult::Ok(ms) if ms < 500.0), "{host}");
+        assert!(
+            matches!(check_with(HealthChecker::Tcp, host, open).await, CheckResult::Ok(ms) if ms < 500.0),
+            "{host}"
+        );
         let (mut peer, _) = listener.accept().await.unwrap();
         let closed = tokio::time::timeout(Duration::from_millis(400), peer.read(&mut [0; 8])).await;
         assert_eq!(closed.expect("closed at once").unwrap(), 0, "nothing is sent");
     }
-    assert_eq!(tcp::check("127.0.0.1", closed_port().await).await, CheckResult::FailNow);
+    assert_eq!(check_with(HealthChecker::Tcp, "127.0.0.1", closed_port().await).await, CheckResult::FailNow);
     let (_sockets, port) = hanging();
     let start = Instant::now();
-    assert_eq!(tcp::check("127.0.0.1", port).await, CheckResult::Busy);
+    assert_eq!(check_with(HealthChecker::Tcp, "127.0.0.1", port).await, CheckResult::Busy);
     assert!((450..2_000).contains(&start.elapsed().as_millis()), "{:?}", start.elapsed());
-    for (host, port) in [("no.such.host.invalid", 80), ("", 80), ("a b", 80), ("127.0.0.1", -1), ("127.0.0.1", 65_536)]
-    {
-        let found = tcp::check(host, port).await;
+    // The resolver refuses a name with two dots in a row without asking a name server.
+    for (host, port) in [("nowhere..invalid", 80), ("", 80), ("a b..c", 80), ("127.0.0.1", -1), ("127.0.0.1", 65_536)] {
+        let found = check_with(HealthChecker::Tcp, host, port).await;
         assert!(matches!(found, CheckResult::Fail | CheckResult::Busy), "{host:?}:{port} {found:?}");
     }
 }
@@ -68,12 +90,32 @@ async fn addresses() {
         ("10.0.0.1", Ok("10.0.0.1:80")),
         ("::1", Ok("[::1]:80")),
         ("[::1]", Ok("[::1]:80")),
-        ("[::1", Err(CheckResult::Fail)),
+        ("[::1..", Err(CheckResult::Fail)),
     ] {
-        let expected = found.map(|text| text.parse().unwrap());
-        assert_eq!(target::address(host, 80).await, expected, "{host}");
+        let expected = found.map(|text| Some(text.parse().unwrap()));
+        assert_eq!(target::address(host, 80, &Reach::default()).await, expected, "{host}");
     }
-    assert_eq!(target::address("10.0.0.1", 65_536).await, Err(CheckResult::Fail));
+    assert_eq!(target::address("10.0.0.1", 65_536, &Reach::default()).await, Err(CheckResult::Fail));
+}
+
+#[tokio::test]
+async fn only_allowed_hosts_have_an_address() {
+    for (network, allows_names, host, is_allowed) in [
+        ("127.0.0.0/30", false, "127.0.0.3", Ok(true)),
+        ("127.0.0.0/30", false, "127.0.0.4", Ok(false)),
+        ("127.0.0.0/30", false, "[::1]", Ok(false)),
+        ("127.0.0.0/30", false, "::ffff:127.0.0.1", Ok(true)),
+        ("::/0", false, "::ffff:127.0.0.1", Ok(false)),
+        ("127.0.0.0/30", false, "localhost", Ok(true)),
+        ("127.0.0.4/30", true, "localhost", Ok(false)),
+        // The failure shows that the name was looked up.
+        ("127.0.0.0/30", true, "nowhere..invalid", Err(CheckResult::Fail)),
+        ("127.0.0.0/30", false, "nowhere..invalid", Ok(false)),
+    ] {
+        let reach = Reach { networks: vec![network.parse().unwrap()], allows_names };
+        let found = target::address(host, 80, &reach).await;
+        assert_eq!(found.map(|address| address.is_some()), is_allowed, "{host} with {reach:?}");
+    }
 }
 
 #[test]

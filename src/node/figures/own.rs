@@ -144,6 +144,8 @@ fn health(metrics: &NodeMetrics, page: &mut Page) {
     page.counter("nacre_beats_total", "Beats by the code in their answer. 20404 means that the instance is unknown.")
         .count(&[("code", "10200")], known)
         .count(&[("code", "20404")], unknown);
+    page.counter("nacre_checks_skipped_total", "Health checks that nacre.health.allow-networks has prevented.")
+        .count(&[], metrics.health.skipped_checks());
     let mut checks = page.counter("nacre_checks_total", "Health checks of persistent instances.");
     for (kind, name) in [(CheckType::Tcp, "tcp"), (CheckType::Http, "http"), (CheckType::Mysql, "mysql")] {
         checks.count(&[("kind", name)], metrics.health.checks(kind));

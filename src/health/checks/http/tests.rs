@@ -3,6 +3,12 @@ use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 
 use super::*;
+use crate::health::checks::tests::check_with;
+use crate::model::HealthChecker;
+
+async fn check(host: &str, port: i32, path: &str, headers: &str) -> CheckResult {
+    check_with(HealthChecker::Http { path: path.into(), headers: headers.into(), expected_code: 200 }, host, port).await
+}
 
 /// Starts a server that sends `answer` to every client and closes the connection. Returns its port and the requests
 /// that it receives.

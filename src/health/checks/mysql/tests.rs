@@ -2,6 +2,13 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
 use super::*;
+use crate::health::checks::tests::check_with;
+use crate::model::HealthChecker;
+
+async fn check(host: &str, port: i32, login: Login<'_>) -> CheckResult {
+    let [user, pwd, cmd] = [login.user, login.password, login.command].map(|text| text.map(Into::into));
+    check_with(HealthChecker::Mysql { user, pwd, cmd }, host, port).await
+}
 
 const LOGIN: Login<'_> = Login { user: Some("u"), password: Some("p"), command: Some("select 1") };
 
