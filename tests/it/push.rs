@@ -8,6 +8,7 @@ use flate2::read::GzDecoder;
 use serde_json::{Value, json};
 
 use crate::client::{Client, form};
+use crate::population::report_skipped;
 use crate::server::Server;
 
 const JAVA: &str = "Nacos-Java-Client:v1.4.2";
@@ -327,8 +328,7 @@ const MAX_GROWN_KIB: (u64, u64) = (80 << 10, 16 << 10);
 fn thousands_of_subscribers_get_a_push_although_many_are_dead() {
     let wanted = (LIVING + DEAD + 512) as u64;
     if rlimit::increase_nofile_limit(wanted).expect("a limit") < wanted {
-        println!("skipped: this process may not open {wanted} files");
-        return;
+        return report_skipped(&format!("this process may not open {wanted} files"));
     }
     let server = Server::start(&[]);
     let mut client = server.client();
