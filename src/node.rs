@@ -175,6 +175,7 @@ fn empty_registry(config: &Config) -> Arc<Registry> {
 fn runtime() -> Result<Runtime> {
     // With transparent huge pages, the small heap of every thread takes 2 MiB, which adds 20 MiB to an idle node. The
     // node also works when this call fails.
+    #[cfg(target_os = "linux")]
     let _ = rustix::thread::disable_transparent_huge_pages(true);
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().thread_name("http").build();
     runtime.map_err(|e| Error::Setup(format!("the runtime can't start: {e}")))

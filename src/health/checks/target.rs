@@ -19,7 +19,8 @@ const LOOKUP_LIMIT: Duration = Duration::from_secs(3);
 /// The error numbers `ENFILE` and `EMFILE`: this machine has no free file descriptors.
 const NO_DESCRIPTOR: [i32; 2] = [23, 24];
 /// The error number `ENOBUFS`: this machine has no memory for a socket.
-const NO_BUFFER: i32 = 105;
+/// macOS and the BSDs use another number than Linux.
+const NO_BUFFER: i32 = if cfg!(target_os = "linux") { 105 } else { 55 };
 
 /// Returns the socket address of an instance. `host` is a host name or an IP address, with or without brackets. If the
 /// port is invalid or the host name can't be resolved, the health check ends with the returned error as its result.

@@ -1,3 +1,4 @@
+#[cfg(target_os = "linux")]
 use std::io;
 use std::net::SocketAddr;
 use std::time::Instant;
@@ -119,6 +120,7 @@ async fn only_allowed_hosts_have_an_address() {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
 fn missing_resources_do_not_make_an_instance_unhealthy() {
     let of = |number| target::result_of(&io::Error::from_raw_os_error(number), true);
     // The numbers stand for EMFILE, ENFILE, ENOBUFS, ENOMEM and EADDRNOTAVAIL.
