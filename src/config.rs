@@ -57,6 +57,10 @@ use crate::error::{Error, Result};
 const CONTEXT_PATH_KEY: &str = "server.servlet.contextPath";
 const DATA_DIR_KEY: &str = "nacre.data-dir";
 
+/// The earlier name of [`DataFlags`].
+#[deprecated(note = "use `DataFlags`")]
+pub type Place = DataFlags;
+
 /// All settings of a node.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Config {
@@ -135,6 +139,7 @@ impl Config {
         let mut sources = Sources::new(flags, environment)?;
         let home = home(flags, &sources)?;
         sources.add_file(&home.join("conf").join("application.properties"))?;
+        sources.warn_of_retired();
         let server = ServerProperties::read(&mut sources)?;
         let (bind, port, ip) = (server.bind, server.port, server.ip.or(server.inetutils_ip));
         let (members, named_by) = cluster::members(&mut sources, &home)?;

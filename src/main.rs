@@ -137,7 +137,13 @@ enum Command {
     #[command(after_help = BENCH_EPILOGUE)]
     Bench(Box<BenchFlags>),
     /// Inspect, check, back up and move the data of a node
-    Store(StoreFlags),
+    Store {
+        #[command(flatten)]
+        flags: StoreFlags,
+        /// Folder for temporary copies of a store [default: the system's folder for temporary files]
+        #[arg(long, value_name = "DIR", global = true)]
+        scratch: Option<PathBuf>,
+    },
     /// Help users who can't log in any more
     User(UserFlags),
     /// Print a completion script for a shell
@@ -161,7 +167,7 @@ fn main() -> ExitCode {
         Command::Load(flags) => exit_code(nacre::tools::load::run(&flags)),
         Command::Drill(flags) => exit_code(nacre::tools::drill::run(&flags)),
         Command::Bench(flags) => exit_code(nacre::tools::bench::run(&flags)),
-        Command::Store(flags) => store(&flags.command),
+        Command::Store { flags, scratch } => store(&flags.command, scratch.as_deref()),
         Command::User(UserFlags { command: UserCommand::Passwd { user, stdin, home } }) => passwd(&user, stdin, home),
         Command::Completions { shell } => print(|out| {
             clap_complete::generate(shell, &mut Cli::command(), "nacre", out);
@@ -203,7 +209,7 @@ fn passwd(user: &str, stdin: bool, home: Option<PathBuf>) -> ExitCode {
 }
 
 /// Runs a subcommand of `nacre store`, such as `nacre store export`.
-fn store(command: &StoreCommand) -> ExitCode {
+fn store(command: &StoreCommand, scratch: Option<&Path>) -> ExitCode {
     let (data, file) = match command.paths() {
         Ok(paths) => paths,
         Err(text) => return fail(MISCONFIGURED, &format!("{text} (see nacre store --help)")),
@@ -214,6 +220,14 @@ fn store(command: &StoreCommand) -> ExitCode {
         Ok(dir) => dir,
         Err(error) => return fail(MISCONFIGURED, error.message()),
     };
+    if let Some(scratch) = scratch
+        && let Err(error) = use_scratch(scratch)
+    {
+        return fail(
+            FAILED,
+            &format!("--scratch {}: must be a folder that can be written: {}", scratch.display(), error.kind()),
+        );
+    }
     let bar = Bar::on_terminal();
     let job = Job { dir, progress: &|what, done, of| bar.show(what, done, of) };
     let owner = Owner::of(&job.dir);
@@ -239,6 +253,14 @@ fn store(command: &StoreCommand) -> ExitCode {
         }
         Err(error) => fail(FAILED, error.message()),
     }
+}
+
+/// Makes `folder` the place for all temporary files of this process. Fails if nothing can be created there.
+fn use_scratch(folder: &Path) -> io::Result<()> {
+    tempfile::tempdir_in(folder)?.close()?;
+    // Only a second call can fail, and this is the only one.
+    let _ = tempfile::env::override_temp_dir(folder);
+    Ok(())
 }
 
 /// Runs a subcommand of `nacre store` on the store. Returns the text to print and the exit code.

@@ -155,6 +155,12 @@ pub fn run(mut config: Config, flags: Flags) -> Result<()> {
     served.and(closed).inspect(|()| tracing::info!("stopped"))
 }
 
+/// Returns the filter that decides what is logged.
+#[deprecated(note = "use `config.log.filter`")]
+pub fn log_directives(config: &Config) -> String {
+    config.log.filter.clone()
+}
+
 /// Returns the settings for the paths under `/actuator`.
 fn actuator(config: &Config, metrics: Arc<NodeMetrics>) -> Actuator {
     let exposes = |name| config.metrics.exposes(name);

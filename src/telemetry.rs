@@ -55,6 +55,14 @@ use limit::{LimitLayer, Limiter};
 use reports::{Losses, Reports};
 use writer::{FileLines, FileThread};
 
+/// The earlier name of [`LogLimits`](crate::config::LogLimits).
+#[deprecated(note = "use `config::LogLimits`")]
+pub type Keep = crate::config::LogLimits;
+
+/// The earlier name of [`LogFileSettings`](crate::config::LogFileSettings).
+#[deprecated(note = "use `config::LogFileSettings`, in which the field `keep` is called `limits`")]
+pub type FileSettings = crate::config::LogFileSettings;
+
 /// The threads that write the log of this process. Call [`stop`](Logging::stop) before the process ends, so that no
 /// line is lost.
 #[must_use]

@@ -14,6 +14,14 @@ use super::settings::{
 };
 use super::tls::TlsProperties;
 
+/// Properties of earlier releases that have no effect, each with the reason. They are accepted with a warning, so that
+/// an upgrade needs no change of the configuration.
+pub(super) const RETIRED: [(&str, &str); 3] = [
+    ("nacos.naming.data.warmup", "a node without data always waits for the other members"),
+    ("nacos.naming.distro.loadDataRetryDelayMillis", "a node without data waits for the other members without a limit"),
+    ("nacre.store.open-timeout-ms", "a node reads its store however long that takes"),
+];
+
 /// A property of the configuration, such as `server.port`.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Key {

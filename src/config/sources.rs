@@ -10,7 +10,7 @@ use std::collections::HashMap;
 use std::fmt;
 use std::path::Path;
 
-use super::keys::{Key, keys};
+use super::keys::{Key, RETIRED, keys};
 use super::tls::CERTIFICATE_KEY;
 use super::{CONTEXT_PATH_KEY, Flags, Secret, properties, value};
 use crate::error::{Error, Result};
@@ -136,6 +136,15 @@ impl Sources {
         Ok(())
     }
 
+    /// Adds a warning for each of the [`RETIRED`] properties that is set.
+    pub(super) fn warn_of_retired(&mut self) {
+        for (name, reason) in RETIRED {
+            if let Some((_, source)) = self.values.get(&canonical(name)) {
+                self.warnings.push(format!("{name} ({source}) has no effect any more: {reason}"));
+            }
+        }
+    }
+
     /// Adds a value for a property, unless it already has one. A blank value is ignored if it comes from a flag or an
     /// environment variable.
     fn add(&mut self, name: &str, text: &str, source: Source) {
@@ -218,7 +227,7 @@ impl Sources {
         if is("nacos.home") {
             return Err(Error::Setup(format!("{name} ({place}): can only be set by --home or NACOS_HOME")));
         }
-        if keys().any(|key| is(key.name)) {
+        if keys().any(|key| is(key.name)) || RETIRED.iter().any(|(retired, _)| is(retired)) {
             return Ok(());
         }
         if name.to_lowercase().starts_with(OWN_PREFIX) {

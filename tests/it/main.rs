@@ -31,6 +31,7 @@ mod metrics;
 mod paused;
 mod population;
 mod push;
+mod released;
 mod replay;
 mod restart;
 mod second;

@@ -90,7 +90,7 @@ impl Page {
         count
     }
 
-    fn names(&self) -> BTreeSet<&String> {
+    pub(crate) fn names(&self) -> BTreeSet<&String> {
         self.figures.keys().collect()
     }
 }
