@@ -3,7 +3,11 @@
 //! The variants say what the caller can do about the error. Only the module `http` translates errors into HTTP status
 //! codes (`http::reply`).
 
+mod refusal;
+
 use std::fmt;
+
+pub(crate) use refusal::Refusal;
 
 /// The reason why an operation failed. Every variant contains a message for people.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -33,6 +37,11 @@ pub enum Error {
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
 impl Error {
+    /// Whether the request itself is the cause, and not its caller or the condition of the node.
+    pub(crate) fn is_refusal(&self) -> bool {
+        matches!(self, Error::Input(_) | Error::Refused(_))
+    }
+
     /// Returns the message for people.
     pub fn message(&self) -> &str {
         match self {

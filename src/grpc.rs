@@ -6,7 +6,7 @@
 //! shows the modules that do this:
 //!
 //! ```text
-//!  client ── request ──> requests ──> naming ──> commit, registry     as for HTTP clients
+//!  client ── request ──> requests ──> naming ──> api     as for HTTP clients
 //!         <── answer ───
 //!         <── list, "are you alive?" ── stream <── push::streams <── changes
 //! ```
@@ -38,10 +38,10 @@ use hyper_util::rt::{TokioExecutor, TokioIo};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use crate::http::app::App;
-use crate::http::conn::Conn;
-use crate::http::server::tls::Stream;
+use crate::api::App;
 use crate::model::InstanceKey;
+use crate::net::conn::Conn;
+use crate::net::tls::Stream;
 use client::Client;
 use holders::Holders;
 

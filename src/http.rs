@@ -1,13 +1,12 @@
-//! Serves the HTTP APIs of Nacos and the web console.
+//! Translates the HTTP APIs of Nacos to the use cases in [`api`](crate::api), and their results to answers.
 //!
 //! To follow a request, read the modules in this order:
 //!
-//! 1. [`server`] accepts connections. [`conn`] records what each connection is doing and since when, so that the server
-//!    can close those that take too long.
+//! 1. [`server`] reads the requests of a connection.
 //! 2. [`routes`] is the table of the API. For each method and path it names the handler and the rights that a caller
 //!    needs.
-//! 3. [`router`] handles what all requests have in common. It reads the body and the parameters ([`params`]), checks
-//!    the login and the rights ([`auth`]), and forwards a request that another node is responsible for (`forward`).
+//! 3. [`router`] handles what all requests have in common. It reads the body and the parameters ([`params`]), has the
+//!    request admitted ([`auth`]), and forwards a request that another node is responsible for (`forward`).
 //! 4. The handlers are in [`ns`] (instances and services), [`core`] (the cluster), [`console`], [`cs`] and
 //!    [`actuator`]. They implement the API of Nacos 1.4. The modules [`v2`] and [`v3`] offer some of the same
 //!    operations in the forms of Nacos 2.x and 3.x. A handler gets the request as a [`call::Call`], and returns what to
@@ -15,19 +14,13 @@
 //! 5. [`reply`] turns results and errors into HTTP answers. No other module chooses a status code.
 //!
 //! The path of a source file resembles the URL path: `http/ns/instance.rs` handles `/v1/ns/instance`.
-//!
-//! [`ui`] is the web console. Its HTML pages are made on the server, from the same data and with the same access rights
-//! as the API.
 
 pub mod actuator;
 mod answered;
-pub mod app;
 pub mod auth;
 mod availability;
 pub mod body;
 pub mod call;
-pub mod conn;
-mod connections;
 pub mod console;
 pub mod core;
 mod cors;
@@ -36,7 +29,6 @@ pub mod discovery;
 mod forward;
 mod gzip;
 pub mod hold;
-pub mod live;
 pub mod ns;
 mod paging;
 pub mod params;
@@ -46,11 +38,15 @@ pub mod reply;
 pub mod router;
 pub mod routes;
 pub mod server;
-pub mod traffic;
-pub mod ui;
 pub mod v2;
 pub mod v3;
-pub mod work_queue;
+
+#[doc(hidden)]
+pub use crate::{
+    api::{app, live, traffic},
+    console as ui,
+    net::{conn, work_queue},
+};
 
 #[cfg(test)]
-mod world;
+pub(crate) mod world;

@@ -11,17 +11,18 @@
 //!
 //! ## Flow of the data
 //! ```text
-//!  read:       client -> http or grpc -> registry -> answer
-//!  write:      http, grpc, health, cluster -> commit -> store (append, sync) -> registry (apply) -> answer
+//!  request:    client -> net -> http or grpc (decode) -> api::admit -> use case in api -> http or grpc (encode)
+//!  read:       api -> registry -> answer
+//!  write:      api, health checks, cluster -> commit -> store (append, sync) -> registry (apply) -> answer
 //!                                                                                  |
 //!                                                                                Change -> health: timers for beats
 //!                                                                                       -> push -> subscribers
 //!                                                                                       -> cluster -> other nodes
-//!  beat:       client -> http -> registry (one atomic operation, never the disk)
+//!  beat:       api -> registry (one atomic operation, never the disk)
 //!  connected:  grpc -> registry (a beat every 5 s for each instance of an open connection)
-//!  subscribe:  client -> http or grpc -> push -> answer
-//!                                          |
-//!                                        commit -> store (HTTP only; later, without a sync of its own)
+//!  subscribe:  api -> push -> answer
+//!                      |
+//!                    commit -> store (HTTP only; later, without a sync of its own)
 //! ```
 //!
 //! Four examples show how the modules work together.
@@ -41,8 +42,8 @@
 //!    stamp. The owner may still carry out the request later. Because of the equal stamp, this changes nothing.
 //!
 //! ### An ephemeral instance is registered over gRPC
-//! 1. `grpc` notes that the instance belongs to the connection of this client. Then it gives the same command to
-//!    `commit` as `http` would do. It doesn't forward the request to the owner of the service.
+//! 1. `grpc` notes that the instance belongs to the connection of this client. Then it calls the same use case in
+//!    `api` as `http` does. It doesn't forward the request to the owner of the service.
 //! 2. `commit` stores the instance and applies it to the registry. `cluster` sends it to all other members.
 //! 3. `push` decides which subscribers need the new list. Those that use gRPC get it through their connections, and the
 //!    others get it by UDP.
@@ -61,7 +62,7 @@
 //!    receive one, that node reverses the removal.
 //!
 //! ### A persistent instance is registered
-//! 1. `http` creates the same command as for an ephemeral instance. But all nodes have to agree on it, so it goes to
+//! 1. `api` creates the same command as for an ephemeral instance. But all nodes have to agree on it, so it goes to
 //!    `consensus`.
 //! 2. The leader of the Raft group appends the command to its log, and so do the followers. The command is agreed on
 //!    when a majority has it on disk.
@@ -81,8 +82,12 @@
 //! | [`cluster`] | the members, the owner of each service, and the replication of ephemeral instances |
 //! | [`consensus`] | the replication of persistent instances, settings and users with Raft |
 //! | [`wire`] | translates between Nacos' text formats and the types in `model` |
-//! | [`http`] | the HTTP API of Nacos, and the web console |
-//! | [`grpc`] | the gRPC API for clients of Nacos 2.x and 3.x |
+//! | [`net`] | listeners, TLS, connections, and the memory and threads that they share |
+//! | [`auth`] | tokens, passwords and rights |
+//! | [`api`] | admits each request, and has one function for each use case; it knows no transport |
+//! | [`http`] | translates the HTTP APIs of Nacos to the use cases |
+//! | [`grpc`] | translates the gRPC API of Nacos 2.x and 3.x to the use cases |
+//! | [`console`] | the web pages |
 //! | [`config`] | reads flags, environment variables and the files in `conf/` |
 //! | [`telemetry`] | logs and metrics |
 //! | [`tools`] | command-line tools that test and measure any server with this API; they use no code of the server |
@@ -92,6 +97,7 @@
 //! ## What is always true
 //! - A change is only visible and acknowledged after it is as durable as the configuration demands. There is one
 //!   exception: while the store is broken, changes of the health of instances still take effect, and are stored later.
+//! - A use case takes a value that only `api::admit` makes, so no transport can leave out the check.
 //! - Only `commit` changes the registry or appends to the store.
 //! - A beat never touches the disk. A list that many clients ask for in the same way is built only once for each state
 //!   of its service.
@@ -106,16 +112,20 @@
 //! Many comments name a page such as `spec/push.md`. These pages describe how Nacos and its clients behave. They are
 //! notes of the developers, and not a part of this repository.
 
+pub mod api;
+pub mod auth;
 pub mod cluster;
 pub mod commit;
 pub mod config;
 pub mod consensus;
+pub mod console;
 pub mod error;
 pub mod grpc;
 pub mod guide;
 pub mod health;
 pub mod http;
 pub mod model;
+pub mod net;
 pub mod node;
 pub mod push;
 pub mod registry;

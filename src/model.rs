@@ -20,6 +20,7 @@ pub mod restart;
 pub mod settings;
 pub mod status;
 pub mod subscription;
+pub(crate) mod weight;
 
 use std::sync::Arc;
 

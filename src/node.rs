@@ -38,6 +38,12 @@ use tokio::runtime::Runtime;
 use tokio::signal::unix::Signal;
 use tokio::sync::mpsc;
 
+use crate::api::App;
+use crate::api::SwitchLookup;
+use crate::api::live::LiveSettings;
+use crate::api::records::Console;
+use crate::api::records::events::Events;
+use crate::api::{Actuator, Collect};
 use crate::cluster::driver::{Driver, PendingChanges};
 use crate::cluster::members::Members;
 use crate::cluster::ownership;
@@ -48,16 +54,11 @@ pub use crate::consensus::{check_format, go_on_alone};
 use crate::error::{Error, Result};
 use crate::health::checks::reach::Reach;
 use crate::health::{self, AskPeers, Health, Inbox, IsOwner};
-use crate::http::actuator::{Actuator, Collect, MetricsServer};
-use crate::http::call::App;
-use crate::http::conn::Conn;
-use crate::http::core::cluster::SwitchLookup;
-use crate::http::live::LiveSettings;
-use crate::http::router::{self, Router};
-use crate::http::server::{Limits, Server};
-use crate::http::ui::Console;
-use crate::http::ui::events::Events;
+use crate::http::actuator::MetricsServer;
+use crate::http::router::Router;
 use crate::model::clock::{AWAKE_START_MS, AwakeClock};
+use crate::net::conn::Conn;
+use crate::net::server::{Limits, Server};
 use crate::push::{Push, Sender};
 use crate::registry::Registry;
 use crate::telemetry::performance::{self, Numbers};
@@ -106,7 +107,7 @@ pub fn run(mut config: Config, flags: Flags) -> Result<()> {
     let SharedState { registry, members, commit, clock } = shared;
     let sender = Sender::start(push.clone(), registry.clone(), commit.clone(), config.bind)?;
     let (server, grpc_server) = (Server::new(limits(&config)), Server::new(grpc::limits(&config)));
-    let traffic = Arc::new(router::traffic());
+    let traffic = Arc::new(crate::console::routes::traffic());
     let metrics = Arc::new(NodeMetrics {
         registry: registry.clone(),
         commit: commit.clone(),

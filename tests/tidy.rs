@@ -21,7 +21,7 @@ use source::{Source, files, sources, starts_with, text};
 
 /// The top-level modules that each top-level module may import. `model`, `error` and the module itself are always
 /// allowed. An entry like `a::b` only allows this part of a module. Test code may also import everything that the
-/// allowed modules may import themselves.
+/// allowed modules may import themselves. A hidden `pub use`, which keeps a released path alive, is no import.
 const MAY_IMPORT: &[(&str, &[&str])] = &[
     ("model", &[]),
     ("error", &[]),
@@ -35,8 +35,44 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
     ("push", &["registry", "commit", "wire"]),
     ("cluster", &["registry", "commit", "wire", "push::list", "store::codec"]),
     ("consensus", &["commit", "registry", "store", "cluster::members", "cluster::message"]),
-    ("http", &["wire", "config", "telemetry", "registry", "commit", "health", "push", "cluster", "consensus"]),
-    ("grpc", &["wire", "registry", "push", "http"]),
+    ("net", &["config", "cluster::members"]),
+    ("auth", &["net", "registry"]),
+    ("api", &["auth", "net", "wire", "config", "telemetry", "registry", "commit", "push", "cluster", "consensus"]),
+    (
+        "http",
+        &[
+            "api",
+            "auth",
+            "net",
+            "wire",
+            "config",
+            "telemetry",
+            "registry",
+            "commit",
+            "health",
+            "push",
+            "cluster",
+            "consensus",
+        ],
+    ),
+    ("grpc", &["api", "auth", "net", "wire", "telemetry", "registry", "push"]),
+    (
+        "console",
+        &[
+            "http",
+            "api",
+            "auth",
+            "wire",
+            "config",
+            "telemetry",
+            "registry",
+            "commit",
+            "health",
+            "push",
+            "cluster",
+            "consensus",
+        ],
+    ),
     ("tools", &["config::flags", "grpc::payload"]),
     (
         "node",
@@ -51,6 +87,10 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
             "push",
             "cluster",
             "consensus",
+            "net",
+            "auth",
+            "api",
+            "console",
             "http",
             "grpc",
             "tools",
@@ -65,11 +105,11 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
 const CRATE_ROOMS: &[(&str, &[&str])] = &[
     ("sled", &["store::engine"]),
     ("bincode", &["store::codec"]),
-    ("hyper", &["http", "grpc", "cluster::peer", "health::checks::http", "tools"]),
+    ("hyper", &["auth", "api::traffic", "console", "http", "grpc", "cluster::peer", "health::checks::http", "tools"]),
     ("hyper_util", &["http", "grpc", "cluster::peer", "health::checks::http", "tools"]),
     ("http_body_util", &["http", "cluster::peer", "health::checks::http", "tools"]),
     ("axum", &["http"]),
-    ("tokio_rustls", &["config::tls", "http::server::tls"]),
+    ("tokio_rustls", &["config::tls", "net::tls"]),
     ("tonic", &["grpc", "tools::client"]),
     ("prost", &["grpc"]),
     ("mysql_async", &["health::checks::mysql"]),
@@ -85,11 +125,11 @@ const CRATE_ROOMS: &[(&str, &[&str])] = &[
     ("notify", &["node::watch"]),
     ("indicatif", &["telemetry::progress", "tools"]),
     ("openraft", &["consensus"]),
-    ("maud", &["http::ui", "tools::report"]),
+    ("maud", &["console", "tools::report"]),
 ];
 
 /// The only modules that choose an HTTP status. The second list has modules that read the statuses of other servers.
-const STATUS_ROOMS: &[&str] = &["http::reply", "http::server", "http::conn", "http::body"];
+const STATUS_ROOMS: &[&str] = &["http::reply", "http::server", "net::tls", "api::traffic", "http::body"];
 const STATUS_READERS: &[&str] = &["tools", "cluster::peer", "health"];
 
 const FILE_LINES: usize = 600;

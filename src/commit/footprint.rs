@@ -71,6 +71,7 @@ fn reach(command: &Command) -> Reach<'_> {
         | Command::CreateService(key, _)
         | Command::UpdateService(key, _)
         | Command::DeleteService(key)
+        | Command::DeleteEmptyService(key)
         | Command::CleanService(key)
         | Command::CleanClusters(key, _) => Reach::WholeService(key),
         Command::UpdateCluster(key, _) => Reach::WholeService(&key.service),

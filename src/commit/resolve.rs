@@ -208,6 +208,7 @@ pub(super) fn resolve(visible: Visible<'_>, command: &Command, now_ms: u64) -> R
         Command::CreateService(key, settings) => service::create(visible, key, settings),
         Command::UpdateService(key, settings) => service::update(visible, key, settings),
         Command::DeleteService(key) => service::delete(visible, key),
+        Command::DeleteEmptyService(key) => service::delete_empty(visible, key),
         Command::CleanService(key) => service::clean(visible, key),
         Command::CleanClusters(key, names) => {
             Ok(Resolved::unchecked([Step::CleanClusters(key.clone(), names.clone())]))

@@ -26,7 +26,7 @@ pub(super) fn name(command: &Command) -> &'static str {
         Command::CheckedHealth { .. } => "checked_health",
         Command::CreateService(..) => "create_service",
         Command::UpdateService(..) => "update_service",
-        Command::DeleteService(..) => "delete_service",
+        Command::DeleteService(..) | Command::DeleteEmptyService(_) => "delete_service",
         Command::CleanService(..) => "clean_service",
         Command::UpdateCluster(..) => "update_cluster",
         Command::Switch(..) => "switch",

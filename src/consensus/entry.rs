@@ -117,7 +117,8 @@ impl EncodedCommand {
             Command::CreateService(key, settings) => LoggedCommand::CreateService(key, settings),
             Command::UpdateService(key, settings) => LoggedCommand::UpdateService(key, settings),
             Command::DeleteService(key) => LoggedCommand::DeleteService(key),
-            Command::CleanService(key) => LoggedCommand::CleanService(key),
+            // Both have the same effect, so the deletion needs no format level of its own.
+            Command::CleanService(key) | Command::DeleteEmptyService(key) => LoggedCommand::CleanService(key),
             Command::UpdateCluster(key, settings) => LoggedCommand::UpdateCluster(key, settings),
             Command::Switch(SwitchChange { switch: Switch::All(all), .. }) => {
                 let json = serde_json::to_string(&all);

@@ -13,13 +13,13 @@ use openraft::error::{ClientWriteError, RaftError};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
-use super::entry::{CommandList, EncodedCommand, MAX_BYTES};
+use super::entry::{CommandList, CommandOutcome, EncodedCommand, MAX_BYTES};
 use super::message::{Request, Response};
 use super::types::Metrics;
 use super::{Consensus, GROUP, scope};
 use crate::cluster::message::Failure;
 use crate::commit;
-use crate::error::{Error, Result};
+use crate::error::{Error, Refusal, Result};
 use crate::model::command::{Command, Outcome};
 
 /// If a command couldn't be sent to the leader, it is sent again after this pause.
@@ -103,6 +103,7 @@ impl Consensus {
             self.catch_up(CATCH_UP).await;
             commit::check(&inner.base.registry, &command)?;
         }
+        let must_delete = matches!(command, Command::DeleteEmptyService(_));
         let command = EncodedCommand::of(&command)?;
         // The leader checks this too, unless it is one of the members that are behind.
         inner.members.require_level(command.level())?;
@@ -111,6 +112,9 @@ impl Consensus {
                 Response::Agreed(outcome, index) => {
                     one_more(&inner.proposals.agreed);
                     self.applied(index, deadline).await.map_err(|why| unknown(&why))?;
+                    if must_delete && outcome == CommandOutcome::Exists {
+                        return Err(Refusal::ServiceInUse.about(""));
+                    }
                     return outcome.into();
                 }
                 Response::Busy => {

@@ -22,6 +22,7 @@ pub(super) fn is_agreed(registry: &Registry, command: &Command) -> bool {
         Command::ChangeMetadata(_, Scope::All(ephemeral), _) => !ephemeral,
         Command::ChangeMetadata(_, Scope::Instances(keys), _) => keys.iter().any(|key| !key.ephemeral),
         Command::CreateService(..) | Command::UpdateService(..) | Command::DeleteService(_) => true,
+        Command::DeleteEmptyService(_) => true,
         // Raft only replicates services that are stored on disk. All other services exist only because of ephemeral
         // instances, and each node removes them on its own.
         Command::CleanService(key) => registry.find_service(key).is_some_and(|service| service.is_stored()),

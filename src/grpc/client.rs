@@ -9,7 +9,7 @@ use tokio::sync::{Mutex as AsyncMutex, SetOnce, mpsc};
 use tokio::time::timeout;
 
 use super::payload::Payload;
-use crate::http::conn::Conn;
+use crate::net::conn::Conn;
 use crate::push::streams::Outbox;
 
 /// A client may send a request at the same moment as its introduction. If the request arrives first, it waits for the

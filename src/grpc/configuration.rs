@@ -6,28 +6,24 @@
 use std::collections::BTreeMap;
 
 use super::payload::Payload;
-use super::requests::FAILED;
+use super::requests::{Call, FAILED};
 use crate::wire::grpc::{done, failure, success};
 
 /// The error code of Nacos for a configuration that doesn't exist.
 const NOT_FOUND: u16 = 300;
 
 /// Returns the answer to a request of the type `kind`, or `None` if this is no request to the configuration service.
-pub(super) fn answer(kind: &str, request_id: &str) -> Option<Payload> {
-    let (kind, json) = match kind {
-        "ConfigQueryRequest" => {
-            ("ConfigQueryResponse", failure(request_id, FAILED, NOT_FOUND, "config data not exist"))
-        }
+pub(super) fn answer(kind: &str, call: &Call<'_>) -> Option<Payload> {
+    let request_id = &call.request.request_id;
+    let json = match kind {
+        "ConfigQueryRequest" => failure(request_id, FAILED, NOT_FOUND, "config data not exist"),
         "ConfigBatchListenRequest" => {
             let nothing_changed: BTreeMap<&str, [&str; 0]> = BTreeMap::from([("changedConfigs", [])]);
-            ("ConfigChangeBatchListenResponse", success(request_id, nothing_changed))
+            success(request_id, nothing_changed)
         }
-        "ConfigPublishRequest" => {
-            let message = "nacre has no configuration service";
-            ("ConfigPublishResponse", failure(request_id, FAILED, FAILED, message))
-        }
-        "ConfigRemoveRequest" => ("ConfigRemoveResponse", done(request_id)),
+        "ConfigPublishRequest" => failure(request_id, FAILED, FAILED, "nacre has no configuration service"),
+        "ConfigRemoveRequest" => done(request_id),
         _ => return None,
     };
-    Some(Payload::new(kind, json))
+    Some(Payload::new(call.answer_kind, json))
 }

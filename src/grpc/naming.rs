@@ -15,14 +15,15 @@ use super::client::Client;
 use super::holders::Holders;
 use super::payload::Payload;
 use super::requests::{Call, Refusal};
+use crate::api::naming::{self, check_format};
+use crate::api::{self, Admitted};
 use crate::error::{Error, Result};
-use crate::http::call::check_format;
-use crate::http::ns::instance::{bounded_weight, check_room, check_weight, service_info};
 use crate::model::command::Command;
 use crate::model::lifetime::{ConnectedClient, Lifetime};
-use crate::model::{GROUP_SEPARATOR, Instance, InstanceKey};
+use crate::model::{Instance, InstanceKey};
 use crate::push::streams::Topic;
 use crate::registry::{ListForm, check_cluster_name};
+use crate::wire::filter::Filter;
 use crate::wire::grpc::{InstanceRecord, notification, success, with_service_info};
 
 /// When a client registers new instances, this node tries to connect to them. It waits at most this long for all of
@@ -34,7 +35,7 @@ const MAX_BATCH: usize = 5_000;
 /// The maximum length of all names in a subscription together, in bytes.
 const MAX_TOPIC_BYTES: usize = 2048;
 /// The largest number of services on one page of a list.
-const MAX_PAGE: usize = 100_000;
+const MAX_PAGE: i32 = 100_000;
 
 impl Grpc {
     /// Registers or removes an ephemeral instance.
@@ -44,11 +45,12 @@ impl Grpc {
             "registerInstance" => self.replace(&call, vec![record]).await?,
             "deregisterInstance" => {
                 let named = key_of(&call, &record, true)?;
-                self.carry_out(|holders| holders.deregister(call.client.number, named)).await?;
+                naming::check_key(&named)?;
+                self.carry_out(&call.admitted, |holders| holders.deregister(call.client.number, named)).await?;
             }
             action => return Err(unsupported(action).into()),
         }
-        Ok(instance_answer("InstanceResponse", &call))
+        Ok(instance_answer(&call))
     }
 
     /// Registers several instances of a service at once. They replace all instances that the connection had registered
@@ -63,7 +65,7 @@ impl Grpc {
         }
         let _turn = call.client.batch_turn.lock().await;
         self.replace(&call, records).await?;
-        Ok(instance_answer("BatchInstanceResponse", &call))
+        Ok(instance_answer(&call))
     }
 
     /// Registers or removes a persistent instance, which doesn't belong to the connection.
@@ -71,16 +73,12 @@ impl Grpc {
         let mut record = call.request.instance.take().ok_or_else(no_instance)?;
         let key = key_of(&call, &record, false)?;
         let command = match &*call.request.action {
-            "registerInstance" => {
-                let instance = instance_of(&call, &mut record)?;
-                check_room(&key, &instance)?;
-                Command::Register(key, instance)
-            }
-            "deregisterInstance" => Command::Deregister(key),
+            "registerInstance" => naming::register(&call.admitted, key, instance_of(&call, &mut record))?,
+            "deregisterInstance" => naming::deregister(&call.admitted, key)?,
             action => return Err(unsupported(action).into()),
         };
-        self.app.run(command).await?;
-        Ok(instance_answer("InstanceResponse", &call))
+        api::change(&self.app, &call.admitted, command, None).await?;
+        Ok(instance_answer(&call))
     }
 
     /// Registers the instances `records`, and removes all others that the same connection had registered for this
@@ -91,12 +89,11 @@ impl Grpc {
             let key = key_of(call, &record, true)?;
             // Refuse an invalid request now, before it replaces the earlier registration in `holders`.
             check_cluster_name(&key.cluster)?;
-            let mut instance = instance_of(call, &mut record)?;
+            let mut instance = naming::registration(&call.admitted, &key, instance_of(call, &mut record))?;
             let is_reachable = self.is_reachable(call.client, &key, deadline).await;
             let (node, return_ms) = (self.app.commit.time().node(), call.introduction.return_ms);
             let client = ConnectedClient { node, return_ms, is_reachable, registered: None };
             instance.lifetime = Lifetime::Connection(Box::new(client));
-            check_room(&key, &instance)?;
             instances.push((key, instance));
         }
         let service = call.request.service();
@@ -106,18 +103,22 @@ impl Grpc {
             number = registration;
             Some(commands)
         };
-        self.carry_out(register).await?;
-        self.carry_out(|holders| Some(holders.remove_earlier(connection, &service, number))).await
+        self.carry_out(&call.admitted, register).await?;
+        self.carry_out(&call.admitted, |holders| Some(holders.remove_earlier(connection, &service, number))).await
     }
 
     /// Changes `holders`, and carries out the commands that `change` returns. They are added to the queue while
     /// `holders` is locked. So they take effect in the order in which `holders` has changed.
-    async fn carry_out(&self, change: impl FnOnce(&mut Holders) -> Option<Vec<Command>>) -> Result<(), Refusal> {
+    async fn carry_out(
+        &self,
+        admitted: &Admitted,
+        change: impl FnOnce(&mut Holders) -> Option<Vec<Command>>,
+    ) -> Result<(), Refusal> {
         let (gone, outcomes) = {
             let mut holders = self.holders.lock();
             let commands = change(&mut holders).ok_or_else(Refusal::unregistered)?;
             let gone: Vec<InstanceKey> = commands.iter().filter_map(removed_by).cloned().collect();
-            let enqueue = |command| self.app.commit.enqueue(command, self.app.commit.time().stamp());
+            let enqueue = |command| api::enqueue(&self.app, admitted, command);
             (gone, commands.into_iter().map(enqueue).collect::<Result<Vec<_>>>())
         };
         let result = async {
@@ -158,8 +159,8 @@ impl Grpc {
     /// Answers with the instances of a service.
     pub(super) fn query(&self, call: &Call<'_>) -> Payload {
         let Call { request, .. } = call;
-        let info = self.service_info(&call.topic(), request.healthy_only);
-        Payload::new("QueryServiceResponse", with_service_info(&request.request_id, &info))
+        let info = self.service_info(&call.admitted, &call.topic(), request.healthy_only);
+        Payload::new(call.answer_kind, with_service_info(&request.request_id, &info))
     }
 
     /// Subscribes a client to a service, or ends its subscription. Both are answered with the instances of the service.
@@ -174,29 +175,22 @@ impl Grpc {
         } else if !streams.subscribe(&client.outbox, topic.clone(), self.app.clock.now_ms()) {
             return Err(Error::Limit("too many subscriptions".into()).into());
         }
-        let info = self.service_info(&topic, false);
-        Ok(Payload::new("SubscribeServiceResponse", with_service_info(&request.request_id, &info)))
+        let info = self.service_info(&call.admitted, &topic, false);
+        Ok(Payload::new(call.answer_kind, with_service_info(&request.request_id, &info)))
     }
 
     /// Answers with one page of the names of all services in a group.
-    pub(super) fn list_services(&self, call: &Call<'_>) -> Payload {
-        let request = &call.request;
-        let prefix = [request.group(), GROUP_SEPARATOR].concat();
+    pub(super) fn list_services(&self, call: &Call<'_>) -> Result<Payload, Refusal> {
+        let Call { request, admitted, .. } = call;
+        let group = (request.namespace(), request.group());
         // Dubbo asks for page 0 and means the first one.
-        let page = usize::try_from(i64::from(request.page_no) - 1).unwrap_or_default();
-        let size = usize::try_from(request.page_size).unwrap_or_default().min(MAX_PAGE);
-        let (mut count, mut names) = (0, Vec::new());
-        if let Some(namespace) = self.app.registry.namespace(request.namespace()) {
-            count = namespace.count(&prefix);
-            let begin = page.saturating_mul(size);
-            let services = namespace.page(&prefix, begin..begin.saturating_add(size));
-            names.extend(services.iter().map(|service| service.key().plain_name().to_owned()));
-        }
+        let page = (request.page_no.max(1).into(), request.page_size.clamp(0, MAX_PAGE).into());
+        let (names, count) = naming::service_names(&self.app, admitted, group, &Filter::All, page)?;
         let fields = BTreeMap::from([
             ("count", serde_json::Value::from(count)),
             ("serviceNames", serde_json::Value::from(names)),
         ]);
-        Payload::new("ServiceListResponse", success(&request.request_id, fields))
+        Ok(Payload::new(call.answer_kind, success(&request.request_id, fields)))
     }
 
     /// Builds the message that tells a client which instances a service has now. Also notes that the client has to
@@ -204,13 +198,13 @@ impl Grpc {
     pub(super) fn notification(&self, client: &Client, topic: &Arc<Topic>) -> Payload {
         let number = client.next_request();
         self.app.push.streams().sent(&client.outbox, topic, number, self.app.clock.now_ms());
-        let info = self.service_info(topic, false);
+        let info = naming::service_info(&self.app, &topic.service, ListForm::Grpc, false, &topic.clusters);
         Payload::new("NotifySubscriberRequest", notification(&number.to_string(), &info))
     }
 
     /// Returns the instances of a service as JSON. A service that doesn't exist has none.
-    fn service_info(&self, topic: &Topic, healthy_only: bool) -> bytes::Bytes {
-        service_info(&self.app, &topic.service, ListForm::Grpc, healthy_only, &topic.clusters)
+    fn service_info(&self, admitted: &Admitted, topic: &Topic, healthy_only: bool) -> bytes::Bytes {
+        naming::instances(&self.app, admitted, &topic.service, ListForm::Grpc, healthy_only, &topic.clusters)
     }
 }
 
@@ -238,9 +232,9 @@ fn unsupported(action: &str) -> Error {
 }
 
 /// Returns the answer to a request that has registered or removed instances. It repeats the `type` of the request.
-fn instance_answer(kind: &str, call: &Call<'_>) -> Payload {
+fn instance_answer(call: &Call<'_>) -> Payload {
     let action = BTreeMap::from([("type", &*call.request.action)]);
-    Payload::new(kind, success(&call.request.request_id, action))
+    Payload::new(call.answer_kind, success(&call.request.request_id, action))
 }
 
 fn key_of(call: &Call<'_>, record: &InstanceRecord, ephemeral: bool) -> Result<InstanceKey> {
@@ -248,22 +242,17 @@ fn key_of(call: &Call<'_>, record: &InstanceRecord, ephemeral: bool) -> Result<I
     if call.request.plain_service_name().is_empty() {
         return Err(Error::Input("Param 'serviceName' is required.".into()));
     }
-    check_format(&service.name)?;
-    if record.ip.trim().is_empty() {
-        return Err(Error::Input("Param 'ip' is required.".into()));
-    }
     let (cluster, ip) = (record.cluster().into(), record.ip.as_str().into());
     Ok(InstanceKey { service, cluster, ip, port: record.port, ephemeral })
 }
 
-fn instance_of(call: &Call<'_>, record: &mut InstanceRecord) -> Result<Instance> {
-    check_weight(record.weight)?;
-    Ok(Instance {
-        weight: bounded_weight(record.weight),
+fn instance_of(call: &Call<'_>, record: &mut InstanceRecord) -> Instance {
+    Instance {
+        weight: record.weight,
         healthy: record.healthy,
         enabled: record.enabled,
         metadata: Some(record.take_metadata()),
         app: call.introduction.app.clone(),
         ..Instance::default()
-    })
+    }
 }

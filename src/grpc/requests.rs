@@ -7,13 +7,37 @@ use std::sync::Arc;
 use super::client::{Client, Introduction};
 use super::payload::Payload;
 use super::{Grpc, configuration};
+use crate::api;
+use crate::api::admit::{Admitted, Credentials, Denial, Need, check_status};
+use crate::auth::Area;
+use crate::auth::access::{Access, Action, LOGGED_IN, Names, READ, READ_GROUP, Target, WRITE};
 use crate::error::Error;
-use crate::http::auth::access::{Access, Action, Target};
-use crate::http::params::Params;
 use crate::wire::grpc::{Request, done, failure, success};
 
 /// The code for errors that have no code of their own. It is also the `resultCode` of nearly every refusal.
 pub(super) const FAILED: u16 = 500;
+
+/// The code for a missing login or right.
+const DENIED: u16 = 403;
+
+/// The types of requests that have to be admitted, each with the type of its answer and the rights that it needs.
+const KINDS: [(&str, &str, Access); 10] = [
+    ("InstanceRequest", "InstanceResponse", WRITE),
+    ("BatchInstanceRequest", "BatchInstanceResponse", WRITE),
+    ("PersistentInstanceRequest", "InstanceResponse", WRITE),
+    ("ServiceQueryRequest", "QueryServiceResponse", READ),
+    ("SubscribeServiceRequest", "SubscribeServiceResponse", READ),
+    ("ServiceListRequest", "ServiceListResponse", READ_GROUP),
+    ("ConfigQueryRequest", "ConfigQueryResponse", LOGGED_IN),
+    ("ConfigBatchListenRequest", "ConfigChangeBatchListenResponse", LOGGED_IN),
+    ("ConfigPublishRequest", "ConfigPublishResponse", LOGGED_IN),
+    ("ConfigRemoveRequest", "ConfigRemoveResponse", LOGGED_IN),
+];
+
+/// Returns the type of the answer to a request of the type `kind`, and the rights that the request needs.
+fn look_up(kind: &str) -> Option<(&'static str, Access)> {
+    KINDS.iter().find(|(known, ..)| *known == kind).map(|(_, answer, access)| (*answer, *access))
+}
 
 /// The reason why a request is refused. What a client does then depends on the code (`spec/grpc.md` 4.3).
 #[derive(Debug, PartialEq, Eq)]
@@ -46,10 +70,12 @@ impl Refusal {
         Self::new(502, "the request is no JSON object with the expected fields")
     }
 
-    /// Returns the answer that reports this error.
-    fn into_answer(self, request_id: &str) -> Payload {
+    /// Returns the answer that reports this error for a request of the type `kind`.
+    fn into_answer(self, kind: &str, request_id: &str) -> Payload {
         let result_code = if self.code == 400 { self.code } else { FAILED };
-        Payload::new("ErrorResponse", failure(request_id, result_code, self.code, &self.message))
+        // A Java client logs in again after a denial, but only if the answer has the type that it expects.
+        let kind = look_up(kind).filter(|_| self.code == DENIED).map_or("ErrorResponse", |(answer, _)| answer);
+        Payload::new(kind, failure(request_id, result_code, self.code, &self.message))
     }
 }
 
@@ -57,7 +83,7 @@ impl From<Error> for Refusal {
     fn from(error: Error) -> Self {
         let code = match &error {
             Error::Input(_) | Error::Refused(_) => 400,
-            Error::Denied(_) => 403,
+            Error::Denied(_) => DENIED,
             Error::Limit(_) => 503,
             Error::Storage(_) | Error::Unavailable(_) | Error::Undecided(_) | Error::Setup(_) => FAILED,
         };
@@ -65,11 +91,24 @@ impl From<Error> for Refusal {
     }
 }
 
-/// A request of a client that has introduced itself.
+impl From<Denial> for Refusal {
+    fn from(denial: Denial) -> Self {
+        if matches!(denial, Denial::Closed(_)) {
+            Self::not_ready(&denial.message())
+        } else {
+            Error::from(denial).into()
+        }
+    }
+}
+
+/// An admitted request of a client that has introduced itself.
 pub(super) struct Call<'a> {
     pub(super) client: &'a Arc<Client>,
     pub(super) introduction: &'a Introduction,
     pub(super) request: Request,
+    pub(super) admitted: Admitted,
+    /// The type that the answer must have.
+    pub(super) answer_kind: &'static str,
 }
 
 impl Grpc {
@@ -77,7 +116,7 @@ impl Grpc {
     pub(super) async fn answer(&self, client: &Arc<Client>, payload: &Payload) -> Payload {
         client.hear(self.app.clock.now_ms());
         let Some(request) = Request::read(payload.json()) else {
-            return Refusal::unreadable().into_answer("");
+            return Refusal::unreadable().into_answer(payload.kind(), "");
         };
         let id = request.request_id.clone();
         match self.answer_type(client, payload, request).await {
@@ -90,7 +129,7 @@ impl Grpc {
                     reason = refusal.message,
                     "a gRPC request was refused"
                 );
-                refusal.into_answer(&id)
+                refusal.into_answer(payload.kind(), &id)
             }
         }
     }
@@ -112,19 +151,17 @@ impl Grpc {
         if kind == "HealthCheckRequest" {
             return Ok(Payload::new("HealthCheckResponse", done(&request.request_id)));
         }
-        if let Some(answer) = configuration::answer(kind, &request.request_id) {
-            return Ok(answer);
-        }
-        self.admit(kind, payload, &request)?;
-        let call = Call { client, introduction, request };
+        let (answer_kind, access) = look_up(kind).ok_or_else(|| Refusal::unknown_type(kind))?;
+        let admitted = self.admit(access, payload, &request)?;
+        let call = Call { client, introduction, request, admitted, answer_kind };
         match kind {
             "InstanceRequest" => self.register(call).await,
             "BatchInstanceRequest" => self.register_batch(call).await,
             "PersistentInstanceRequest" => self.register_persistent(call).await,
             "ServiceQueryRequest" => Ok(self.query(&call)),
             "SubscribeServiceRequest" => self.subscribe(&call),
-            "ServiceListRequest" => Ok(self.list_services(&call)),
-            _ => Err(Refusal::unknown_type(kind)),
+            "ServiceListRequest" => self.list_services(&call),
+            _ => configuration::answer(kind, &call).ok_or_else(|| Refusal::unknown_type(kind)),
         }
     }
 
@@ -133,10 +170,8 @@ impl Grpc {
     /// As long as this node refuses all requests about instances, it refuses this one too. The client then asks again,
     /// or asks another node. If it connected now, its registration would be refused, and Go clients try only once.
     fn check_server(&self, client: &Client, request: &Request) -> Result<Payload, Refusal> {
-        let (status, obstacle) = self.app.status_and_obstacle(&self.app.registry.settings().switches());
-        if !status.allows(true) && !status.allows(false) {
-            return Err(Refusal::not_ready(obstacle.unwrap_or_else(|| status.name())));
-        }
+        let allows = |action| check_status(&self.app, &self.app.registry.settings().switches(), action);
+        allows(Action::Read).or_else(|_| allows(Action::Write)).map_err(Denial::Closed)?;
         let peer = client.conn.peer();
         let id = format!("{}_{}_{}", self.app.wall_now_ms(), peer.ip().to_canonical(), peer.port());
         let fields = BTreeMap::from([
@@ -146,24 +181,14 @@ impl Grpc {
         Ok(Payload::new("ServerCheckResponse", success(&request.request_id, fields)))
     }
 
-    /// Refuses a request about instances or services if the status of this node or the rights of the client don't allow
-    /// it.
-    fn admit(&self, kind: &str, payload: &Payload, request: &Request) -> Result<(), Refusal> {
-        let is_read = matches!(kind, "ServiceQueryRequest" | "SubscribeServiceRequest" | "ServiceListRequest");
-        let (status, obstacle) = self.app.status_and_obstacle(&self.app.registry.settings().switches());
-        if !status.allows(is_read) {
-            return Err(Refusal::not_ready(obstacle.unwrap_or_else(|| status.name())));
-        }
-        let target = if kind == "ServiceListRequest" { Target::Group } else { Target::Service };
-        let access = Access::Naming(if is_read { Action::Read } else { Action::Write }, target);
-        // Use the name with the group (`group@@name`). Otherwise, a service with the name `a@@b` would be checked as
-        // the service `b` of the group `a`, although it belongs to the group of the request.
+    fn admit(&self, access: Access, payload: &Payload, request: &Request) -> Result<Admitted, Denial> {
+        let status = if let Access::Naming(action, _) = access { Some(action) } else { None };
         let service = request.service();
-        let params = Params::of_pairs([
-            ("namespaceId", request.namespace()),
-            ("groupName", request.group()),
-            ("serviceName", &service.name),
-        ]);
-        Ok(self.app.auth.check(&self.app, payload.header("accessToken"), access, &params)?)
+        let names = |target| match target {
+            Target::Group => Names::group(request.namespace(), request.group()),
+            _ => Names::of(&service),
+        };
+        let credentials = || Credentials::of_token(payload.header("accessToken"));
+        api::admit(&self.app, Need { status, area: Area::Clients, access }, credentials, names)
     }
 }

@@ -21,8 +21,8 @@ use tonic::{Code, Status, Streaming};
 use super::Grpc;
 use super::client::{Client, Introduction};
 use super::payload::{Payload, PayloadCodec};
-use crate::http::conn::Conn;
 use crate::model::DEFAULT_APP;
+use crate::net::conn::Conn;
 use crate::push::streams::ClientInfo;
 use crate::wire::grpc::{self as messages, server_request};
 

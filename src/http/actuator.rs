@@ -16,29 +16,17 @@ use super::auth::session::is_https;
 use super::call::{Call, Step};
 use super::path::{self, Path};
 use super::reply::Reply;
+#[doc(hidden)]
+pub use crate::api::{Actuator, Collect};
 use crate::error::{Error, Result};
 use crate::wire::json;
-
-/// A function that returns the metrics of this node in the text format of Prometheus. It reads files and visits every
-/// registered instance. That takes a while, so it must not run on the threads that answer requests.
-pub type Collect = Arc<dyn Fn() -> Result<String> + Send + Sync>;
-
-/// The settings of `/actuator` on the main HTTP port. They say which parts of `/actuator` clients can read.
-pub struct Actuator {
-    /// Whether `/actuator/info` shows the version of nacre.
-    pub info: bool,
-    /// Whether `/actuator/prometheus` shows the metrics.
-    pub prometheus: bool,
-    /// The function that collects the metrics for `/actuator/prometheus`.
-    pub collect: Collect,
-}
 
 const HEALTH: &str = "/actuator/health";
 const PROMETHEUS: &str = "/actuator/prometheus";
 
 /// Returns the scheme, host and port by which the client reached this node, such as `https://nacos.example:8848`.
 /// Returns an empty text if the request has no `Host` header.
-pub(super) fn origin(call: &Call<'_>) -> String {
+pub(crate) fn origin(call: &Call<'_>) -> String {
     let host = call.headers.get(HOST).and_then(|host| host.to_str().ok());
     let scheme = if is_https(call.headers) { "https" } else { "http" };
     host.map(|host| format!("{scheme}://{host}")).unwrap_or_default()

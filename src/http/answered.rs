@@ -10,7 +10,7 @@ use hyper::header::{HeaderName, HeaderValue, USER_AGENT};
 use hyper::http::request::Parts;
 use hyper::{Response, Version};
 
-use super::conn::Conn;
+use crate::net::conn::Conn;
 use crate::telemetry::access::{self, Request};
 
 const REQUEST_SOURCE: HeaderName = HeaderName::from_static("request-source");

@@ -7,10 +7,12 @@ use std::net::IpAddr;
 use hyper::http::request::Parts;
 use hyper::{Method, Uri};
 
-use super::auth::access::WRITE_SWITCHES;
-use super::call::{App, agent_text};
+use super::call::agent_text;
 use super::reply::Reply;
 use super::routes::{Route, is_at_or_below};
+use crate::api::App;
+use crate::api::admit::{Closed, check_status};
+use crate::auth::access::{Action, WRITE_SWITCHES};
 use crate::model::settings::Switches;
 
 /// The paths of the naming API in Nacos 1.x, 2.x and 3.x. All paths below them belong to it too.
@@ -45,11 +47,13 @@ pub(super) fn check(
         return Ok(());
     }
     limit(switches, &head.uri)?;
-    let (status, obstacle) = app.status_and_obstacle(switches);
-    if status.allows(head.method == Method::GET) || is_from_member(app, head, route, ip) {
-        return Ok(());
+    let action = if head.method == Method::GET { Action::Read } else { Action::Write };
+    match check_status(app, switches, action) {
+        Err(Closed { status, obstacle }) if !is_from_member(app, head, route, ip) => {
+            Err(Reply::closed(status.name(), obstacle))
+        }
+        _ => Ok(()),
     }
-    Err(Reply::closed(status.name(), obstacle))
 }
 
 fn limit(switches: &Switches, sent: &Uri) -> Result<(), Reply> {

@@ -6,7 +6,7 @@ use bytes::{Bytes, BytesMut};
 use http_body_util::BodyExt;
 use hyper::body::{Body, Incoming};
 
-use super::conn::Conn;
+use crate::net::conn::Conn;
 
 /// The maximum size of a form that a client may send, in bytes. `spec/instance-api.md` 1.1 asks for at least 8 MiB.
 pub const MAX_FORM_BYTES: usize = 8 << 20;

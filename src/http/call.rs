@@ -11,10 +11,15 @@ use bytes::Bytes;
 use hyper::Method;
 use hyper::header::{HeaderMap, HeaderName, USER_AGENT};
 
-pub use super::app::App;
+use super::auth;
 use super::params::Params;
 use super::reply::{Failure, Reply};
 use super::routes::{Heartbeats, Route};
+use crate::api::admit::{Admitted, Credentials};
+use crate::api::naming;
+#[doc(hidden)]
+pub use crate::api::{App, naming::check_format};
+use crate::auth::Login;
 use crate::error::{Error, Result};
 use crate::model::command::Command;
 use crate::model::settings::Switches;
@@ -60,6 +65,19 @@ pub enum Caller {
     Peer,
     /// A user who has logged in. The value is the name of the user.
     User(Arc<str>),
+    /// The request has been admitted. The router gives this to every handler.
+    Admitted(Admitted),
+}
+
+impl Caller {
+    /// Returns the name of the user who has logged in.
+    pub(crate) fn user(&self) -> Option<&Arc<str>> {
+        match self {
+            Caller::Anybody | Caller::Peer => None,
+            Caller::User(user) => Some(user),
+            Caller::Admitted(admitted) => admitted.user(),
+        }
+    }
 }
 
 /// What the router has to do next to answer a request. A handler returns the first step. Some steps return another step
@@ -93,8 +111,8 @@ pub enum Then {
     Updated,
     /// Answer `true` if the command has created something, and `false` if that existed already.
     Made,
-    /// Answer `ok` in the form of Nacos 2.x. If the command is refused because the request is wrong, answer with this
-    /// failure.
+    /// Answer `ok` in the form of Nacos 2.x. If the command is refused for a reason without a code of its own,
+    /// answer with this failure.
     Confirm(Failure),
 }
 
@@ -134,6 +152,31 @@ impl RequestedService<'_> {
 }
 
 impl<'a> Call<'a> {
+    /// Returns the proof that every use case asks for.
+    #[inline]
+    pub(crate) fn admitted(&self) -> Result<Cow<'_, Admitted>> {
+        match &self.caller {
+            Caller::Admitted(admitted) => Ok(Cow::Borrowed(admitted)),
+            _ => self.admit_caller().map(Cow::Owned),
+        }
+    }
+
+    /// Has a call admitted that another program has built without the router.
+    #[cold]
+    fn admit_caller(&self) -> Result<Admitted> {
+        let credentials = || match &self.caller {
+            Caller::Peer => Credentials::Member,
+            caller => caller.user().map(|user| Login::of(self.app.registry.settings(), user)).into(),
+        };
+        Ok(auth::admit_with(self, self.route.access, credentials)?)
+    }
+
+    /// Returns the service that the request names, if it exists.
+    #[inline]
+    pub(crate) fn find(&self, named: &RequestedService<'_>) -> Result<Option<Arc<Service>>> {
+        Ok(naming::service(self.app, &*self.admitted()?, named.namespace, &named.name))
+    }
+
     /// Returns the type and version of the client software, such as the Java client 1.4.2 (`spec/instance-api.md` 1.4).
     pub fn agent(&self) -> Agent {
         // If another node has forwarded the request, this header contains the `User-Agent` of the client.
@@ -264,6 +307,11 @@ pub(super) fn namespace<'p>(params: &'p Params<'_>) -> &'p str {
     params.optional("namespaceId", DEFAULT_NAMESPACE)
 }
 
+/// Returns the parameter `groupName`. If it is missing, returns the default group.
+pub(super) fn group<'p>(params: &'p Params<'_>) -> &'p str {
+    params.optional("groupName", DEFAULT_GROUP)
+}
+
 /// Returns the service name from the parameter `dom`, in the form `DEFAULT_GROUP@@name`. Very old clients send this
 /// parameter, see [`Call::dom`].
 pub(super) fn grouped_dom(params: &Params<'_>) -> Option<Cow<'static, str>> {
@@ -273,7 +321,7 @@ pub(super) fn grouped_dom(params: &Params<'_>) -> Option<Cow<'static, str>> {
 /// Returns the name of the service in the form `group@@name`, or `None` if the request names no service. The name comes
 /// from the parameters `serviceName`, `dom` and `groupName`, by the rules of `spec/instance-api.md` 1, step 4. The
 /// result may still be invalid, because this function doesn't check it.
-pub(super) fn grouped_name<'p>(params: &'p Params<'_>) -> Option<Cow<'p, str>> {
+pub(crate) fn grouped_name<'p>(params: &'p Params<'_>) -> Option<Cow<'p, str>> {
     let given = |name| params.given(name);
     let Some(name) = given("serviceName").or_else(|| given("dom")) else {
         let blank = params.raw("serviceName").is_some_and(|text| !text.is_empty());
@@ -311,27 +359,4 @@ pub fn missing(name: &str, kind: &str) -> Error {
 /// Returns the error for a parameter that should be a number. Its message is the same as in Nacos.
 pub fn not_a_number(text: &str) -> Error {
     Error::Input(format!("For input string: \"{text}\""))
-}
-
-/// Checks that a service name has the form `group@@name` with a group that is not empty (`spec/instance-api.md` 1.3).
-/// As in Nacos, a name with `@@` at its end is accepted too, such as `group@@name@@`.
-///
-/// # Errors
-/// Returns [`Error::Input`] with a message that says what is wrong with the name.
-pub fn check_format(name: &str) -> Result<()> {
-    // This quick check accepts nearly all valid names: a group, then `@@`, then a name that doesn't begin with `@`.
-    // Only the names that it doesn't accept need the slower check below.
-    if group_end(name).is_some_and(|end| end > 0 && name.as_bytes().get(end + 2).is_some_and(|byte| *byte != b'@')) {
-        return Ok(());
-    }
-    let mut parts = name.split(GROUP_SEPARATOR);
-    let group = parts.next().unwrap_or_default();
-    if parts.all(str::is_empty) {
-        let rule = "it should be format as 'groupName@@serviceName'";
-        return Err(Error::Input(format!("Param 'serviceName' is illegal, {rule}")));
-    }
-    if group.is_empty() {
-        return Err(Error::Input("Param 'serviceName' is illegal, groupName can't be empty".into()));
-    }
-    Ok(())
 }

@@ -17,8 +17,8 @@ use hyper::header::{
 };
 use hyper::{Method, Response};
 
-use super::live::LiveSettings;
 use super::reply::Reply;
+use crate::api::live::LiveSettings;
 
 /// This entry in the setting `nacre.cors.allow-origins` stands for all origins.
 const ANY: &str = "*";
@@ -29,7 +29,7 @@ const MAX_AGE: HeaderValue = HeaderValue::from_static("18000");
 /// A header that the script of nacre's web console adds to every request. Pages of other websites can't send it.
 const CONSOLE: HeaderName = HeaderName::from_static("nacre-console");
 /// A header that the console of Nacos adds to most of its requests. The value is empty while no user is logged in.
-const NACOS_CONSOLE: HeaderName = HeaderName::from_static("accesstoken");
+pub(super) const ACCESS_TOKEN: HeaderName = HeaderName::from_static("accesstoken");
 /// The header in which a proxy passes on the host name that the client has used.
 const FORWARDED_HOST: HeaderName = HeaderName::from_static("x-forwarded-host");
 /// If the `Authorization` header begins with one of these texts, a script has set it, and not the browser. `Bearer `
@@ -78,7 +78,7 @@ fn needed_preflight(headers: &HeaderMap) -> bool {
     let is_set_by_scripts =
         |value: &HeaderValue| SET_BY_SCRIPTS.iter().any(|start| value.as_bytes().starts_with(start));
     is_of_console(headers)
-        || headers.contains_key(NACOS_CONSOLE)
+        || headers.contains_key(ACCESS_TOKEN)
         || headers.get(AUTHORIZATION).is_some_and(is_set_by_scripts)
 }
 

@@ -22,10 +22,11 @@ use hyper::header::{
     PROXY_AUTHENTICATE, PROXY_AUTHORIZATION, TE, TRAILER, TRANSFER_ENCODING, UPGRADE,
 };
 
-use super::call::{App, CLIENT_AGENT, Call};
+use super::call::{CLIENT_AGENT, Call};
 use super::params::BodyParams;
 use super::reply::Reply;
 use super::routes::{Executor, FindService};
+use crate::api::App;
 use crate::cluster::message::Failure;
 use crate::cluster::ownership::Owner;
 use crate::cluster::peer::query::Query;

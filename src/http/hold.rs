@@ -16,10 +16,10 @@ use parking_lot::Mutex;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::sleep;
 
-use super::conn::Conn;
-use super::connections::network_of;
 use super::reply::Reply;
 use crate::error::Error;
+use crate::net::conn::Conn;
+use crate::net::connections::network_of;
 
 /// The number of connections divided by this value is the maximum number of long polls at the same time. A long poll is
 /// a request with a delayed answer, so it occupies a connection for a long time.
@@ -103,8 +103,8 @@ mod tests {
     use hyper::header::HeaderMap;
 
     use super::*;
-    use crate::http::conn::Order;
-    use crate::http::connections::Connections;
+    use crate::net::conn::Order;
+    use crate::net::connections::Connections;
 
     const LONG: Duration = Duration::from_secs(3600);
 

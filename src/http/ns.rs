@@ -16,5 +16,4 @@ pub mod legacy;
 pub mod operator;
 mod pattern;
 pub mod raft;
-mod selection;
 pub mod service;

@@ -29,9 +29,6 @@ const ACTUATOR: HeaderValue = HeaderValue::from_static("application/vnd.spring-b
 const OCTETS: HeaderValue = HeaderValue::from_static("application/octet-stream");
 const METRICS: HeaderValue = HeaderValue::from_static("text/plain;version=0.0.4;charset=utf-8");
 
-/// All status codes that nacre uses on its own. An operator can block a URL and choose any other code for its answers,
-/// see [`Reply::limited`].
-pub(super) const STATUSES: [u16; 10] = [200, 302, 400, 403, 404, 413, 429, 500, 501, 503];
 /// The content security policy of all answers except the pages of the web console. It is the same as in Nacos.
 const SCRIPTS: HeaderValue = HeaderValue::from_static("script-src 'self'");
 

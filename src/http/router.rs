@@ -22,25 +22,28 @@ use hyper::header::CONTENT_TYPE;
 use hyper::http::request::Parts;
 use hyper::{Method, Request, Response};
 
-use super::auth::access::PEER;
 use super::auth::peer;
 use super::body;
-use super::call::{App, Call, Caller, Step, Then};
-use super::conn::Conn;
+use super::call::{Call, Caller, Step, Then};
 use super::forward::{self, Origin};
 use super::hold::Holds;
 use super::params::Params;
 use super::path::{self, Path};
 use super::reply::{Failure, Reply};
-use super::routes::{self, Heartbeats, ROUTES, Route};
-use super::traffic::Traffic;
-use super::work_queue::{WorkQueue, spare_threads};
-use super::{answered, availability, cors, discovery, ui};
+use super::routes::{self, Route};
+use super::{answered, auth, availability, cors, discovery};
+use crate::api::admit::Admitted;
+use crate::api::{self, App};
+use crate::auth::access::PEER;
+#[doc(hidden)]
+pub use crate::console::routes::traffic;
 use crate::error::{Error, Result};
 use crate::model::InstanceKey;
 use crate::model::command::Outcome;
 use crate::model::fact::Stamp;
 use crate::model::settings::Switches;
+use crate::net::conn::Conn;
+use crate::net::work_queue::{WorkQueue, spare_threads};
 use crate::wire::statuses;
 
 /// How many large messages of other members may wait for a thread that decodes or encodes them.
@@ -52,16 +55,10 @@ const PAGES_WAITING: usize = 256;
 /// has at most one of them in the queue.
 const SLOW_ANSWERS_WAITING: usize = 64;
 
-/// Creates the counters for answered requests, one for each route. A request to a route that also registers instances
-/// never counts as a heartbeat.
-pub fn traffic() -> Traffic {
-    Traffic::new(ROUTES.iter().map(|route| (route.method.as_str(), &*route.path, route.heartbeats == Heartbeats::All)))
-}
-
 /// Answers all HTTP requests to this node.
 pub struct Router {
     app: Arc<App>,
-    /// The routes for each path, one for each HTTP method. The number beside a route is its index in [`ROUTES`], under
+    /// The routes for each path, one for each HTTP method. The number beside a route is its index in the table, under
     /// which its requests are counted.
     paths: HashMap<&'static str, Vec<(usize, &'static Route)>, foldhash::fast::RandomState>,
     holds: Holds,
@@ -75,9 +72,9 @@ pub struct Router {
 
 impl Router {
     /// Creates the router for a server that accepts at most `max_connections` connections.
-    pub fn new(app: Arc<App>, max_connections: usize) -> Self {
+    pub(crate) fn with_routes(routes: &'static [Route], app: Arc<App>, max_connections: usize) -> Self {
         let mut paths: HashMap<&'static str, Vec<_>, _> = HashMap::default();
-        for (index, route) in ROUTES.iter().enumerate() {
+        for (index, route) in routes.iter().enumerate() {
             paths.entry(&*route.path).or_default().push((index, route));
         }
         let queue = |max_waiting, refusal| WorkQueue::new(spare_threads(), max_waiting, refusal);
@@ -168,13 +165,13 @@ impl Router {
             Ok(body) => body,
             Err(error) => return Reply::unread(&error),
         };
-        let mut origin = Origin::default();
-        let step = self.call_handler(route, head, &body, conn, switches, &mut origin).await;
+        let (mut origin, mut admitted) = (Origin::default(), None);
+        let step = self.call_handler(route, head, &body, conn, switches, (&mut origin, &mut admitted)).await;
         // Writing to the store can take a while. The body is no longer needed for that, so its memory is freed now.
         drop(body);
         match step {
             Ok(Step::Answer(reply)) if origin.forwarded.is_none() => reply,
-            step => Box::pin(self.finish(step, conn, origin, route, head.uri.path())).await,
+            step => Box::pin(self.finish(step, conn, admitted, origin, route, head.uri.path())).await,
         }
     }
 
@@ -190,15 +187,20 @@ impl Router {
         body: &Bytes,
         conn: &Conn,
         switches: &Switches,
-        origin: &mut Origin,
+        (origin, admitted): (&mut Origin, &mut Option<Admitted>),
     ) -> Result<Step> {
         let Parts { method, headers, uri, .. } = head;
         let params = Params::read(method, uri.query(), headers.get(CONTENT_TYPE), body)?;
         let (app, path, peer, caller) = (&self.app, uri.path(), conn.peer().ip(), Caller::Anybody);
         let mut call = Call { app, route, method, path, headers, params, body, switches, peer, caller };
-        match app.auth.admit(&call, route.access).await {
-            Ok(caller) => call.caller = caller,
-            Err(refusal) => return ui::login::refused(&call, refusal),
+        let decision = match auth::admit(&call, route.access) {
+            Err(denial) => Box::pin(auth::after_denial(&call, route.access, denial)).await,
+            Ok(pass) => Ok(pass),
+        };
+        match (decision, route.refusal_page) {
+            (Ok(pass), _) => call.caller = Caller::Admitted(admitted.insert(pass).clone()),
+            (Err(refusal), Some(page)) => return page(&call, refusal),
+            (Err(refusal), None) => return Ok(Step::Answer(refusal)),
         }
         if let Some(reply) = forward::ask_owner(&call, origin).await {
             return Ok(Step::Answer(reply));
@@ -209,9 +211,17 @@ impl Router {
     /// Carries out `step` and the steps that follow from it, and returns the answer. For example, a step may store a
     /// change. If another node has forwarded the request, the answer also contains the new state of the changed
     /// instances.
-    async fn finish(&self, step: Result<Step>, conn: &Conn, origin: Origin, route: &Route, path: &str) -> Reply {
+    async fn finish(
+        &self,
+        step: Result<Step>,
+        conn: &Conn,
+        admitted: Option<Admitted>,
+        origin: Origin,
+        route: &Route,
+        path: &str,
+    ) -> Reply {
         let mut changed = Vec::new();
-        let result = self.take_steps(step, conn, origin.stamp, &mut changed).await;
+        let result = self.take_steps(step, conn, admitted, origin.stamp, &mut changed).await;
         let reply = match (result, &origin.forwarded) {
             (Ok(reply), _) => reply,
             // This node has not changed anything. It refuses the request, and the node that has forwarded the request
@@ -234,6 +244,7 @@ impl Router {
         &self,
         mut step: Result<Step>,
         conn: &Conn,
+        admitted: Option<Admitted>,
         stamp: Option<Stamp>,
         changed: &mut Vec<InstanceKey>,
     ) -> Result<Reply> {
@@ -249,9 +260,10 @@ impl Router {
             }
         };
         changed.extend(command.instances());
-        let outcome = match (self.app.run_stamped(command, stamp).await, &then) {
-            (Err(Error::Input(text) | Error::Refused(text)), Then::Confirm(failure)) => {
-                return Ok(Reply::failure(*failure, &text));
+        let admitted = admitted.ok_or_else(|| Error::Denied("the request was not admitted".into()))?;
+        let outcome = match (api::change(&self.app, &admitted, command, stamp).await, &then) {
+            (Err(error), Then::Confirm(usual)) if error.is_refusal() => {
+                return Ok(Reply::failure(Failure::of(&error, *usual), error.message()));
             }
             (outcome, _) => outcome?,
         };

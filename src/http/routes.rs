@@ -5,24 +5,30 @@
 //! slash at the end, is equal to the path in the table. Only the row `/prometheus` also matches all paths below it.
 
 use std::borrow::Cow;
-use std::sync::LazyLock;
 
 use hyper::Method;
 
-use super::auth::access::{
+use super::auth::{login::login, permissions, roles, session, users};
+use super::call::{Call, Handler, RequestedService, Step};
+use super::console::{self, namespaces};
+use super::ns::{catalog, cluster, distro, health, instance, legacy, operator, raft, service};
+use super::reply::Reply;
+use super::{actuator, core, cs, discovery, v2, v3};
+use crate::auth::Area;
+use crate::auth::access::{
     ADMIN, Access, LOGGED_IN, OPEN, OWN, PEER, PEER_OR_ADMIN, PUSH_STATE, READ, READ_ACCOUNTS, READ_ALL, READ_DOM,
     READ_GROUP, READ_NAMESPACE, WRITE, WRITE_ACCOUNTS, WRITE_DOM, WRITE_SWITCHES,
 };
-use super::auth::{login::login, permissions, roles, session, users};
-use super::call::{Call, Handler, RequestedService};
-use super::console::{self, namespaces};
-use super::ns::{catalog, cluster, distro, health, instance, legacy, operator, raft, service};
-use super::{actuator, core, cs, discovery, ui, v2, v3};
+#[doc(hidden)]
+pub use crate::console::routes::ROUTES;
 use crate::error::Result;
 
 /// A function that finds the service that a request is about. It must read the same parameters as the handler of the
 /// request. Otherwise the request could be sent to a node that doesn't own the service.
 pub(super) type FindService = for<'c, 'a> fn(&'c Call<'a>) -> Result<RequestedService<'c>>;
+
+/// A function that answers a refused request for a page, for example with the login form.
+type RefusalPage = fn(&Call<'_>, Reply) -> Result<Step>;
 
 /// One row in the table of the API: a method and a path, with the handler that answers them and the rights that a
 /// caller needs.
@@ -43,8 +49,10 @@ pub struct Route {
     /// Whether the answers have the form of Nacos 2.x and 3.x: a JSON object with the fields `code`, `message` and
     /// `data`. The handler has to build them in this form. The router only uses this value when it reports an error.
     pub(super) is_wrapped: bool,
-    /// Whether this is a page of the web console, which users open in their browsers.
-    pub(super) is_page: bool,
+    /// The part of the node that the route belongs to. Logins can be required for each part.
+    pub(super) area: Area,
+    /// For a page of the web console, the function that turns a refusal into a page too.
+    pub(crate) refusal_page: Option<RefusalPage>,
 }
 
 /// Says which requests of a route are heartbeats of an instance.
@@ -80,7 +88,8 @@ impl Route {
             executor: Executor::Any,
             heartbeats: Heartbeats::None,
             is_wrapped: false,
-            is_page: false,
+            area: Area::Admin,
+            refusal_page: None,
         }
     }
 
@@ -96,14 +105,27 @@ impl Route {
         Self { heartbeats, ..self }
     }
 
+    /// Marks a route that applications use. All other routes of the API count as administration.
+    fn for_clients(self) -> Self {
+        Self { area: Area::Clients, ..self }
+    }
+
+    pub(crate) fn page(self, refusal_page: RefusalPage) -> Self {
+        Self { area: Area::Console, refusal_page: Some(refusal_page), ..self }
+    }
+
+    pub(crate) fn has_only_beats(&self) -> bool {
+        self.heartbeats == Heartbeats::All
+    }
+
     fn wrapped(self) -> Self {
         Self { is_wrapped: true, ..self }
     }
 }
 
-/// All routes of the API. The index of a route in this list is also the index of its request counter.
-pub static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
-    let mut routes = table();
+/// Returns all routes of the API.
+pub(crate) fn table() -> Vec<Route> {
+    let mut routes = [naming(), newer_naming(), members(), accounts(), console_and_probes()].concat();
     for (path, alias) in ALIASES {
         let below: Vec<Route> = routes.iter().filter(|route| is_at_or_below(&route.path, path)).cloned().collect();
         routes.extend(below.into_iter().map(|route| {
@@ -112,7 +134,7 @@ pub static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
         }));
     }
     routes
-});
+}
 
 /// Paths that have a second name in Nacos. The second name also works for all paths below them. For example,
 /// `/v1/ns/instance/list` is the same as `/v1/ns/api/list`.
@@ -139,7 +161,7 @@ fn delete(path: &'static str, handler: Handler, access: Access) -> Route {
     Route::new(Method::DELETE, path, handler, access)
 }
 
-fn get(path: &'static str, handler: Handler, access: Access) -> Route {
+pub(crate) fn get(path: &'static str, handler: Handler, access: Access) -> Route {
     Route::new(Method::GET, path, handler, access)
 }
 
@@ -155,31 +177,28 @@ fn put(path: &'static str, handler: Handler, access: Access) -> Route {
     Route::new(Method::PUT, path, handler, access)
 }
 
-fn page(path: &'static str, access: Access) -> Route {
-    Route { is_page: true, ..get(path, ui::page, access) }
-}
-
-/// Returns the whole table of the API, one route for each row.
-fn table() -> Vec<Route> {
-    [naming(), newer_naming(), members(), accounts(), console_and_probes()].concat()
-}
-
 /// The naming API of Nacos 1.x.
 fn naming() -> Vec<Route> {
     vec![
-        post("/v1/ns/instance", instance::register, WRITE).by_owner_if_ephemeral(find_service),
-        delete("/v1/ns/instance", instance::deregister, WRITE).by_owner_if_ephemeral(find_service),
-        put("/v1/ns/instance", instance::replace, WRITE).by_owner_if_ephemeral(find_service),
-        patch("/v1/ns/instance", instance::patch, WRITE).by_owner(find_service),
-        get("/v1/ns/instance", instance::detail, READ),
-        get("/v1/ns/instance/list", instance::list, READ),
-        put("/v1/ns/instance/beat", instance::beat, WRITE).by_owner(find_service).with_heartbeats(Heartbeats::All),
+        post("/v1/ns/instance", instance::register, WRITE).for_clients().by_owner_if_ephemeral(find_service),
+        delete("/v1/ns/instance", instance::deregister, WRITE).for_clients().by_owner_if_ephemeral(find_service),
+        put("/v1/ns/instance", instance::replace, WRITE).for_clients().by_owner_if_ephemeral(find_service),
+        patch("/v1/ns/instance", instance::patch, WRITE).for_clients().by_owner(find_service),
+        get("/v1/ns/instance", instance::detail, READ).for_clients(),
+        get("/v1/ns/instance/list", instance::list, READ).for_clients(),
+        put("/v1/ns/instance/beat", instance::beat, WRITE)
+            .for_clients()
+            .by_owner(find_service)
+            .with_heartbeats(Heartbeats::All),
         get("/v1/ns/instance/statuses", instance::statuses, PEER),
         put("/v1/ns/instance/metadata/batch", instance::merge_metadata, WRITE).by_owner(find_service),
         delete("/v1/ns/instance/metadata/batch", instance::remove_metadata, WRITE).by_owner(find_service),
-        get("/v1/ns/api/srvIPXT", legacy::list, READ_DOM),
-        get("/v1/ns/api/clientBeat", legacy::beat, WRITE_DOM).by_owner(find_dom).with_heartbeats(Heartbeats::All),
-        get("/v1/ns/api/allDomNames", legacy::all_names, READ_ALL),
+        get("/v1/ns/api/srvIPXT", legacy::list, READ_DOM).for_clients(),
+        get("/v1/ns/api/clientBeat", legacy::beat, WRITE_DOM)
+            .for_clients()
+            .by_owner(find_dom)
+            .with_heartbeats(Heartbeats::All),
+        get("/v1/ns/api/allDomNames", legacy::all_names, READ_ALL).for_clients(),
         put("/v1/ns/health", health::set, WRITE).by_owner(find_service),
         put("/v1/ns/health/instance", health::set, WRITE).by_owner(find_service),
         get("/v1/ns/health/server", health::server, OPEN),
@@ -187,7 +206,7 @@ fn naming() -> Vec<Route> {
         delete("/v1/ns/service", service::delete, WRITE),
         put("/v1/ns/service", service::update, WRITE),
         get("/v1/ns/service", service::detail, READ),
-        get("/v1/ns/service/list", service::list, READ_GROUP),
+        get("/v1/ns/service/list", service::list, READ_GROUP).for_clients(),
         get("/v1/ns/service/names", service::names, READ_ALL),
         get("/v1/ns/service/subscribers", service::subscribers, READ_NAMESPACE),
         put("/v1/ns/service/checksum", service::checksum, PEER),
@@ -214,24 +233,30 @@ fn naming() -> Vec<Route> {
 /// The naming APIs of Nacos 2.x and 3.x, for programs without a Nacos client. Nacos clients of these versions use gRPC.
 fn newer_naming() -> Vec<Route> {
     let routes = [
-        post("/v2/ns/instance", v2::instance::register, WRITE).by_owner_if_ephemeral(find_service),
-        delete("/v2/ns/instance", v2::instance::deregister, WRITE).by_owner_if_ephemeral(find_service),
-        put("/v2/ns/instance", v2::instance::update, WRITE).by_owner(find_service),
-        get("/v2/ns/instance", v2::instance::detail, READ),
-        get("/v2/ns/instance/list", v2::instance::list, READ),
-        put("/v2/ns/instance/beat", instance::beat, WRITE).by_owner(find_service).with_heartbeats(Heartbeats::All),
+        post("/v2/ns/instance", v2::instance::register, WRITE).for_clients().by_owner_if_ephemeral(find_service),
+        delete("/v2/ns/instance", v2::instance::deregister, WRITE).for_clients().by_owner_if_ephemeral(find_service),
+        put("/v2/ns/instance", v2::instance::update, WRITE).for_clients().by_owner(find_service),
+        get("/v2/ns/instance", v2::instance::detail, READ).for_clients(),
+        get("/v2/ns/instance/list", v2::instance::list, READ).for_clients(),
+        put("/v2/ns/instance/beat", instance::beat, WRITE)
+            .for_clients()
+            .by_owner(find_service)
+            .with_heartbeats(Heartbeats::All),
         put("/v2/ns/health", v2::instance::set_health, WRITE).by_owner(find_service),
         put("/v2/ns/health/instance", v2::instance::set_health, WRITE).by_owner(find_service),
         post("/v2/ns/service", v2::service::create, WRITE),
         delete("/v2/ns/service", v2::service::delete, WRITE),
         put("/v2/ns/service", v2::service::update, WRITE),
         get("/v2/ns/service", v2::service::detail, READ),
-        get("/v2/ns/service/list", v2::service::list, READ_GROUP),
+        get("/v2/ns/service/list", v2::service::list, READ_GROUP).for_clients(),
         post("/v3/client/ns/instance", v3::register, WRITE)
+            .for_clients()
             .by_owner_if_ephemeral(find_service)
             .with_heartbeats(Heartbeats::Marked),
-        delete("/v3/client/ns/instance", v2::instance::deregister, WRITE).by_owner_if_ephemeral(find_service),
-        get("/v3/client/ns/instance/list", v3::list, READ),
+        delete("/v3/client/ns/instance", v2::instance::deregister, WRITE)
+            .for_clients()
+            .by_owner_if_ephemeral(find_service),
+        get("/v3/client/ns/instance/list", v3::list, READ).for_clients(),
     ];
     routes.map(Route::wrapped).into()
 }
@@ -273,8 +298,6 @@ fn members() -> Vec<Route> {
 /// Returns the routes for logins, and for the administration of users, roles and permissions.
 fn accounts() -> Vec<Route> {
     vec![
-        get("/login", ui::login::redirect_to_overview, OPEN),
-        get("/logout", ui::login::redirect_to_overview, OPEN),
         post("/login", session::login, OPEN),
         post("/logout", session::logout, OPEN),
         post("/v1/auth/users/login", login, OPEN),
@@ -294,8 +317,7 @@ fn accounts() -> Vec<Route> {
     ]
 }
 
-/// Returns the routes for nacre's web console, for the console and the configuration clients of Nacos, and for health
-/// checks and metrics.
+/// Returns the routes for the console and the configuration clients of Nacos, and for health checks and metrics.
 fn console_and_probes() -> Vec<Route> {
     vec![
         get("/v1/console/health/liveness", console::liveness, OPEN),
@@ -307,26 +329,14 @@ fn console_and_probes() -> Vec<Route> {
         post("/v1/console/namespaces", namespaces::create, ADMIN),
         put("/v1/console/namespaces", namespaces::rename, ADMIN),
         delete("/v1/console/namespaces", namespaces::remove, ADMIN),
-        get("/v1/cs/configs", cs::show, LOGGED_IN),
-        post("/v1/cs/configs", cs::publish, LOGGED_IN),
-        post("/v1/cs/configs/listener", cs::listen, LOGGED_IN),
-        page("/", LOGGED_IN),
-        page("/index.html", LOGGED_IN),
-        page("/services", READ_NAMESPACE),
-        page("/service", READ),
-        page("/restart", LOGGED_IN),
-        page("/cluster", LOGGED_IN),
-        page("/namespaces", LOGGED_IN),
-        page("/switches", LOGGED_IN),
-        page("/access", READ_ACCOUNTS),
-        get("/console.css", ui::assets::style, OPEN),
-        get("/console.js", ui::assets::script, OPEN),
-        get("/icon.svg", ui::assets::icon, OPEN),
+        get("/v1/cs/configs", cs::show, LOGGED_IN).for_clients(),
+        post("/v1/cs/configs", cs::publish, LOGGED_IN).for_clients(),
+        post("/v1/cs/configs/listener", cs::listen, LOGGED_IN).for_clients(),
         get("/actuator", actuator::links, OPEN),
         get("/actuator/health", actuator::health, OPEN),
         get("/actuator/info", actuator::info, LOGGED_IN),
         get("/actuator/prometheus", actuator::prometheus, LOGGED_IN),
-        get(discovery::ROOT, discovery::show, READ_ALL),
+        get(discovery::ROOT, discovery::show, READ_ALL).for_clients(),
     ]
 }
 

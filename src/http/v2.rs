@@ -15,7 +15,7 @@ pub mod service;
 
 use super::call::{Call, Handler, Step, Then};
 use super::reply::{Failure, Reply};
-use crate::error::{Error, Result};
+use crate::error::Result;
 
 /// Answers with data in the form of Nacos 2.x. `data` must be JSON.
 pub(super) fn answer(data: &[u8]) -> Result<Step> {
@@ -25,28 +25,20 @@ pub(super) fn answer(data: &[u8]) -> Result<Step> {
 /// Answers a request by `handler`, which may be a handler of the 1.x API. If it returns a command, the answer is `ok`
 /// as soon as the command has been carried out.
 ///
-/// The parameters `required` must not be blank. If `handler` or the command refuses the request, `reason` finds out
-/// which kind of error it was. The error itself doesn't say this, because errors of the 1.x API have no codes.
-pub(super) fn handle(
-    call: &Call<'_>,
-    required: &[&str],
-    reason: fn(&Call<'_>) -> Failure,
-    handler: Handler,
-) -> Result<Step> {
+/// The parameters `required` must not be blank.
+pub(super) fn handle(call: &Call<'_>, required: &[&str], handler: Handler) -> Result<Step> {
     if let Some(name) = required.iter().find(|name| call.params.given(name).is_none()) {
         let text = format!("the parameter '{name}' is missing");
         return Ok(Step::Answer(Reply::failure(Failure::MissingParameter, &text)));
     }
+    let usual = Failure::InvalidParameter;
     match handler(call) {
-        Ok(Step::Write(command, _)) => Ok(Step::Write(command, Then::Confirm(reason(call)))),
-        Err(Error::Input(text) | Error::Refused(text)) => Ok(Step::Answer(Reply::failure(reason(call), &text))),
+        Ok(Step::Write(command, Then::Answer(_))) => Ok(Step::Write(command, Then::Confirm(usual))),
+        Err(error) if error.is_refusal() => {
+            Ok(Step::Answer(Reply::failure(Failure::of(&error, usual), error.message())))
+        }
         step => step,
     }
-}
-
-/// Returns the reason for a refusal by a handler that only refuses invalid parameters.
-pub(super) fn invalid(_: &Call<'_>) -> Failure {
-    Failure::InvalidParameter
 }
 
 #[cfg(test)]

@@ -22,9 +22,9 @@ pub fn register(call: &Call<'_>) -> Result<Step> {
     if !call.is_beat() {
         return v2::instance::register(call);
     }
-    v2::handle(call, &ADDRESS, v2::invalid, |call| {
+    v2::handle(call, &ADDRESS, |call| {
         let (named, ip, port) = (call.service()?, call.ip()?, call.integer("port")?);
-        let step = instance::beat_known(call, &named, (call.cluster(), ip, port), |_| Reply::success(OK));
+        let step = instance::beat_known(call, &named, (call.cluster(), ip, port), |_| Reply::success(OK))?;
         let unknown = || Reply::failure(Failure::UnknownBeat, "the instance has to be registered first");
         Ok(step.unwrap_or_else(|| Step::Answer(unknown())))
     })
@@ -33,7 +33,7 @@ pub fn register(call: &Call<'_>) -> Result<Step> {
 /// Handles `GET /v3/client/ns/instance/list`: answers with the instances of a service. If the service doesn't exist,
 /// the list is empty. As in Nacos, a request without `clusterName` is about the cluster `DEFAULT`.
 pub fn list(call: &Call<'_>) -> Result<Step> {
-    v2::handle(call, &["serviceName"], v2::invalid, |call| v2::instance::list_of(call, ListForm::V3, DEFAULT_CLUSTER))
+    v2::handle(call, &["serviceName"], |call| v2::instance::list_of(call, ListForm::V3, DEFAULT_CLUSTER))
 }
 
 /// Handles `GET /v3/admin/core/state/liveness`: answers with the code 0 as long as the process can answer at all. Java

@@ -12,16 +12,15 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpSocket};
 
 use super::actuator::Actuator;
-use super::auth::{Auth, Options, password};
-use super::call::{App, Call, Caller};
-use super::conn::Conn;
-use super::live::LiveSettings;
+use super::call::{Call, Caller};
 use super::params::Params;
 use super::router::{self, Router};
 use super::routes::ROUTES;
-use super::server::{Limits, Server};
-use super::ui::Console;
-use super::ui::events::Events;
+use crate::api::App;
+use crate::api::live::LiveSettings;
+use crate::api::records::Console;
+use crate::api::records::events::Events;
+use crate::auth::{Auth, Options, password};
 use crate::cluster::core::Settings;
 use crate::cluster::driver::PendingChanges;
 use crate::cluster::members::Members;
@@ -34,6 +33,8 @@ use crate::model::clock::AwakeClock;
 use crate::model::member::Member;
 use crate::model::restart::{Restart, RestoredCounts};
 use crate::model::settings::{Setting, SettingKey, Switches, User};
+use crate::net::conn::Conn;
+use crate::net::server::{Limits, Server};
 use crate::push::Push;
 use crate::registry::Registry;
 use crate::store::{Durability, Options as StoreOptions};
@@ -42,13 +43,13 @@ use crate::store::{Durability, Options as StoreOptions};
 const MAX_BODY_BYTES: (usize, usize) = (1 << 20, 8 << 20);
 
 /// A node for tests. Its data are in a temporary folder.
-pub(super) struct World {
-    pub(super) app: Arc<App>,
+pub(crate) struct World {
+    pub(crate) app: Arc<App>,
     _dir: tempfile::TempDir,
 }
 
 /// Returns options that switch authentication on or off. They contain no secret by which members recognize each other.
-pub(super) fn options(enabled: bool) -> Options {
+pub(crate) fn options(enabled: bool) -> Options {
     Options { enabled, token_key: vec![1; 32], token_ttl_s: 60, identity: None, check_peers: true }
 }
 
@@ -77,33 +78,33 @@ fn cluster(
 
 impl World {
     /// Creates a node without a cluster, with authentication.
-    pub(super) fn alone() -> Self {
+    pub(crate) fn alone() -> Self {
         Self::new(options(true), Members::alone(Member::new("10.0.0.1", 8848)), false)
     }
 
     /// Creates a node without a cluster and without authentication.
-    pub(super) fn of_one() -> Self {
+    pub(crate) fn of_one() -> Self {
         Self::new(options(false), Members::alone(Member::new("10.0.0.1", 8848)), false)
     }
 
     /// Creates the node 10.0.0.1 in a cluster with 10.0.0.2 and 10.0.0.3, without authentication.
-    pub(super) fn of_three() -> Self {
+    pub(crate) fn of_three() -> Self {
         Self::of(options(false), ["10.0.0.2", "10.0.0.3"])
     }
 
     /// Creates the node 10.0.0.1 in a cluster with the hosts `others`. All of them use the port 8848.
-    pub(super) fn of<'a>(auth: Options, others: impl IntoIterator<Item = &'a str>) -> Self {
+    pub(crate) fn of<'a>(auth: Options, others: impl IntoIterator<Item = &'a str>) -> Self {
         let others = others.into_iter().map(|host| Member::new(host, 8848));
         Self::new(auth, Members::new(Member::new("10.0.0.1", 8848), others, 3), true)
     }
 
     /// Creates a node with these members. `clustered` says whether the node replicates data to the other members.
-    pub(super) fn new(auth: Options, members: Members, clustered: bool) -> Self {
+    pub(crate) fn new(auth: Options, members: Members, clustered: bool) -> Self {
         Self::with_data(true, auth, members, clustered)
     }
 
     /// Creates a node like [`new`](Self::new). `has_data` says whether the node has already loaded its data.
-    pub(super) fn with_data(has_data: bool, auth: Options, members: Members, clustered: bool) -> Self {
+    pub(crate) fn with_data(has_data: bool, auth: Options, members: Members, clustered: bool) -> Self {
         let dir = tempfile::tempdir().unwrap();
         let store_options = StoreOptions { durability: Durability::Off, ..StoreOptions::new(dir.path()) };
         let (registry, clock) = (Arc::new(Registry::default()), AwakeClock::starting_at(1));
@@ -139,11 +140,11 @@ impl World {
         Self { app: Arc::new(app), _dir: dir }
     }
 
-    pub(super) fn put(&self, key: SettingKey, setting: Setting) {
+    pub(crate) fn put(&self, key: SettingKey, setting: Setting) {
         self.app.registry.apply(Row::Setting(key, Some(Arc::new(setting))), 0, false);
     }
 
-    pub(super) fn user(&self, name: &str, roles: &[&str]) {
+    pub(crate) fn user(&self, name: &str, roles: &[&str]) {
         let user = User { password_hash: String::new(), created: 1 };
         self.put(SettingKey::User(name.into()), Setting::User(user));
         for role in roles {
@@ -152,18 +153,18 @@ impl World {
     }
 
     /// Adds a user that can log in.
-    pub(super) fn user_with_password(&self, name: &str, password: &str, roles: &[&str]) {
+    pub(crate) fn user_with_password(&self, name: &str, password: &str, roles: &[&str]) {
         self.user(name, roles);
         let user = User { password_hash: password::hash(password).unwrap().0, created: 1 };
         self.put(SettingKey::User(name.into()), Setting::User(user));
     }
 
-    pub(super) fn permit(&self, role: &str, resource: &str, action: &str) {
+    pub(crate) fn permit(&self, role: &str, resource: &str, action: &str) {
         let (role, resource, action) = (role.into(), resource.into(), action.into());
         self.put(SettingKey::Permission { role, resource, action }, Setting::Permission(1));
     }
 
-    pub(super) fn with_call<T>(&self, query: &str, look: impl FnOnce(&Call<'_>) -> T) -> T {
+    pub(crate) fn with_call<T>(&self, query: &str, look: impl FnOnce(&Call<'_>) -> T) -> T {
         let headers = HeaderMap::new();
         let (params, peer) = (Params::of_query(Some(query)), IpAddr::V4(Ipv4Addr::LOCALHOST));
         let route = &ROUTES[0];
@@ -174,7 +175,7 @@ impl World {
     }
 
     /// Answers requests on the loopback address until the test ends. Returns the address and port.
-    pub(super) async fn serve(&self) -> SocketAddr {
+    pub(crate) async fn serve(&self) -> SocketAddr {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let router = Arc::new(Router::new(self.app.clone(), 100));
@@ -186,30 +187,30 @@ impl World {
 
 /// A parsed HTTP response.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Heard {
-    pub(super) status: u16,
-    pub(super) head: String,
-    pub(super) body: Vec<u8>,
+pub(crate) struct Heard {
+    pub(crate) status: u16,
+    pub(crate) head: String,
+    pub(crate) body: Vec<u8>,
 }
 
 impl Heard {
-    pub(super) fn text(&self) -> String {
+    pub(crate) fn text(&self) -> String {
         String::from_utf8_lossy(&self.body).into_owned()
     }
 
     /// Returns the value of the header `Set-Cookie`, which contains a cookie and its attributes.
-    pub(super) fn set_cookie(&self) -> Option<&str> {
+    pub(crate) fn set_cookie(&self) -> Option<&str> {
         self.head.lines().find_map(|line| line.strip_prefix("set-cookie: "))
     }
 
     /// Returns the request header by which a browser sends this cookie back, together with an unrelated cookie.
-    pub(super) fn cookie(&self) -> String {
+    pub(crate) fn cookie(&self) -> String {
         format!("Cookie: other=1; {}", self.set_cookie().unwrap().split(';').next().unwrap())
     }
 }
 
 /// Logs a user in at the web console. `headers` are added to the request.
-pub(super) async fn log_in(ip: &str, to: SocketAddr, user: &str, password: &str, headers: &str) -> Heard {
+pub(crate) async fn log_in(ip: &str, to: SocketAddr, user: &str, password: &str, headers: &str) -> Heard {
     let form = "Content-Type: application/x-www-form-urlencoded";
     let head = format!("POST /nacos/login\n{form}\nNacre-Console: 1\n{headers}");
     send(ip, to, &head, format!("username={user}&password={password}").as_bytes()).await
@@ -217,7 +218,7 @@ pub(super) async fn log_in(ip: &str, to: SocketAddr, user: &str, password: &str,
 
 /// Sends one request from the loopback address `ip` to the server `to`, and returns the response. The first line of
 /// `head` contains the method and the URL, and the other lines contain headers.
-pub(super) async fn send(ip: &str, to: SocketAddr, head: &str, body: &[u8]) -> Heard {
+pub(crate) async fn send(ip: &str, to: SocketAddr, head: &str, body: &[u8]) -> Heard {
     let socket = TcpSocket::new_v4().unwrap();
     socket.bind(SocketAddr::new(ip.parse().unwrap(), 0)).unwrap();
     let mut stream = socket.connect(to).await.unwrap();

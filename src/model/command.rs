@@ -109,6 +109,8 @@ pub enum Command {
     /// Replaces all data that Raft replicates with the rows of a Raft snapshot. Only the module `consensus` sends this
     /// command.
     Install(Vec<Row>),
+    /// Removes a service like [`CleanService`](Self::CleanService), but fails if it is unknown or has instances.
+    DeleteEmptyService(ServiceKey),
 }
 
 impl Command {
@@ -225,7 +227,7 @@ pub enum MetadataChange {
 pub enum Outcome {
     /// The command has been carried out. There is nothing else to report.
     Done,
-    /// Nothing has changed, because the object to create already exists.
+    /// Nothing has changed, because the object to create already exists, or the service to clean is in use.
     Exists,
     /// The metadata of these instances have been changed.
     Updated(Vec<InstanceKey>),

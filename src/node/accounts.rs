@@ -11,10 +11,10 @@ use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 
 use super::new_password;
+use crate::api::App;
+use crate::auth::{Auth, Options, password};
 use crate::config::{Config, Secret};
 use crate::error::{Error, Result};
-use crate::http::auth::{Auth, Options, password};
-use crate::http::call::App;
 use crate::model::account::{ADMIN_ROLE, ADMIN_USER, AccountChange};
 use crate::model::command::Command;
 use crate::store::replace_file;

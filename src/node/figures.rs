@@ -12,6 +12,8 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use parking_lot::Mutex;
 
+use crate::api::records::Console;
+use crate::api::traffic::Traffic;
 use crate::cluster::Cluster;
 use crate::cluster::members::Members;
 use crate::commit::Commit;
@@ -19,10 +21,8 @@ use crate::config::Config;
 use crate::consensus::Consensus;
 use crate::error::Result;
 use crate::health::counters::HealthCounters;
-use crate::http::server::Server;
-use crate::http::traffic::Traffic;
-use crate::http::ui::Console;
 use crate::model::clock::AwakeClock;
+use crate::net::server::Server;
 use crate::push::Push;
 use crate::registry::Registry;
 use crate::telemetry::page::Page;

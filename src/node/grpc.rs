@@ -6,10 +6,10 @@ use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
+use crate::api::App;
 use crate::config::Config;
 use crate::grpc::Grpc;
-use crate::http::call::App;
-use crate::http::server::{Limits, Server};
+use crate::net::server::{Limits, Server};
 
 /// Returns the limits for clients that use gRPC. As many of them can connect as clients that use HTTP.
 pub(super) fn limits(config: &Config) -> Limits {

@@ -12,10 +12,10 @@ use std::path::Path;
 use std::time::Duration;
 
 use super::accounts;
+use crate::api::App;
+use crate::auth::password;
 use crate::config::Config;
 use crate::error::{Error, Result};
-use crate::http::auth::password;
-use crate::http::call::App;
 use crate::model::account::{AccountChange, PasswordHash};
 use crate::model::command::Command;
 use crate::store::replace_file;

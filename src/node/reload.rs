@@ -11,11 +11,11 @@ use tokio::sync::mpsc;
 
 use super::lookup::MemberLookup;
 use super::{accounts, grpc, limits, new_password, systemd, tls};
+use crate::api::App;
+use crate::api::SwitchLookup;
 use crate::config::{self, Config, Diff, Flags};
 use crate::error::{Error, Result};
-use crate::http::call::App;
-use crate::http::core::cluster::SwitchLookup;
-use crate::http::server::Server;
+use crate::net::server::Server;
 use crate::telemetry;
 
 /// All parts of the node that have settings which can change while it runs.

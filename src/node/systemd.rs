@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use sd_notify::NotifyState;
 
-use crate::http::call::App;
+use crate::api::App;
 use crate::store::Progress;
 
 /// While the node reads a large amount of stored data, it asks systemd this often to extend the start timeout. Each

@@ -1,10 +1,10 @@
 //! Lets clients encrypt their connections to the ports for HTTP and gRPC.
 
+use crate::api::App;
 use crate::config::Config;
 use crate::error::Result;
-use crate::http::call::App;
-use crate::http::server::Server;
-use crate::http::server::tls::{Protocol, Tls};
+use crate::net::server::Server;
+use crate::net::tls::{Protocol, Tls};
 
 /// Applies the settings about TLS to all connections that are accepted from now on. The port for metrics has no TLS.
 ///

@@ -13,7 +13,7 @@ pub(super) const MAIN: &str = "nacos";
 /// targets match a line, the longest one decides.
 pub(super) const LOGS: &[(&str, &[&str])] = &[
     (MAIN, &["nacre"]),
-    ("naming-server", &["nacre::http", SERVICES, REFUSED]),
+    ("naming-server", &["nacre::http", "nacre::grpc", "nacre::api", "nacre::net", "nacre::console", SERVICES, REFUSED]),
     ("naming-event", &["nacre::health", EVENTS]),
     ("naming-push", &["nacre::push"]),
     ("naming-rt", &[CHECKS]),
@@ -21,7 +21,7 @@ pub(super) const LOGS: &[(&str, &[&str])] = &[
     ("naming-raft", &["nacre::consensus", "openraft"]),
     ("protocol-distro", &["nacre::cluster::core", "nacre::cluster::driver"]),
     ("nacos-cluster", &["nacre::cluster"]),
-    ("core-auth", &["nacre::http::auth", "nacre::node::accounts", ACCOUNTS]),
+    ("core-auth", &["nacre::auth", "nacre::api::admit", "nacre::http::auth", "nacre::node::accounts", ACCOUNTS]),
 ];
 
 /// `tracing` target of the log lines about changed instances.

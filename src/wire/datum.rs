@@ -21,6 +21,7 @@ use super::lenient::Lenient;
 use super::metadata;
 use crate::error::{Error, Result};
 use crate::model::lifetime::Lifetime;
+use crate::model::weight::bounded_weight;
 use crate::model::{DEFAULT_APP, DEFAULT_CLUSTER, Instance, InstanceKey, MAX_ROW_BYTES, Metadata, ServiceKey};
 
 /// Nacos nodes exchange the ephemeral instances of each service under a key. All of these keys begin with this text.
@@ -29,10 +30,6 @@ const EPHEMERAL: &str = "com.alibaba.nacos.naming.iplist.ephemeral.";
 const SEPARATOR: &str = "##";
 /// Before instances are printed as JSON, this many bytes of memory are reserved for each of them.
 const USUAL_BYTES: usize = 480;
-/// The smallest positive weight of an instance. Smaller positive weights are raised to it, but the weight 0 is allowed.
-const MIN_WEIGHT: f64 = 0.01;
-/// The largest weight of an instance. Larger weights are lowered to it.
-const MAX_WEIGHT: f64 = 10_000.0;
 
 /// Returns the key under which Nacos nodes exchange the ephemeral instances of `service`.
 pub fn key(service: &ServiceKey) -> String {
@@ -157,7 +154,7 @@ impl InstanceMessage<'_> {
         let key = InstanceKey { service: service.clone(), cluster, ip: ip.into(), port, ephemeral: true };
         let weight = self.weight.0.unwrap_or(1.0);
         let mut instance = Instance {
-            weight: if weight > 0.0 && weight < MIN_WEIGHT { MIN_WEIGHT } else { weight.clamp(0.0, MAX_WEIGHT) },
+            weight: bounded_weight(weight),
             healthy: self.healthy.0.unwrap_or(true),
             enabled: self.enabled.0.unwrap_or(true),
             lifetime: Lifetime::of_flag(self.marked.0.unwrap_or_default()),

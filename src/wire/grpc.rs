@@ -107,6 +107,11 @@ fn true_if_null<'de, D: serde::Deserializer<'de>>(source: D) -> Result<bool, D::
     Ok(lenient::Lenient::deserialize(source)?.0.unwrap_or(true))
 }
 
+/// Returns a name without blanks at its ends, as the HTTP API reads it, or `default` if nothing is left.
+fn name_or<'n>(name: &'n str, default: &'n str) -> &'n str {
+    Some(name.trim_matches(|c| c <= ' ')).filter(|name| !name.trim().is_empty()).unwrap_or(default)
+}
+
 impl InstanceRecord {
     /// Returns the name of the cluster that the instance belongs to.
     pub fn cluster(&self) -> &str {
@@ -127,22 +132,22 @@ impl Request {
 
     /// Returns the namespace that the request is about.
     pub fn namespace(&self) -> &str {
-        if self.namespace.is_empty() { DEFAULT_NAMESPACE } else { &self.namespace }
+        name_or(&self.namespace, DEFAULT_NAMESPACE)
     }
 
     /// Returns the group that the request is about.
     pub fn group(&self) -> &str {
-        if self.group_name.is_empty() { DEFAULT_GROUP } else { &self.group_name }
+        name_or(&self.group_name, DEFAULT_GROUP)
     }
 
     /// Returns the name of the service without its group. It is empty if the request names none.
     pub fn plain_service_name(&self) -> &str {
-        &self.service_name
+        name_or(&self.service_name, "")
     }
 
     /// Returns the key of the service that the request is about.
     pub fn service(&self) -> ServiceKey {
-        ServiceKey::new(self.namespace(), &[self.group(), GROUP_SEPARATOR, &self.service_name].concat())
+        ServiceKey::new(self.namespace(), &[self.group(), GROUP_SEPARATOR, self.plain_service_name()].concat())
     }
 
     /// Returns the names of the clusters whose instances the client wants, separated by commas. Empty for all clusters.

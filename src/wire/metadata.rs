@@ -8,7 +8,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::json;
 use super::lenient::{self, Lenient};
-use crate::error::{Error, Result};
+use crate::error::{Error, Refusal, Result};
 use crate::model::Metadata;
 
 /// Prints metadata as a JSON object, in the order of their keys.
@@ -50,7 +50,7 @@ pub fn parse(text: &str) -> Result<Option<Metadata>> {
         return Ok(None);
     }
     let metadata = lenient::object(text).map(without_nulls).or_else(|| pairs(text));
-    metadata.map(Some).ok_or_else(|| Error::Refused(format!("metadata format incorrect:{text}")))
+    metadata.map(Some).ok_or_else(|| Refusal::Metadata.about(text))
 }
 
 /// Reads metadata of the form `key=value,key=value`. Commas at the end are ignored, because Nacos splits the text with

@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use super::{Resolved, Step, Visible, check_row};
-use crate::error::{Error, Result};
+use crate::error::{Error, Refusal, Result};
 use crate::model::command::{Address, MetadataChange, Outcome, Patch, Scope};
 use crate::model::{Instance, InstanceKey, Metadata, Row, ServiceKey};
 use crate::registry::{Lookup, Registry, Service, check_cluster_name, check_service_name, is_cluster_name};
@@ -121,7 +121,7 @@ pub(super) fn at_address(visible: Visible<'_>, address: &Address) -> Option<(Ins
 
 pub(super) fn patch(visible: Visible<'_>, address: &Address, patch: &Patch) -> Result<Resolved> {
     let Some((key, found)) = at_address(visible, address) else {
-        return Err(Error::Input("instance not found".into()));
+        return Err(Refusal::UnknownInstance.about(""));
     };
     let before = found.slot.as_ref().map(|slot| slot.instance()).unwrap_or_default();
     let mut instance = (*before).clone();

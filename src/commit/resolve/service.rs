@@ -4,13 +4,14 @@
 use std::sync::Arc;
 
 use super::{Resolved, Step, Visible};
-use crate::error::{Error, Result};
+use crate::error::{Error, Refusal, Result};
+use crate::model::command::Outcome;
 use crate::model::{ClusterKey, ClusterSettings, HealthChecker, MASKED_PASSWORD, Row, ServiceKey, ServiceSettings};
 use crate::registry::{Service, check_cluster_name, check_service_name};
 
 pub(super) fn create(visible: Visible<'_>, key: &ServiceKey, settings: &ServiceSettings) -> Result<Resolved> {
     if visible.service(key).is_some() {
-        return Err(Error::Input(format!("specified service already exists, serviceName : {}", key.name)));
+        return Err(Refusal::ServiceExists.about(&key.name));
     }
     check_service_name(&key.name)?;
     Resolved::rows(vec![Row::Service(key.clone(), Some(Arc::new(settings.clone())))])
@@ -19,7 +20,7 @@ pub(super) fn create(visible: Visible<'_>, key: &ServiceKey, settings: &ServiceS
 pub(super) fn update(visible: Visible<'_>, key: &ServiceKey, settings: &ServiceSettings) -> Result<Resolved> {
     let service = visible.service(key);
     if service.is_none() {
-        visible.refuse_missing(Error::Refused(format!("service {} not found!", key.name)))?;
+        visible.refuse_missing(Refusal::NoServiceToUpdate.about(&key.name))?;
         check_service_name(&key.name)?;
     }
     let mut rows = vec![Row::Service(key.clone(), Some(Arc::new(settings.clone())))];
@@ -41,16 +42,25 @@ pub(super) fn delete(visible: Visible<'_>, key: &ServiceKey) -> Result<Resolved>
     match visible.registry.find_service(key) {
         Some(service) => Resolved::rows(removals(&service)),
         None => {
-            visible.refuse_missing(Error::Input(format!("specified service not exist, serviceName : {}", key.name)))?;
+            visible.refuse_missing(Refusal::NoServiceToDelete.about(&key.name))?;
             Ok(Resolved::nothing())
         }
     }
 }
 
+pub(super) fn delete_empty(visible: Visible<'_>, key: &ServiceKey) -> Result<Resolved> {
+    let service = visible.service(key).ok_or_else(|| Refusal::NoServiceToDelete.about(&key.name))?;
+    if visible.is_empty(&service) { clean(visible, key) } else { Err(Refusal::ServiceInUse.about("")) }
+}
+
+/// Removes a service that has no instances, and never removes an instance. An entry of the Raft log also reaches a
+/// service that exists only in memory, because the members would give it back to each other. Its outcome tells the
+/// proposer whether persistent instances have kept the service.
 pub(super) fn clean(visible: Visible<'_>, key: &ServiceKey) -> Result<Resolved> {
-    match visible.service(key) {
+    match visible.service(key).or_else(|| visible.registry.find_service(key).filter(|service| service.is_empty())) {
         Some(service) if visible.is_empty(&service) => Resolved::steps(remove_agreed_parts(&service)),
-        _ => Ok(Resolved::nothing()),
+        Some(_) if visible.only_agreed => Ok(Resolved { outcome: Ok(Outcome::Exists), ..Resolved::nothing() }),
+        Some(_) | None => Ok(Resolved::nothing()),
     }
 }
 

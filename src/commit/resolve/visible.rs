@@ -19,7 +19,7 @@ pub(in crate::commit) struct Visible<'a> {
     /// The whole registry. Some of its data can differ between the nodes for a while, and a command from the Raft log
     /// must not read these. The methods of this type hide them, so use the methods where possible.
     pub(super) registry: &'a Registry,
-    only_agreed: bool,
+    pub(super) only_agreed: bool,
 }
 
 impl<'a> Visible<'a> {

@@ -9,11 +9,11 @@ use std::sync::Arc;
 
 use hyper::header::HeaderMap;
 
-use super::Auth;
-use super::access::Access;
+use crate::api::App;
+use crate::auth::Auth;
+use crate::auth::access::Access;
 use crate::cluster::host::Host;
 use crate::cluster::peer::REQUEST_SOURCE;
-use crate::http::call::App;
 use crate::http::reply::Reply;
 
 /// Returns the host of a cluster member if the member may have moved to a new IP address. This is the case if a header
@@ -45,7 +45,7 @@ impl Auth {
             // The members share a secret header, but this request doesn't contain it. If authentication is on, the
             // sender doesn't count as a member. If authentication is off, the setting `nacre.cluster.check-peers`
             // decides (see the last line of this `match`).
-            Some(_) if policy.enabled => false,
+            Some(_) if self.has_logins() => false,
             None if app.members.is_from_member(ip) => true,
             _ => !policy.check_peers,
         }
@@ -77,7 +77,7 @@ impl Auth {
         if !access.is_of_peers() || app.cluster.is_none() || self.is_peer(app, headers, ip) {
             return None;
         }
-        if access == Access::PeerOrAdmin && self.is_enabled() {
+        if access == Access::PeerOrAdmin && self.has_logins() {
             return None;
         }
         let lacks = match self.policy().identity {

@@ -5,17 +5,12 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use super::check_text;
 use super::users::change_account;
-use crate::error::{Error, Result};
+use crate::api::accounts;
+use crate::error::Result;
 use crate::http::call::{Call, Step};
 use crate::http::paging::answer_page;
 use crate::model::account::AccountChange;
-
-/// The maximum length of the pattern in a permission, such as `dev:*:*`, in characters.
-const MAX_RESOURCE_CHARS: usize = 512;
-/// The actions that a permission can allow: read, write, or both.
-const ACTIONS: [&str; 3] = ["r", "w", "rw"];
 
 /// One permission in the JSON answer of [`list`].
 #[derive(Serialize)]
@@ -37,11 +32,7 @@ pub fn list(call: &Call<'_>) -> Result<Step> {
 /// Handles `POST permissions`: adds a permission to a role. At least one user must have this role.
 pub fn permit(call: &Call<'_>) -> Result<Step> {
     let (role, resource, action) = permission(call)?;
-    check_text("resource", &resource, MAX_RESOURCE_CHARS)?;
-    if !ACTIONS.contains(&&*action) {
-        return Err(Error::Input("action must be r, w or rw".into()));
-    }
-    change_account("add permission ok!", AccountChange::Permit { role, resource, action })
+    change_account("add permission ok!", accounts::permit(&*call.admitted()?, role, resource, action)?)
 }
 
 /// Handles `DELETE permissions`: removes a permission from a role.

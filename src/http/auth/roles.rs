@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use super::check_text;
-use super::users::{MAX_NAME_CHARS, change_account};
+use super::users::change_account;
+use crate::api::accounts;
 use crate::error::Result;
 use crate::http::call::{Call, Step};
 use crate::http::paging::{answer_json, answer_page};
@@ -39,8 +39,7 @@ pub fn search(call: &Call<'_>) -> Result<Step> {
 /// Handles `POST roles`: gives a role to an existing user. Nobody can get the admin role in this way.
 pub fn grant(call: &Call<'_>) -> Result<Step> {
     let (role, user) = (call.present("role")?, call.present("username")?);
-    check_text("role", role, MAX_NAME_CHARS)?;
-    change_account("add role ok!", AccountChange::Grant { role: role.into(), user: user.into() })
+    change_account("add role ok!", accounts::grant(&*call.admitted()?, role, user)?)
 }
 
 /// Handles `DELETE roles`: takes a role away from one user, or from all users if the request names no user. The admin

@@ -11,16 +11,14 @@
 //! The token is renewed while its user looks at pages. A thief could therefore use a stolen token for ever. To prevent
 //! this, the token contains a digest of the user's password hash, and the session ends as soon as the password changes.
 
-use base64::Engine;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use hyper::header::{COOKIE, HOST, HeaderMap, HeaderName, HeaderValue, ORIGIN};
 use hyper::http::uri::Authority;
-use sha2::{Digest, Sha256};
 
-use super::login::{check_login, stored_hash};
-use super::now_s;
+use super::login::{attempt, check_login};
+use crate::api::App;
+use crate::auth::{digest, now_s};
 use crate::error::{Error, Result};
-use crate::http::call::{App, Call, Caller, Step};
+use crate::http::call::{Call, Step};
 use crate::http::cors;
 use crate::http::reply::Reply;
 
@@ -32,7 +30,7 @@ pub(in crate::http) const FORWARDED_PROTO: HeaderName = HeaderName::from_static(
 pub fn login(call: &Call<'_>) -> Result<Step> {
     require_console(call)?;
     let cookie = SessionCookie::of(call);
-    check_login(call, move |app, attempt| {
+    check_login(call, attempt(call)?, move |app, attempt| {
         // The user may have got a new password since the check. So the session is bound to the password that was
         // checked, not to the current one.
         let password = attempt.stored_hash.as_deref().map(digest);
@@ -55,12 +53,10 @@ fn require_console(call: &Call<'_>) -> Result<()> {
 
 /// Returns a cookie with a new token if more than half of the session's lifetime is over.
 ///
-/// Only tokens of the web console are renewed. They become invalid when the user's password changes, so a thief can't
-/// renew a stolen token for ever. Tokens of the login API stay valid when the password changes, so they are never
-/// renewed.
+/// Only tokens of the web console are renewed. A token of the login API ends at the time that it names.
 pub fn renewed(call: &Call<'_>) -> Option<HeaderValue> {
-    let Caller::User(user) = &call.caller else { return None };
-    let claims = call.app.auth.read_token(call.app, token(call)?).ok()?;
+    let user = call.caller.user()?;
+    let (claims, _) = call.app.auth.read_token(call.app.registry.settings(), token(call)?).ok()?;
     let is_old = claims.expires_s.saturating_sub(now_s()) < call.app.auth.policy().tokens.ttl_s() / 2;
     let password = claims.password.filter(|_| is_old && claims.user == **user)?;
     issue(call.app, user, Some(password), &SessionCookie::of(call)).ok()
@@ -77,7 +73,7 @@ pub(super) fn token<'c>(call: &'c Call<'_>) -> Option<&'c str> {
 /// request, or if the user opens a page of the console. Browsers don't send the header `Origin` when a user opens a
 /// page. A request with this header may come from a script of another website, so its cookie doesn't count.
 pub(super) fn is_accepted(call: &Call<'_>) -> bool {
-    cors::is_of_console(call.headers) || (call.route.is_page && !call.headers.contains_key(ORIGIN))
+    cors::is_of_console(call.headers) || (call.route.refusal_page.is_some() && !call.headers.contains_key(ORIGIN))
 }
 
 /// Returns the value of the cookie `name` in these request headers.
@@ -85,17 +81,6 @@ pub fn cookie<'h>(headers: &'h HeaderMap, name: &str) -> Option<&'h str> {
     let all = headers.get_all(COOKIE).iter().filter_map(|value| value.to_str().ok());
     let mut pairs = all.flat_map(|value| value.split(';')).filter_map(|pair| pair.trim().split_once('='));
     pairs.find(|(known, _)| *known == name).map(|(_, value)| value)
-}
-
-/// Returns the digest of the user's current password hash, or `None` if there is no such user. A session is only valid
-/// while its token contains this digest.
-pub(super) fn password_digest(app: &App, user: &str) -> Option<String> {
-    stored_hash(app, user).as_deref().map(digest)
-}
-
-fn digest(password_hash: &str) -> String {
-    let digest: [u8; 32] = Sha256::digest(password_hash.as_bytes()).into();
-    URL_SAFE_NO_PAD.encode(digest)
 }
 
 fn issue(app: &App, user: &str, password: Option<String>, cookie: &SessionCookie) -> Result<HeaderValue> {

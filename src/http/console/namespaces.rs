@@ -54,7 +54,7 @@ pub fn show(call: &Call<'_>) -> Result<Step> {
 
 /// Whether `id` has a valid form for the ID of a new namespace. The ID `public` is refused, because it belongs to the
 /// default namespace. An empty ID is allowed, because the namespace then gets a random one.
-pub(in crate::http) fn is_id(id: &str) -> bool {
+pub(crate) fn is_id(id: &str) -> bool {
     let fits = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-');
     id.len() <= MAX_ID_CHARS && id != DEFAULT_NAMESPACE && id.bytes().all(fits)
 }

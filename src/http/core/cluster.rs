@@ -3,6 +3,8 @@
 
 use tokio::sync::oneshot;
 
+#[doc(hidden)]
+pub use crate::api::SwitchLookup;
 use crate::config::Lookup;
 use crate::error::{Error, Result};
 use crate::http::call::{Call, Step};
@@ -94,15 +96,6 @@ pub fn leave(call: &Call<'_>) -> Result<Step> {
         }
         done()
     })))
-}
-
-/// A request to change where this node reads the list of cluster members from.
-pub struct SwitchLookup {
-    /// Where to read the list of members from now on: the file `cluster.conf` or an address server.
-    pub to: Lookup,
-    /// Receives the result of the change. If the node can't read the list of members from the new source, the result is
-    /// an error, and the node keeps the old source.
-    pub outcome: oneshot::Sender<Result<()>>,
 }
 
 /// Handles `POST switch/lookup`: from now on, this node reads the list of members from `cluster.conf` or from an

@@ -5,10 +5,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use crate::api::App;
 use crate::cluster::message::{Request, Sync};
 use crate::cluster::{Cluster, encoding};
 use crate::error::{Error, Result};
-use crate::http::call::{App, Call, Step};
+use crate::http::call::{Call, Step};
 use crate::http::ns::distro::sender;
 use crate::http::reply::Reply;
 

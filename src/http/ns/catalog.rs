@@ -10,8 +10,9 @@ use std::ops::Range;
 
 use super::argument;
 use super::service::not_found;
+use crate::api::App;
 use crate::error::{Error, Result};
-use crate::http::call::{App, Call, Step};
+use crate::http::call::{Call, Step};
 use crate::push::list::host;
 use crate::registry::{Service, Slot};
 use crate::wire::catalog::{self as shape, CheckTimes, ClusterPart, Listed};
@@ -19,7 +20,7 @@ use crate::wire::catalog::{self as shape, CheckTimes, ClusterPart, Listed};
 /// Handles `GET catalog/service`: answers with the settings of a service and of its clusters.
 pub fn service(call: &Call<'_>) -> Result<Step> {
     let named = argument::service(call)?;
-    let service = named.find(&call.app.registry).ok_or_else(|| not_found(&named))?;
+    let service = call.find(&named)?.ok_or_else(|| not_found(&named))?;
     let view = service.view();
     let populated: HashSet<&str> = view.slots.iter().map(|slot| &**slot.cluster()).collect();
     let clusters = view.clusters.iter().map(|(name, settings)| ClusterPart {
@@ -36,7 +37,7 @@ pub fn instances(call: &Call<'_>) -> Result<Step> {
     let named = argument::service(call)?;
     let cluster = argument::text(call, "clusterName")?;
     let (page_no, page_size) = (argument::integer(call, "pageNo")?, argument::integer(call, "pageSize")?);
-    let service = named.find(&call.app.registry).ok_or_else(|| not_found(&named))?;
+    let service = call.find(&named)?.ok_or_else(|| not_found(&named))?;
     if service.cluster(cluster).is_none() {
         return Err(Error::Refused(format!("cluster {cluster} is not found!")));
     }
@@ -75,7 +76,7 @@ const UNCHECKED_MS: i64 = 2_000;
 pub fn response_times(call: &Call<'_>) -> Result<Step> {
     let named = call.service_unchecked()?;
     let unknown = || Error::Input("request service doesn't exist".into());
-    let service = named.find(&call.app.registry).ok_or_else(unknown)?;
+    let service = call.find(&named)?.ok_or_else(unknown)?;
     let clusters = service.clusters();
     let times = clusters.iter().map(|cluster| {
         let (best_ms, worst_ms) = cluster.times.range_ms();

@@ -14,7 +14,7 @@ pub fn update(call: &Call<'_>) -> Result<Step> {
     let cluster = call.params.required("clusterName")?;
     let named = call.service_unchecked()?;
     let port_text = call.params.required("checkPort")?;
-    let service = named.find(&call.app.registry);
+    let service = call.find(&named)?;
     let service = service.ok_or_else(|| Error::Refused(format!("service not found:{}", named.name)))?;
     if service.cluster(cluster).is_none() {
         check_cluster_name(cluster)?;

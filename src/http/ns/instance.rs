@@ -8,7 +8,7 @@
 mod list;
 mod metadata;
 
-pub use list::{list, list_of, service_info};
+pub use list::{list, list_of};
 pub use metadata::{merge_metadata, remove_metadata};
 
 use std::borrow::Cow;
@@ -16,36 +16,22 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::error::{Error, Result};
-use crate::http::call::{Call, RequestedService, Step, Then, check_format, missing};
+use crate::api::naming::{self, check_format};
+use crate::error::{Error, Refusal, Result};
+use crate::http::call::{Call, RequestedService, Step, Then, missing};
 use crate::http::reply::Reply;
 use crate::model::command::{Address, Command, Patch};
-use crate::model::{DEFAULT_CLUSTER, DEFAULT_NAMESPACE, Instance, InstanceKey, MAX_ROW_BYTES, Metadata, ServiceKey};
+use crate::model::{DEFAULT_CLUSTER, DEFAULT_NAMESPACE, Instance, InstanceKey, ServiceKey};
 use crate::push::list::host;
-use crate::registry::{Arrival, Slot};
+use crate::registry::Slot;
 use crate::wire::beat::{self as beats, Beat};
 use crate::wire::instance as shape;
 use crate::wire::{metadata as texts, number, statuses as status_shape};
-
-/// The smallest weight above 0 that an instance can have. Smaller positive weights are raised to this value. Clients
-/// send more requests to instances with a greater weight.
-const MIN_WEIGHT: f64 = 0.01;
-/// The greatest weight that an instance can have.
-const MAX_WEIGHT: f64 = 10_000.0;
-
-/// Changes a weight outside of the allowed range to the nearest allowed value (`spec/instance-api.md` 2).
-pub fn bounded_weight(weight: f64) -> f64 {
-    if weight > 0.0 && weight < MIN_WEIGHT { MIN_WEIGHT } else { weight.clamp(0.0, MAX_WEIGHT) }
-}
-
-/// Returns an error if a weight is outside of the allowed range. This applies to registrations. A wrong weight in a
-/// heartbeat is corrected instead.
-pub fn check_weight(weight: f64) -> Result<()> {
-    if (0.0..=MAX_WEIGHT).contains(&weight) {
-        return Ok(());
-    }
-    Err(Error::Refused("instance format invalid: The weights range from 0.0 to 10000.0".into()))
-}
+#[doc(hidden)]
+pub use crate::{
+    api::naming::{check_room, check_weight, service_info},
+    model::weight::bounded_weight,
+};
 
 /// Returns the key of the instance that a request names: its service, cluster, IP address and port, and whether it is
 /// ephemeral.
@@ -61,9 +47,8 @@ fn described(call: &Call<'_>) -> Result<(InstanceKey, Instance)> {
     let (ip, port) = (call.ip()?, call.integer("port")?);
     let weight = call.decimal("weight")?.unwrap_or(1.0);
     let metadata = texts::parse(call.params.optional("metadata", ""))?;
-    check_weight(weight)?;
     let instance = Instance {
-        weight: bounded_weight(weight),
+        weight,
         healthy: call.word("healthy").unwrap_or(true),
         enabled: call.word("enabled").or_else(|| call.word("enable")).unwrap_or(true),
         metadata,
@@ -71,9 +56,7 @@ fn described(call: &Call<'_>) -> Result<(InstanceKey, Instance)> {
         app: call.params.given("app").map(Into::into),
         ..Instance::default()
     };
-    let key = key_of(call, named.key(), ip, port);
-    check_room(&key, &instance)?;
-    Ok((key, instance))
+    Ok((key_of(call, named.key(), ip, port), instance))
 }
 
 /// Whether a request is about an ephemeral instance, which lives only as long as its client sends heartbeats. If the
@@ -82,24 +65,10 @@ pub(in crate::http) fn is_ephemeral(call: &Call<'_>) -> bool {
     call.word("ephemeral").unwrap_or(call.switches.default_instance_ephemeral)
 }
 
-/// Returns an error if an instance is too large for the store. The store would refuse the instance too, but until then
-/// the instance would wait in a queue and take megabytes of memory.
-pub fn check_room(key: &InstanceKey, instance: &Instance) -> Result<()> {
-    let names = [&key.service.namespace, &key.service.name, &key.cluster, &key.ip].map(|name| name.len());
-    let pairs = instance.metadata.iter().flat_map(Metadata::iter).map(|(key, value)| key.len() + value.len());
-    let bytes = names.into_iter().chain(pairs).sum::<usize>() + instance.app.as_deref().map_or(0, str::len);
-    if bytes > MAX_ROW_BYTES {
-        return Err(Error::Input(format!(
-            "an instance of {bytes} bytes is more than the {MAX_ROW_BYTES} that can be stored"
-        )));
-    }
-    Ok(())
-}
-
 /// Handles `POST instance`: registers an instance (`spec/instance-api.md` 5.1).
 pub fn register(call: &Call<'_>) -> Result<Step> {
     let (key, instance) = described(call)?;
-    Step::write(Command::Register(key, instance))
+    Step::write(naming::register(&*call.admitted()?, key, instance)?)
 }
 
 /// Handles `DELETE instance`: removes an instance (`spec/instance-api.md` 5.2). The answer is the same if the instance
@@ -108,16 +77,17 @@ pub fn deregister(call: &Call<'_>) -> Result<Step> {
     let (ip, port) = (call.ip()?, call.integer("port")?);
     call.decimal("weight")?;
     let named = call.service()?;
-    Step::write(Command::Deregister(key_of(call, named.key(), ip, port)))
+    Step::write(naming::deregister(&*call.admitted()?, key_of(call, named.key(), ip, port))?)
 }
 
 /// Handles `PUT instance`: replaces an instance (`spec/instance-api.md` 5.3). If the instance doesn't exist, Java
 /// clients from version 1.0.0 on get an error. For all other clients the request creates the instance.
 pub fn replace(call: &Call<'_>) -> Result<Step> {
-    let (key, instance) = described(call)?;
     if !call.agent().is_modern_java() {
-        return Step::write(Command::Register(key, instance));
+        return register(call);
     }
+    let (key, instance) = described(call)?;
+    let instance = naming::registration(&*call.admitted()?, &key, instance)?;
     let mut weight = Vec::new();
     number::java_decimal(instance.weight, &mut weight);
     let weight = String::from_utf8_lossy(&weight);
@@ -130,23 +100,22 @@ pub fn replace(call: &Call<'_>) -> Result<Step> {
 pub fn patch(call: &Call<'_>) -> Result<Step> {
     let named = call.service()?;
     let (ip, port, cluster) = (call.ip()?, call.integer("port")?, call.cluster());
-    let service = named.find(&call.app.registry);
+    let service = call.find(&named)?;
     let known = |ephemeral| service.as_ref().is_some_and(|s| s.find(cluster, ip, port, ephemeral).is_some());
     if !known(false) && !known(true) {
-        return Err(Error::Input("instance not found".into()));
+        return Err(Refusal::UnknownInstance.about(""));
     }
     let metadata = call.params.given("metadata").map(texts::parse).transpose()?;
     let weight = call.decimal("weight")?;
-    weight.map_or(Ok(()), check_weight)?;
     let patch = Patch {
         metadata,
         app: call.params.given("app").map(Into::into),
-        weight: weight.map(bounded_weight),
+        weight,
         healthy: call.word("healthy"),
         enabled: call.word("enabled"),
     };
     let address = Address { service: named.key(), cluster: cluster.into(), ip: ip.into(), port };
-    Step::write(Command::Patch(address, patch))
+    Step::write(naming::patch(&*call.admitted()?, address, patch)?)
 }
 
 /// Handles `GET instance`: answers with the properties of one instance (`spec/instance-api.md` 5.5).
@@ -164,7 +133,7 @@ pub(in crate::http) fn named_instance<'c>(call: &'c Call<'_>) -> Result<(Request
     let cluster = call.params.optional("clusterName", DEFAULT_CLUSTER);
     let name = &named.name;
     let no_service = || Error::Refused(format!("no service {name} found!"));
-    let service = named.find(&call.app.registry).ok_or_else(no_service)?;
+    let service = call.find(&named)?.ok_or_else(no_service)?;
     let Some(slot) = service.find_either(cluster, ip, port) else {
         let populated = service.slots().iter().any(|slot| **slot.cluster() == *cluster);
         return Err(Error::Refused(match populated {
@@ -187,7 +156,7 @@ pub fn statuses(call: &Call<'_>) -> Result<Step> {
         (None, _) => (DEFAULT_NAMESPACE, ""),
     };
     check_format(name)?;
-    let service = call.app.registry.service(namespace, name);
+    let service = naming::service(call.app, &*call.admitted()?, namespace, name);
     let service = service.ok_or_else(|| Error::Refused(format!("service: {name} not found.")))?;
     Step::json(status_shape::statuses(service.view().instances().iter().map(host)))
 }
@@ -211,7 +180,7 @@ pub fn beat_of<'c>(
 ) -> Result<Step> {
     let BeatTarget { full, named, ip, port, cluster } = beat_target(call, service)?;
     let answer = |slot: &Slot| Reply::json(answer_beat(call, slot.with(Instance::beat_interval_ms)));
-    match (beat_known(call, &named, (&cluster, &ip, port), answer), &full) {
+    match (beat_known(call, &named, (&cluster, &ip, port), answer)?, &full) {
         (Some(step), _) => Ok(step),
         (None, Some(beat)) => register_by_beat(call, &named, &cluster, beat),
         (None, None) => {
@@ -228,18 +197,20 @@ pub(in crate::http) fn beat_known(
     named: &RequestedService<'_>,
     (cluster, ip, port): (&str, &str, i32),
     answer: impl FnOnce(&Slot) -> Reply,
-) -> Option<Step> {
-    let slot = named.find(&call.app.registry)?.find_either(cluster, ip, port)?;
-    let heals = note_beat(call, &slot)?;
+) -> Result<Option<Step>> {
+    let admitted = call.admitted()?;
+    let service = naming::service(call.app, &admitted, named.namespace, &named.name);
+    let Some(slot) = service.and_then(|service| service.find_either(cluster, ip, port)) else { return Ok(None) };
+    let Some(heals) = naming::beat(call.app, &admitted, &slot) else { return Ok(None) };
     let reply = answer(&slot);
     if let Some(cluster) = call.app.cluster.as_ref().filter(|_| slot.is_ephemeral()) {
         cluster.note_beat(&named.name, || slot.key(&named.key()));
     }
-    Some(if heals {
+    Ok(Some(if heals {
         Step::Write(Command::TurnHealthy(slot.key(&named.key())), Then::Answer(reply))
     } else {
         Step::Answer(reply)
-    })
+    }))
 }
 
 /// The instance that a heartbeat is for.
@@ -277,28 +248,15 @@ pub(in crate::http) fn hear<'c>(
     service: impl FnOnce(&'c Call<'_>) -> Result<RequestedService<'c>>,
 ) {
     let Ok(BeatTarget { named, ip, port, cluster, .. }) = beat_target(call, service) else { return };
-    let slot = named.find(&call.app.registry).and_then(|service| service.find(&cluster, &ip, port, true));
+    let Ok(admitted) = call.admitted() else { return };
+    let slot = naming::service(call.app, &admitted, named.namespace, &named.name)
+        .and_then(|service| service.find(&cluster, &ip, port, true));
     if let Some(slot) = slot
-        && note_beat(call, &slot) == Some(true)
+        && naming::beat(call.app, &admitted, &slot) == Some(true)
     {
         // This fails if the queue of commands is full. That does no harm: the heartbeat is also forwarded to the owner
         // of the service. The owner makes the instance healthy as well, and replicates the change to this node.
         let _ = call.app.commit.post(Command::TurnHealthy(slot.key(&named.key())));
-    }
-}
-
-/// Records the heartbeat of a known instance. Returns `true` if a command has to make the instance healthy again.
-///
-/// Returns `None` if the instance is just being removed, because its heartbeats were missing for too long. The client
-/// then gets the same answer as for an unknown instance.
-fn note_beat(call: &Call<'_>, slot: &Slot) -> Option<bool> {
-    if !slot.is_ephemeral() {
-        return Some(false);
-    }
-    match slot.beat(call.app.clock.now_ms()) {
-        Arrival::InTime => Some(slot.with(|known| !known.healthy && !known.is_marked())),
-        Arrival::Late => Some(true),
-        Arrival::TooLate => None,
     }
 }
 
@@ -318,9 +276,6 @@ fn answer_beat(call: &Call<'_>, own_interval_ms: Option<u64>) -> Bytes {
 
 /// Registers an unknown instance. Its client has sent the heartbeat `beat`, which contains all data of the instance.
 fn register_by_beat(call: &Call<'_>, named: &RequestedService<'_>, cluster: &str, beat: &Beat<'_>) -> Result<Step> {
-    if beat.ip.trim().is_empty() {
-        return Err(Error::Input("Param 'ip' is required.".into()));
-    }
     let instance =
         Instance { weight: bounded_weight(beat.weight), metadata: beat.metadata.clone(), ..Instance::default() };
     let answer = answer_beat(call, instance.beat_interval_ms());
@@ -331,8 +286,7 @@ fn register_by_beat(call: &Call<'_>, named: &RequestedService<'_>, cluster: &str
         port: beat.port,
         ephemeral: beat.ephemeral,
     };
-    check_room(&key, &instance)?;
-    Ok(Step::Write(Command::Register(key, instance), Then::Answer(Reply::json(answer))))
+    Ok(Step::Write(naming::register(&*call.admitted()?, key, instance)?, Then::Answer(Reply::json(answer))))
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ pub use list::{list, names, subscribers};
 pub use status::{checksum, status};
 
 use super::argument;
-use crate::error::{Error, Result};
+use crate::error::{Error, Refusal, Result};
 use crate::http::call::{Call, RequestedService, Step};
 use crate::http::percent::unescape;
 use crate::model::command::Command;
@@ -20,8 +20,8 @@ pub fn create(call: &Call<'_>) -> Result<Step> {
     let named = argument::service(call)?;
     let protect_threshold = threshold(call)?;
     let settings = settings_of(call, protect_threshold);
-    if is_sure(call, &settings) && named.find(&call.app.registry).is_some() {
-        return Err(Error::Input(format!("specified service already exists, serviceName : {}", named.name)));
+    if is_sure(call, &settings) && call.find(&named)?.is_some() {
+        return Err(Refusal::ServiceExists.about(&named.name));
     }
     Step::write(Command::CreateService(named.key(), settings?))
 }
@@ -37,8 +37,8 @@ pub fn update(call: &Call<'_>) -> Result<Step> {
     let named = call.service_unchecked()?;
     let protect_threshold = lenient_threshold(call.params.required("protectThreshold")?)?;
     let settings = settings_of(call, protect_threshold);
-    if is_sure(call, &settings) && named.find(&call.app.registry).is_none() {
-        return Err(Error::Refused(format!("service {} not found!", named.name)));
+    if is_sure(call, &settings) && call.find(&named)?.is_none() {
+        return Err(Refusal::NoServiceToUpdate.about(&named.name));
     }
     Step::write(Command::UpdateService(named.key(), settings?))
 }
@@ -55,7 +55,7 @@ fn is_sure(call: &Call<'_>, settings: &Result<ServiceSettings>) -> bool {
 /// Handles `GET service`: answers with the settings of a service and of its clusters.
 pub fn detail(call: &Call<'_>) -> Result<Step> {
     let named = argument::service(call)?;
-    let service = named.find(&call.app.registry).ok_or_else(|| not_found(&named))?;
+    let service = call.find(&named)?.ok_or_else(|| not_found(&named))?;
     let view = service.view();
     let clusters = view.clusters.iter().map(|(name, settings)| (&**name, &**settings));
     Step::json(shape::detail(service.key(), &view.settings, clusters))
@@ -63,7 +63,7 @@ pub fn detail(call: &Call<'_>) -> Result<Step> {
 
 /// Returns the error for a request that names an unknown service.
 pub(in crate::http) fn not_found(named: &RequestedService<'_>) -> Error {
-    Error::Refused(format!("service {} is not found!", named.name))
+    Refusal::NoServiceToRead.about(&named.name)
 }
 
 /// Reads the protect threshold of a new service. Clients also get the unhealthy instances if the share of healthy ones

@@ -5,7 +5,7 @@
 
 use hyper::StatusCode;
 
-use crate::error::Error;
+use crate::error::{Error, Refusal};
 
 /// The reason why a request to the API of Nacos 2.x or 3.x has failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -43,6 +43,20 @@ pub enum Failure {
 }
 
 impl Failure {
+    /// Returns the failure for a refused request. `usual` stands for all reasons that have no code of their own.
+    pub(crate) fn of(error: &Error, usual: Failure) -> Self {
+        Refusal::of(error).map_or(usual, |refusal| match refusal {
+            Refusal::Weight => Failure::Weight,
+            Refusal::Metadata => Failure::Metadata,
+            Refusal::UnknownInstance => Failure::UnknownInstance,
+            Refusal::ServiceExists => Failure::ServiceExists,
+            Refusal::ServiceInUse => Failure::ServiceInUse,
+            Refusal::NoServiceToRead | Refusal::NoServiceToUpdate | Refusal::NoServiceToDelete => {
+                Failure::UnknownService
+            }
+        })
+    }
+
     /// Returns the HTTP status, the code and the short description. They are the same as in Nacos.
     pub(super) fn parts(self) -> (StatusCode, u32, &'static str) {
         match self {

@@ -1,12 +1,16 @@
-use std::sync::atomic::AtomicBool;
+use std::io;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
-use tokio::io::AsyncReadExt;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::sync::{Notify, oneshot};
 use tokio::task::JoinHandle;
+use tokio::time::{Instant, sleep, timeout};
 
 use super::*;
 use crate::http::body::{self, BodyError};
+use crate::net::server::{PLACE_WAIT, is_of_one_connection};
 
 /// The time limits are short, so that the tests are fast. They are still long enough that a busy machine doesn't exceed
 /// them by accident.

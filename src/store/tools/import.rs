@@ -14,13 +14,12 @@ use super::reading::{self, PROGRESS_EVERY, Rows, check_sound, wall_now_ms};
 use super::{Job, nacos};
 use crate::error::{Error, Result};
 use crate::model::settings::{Setting, SettingKey};
+use crate::model::weight::is_weight;
 use crate::model::{Row, RowKey};
 use crate::store::{check_size, format1};
 
 /// Longest line in bytes that an import accepts. A row has at most 64 KiB, and its JSON can be up to six times as long.
 const MAX_LINE_BYTES: u64 = 1 << 20;
-/// Largest weight that an instance can have (`spec/instance-api.md` 2).
-const MAX_WEIGHT: f64 = 10_000.0;
 
 /// The result of [`import`]: where the rows came from and how many were stored.
 #[derive(Debug, Clone)]
@@ -130,9 +129,7 @@ impl IncomingRows<'_, '_> {
 /// Checks the values for which the Rust types allow too much, such as a negative weight.
 fn check(row: &Row) -> Result<(), &'static str> {
     match row {
-        Row::Instance(_, Some(instance)) if !(0.0..=MAX_WEIGHT).contains(&instance.weight) => {
-            Err("a weight must be from 0 to 10000")
-        }
+        Row::Instance(_, Some(instance)) if !is_weight(instance.weight) => Err("a weight must be from 0 to 10000"),
         Row::Service(_, Some(settings)) if !settings.protect_threshold.is_finite() => {
             Err("protectThreshold must be a number")
         }

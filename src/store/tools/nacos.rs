@@ -18,6 +18,7 @@ use serde_json::value::RawValue;
 use crate::error::{Error, Result};
 use crate::model::lifetime::Lifetime;
 use crate::model::settings::{Setting, SettingKey, Switches};
+use crate::model::weight::bounded_weight;
 use crate::model::{
     ClusterKey, ClusterSettings, DEFAULT_APP, DEFAULT_CLUSTER, Instance, InstanceKey, Metadata, Row, ServiceKey,
     ServiceSettings,
@@ -224,11 +225,9 @@ fn instance(service: &ServiceKey, record: InstanceRecord<'_>) -> Result<Row, Str
     let ordinary = format!("{ip}#{port}#{cluster}#{}", service.name);
     let default = Instance::default();
     let weight = match weight.unwrap_or(default.weight) {
-        // Like Nacos, reduce weights above 10,000 to 10,000, and raise positive weights below 0.01 to 0.01
-        // (`spec/distro.md` 3).
-        weight if weight > 10_000.0 => 10_000.0,
-        weight if weight > 0.0 && weight < 0.01 => 0.01,
-        weight => weight,
+        // A negative weight stays, so that the import refuses it.
+        weight if weight < 0.0 => weight,
+        weight => bounded_weight(weight),
     };
     let value = Instance {
         weight,

@@ -3,6 +3,7 @@ use proptest::prelude::*;
 use super::*;
 use crate::http::world::World;
 use crate::model::Row;
+use crate::model::account::ADMIN_ROLE;
 use crate::model::settings::SettingKey;
 
 fn decide(world: &World, user: &str, access: Access, query: &str) -> Result<(), Refusal> {
@@ -12,7 +13,7 @@ fn decide(world: &World, user: &str, access: Access, query: &str) -> Result<(), 
 #[test]
 fn resources_are_made_of_the_names_that_are_used() {
     let world = World::alone();
-    let resource = |target: Target, query: &str| world.with_call(query, |call| target.resource(&call.params));
+    let resource = |target: Target, query: &str| world.with_call(query, |call| target.names(&call.params).resource());
     let cases = [
         (Target::Service, "serviceName=s", ":DEFAULT_GROUP:naming/s"),
         (Target::Service, "serviceName=s&namespaceId=public", ":DEFAULT_GROUP:naming/s"),
@@ -29,7 +30,7 @@ fn resources_are_made_of_the_names_that_are_used() {
         (Target::Service, "", ":*:naming/*"),
         (Target::Service, "serviceName=+&namespaceId=dev", "dev:*:naming/*"),
         (Target::Dom, "dom=G1@@s&groupName=G2&serviceName=t", ":DEFAULT_GROUP:naming/G1@@s"),
-        (Target::Group, "namespaceId=dev", "dev:*:naming/*"),
+        (Target::Group, "namespaceId=dev", "dev:DEFAULT_GROUP:naming/*"),
         (Target::Group, "namespaceId=dev&groupName=G", "dev:G:naming/*"),
         (Target::Namespace, "namespaceId=dev&groupName=G&serviceName=s", "dev:*:naming/*"),
         (Target::Everything, "", "*:*:naming/*"),

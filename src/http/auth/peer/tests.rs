@@ -1,7 +1,7 @@
 use std::net::SocketAddr;
 
-use crate::http::auth::access::{PEER, PEER_OR_ADMIN};
-use crate::http::auth::{Options, now_s};
+use crate::auth::access::{PEER, PEER_OR_ADMIN};
+use crate::auth::{Options, now_s};
 use crate::http::routes::{ROUTES, Route};
 use crate::http::world::{Heard, World, options, send};
 use crate::model::account::ADMIN_ROLE;

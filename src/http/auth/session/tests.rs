@@ -3,6 +3,8 @@ use std::net::SocketAddr;
 use hyper::Method;
 
 use super::*;
+use crate::api::accounts::stored_hash;
+use crate::http::call::Caller;
 use crate::http::routes::ROUTES;
 use crate::http::world::{self, Heard, World, options, send};
 use crate::model::account::ADMIN_ROLE;
@@ -155,7 +157,8 @@ fn half_way_through_its_life_a_session_is_renewed() {
     let ttl_s = options(true).token_ttl_s;
     let world = World::alone();
     world.user("nacos", &[]);
-    let renewed_after = |age_s: u64| renewed_token(&world, password_digest(&world.app, "nacos"), age_s);
+    let renewed_after =
+        |age_s: u64| renewed_token(&world, stored_hash(&world.app, "nacos").as_deref().map(digest), age_s);
     assert_eq!(renewed_after(ttl_s / 2 - 10), None);
     assert!(renewed_after(ttl_s / 2 + 10).unwrap().to_str().unwrap().contains("Max-Age=60"));
     assert_eq!(renewed_after(ttl_s), None);

@@ -4,9 +4,10 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use crate::api::naming;
 use crate::error::Result;
 use crate::http::call::{Call, Step};
-use crate::http::ns::{argument, pattern::Pattern, selection::Selection};
+use crate::http::ns::{argument, pattern::Pattern};
 use crate::push::list::host;
 use crate::registry::Service;
 use crate::wire::catalog::{self as shape, ServiceSummary};
@@ -19,7 +20,7 @@ pub fn services(call: &Call<'_>) -> Result<Step> {
     let instances_only = sent_boolean(call, "hasIpCount")?;
     let filter = |name| call.params.raw(name).unwrap_or_default();
     let pattern = Pattern::of_parts(filter("groupNameParam"), filter("serviceNameParam"))?;
-    let mut services = Selection::new(&call.app.registry, call.namespace(), String::new());
+    let mut services = naming::services(call.app, &*call.admitted()?, call.namespace(), None);
     if !pattern.matches_all() {
         services = services.filter(|service| pattern.matches(&service.key().name));
     }

@@ -4,12 +4,10 @@
 //! If the request contains a UDP port, it also subscribes the client: from then on, this node sends it a UDP message
 //! whenever the list changes.
 
-use bytes::Bytes;
-
+use crate::api::naming::now_ms;
 use crate::error::Result;
-use crate::http::call::{App, Call, RequestedService, Step};
-use crate::model::ServiceKey;
-use crate::push::list::{build, chosen, unknown_service_info};
+use crate::http::call::{Call, RequestedService, Step};
+use crate::push::list::{build, chosen};
 use crate::push::pushable::is_pushable;
 use crate::push::{self, SubscribeRequest};
 use crate::registry::{ListForm, ListKey};
@@ -39,7 +37,7 @@ pub fn list_of(call: &Call<'_>, named: RequestedService<'_>) -> Result<Step> {
         cache_ms: u64::try_from(cache_ms).unwrap_or_default(),
         clusters,
     };
-    let Some(service) = named.find(&call.app.registry) else {
+    let Some(service) = call.find(&named)? else {
         return Step::json(unknown_service(&named.name, key.clusters, key.cache_ms));
     };
     let env = call.params.optional("env", "");
@@ -50,22 +48,6 @@ pub fn list_of(call: &Call<'_>, named: RequestedService<'_>) -> Result<Step> {
         return Step::json(build(&service, &service.view(), &key, env, now_ms(call.app)));
     }
     Step::json(push::list::list(&service, &key, || now_ms(call.app)))
-}
-
-fn now_ms(app: &App) -> u64 {
-    push::list::now_ms(&app.registry, &app.commit)
-}
-
-/// Returns the instances of a service in the form of Nacos 2.x or 3.x. `clusters` are the names of the wanted clusters,
-/// separated by commas, or empty for all clusters. A service that doesn't exist has no instances.
-pub fn service_info(app: &App, service: &ServiceKey, form: ListForm, healthy_only: bool, clusters: &str) -> Bytes {
-    let switches = app.registry.settings().switches();
-    let cache_ms = u64::try_from(switches.default_push_cache_millis).unwrap_or_default();
-    let key = ListKey { form, healthy_only, cache_ms, clusters };
-    match app.registry.find_service(service) {
-        Some(service) => push::list::list(&service, &key, || now_ms(app)),
-        None => unknown_service_info(&service.name, &key, now_ms(app)),
-    }
 }
 
 /// The maximum length of the parameter `clusters` in a subscription, in bytes. Clients with a longer value are not

@@ -40,7 +40,7 @@ pub fn distro_server(call: &Call<'_>) -> Result<Step> {
     if named.is_none() && call.params.raw("serviceName").is_none() {
         return Err(missing("serviceName", "String"));
     }
-    let service = named.and_then(|named| named.find(&call.app.registry));
+    let service = named.map_or(Ok(None), |named| call.find(&named))?;
     let service = service.ok_or_else(|| Error::Input("service not found".into()))?;
     let view = call.app.members.ownership();
     let owner = match view.owner(&service.key().name) {

@@ -2,20 +2,16 @@
 //! 2.7).
 
 use std::collections::BTreeSet;
-use std::ops::Range;
 
-use crate::error::{Error, Result};
-use crate::http::call::{Call, Step};
-use crate::http::ns::{argument, pattern::Pattern, selection::Selection};
-use crate::model::{DEFAULT_GROUP, GROUP_SEPARATOR};
-use crate::registry::Service;
-use crate::wire::filter::{self, Filter};
+use crate::api::naming;
+use crate::error::Result;
+use crate::http::call::{Call, Step, group};
+use crate::http::ns::{argument, pattern::Pattern};
+use crate::wire::filter;
 use crate::wire::number;
 use crate::wire::push::subscribers as subscribers_shape;
 use crate::wire::service as shape;
 
-/// The value of the parameter `groupName` that selects the services of all groups.
-const EVERY_GROUP: &str = "*";
 /// The number of subscribers on a page, if the request doesn't choose another number.
 const SUBSCRIBERS_OF_PAGE: i64 = 1_000;
 
@@ -30,52 +26,18 @@ pub fn list(call: &Call<'_>) -> Result<Step> {
 /// Returns one page of the names of all services in a namespace, or in one of its groups. Also returns the number of
 /// services on all pages.
 pub(in crate::http) fn names_of_page(call: &Call<'_>, page_no: i64, page_size: i64) -> Result<(Vec<String>, usize)> {
-    let group = call.params.optional("groupName", DEFAULT_GROUP);
-    let registry = &call.app.registry;
-    if registry.namespace(call.namespace()).is_none() {
+    let admitted = call.admitted()?;
+    if naming::namespaces(call.app, &admitted, Some(call.namespace())).is_empty() {
         // As in Nacos, if the namespace has no services, the other parameters are not checked.
         return Ok((Vec::new(), 0));
     }
-    let prefix = if group == EVERY_GROUP { String::new() } else { [group, GROUP_SEPARATOR].concat() };
-    let mut services = Selection::new(registry, call.namespace(), prefix.clone());
     let filter = filter::parse(call.params.optional("selector", ""))?;
-    if filter != Filter::All {
-        services = services.filter(|service| keeps(&filter, service));
-    }
-    let count = services.len();
-    let page = services.page(cut(page_no, page_size, count)?);
-    let names = page.iter().map(|service| {
-        let name = &service.key().name;
-        if prefix.is_empty() { name.to_string() } else { name.replace(&prefix, "") }
-    });
-    Ok((names.collect(), count))
-}
-
-/// Whether `service` passes the filter that the request has chosen.
-fn keeps(filter: &Filter, service: &Service) -> bool {
-    match filter {
-        Filter::All => true,
-        Filter::Service(pair) => pair.is_in(&service.settings().metadata),
-        Filter::Instance(pair) => {
-            service.any(|slot| slot.with(|known| known.metadata.as_ref().is_some_and(|metadata| pair.is_in(metadata))))
-        }
-    }
+    naming::service_names(call.app, &admitted, (call.namespace(), group(&call.params)), &filter, (page_no, page_size))
 }
 
 /// Parses an integer. As in Nacos, a text that is not a number counts as 0.
 fn number_or_0(text: &str) -> i64 {
     number::integer(text).unwrap_or_default().into()
-}
-
-/// Returns the indexes of the services that belong on page `page_no`, out of `count` services. The first page has the
-/// number 1. A smaller number also gives the first page.
-fn cut(page_no: i64, page_size: i64, count: usize) -> Result<Range<usize>> {
-    if page_size < 0 && count > 0 {
-        return Err(Error::Input(format!("pageSize must not be negative: {page_size}")));
-    }
-    let start = usize::try_from((page_no - 1) * page_size).unwrap_or_default().min(count);
-    let end = start.saturating_add(usize::try_from(page_size).unwrap_or_default()).min(count);
-    Ok(start..end)
 }
 
 /// Handles `GET service/names`: answers with the names of all services that match a regular expression, grouped by
@@ -87,11 +49,7 @@ pub fn names(call: &Call<'_>) -> Result<Step> {
         argument::boolean(call, "responsibleOnly")?;
     }
     let pattern = Pattern::containing(call.params.raw("expr").unwrap_or_default())?;
-    let registry = &call.app.registry;
-    let namespaces = match call.params.given("namespaceId") {
-        Some(name) => registry.namespace(name).into_iter().collect(),
-        None => registry.namespaces(),
-    };
+    let namespaces = naming::namespaces(call.app, &*call.admitted()?, call.params.given("namespaceId"));
     let found: Vec<_> = namespaces
         .iter()
         .map(|namespace| {
@@ -118,22 +76,4 @@ pub fn subscribers(call: &Call<'_>) -> Result<Step> {
     let end = start.saturating_add(usize::try_from(page_size).unwrap_or_default()).min(found.len());
     let shown = found.get(start..end).unwrap_or_default();
     Step::json(subscribers_shape(&named.namespace, shown, found.len()))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn pages_of_a_list() {
-        assert_eq!(cut(1, 2, 5), Ok(0..2));
-        assert_eq!(cut(3, 2, 5), Ok(4..5));
-        assert_eq!(cut(4, 2, 5), Ok(5..5));
-        assert_eq!((cut(0, 2, 5), cut(-4, 2, 5)), (Ok(0..2), Ok(0..2)));
-        assert_eq!((cut(1, 0, 5), cut(3, 0, 5)), (Ok(0..0), Ok(0..0)));
-        assert!(cut(1, -1, 5).is_err() && cut(0, -9, 5).is_err());
-        assert_eq!(cut(1, -1, 0), Ok(0..0));
-        let far = i64::from(i32::MAX);
-        assert_eq!((cut(far, far, 5), cut(1, far, 5), cut(-far, far, 5)), (Ok(5..5), Ok(0..5), Ok(0..5)));
-    }
 }

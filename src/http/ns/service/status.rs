@@ -13,7 +13,7 @@ use crate::wire::service::StatusReport;
 pub fn checksum(call: &Call<'_>) -> Result<Step> {
     let named = call.service_unchecked()?;
     let unknown = || Error::Refused(format!("serviceName not found: {}", named.name));
-    let service = named.find(&call.app.registry).ok_or_else(unknown)?;
+    let service = call.find(&named)?.ok_or_else(unknown)?;
     Step::json(format!("{{\"checksum\":\"{}\"}}", checksum_of(&service)))
 }
 

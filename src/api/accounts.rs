@@ -1,0 +1,138 @@
+//! The use cases of logins, users, roles and permissions (`spec/auth.md` 2 and 6).
+
+use std::sync::Arc;
+
+use super::{Admitted, App};
+use crate::auth::access::is_admin;
+use crate::auth::password::{self, Attempt, Verdict};
+use crate::auth::{digest, now_s};
+use crate::error::{Error, Result};
+use crate::model::account::{ADMIN_USER, AccountChange};
+
+/// The maximum length of the name of a user or role, in characters.
+pub const MAX_NAME_CHARS: usize = 50;
+/// The maximum length of a password, in characters. bcrypt ignores everything after the first 72 bytes, but longer
+/// passwords are accepted all the same.
+const MAX_PASSWORD_CHARS: usize = 512;
+/// The maximum length of the pattern in a permission, such as `dev:*:*`, in characters.
+const MAX_RESOURCE_CHARS: usize = 512;
+/// The actions that a permission can allow: read, write, or both.
+const ACTIONS: [&str; 3] = ["r", "w", "rw"];
+/// The bcrypt hash of the password `nacos`. A node without authentication and without any users accepts this password
+/// for the user `nacos`.
+const DEFAULT_PASSWORD_HASH: &str = "$2a$10$HUiYEolj8ZytcTeEm5wuKOlZQ9TLdaUpjXyUTH3ZkqaWUbDIBBhc.";
+/// The lifetime in seconds of a token that grants nothing. Its client soon logs in again, and so gets a real token as
+/// soon as there is one for it.
+const STAND_IN_TTL_S: u64 = 10;
+
+/// The result of a successful login.
+pub(crate) struct Issued {
+    pub(crate) token: String,
+    pub(crate) ttl_s: u64,
+    pub(crate) is_admin: bool,
+}
+
+/// Checks whether a password is the right one for a user. If the result isn't known from an earlier check, this waits
+/// for a free thread that compares the password with the stored hash.
+pub(crate) async fn check_password(app: &Arc<App>, attempt: &Attempt) -> Result<Verdict> {
+    if let Some(verdict) = app.auth.passwords.recall(attempt, app.clock.now_ms()) {
+        return Ok(verdict);
+    }
+    let (node, checked) = (app.clone(), attempt.clone());
+    let check = move || node.auth.passwords.check(&checked, node.clock.now_ms());
+    app.auth.queue_for(attempt).run(attempt.source.network(), check).await
+}
+
+/// Issues a token for an `attempt` whose password is right.
+pub(crate) fn token(app: &App, attempt: &Attempt) -> Result<Issued> {
+    let tokens = &app.auth.policy().tokens;
+    let is_default = attempt.user == ADMIN_USER && has_default_user(app);
+    // Without logins, the key is a random one, so the token won't count when they are switched on. Only the default
+    // user gets the usual lifetime then, as in Nacos.
+    let is_lasting = attempt.stored_hash.is_some() && app.auth.has_logins() || is_default;
+    let ttl_s = if is_lasting { tokens.ttl_s() } else { STAND_IN_TTL_S };
+    // The token names the password that was checked, which may have changed since. No password has an empty digest.
+    let password = attempt.stored_hash.as_deref().map(digest).unwrap_or_default();
+    let token = tokens.issue_bound(&attempt.user, password, now_s().saturating_add(ttl_s))?;
+    Ok(Issued { token, ttl_s, is_admin: is_default || is_admin(app.registry.settings(), &attempt.user) })
+}
+
+/// Whether `attempt` gets a token without a check of its password. While clients need no login, an unknown user gets one
+/// that grants nothing, because some clients don't start after a failed login.
+pub(crate) fn gets_stand_in(app: &App, attempt: &Attempt) -> bool {
+    attempt.stored_hash.is_none() && !app.auth.is_enabled() && check_text("", &attempt.user, MAX_NAME_CHARS).is_ok()
+}
+
+/// Whether the user `nacos` can log in with the password `nacos`, although no user was ever created.
+///
+/// Many clients are configured with this login although their Nacos server needs none. So a node without authentication
+/// accepts it too. The token in the answer gives no rights.
+fn has_default_user(app: &App) -> bool {
+    !app.auth.has_logins() && app.registry.settings().users().is_empty()
+}
+
+/// Returns the bcrypt hash of the password of `user`, or `None` if there is no such user. While authentication is off
+/// and no users exist, the user `nacos` has the password `nacos`.
+pub(crate) fn stored_hash(app: &App, user: &str) -> Option<String> {
+    match app.registry.settings().user(user) {
+        Some(user) => Some(user.password_hash),
+        None if user == ADMIN_USER && has_default_user(app) => Some(DEFAULT_PASSWORD_HASH.to_owned()),
+        None => None,
+    }
+}
+
+/// Work that hashes a password and returns the change. It takes about 50 ms, so it must not run in the async runtime.
+pub(crate) type Hashing = Box<dyn FnOnce() -> Result<AccountChange> + Send>;
+
+/// Creates a user without any role.
+pub(crate) fn create_user(app: &App, _: &Admitted, user: &str, password: &str) -> Result<Hashing> {
+    check_text("username", user, MAX_NAME_CHARS)?;
+    check_text("password", password, MAX_PASSWORD_CHARS)?;
+    if app.registry.settings().user(user).is_some() {
+        return Err(Error::Input(format!("user '{user}' already exist!")));
+    }
+    let (user, password) = (user.into(), password.to_owned());
+    Ok(Box::new(move || Ok(AccountChange::AddUser { user, hash: password::hash(&password)? })))
+}
+
+/// Sets a new password.
+///
+/// # Errors
+/// [`Error::Denied`] unless the caller is that user, an admin or a member.
+pub(crate) fn set_password(app: &App, admitted: &Admitted, user: &str, password: &str) -> Result<Hashing> {
+    let settings = app.registry.settings();
+    if !admitted.is_member() && !admitted.user().is_some_and(|caller| **caller == *user || is_admin(settings, caller)) {
+        return Err(Error::Denied("only an admin may set the password of another user".into()));
+    }
+    check_text("newPassword", password, MAX_PASSWORD_CHARS)?;
+    if settings.user(user).is_none() {
+        return Err(Error::Input(format!("user {user} not exist!")));
+    }
+    let (user, password) = (user.into(), password.to_owned());
+    Ok(Box::new(move || Ok(AccountChange::SetPassword { user, hash: password::hash(&password)? })))
+}
+
+/// Gives a role to a user.
+pub(crate) fn grant(_: &Admitted, role: &str, user: &str) -> Result<AccountChange> {
+    check_text("role", role, MAX_NAME_CHARS)?;
+    Ok(AccountChange::Grant { role: role.into(), user: user.into() })
+}
+
+/// Adds a permission to a role.
+pub(crate) fn permit(_: &Admitted, role: Arc<str>, resource: Arc<str>, action: Arc<str>) -> Result<AccountChange> {
+    check_text("resource", &resource, MAX_RESOURCE_CHARS)?;
+    if !ACTIONS.contains(&&*action) {
+        return Err(Error::Input("action must be r, w or rw".into()));
+    }
+    Ok(AccountChange::Permit { role, resource, action })
+}
+
+/// Checks the name or the password of a new account. Fails if the text is blank, too long or contains a control
+/// character. `what` is the name of the parameter for the error message.
+fn check_text(what: &str, text: &str, max_chars: usize) -> Result<()> {
+    let is_valid = !text.trim().is_empty() && text.chars().count() <= max_chars && !text.contains(char::is_control);
+    if is_valid {
+        return Ok(());
+    }
+    Err(Error::Input(format!("{what} must have 1 to {max_chars} characters, none of them a control character")))
+}

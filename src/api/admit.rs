@@ -1,0 +1,194 @@
+//! Decides whether a request may reach its use case.
+//!
+//! A transport says what the request [needs](Need), what it offers as [`Credentials`], and which services it names.
+//! The last two are closures, because a node without logins reads neither.
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use super::App;
+use crate::auth::access::{Access, Action, Names, Refusal, Target};
+use crate::auth::token::TokenError;
+use crate::auth::{Area, Login};
+use crate::error::Error;
+use crate::model::settings::Switches;
+use crate::model::status::ServerStatus;
+
+/// The proof that a request has been admitted. It also knows the caller.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Admitted(Who);
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum Who {
+    Anybody,
+    Member,
+    User(Arc<Login>),
+}
+
+impl Admitted {
+    pub(crate) fn login(&self) -> Option<&Login> {
+        match &self.0 {
+            Who::User(login) => Some(login),
+            Who::Anybody | Who::Member => None,
+        }
+    }
+
+    pub(crate) fn user(&self) -> Option<&Arc<str>> {
+        self.login().map(|login| &login.user)
+    }
+
+    pub(crate) fn is_member(&self) -> bool {
+        self.0 == Who::Member
+    }
+}
+
+/// What must hold for a request.
+#[derive(Clone, Copy)]
+pub(crate) struct Need {
+    /// What the status of the node must allow. It is `None` if the status doesn't matter, or if the transport has called
+    /// [`check_status`] before it read the request.
+    pub(crate) status: Option<Action>,
+    pub(crate) area: Area,
+    pub(crate) access: Access,
+}
+
+/// What a caller offers to prove who they are.
+pub(crate) enum Credentials<'a> {
+    None,
+    Token(Cow<'a, str>),
+    /// The caller has given the right password, or has shown a token on the same connection before.
+    Login(Login),
+    /// The caller is another member of the cluster.
+    Member,
+}
+
+impl<'a> Credentials<'a> {
+    pub(crate) fn of_token(token: Option<&'a str>) -> Self {
+        token.filter(|token| !token.is_empty()).map_or(Self::None, |token| Self::Token(token.into()))
+    }
+}
+
+impl From<Option<Login>> for Credentials<'_> {
+    fn from(login: Option<Login>) -> Self {
+        login.map_or(Self::None, Self::Login)
+    }
+}
+
+/// A status of the node that keeps a request out.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Closed {
+    pub(crate) status: ServerStatus,
+    /// Why the node can't serve yet. It is `None` if an operator has chosen the status.
+    pub(crate) obstacle: Option<&'static str>,
+}
+
+/// The reason why a request is not admitted.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Denial {
+    Closed(Closed),
+    NoLogin,
+    Token(TokenError),
+    Rights(Refusal),
+    /// Accounts can't be changed while no area needs logins.
+    LoginsOff,
+}
+
+impl Denial {
+    /// Returns the text for the caller. Clients recognize those of Nacos, and log in again.
+    pub(crate) fn message(&self) -> String {
+        match self {
+            Self::Closed(Closed { status, obstacle }) => obstacle.unwrap_or(status.name()).into(),
+            Self::NoLogin => "unknown user!".into(),
+            Self::Token(error) => error.to_string(),
+            Self::Rights(Refusal::Forbidden(_)) => "authorization failed!".into(),
+            Self::Rights(Refusal::Ambiguous) => "resource name invalid!".into(),
+            Self::LoginsOff => {
+                "authentication is off: users, roles and permissions can only be changed while it is on".into()
+            }
+        }
+    }
+}
+
+impl From<Denial> for Error {
+    fn from(denial: Denial) -> Self {
+        let message = denial.message();
+        match denial {
+            Denial::Closed(_) => Error::Unavailable(message),
+            Denial::Rights(Refusal::Forbidden(needed)) => Error::Denied(format!("{message} {needed} is needed")),
+            _ => Error::Denied(message),
+        }
+    }
+}
+
+/// Fails unless the status of the node allows `action`.
+pub(crate) fn check_status(app: &App, switches: &Switches, action: Action) -> Result<(), Closed> {
+    let (status, obstacle) = app.status_and_obstacle(switches);
+    if status.allows(action == Action::Read) { Ok(()) } else { Err(Closed { status, obstacle }) }
+}
+
+/// Admits a request or says why not. `names` must return the names that the use case will get.
+#[inline]
+pub(crate) fn admit<'r>(
+    app: &App,
+    need: Need,
+    credentials: impl FnOnce() -> Credentials<'r>,
+    names: impl FnOnce(Target) -> Names<'r>,
+) -> Result<Admitted, Denial> {
+    let log = |user: &str, needed: &str| tracing::info!(user, needed, "a user lacks the rights for a request");
+    decide(app, need, credentials, names, log).map(Admitted)
+}
+
+/// Whether such a request would be admitted. Nothing is logged, because nobody has sent it.
+pub(crate) fn would_admit<'r>(
+    app: &App,
+    need: Need,
+    credentials: impl FnOnce() -> Credentials<'r>,
+    names: impl FnOnce(Target) -> Names<'r>,
+) -> bool {
+    decide(app, need, credentials, names, |_, _| {}).is_ok()
+}
+
+#[inline]
+fn decide<'r>(
+    app: &App,
+    Need { status, area, access }: Need,
+    credentials: impl FnOnce() -> Credentials<'r>,
+    names: impl FnOnce(Target) -> Names<'r>,
+    on_missing_right: fn(&str, &str),
+) -> Result<Who, Denial> {
+    let settings = app.registry.settings();
+    if let Some(action) = status {
+        check_status(app, &settings.switches(), action).map_err(Denial::Closed)?;
+    }
+    let is_for_members = access.is_of_peers() && app.cluster.is_some();
+    if !is_for_members && !app.auth.has_logins() || matches!(access, Access::Open) {
+        return if access.changes_accounts() { Err(Denial::LoginsOff) } else { Ok(Who::Anybody) };
+    }
+    let who = identify(app, credentials());
+    // Whoever could change the accounts could also enter every area.
+    let is_about_accounts = matches!(access, Access::Accounts(_) | Access::Own);
+    if !is_for_members && !is_about_accounts && !app.auth.guards(area) {
+        return Ok(who.unwrap_or(Who::Anybody));
+    }
+    if let Ok(Who::User(login)) = &who
+        && let Err(refusal) = access.check(settings, &login.user, names)
+    {
+        if let Refusal::Forbidden(needed) = &refusal {
+            on_missing_right(&login.user, needed);
+        }
+        return Err(Denial::Rights(refusal));
+    }
+    who
+}
+
+fn identify(app: &App, credentials: Credentials<'_>) -> Result<Who, Denial> {
+    let settings = app.registry.settings();
+    let login = match credentials {
+        Credentials::None => return Err(Denial::NoLogin),
+        Credentials::Member => return Ok(Who::Member),
+        Credentials::Token(token) => app.auth.read_token(settings, &token).map_err(Denial::Token)?.1,
+        Credentials::Login(login) if login.is_current(settings) => login,
+        Credentials::Login(_) => return Err(Denial::Token(TokenError::Expired)),
+    };
+    Ok(Who::User(Arc::new(login)))
+}

@@ -1,0 +1,157 @@
+//! Gives use cases access to the other parts of this node, such as the registry and the settings.
+
+use std::sync::Arc;
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use tokio::sync::{mpsc, oneshot};
+
+use super::live::LiveSettings;
+use super::records::Console;
+use super::traffic::Traffic;
+use crate::auth::Auth;
+use crate::cluster::Cluster;
+use crate::cluster::members::Members;
+use crate::commit::Commit;
+use crate::config::Lookup;
+use crate::consensus::Consensus;
+use crate::error::Result;
+use crate::model::clock::AwakeClock;
+use crate::model::command::{Command, Outcome};
+use crate::model::fact::Stamp;
+use crate::model::settings::Switches;
+use crate::model::status::ServerStatus;
+use crate::push::Push;
+use crate::registry::Registry;
+
+/// A function that returns the metrics of this node in the text format of Prometheus. It reads files and visits every
+/// registered instance. That takes a while, so it must not run on the threads that answer requests.
+pub type Collect = Arc<dyn Fn() -> Result<String> + Send + Sync>;
+
+/// The settings of `/actuator` on the main HTTP port. They say which parts of `/actuator` clients can read.
+pub struct Actuator {
+    /// Whether `/actuator/info` shows the version of nacre.
+    pub info: bool,
+    /// Whether `/actuator/prometheus` shows the metrics.
+    pub prometheus: bool,
+    /// The function that collects the metrics for `/actuator/prometheus`.
+    pub collect: Collect,
+}
+
+/// A request to change where this node reads the list of cluster members from.
+pub struct SwitchLookup {
+    /// Where to read the list of members from now on: the file `cluster.conf` or an address server.
+    pub to: Lookup,
+    /// Receives the result of the change. If the node can't read the list of members from the new source, the result is
+    /// an error, and the node keeps the old source.
+    pub outcome: oneshot::Sender<Result<()>>,
+}
+
+/// The parts of this node that use cases work with.
+pub struct App {
+    /// All services and their instances, in memory.
+    pub registry: Arc<Registry>,
+    /// Carries out commands, such as the registration of an instance. Every change to the store and the registry goes
+    /// through it.
+    pub commit: Commit,
+    /// The clock that measures how long ago an instance sent its last heartbeat.
+    pub clock: AwakeClock,
+    /// The context path, which all paths of the API begin with, such as `/nacos`. It may be empty.
+    pub context: String,
+    /// The members of the cluster, including this node.
+    pub members: Arc<Members>,
+    /// Exchanges ephemeral instances (those that are removed when their heartbeats stop) with the other members of the
+    /// cluster. `None` if this node runs without a cluster.
+    pub cluster: Option<Arc<Cluster>>,
+    /// The Raft group, by which all members agree on persistent data. `None` if this node runs without a cluster.
+    pub consensus: Option<Consensus>,
+    /// The HTTP port of this node. Some answers contain it.
+    pub port: u16,
+    /// The value of the configuration property `nacos.functionMode`. Some answers contain it.
+    pub function_mode: Option<String>,
+    /// Settings of the HTTP API that can change without a restart.
+    pub live: LiveSettings,
+    /// Notifies subscribers when the instances of a service change.
+    pub push: Push,
+    /// Checks logins and rights.
+    pub auth: Auth,
+    /// Counts the answered requests by route and status, for the metrics.
+    pub traffic: Arc<Traffic>,
+    /// Says which paths below `/actuator` are open to clients, for example the one for the metrics. Also contains the
+    /// function that collects the metrics.
+    pub actuator: Actuator,
+    /// Data that the web console keeps between requests.
+    pub console: Arc<Console>,
+    /// Asks a background task to read the list of cluster members from another source, for example from an address
+    /// server instead of the file `cluster.conf`.
+    pub switch_lookup: mpsc::Sender<SwitchLookup>,
+}
+
+impl App {
+    /// Carries out `command`. Some commands, such as changes of persistent instances, need the agreement of all
+    /// members. They go through the Raft group. Every other command is carried out on this node alone.
+    ///
+    /// # Errors
+    /// Returns the errors of [`Commit::run`] and [`Consensus::run`].
+    pub async fn run(&self, command: Command) -> Result<Outcome> {
+        self.run_stamped(command, None).await
+    }
+
+    /// Carries out `command` like [`run`](Self::run), but gives the change this `stamp` if there is one. A stamp is the
+    /// time of a change: of two conflicting changes, the one with the later stamp wins. Commands for the Raft group
+    /// ignore it.
+    ///
+    /// # Errors
+    /// Returns the errors of [`Commit::run_stamped`] and [`Consensus::run`].
+    pub async fn run_stamped(&self, command: Command, stamp: Option<Stamp>) -> Result<Outcome> {
+        match (&self.consensus, stamp) {
+            (Some(group), _) if group.is_agreed(&command) => group.run(command).await,
+            (_, Some(stamp)) => self.commit.run_stamped(command, stamp).await,
+            (_, None) => self.commit.run(command).await,
+        }
+    }
+
+    /// Returns the current time for use in answers, in milliseconds since 1970. Clients ignore an instance list that is
+    /// older than the one they have. So this time doesn't go back when the node restarts, even if the system clock was
+    /// set back.
+    pub fn wall_now_ms(&self) -> u64 {
+        let now = SystemTime::now().duration_since(UNIX_EPOCH).map(|d| d.as_millis() as u64).unwrap_or_default();
+        now.max(self.registry.ref_floor_ms())
+    }
+
+    /// Returns the status of this node, such as UP or DOWN (`spec/operator-api.md` 3). If an operator has set a status,
+    /// returns that one. Otherwise the node is DOWN while it [can't serve clients yet](Self::obstacle), and UP after
+    /// that. A broken store doesn't make the node DOWN, because clients can still read lists and send heartbeats.
+    pub fn status(&self, switches: &Switches) -> ServerStatus {
+        self.status_and_obstacle(switches).0
+    }
+
+    /// Returns the status of this node, and the reason why it can't serve clients yet, if there is one. Both are from
+    /// the same moment.
+    pub fn status_and_obstacle(&self, switches: &Switches) -> (ServerStatus, Option<&'static str>) {
+        let obstacle = self.obstacle();
+        let set_by_operator = switches.overridden_server_status.as_deref().and_then(ServerStatus::parse);
+        let own = if obstacle.is_none() { ServerStatus::Up } else { ServerStatus::Down };
+        (set_by_operator.unwrap_or(own), obstacle)
+    }
+
+    /// Returns why clients should not be sent to this node now, or `None` when it is ready. The readiness probe,
+    /// systemd and the web console show this reason.
+    ///
+    /// If an operator has set the status to DOWN, the node still counts as ready. Otherwise an orchestrator would take
+    /// the node out of service, and the operator could no longer reach it to change the status back.
+    pub fn unready(&self) -> Option<String> {
+        if let Some(reason) = self.commit.status().failure() {
+            return Some(format!("the store takes no writes: {reason}"));
+        }
+        let (status, obstacle) = self.status_and_obstacle(&self.registry.settings().switches());
+        obstacle.filter(|_| !status.allows(true)).map(str::to_owned)
+    }
+
+    /// Returns why this node can't serve clients yet, for example because it has no data from the other members.
+    /// Without a cluster, this is always `None`, because such a node only accepts connections after it has restored its
+    /// data.
+    pub fn obstacle(&self) -> Option<&'static str> {
+        let of_cluster = self.cluster.as_ref().and_then(|cluster| cluster.obstacle());
+        of_cluster.or_else(|| self.consensus.as_ref().and_then(|group| group.obstacle()))
+    }
+}

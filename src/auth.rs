@@ -1,0 +1,222 @@
+//! Knows who a caller is and what they may do: tokens, passwords and rights (`spec/auth.md`).
+//!
+//! This module decides nothing by itself; `api::admit` asks it for every request. Users, roles and permissions are read
+//! from the registry each time, so a change takes effect at once. A token names the password with which its user logged
+//! in, so it ends with that password.
+//!
+//! Nacos can be told to trust every request whose `User-Agent` is `Nacos-Server`. nacre never does, because anybody can
+//! send this header.
+
+pub mod access;
+pub(crate) mod lockout;
+pub mod password;
+mod signature;
+pub mod token;
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU8, Ordering};
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use hyper::header::{HeaderMap, HeaderName};
+use parking_lot::RwLock;
+use sha2::{Digest, Sha256};
+use subtle::ConstantTimeEq;
+
+use crate::error::{Error, Result};
+use crate::net::work_queue::WorkQueue;
+use crate::registry::Settings;
+use password::{Attempt, Passwords};
+use token::{Claims, TokenError, Tokens};
+
+/// How many password checks may wait for a free thread. Each client address has at most one check in the queue. A check
+/// takes about 50 ms, so the last one waits for about 3 s.
+const MAX_WAITING_LOGINS: usize = 64;
+
+/// A part of the node for which logins can be required. Each value is one bit of a set.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Area {
+    /// What applications use. If it needs logins, so do the other areas.
+    Clients = 1,
+    /// The rest of the API.
+    Admin = 2,
+    /// The web pages, and the requests that they send.
+    Console = 4,
+}
+
+/// A user who has proven their identity. The proof lasts as long as the user has the same password.
+#[derive(Clone, PartialEq, Eq)]
+pub(crate) struct Login {
+    pub(crate) user: Arc<str>,
+    /// The stored hash at the time of the proof. Its salt also tells a later user of the same name apart. It is `None`
+    /// if a token of Nacos names a user that doesn't exist.
+    password_hash: Option<Arc<str>>,
+}
+
+impl Login {
+    /// Returns the login of `user` with the password that the user has now.
+    pub(crate) fn of(settings: &Settings, user: &str) -> Self {
+        Self { user: user.into(), password_hash: settings.user(user).map(|user| user.password_hash.into()) }
+    }
+
+    /// Whether the user still has the same password.
+    pub(crate) fn is_current(&self, settings: &Settings) -> bool {
+        *self == Self::of(settings, &self.user)
+    }
+}
+
+impl std::fmt::Debug for Login {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Login").field("user", &self.user).finish_non_exhaustive()
+    }
+}
+
+/// The settings for logins and for requests between members. They can change while the node runs.
+pub struct Options {
+    /// Whether clients have to log in.
+    pub enabled: bool,
+    /// The secret key that signs tokens, at least 32 bytes.
+    pub token_key: Vec<u8>,
+    /// The lifetime of a token in seconds.
+    pub token_ttl_s: u64,
+    /// The header name and the secret value by which the members of a cluster recognize each other. `None` if they are
+    /// not configured.
+    pub identity: Option<(String, String)>,
+    /// Some routes are only for members of the cluster, for example to replicate data. This setting says whether the
+    /// node checks that requests to these routes really come from a member.
+    pub check_peers: bool,
+}
+
+/// Decides which users and nodes may send which requests to this node.
+pub struct Auth {
+    /// The set of the [areas](Area) that need logins. Every request reads it, so it is not behind the lock.
+    guarded: AtomicU8,
+    policy: RwLock<Arc<Policy>>,
+    pub(crate) passwords: Passwords,
+    /// Checks the passwords of clients that are not logged in. One thread is enough, because the node remembers a right
+    /// password and doesn't check it again. The single thread also limits attackers to about 20 guesses a second in
+    /// total, from however many addresses they come.
+    logins: WorkQueue,
+    /// Checks the passwords of users who also send a valid token. These checks have a queue of their own, so a flood of
+    /// wrong logins can't delay them.
+    renewed_logins: WorkQueue,
+}
+
+/// The current [`Options`], prepared for checking requests. For example, the secret that the members of the cluster
+/// share is replaced by its digest.
+pub(crate) struct Policy {
+    pub(crate) identity: Option<ServerIdentity>,
+    pub(crate) check_peers: bool,
+    pub(crate) tokens: Tokens,
+}
+
+impl Policy {
+    fn new(options: Options) -> Result<Self> {
+        let identity = options.identity.map(|(header, value)| {
+            let header = HeaderName::try_from(&header);
+            let header = header.map_err(|_| Error::Setup("the server identity is no header name".into()))?;
+            Ok::<_, Error>(ServerIdentity { header, digest: Sha256::digest(value.as_bytes()).into() })
+        });
+        let tokens = Tokens::new(&options.token_key, options.token_ttl_s);
+        Ok(Self { identity: identity.transpose()?, check_peers: options.check_peers, tokens })
+    }
+}
+
+/// The secret header by which the members of a cluster recognize each other (`spec/auth.md` 5).
+pub(crate) struct ServerIdentity {
+    header: HeaderName,
+    /// Members send a secret value in the header `header`. This is the SHA-256 digest of that value.
+    digest: [u8; 32],
+}
+
+impl ServerIdentity {
+    /// Whether the headers contain the secret. This compares digests and not the texts themselves, so that the time of
+    /// the comparison doesn't reveal how much of a guess is right.
+    pub(crate) fn is_in(&self, headers: &HeaderMap) -> bool {
+        let sent = headers.get(&self.header).map(|value| Sha256::digest(value.as_bytes()));
+        sent.is_some_and(|digest| bool::from(digest.as_slice().ct_eq(&self.digest)))
+    }
+}
+
+impl Auth {
+    /// Creates the part of this node that checks logins and rights. Fails if the name of the server identity is no
+    /// valid header name, or if the system can't provide random numbers.
+    pub fn new(options: Options) -> Result<Self> {
+        Self::with_areas(options, &[])
+    }
+
+    /// Like [`new`](Self::new), but `areas` need logins even if the options switch them off.
+    pub(crate) fn with_areas(options: Options, areas: &[Area]) -> Result<Self> {
+        let queue = || WorkQueue::new(1, MAX_WAITING_LOGINS, "too many logins at once, try again later");
+        Ok(Self {
+            guarded: AtomicU8::new(guarded(&options, areas)),
+            policy: RwLock::new(Arc::new(Policy::new(options)?)),
+            passwords: Passwords::new()?,
+            logins: queue(),
+            renewed_logins: queue(),
+        })
+    }
+
+    /// Replaces the options for all requests that arrive from now on. Tokens that were already issued stay valid if the
+    /// secret key stays the same. If this function fails, the old options stay in force.
+    pub fn replace(&self, options: Options) -> Result<()> {
+        self.replace_with_areas(options, &[])
+    }
+
+    /// Like [`replace`](Self::replace), but `areas` need logins even if the options switch them off.
+    pub(crate) fn replace_with_areas(&self, options: Options, areas: &[Area]) -> Result<()> {
+        let guarded = guarded(&options, areas);
+        *self.policy.write() = Arc::new(Policy::new(options)?);
+        self.guarded.store(guarded, Ordering::Release);
+        Ok(())
+    }
+
+    /// Whether clients have to log in.
+    pub fn is_enabled(&self) -> bool {
+        self.guards(Area::Clients)
+    }
+
+    /// Whether `area` needs logins.
+    pub(crate) fn guards(&self, area: Area) -> bool {
+        self.guarded.load(Ordering::Acquire) & area as u8 != 0
+    }
+
+    /// Whether any area needs logins.
+    pub(crate) fn has_logins(&self) -> bool {
+        self.guarded.load(Ordering::Acquire) != 0
+    }
+
+    pub(crate) fn policy(&self) -> Arc<Policy> {
+        self.policy.read().clone()
+    }
+
+    /// Returns the queue in which the password of `attempt` is compared with its hash.
+    pub(crate) fn queue_for(&self, attempt: &Attempt) -> &WorkQueue {
+        if attempt.is_logged_in { &self.renewed_logins } else { &self.logins }
+    }
+
+    /// Verifies `token`. Tokens of Nacos and of earlier releases name no password, so they count until they expire.
+    pub(crate) fn read_token(&self, settings: &Settings, token: &str) -> Result<(Claims, Login), TokenError> {
+        let (claims, password) = self.policy().tokens.read_bound(token, now_s())?;
+        let login = Login::of(settings, &claims.user);
+        let is_void = password.is_some() && password != login.password_hash.as_deref().map(digest);
+        if is_void { Err(TokenError::Expired) } else { Ok((claims, login)) }
+    }
+}
+
+/// Returns the set of the areas that need logins.
+fn guarded(options: &Options, areas: &[Area]) -> u8 {
+    if options.enabled { u8::MAX } else { areas.iter().fold(0, |set, area| set | *area as u8) }
+}
+
+/// Returns the text by which a token names a stored password hash without revealing it.
+pub(crate) fn digest(password_hash: &str) -> String {
+    let digest: [u8; 32] = Sha256::digest(password_hash.as_bytes()).into();
+    URL_SAFE_NO_PAD.encode(digest)
+}
+
+/// Returns the current time in seconds since 1970. Tokens store their expiry time in the same unit.
+pub(crate) fn now_s() -> u64 {
+    SystemTime::now().duration_since(UNIX_EPOCH).map(|d| d.as_secs()).unwrap_or_default()
+}

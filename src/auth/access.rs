@@ -1,0 +1,249 @@
+//! Decides whether a user has the permissions that a request needs (`spec/auth.md` 4).
+//!
+//! A permission consists of a role, a pattern such as `dev:*:*`, and the actions that it allows. To check a request,
+//! the names in it are joined to a *resource* such as `dev:DEFAULT_GROUP:naming/orders`. The pattern has to
+//! match the whole resource.
+//!
+//! The resource must always be made from the same names that the use case gets. Otherwise a user with permission for one
+//! service could read another one.
+
+use std::borrow::Cow;
+
+use crate::model::account::ADMIN_ROLE;
+use crate::model::{DEFAULT_GROUP, DEFAULT_NAMESPACE, GROUP_SEPARATOR, ServiceKey};
+use crate::registry::Settings;
+
+/// The maximum length of a resource in bytes. A resource is a text such as `dev:DEFAULT_GROUP:naming/orders`, which is
+/// compared with the permissions of the user. Longer ones are refused, because the comparison would be slow.
+const MAX_RESOURCE_BYTES: usize = 8 << 10;
+
+/// The rights that a caller needs to use a route. The table of routes contains one of these values for every route.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Access {
+    /// Everybody may use the route, even without a login.
+    Open,
+    /// Everybody may use the route as long as none of these parameters is true. If one of them is true, the caller
+    /// needs the admin role.
+    OpenWithout(&'static [&'static str]),
+    /// Every logged-in user may use the route.
+    LoggedIn,
+    /// Every logged-in user may use the route for their own account. The handler refuses to change the accounts of
+    /// others unless the caller is an admin.
+    Own,
+    /// The caller needs a permission for the services that the parameters name.
+    Naming(Action, Target),
+    /// The caller needs a permission for this resource, such as `naming/switches`. The parameters of the request don't
+    /// matter.
+    Fixed(Action, &'static str),
+    /// The caller needs the admin role.
+    Admin,
+    /// The caller needs the admin role to read or change users, roles and permissions. While authentication is off,
+    /// everybody may read them, but nobody may change them.
+    Accounts(Action),
+    /// In a cluster, only other [members](super::Auth::is_peer) may use the route, whether authentication is on or off.
+    ///
+    /// On a node without a cluster, everybody may use the route while authentication is off. While authentication is
+    /// on, the caller has to send a secret header (the server identity).
+    Peer,
+    /// Other members of the cluster and users with the admin role may use the route.
+    PeerOrAdmin,
+}
+
+/// What a request does with a resource.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Action {
+    /// The request changes nothing.
+    Read,
+    /// The request may change something.
+    Write,
+}
+
+/// The services that a request is about. Handlers find them in the parameters in different ways, and each variant
+/// stands for one of these ways.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Target {
+    /// One service. The parameters `serviceName` and `groupName` name it, as
+    /// [`Call::service_unchecked`](crate::http::call::Call::service_unchecked) reads them.
+    Service,
+    /// One service. Old clients name it in the parameter `dom`, as [`Call::dom`](crate::http::call::Call::dom) reads
+    /// it.
+    Dom,
+    /// All services of one group in one namespace. The parameter `groupName` names the group. The name `*` stands for
+    /// all groups.
+    Group,
+    /// All services of one namespace.
+    Namespace,
+    /// All services of the namespace in the parameter `namespaceId`. Without that parameter, the request is about the
+    /// services of all namespaces.
+    Everything,
+}
+
+/// Everybody may use the route, even without a login.
+pub const OPEN: Access = Access::Open;
+/// Everybody may read how many notifications (pushes) were sent to subscribers. Only admins may use two parameters:
+/// `detail` shows whole instance lists, and `reset` stops the node from repeating unacknowledged pushes.
+pub const PUSH_STATE: Access = Access::OpenWithout(&["detail", "reset"]);
+/// Every logged-in user may use the route.
+pub const LOGGED_IN: Access = Access::LoggedIn;
+/// Every logged-in user may use the route for their own account.
+pub const OWN: Access = Access::Own;
+/// The user needs permission to read the service in the request.
+pub const READ: Access = Access::Naming(Action::Read, Target::Service);
+/// The user needs permission to change the service in the request. This covers its clusters and instances too.
+pub const WRITE: Access = Access::Naming(Action::Write, Target::Service);
+/// The user needs permission to read the service that the parameter `dom` names.
+pub const READ_DOM: Access = Access::Naming(Action::Read, Target::Dom);
+/// The user needs permission to change the service that the parameter `dom` names.
+pub const WRITE_DOM: Access = Access::Naming(Action::Write, Target::Dom);
+/// The user needs permission to read all services of the group in the request.
+pub const READ_GROUP: Access = Access::Naming(Action::Read, Target::Group);
+/// The user needs permission to read all services of the namespace in the request.
+pub const READ_NAMESPACE: Access = Access::Naming(Action::Read, Target::Namespace);
+/// The user needs permission to read all services of the namespace in the request. If the request names no namespace,
+/// the user needs permission to read the services of all namespaces.
+pub const READ_ALL: Access = Access::Naming(Action::Read, Target::Everything);
+/// The user needs permission to change the switches, which are settings for the whole cluster.
+pub const WRITE_SWITCHES: Access = Access::Fixed(Action::Write, "naming/switches");
+/// The user needs the admin role.
+pub const ADMIN: Access = Access::Admin;
+/// The user needs the admin role to read the lists of users, roles and permissions.
+pub const READ_ACCOUNTS: Access = Access::Accounts(Action::Read);
+/// The user needs the admin role to change users, roles or permissions.
+pub const WRITE_ACCOUNTS: Access = Access::Accounts(Action::Write);
+/// Only other members of the cluster may use the route.
+pub const PEER: Access = Access::Peer;
+/// Other members of the cluster and admins may use the route.
+pub const PEER_OR_ADMIN: Access = Access::PeerOrAdmin;
+
+/// The reason why a user may not use a route.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Refusal {
+    /// The user lacks a permission or a role. The text names it, such as `permission w for dev:*:*`.
+    Forbidden(String),
+    /// The names in the request can't be compared with permissions. Either they are too long, or one of them contains a
+    /// separator such as `:`. Such a name could be mistaken for the name of another service.
+    Ambiguous,
+}
+
+impl Access {
+    /// Decides whether `user` has the rights `self` for the services that `names` returns. A deleted user is always
+    /// refused, even with a valid token.
+    pub(crate) fn check<'n>(
+        self,
+        settings: &Settings,
+        user: &str,
+        names: impl FnOnce(Target) -> Names<'n>,
+    ) -> Result<(), Refusal> {
+        if settings.user(user).is_none() {
+            return Err(Refusal::Forbidden("existing user".into()));
+        }
+        let (action, resource) = match self {
+            Access::Open | Access::LoggedIn | Access::Own => return Ok(()),
+            Access::Peer => return Err(Refusal::Forbidden("member of the cluster".into())),
+            _ if is_admin(settings, user) => return Ok(()),
+            Access::OpenWithout(_) | Access::Admin | Access::Accounts(_) | Access::PeerOrAdmin => {
+                return Err(Refusal::Forbidden(format!("role {ADMIN_ROLE}")));
+            }
+            Access::Fixed(action, resource) => (action, Cow::Borrowed(resource)),
+            Access::Naming(action, target) => (action, names(target).resource().ok_or(Refusal::Ambiguous)?.into()),
+        };
+        let letter = if action == Action::Read { 'r' } else { 'w' };
+        let permits =
+            |pattern: &str, actions: &str| actions.contains(letter) && matches(normalized(pattern), &resource);
+        let is_allowed = settings.roles_of(user).iter().any(|role| settings.any_permission(role, permits));
+        if is_allowed { Ok(()) } else { Err(Refusal::Forbidden(format!("permission {letter} for {resource}"))) }
+    }
+
+    /// Whether the route is meant for other members of the cluster.
+    pub fn is_of_peers(self) -> bool {
+        matches!(self, Access::Peer | Access::PeerOrAdmin)
+    }
+
+    /// Whether the route changes users, roles or permissions. Such changes are forbidden while authentication is off.
+    /// Otherwise anybody could become an admin now and use that role after authentication is switched on.
+    pub fn changes_accounts(self) -> bool {
+        matches!(self, Access::Accounts(Action::Write) | Access::Own)
+    }
+}
+
+/// Whether `user` has the admin role.
+pub fn is_admin(settings: &Settings, user: &str) -> bool {
+    settings.roles_of(user).iter().any(|role| **role == *ADMIN_ROLE)
+}
+
+/// Whether `user` has permission to read at least one service in `namespace`.
+pub fn may_look_into(settings: &Settings, user: &str, namespace: &str) -> bool {
+    let namespace = namespace_in_patterns(namespace);
+    let permits = |pattern: &str, actions: &str| {
+        let namespace_pattern = normalized(pattern).split(':').next().unwrap_or_default();
+        actions.contains('r') && matches(namespace_pattern, namespace)
+    };
+    is_admin(settings, user) || settings.roles_of(user).iter().any(|role| settings.any_permission(role, permits))
+}
+
+/// Returns the name by which permissions refer to `namespace`. In permissions, the namespace `public` has an empty
+/// name.
+fn namespace_in_patterns(namespace: &str) -> &str {
+    if namespace == DEFAULT_NAMESPACE { "" } else { namespace }
+}
+
+/// Returns `pattern` with the empty name for the public namespace. Nacos 3 writes `public:*:*` for `:*:*`.
+fn normalized(pattern: &str) -> &str {
+    pattern.strip_prefix(DEFAULT_NAMESPACE).filter(|rest| rest.starts_with(':')).unwrap_or(pattern)
+}
+
+/// The services that a request is about. A `*` in place of a name stands for all of them.
+pub(crate) struct Names<'a> {
+    pub(crate) namespace: &'a str,
+    /// The name in the form `group@@name`.
+    pub(crate) service: Cow<'a, str>,
+}
+
+impl<'a> Names<'a> {
+    pub(crate) fn of(service: &'a ServiceKey) -> Self {
+        Self { namespace: &service.namespace, service: Cow::Borrowed(&service.name) }
+    }
+
+    /// Names all services of `group`.
+    pub(crate) fn group(namespace: &'a str, group: &str) -> Self {
+        Self { namespace, service: [group, GROUP_SEPARATOR, "*"].concat().into() }
+    }
+
+    /// Returns the text that is compared with the user's permissions, in the form `NAMESPACE:GROUP:naming/SERVICE`.
+    /// Returns `None` if a name contains a separator such as `:`, because the text could then stand for another
+    /// service. Also returns `None` if the text is too long.
+    pub(crate) fn resource(&self) -> Option<String> {
+        let (group, service) = self.service.split_once(GROUP_SEPARATOR).unwrap_or((DEFAULT_GROUP, &self.service));
+        let namespace = namespace_in_patterns(self.namespace);
+        let is_clear = !namespace.contains(':') && !group.contains('/');
+        let resource = is_clear.then(|| [namespace, ":", group, ":naming/", service].concat())?;
+        (resource.len() <= MAX_RESOURCE_BYTES).then_some(resource)
+    }
+}
+
+/// Whether `pattern` matches the whole `text`. A `*` in the pattern matches any text, and every other character only
+/// matches itself.
+pub(crate) fn matches(pattern: &str, text: &str) -> bool {
+    let (pattern, text) = (pattern.as_bytes(), text.as_bytes());
+    let (mut p, mut t) = (0, 0);
+    // Where to continue if the match fails later: the positions in `pattern` and `text` after the last `*`. In the next
+    // attempt, this `*` matches one more byte of the text.
+    let mut retry: Option<(usize, usize)> = None;
+    while t < text.len() {
+        match pattern.get(p) {
+            Some(b'*') => {
+                p += 1;
+                retry = Some((p, t));
+            }
+            Some(byte) if Some(byte) == text.get(t) => (p, t) = (p + 1, t + 1),
+            _ => match retry {
+                Some((after, matched)) => {
+                    (p, t) = (after, matched + 1);
+                    retry = Some((after, t));
+                }
+                None => return false,
+            },
+        }
+    }
+    pattern.get(p..).is_none_or(|rest| rest.iter().all(|byte| *byte == b'*'))
+}

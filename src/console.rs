@@ -1,0 +1,296 @@
+//! Draws the web console, the pages that people open in a browser.
+//!
+//! The node renders every page as HTML, so a page can be read without JavaScript. To change something, a page contains
+//! a form, and the script `console.js` sends that form to the HTTP API. The console can therefore do exactly what any
+//! other client can do, under the same rules. Every two seconds, the script also updates the open page.
+//!
+//! ```text
+//!  GET services -> page() -> a thread for pages: services::draw(view) -> frame() -> HTML
+//!  a form       -> console.js -> the API (PUT v1/ns/instance, ...) -> the page is fetched again
+//! ```
+//!
+//! Each page has a module of its own with a function `draw`, which returns the content of the page. This file draws the
+//! frame around the content: the search box, the state of the node, the menu and the warnings.
+//!
+//! All links are relative, so the console also works behind a proxy that serves it under another path.
+
+mod access;
+pub mod assets;
+mod by_address;
+mod chart;
+mod cluster;
+mod event_list;
+mod form;
+pub mod login;
+mod namespaces;
+mod online;
+mod overview;
+mod restart;
+pub mod routes;
+mod service;
+mod services;
+mod switches;
+mod table;
+mod tabs;
+mod view;
+mod widgets;
+mod words;
+
+use maud::{DOCTYPE, Markup, html};
+
+#[doc(hidden)]
+pub use crate::api::records::{Console, events};
+use crate::auth::access::{READ_ACCOUNTS, READ_NAMESPACE};
+use crate::error::Result;
+use crate::http::actuator::origin;
+use crate::http::auth::session;
+use crate::http::call::{Call, Step};
+use crate::http::console::NACOS_VERSION;
+use crate::http::reply::Reply;
+use crate::model::DEFAULT_NAMESPACE;
+use crate::model::member::State;
+use view::View;
+use widgets::{
+    ACCESS, CLUSTER, FIND, NAMESPACES, OVERVIEW, RESTART, SERVICES, SUN, SWITCHES, Severity, icon, number, status,
+};
+use words::Text;
+
+/// A page of the console.
+struct Page {
+    /// The path of the page, without the prefix that all paths share (usually `/nacos/`). Other pages use this path as
+    /// a relative link.
+    path: &'static str,
+    draw: fn(&View) -> Content,
+    /// The keyboard shortcut: pressing `g` and then this key opens the page. A page without a key is not in the menu.
+    key: &'static str,
+    icon: &'static str,
+    name: Text,
+}
+
+/// All pages, in the order of the menu. The overview has the path `./`, so its address is only the prefix that all
+/// paths share, such as `/nacos/`.
+const PAGES: [Page; 8] = [
+    Page { path: "./", draw: overview::draw, key: "o", icon: OVERVIEW, name: |words| words.overview },
+    Page { path: "services", draw: services::draw, key: "s", icon: SERVICES, name: |words| words.services },
+    Page { path: "service", draw: service::draw, key: "", icon: SERVICES, name: |words| words.service },
+    Page { path: "restart", draw: restart::draw, key: "r", icon: RESTART, name: |words| words.restart },
+    Page { path: "cluster", draw: cluster::draw, key: "c", icon: CLUSTER, name: |words| words.members },
+    Page { path: "namespaces", draw: namespaces::draw, key: "n", icon: NAMESPACES, name: |words| words.namespaces },
+    Page { path: "switches", draw: switches::draw, key: "w", icon: SWITCHES, name: |words| words.switches },
+    Page { path: "access", draw: access::draw, key: "a", icon: ACCESS, name: |words| words.access },
+];
+
+/// The content of one page, without the frame that all pages share (the menu, the search box and so on).
+struct Content {
+    title: String,
+    main: Markup,
+    /// False when the page is about something that doesn't exist, such as a deleted service. The page then has the
+    /// status 404.
+    is_found: bool,
+}
+
+impl Content {
+    fn new(title: impl Into<String>, main: Markup) -> Self {
+        Self { title: title.into(), main, is_found: true }
+    }
+}
+
+/// Answers a request for any page of the console.
+///
+/// Drawing a page may take some milliseconds. It therefore runs on a thread for blocking work, so that clients of the
+/// API don't have to wait.
+pub fn page(call: &Call<'_>) -> Result<Step> {
+    if let Some(reply) = redirect(call) {
+        return Ok(Step::Answer(reply));
+    }
+    let [overview, ..] = &PAGES;
+    let page = PAGES.iter().find(|page| page.path == call.route.path.trim_matches('/')).unwrap_or(overview);
+    let view = View::of(call, page.path);
+    let renewed_cookie = session::renewed(call);
+    Ok(Step::Draw(Box::new(move || {
+        let content = (page.draw)(&view);
+        let html = frame(&view, &content);
+        let reply = if content.is_found { Reply::page(html) } else { Reply::missing_page(html) };
+        Ok(Step::Answer(renewed_cookie.into_iter().fold(reply, Reply::with_cookie)))
+    })))
+}
+
+/// Redirects `/nacos` to `/nacos/`, and `/nacos/services/` to `/nacos/services`. The router accepts all of these
+/// addresses, but the relative links of a page only work at `/nacos/` and `/nacos/services`.
+fn redirect(call: &Call<'_>) -> Option<Reply> {
+    match (&*call.route.path, call.path.ends_with('/')) {
+        ("/", false) => Some(Reply::redirect(format!("{}{}/", origin(call), call.path))),
+        ("/", true) | (_, false) => None,
+        (page, true) => Some(Reply::redirect(format!("..{page}"))),
+    }
+}
+
+/// Renders a whole page as HTML: `content`, and around it the frame with the menu and the search box.
+fn frame(view: &View, content: &Content) -> String {
+    let words = view.words;
+    let page = html! {
+        (DOCTYPE)
+        html lang=(words.code) data-theme=[view.theme] data-started=(view.console().restart.started_ms)
+            data-away=(words.no_answer) data-restored=(restart::notice(view)) {
+            (head(&content.title))
+            body {
+                a.skip href="#main" { (words.skip) }
+                (top(view))
+                (side(view))
+                p #said.note role="status" hidden {}
+                main #main tabindex="-1" { (warnings(view)) (content.main) }
+                (shortcuts(view))
+                (login::dialog(view))
+            }
+        }
+    };
+    page.into_string()
+}
+
+fn head(title: &str) -> Markup {
+    html! {
+        head {
+            meta charset="utf-8";
+            meta name="viewport" content="width=device-width";
+            title { (title) " · nacre" }
+            link rel="icon" href=(assets::ICON.link());
+            link rel="stylesheet" href=(assets::STYLE.link());
+            script defer src=(assets::SCRIPT.link()) {}
+        }
+    }
+}
+
+fn top(view: &View) -> Markup {
+    let words = view.words;
+    html! {
+        header.top {
+            a.brand href=(view.href("./", &[])) { img src=(assets::ICON.link()) width="24" height="24" alt=""; "nacre" }
+            form.find role="search" action="services" {
+                (icon(FIND))
+                @if view.namespace != DEFAULT_NAMESPACE { (form::hidden([("namespaceId", &*view.namespace)])) }
+                input type="search" name="q" aria-label=(words.find) placeholder=(words.find_hint);
+                kbd { "/" }
+            }
+            div.end {
+                (node_state(view))
+                (login::button(view))
+                button.quiet type="button" data-switches="theme" title=(words.theme_hint) { (icon(SUN)) span.unseen { (words.theme) } }
+                button.quiet type="button" data-switches="language" lang=(words.other_code) { (words.other_language) }
+            }
+        }
+    }
+}
+
+/// Draws the state of this node, and how many members of its cluster are up.
+fn node_state(view: &View) -> Markup {
+    let app = &view.app;
+    let node = app.status(&app.registry.settings().switches()).name();
+    let members = app.members.all();
+    let up = members.iter().filter(|member| member.state == State::Up).count();
+    let (severity, cluster) = match &app.cluster {
+        None => (Severity::Good, view.words.standalone.to_owned()),
+        Some(_) => {
+            let severity = if up < members.len() { Severity::Warn } else { Severity::Good };
+            (severity, words::fill(view.words.servers_up, &[&up, &members.len()]))
+        }
+    };
+    status(if node == "UP" { severity } else { Severity::Bad }, &format!("{node} · {cluster}"))
+}
+
+fn side(view: &View) -> Markup {
+    let words = view.words;
+    let may_count = view.may(READ_NAMESPACE);
+    let troubled = view
+        .summaries()
+        .iter()
+        .filter(|service| may_count && service.is_in(&view.namespace) && service.trouble().is_some())
+        .count();
+    let current = path_in_menu(view);
+    html! {
+        nav.side aria-label=(words.pages) {
+            (namespace_choice(view))
+            @for page in menu(view) {
+                a href=(view.href(page.path, &[])) data-key=(page.key) aria-current=[(page.path == current).then_some("page")] {
+                    (icon(page.icon)) ((page.name)(words))
+                    @if page.path == "services" && troubled > 0 {
+                        span.mark.bad title=(words.need_attention) { (number(troubled)) }
+                    }
+                }
+            }
+            footer {
+                "nacre " (env!("CARGO_PKG_VERSION")) br; (words.api_of) " " (NACOS_VERSION) br;
+                button.plain type="button" data-opens="keys" { (words.shortcuts) " " kbd { "?" } }
+            }
+        }
+    }
+}
+
+/// Returns the path of the menu entry that is marked as open. The page of a single service has no entry of its own, so
+/// the list of services is marked instead.
+fn path_in_menu(view: &View) -> &'static str {
+    if view.page == "service" { "services" } else { view.page }
+}
+
+/// Returns the pages in the menu, without those that the user may not see.
+fn menu(view: &View) -> impl Iterator<Item = &'static Page> {
+    let may_see_accounts = view.may(READ_ACCOUNTS);
+    PAGES.iter().filter(move |page| !page.key.is_empty() && (page.path != "access" || may_see_accounts))
+}
+
+/// Draws the list from which the user chooses a namespace. If the page of a service is open, the choice leads to the
+/// list of services, because the other namespace may not have a service with that name.
+fn namespace_choice(view: &View) -> Markup {
+    html! {
+        form.namespace action=(path_in_menu(view)) {
+            label {
+                small { (view.words.namespace) }
+                select name="namespaceId" data-sends {
+                    @for (id, name) in view.namespaces() {
+                        option value=(id) selected[id == view.namespace] { (name) }
+                    }
+                }
+            }
+            noscript { button { (view.words.show) } }
+        }
+    }
+}
+
+/// Draws the warnings that every page shows, the most serious first.
+fn warnings(view: &View) -> Markup {
+    let (app, words) = (&view.app, view.words);
+    let down: Vec<String> =
+        app.members.others().iter().filter(|peer| peer.state == State::Down).map(|peer| peer.address()).collect();
+    html! {
+        @if let Some(reason) = app.commit.status().failure() {
+            p.note.bad #store-failed { span { b { (words.store_failed) } " " (reason) } }
+        } @else if let Some(reason) = app.unready() {
+            p.note.bad #not-ready { span { b { (words.not_ready) } " " (reason) } }
+        }
+        @if !down.is_empty() {
+            p.note.bad #members-down { span { b { (words.members_down) } " " (down.join(", ")) } }
+        }
+        @if !app.auth.is_enabled() {
+            p.note #auth-off { span { b { (words.auth_off) } " " (words.auth_off_effect) " " code { "nacos.core.auth.enabled=true" } } }
+        }
+    }
+}
+
+/// Draws the dialog that lists the keyboard shortcuts.
+fn shortcuts(view: &View) -> Markup {
+    let words = view.words;
+    html! {
+        dialog #keys aria-labelledby="keys-h" {
+            form method="dialog" {
+                h2 #keys-h { (words.shortcuts) }
+                dl.facts {
+                    dt { kbd { "/" } } dd { (words.find) }
+                    @for page in menu(view) { dt { kbd { "g" } " " kbd { (page.key) } } dd { ((page.name)(words)) } }
+                    dt { kbd { "?" } } dd { (words.shortcuts) }
+                    dt { kbd { "Esc" } } dd { (words.close) }
+                }
+                label { input type="checkbox" data-switches="keys"; " " (words.keys_off) }
+                menu { button.main { (words.close) } }
+            }
+        }
+    }
+}

@@ -1,0 +1,82 @@
+//! Draws the search result for an IP address. It lists the instances with this address in all services that the user
+//! may read. One process often provides many services, and this page can take all of its instances offline at once.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use maud::{Markup, html};
+
+use super::service::instances::state_of;
+use super::table::{actions_head, paginate, table};
+use super::view::View;
+use super::widgets::{element_id, namespace_badge, number};
+use super::words::fill;
+use super::{Content, online};
+use crate::auth::access::{READ, WRITE};
+use crate::model::ServiceKey;
+use crate::registry::{Service, Slot};
+
+/// Returns true if `text` is an IP address, with or without a port.
+pub(super) fn is_address(text: &str) -> bool {
+    let host = text.rsplit_once(':').map_or(text, |(host, _)| host);
+    text.parse::<IpAddr>().is_ok() || host.parse::<IpAddr>().is_ok()
+}
+
+pub(super) fn draw(view: &View, address: &str) -> Content {
+    let words = view.words;
+    let mut found: Vec<(Arc<Service>, Arc<Slot>)> = Vec::new();
+    let mut service_count = 0;
+    for service in view.app.registry.services() {
+        let mut slots = service.slots();
+        slots.retain(|slot| slot.is_at(address));
+        if slots.is_empty() || !view.may_for(READ, service.key()) {
+            continue;
+        }
+        slots.sort_unstable_by(|a, b| (a.ip(), a.port(), a.cluster()).cmp(&(b.ip(), b.port(), b.cluster())));
+        service_count += 1;
+        found.extend(slots.into_iter().map(|slot| (service.clone(), slot)));
+    }
+    let (shown, footer) = paginate(view, &found);
+    let has_actions = shown.iter().any(|(service, _)| view.may_for(WRITE, service.key()));
+    let heads = html! {
+        @if has_actions { (online::select_all(words)) }
+        th { (words.service) } th { (words.group) } th { (words.address) } th { (words.cluster) } th { (words.state) }
+        th.num { (words.weight) }
+        @if has_actions { (actions_head(words)) }
+    };
+    let rows = html! { @for (service, slot) in shown { (row(view, service.key(), slot, has_actions)) } };
+    let title = fill(words.instances_at, &[&address]);
+    let main = html! {
+        div.head { div {
+            h1 { (title) }
+            p { (fill(words.instances_found, &[&number(found.len()), &number(service_count)])) }
+        } }
+        section.card {
+            @if shown.is_empty() { div.empty { h2 { (words.nothing_found) } p { (words.no_instance_there) } } }
+            @else {
+                @if has_actions { header.ticked-only { (online::form(words, None)) } }
+                (table(heads, rows)) footer { (footer) }
+            }
+        }
+    };
+    Content::new(title, main)
+}
+
+fn row(view: &View, key: &ServiceKey, slot: &Slot, has_actions: bool) -> Markup {
+    let (words, instance, port) = (view.words, slot.instance(), slot.port().to_string());
+    let toggle = online::Toggle::new(key, slot, &instance);
+    let may_write = has_actions && view.may_for(WRITE, key);
+    let kind = if slot.is_ephemeral() { "ephemeral" } else { "persistent" };
+    html! {
+        tr id=(element_id(&["found", &key.namespace, &key.name, slot.cluster(), slot.ip(), &port, kind])) {
+            @if may_write { (toggle.checkbox()) } @else if has_actions { td {} }
+            td.long { a href=(view.service_href(key, "")) { (key.plain_name()) } (namespace_badge(view, key)) }
+            td { small { (key.group()) } }
+            td.mono { (slot.ip()) ":" (port) }
+            td { (slot.cluster()) }
+            td { (state_of(words, slot, &instance).1) }
+            td.num { (instance.weight) }
+            @if may_write { td.act { (toggle.button(words)) } } @else if has_actions { td {} }
+        }
+    }
+}

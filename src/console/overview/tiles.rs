@@ -1,0 +1,74 @@
+//! Draws the five charts at the top of the overview. They describe the whole node, not the namespace that is selected.
+
+use maud::{Markup, html};
+
+use crate::console::chart::{Window, small};
+use crate::console::view::View;
+use crate::console::widgets::{decimal, number};
+use crate::console::words::fill;
+use crate::telemetry::history::{Point, Sample, Span, rates, sync_time, sync_times, total};
+
+/// A small chart at the top of the overview page, together with its newest value as a number.
+struct Tile<'a> {
+    name: &'a str,
+    /// A short text beside the name of the chart, such as "3 unhealthy". It may be empty.
+    note: String,
+    value: String,
+    unit: &'a str,
+    points: Vec<Point>,
+}
+
+pub(super) fn draw(view: &View, span: Span) -> Markup {
+    let (words, console) = (view.words, view.console());
+    let samples = console.history.samples(span);
+    let unhealthy: usize = view.summaries().iter().map(|service| service.unhealthy()).sum();
+    let grown = |counter: fn(&Sample) -> u64| total(&samples, counter);
+    let rate = |name, note, counter: fn(&Sample) -> u64| {
+        let points = rates(&samples, counter);
+        let value = points.last().map_or_else(|| words.unknown.to_owned(), |now| decimal(now.value));
+        Tile { name, note, value, unit: words.per_second, points }
+    };
+    let unknown_beats = fill(words.unknown_beats, &[&number(grown(|sample| sample.unknown_beats))]);
+    let delivered = delivered(view, grown(|sample| sample.pushes), grown(|sample| sample.lost_pushes));
+    let slowest_us = sync_time(&samples, 0.99);
+    let tiles = [
+        Tile {
+            name: words.instances,
+            note: if unhealthy > 0 { fill(words.unhealthy_count, &[&number(unhealthy)]) } else { String::new() },
+            value: number(view.app.registry.instance_count()),
+            unit: "",
+            points: samples.iter().map(|one| Point { at_ms: one.at_ms, value: one.instances as f64 }).collect(),
+        },
+        rate(words.heartbeats, unknown_beats, |sample| sample.beats + sample.unknown_beats),
+        rate(words.changes, String::new(), |sample| sample.changes),
+        rate(words.pushes, delivered, |sample| sample.pushes),
+        Tile {
+            name: words.disk_sync,
+            note: console.store_settings.durability.as_str().to_owned(),
+            value: slowest_us.map_or_else(|| words.unknown.to_owned(), |us| decimal(us / 1e3)),
+            unit: if slowest_us.is_some() { words.ms_p99 } else { "" },
+            points: sync_times(&samples, 0.99),
+        },
+    ];
+    let window = Window::of(&samples, span);
+    html! {
+        div.tiles { @for tile in &tiles {
+            section.card.tile {
+                h2 { (tile.name) @if !tile.note.is_empty() { " " small { (tile.note) } } }
+                strong { (tile.value) @if !tile.unit.is_empty() { small { (tile.unit) } } }
+                (small(window, &tile.points))
+            }
+        } }
+    }
+}
+
+/// Formats the percentage of pushes (notifications of subscribers) that were not lost. The text is empty if there were
+/// no pushes.
+fn delivered(view: &View, pushes: u64, lost: u64) -> String {
+    if pushes == 0 {
+        return String::new();
+    }
+    // Round down, so that a single lost push never results in "100 %".
+    let permille = pushes.saturating_sub(lost) * 1_000 / pushes;
+    fill(view.words.delivered, &[&(permille as f64 / 10.0)])
+}

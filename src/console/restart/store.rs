@@ -1,0 +1,95 @@
+//! Draws the section about the store on the console's restart page. The store keeps the data of the node on disk. The
+//! section shows whether the store accepts writes, how large it is, how many writes are waiting, and how long disk
+//! syncs take.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use maud::{Markup, html};
+
+use crate::config::Durability;
+use crate::console::chart::{Window, scale_end, tall};
+use crate::console::view::View;
+use crate::console::widgets::{Severity, badge, decimal, duration, number, size, status};
+use crate::console::words::{Words, fill};
+use crate::telemetry::history::{Point, Span, sync_time, sync_times};
+
+pub(super) fn draw(view: &View) -> Markup {
+    let (words, settings) = (view.words, &view.console().store_settings);
+    let failure = view.app.commit.status().failure();
+    let is_off = settings.durability == Durability::Off;
+    html! {
+        section.card #store {
+            header {
+                h2 { (words.store) }
+                @if is_off { (status(Severity::Warn, words.store_off)) }
+                @else if failure.is_some() { (status(Severity::Bad, words.store_refuses)) }
+                @else { (status(Severity::Good, words.store_accepts)) }
+                span.end { (badge(Severity::Idle, settings.durability.as_str())) }
+            }
+            div.in {
+                @if is_off { p { (words.store_off_effect) } pre tabindex="0" { "nacre.store.durability=synced" } }
+                @else { div.halves { (facts(view)) (sync_chart(view)) } }
+            }
+        }
+    }
+}
+
+fn facts(view: &View) -> Markup {
+    let (words, console) = (view.words, view.console());
+    let (stats, settings, status) = (&console.store, &console.store_settings, view.app.commit.status());
+    let load = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
+    let rows = view.app.registry.row_count() as u64;
+    let live_bytes = rows * load(&stats.row_bytes);
+    // When the files of the store are larger than both of these sizes, the store compacts them: it writes its current
+    // data to new files and deletes the old ones.
+    let limit = settings.compact_min_bytes.max(live_bytes.saturating_mul(settings.compact_factor));
+    let batches = stats.batches.spread();
+    html! {
+        dl.facts {
+            dt { (words.acknowledged) } dd { (acknowledged(words, settings.durability, settings.interval_ms)) }
+            dt { (words.rows) } dd { (number(rows)) " " small { (fill(words.of_size, &[&size(live_bytes)])) } }
+            dt { (words.file) } dd { (size(load(&stats.file_bytes))) " " small { (fill(words.compacted_at, &[&size(limit)])) } }
+            @if batches.count() > 0 {
+                dt { (words.batching) } dd { (fill(words.rows_per_batch, &[&decimal(batches.sum as f64 / batches.count() as f64)])) }
+            }
+            dt { (words.queued_writes) } dd { (fill(words.of_most, &[&number(status.queue_len()), &number(console.queue_len)])) }
+            dt { (words.failures) } dd { (number(load(&stats.failures))) }
+            dt { (words.compactions) } dd { (number(load(&stats.compactions))) }
+        }
+    }
+}
+
+/// Explains when a write is acknowledged, and which failures it survives from then on.
+fn acknowledged(words: &Words, durability: Durability, interval_ms: u64) -> String {
+    match durability {
+        Durability::Synced => words.when_synced.to_owned(),
+        Durability::Written => words.when_written.to_owned(),
+        Durability::Interval => fill(words.when_interval, &[&duration(words, interval_ms)]),
+        Durability::Off => words.nothing_stored.to_owned(),
+    }
+}
+
+fn sync_chart(view: &View) -> Markup {
+    let words = view.words;
+    let samples = view.console().history.samples(Span::Minutes);
+    let (median, slow) = (sync_times(&samples, 0.5), sync_times(&samples, 0.99));
+    let text =
+        |share| sync_time(&samples, share).map_or_else(|| words.unknown.to_owned(), |us| milliseconds(words, us));
+    let all: Vec<Point> = median.iter().chain(&slow).copied().collect();
+    html! {
+        div {
+            div.row {
+                h2 { (words.disk_sync) }
+                div.legend { span { "p50 " (text(0.5)) } " " span { "p99 " (text(0.99)) } }
+            }
+            (tall(Window::of(&samples, Span::Minutes), &median, &slow))
+            div.axis {
+                span { (words.five_minutes_ago) } @if !all.is_empty() { span { (fill(words.from_zero_to, &[&milliseconds(words, scale_end(&all))])) } } span { (words.now) }
+            }
+        }
+    }
+}
+
+fn milliseconds(words: &Words, us: f64) -> String {
+    format!("{} {}", decimal(us / 1e3), words.milliseconds)
+}

@@ -1,0 +1,49 @@
+//! Adds the pages of the console to the routes of the API.
+
+use std::sync::{Arc, LazyLock};
+
+use super::{assets, login};
+use crate::api::App;
+use crate::api::traffic::Traffic;
+use crate::auth::access::{Access, LOGGED_IN, OPEN, READ, READ_ACCOUNTS, READ_NAMESPACE};
+use crate::http::router::Router;
+use crate::http::routes::{self, Route, get};
+
+/// All routes of a node. The index of a route in this list is also the index of its request counter.
+pub static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| [routes::table(), table()].concat());
+
+fn table() -> Vec<Route> {
+    vec![
+        page("/", LOGGED_IN),
+        page("/index.html", LOGGED_IN),
+        page("/services", READ_NAMESPACE),
+        page("/service", READ),
+        page("/restart", LOGGED_IN),
+        page("/cluster", LOGGED_IN),
+        page("/namespaces", LOGGED_IN),
+        page("/switches", LOGGED_IN),
+        page("/access", READ_ACCOUNTS),
+        get("/console.css", assets::style, OPEN),
+        get("/console.js", assets::script, OPEN),
+        get("/icon.svg", assets::icon, OPEN),
+        get("/login", login::redirect_to_overview, OPEN),
+        get("/logout", login::redirect_to_overview, OPEN),
+    ]
+}
+
+fn page(path: &'static str, access: Access) -> Route {
+    get(path, super::page, access).page(login::refused)
+}
+
+/// Creates the counters for answered requests, one for each route. A request to a route that also registers instances
+/// never counts as a heartbeat.
+pub fn traffic() -> Traffic {
+    Traffic::new(ROUTES.iter().map(|route| (route.method.as_str(), &*route.path, route.has_only_beats())))
+}
+
+impl Router {
+    /// Creates the router for the API and the console, on a server that accepts at most `max_connections` connections.
+    pub fn new(app: Arc<App>, max_connections: usize) -> Self {
+        Self::with_routes(&ROUTES, app, max_connections)
+    }
+}

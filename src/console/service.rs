@@ -1,0 +1,76 @@
+//! Draws the page of one service. Its tabs show the instances, the subscribers, the settings, the last events, and code
+//! for clients.
+
+mod code;
+mod edits;
+mod events;
+pub(super) mod instances;
+mod settings;
+mod subscribers;
+
+use std::sync::Arc;
+
+use maud::{Markup, html};
+
+use super::Content;
+use super::tabs::{Tab, tabs};
+use super::view::View;
+use super::words::fill;
+use crate::auth::access::READ_NAMESPACE;
+use crate::http::call::grouped_name;
+use crate::registry::Service;
+
+type DrawTab = fn(&View, &Arc<Service>) -> Markup;
+
+pub(super) fn draw(view: &View) -> Content {
+    let words = view.words;
+    let params = view.params();
+    let name = grouped_name(&params).unwrap_or_default();
+    let Some(service) = view.app.registry.service(&view.namespace, &name) else {
+        let main = html! {
+            div.head { div { (breadcrumbs(view, "")) h1 { (words.no_such_service) } } }
+            section.card { div.empty { h2.long { (name) } p { (words.no_such_service_hint) } } }
+        };
+        return Content { title: words.no_such_service.to_owned(), main, is_found: false };
+    };
+    let key = service.key();
+    let first = Tab { name: "", title: words.instances, count: Some(service.len()), draw: instances::draw as DrawTab };
+    let mut others: Vec<Tab<DrawTab>> = vec![
+        Tab { name: "settings", title: words.settings, count: None, draw: settings::draw },
+        Tab { name: "events", title: words.events, count: None, draw: events::draw },
+        Tab { name: "code", title: words.client_code, count: None, draw: code::draw },
+    ];
+    // The API returns subscribers only to users who may read the whole namespace, so the console does the same.
+    if view.may(READ_NAMESPACE) {
+        let count = Some(subscribers::of(view, &service).len());
+        others.insert(0, Tab { name: "subscribers", title: words.subscribers, count, draw: subscribers::draw });
+    }
+    let (draw_tab, links) = tabs(view, &first, &others);
+    let main = html! {
+        div.head {
+            div { (breadcrumbs(view, key.group())) h1.long { (key.plain_name()) } }
+            @if view.may_write() { (settings::deletion(view, &service)) }
+        }
+        (protection_notice(view, &service))
+        (links)
+        (draw_tab(view, &service))
+    };
+    Content::new(key.plain_name(), main)
+}
+
+fn breadcrumbs(view: &View, group: &str) -> Markup {
+    html! { p.crumbs { a href=(view.href("services", &[])) { (view.words.services) } @if !group.is_empty() { " / " (group) } } }
+}
+
+/// Draws a notice if too few instances of the service are healthy. Clients then also get the unhealthy instances, so
+/// that the few healthy ones aren't overloaded.
+fn protection_notice(view: &View, service: &Service) -> Markup {
+    let (counts, settings) = (service.counts(), service.settings());
+    if counts.healthy == counts.instances || !settings.is_protected(counts.healthy, counts.instances) {
+        return html! {};
+    }
+    let words = view.words;
+    let percent = (f64::from(settings.protect_threshold) * 1000.0).round() / 10.0;
+    let values: [&dyn std::fmt::Display; 4] = [&counts.healthy, &counts.instances, &percent, &counts.enabled];
+    html! { p.note #protected { span { b { (words.protection_active) } " " (fill(words.protection_effect, &values)) } } }
+}

@@ -1,0 +1,185 @@
+//! Draws the tab with the instances of a service. One table shows the instances of all its clusters.
+
+use std::collections::HashMap;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use maud::{Markup, html};
+
+use super::edits;
+use crate::console::online;
+use crate::console::services::time_since;
+use crate::console::table::{actions_head, choice, filters, paginate, table};
+use crate::console::view::View;
+use crate::console::widgets::{PLUS, Severity, duration, element_id, icon, number, status};
+use crate::console::words::{Words, fill};
+use crate::model::{HealthChecker, Instance, Metadata};
+use crate::registry::{Service, Slot};
+
+/// Metadata whose names begin with this prefix, such as `preserved.heart.beat.interval`, are instructions of the client
+/// to the server. The console only shows them in a tooltip.
+const RESERVED: &str = "preserved.";
+/// The page shows up to this number of clusters as links beside each other. For more clusters, it shows a drop-down
+/// list.
+const MAX_CLUSTER_LINKS: usize = 12;
+/// Number of metadata pairs that a row shows.
+const SHOWN_PAIRS: usize = 4;
+/// Longer names and values of metadata are cut after this number of characters.
+const SHOWN_CHARS: usize = 300;
+
+/// An instance in the table. The [`Slot`] is its place in the registry and contains its address, which never changes.
+/// The `Instance` contains all other properties, as they were when the page was drawn.
+type Row = (Arc<Slot>, Arc<Instance>);
+
+pub(super) fn draw(view: &View, service: &Arc<Service>) -> Markup {
+    let words = view.words;
+    let params = view.params();
+    let (cluster, filter) = (params.given("cluster"), params.given("filter").unwrap_or_default());
+    let all = service.view().instances();
+    let mut rows: Vec<&Row> = all
+        .iter()
+        .filter(|(slot, _)| cluster.is_none_or(|cluster| **slot.cluster() == *cluster))
+        .filter(|(slot, instance)| matches(filter, slot, instance))
+        .collect();
+    rows.sort_by_cached_key(|(slot, instance)| {
+        let is_fine = !instance.enabled || instance.healthy;
+        (is_fine, slot.cluster().clone(), slot.ip().parse::<IpAddr>().ok(), slot.ip().to_owned(), slot.port())
+    });
+    let (shown, footer) = paginate(view, &rows);
+    let has_cluster_list = service.clusters().len() > MAX_CLUSTER_LINKS;
+    let filter_names: &[&str] = if has_cluster_list { &["filter", "cluster"] } else { &["filter"] };
+    let filter_field = html! {
+        input type="search" name="filter" size="26" value=(filter) aria-label=(words.filter) placeholder=(words.filter_hint);
+    };
+    let heads = html! {
+        @if view.may_write() { (online::select_all(words)) }
+        th { (words.address) } th { (words.cluster) } th { (words.state) } th.num { (words.weight) }
+        th { (words.metadata) } th.num { (words.changed) }
+        @if view.may_write() { (actions_head(words)) }
+    };
+    html! {
+        section.card {
+            header {
+                (cluster_choice(view, service, &all, cluster.unwrap_or_default()))
+                @if view.may_write() { (online::form(words, Some(service.counts().serving))) }
+                div.end {
+                    (filters(view, filter_names, filter_field))
+                    @if view.may_write() { button type="button" data-opens="add" { (icon(PLUS)) (words.add) } }
+                }
+            }
+            @if shown.is_empty() {
+                div.empty { h2 { (words.nothing_found) } p { @if all.is_empty() { (words.no_instances) } @else { (words.no_instance_matches) } } }
+            } @else {
+                (table(heads, html! { @for (slot, instance) in shown { (row(view, service, slot, instance)) } }))
+                footer { (footer) span.end { (words.beat_rule) } }
+            }
+        }
+        @if view.may_write() { (edits::dialogs(view, service)) }
+    }
+}
+
+/// Draws the choice of a cluster: links with the number of instances, or a drop-down list for many clusters. A service
+/// with a single cluster needs no choice.
+fn cluster_choice(view: &View, service: &Service, all: &[Row], current: &str) -> Markup {
+    let (words, clusters) = (view.words, service.clusters());
+    if clusters.len() > MAX_CLUSTER_LINKS {
+        return html! {
+            select name="cluster" form="filters" aria-label=(words.cluster) {
+                option value="" { (words.all_clusters) }
+                @for one in &clusters { option selected[*one.name == *current] { (one.name) } }
+            }
+        };
+    }
+    if clusters.len() < 2 {
+        return html! {};
+    }
+    let mut sizes: HashMap<&str, usize> = HashMap::new();
+    for (slot, _) in all {
+        *sizes.entry(slot.cluster()).or_default() += 1;
+    }
+    let of_cluster = clusters.iter().map(|one| {
+        let size = sizes.get(&*one.name).copied().unwrap_or_default();
+        (&*one.name, html! { (one.name) small { (number(size)) } })
+    });
+    let every = [("", html! { (words.all_clusters) })];
+    choice(view, words.cluster, "cluster", current, every.into_iter().chain(of_cluster))
+}
+
+/// Returns true if `filter` is a part of the address, or of a metadata pair in the form `name=value`.
+fn matches(filter: &str, slot: &Slot, instance: &Instance) -> bool {
+    let is_pair = |(name, value): (&str, &str)| format!("{name}={value}").contains(filter);
+    let address = format!("{}:{}", slot.ip(), slot.port());
+    address.contains(filter) || instance.metadata.as_ref().is_some_and(|metadata| metadata.iter().any(is_pair))
+}
+
+fn row(view: &View, service: &Service, slot: &Slot, instance: &Instance) -> Markup {
+    let (severity, state) = state_of(view.words, slot, instance);
+    let class = match severity {
+        Severity::Bad => "bad",
+        Severity::Idle => "off",
+        Severity::Good | Severity::Warn => "",
+    };
+    let toggle = online::Toggle::new(service.key(), slot, instance);
+    let check_title = if slot.is_ephemeral() { view.words.last_beat } else { view.words.checker };
+    let (port, is_ephemeral) = (slot.port().to_string(), slot.is_ephemeral().to_string());
+    html! {
+        tr id=(element_id(&["instance", slot.cluster(), slot.ip(), &port, &is_ephemeral])) class=(class) {
+            @if view.may_write() { (toggle.checkbox()) }
+            td.mono { (slot.ip()) ":" (port) }
+            td { (slot.cluster()) }
+            td.state { (state) " " small title=(check_title) { (last_beat_or_check(view, service, slot)) } }
+            td.num { (instance.weight) }
+            td.rest { (metadata_tags(instance.metadata.as_ref())) }
+            td.num.soft { (time_since(view, instance.version.stamp.wall_ms())) }
+            @if view.may_write() { td.act { (toggle.button(view.words)) " " (edits::button(view, slot, instance)) } }
+        }
+    }
+}
+
+/// Returns the state of an instance, and how serious this state is.
+pub(in crate::console) fn state_of(words: &Words, slot: &Slot, instance: &Instance) -> (Severity, Markup) {
+    let (severity, text) = match (instance.enabled, instance.healthy) {
+        (false, _) => (Severity::Idle, words.is_offline),
+        (true, true) => (Severity::Good, words.is_healthy),
+        (true, false) if slot.is_ephemeral() => (Severity::Bad, words.no_heartbeat),
+        (true, false) => (Severity::Bad, words.check_failed),
+    };
+    (severity, status(severity, text))
+}
+
+/// Returns the time since the last heartbeat of an ephemeral instance, or the name of the health check of a persistent
+/// one.
+fn last_beat_or_check(view: &View, service: &Service, slot: &Slot) -> String {
+    let (app, words) = (&view.app, view.words);
+    if !slot.is_ephemeral() {
+        let settings = service.cluster(slot.cluster()).and_then(|cluster| cluster.settings);
+        return match settings.as_deref().map(|settings| &settings.checker) {
+            None | Some(HealthChecker::Tcp) => fill(words.check_of, &[&"TCP"]),
+            Some(HealthChecker::Http { .. }) => fill(words.check_of, &[&"HTTP"]),
+            Some(HealthChecker::Mysql { .. }) => fill(words.check_of, &[&"MySQL"]),
+            Some(HealthChecker::None) => words.no_check.to_owned(),
+        };
+    }
+    // Only the owner of the service, the member that is responsible for it, receives the heartbeats. Other members
+    // don't know the exact time of the last heartbeat.
+    let is_owner = app.cluster.as_ref().is_none_or(|cluster| cluster.is_owner(&service.key().name));
+    match slot.last_beat_ms() {
+        last_ms if is_owner && last_ms > 0 => duration(words, app.clock.now_ms().saturating_sub(last_ms)),
+        _ => words.unknown.to_owned(),
+    }
+}
+
+fn metadata_tags(metadata: Option<&Metadata>) -> Markup {
+    let all = || metadata.into_iter().flat_map(Metadata::iter);
+    let visible = all().filter(|(name, _)| !name.starts_with(RESERVED));
+    let shown: Vec<_> = visible.take(SHOWN_PAIRS).collect();
+    let cut = |text: &str| text.chars().take(SHOWN_CHARS).collect::<String>();
+    let hidden: Vec<String> =
+        all().filter(|pair| !shown.contains(pair)).map(|(name, value)| format!("{name}={value}")).collect();
+    html! {
+        div.tags {
+            @for (name, value) in &shown { code title=(cut(&format!("{name}={value}"))) { b { (cut(name)) "=" } (cut(value)) } }
+            @if !hidden.is_empty() { small title=(cut(&hidden.join("\n"))) { "+" (hidden.len()) } }
+        }
+    }
+}

@@ -1,0 +1,193 @@
+//! Draws the page that lists the services of a namespace.
+//!
+//! Filters, order and page number are parameters in the address. When the user opens a service and then goes back, the
+//! list therefore shows the same rows again. When the search box contains an IP address, the page lists the instances
+//! with this address instead.
+
+use maud::{Markup, html};
+
+use super::form::{Dialog, field, hidden, metadata_field};
+use super::table::{Sorting, choice, filters, paginate, search_field, table};
+use super::view::View;
+use super::widgets::{PLUS, Severity, badge, duration, element_id, health_bar, icon, number};
+use super::words::{Text, fill};
+use super::{Content, by_address};
+use crate::api::records::summary::{ServiceSummary, Trouble};
+use crate::auth::access::READ;
+use crate::model::{DEFAULT_GROUP, Metadata};
+
+pub(super) fn draw(view: &View) -> Content {
+    let words = view.words;
+    let params = view.params();
+    let (name, group) = (params.given("q").unwrap_or_default(), params.given("group").unwrap_or_default());
+    if by_address::is_address(name) {
+        return by_address::draw(view, name);
+    }
+    let summaries = view.summaries();
+    let all: Vec<&ServiceSummary> = summaries.iter().filter(|service| service.is_in(&view.namespace)).collect();
+    let instances: usize = all.iter().map(|service| service.counts.instances).sum();
+    let contains = |text: &str, part: &str| text.to_lowercase().contains(&part.to_lowercase());
+    let mut named = all.clone();
+    named.retain(|summary| {
+        let key = summary.service.key();
+        contains(key.plain_name(), name) && contains(key.group(), group)
+    });
+    // By default, the list leaves out services without instances. But somebody who searches for a name also wants to
+    // find such a service.
+    let default = if name.is_empty() { "active" } else { "all" };
+    let state_name = params.optional("state", default);
+    let [active, ..] = &STATES;
+    let state = STATES.iter().find(|state| state.name == state_name).unwrap_or(active);
+    let states = STATES.iter().map(|state| {
+        let count = named.iter().filter(|service| (state.includes)(service)).count();
+        (state.name, html! { ((state.text)(words)) small { (number(count)) } })
+    });
+    let mut matching: Vec<&ServiceSummary> =
+        named.iter().copied().filter(|service| (state.includes)(service)).collect();
+    let sorting = Sorting::read(view, "state");
+    sort(&mut matching, &sorting);
+    let (shown, footer) = paginate(view, &matching);
+    let fields = html! {
+        (search_field(view, "q", 30, words.name_contains))
+        (search_field(view, "group", 16, words.group))
+        (choice(view, words.filter_state, "state", state.name, states))
+    };
+    let main = html! {
+        div.head {
+            div {
+                h1 { (words.services) }
+                p { (fill(words.services_in, &[&number(all.len()), &number(instances), &view.namespace])) }
+            }
+            @if view.may_write() {
+                button.main type="button" data-opens="new" { (icon(PLUS)) (words.new_service) }
+                (new_service(view))
+            }
+        }
+        (filters(view, &["q", "group"], fields))
+        section.card {
+            @if shown.is_empty() { (nothing_found(view, all.is_empty(), name)) }
+            @else { (services_table(view, &sorting, shown)) footer { (footer) } }
+        }
+    };
+    Content::new(words.services, main)
+}
+
+/// A filter that only shows services in a certain state, for example those with unhealthy instances.
+struct StateFilter {
+    /// The value of the URL parameter `state` that selects this filter.
+    name: &'static str,
+    text: Text,
+    includes: fn(&ServiceSummary) -> bool,
+}
+
+const STATES: [StateFilter; 4] = [
+    StateFilter { name: "active", text: |words| words.active, includes: |service| service.counts.instances > 0 },
+    StateFilter { name: "unhealthy", text: |words| words.unhealthy, includes: |service| service.trouble().is_some() },
+    StateFilter { name: "empty", text: |words| words.empty, includes: |service| service.counts.instances == 0 },
+    StateFilter { name: "all", text: |words| words.all, includes: |_| true },
+];
+
+/// Sorts the services by the chosen column. Services with equal values stay in the order of their names.
+fn sort(services: &mut [&ServiceSummary], sorting: &Sorting) {
+    match &*sorting.column {
+        "name" => services.sort_by_key(|summary| summary.service.key().plain_name().to_lowercase()),
+        "group" => services.sort_by_key(|summary| summary.service.key().group().to_lowercase()),
+        "clusters" => services.sort_by_key(|summary| summary.counts.clusters),
+        "subscribers" => services.sort_by_key(|summary| summary.subscribers),
+        // The column shows how long ago the last change was, so the latest change is the smallest value.
+        "changed" => services.sort_by_key(|summary| u64::MAX - summary.counts.changed_ms),
+        _ => services.sort_by_key(|summary| summary.trouble().map_or((1, Trouble::Protected), |trouble| (0, trouble))),
+    }
+    if sorting.is_descending {
+        services.reverse();
+    }
+}
+
+fn services_table(view: &View, sorting: &Sorting, services: &[&ServiceSummary]) -> Markup {
+    let words = view.words;
+    let head = |column, text, class| sorting.head(view, column, text, class);
+    let heads = html! {
+        (head("name", words.service, "")) (head("group", words.group, "")) (head("state", words.healthy, ""))
+        (head("clusters", words.clusters, "num")) (head("subscribers", words.subscribers, "num")) (head("changed", words.last_change, "num"))
+    };
+    table(heads, html! { @for service in services { (row(view, service)) } })
+}
+
+fn row(view: &View, summary: &ServiceSummary) -> Markup {
+    let (words, key) = (view.words, summary.service.key());
+    html! {
+        tr id=(element_id(&["service", &key.name])) class=(row_class(summary)) {
+            td.long {
+                a href=(view.service_href(key, "")) { (key.plain_name()) } " "
+                @match summary.trouble() {
+                    Some(Trouble::Dead) => (badge(Severity::Bad, words.no_healthy)),
+                    Some(Trouble::Protected) => (badge(Severity::Warn, words.protected)),
+                    Some(Trouble::Unhealthy) | None => {},
+                }
+            }
+            td { small { (key.group()) } }
+            td { (health_bar(words, summary)) }
+            td.num { (summary.counts.clusters) }
+            td.num { @if summary.subscribers > 0 { (number(summary.subscribers)) } @else { (words.unknown) } }
+            td.num.soft { (time_since(view, summary.counts.changed_ms)) }
+        }
+    }
+}
+
+/// Formats how long ago the Unix time `changed_ms` was. A value of 0 means that the time is unknown.
+pub(super) fn time_since(view: &View, changed_ms: u64) -> String {
+    if changed_ms == 0 {
+        return view.words.unknown.to_owned();
+    }
+    duration(view.words, view.app.wall_now_ms().saturating_sub(changed_ms))
+}
+
+/// Returns the CSS class for the row of a service. It colours the left edge if the service has unhealthy instances.
+pub(super) fn row_class(service: &ServiceSummary) -> &'static str {
+    match service.trouble() {
+        None => "",
+        Some(Trouble::Protected) => Severity::Warn.class(),
+        Some(Trouble::Dead | Trouble::Unhealthy) => Severity::Bad.class(),
+    }
+}
+
+fn new_service(view: &View) -> Markup {
+    let words = view.words;
+    let fields = html! {
+        (hidden([("namespaceId", &*view.namespace)]))
+        (field(words.service, html! { input name="serviceName" required autocomplete="off"; }, ""))
+        (field(words.group, html! { input name="groupName" placeholder=(DEFAULT_GROUP) autocomplete="off"; }, ""))
+        (field(words.threshold, html! { input type="number" name="protectThreshold" value="0" min="0" max="1" step="any"; }, words.threshold_hint))
+        (field(words.metadata, metadata_field(&Metadata::default()), words.lines_hint))
+    };
+    Dialog {
+        then: Some(view.href("service", &[])),
+        carries: "serviceName groupName",
+        ..Dialog::new("new", html! { (words.new_service) }, "POST v1/ns/service", fields, words.create)
+    }
+    .draw(view)
+}
+
+/// Draws the message for a search without results. If services with the name `sought` exist in other namespaces, the
+/// message links to them.
+fn nothing_found(view: &View, is_empty: bool, sought: &str) -> Markup {
+    let (words, summaries) = (view.words, view.summaries());
+    let mut other_namespaces: Vec<&str> = summaries
+        .iter()
+        .map(|summary| summary.service.key())
+        .filter(|key| !sought.is_empty() && *key.namespace != *view.namespace && key.plain_name().contains(sought))
+        .filter(|key| view.may_for(READ, key))
+        .map(|key| &*key.namespace)
+        .collect();
+    other_namespaces.dedup();
+    html! {
+        div.empty {
+            h2 { (words.nothing_found) }
+            p { @if is_empty { (words.no_services) } @else { (words.no_service_matches) } }
+            @if !other_namespaces.is_empty() {
+                p { (words.also_in) @for namespace in other_namespaces { " " a href=(view.here(&[("namespaceId", namespace)])) { (namespace) } } }
+            }
+            @if !is_empty { p { a href=(view.href("services", &[("state", "all")])) { (words.remove_filters) } } }
+        }
+    }
+}

@@ -1,0 +1,197 @@
+//! Prepares the input of the functions that draw the pages of the web console. It contains the user, the language and
+//! the parameters of the request.
+
+use std::sync::Arc;
+
+use form_urlencoded::Serializer;
+use hyper::header::{ACCEPT_LANGUAGE, HeaderMap};
+
+use super::words::{CHINESE, ENGLISH, Words};
+use crate::api::App;
+use crate::api::records::Console;
+use crate::api::records::summary::ServiceSummary;
+use crate::auth::Area;
+use crate::auth::access::{Access, WRITE, may_look_into};
+use crate::http::actuator::origin;
+use crate::http::auth::session::cookie;
+use crate::http::call::Call;
+use crate::http::params::Params;
+use crate::model::{DEFAULT_GROUP, DEFAULT_NAMESPACE, GROUP_SEPARATOR, ServiceKey};
+
+/// The input of every function that draws a part of a page: the node's data, the user, and the parameters in the URL of
+/// the page. A view borrows nothing from the request, because another thread draws the page.
+pub(super) struct View {
+    pub(super) app: Arc<App>,
+    /// The texts of the page in the language of the user.
+    pub(super) words: &'static Words,
+    /// The path of the page without the prefix of all paths. For the page `/nacos/services` it is `services`.
+    pub(super) page: &'static str,
+    /// The id of the namespace whose services are shown.
+    pub(super) namespace: String,
+    /// The colour theme that the user has chosen: `light` or `dark`. If it is `None`, the page follows the setting of
+    /// the operating system.
+    pub(super) theme: Option<&'static str>,
+    /// The name of the user who is logged in.
+    pub(super) user: Option<Arc<str>>,
+    /// Host and port of this node as the browser reaches it.
+    pub(super) host: String,
+    query: String,
+}
+
+impl View {
+    pub(super) fn of(call: &Call<'_>, page: &'static str) -> Self {
+        let theme = match cookie(call.headers, "nacre-theme") {
+            Some("light") => Some("light"),
+            Some("dark") => Some("dark"),
+            _ => None,
+        };
+        let user = call.caller.user().cloned();
+        Self {
+            app: call.app.clone(),
+            words: language(call.headers),
+            page,
+            namespace: call.namespace().to_owned(),
+            theme,
+            user,
+            host: origin(call).split_once("://").map(|(_, host)| host.to_owned()).unwrap_or_default(),
+            query: Serializer::new(String::new()).extend_pairs(call.params.iter()).finish(),
+        }
+    }
+
+    pub(super) fn console(&self) -> &Console {
+        &self.app.console
+    }
+
+    /// Returns the parameters in the URL of the page.
+    pub(super) fn params(&self) -> Params<'_> {
+        Params::of_query(Some(&self.query))
+    }
+
+    /// Returns a link to `page` in the namespace that is shown now.
+    pub(super) fn href(&self, page: &str, params: &[(&str, &str)]) -> String {
+        in_namespace(&self.namespace, page, params)
+    }
+
+    /// Returns a link to the open page with some parameters changed. An empty value removes a parameter.
+    pub(super) fn here(&self, changes: &[(&str, &str)]) -> String {
+        let params = self.params();
+        let kept = params.iter().filter(|(name, _)| changes.iter().all(|(changed, _)| changed != name));
+        let all = kept.chain(changes.iter().copied()).filter(|(_, value)| !value.is_empty());
+        link(self.page, &Serializer::new(String::new()).extend_pairs(all).finish())
+    }
+
+    /// Returns a link to the page of a service. `part` names the tab to open; an empty name opens the list of
+    /// instances.
+    pub(super) fn service_href(&self, key: &ServiceKey, part: &str) -> String {
+        let (group, name) = (key.group(), key.plain_name());
+        let mut params = Vec::new();
+        if *key.name != *[group, GROUP_SEPARATOR, name].concat() {
+            params.push(("serviceName", &*key.name));
+        } else {
+            params.push(("serviceName", name));
+            if group != DEFAULT_GROUP {
+                params.push(("groupName", group));
+            }
+        }
+        if !part.is_empty() {
+            params.push(("part", part));
+        }
+        in_namespace(&key.namespace, "service", &params)
+    }
+
+    /// Returns the ids and names of the namespaces that the user can choose. These are the current namespace, all
+    /// namespaces that have a name, and all in which the user may read a service. A namespace without a name is shown
+    /// with its id.
+    pub(super) fn namespaces(&self) -> Vec<(String, String)> {
+        let registry = &self.app.registry;
+        let mut all = vec![(DEFAULT_NAMESPACE.to_owned(), DEFAULT_NAMESPACE.to_owned())];
+        let labels = registry.settings().namespaces();
+        all.extend(labels.iter().map(|(id, label)| (id.to_string(), label.name.clone())));
+        let used = registry.namespaces();
+        let mut unlabelled: Vec<&str> = used.iter().map(|namespace| &**namespace.name()).collect();
+        unlabelled.retain(|id| self.may_look_into(id));
+        unlabelled.push(&self.namespace);
+        for id in unlabelled {
+            if all.iter().all(|(known, _)| known != id) {
+                all.push((id.to_owned(), id.to_owned()));
+            }
+        }
+        all
+    }
+
+    /// Returns true if the API would grant the user this access to the service or namespace in the address of the page.
+    /// Pages leave out the buttons and links for which this returns false.
+    pub(super) fn may(&self, access: Access) -> bool {
+        self.app.auth.allows(&self.app, self.user.as_deref(), access, &self.params())
+    }
+
+    /// Returns true if the API would grant the user this access to `service`.
+    pub(super) fn may_for(&self, access: Access, service: &ServiceKey) -> bool {
+        let names = [("namespaceId", &*service.namespace), ("serviceName", &*service.name)];
+        let query = Serializer::new(String::new()).extend_pairs(names).finish();
+        self.app.auth.allows(&self.app, self.user.as_deref(), access, &Params::of_query(Some(&query)))
+    }
+
+    /// Returns true if the user may read at least one service in `namespace`. If not, the pages show neither the
+    /// services of this namespace nor their number.
+    pub(super) fn may_look_into(&self, namespace: &str) -> bool {
+        let (auth, settings) = (&self.app.auth, self.app.registry.settings());
+        !auth.guards(Area::Console) || self.user.as_deref().is_some_and(|user| may_look_into(settings, user, namespace))
+    }
+
+    /// Returns true if the user may change the service in the address of the page. If the address names no service, the
+    /// user must be allowed to change every service of the namespace.
+    pub(super) fn may_write(&self) -> bool {
+        self.may(WRITE)
+    }
+
+    /// Returns all services of all namespaces with the numbers of their instances.
+    pub(super) fn summaries(&self) -> Arc<[ServiceSummary]> {
+        self.console().summaries.latest(&self.app).services.clone()
+    }
+}
+
+/// Returns a link to a page of the given namespace. The default namespace is left out of the address.
+pub(super) fn in_namespace(namespace: &str, page: &str, params: &[(&str, &str)]) -> String {
+    let mut query = Serializer::new(String::new());
+    if namespace != DEFAULT_NAMESPACE {
+        query.append_pair("namespaceId", namespace);
+    }
+    link(page, &query.extend_pairs(params).finish())
+}
+
+fn link(page: &str, query: &str) -> String {
+    if query.is_empty() { page.to_owned() } else { format!("{page}?{query}") }
+}
+
+/// Returns the texts in the language that the user has chosen. Without a choice, the browser's `Accept-Language` header
+/// decides. If it contains no supported language, the texts are in English.
+fn language(headers: &HeaderMap) -> &'static Words {
+    let chosen = cookie(headers, "nacre-language");
+    let accepted = headers.get(ACCEPT_LANGUAGE).and_then(|value| value.to_str().ok()).unwrap_or_default();
+    let mut wanted = chosen.into_iter().chain(accepted.split(',').map(str::trim));
+    let is = |code: &str, language: &str| code.to_ascii_lowercase().starts_with(language);
+    let known = wanted.find(|code| is(code, "zh") || is(code, "en"));
+    if known.is_some_and(|code| is(code, "zh")) { &CHINESE } else { &ENGLISH }
+}
+
+#[cfg(test)]
+mod tests {
+    use hyper::header::{COOKIE, HeaderValue};
+
+    use super::*;
+
+    #[test]
+    fn the_language_is_the_chosen_one_or_the_first_that_the_browser_asks_for() {
+        let code = |accepted: &'static str, cookie: &'static str| {
+            let mut headers = HeaderMap::new();
+            headers.insert(ACCEPT_LANGUAGE, HeaderValue::from_static(accepted));
+            headers.insert(COOKIE, HeaderValue::from_static(cookie));
+            language(&headers).code
+        };
+        assert_eq!(code("zh-CN,zh;q=0.9,en;q=0.8", ""), "zh");
+        assert_eq!(code("de,en-GB;q=0.9,zh;q=0.8", ""), "en");
+        assert_eq!(code("de", "a=b"), "en");
+        assert_eq!(code("zh", "a=b; nacre-language=en"), "en");
+    }
+}

@@ -1,0 +1,64 @@
+//! Names the refusals for which the newer APIs of Nacos have codes of their own.
+//!
+//! A refusal travels as an [`Error`] with the class and the text of Nacos 1.4. Programs match on that class, and members
+//! of format level 2 exchange nothing else. One table makes these errors and recognizes them again.
+
+use super::Error;
+
+/// A reason for which a request doesn't fit the rules or the state of the registry.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Refusal {
+    Weight,
+    Metadata,
+    UnknownInstance,
+    ServiceExists,
+    ServiceInUse,
+    NoServiceToRead,
+    NoServiceToUpdate,
+    NoServiceToDelete,
+}
+
+/// A refusal, the class of its error, and the texts before and after the subject.
+type Form = (Refusal, fn(String) -> Error, &'static str, &'static str);
+
+const FORMS: [Form; 8] = [
+    (Refusal::Weight, Error::Refused, "instance format invalid: The weights range from ", ""),
+    (Refusal::Metadata, Error::Refused, "metadata format incorrect:", ""),
+    (Refusal::UnknownInstance, Error::Input, "instance not found", ""),
+    (Refusal::ServiceExists, Error::Input, "specified service already exists, serviceName : ", ""),
+    (Refusal::ServiceInUse, Error::Input, "the service has instances, which must be deregistered first", ""),
+    (Refusal::NoServiceToRead, Error::Refused, "service ", " is not found!"),
+    (Refusal::NoServiceToUpdate, Error::Refused, "service ", " not found!"),
+    (Refusal::NoServiceToDelete, Error::Input, "specified service not exist, serviceName : ", ""),
+];
+
+impl Refusal {
+    /// Returns the error that reports this refusal. `subject` is the name or the value that it is about.
+    pub(crate) fn about(self, subject: &str) -> Error {
+        match FORMS.iter().find(|(refusal, ..)| *refusal == self) {
+            Some((_, class, before, after)) => class([before, subject, after].concat()),
+            None => Error::Refused(format!("{self:?}: {subject}")),
+        }
+    }
+
+    /// Returns the refusal that `error` reports, on whichever member it was made.
+    pub(crate) fn of(error: &Error) -> Option<Self> {
+        let text = error.is_refusal().then(|| error.message())?;
+        let form = FORMS.iter().find(|(_, _, before, after)| text.starts_with(before) && text.ends_with(after));
+        form.map(|(refusal, ..)| *refusal)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_subject_cannot_disguise_a_refusal() {
+        for (refusal, ..) in FORMS {
+            for (other, ..) in FORMS {
+                assert_eq!(Refusal::of(&refusal.about(other.about("x").message())), Some(refusal));
+            }
+        }
+    }
+}

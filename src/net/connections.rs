@@ -1,0 +1,172 @@
+//! Divides the limited resources of the server among all open connections.
+//!
+//! The server limits the number of connections and the memory for bodies. This memory holds request bodies that are
+//! still arriving and response bodies that are still being sent. No client may shut out the others by using up one of
+//! these resources.
+//!
+//! When a resource runs out, **the address that uses most of it has to give some back**. The server closes connections
+//! of that address. On the port for HTTP, it begins with those that have been idle for longest, and on the port for
+//! gRPC with the newest ones. It never interrupts an HTTP request that is being answered. A single address, such as
+//! that of a proxy, may use everything as long as nobody else needs it.
+
+use std::cmp::Reverse;
+use std::collections::HashMap;
+use std::net::{IpAddr, Ipv6Addr};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+
+use parking_lot::Mutex;
+
+use super::conn::{Conn, Order, Phase};
+use super::server::Limits;
+
+/// When the server is full, it closes 1/64 of all connections at once. If it closed only a single one, it would have to
+/// repeat the slow search for connections to close for every new client.
+const SHARE_TO_FREE: usize = 64;
+
+/// The open connections of one server.
+#[derive(Debug)]
+pub(crate) struct Connections {
+    /// The time in milliseconds since the server started. The server advances this clock every `reap_every_ms`.
+    clock_ms: AtomicU64,
+    /// All open connections. The key is the number of the connection.
+    open: Mutex<HashMap<u64, Arc<Conn>>>,
+    /// The number of connections since the start. It is also the number that the next connection gets.
+    accepted: AtomicU64,
+    /// The memory in bytes that the request and response bodies of all connections take now.
+    body_bytes: AtomicUsize,
+    max_body_bytes: usize,
+}
+
+impl Connections {
+    pub(crate) fn new(max_body_bytes: usize) -> Self {
+        Self {
+            clock_ms: AtomicU64::new(0),
+            open: Mutex::default(),
+            accepted: AtomicU64::new(0),
+            body_bytes: AtomicUsize::new(0),
+            max_body_bytes,
+        }
+    }
+
+    pub(crate) fn now_ms(&self) -> u64 {
+        self.clock_ms.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn advance(&self, now_ms: u64) {
+        self.clock_ms.store(now_ms, Ordering::Relaxed);
+    }
+
+    /// Adds a connection. Returns the number of the connection, which `remove` needs.
+    pub(crate) fn add(&self, conn: Arc<Conn>) -> u64 {
+        let number = self.accepted.fetch_add(1, Ordering::Relaxed);
+        self.open.lock().insert(number, conn);
+        number
+    }
+
+    pub(crate) fn remove(&self, number: u64) {
+        self.open.lock().remove(&number);
+    }
+
+    /// Returns the number of open connections, and the number of all connections since the start.
+    pub(crate) fn count(&self) -> (usize, u64) {
+        (self.open.lock().len(), self.accepted.load(Ordering::Relaxed))
+    }
+
+    /// Returns the number of connections that are in one of the phases for which `is_meant` returns true.
+    pub(crate) fn count_in(&self, is_meant: impl Fn(Phase) -> bool) -> usize {
+        self.open.lock().values().filter(|conn| is_meant(conn.phase())).count()
+    }
+
+    /// Gives the instruction `order`, such as to close, to all connections for which `is_meant` returns true. Returns
+    /// the number of these connections.
+    pub(crate) fn order(&self, order: Order, is_meant: impl Fn(&Conn) -> bool) -> usize {
+        let open = self.open.lock();
+        open.values().filter(|conn| is_meant(conn)).map(|conn| conn.give(order)).count()
+    }
+
+    /// Closes all connections that exceed one of the time limits in `limits`, such as the time to send the headers of a
+    /// request. Returns the number of these connections.
+    pub(crate) fn cut_overdue(&self, now_ms: u64, limits: &Limits) -> usize {
+        self.order(Order::Cut, |conn| {
+            let is_overdue = conn.order() != Order::Cut && conn.is_overdue(now_ms, limits);
+            if is_overdue {
+                tracing::debug!(peer = %conn.peer(), phase = ?conn.phase(), "a connection is over its time limit");
+            }
+            is_overdue
+        })
+    }
+
+    /// Closes some connections, because the server is full and a new client at the address `newcomer` wants to connect.
+    pub(crate) fn free_places(&self, newcomer: IpAddr) {
+        let open = self.open.lock();
+        give_way(&open, open.len().div_ceil(SHARE_TO_FREE), newcomer, |_| 1);
+    }
+
+    /// Records that a request or response body of a client at `ip` takes `bytes` more memory. If the bodies of all
+    /// connections together now take too much memory, some connections are closed.
+    pub(crate) fn take_memory(&self, bytes: usize, ip: IpAddr) {
+        let taken = self.body_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes;
+        if taken > self.max_body_bytes {
+            give_way(&self.open.lock(), taken - self.max_body_bytes, ip, Conn::body_bytes);
+        }
+    }
+
+    /// Records that `bytes` of the memory for request and response bodies are free again.
+    pub(crate) fn give_back_memory(&self, bytes: usize) {
+        self.body_bytes.fetch_sub(bytes, Ordering::Relaxed);
+    }
+
+    /// Returns how much memory the request and response bodies of all connections take, in bytes.
+    pub(crate) fn body_bytes(&self) -> usize {
+        self.body_bytes.load(Ordering::Relaxed)
+    }
+}
+
+/// Closes connections until `needed` units of a resource are free for the client `newcomer`. The resource is either the
+/// number of connections or the memory for bodies, and `used` returns how much of this resource one connection uses.
+///
+/// The address that uses most of the resource loses connections first, even if it is `newcomer` itself. Addresses that
+/// use less than `newcomer` lose none.
+fn give_way(open: &HashMap<u64, Arc<Conn>>, needed: usize, newcomer: IpAddr, used: impl Fn(&Conn) -> usize) {
+    let mut totals: HashMap<IpAddr, usize> = HashMap::new();
+    for conn in open.values().filter(|conn| conn.order() != Order::Cut) {
+        *totals.entry(network_of(conn.peer().ip())).or_default() += used(conn);
+    }
+    let total = |ip: IpAddr| totals.get(&network_of(ip)).copied().unwrap_or_default();
+    let can_end = |conn: &&Arc<Conn>| conn.order() == Order::Serve && conn.phase() != Phase::Serving && used(conn) > 0;
+    let mut candidates: Vec<&Arc<Conn>> = open.values().filter(can_end).collect();
+    candidates.retain(|conn| total(conn.peer().ip()) >= total(newcomer));
+    candidates.sort_by_cached_key(|conn| (Reverse(total(conn.peer().ip())), closing_order(conn)));
+    let mut freed = 0;
+    for conn in candidates {
+        if freed >= needed {
+            break;
+        }
+        freed += used(conn);
+        // The client of an idle connection may be sending a request at this moment. `Drain` still answers such a
+        // request, and then closes the connection.
+        conn.give(if conn.phase() == Phase::Idle { Order::Drain } else { Order::Cut });
+    }
+}
+
+/// Returns a key for sorting the connections of one address. The connection with the lowest key is closed first.
+fn closing_order(conn: &Conn) -> (u8, u64) {
+    let began_ms = conn.phase_began_ms();
+    match conn.phase() {
+        Phase::Idle => (0, began_ms),
+        // Close the newest connections first. A faulty client may open more and more connections. Other clients at the
+        // same address, which have been connected for longer, then keep theirs.
+        Phase::Lasting => (2, u64::MAX - began_ms),
+        _ => (1, began_ms),
+    }
+}
+
+/// Returns the address under which the connections of a client are counted together. For IPv6 this is the /64 network,
+/// because a single client usually has a whole /64 network.
+pub(crate) fn network_of(ip: IpAddr) -> IpAddr {
+    match ip.to_canonical() {
+        IpAddr::V6(ip) => Ipv6Addr::from_bits(ip.to_bits() & !u128::from(u64::MAX)).into(),
+        ip => ip,
+    }
+}

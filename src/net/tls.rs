@@ -1,0 +1,185 @@
+//! Lets clients encrypt their connections (TLS).
+//!
+//! Clients with and without TLS use the same port, as in Nacos. The first byte of a connection tells them apart: with
+//! TLS, it is the number of the message type "handshake". No HTTP request begins with this byte. The library rustls
+//! does the rest.
+//!
+//! Each connection has its own task, so a client with a slow handshake delays no other client. During the handshake,
+//! the connection is in the phase `Head`. So the handshake and the head of the first request together have to arrive
+//! within the time limit for a head.
+
+use std::net::IpAddr;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+use std::{fmt, io};
+
+use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadBuf};
+use tokio::net::TcpStream;
+use tokio_rustls::TlsAcceptor;
+use tokio_rustls::rustls::ServerConfig;
+use tokio_rustls::rustls::sign::{CertifiedKey, SingleCertAndKey};
+use tokio_rustls::server::TlsStream;
+
+use super::server::linger;
+use crate::cluster::members::Members;
+use crate::config::TlsSettings;
+use crate::error::{Error, Result};
+use crate::net::conn::{Conn, Order};
+
+/// The first byte of a TLS connection. It is the type of a "handshake" message.
+const HANDSHAKE: u8 = 22;
+/// The answer to an HTTP request without TLS, if TLS is required.
+const HTTP_REFUSAL: &str = "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\n\
+    This port only accepts https (nacre.tls.required).\n";
+
+/// The protocol that clients speak inside of an encrypted connection.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Protocol {
+    /// HTTP/1.1.
+    Http,
+    /// gRPC, which uses HTTP/2.
+    Grpc,
+}
+
+/// Decides which connections of a server are encrypted.
+pub struct Tls {
+    /// Performs the handshakes. `None` if clients can't use TLS.
+    acceptor: Option<TlsAcceptor>,
+    protocol: Protocol,
+    /// Whether connections without TLS are refused.
+    is_required: bool,
+    /// The members of the cluster. They need no TLS even if it is required.
+    members: Option<Arc<Members>>,
+}
+
+impl fmt::Debug for Tls {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Tls").field("protocol", &self.protocol).finish_non_exhaustive()
+    }
+}
+
+impl Tls {
+    /// Creates the rules for a server that accepts no TLS.
+    pub(crate) fn off() -> Self {
+        Self { acceptor: None, protocol: Protocol::Http, is_required: false, members: None }
+    }
+
+    /// Creates the rules for a server of `protocol`. The other `members` of the cluster never need TLS.
+    ///
+    /// # Errors
+    /// [`Error::Setup`] when rustls refuses the settings.
+    pub fn new(settings: &TlsSettings, protocol: Protocol, members: Option<Arc<Members>>) -> Result<Self> {
+        let acceptor = settings.certificate.clone().map(|certificate| acceptor(certificate, protocol)).transpose()?;
+        Ok(Self { acceptor, protocol, is_required: settings.is_required, members })
+    }
+
+    /// Performs the handshake of a new connection if its client begins one. Returns `None` if the connection has to be
+    /// closed.
+    pub(crate) async fn open(&self, stream: TcpStream, conn: &Conn) -> Option<Stream> {
+        let Some(acceptor) = &self.acceptor else { return Some(Stream::Plain(stream)) };
+        // The state of a handshake is large. It is in a box, so that it takes no memory after the handshake.
+        let opening = Box::pin(self.negotiate(acceptor, stream, conn));
+        tokio::select! {
+            opened = opening => opened,
+            () = conn.ordered(Order::Cut) => None,
+        }
+    }
+
+    async fn negotiate(&self, acceptor: &TlsAcceptor, mut stream: TcpStream, conn: &Conn) -> Option<Stream> {
+        let mut first = [0];
+        stream.peek(&mut first).await.ok()?;
+        if first == [HANDSHAKE] {
+            return match acceptor.accept(stream).await {
+                Ok(stream) => Some(Stream::Encrypted(Box::new(stream))),
+                Err(error) => {
+                    tracing::debug!(peer = %conn.peer(), %error, "a TLS handshake failed");
+                    None
+                }
+            };
+        }
+        if self.accepts_plain(conn.peer().ip()) {
+            return Some(Stream::Plain(stream));
+        }
+        tracing::debug!(peer = %conn.peer(), "a connection without TLS was refused");
+        if self.protocol == Protocol::Http && stream.write_all(HTTP_REFUSAL.as_bytes()).await.is_ok() {
+            linger(Stream::Plain(stream), conn).await;
+        }
+        None
+    }
+
+    fn accepts_plain(&self, ip: IpAddr) -> bool {
+        !self.is_required || self.members.as_ref().is_some_and(|members| members.is_from_member(ip))
+    }
+}
+
+fn acceptor(certificate: Arc<CertifiedKey>, protocol: Protocol) -> Result<TlsAcceptor> {
+    let config = ServerConfig::builder_with_provider(Arc::new(TlsSettings::provider()))
+        .with_safe_default_protocol_versions()
+        .map_err(|error| Error::Setup(format!("TLS can't be used: {error}")))?;
+    let mut config = config.with_no_client_auth().with_cert_resolver(Arc::new(SingleCertAndKey::from(certificate)));
+    config.alpn_protocols = match protocol {
+        Protocol::Http => vec![b"http/1.1".to_vec()],
+        Protocol::Grpc => vec![b"h2".to_vec()],
+    };
+    Ok(TlsAcceptor::from(Arc::new(config)))
+}
+
+/// The connection of a client, with or without TLS. Reading and writing deals with decrypted data.
+#[derive(Debug)]
+pub enum Stream {
+    /// A connection without TLS.
+    Plain(TcpStream),
+    /// A connection with TLS, after the handshake.
+    Encrypted(Box<TlsStream<TcpStream>>),
+}
+
+impl AsyncRead for Stream {
+    fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+        match self.get_mut() {
+            Self::Plain(stream) => Pin::new(stream).poll_read(cx, buf),
+            Self::Encrypted(stream) => Pin::new(stream).poll_read(cx, buf),
+        }
+    }
+}
+
+impl AsyncWrite for Stream {
+    fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
+        match self.get_mut() {
+            Self::Plain(stream) => Pin::new(stream).poll_write(cx, buf),
+            Self::Encrypted(stream) => Pin::new(stream).poll_write(cx, buf),
+        }
+    }
+
+    fn poll_write_vectored(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        bufs: &[io::IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        match self.get_mut() {
+            Self::Plain(stream) => Pin::new(stream).poll_write_vectored(cx, bufs),
+            Self::Encrypted(stream) => Pin::new(stream).poll_write_vectored(cx, bufs),
+        }
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        match self {
+            Self::Plain(stream) => stream.is_write_vectored(),
+            Self::Encrypted(stream) => stream.is_write_vectored(),
+        }
+    }
+
+    fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        match self.get_mut() {
+            Self::Plain(stream) => Pin::new(stream).poll_flush(cx),
+            Self::Encrypted(stream) => Pin::new(stream).poll_flush(cx),
+        }
+    }
+
+    fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        match self.get_mut() {
+            Self::Plain(stream) => Pin::new(stream).poll_shutdown(cx),
+            Self::Encrypted(stream) => Pin::new(stream).poll_shutdown(cx),
+        }
+    }
+}
