@@ -27,6 +27,7 @@ mod naming;
 pub mod payload;
 mod requests;
 mod stream;
+mod subscriptions;
 
 use std::collections::HashMap;
 use std::sync::Arc;

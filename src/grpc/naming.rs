@@ -4,7 +4,6 @@
 //! service replaces all instances that this connection had registered for it before.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::net::TcpStream;
@@ -15,7 +14,7 @@ use super::client::Client;
 use super::holders::Holders;
 use super::payload::Payload;
 use super::requests::{Call, Refusal};
-use crate::api::naming::{self, check_format};
+use crate::api::naming;
 use crate::api::{self, Admitted};
 use crate::error::{Error, Result};
 use crate::model::command::Command;
@@ -24,7 +23,7 @@ use crate::model::{Instance, InstanceKey};
 use crate::push::streams::Topic;
 use crate::registry::{ListForm, check_cluster_name};
 use crate::wire::filter::Filter;
-use crate::wire::grpc::{InstanceRecord, notification, success, with_service_info};
+use crate::wire::grpc::{InstanceRecord, success, with_service_info};
 
 /// When a client registers new instances, this node tries to connect to them. It waits at most this long for all of
 /// them together.
@@ -32,8 +31,6 @@ const CONNECT_WAIT: Duration = Duration::from_millis(100);
 /// The largest number of instances in a batch. All of them wait in the queue of the module `commit` at the same time,
 /// and there must be room for the requests of other clients.
 const MAX_BATCH: usize = 5_000;
-/// The maximum length of all names in a subscription together, in bytes.
-const MAX_TOPIC_BYTES: usize = 2048;
 /// The largest number of services on one page of a list.
 const MAX_PAGE: i32 = 100_000;
 
@@ -163,22 +160,6 @@ impl Grpc {
         Payload::new(call.answer_kind, with_service_info(&request.request_id, &info))
     }
 
-    /// Subscribes a client to a service, or ends its subscription. Both are answered with the instances of the service.
-    pub(super) fn subscribe(&self, call: &Call<'_>) -> Result<Payload, Refusal> {
-        let Call { request, client, .. } = call;
-        check_format(&request.service().name)?;
-        let (topic, streams) = (call.topic(), self.app.push.streams());
-        if !request.subscribe {
-            streams.unsubscribe(&client.outbox, &topic);
-        } else if topic.service.namespace.len() + topic.service.name.len() + topic.clusters.len() > MAX_TOPIC_BYTES {
-            return Err(Error::Input(format!("the names may have {MAX_TOPIC_BYTES} bytes together")).into());
-        } else if !streams.subscribe(&client.outbox, topic.clone(), self.app.clock.now_ms()) {
-            return Err(Error::Limit("too many subscriptions".into()).into());
-        }
-        let info = self.service_info(&call.admitted, &topic, false);
-        Ok(Payload::new(call.answer_kind, with_service_info(&request.request_id, &info)))
-    }
-
     /// Answers with one page of the names of all services in a group.
     pub(super) fn list_services(&self, call: &Call<'_>) -> Result<Payload, Refusal> {
         let Call { request, admitted, .. } = call;
@@ -193,24 +174,15 @@ impl Grpc {
         Ok(Payload::new(call.answer_kind, success(&request.request_id, fields)))
     }
 
-    /// Builds the message that tells a client which instances a service has now. Also notes that the client has to
-    /// acknowledge it.
-    pub(super) fn notification(&self, client: &Client, topic: &Arc<Topic>) -> Payload {
-        let number = client.next_request();
-        self.app.push.streams().sent(&client.outbox, topic, number, self.app.clock.now_ms());
-        let info = naming::service_info(&self.app, &topic.service, ListForm::Grpc, false, &topic.clusters);
-        Payload::new("NotifySubscriberRequest", notification(&number.to_string(), &info))
-    }
-
     /// Returns the instances of a service as JSON. A service that doesn't exist has none.
-    fn service_info(&self, admitted: &Admitted, topic: &Topic, healthy_only: bool) -> bytes::Bytes {
+    pub(super) fn service_info(&self, admitted: &Admitted, topic: &Topic, healthy_only: bool) -> bytes::Bytes {
         naming::instances(&self.app, admitted, &topic.service, ListForm::Grpc, healthy_only, &topic.clusters)
     }
 }
 
 impl Call<'_> {
     /// Returns the service and the clusters that the request is about.
-    fn topic(&self) -> Topic {
+    pub(super) fn topic(&self) -> Topic {
         Topic { service: self.request.service(), clusters: self.request.wanted_clusters().into() }
     }
 }

@@ -191,7 +191,11 @@ impl Stream for Outgoing {
         if let Poll::Ready(request) = self.requests.poll_recv(cx) {
             return Poll::Ready(request.map(Ok));
         }
-        let topic = ready!(self.client.outbox.poll_next(cx));
-        Poll::Ready(Some(Ok(self.grpc.notification(&self.client, &topic))))
+        loop {
+            let topic = ready!(self.client.outbox.poll_next(cx));
+            if let Some(list) = self.grpc.notification(&self.client, &topic) {
+                return Poll::Ready(Some(Ok(list)));
+            }
+        }
     }
 }
