@@ -212,6 +212,16 @@ impl Config {
         CheckSettings::read(&mut Sources::of(&self.settings))
     }
 
+    /// Returns the restrictions for people. They are not a field for the same reason as [`checks`](Self::checks).
+    pub(crate) fn guards(&self) -> Result<auth::GuardSettings> {
+        auth::GuardSettings::read(&mut Sources::of(&self.settings))
+    }
+
+    /// Whether any part of the node needs a login.
+    pub(crate) fn has_logins(&self) -> bool {
+        self.auth.enabled || self.guards().is_ok_and(|guards| guards.console || guards.admin)
+    }
+
     /// Returns the path of the folder `conf`, which contains the configuration files of this node.
     pub fn conf_dir(&self) -> PathBuf {
         self.home.join("conf")

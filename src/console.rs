@@ -269,7 +269,9 @@ fn warnings(view: &View) -> Markup {
         @if !down.is_empty() {
             p.note.bad #members-down { span { b { (words.members_down) } " " (down.join(", ")) } }
         }
-        @if !app.auth.is_enabled() {
+        @if app.auth.has_logins() && !app.auth.is_enabled() {
+            p.note #clients-open { span { (words.clients_open) " " code { "nacos.core.auth.enabled=true" } } }
+        } @else if !app.auth.is_enabled() {
             p.note #auth-off { span { b { (words.auth_off) } " " (words.auth_off_effect) " " code { "nacos.core.auth.enabled=true" } } }
         }
     }

@@ -199,7 +199,7 @@ fn passwd(user: &str, stdin: bool, home: Option<PathBuf>) -> ExitCode {
         return fail(MISCONFIGURED, "there is no password on standard input");
     }
     let given = given.trim_end_matches(['\r', '\n']);
-    match node::set_password(&config.data_dir, user, given) {
+    match node::check_user(&config, user).and_then(|()| node::set_password(&config.data_dir, user, given)) {
         Ok(password) => print(|out| {
             let shown = if given.is_empty() { format!("the password {password}") } else { "the new password".into() };
             writeln!(out, "When the node starts, the user {user} gets {shown}")

@@ -31,7 +31,7 @@ use cluster::SharedState;
 use figures::NodeMetrics;
 use grpc::GrpcServer;
 use lookup::MemberLookup;
-pub use new_password::set_password;
+pub use new_password::{check_user, set_password};
 use socket2::Socket;
 use tokio::net::TcpListener;
 use tokio::runtime::Runtime;
@@ -137,7 +137,7 @@ pub fn run(mut config: Config, flags: Flags) -> Result<()> {
         consensus: group.clone(),
         port,
         function_mode: config.function_mode.map(str::to_owned),
-        live: live(&config),
+        live: live(&config)?,
         push,
         auth,
         traffic,
@@ -317,7 +317,8 @@ fn announce(listener: &TcpListener, app: &App) {
         if app.cluster.is_some() { "cluster" } else { "stand alone" }
     );
     lookup::log_members(&app.members);
-    if app.auth.is_enabled() {
+    accounts::warn_if_unused(app);
+    if app.auth.has_logins() {
         return;
     }
     if !address.starts_with("127.") && !address.starts_with("[::1]") {
@@ -360,9 +361,11 @@ fn listeners(
     listeners
 }
 
-fn live(config: &Config) -> LiveSettings {
+fn live(config: &Config) -> Result<LiveSettings> {
     let http = &config.http;
-    LiveSettings::new(http.cors_allow_origins.clone(), http.max_body_bytes, http.max_peer_body_bytes)
+    let live = LiveSettings::new(http.cors_allow_origins.clone(), http.max_body_bytes, http.max_peer_body_bytes);
+    live.set_hosts(config.guards()?.hosts);
+    Ok(live)
 }
 
 fn limits(config: &Config) -> Limits {

@@ -64,6 +64,7 @@ use replay::Replay;
 
 pub use crate::model::restart::RestoreReport;
 pub use codec::check_size;
+pub(crate) use folder::KEY_FILE;
 pub use folder::replace_file;
 pub(crate) use log::of_later_level;
 pub use options::{COMPACT_FACTOR, COMPACT_MIN_BYTES, Durability, INTERVAL_MS, Options};

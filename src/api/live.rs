@@ -1,6 +1,6 @@
 //! Holds the settings of the HTTP API that can change without a restart: `nacre.cors.allow-origins`,
-//! `nacre.http.max-body-bytes` and `nacre.cluster.max-body-bytes`. Every request reads them, so reading has to be fast.
-//! It usually takes one atomic load.
+//! `nacre.http.allowed-hosts`, `nacre.http.max-body-bytes` and `nacre.cluster.max-body-bytes`. Every request reads
+//! them, so reading has to be fast. It usually takes one atomic load.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -9,13 +9,32 @@ use parking_lot::RwLock;
 
 /// The current values of the settings for CORS and for the size of request bodies. They can change without a restart.
 pub struct LiveSettings {
-    /// Whether the list `origins` has any entries. On most nodes it has none, and then a request doesn't have to take
-    /// the lock of the list.
-    has_origins: AtomicBool,
     /// The websites whose pages may call the API (CORS).
-    origins: RwLock<Arc<[String]>>,
+    origins: List,
+    /// The host names under which browsers may use the node.
+    hosts: List,
     max_body_bytes: AtomicUsize,
     max_peer_body_bytes: AtomicUsize,
+}
+
+/// A list of names that is empty on most nodes. A request doesn't have to take its lock then.
+#[derive(Default)]
+struct List {
+    has_names: AtomicBool,
+    names: RwLock<Arc<[String]>>,
+}
+
+impl List {
+    fn set(&self, names: Vec<String>) {
+        let any = !names.is_empty();
+        *self.names.write() = names.into();
+        self.has_names.store(any, Ordering::Release);
+    }
+
+    #[inline]
+    fn get(&self) -> Option<Arc<[String]>> {
+        self.has_names.load(Ordering::Acquire).then(|| self.names.read().clone())
+    }
 }
 
 impl LiveSettings {
@@ -23,8 +42,8 @@ impl LiveSettings {
     /// The other two values are the maximum sizes of request bodies from clients and from members of the cluster.
     pub fn new(origins: Vec<String>, max_body_bytes: usize, max_peer_body_bytes: usize) -> Self {
         Self {
-            has_origins: AtomicBool::new(!origins.is_empty()),
-            origins: RwLock::new(origins.into()),
+            origins: List { has_names: AtomicBool::new(!origins.is_empty()), names: RwLock::new(origins.into()) },
+            hosts: List::default(),
             max_body_bytes: AtomicUsize::new(max_body_bytes),
             max_peer_body_bytes: AtomicUsize::new(max_peer_body_bytes),
         }
@@ -33,16 +52,24 @@ impl LiveSettings {
     /// Replaces the list of websites that may call the API, and the maximum sizes of request bodies. The new values
     /// apply to all requests that arrive from now on.
     pub fn set(&self, origins: Vec<String>, max_body_bytes: usize, max_peer_body_bytes: usize) {
-        let any = !origins.is_empty();
-        *self.origins.write() = origins.into();
-        self.has_origins.store(any, Ordering::Release);
+        self.origins.set(origins);
         self.max_body_bytes.store(max_body_bytes, Ordering::Relaxed);
         self.max_peer_body_bytes.store(max_peer_body_bytes, Ordering::Relaxed);
     }
 
     /// Returns the origins of the websites whose pages may call the API.
     pub fn origins(&self) -> Origins {
-        Origins(self.has_origins.load(Ordering::Acquire).then(|| self.origins.read().clone()))
+        Origins(self.origins.get())
+    }
+
+    pub(crate) fn set_hosts(&self, hosts: Vec<String>) {
+        self.hosts.set(hosts);
+    }
+
+    /// Returns the patterns of the host names under which browsers may use the node, or `None` if all are allowed.
+    #[inline]
+    pub(crate) fn hosts(&self) -> Option<Arc<[String]>> {
+        self.hosts.get()
     }
 
     /// Returns the maximum size of a request body from a client, in bytes.

@@ -12,11 +12,13 @@ use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
 
 use super::keys::{key, live, secret, settings};
 use super::sources::Sources;
-use super::value::{boolean, text, whole};
+use super::value::{boolean, parts, text, whole};
 use crate::error::{Error, Result};
 
 /// Name of the property that contains the key for signing login tokens.
 pub const TOKEN_KEY: &str = "nacos.core.auth.default.token.secret.key";
+const CONSOLE_KEY: &str = "nacos.core.auth.console.enabled";
+const ADMIN_KEY: &str = "nacos.core.auth.admin.enabled";
 const TYPE_KEY: &str = "nacos.core.auth.system.type";
 const HEADER_KEY: &str = "nacos.core.auth.server.identity.key";
 const IDENTITY_KEY: &str = "nacos.core.auth.server.identity.value";
@@ -70,6 +72,18 @@ settings! {
     }
 }
 
+settings! {
+    /// Restrictions that keep people out, while applications need no login.
+    pub(crate) struct GuardSettings {
+        /// Whether the web console needs a login.
+        pub(crate) console: bool = live(CONSOLE_KEY, "false"), boolean;
+        /// Whether the API needs a login, except for what applications use.
+        pub(crate) admin: bool = live(ADMIN_KEY, "false"), boolean;
+        /// The host names under which browsers may use the node, in lower case. An empty list allows all names.
+        pub(crate) hosts: Vec<String> = live("nacre.http.allowed-hosts", ""), host_names;
+    }
+}
+
 /// How clients and other nodes of the cluster prove who they are.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AuthSettings {
@@ -92,10 +106,17 @@ pub struct AuthSettings {
 impl AuthSettings {
     pub(super) fn read(sources: &mut Sources) -> Result<Self> {
         let auth = AuthProperties::read(sources)?;
-        if auth.enabled && auth.system_type != "nacos" {
+        let GuardSettings { console, admin, .. } = GuardSettings::read(sources)?;
+        if console != admin && !auth.enabled {
+            let (open, key) =
+                if console { ("the API for administration", ADMIN_KEY) } else { ("the console", CONSOLE_KEY) };
+            sources.warnings.push(format!("{open} still needs no login; set {key}=true as well"));
+        }
+        let has_logins = auth.enabled || console || admin;
+        if has_logins && auth.system_type != "nacos" {
             return Err(sources.refuse(TYPE_KEY, "nacos, because there is no other type"));
         }
-        let token_key = if auth.enabled && !auth.token_key.is_empty() {
+        let token_key = if has_logins && !auth.token_key.is_empty() {
             Some(token_key(&auth.token_key).map_err(|allowed| sources.refuse(TOKEN_KEY, &allowed))?)
         } else {
             None
@@ -110,7 +131,7 @@ impl AuthSettings {
             sources.warnings.push(text);
         }
         let identity = match check_identity(&auth) {
-            Err(fault) if auth.enabled => {
+            Err(fault) if has_logins => {
                 return Err(Error::Setup(format!("{HEADER_KEY} and {IDENTITY_KEY}: {fault}")));
             }
             identity => identity.ok().flatten(),
@@ -150,6 +171,14 @@ fn token_key(text: &str) -> Result<Secret<Vec<u8>>, String> {
     let key = GeneralPurpose::new(&STANDARD, config).decode(text).ok().filter(|key| key.len() >= MIN_KEY_BYTES);
     let allowed = || format!("Base64 of at least {MIN_KEY_BYTES} bytes, for example from `openssl rand -base64 32`");
     key.map(Secret).ok_or_else(allowed)
+}
+
+fn host_names(text: &str) -> Result<Vec<String>, String> {
+    let is_legal = |byte: u8| byte.is_ascii_alphanumeric() || b"-._*".contains(&byte);
+    if !parts(text).all(|name| name.bytes().all(is_legal)) {
+        return Err("host names without scheme and port, such as nacre.example,*.ops.example".to_owned());
+    }
+    Ok(parts(text).map(|name| name.trim_end_matches('.').to_ascii_lowercase()).collect())
 }
 
 fn header_name(text: &str) -> Result<String, String> {

@@ -4,7 +4,7 @@
 //! and the rule for allowed values. `conf/application.properties` describes the same properties for users. A test
 //! checks that both name the same properties and defaults.
 
-use super::auth::AuthProperties;
+use super::auth::{AuthProperties, GuardSettings};
 use super::cluster::{AddressServer, ClusterSettings, MemberProperties};
 use super::log::LogProperties;
 use super::metrics::MetricsSettings;
@@ -62,6 +62,7 @@ pub fn keys() -> impl Iterator<Item = &'static Key> {
         MetricsSettings::KEYS,
         CheckSettings::KEYS,
         AuthProperties::KEYS,
+        GuardSettings::KEYS,
         LogProperties::KEYS,
         ClusterSettings::KEYS,
         StoreSettings::KEYS,

@@ -38,6 +38,7 @@ words! {
     not_ready: "Clients are not served yet:" / "尚未向客户端提供服务：";
     members_down: "Servers that don't answer:" / "无响应的节点：";
     auth_off: "Authentication is off." / "未开启鉴权。";
+    clients_open: "Applications can read and change instances without a login. To require one:" / "应用无需登录即可读取和修改实例。如需登录：";
     auth_off_effect: "Anyone who can reach this port can change the registry. To turn it on:" / "任何能访问此端口的人都可以修改注册信息。开启方法：";
 
     // Units

@@ -10,15 +10,19 @@
 //! This node never permits the header `Nacre-Console`. So a request with this header always comes from nacre's own web
 //! console.
 
+use std::net::IpAddr;
+
 use hyper::header::{
     ACCESS_CONTROL_ALLOW_CREDENTIALS, ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS,
     ACCESS_CONTROL_ALLOW_ORIGIN, ACCESS_CONTROL_MAX_AGE, ACCESS_CONTROL_REQUEST_HEADERS, ACCESS_CONTROL_REQUEST_METHOD,
-    AUTHORIZATION, HOST, HeaderMap, HeaderName, HeaderValue, ORIGIN, USER_AGENT, VARY,
+    AUTHORIZATION, HOST, HeaderMap, HeaderName, HeaderValue, ORIGIN, REFERER, USER_AGENT, VARY,
 };
+use hyper::http::uri::Authority;
 use hyper::{Method, Response};
 
 use super::reply::Reply;
 use crate::api::live::LiveSettings;
+use crate::auth::access::matches;
 
 /// This entry in the setting `nacre.cors.allow-origins` stands for all origins.
 const ANY: &str = "*";
@@ -53,10 +57,7 @@ pub(super) fn is_foreign(live: &LiveSettings, method: &Method, headers: &HeaderM
         Some(origin) => !is_this_host(origin, headers) && allowed(&live.origins(), headers).is_none(),
         // Browsers send no `Origin` header when they open a link or load an image. Any website can contain links and
         // images that point to this node. So every `GET` request of a browser may come from another website.
-        None => {
-            matches!(*method, Method::GET | Method::HEAD)
-                && headers.get(USER_AGENT).is_some_and(|agent| agent.as_bytes().starts_with(BROWSER))
-        }
+        None => matches!(*method, Method::GET | Method::HEAD) && names_browser(headers),
     };
     may_be_foreign && !needed_preflight(headers)
 }
@@ -66,9 +67,30 @@ pub(super) fn is_foreign(live: &LiveSettings, method: &Method, headers: &HeaderM
 fn is_this_host(origin: &HeaderValue, headers: &HeaderMap) -> bool {
     let origin = origin.to_str().ok().and_then(|origin| origin.split_once("://"));
     let Some((_, page_host)) = origin else { return false };
+    hosts(headers).any(|host| host.eq_ignore_ascii_case(page_host.as_bytes()))
+}
+
+/// Returns the hosts, with their ports, under which the client and the proxies have reached this node.
+fn hosts(headers: &HeaderMap) -> impl Iterator<Item = &[u8]> {
     let named = headers.get_all(HOST).iter().chain(headers.get_all(FORWARDED_HOST));
-    let mut hosts = named.filter_map(|hosts| hosts.to_str().ok()).flat_map(|hosts| hosts.split(','));
-    hosts.any(|host| host.trim().eq_ignore_ascii_case(page_host))
+    named.flat_map(|hosts| hosts.as_bytes().split(|byte| *byte == b',')).map(<[u8]>::trim_ascii)
+}
+
+fn names_browser(headers: &HeaderMap) -> bool {
+    headers.get(USER_AGENT).is_some_and(|agent| agent.as_bytes().starts_with(BROWSER))
+}
+
+/// Whether a browser uses this node under a name that matches none of the patterns `allowed`. The owner of a website can
+/// let its name lead to this node (DNS rebinding), and its pages then count as this node's own. Nobody can do that with an
+/// IP address or with `localhost`.
+pub(super) fn is_under_foreign_name(allowed: &[String], headers: &HeaderMap) -> bool {
+    let is_allowed = |host: Authority| {
+        let name = host.host().trim_end_matches('.').to_ascii_lowercase();
+        let is_address = name.trim_matches(['[', ']']).parse::<IpAddr>().is_ok();
+        is_address || name == "localhost" || allowed.iter().any(|pattern| matches(pattern, &name))
+    };
+    let is_browser = names_browser(headers) || [ORIGIN, REFERER, CONSOLE].iter().any(|name| headers.contains_key(name));
+    is_browser && !hosts(headers).all(|host| Authority::try_from(host).is_ok_and(is_allowed))
 }
 
 /// Whether a request has a header that only a script can set. Before a script of another website may send such a

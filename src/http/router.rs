@@ -145,6 +145,9 @@ impl Router {
     /// request isn't refused.
     fn admit_without_body(&self, route: &Route, head: &Parts, ip: IpAddr) -> Option<Reply> {
         let (app, sent) = (&self.app, head.uri.path());
+        if app.live.hosts().is_some_and(|allowed| cors::is_under_foreign_name(&allowed, &head.headers)) {
+            return Some(Reply::forbidden("browsers may only use the host names in nacre.http.allowed-hosts", sent));
+        }
         if route.access.changes(&head.method) && cors::is_foreign(&app.live, &head.method, &head.headers) {
             return Some(Reply::foreign_page(sent));
         }

@@ -12,16 +12,13 @@ use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 
 use super::new_password;
 use crate::api::App;
-use crate::auth::{Auth, Options, password};
+use crate::auth::{Area, Auth, Options, password};
 use crate::config::{Config, Secret};
 use crate::error::{Error, Result};
 use crate::model::account::{ADMIN_ROLE, ADMIN_USER, AccountChange};
 use crate::model::command::Command;
-use crate::store::replace_file;
+use crate::store::{KEY_FILE, replace_file};
 
-/// Name of the file in the data folder that contains the generated key for signing login tokens. It is only used when
-/// no key is configured.
-const KEY_FILE: &str = "token.key";
 const KEY_BYTES: usize = 32;
 /// A password with fewer characters than this causes a warning.
 const GOOD_PASSWORD_CHARS: usize = 12;
@@ -36,7 +33,25 @@ const KNOWN_PASSWORD: &str = "nacos";
 /// # Errors
 /// [`Error::Setup`] when the key for signing login tokens can't be read or stored.
 pub(super) fn auth(config: &Config) -> Result<Auth> {
-    Auth::new(options(config)?)
+    Auth::with_areas(options(config)?, &areas(config)?)
+}
+
+/// Returns the areas that need logins even if clients don't.
+pub(super) fn areas(config: &Config) -> Result<Vec<Area>> {
+    let guards = config.guards()?;
+    Ok([guards.console.then_some(Area::Console), guards.admin.then_some(Area::Admin)].into_iter().flatten().collect())
+}
+
+/// Warns if somebody has created users but no login is required, which usually means that a flag was forgotten.
+pub(super) fn warn_if_unused(app: &App) {
+    let users = app.registry.settings().users().len();
+    if users > 0 && !app.auth.has_logins() {
+        tracing::warn!(
+            users,
+            "this node has users, but logins are off, so everybody may change the registry; start it with --auth or set \
+             nacos.core.auth.enabled=true"
+        );
+    }
 }
 
 /// Returns the authentication settings, including the key for signing login tokens.
@@ -45,7 +60,7 @@ pub(super) fn auth(config: &Config) -> Result<Auth> {
 /// [`Error::Setup`] when the key for signing login tokens can't be read or stored.
 pub(super) fn options(config: &Config) -> Result<Options> {
     let settings = &config.auth;
-    let token_key = match (&settings.token_key, settings.enabled) {
+    let token_key = match (&settings.token_key, config.has_logins()) {
         // Without authentication, tokens have no meaning. Sign them with a random key, so that they don't become valid
         // when authentication is turned on.
         (_, false) => password::random::<KEY_BYTES>()?.to_vec(),
@@ -104,7 +119,7 @@ fn read_key(file: File, path: &Path) -> Result<Vec<u8>, String> {
 /// # Errors
 /// [`Error::Setup`] when the administrator can't be stored or the generated password can't be shown.
 pub(super) async fn ensure_admin(config: &Config, app: &App) -> Result<()> {
-    if !config.auth.enabled {
+    if !config.has_logins() {
         return Ok(());
     }
     let given = config.auth.admin_password.as_ref().map(|Secret(text)| text.as_str());
@@ -127,7 +142,7 @@ pub(super) async fn ensure_admin(config: &Config, app: &App) -> Result<()> {
 /// Creates the first administrator of a cluster. All members share the same users, so only the Raft leader creates the
 /// administrator. The other members wait until the administrator exists.
 pub(super) async fn ensure_admin_of_group(config: Config, app: Arc<App>) {
-    let Some(group) = app.consensus.as_ref().filter(|_| config.auth.enabled) else { return };
+    let Some(group) = app.consensus.as_ref().filter(|_| config.has_logins()) else { return };
     loop {
         let leads = group.state().is_some_and(|state| state.is_leader);
         let has_admin = app.registry.settings().roles().iter().any(|(role, _)| **role == *ADMIN_ROLE);

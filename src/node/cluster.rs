@@ -73,13 +73,13 @@ pub(super) fn start(
     if config.standalone {
         return Ok(None);
     }
-    if config.auth.enabled && config.auth.token_key.is_none() {
+    if config.has_logins() && config.auth.token_key.is_none() {
         let key = config::TOKEN_KEY;
         tracing::warn!(
             "each node has generated its own token key, so a login is valid on one node only; set {key} to share a key"
         );
     }
-    if config.auth.enabled && config.auth.identity.is_none() {
+    if config.has_logins() && config.auth.identity.is_none() {
         tracing::warn!(
             "members recognize each other by their addresses only; set the server identity to protect their calls"
         );

@@ -1,31 +1,43 @@
 //! Gives a new password to a user who can't log in any more, such as the only administrator. This is the command
 //! `nacre user passwd`.
 //!
-//! The command doesn't change the stored data. It writes the hash of the password to a file in the data folder. The
-//! node reads the file when it starts or receives SIGHUP, and changes the password in the same way as a request would.
+//! The command doesn't change the stored data. It writes the hash of the password to a new file in the data folder.
+//! The node reads them when it starts or receives SIGHUP, and changes the password in the same way as a request would.
 //! So the members of a cluster agree on the new password, and a running node is never in the way.
 
 use std::fs;
 use std::io::{self, Write};
 use std::os::unix::fs::{MetadataExt, fchown};
-use std::path::Path;
-use std::time::Duration;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, UNIX_EPOCH};
 
 use super::accounts;
 use crate::api::App;
 use crate::auth::password;
-use crate::config::Config;
+use crate::config::{Config, Durability};
 use crate::error::{Error, Result};
-use crate::model::account::{AccountChange, PasswordHash};
+use crate::model::account::{ADMIN_USER, AccountChange, PasswordHash};
 use crate::model::command::Command;
-use crate::store::replace_file;
+use crate::store::{replace_file, tools};
 
-/// Name of the file in the data folder that tells the node to change the password of a user. It contains a hash of the
-/// new password, a space, and the name of the user.
+/// The names of the files with new passwords begin with this text, which is followed by the time of the command. Each
+/// file contains a hash of the password, a space, and the name of the user.
 const FILE: &str = "new-password";
 /// A file that is older than this is ignored. While authentication is off, a new password could otherwise wait for
 /// months, and then replace a password that was set later.
 const VALID_FOR: Duration = Duration::from_hours(24);
+
+/// Fails unless the node with this configuration has the user. The first administrator always counts, because a start
+/// with logins creates this user. So does every user of a node that stores nothing.
+///
+/// # Errors
+/// [`Error::Input`] for an unknown user, and [`Error::Setup`] when the store can't be read.
+pub fn check_user(config: &Config, user: &str) -> Result<()> {
+    if user == ADMIN_USER || config.store.durability == Durability::Off || tools::has_user(&config.data_dir, user)? {
+        return Ok(());
+    }
+    Err(Error::Input(format!("there is no user {user} in {}", config.data_dir.display())))
+}
 
 /// Gives `user` a new password when the node with this data folder next starts or receives SIGHUP. An empty `password`
 /// stands for a random one. Returns the password.
@@ -35,8 +47,10 @@ const VALID_FOR: Duration = Duration::from_hours(24);
 pub fn set_password(data_dir: &Path, user: &str, password: &str) -> Result<String> {
     let password = if password.is_empty() { accounts::random_password()? } else { password.to_owned() };
     let PasswordHash(hash) = password::hash(&password)?;
+    let now_ns = UNIX_EPOCH.elapsed().unwrap_or_default().as_nanos();
+    let path = data_dir.join(format!("{FILE}-{now_ns:020}-{}", std::process::id()));
     let written = fs::metadata(data_dir).and_then(|owner| {
-        replace_file(&data_dir.join(FILE), |file| {
+        replace_file(&path, |file| {
             // This command may run as root, and the node as another user. So give the new file to the owner of the data
             // folder. Otherwise the node couldn't read the new password.
             if rustix::process::geteuid().is_root() {
@@ -45,31 +59,44 @@ pub fn set_password(data_dir: &Path, user: &str, password: &str) -> Result<Strin
             write!(file, "{hash} {user}")
         })
     });
-    written.map_err(|error| Error::Setup(format!("{} can't be written: {error}", data_dir.join(FILE).display())))?;
+    written.map_err(|error| Error::Setup(format!("{} can't be written: {error}", path.display())))?;
     Ok(password)
 }
 
-/// Changes the password of a user, if [`set_password`] has stored a new one in the data folder. While authentication is
-/// off, this has to wait. If the change fails because of the disk or the cluster, the file is kept for the next time.
+/// Sets the passwords that [`set_password`] has left in the data folder, the oldest first. While authentication is off,
+/// this has to wait. If a change fails because of the disk or the cluster, the rest is kept for the next time.
 pub(super) async fn apply(config: &Config, app: &App) {
-    let path = config.data_dir.join(FILE);
-    if !config.auth.enabled || !path.exists() {
+    if !config.has_logins() {
         return;
     }
-    match read(&path) {
-        Ok(Some(change)) => match app.run(Command::Account(change)).await {
-            Ok(_) => tracing::info!("the password that nacre user passwd has set is now valid"),
-            Err(error @ (Error::Input(_) | Error::Refused(_))) => {
-                tracing::error!(%error, "the password that nacre user passwd has set can't be used");
+    for path in waiting(&config.data_dir) {
+        match read(&path) {
+            Ok(Some(change)) => match app.run(Command::Account(change)).await {
+                Ok(_) => tracing::info!("the password that nacre user passwd has set is now valid"),
+                Err(error) if error.is_refusal() => {
+                    tracing::error!(%error, "the password that nacre user passwd has set can't be used");
+                }
+                Err(error) => return tracing::error!(%error, "the password of nacre user passwd can't be stored yet"),
+            },
+            Ok(None) => tracing::warn!("the password that nacre user passwd has set is too old and is ignored"),
+            Err(error) => {
+                tracing::error!(%error, path = %path.display(), "the new password can't be read");
+                continue;
             }
-            Err(error) => return tracing::error!(%error, "the password of nacre user passwd can't be stored yet"),
-        },
-        Ok(None) => tracing::warn!("the password that nacre user passwd has set is too old and is ignored"),
-        Err(error) => return tracing::error!(%error, path = %path.display(), "the new password can't be read"),
+        }
+        if let Err(error) = fs::remove_file(&path) {
+            tracing::error!(%error, path = %path.display(), "the file with the new password can't be removed");
+        }
     }
-    if let Err(error) = fs::remove_file(&path) {
-        tracing::error!(%error, path = %path.display(), "the file with the new password can't be removed");
-    }
+}
+
+/// Returns the files with new passwords, the oldest first. A file with an extension is still being written.
+fn waiting(data_dir: &Path) -> Vec<PathBuf> {
+    let entries = fs::read_dir(data_dir).into_iter().flatten().flatten();
+    let named = entries.filter(|entry| entry.file_name().to_string_lossy().starts_with(FILE));
+    let mut paths: Vec<PathBuf> = named.map(|entry| entry.path()).filter(|path| path.extension().is_none()).collect();
+    paths.sort();
+    paths
 }
 
 /// Reads the change of the password from the file. Returns `None` if the file is too old.

@@ -78,7 +78,9 @@ impl Reload {
         // values.
         accounts::ensure_admin(&new, &self.app).await?;
         telemetry::levels::set_filter(&new.log.filter)?;
-        self.app.auth.replace(auth)?;
+        self.app.auth.replace_with_areas(auth, &accounts::areas(&new)?)?;
+        accounts::warn_if_unused(&self.app);
+        self.app.live.set_hosts(new.guards()?.hosts);
         if let Some(cluster) = &self.app.cluster {
             cluster.peers().set_identity(accounts::identity(&new))?;
         }

@@ -26,6 +26,7 @@ pub use export::{Exported, export, export_rows};
 pub use import::{Imported, import};
 pub use inspect::{Inspection, inspect};
 pub use owner::Owner;
+pub(crate) use reading::has_user;
 pub use verify::{Verdict, verify};
 
 /// The data folder on which a command such as `nacre store verify` works, and a callback that reports the progress.

@@ -18,7 +18,7 @@ use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
-use super::folder::{Folder, free_name, replace_file, sync_dir};
+use super::folder::{Folder, KEY_FILE, free_name, replace_file, sync_dir};
 use super::format1::raft::{self, OldLedger};
 use super::format1::{self, SIDECAR};
 use super::ledger::Ledger;
@@ -35,8 +35,6 @@ const COPY: &str = "upgrade/copy";
 const READY: &str = "upgrade/ready";
 const OLD: &str = "upgrade/old";
 const KEPT: &str = "format-1";
-/// Both formats use this file as it is, so the kept folder gets a copy.
-const TOKEN_KEY: &str = "token.key";
 /// The progress is logged after this many rows.
 const ROWS_PER_LINE: u64 = 100_000;
 
@@ -168,8 +166,9 @@ fn swap(dir: &Path) -> io::Result<PathBuf> {
         for name in names.into_iter().chain(generations.into_iter().map(Folder::name)) {
             unless_missing(move_durably(&dir.join(&name), &old.join(&name)))?;
         }
-        let key = fs::read(dir.join(TOKEN_KEY));
-        unless_missing(key.and_then(|key| replace_file(&old.join(TOKEN_KEY), |file| file.write_all(&key))))?;
+        // Both formats use the same file for the key of the tokens, so the kept folder gets a copy.
+        let key = fs::read(dir.join(KEY_FILE));
+        unless_missing(key.and_then(|key| replace_file(&old.join(KEY_FILE), |file| file.write_all(&key))))?;
         kept = free_name(dir, KEPT);
         move_durably(&old, &kept)?;
     }

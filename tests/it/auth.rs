@@ -3,7 +3,9 @@
 
 mod holes;
 mod needs;
+mod outages;
 mod routes;
+mod transports;
 mod users;
 
 use serde_json::Value;

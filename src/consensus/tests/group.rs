@@ -179,3 +179,26 @@ async fn acknowledged_changes_survive_the_loss_of_any_node() {
     .await;
     stop_all(servers, &net).await;
 }
+
+/// The member that checks the deletion doesn't know of the registrations yet.
+#[tokio::test(flavor = "multi_thread")]
+async fn deleting_an_empty_service_never_removes_a_registration() {
+    let (net, dirs) = (Arc::new(Net::default()), Dirs::new());
+    let servers = three(&net, &dirs).await;
+    let delete = || servers[1].group.run(Command::DeleteEmptyService(service()));
+    let is_gone = || servers.iter().all(|server| server.registry.find_service(&service()).is_none());
+    servers.iter().for_each(|server| drop(server.registry.ensure_service(&service())));
+    delete().await.unwrap();
+    until("a service that was only in memory is gone", is_gone).await;
+
+    servers[1].group.run(Command::CreateService(service(), <_>::default())).await.unwrap();
+    servers[2].commit.run(Command::Register(key(2, true), Instance::default())).await.unwrap();
+    delete().await.unwrap();
+    servers[1].group.run(Command::CreateService(service(), <_>::default())).await.unwrap();
+    let (registered, _) = tokio::join!(servers[1].group.run(register(1)), delete());
+    registered.unwrap();
+    until("the persistent instance", || servers.iter().all(|server| server.ports() == [1])).await;
+    assert!(servers[2].registry.find(&key(2, true)).is_some());
+    assert_eq!(crate::error::Refusal::of(&delete().await.unwrap_err()), Some(crate::error::Refusal::ServiceInUse));
+    stop_all(servers, &net).await;
+}

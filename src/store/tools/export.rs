@@ -17,7 +17,7 @@ use super::line::Line;
 use super::reading::{self, PROGRESS_EVERY, Rows, check_sound};
 use crate::error::{Error, Result};
 use crate::model::Row;
-use crate::store::replace_file;
+use crate::store::{KEY_FILE, replace_file};
 
 /// Version of the export format.
 pub(super) const FORMAT: u32 = 1;
@@ -33,6 +33,9 @@ struct Header<'a> {
     last_alive_ms: Option<u64>,
     rows: u64,
     kinds: &'a Counts,
+    /// The content of the file with the generated key for tokens.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    token_key: Option<&'a str>,
 }
 
 /// The fields that an import reads from the first line of an export. The other fields in that line are only for people.
@@ -43,6 +46,7 @@ pub(super) struct HeaderRead {
     pub(super) format: u32,
     pub(super) last_alive_ms: Option<u64>,
     pub(super) rows: u64,
+    pub(super) token_key: Option<String>,
 }
 
 /// The last line of an export.
@@ -61,11 +65,13 @@ pub struct Exported {
     rows: u64,
     to: PathBuf,
     left_out: Option<String>,
+    /// Why the key of the tokens is not in the export, although there is one.
+    missing_key: Option<Error>,
 }
 
 /// Exports all rows to the file `to`, or to standard output if `to` is `None`. The file appears only when it is
-/// complete and synced. Only the current user can read it, because it contains password hashes. Nothing in the data
-/// folder is changed, and a node may be running on it.
+/// complete and synced. Only the current user can read it, because it contains password hashes and the key of the
+/// tokens. Nothing in the data folder is changed, and a node may be running on it.
 ///
 /// # Errors
 /// - [`Error::Setup`] when there is no store or another version of nacre wrote it.
@@ -76,9 +82,12 @@ pub fn export(job: &Job<'_>, to: Option<&Path>, despite_damage: bool) -> Result<
     if !despite_damage {
         check_sound(&reading.found.damage)?;
     }
+    // A user who may read the rows but not the key still gets a backup.
+    let key = token_key(&job.dir);
     let export = Export {
         rows: &reading.rows,
         last_alive_ms: reading.found.checkpoint.map(|checkpoint| checkpoint.alive_ms),
+        token_key: key.clone().unwrap_or_default(),
         job,
     };
     let rows = match to {
@@ -89,7 +98,17 @@ pub fn export(job: &Job<'_>, to: Option<&Path>, despite_damage: bool) -> Result<
     };
     let to = to.map_or_else(|| PathBuf::from("standard output"), Path::to_owned);
     let damage = reading.found.damage;
-    Ok(Exported { rows, to, left_out: (!damage.is_empty()).then(|| damage.join("; ")) })
+    Ok(Exported { rows, to, missing_key: key.err(), left_out: (!damage.is_empty()).then(|| damage.join("; ")) })
+}
+
+/// Returns the content of the file with the generated key for tokens, or `None` if `dir` has no such file.
+pub(super) fn token_key(dir: &Path) -> Result<Option<String>> {
+    let path = dir.join(KEY_FILE);
+    match fs::read_to_string(&path) {
+        Ok(text) => Ok(Some(text.trim().to_owned())),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(Error::Storage(format!("{} can't be read: {error}", path.display()))),
+    }
 }
 
 /// Writes `rows` to the file `path` as lines of JSON. People can read this file, and [`import()`](super::import()) can
@@ -100,13 +119,14 @@ pub fn export(job: &Job<'_>, to: Option<&Path>, despite_damage: bool) -> Result<
 pub fn export_rows(rows: Vec<Row>, path: &Path) -> Result<()> {
     let rows = Rows(rows.into_iter().map(|row| (row.key(), row)).collect());
     let job = Job { dir: PathBuf::new(), progress: &|_, _, _| {} };
-    Export { rows: &rows, last_alive_ms: None, job: &job }.write_file(path).map(drop)
+    Export { rows: &rows, last_alive_ms: None, token_key: None, job: &job }.write_file(path).map(drop)
 }
 
 /// The data of an export that is about to be written.
 struct Export<'a, 'j> {
     rows: &'a Rows,
     last_alive_ms: Option<u64>,
+    token_key: Option<String>,
     job: &'a Job<'j>,
 }
 
@@ -132,6 +152,7 @@ impl Export<'_, '_> {
             last_alive_ms: self.last_alive_ms,
             rows,
             kinds: &self.rows.counts(),
+            token_key: self.token_key.as_deref(),
         })?;
         for (done, row) in self.rows.0.values().enumerate() {
             let line = Line::of(row).ok_or_else(|| io::Error::other("a row can't be exported"))?;
@@ -167,6 +188,9 @@ impl<W: Write> ChecksumWriter<W> {
 impl fmt::Display for Exported {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "exported {} rows to {}", self.rows, self.to.display())?;
+        if let Some(error) = &self.missing_key {
+            writeln!(f, "the export lacks the key of the tokens, so a restore locks running clients out: {error}")?;
+        }
         self.left_out.iter().try_for_each(|damage| writeln!(f, "damaged rows are not in the export: {damage}"))
     }
 }

@@ -2,12 +2,12 @@
 
 use std::fmt;
 use std::fs::File;
-use std::io::{self, BufRead, BufReader, Read};
+use std::io::{self, BufRead, BufReader, Read, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::compact::open;
-use super::export::{FORMAT, HeaderRead, Trailer};
+use super::export::{FORMAT, HeaderRead, Trailer, token_key};
 use super::kind::Counts;
 use super::line::Line;
 use super::reading::{self, PROGRESS_EVERY, Rows, check_sound, wall_now_ms};
@@ -16,7 +16,7 @@ use crate::error::{Error, Result};
 use crate::model::settings::{Setting, SettingKey};
 use crate::model::weight::is_weight;
 use crate::model::{Row, RowKey};
-use crate::store::{check_size, format1};
+use crate::store::{KEY_FILE, check_size, format1, replace_file};
 
 /// Longest line in bytes that an import accepts. A row has at most 64 KiB, and its JSON can be up to six times as long.
 const MAX_LINE_BYTES: u64 = 1 << 20;
@@ -30,6 +30,8 @@ pub struct Imported {
     rows: u64,
     /// True when the rows came from the data folder of a Nacos server.
     from_nacos: bool,
+    /// True when the folder has another key for tokens than the export.
+    kept_own_key: bool,
 }
 
 /// Imports all rows from `from` into the data folder of `job`. `from` is either an export or the folder `data/naming`
@@ -57,16 +59,16 @@ pub fn import(job: &Job<'_>, from: Option<&Path>, merge: bool) -> Result<Importe
         Some((store, rows, report))
     };
     let mut incoming = IncomingRows { rows: Rows::default(), job };
-    let alive_ms = match from {
+    let header = match from {
         Some(path) if path.is_dir() => {
             nacos::read(path, &mut |row, place| incoming.take(row, place))?;
             None
         }
         Some(path) => {
             let unreadable = |error| Error::Input(format!("{} can't be read: {error}", path.display()));
-            read_export(&mut BufReader::new(File::open(path).map_err(unreadable)?), &mut incoming)?
+            Some(read_export(&mut BufReader::new(File::open(path).map_err(unreadable)?), &mut incoming)?)
         }
-        None => read_export(&mut io::stdin().lock(), &mut incoming)?,
+        None => Some(read_export(&mut io::stdin().lock(), &mut incoming)?),
     };
     let (mut store, mut rows, report) = opened.map_or_else(|| open(job), Ok)?;
     let is_empty = rows.0.is_empty();
@@ -79,6 +81,11 @@ pub fn import(job: &Job<'_>, from: Option<&Path>, merge: bool) -> Result<Importe
         let merged = Row::Setting(SettingKey::RaftPosition, Some(Arc::new(Setting::RaftPosition("merged".into()))));
         incoming.rows.0.insert(position, merged);
     }
+    let (alive_ms, key) = header.map_or((None, None), |header| (header.last_alive_ms, header.token_key));
+    let kept_own_key = match key {
+        Some(key) => !restore_key(&job.dir, &key, is_empty)?,
+        None => false,
+    };
     store.start_generation(&mut std::iter::empty())?;
     store.append(incoming.rows.0.values())?;
     rows.0.extend(incoming.rows.0);
@@ -89,7 +96,18 @@ pub fn import(job: &Job<'_>, from: Option<&Path>, merge: bool) -> Result<Importe
     store.close(all, last_alive_ms)?;
     let from_nacos = from.is_some_and(Path::is_dir);
     let from = from.map_or_else(|| PathBuf::from("standard input"), Path::to_owned);
-    Ok(Imported { from, kinds, rows: all, from_nacos })
+    Ok(Imported { from, kinds, rows: all, from_nacos, kept_own_key })
+}
+
+/// Stores the `key` of the tokens from an export, unless the folder has data and a key of its own, which its clients
+/// rely on. Returns whether the folder has `key` afterwards.
+fn restore_key(dir: &Path, key: &str, is_empty: bool) -> Result<bool> {
+    if !is_empty && let Some(own) = token_key(dir)? {
+        return Ok(own == key);
+    }
+    let path = dir.join(KEY_FILE);
+    let written = replace_file(&path, |file| writeln!(file, "{key}"));
+    written.map(|()| true).map_err(|error| Error::Storage(format!("{} can't be written: {error}", path.display())))
 }
 
 /// Fails unless a store with these `rows` and this `damage` can take an import.
@@ -138,8 +156,8 @@ fn check(row: &Row) -> Result<(), &'static str> {
     }
 }
 
-/// Reads the rows of an export into `incoming`. Returns when the exported node was last running, in Unix milliseconds.
-fn read_export(from: &mut dyn BufRead, incoming: &mut IncomingRows<'_, '_>) -> Result<Option<u64>> {
+/// Reads the rows of an export into `incoming`. Returns its first line.
+fn read_export(from: &mut dyn BufRead, incoming: &mut IncomingRows<'_, '_>) -> Result<HeaderRead> {
     let (mut line, mut number, mut crc) = (Vec::new(), 1_u64, crc32fast::Hasher::new());
     let wrong = |number: u64, what: &dyn fmt::Display| Error::Input(format!("line {number}: {what}"));
     read_line(from, &mut line).map_err(|error| wrong(1, &error))?;
@@ -176,7 +194,7 @@ fn read_export(from: &mut dyn BufRead, incoming: &mut IncomingRows<'_, '_>) -> R
     if !rest.is_empty() {
         return Err(wrong(number + 1, &"there is more text after the last line"));
     }
-    Ok(header.last_alive_ms)
+    Ok(header)
 }
 
 /// Returns the text of `error` without its position. serde_json counts lines from the beginning of the row and would
@@ -203,6 +221,9 @@ impl fmt::Display for Imported {
         let came: u64 = self.kinds.values().sum();
         writeln!(f, "imported {came} rows from {}; the store now has {} rows", self.from.display(), self.rows)?;
         self.kinds.iter().try_for_each(|(kind, rows)| writeln!(f, "  {rows} {}", kind.name()))?;
+        if self.kept_own_key {
+            writeln!(f, "the folder keeps its own key, so tokens of the exported node are not valid here")?;
+        }
         if self.from_nacos { f.write_str(nacos::NO_NAMESPACE_NAMES) } else { Ok(()) }
     }
 }

@@ -1,11 +1,13 @@
 //! Reads all rows of a store for the tools, without changing anything.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use super::Job;
 use super::kind::{Counts, count};
 use crate::error::{Error, Result};
+use crate::model::settings::SettingKey;
 use crate::model::{Row, RowKey};
 use crate::store::folder::Folder;
 use crate::store::lock::Lock;
@@ -106,6 +108,12 @@ pub(super) fn read(job: &Job<'_>) -> Result<StoreContent> {
             return Ok(StoreContent { rows, found, is_in_use });
         }
     }
+}
+
+/// Whether the store in `dir` has a user with this name.
+pub(crate) fn has_user(dir: &Path, name: &str) -> Result<bool> {
+    let content = read(&Job { dir: dir.to_owned(), progress: &|_, _, _| {} })?;
+    Ok(content.rows.0.contains_key(&RowKey::Setting(SettingKey::User(name.into()))))
 }
 
 /// Fails when the store has any `damage`.

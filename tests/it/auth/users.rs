@@ -121,9 +121,9 @@ fn tokens_from_before_authentication_was_turned_on_are_invalid() {
     site.token("nacos", "nacos");
 }
 
-/// Runs `nacre user passwd` for the data of a node, and restarts the node. The password is `given` or a random one.
+/// Runs `nacre user passwd` for the data of a node. The password is `given` or a random one.
 /// Returns what the command has printed.
-fn passwd(server: &mut Server, user: &str, given: Option<&str>) -> String {
+fn passwd(server: &Server, user: &str, given: Option<&str>) -> String {
     let mut command = Command::new(env!("CARGO_BIN_EXE_nacre"));
     command.args(["user", "passwd", user, "--home"]).arg(server.home()).args(given.map(|_| "--stdin"));
     let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("the binary starts");
@@ -133,8 +133,6 @@ fn passwd(server: &mut Server, user: &str, given: Option<&str>) -> String {
     let mut said = String::new();
     child.stdout.take().expect("a pipe").read_to_string(&mut said).expect("text");
     assert!(child.wait().expect("an end").success());
-    server.term();
-    server.restart();
     said
 }
 
@@ -142,19 +140,23 @@ fn passwd(server: &mut Server, user: &str, given: Option<&str>) -> String {
 fn a_lost_password_is_replaced_without_a_login() {
     let mut site = Site::start();
     site.user("u", "old", &[]);
-    let said = passwd(&mut site.server, "nacos", None);
+    let said = passwd(&site.server, "nacos", None);
     let random = said.trim_end().rsplit(' ').next().expect("a password").to_owned();
     assert_eq!(random.len(), 20, "{said}");
-    assert_eq!(site.login("nacos", "nacos").status, 403);
-    site.token("nacos", &random);
-    let said = passwd(&mut site.server, "u", Some("new"));
-    assert!(said.ends_with("gets the new password\n"), "{said}");
-    assert_eq!(site.login("u", "old").status, 403);
-    site.token("u", "new");
-    // An unknown user is not created, and doesn't keep the node from starting.
-    passwd(&mut site.server, "nobody", Some("secret"));
-    assert_eq!(site.login("nobody", "secret").status, 403);
-    assert!(!site.server.home().join("data/new-password").exists());
+    for password in ["first", "new"] {
+        let said = passwd(&site.server, "u", Some(password));
+        assert!(said.ends_with("gets the new password\n"), "{said}");
+    }
+    let mut unknown = Command::new(env!("CARGO_BIN_EXE_nacre"));
+    let unknown = unknown.args(["user", "passwd", "nobody", "--home"]).arg(site.server.home()).output().unwrap();
+    assert_eq!(unknown.status.code(), Some(1));
+    assert!(String::from_utf8_lossy(&unknown.stderr).contains("there is no user nobody"));
+    site.server.term();
+    site.server.restart();
+    let logins = [("nacos", "nacos"), ("nacos", &random), ("u", "old"), ("u", "first"), ("u", "new")];
+    assert_eq!(logins.map(|(user, password)| site.login(user, password).status), [403, 200, 403, 403, 200]);
+    let mut files = std::fs::read_dir(site.server.home().join("data")).unwrap();
+    assert!(!files.any(|file| file.unwrap().file_name().to_string_lossy().starts_with("new-password")));
 }
 
 #[test]

@@ -222,7 +222,8 @@ impl Client {
     /// Sends a request that has to be refused, and returns the error code.
     pub(crate) async fn fail(&mut self, kind: &str, content: Value) -> i64 {
         let (answered, answer) = self.request(kind, content).await;
-        assert_eq!((&*answered, &answer["success"]), ("ErrorResponse", &json!(false)), "{kind}: {answer}");
+        assert_eq!(answer["success"], false, "{kind}: {answer}");
+        assert_eq!(answered == "ErrorResponse", answer["errorCode"] != 403, "{kind}: {answered} {answer}");
         answer["errorCode"].as_i64().expect("a code")
     }
 

@@ -1,0 +1,115 @@
+//! Changes of logins must not lock out the applications that are running.
+
+use std::fs;
+use std::process::Command;
+use std::time::Duration;
+
+use super::{Site, json};
+use crate::server::Server;
+use crate::wait::wait_until;
+
+const PASSWORD: &str = "nacre.auth.admin.password=nacos\n";
+const CONSOLE: &str = "nacos.core.auth.console.enabled=true\n";
+const ADMIN: &str = "nacos.core.auth.admin.enabled=true\n";
+const REGISTER: &str = "/v1/ns/instance?serviceName=s&ip=127.0.0.1&port=1";
+const SWITCH: &str = "/v1/ns/operator/switches?entry=pushEnabled&value=true";
+
+impl Site {
+    fn without_login(properties: &str) -> Self {
+        Self { server: Server::configured(&[], properties), admin: String::new() }
+    }
+
+    /// Reloads the node with these properties, and waits until it refuses this request of an anonymous caller.
+    fn close(&self, properties: &[&str], method: &str, target: &str) {
+        self.server.configure(&properties.concat());
+        self.server.signal("HUP");
+        wait_until(Duration::from_secs(30), "the reload", || {
+            let answer = self.send(method, target, &[]);
+            if answer.status == 403 { Ok(()) } else { Err(answer.text()) }
+        });
+    }
+}
+
+/// These are the steps of the operating guide.
+#[test]
+fn logins_are_switched_on_under_a_running_client() {
+    let mut site = Site::without_login("");
+    let stand_in = |site: &Site| {
+        let login = json(&site.login("shop", "secret"));
+        assert_eq!((login["tokenTtl"].as_u64(), login["globalAdmin"].as_bool()), (Some(10), Some(false)));
+        let token = login["accessToken"].as_str().unwrap().to_owned();
+        assert_eq!(site.by(&token, "POST", REGISTER).status, 200);
+        assert_eq!(site.by(&token, "POST", "/v1/auth/users?username=shop&password=mine").status, 403);
+        token
+    };
+    stand_in(&site);
+
+    site.close(&[PASSWORD, CONSOLE, ADMIN], "PUT", SWITCH);
+    site.admin = site.token("nacos", "nacos");
+    let early = stand_in(&site);
+    let token = site.user("shop", "secret", &[(":*:*", "rw")]);
+    assert_eq!(site.by(&early, "POST", REGISTER).status, 200);
+    assert_eq!(site.by(&early, "PUT", "/v1/auth/users?username=shop&newPassword=mine").status, 403);
+
+    site.close(&[PASSWORD, "nacos.core.auth.enabled=true"], "POST", REGISTER);
+    assert_eq!([&token, &early].map(|token| site.by(token, "POST", REGISTER).status), [200, 403]);
+    assert_eq!(site.login("other", "secret").status, 403);
+
+    assert!(!site.server.whole_log().contains("this node has users"));
+    site.server.configure("");
+    site.server.term();
+    site.server.restart();
+    assert_eq!(json(&site.login("shop", "secret"))["tokenTtl"], 10);
+    site.server.term();
+    assert!(site.server.whole_log().contains("this node has users, but logins are off"));
+}
+
+#[test]
+fn the_console_and_the_administration_need_logins_on_their_own() {
+    for (console, admin) in [(CONSOLE, ""), ("", ADMIN), (CONSOLE, ADMIN)] {
+        let site = Site::start_with(&[PASSWORD, console, admin].concat(), &[]);
+        assert_eq!(site.send("POST", REGISTER, &[]).status, 200);
+        assert_eq!(site.send("GET", "/services", &[]).text().contains("current-password"), console == CONSOLE);
+        assert_eq!(site.send("POST", REGISTER, &[("Nacre-Console", "1")]).status == 403, console == CONSOLE);
+        assert_eq!(site.send("PUT", SWITCH, &[]).status == 403, admin == ADMIN);
+        assert_eq!(site.send("GET", "/v1/auth/users?pageNo=1&pageSize=9", &[]).status, 403);
+        assert_eq!(site.by(&site.admin, "PUT", SWITCH).status, 200);
+    }
+}
+
+#[test]
+fn tokens_outlast_a_restore_and_a_merge() {
+    let [mut first, mut second] = [(); 2].map(|()| Site::start_with(PASSWORD, &["--auth"]));
+    let backup = first.server.home().join("backup");
+    let store = |site: &Site, words: &[&str]| {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_nacre"));
+        let done = command.arg("store").args(words).arg(site.server.home().join("data")).arg(&backup).output().unwrap();
+        assert!(done.status.success(), "{done:?}");
+        String::from_utf8(done.stdout).unwrap()
+    };
+    store(&first, &["export"]);
+    first.server.term();
+    fs::remove_dir_all(first.server.home().join("data")).unwrap();
+    store(&first, &["import"]);
+    first.server.restart();
+    assert_eq!(first.by(&first.admin, "POST", REGISTER).status, 200);
+
+    let token = second.user("shop", "secret", &[(":*:*", "w")]);
+    second.server.term();
+    assert!(store(&second, &["import", "--merge"]).contains("keeps its own key"));
+    second.server.restart();
+    assert_eq!(second.by(&token, "POST", REGISTER).status, 200);
+}
+
+#[test]
+fn browsers_only_use_the_allowed_host_names() {
+    let site = Site::without_login("nacre.http.allowed-hosts=Nacre.example, *.ops.example");
+    let status = |host, agent| site.send("GET", "/services", &[("Host", host), ("User-Agent", agent)]).status;
+    for host in ["nacre.example", "NACRE.example.:80", "a.ops.example:1", "localhost:1", "127.0.0.2:1", "[::1]:1"] {
+        assert_eq!(status(host, "Mozilla/5.0"), 200, "{host}");
+    }
+    for host in ["other.example", "nacre.example.other.example", "ops.example", "127.0.0.1.other.example"] {
+        assert_eq!([status(host, "Mozilla/5.0"), status(host, "Nacos-Go-Client:v1")], [403, 200], "{host}");
+        assert_eq!(site.send("POST", REGISTER, &[("Host", host), ("Origin", &format!("http://{host}"))]).status, 403);
+    }
+}
