@@ -109,6 +109,9 @@ pub(super) fn read(dir: &Path, scratch: &Path, on_row: &mut OnRow<'_>) -> Result
         return Err(unreadable(dir, "it is damaged, and no row can be read"));
     }
     let mut damage = Vec::new();
+    if !matches!(Folder::at(dir).current(), Current::Names(_)) {
+        damage.push("CURRENT is missing or unreadable".to_owned());
+    }
     match replay.base.map(|(rows, position)| rows + replay.position.saturating_sub(position)) {
         Some(written) if written == replay.rows && replay.damaged == 0 => {}
         Some(written) => damage.push(format!("{} of at least {written} stored rows can be read", replay.rows)),
@@ -123,9 +126,14 @@ pub(super) fn read(dir: &Path, scratch: &Path, on_row: &mut OnRow<'_>) -> Result
 }
 
 fn unreadable(dir: &Path, why: &str) -> Error {
+    // sled passes some errors of the system on as text only.
+    let advice = if why.contains("No space left") || why.contains("quota exceeded") {
+        "Free some space and try again"
+    } else {
+        "If they are damaged, start the release that wrote them once, which saves what it can"
+    };
     Error::Setup(format!(
-        "the data of format 1 in {} can't be converted: {why}. They are untouched. If they are damaged, start the release \
-         that wrote them once, which saves what it can",
+        "the data of format 1 in {} can't be converted: {why}. They are untouched. {advice}",
         dir.display()
     ))
 }

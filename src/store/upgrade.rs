@@ -50,11 +50,13 @@ pub(super) fn is_interrupted(dir: &Path) -> bool {
 /// is lost, and the call can be repeated.
 pub(crate) fn run(dir: &Path, progress: &dyn Fn(Progress)) -> Result<Vec<String>> {
     if !is_interrupted(dir) && !format1::is_in(dir) {
+        warn_if_gone_back(dir);
         return Ok(Vec::new());
     }
     let _lock = Lock::take(dir)?;
     let (started, mut damage) = (Instant::now(), Vec::new());
     if !is_interrupted(dir) && format1::is_in(dir) {
+        check_undisturbed(dir)?;
         tracing::info!("{} has format 1; converting it", dir.display());
         // After a failure, give the space back, because the old program may need it.
         damage = prepare(dir, progress).inspect_err(|_| drop(clear(dir)))?;
@@ -68,6 +70,33 @@ pub(crate) fn run(dir: &Path, progress: &dyn Fn(Progress)) -> Result<Vec<String>
         kept.display()
     );
     Ok(damage)
+}
+
+/// Fails if the old program has run after step 2. It has missed its files then, and may have begun an empty store.
+fn check_undisturbed(dir: &Path) -> Result<()> {
+    let old = dir.join(OLD);
+    if !dir.join(READY).exists() || old.exists() && !old.join(SIDECAR).exists() {
+        return Ok(());
+    }
+    let (kept, work) = (if old.exists() { old } else { dir.join(KEPT) }, dir.join(WORK));
+    Err(Error::Setup(format!(
+        "the old program was started in the middle of an upgrade and has not found all its files. Move everything in {} back \
+         to {}, in place of what has the same name. Then remove {} and start again",
+        kept.display(),
+        dir.display(),
+        work.display()
+    )))
+}
+
+/// The kept folder has no lock file until a node has run on it.
+fn warn_if_gone_back(dir: &Path) {
+    if dir.join(KEPT).join("lock").exists() {
+        tracing::warn!(
+            "a node has run on {} since the upgrade, and this node doesn't have the changes of that time. To go on with \
+             those, use that folder as the data folder; otherwise remove it",
+            dir.join(KEPT).display()
+        );
+    }
 }
 
 fn failed(dir: &Path, why: impl std::fmt::Display) -> Error {

@@ -40,6 +40,13 @@ pub(in crate::store) fn read(data: &Path, scratch: &Path) -> Result<Option<OldLe
     }
     let mut ledger = OldLedger::default();
     read_copy(&dir, None, scratch, |key, value| ledger.add(key, value).ok_or_else(|| "an entry is damaged".into()))?;
+    if ledger.id.is_none() {
+        tracing::error!(
+            "the Raft log in {} is empty or damaged; this node joins its group as a new node",
+            dir.display()
+        );
+        return Ok(None);
+    }
     match fs::read(dir.join("snapshot")) {
         Ok(bytes) => {
             ledger.snapshot = snapshot(&bytes);

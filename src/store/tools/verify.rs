@@ -7,6 +7,7 @@ use serde::Serialize;
 
 use super::{Job, reading};
 use crate::error::Result;
+use crate::store::format1;
 use crate::store::reader::LostBatches;
 
 /// The command `nacre store verify` lists at most this many damaged places in the stored data.
@@ -59,6 +60,11 @@ impl Verdict {
 /// [`Error::Setup`](crate::error::Error::Setup) when there is no store or another version of nacre wrote it.
 pub fn verify(job: &Job<'_>) -> Result<Verdict> {
     let reading = reading::read(job)?;
+    if format1::is_in(&job.dir) {
+        // The conversion also needs the Raft log. A running node may change it during one copy.
+        let read = || format1::raft::read(&job.dir, &tempfile::env::temp_dir());
+        read().or_else(|_| read())?;
+    }
     let found = reading.found;
     Ok(Verdict {
         dir: job.dir.clone(),

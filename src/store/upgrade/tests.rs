@@ -76,3 +76,16 @@ fn a_folder_in_use_is_not_converted() {
     assert!(run(dir.path(), &|_| {}).unwrap_err().message().contains("in use"));
     assert!(format1::is_in(dir.path()) && !dir.path().join(WORK).exists());
 }
+
+#[test]
+fn a_store_that_the_old_program_began_during_the_upgrade_is_not_taken_for_the_data() {
+    for moves in 2..8 {
+        let dir = old_member();
+        MOVES_LEFT.set(moves);
+        run(dir.path(), &|_| {}).unwrap_err();
+        MOVES_LEFT.set(usize::MAX);
+        fs::write(dir.path().join(SIDECAR), "").unwrap();
+        assert!(run(dir.path(), &|_| {}).unwrap_err().message().contains("in the middle of an upgrade"), "{moves}");
+        assert!(dir.path().join(READY).exists());
+    }
+}
