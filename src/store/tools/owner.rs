@@ -6,10 +6,17 @@ use std::os::fd::OwnedFd;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-use rustix::fs::{AtFlags, Dir, FileType, Gid, Mode, OFlags, Uid, chownat, fstat, open, openat};
+use rustix::fs::{Dir, FileType, Gid, Mode, OFlags, Uid, fstat, open, openat};
 use rustix::io::Errno;
 
 use crate::error::{Error, Result};
+
+/// Opens a file only to change its owner. Other systems than Linux have to open it for reading, which fails for a
+/// symbolic link.
+#[cfg(target_os = "linux")]
+const HANDLE: OFlags = OFlags::PATH;
+#[cfg(not(target_os = "linux"))]
+const HANDLE: OFlags = OFlags::NONBLOCK;
 
 /// The user and the group that own a data folder.
 pub struct Owner {
@@ -50,9 +57,11 @@ impl Owner {
                 continue;
             }
             // This also opens a symbolic link itself, and not the file that it leads to.
-            let file = match openat(folder, name, OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC, Mode::empty()) {
+            let file = match openat(folder, name, HANDLE | OFlags::NOFOLLOW | OFlags::CLOEXEC, Mode::empty()) {
                 // Somebody has just removed the file.
                 Err(Errno::NOENT) => continue,
+                #[cfg(not(target_os = "linux"))]
+                Err(Errno::LOOP) => continue,
                 file => file?,
             };
             if FileType::from_raw_mode(fstat(&file)?.st_mode) == FileType::Directory {
@@ -70,7 +79,10 @@ impl Owner {
         // A file with a second name may belong to another folder.
         let is_shared = found.st_nlink > 1 && FileType::from_raw_mode(found.st_mode) != FileType::Directory;
         if !is_own && !is_shared {
-            chownat(file, c"", Some(self.user), Some(self.group), AtFlags::EMPTY_PATH)?;
+            #[cfg(target_os = "linux")]
+            rustix::fs::chownat(file, c"", Some(self.user), Some(self.group), rustix::fs::AtFlags::EMPTY_PATH)?;
+            #[cfg(not(target_os = "linux"))]
+            rustix::fs::fchown(file, Some(self.user), Some(self.group))?;
         }
         Ok(())
     }
