@@ -50,7 +50,7 @@ pub(crate) enum Area {
 pub(crate) struct Login {
     pub(crate) user: Arc<str>,
     /// The stored hash at the time of the proof. Its salt also tells a later user of the same name apart. It is `None`
-    /// if a token of Nacos names a user that doesn't exist.
+    /// if the user doesn't exist.
     password_hash: Option<Arc<str>>,
 }
 
@@ -200,7 +200,13 @@ impl Auth {
     pub(crate) fn read_token(&self, settings: &Settings, token: &str) -> Result<(Claims, Login), TokenError> {
         let (claims, password) = self.policy().tokens.read_bound(token, now_s())?;
         let login = Login::of(settings, &claims.user);
-        let is_void = password.is_some() && password != login.password_hash.as_deref().map(digest);
+        let is_void = match (password, &login.password_hash) {
+            (None, _) => false,
+            (Some(named), Some(hash)) => named != digest(hash),
+            // The session of a deleted user ends, and an empty digest names nobody. For any other token of a deleted user,
+            // clients expect the refusal that the check of rights gives.
+            (Some(named), None) => claims.password.is_some() || named.is_empty(),
+        };
         if is_void { Err(TokenError::Expired) } else { Ok((claims, login)) }
     }
 }

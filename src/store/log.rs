@@ -163,7 +163,7 @@ fn refusal(folder: &Folder, why: ReadError) -> Error {
              untouched: export it with the version that wrote it and import it here, or move it away",
             folder.path().display()
         )),
-        ReadError::Version(level) => of_later_level(folder.path(), &format!("it has format level {level}")),
+        ReadError::Version(level) => of_later_level(folder.path(), &format!("its batches have version {level}")),
         ReadError::Io(path, error) => Error::Setup(format!("{} can't be read: {error}", path.display())),
     }
 }

@@ -56,7 +56,7 @@ fn callers(site: &Site) -> Vec<Caller> {
         caller("an agent", vec![("User-Agent", "Nacos-Server:v1.4.8".to_owned())], unknown),
         caller("a wrong identity", vec![("conformance-identity", "conformance-valuf".to_owned())], unknown),
         caller("the default identity", vec![("serverIdentity", "security".to_owned())], unknown),
-        caller("a token in the wrong header", vec![("accessToken", site.admin.clone())], unknown),
+        caller("a token in the wrong header", vec![("token", site.admin.clone())], unknown),
         caller("garbage", bearer("bad"), invalid),
         caller("another key", bearer(FORGED), invalid),
         caller("alg none", bearer(UNSIGNED), invalid),

@@ -9,9 +9,10 @@ use crate::server::Server;
 #[test]
 fn users_roles_and_permissions_survive_a_kill() {
     let mut site = Site::start_with(&super::PROPERTIES.replace("nacos.core.auth.default.token.secret.key", "#x"), &[]);
-    let token = site.user("u", "pw", &[("dev:*:*", "r"), ("*", "rw")]);
+    site.user("u", "pw", &[("dev:*:*", "r"), ("*", "rw")]);
     site.admin("DELETE", "/v1/auth/permissions?role=u&resource=*&action=rw");
     site.admin("PUT", "/v1/auth/users?username=u&newPassword=pw2");
+    let token = site.token("u", "pw2");
     let everything = |site: &Site| {
         ["users", "roles", "permissions"].map(|list| site.admin("GET", &format!("/v1/auth/{list}?pageNo=1&pageSize=9")))
     };
