@@ -4,20 +4,25 @@
 //!  http or grpc: decode -> admit (does the node serve? who? allowed?) -> use case -> http or grpc: encode
 //! ```
 //!
-//! A *use case* is one thing that a caller can ask for, such as a registration. Each is one function in `naming` or
-//! `accounts`, and it takes an [`Admitted`], which only `admit` can make. A use case that changes something returns a
-//! command, and `change` carries it out. A command that has no rules beyond those of the committer needs no function of
-//! its own. Conditions on the state, such as "only if the service is empty", are part of the command.
+//! A *use case* is one thing that a caller can ask for, such as a registration. Each is one function in `naming`,
+//! `subscriptions` or `accounts`. It takes an [`Admitted`], which only `admit` can make. A use case that changes
+//! something returns a command, and `change` carries it out. A command that has no rules beyond those of the committer
+//! needs no function of its own. Conditions on the state, such as "only if the service is empty", are part of the
+//! command.
+//!
+//! `answered` counts and logs every request after its answer.
 //!
 //! This module imports neither `http` nor `grpc`.
 
 pub(crate) mod accounts;
 pub(crate) mod admit;
+pub(crate) mod answered;
 pub mod app;
 pub mod live;
 pub(crate) mod naming;
 pub mod records;
 pub(crate) mod selection;
+pub(crate) mod subscriptions;
 pub mod traffic;
 
 pub use admit::Admitted;
@@ -29,16 +34,16 @@ use crate::model::command::{Command, Outcome};
 use crate::model::fact::Stamp;
 
 /// Carries out the command of a request. `stamp` is given if the request got its time earlier or on another node.
-pub(crate) async fn change(app: &App, _: &Admitted, command: Command, stamp: Option<Stamp>) -> Result<Outcome> {
-    app.run_stamped(command, stamp).await
+pub(crate) async fn change(app: &App, admitted: &Admitted, command: Command, stamp: Option<Stamp>) -> Result<Outcome> {
+    app.run_by(command, stamp, admitted.user()).await
 }
 
 /// Queues a command about ephemeral instances at once, and returns a future for its outcome. Commands take effect in
 /// the order of these calls.
 pub(crate) fn enqueue(
     app: &App,
-    _: &Admitted,
+    admitted: &Admitted,
     command: Command,
 ) -> Result<impl Future<Output = Result<Outcome>> + Send + use<>> {
-    app.commit.enqueue(command, app.commit.time().stamp())
+    app.commit.by(admitted.user()).enqueue(command, app.commit.time().stamp())
 }

@@ -22,6 +22,7 @@
 //! new store. It repeats this until it succeeds, with growing pauses.
 
 mod apply;
+mod author;
 mod batch;
 pub mod direct;
 mod footprint;
@@ -49,6 +50,7 @@ use crate::registry::{Change, Registry, RowCursor};
 /// Counters of reads and writes on disk.
 pub use crate::store::StoreStats;
 use crate::store::{self, Progress, RestoreReport, Store};
+pub(crate) use author::{Author, Observer};
 use batch::{Batch, Effects, Stored};
 use resolve::Visible;
 pub use status::Status;
@@ -129,6 +131,7 @@ struct Request {
     waiter: Option<Waiter>,
     /// For a command from the Raft log, its position in the log as JSON text. `None` for all other commands.
     agreed: Option<Arc<str>>,
+    author: Author,
 }
 
 /// A caller that waits for the outcome of a command.
@@ -154,6 +157,7 @@ pub struct Commit {
     status: Arc<Status>,
     interceptor: Arc<OnceLock<Interceptor>>,
     time: Arc<ClusterTime>,
+    author: Author,
 }
 
 impl Commit {
@@ -189,7 +193,7 @@ impl Commit {
     ) -> Result<impl Future<Output = Result<Outcome>> + Send + use<>> {
         let (reply, answer) = oneshot::channel();
         let waiter = Some(Waiter { reply, since: Instant::now() });
-        self.send(Request { command, stamp, waiter, agreed: None })?;
+        self.send(Request { command, stamp, waiter, agreed: None, author: self.author.clone() })?;
         Ok(async { answer.await.unwrap_or_else(|_| Err(stopping())) })
     }
 
@@ -207,7 +211,13 @@ impl Commit {
         if self.interceptor.get().is_some_and(|takes| takes(&command)) {
             return Ok(());
         }
-        self.send(Request { command, stamp: self.time.stamp(), waiter: None, agreed: None })
+        self.send(Request {
+            command,
+            stamp: self.time.stamp(),
+            waiter: None,
+            agreed: None,
+            author: self.author.clone(),
+        })
     }
 
     /// Carries out a command from the Raft log, which must succeed on every node. This method returns as soon as the
@@ -231,7 +241,8 @@ impl Commit {
     ) -> Result<impl Future<Output = Result<Outcome>> + Send + use<>> {
         let (reply, answer) = oneshot::channel();
         let waiter = Some(Waiter { reply, since: Instant::now() });
-        let mut request = Request { command, stamp: Stamp::default(), waiter, agreed: Some(position) };
+        let mut request =
+            Request { command, stamp: Stamp::default(), waiter, agreed: Some(position), author: self.author.clone() };
         loop {
             match self.queue.try_send(Message::Request(request)) {
                 Ok(()) => break,
@@ -314,6 +325,17 @@ pub fn start(
     listeners: Vec<Listener>,
     progress: &dyn Fn(Progress),
 ) -> Result<Started> {
+    start_observed(registry, clock, options, listeners.into_iter().map(author::ignoring_authors).collect(), progress)
+}
+
+/// Like [`start`], but the listeners also learn who has asked for each change.
+pub(crate) fn start_observed(
+    registry: Arc<Registry>,
+    clock: AwakeClock,
+    options: Options,
+    listeners: Vec<Observer>,
+    progress: &dyn Fn(Progress),
+) -> Result<Started> {
     let restore::Restored { store, report: restored, failure, time } =
         restore::restore(&registry, &options, clock.now_ms(), progress)?;
     let time = Arc::new(time);
@@ -338,7 +360,8 @@ pub fn start(
     }
     let thread = std::thread::Builder::new().name("commit".into()).spawn(move || committer.run());
     let thread = thread.map_err(|e| Error::Setup(format!("can't start the committer thread: {e}")))?;
-    Ok(Started { commit: Commit { queue, status, interceptor: Arc::default(), time }, thread, restored, stats })
+    let commit = Commit { queue, status, interceptor: Arc::default(), time, author: None };
+    Ok(Started { commit, thread, restored, stats })
 }
 
 /// Reports a failure when the thread that carries out all changes panics. Without this thread, nothing can be written
@@ -358,7 +381,7 @@ struct Committer {
     store: Store,
     clock: AwakeClock,
     options: Options,
-    listeners: Vec<Listener>,
+    listeners: Vec<Observer>,
     time: Arc<ClusterTime>,
     requests: Receiver<Message>,
     status: Arc<Status>,
@@ -478,7 +501,8 @@ impl Committer {
             (Err(_), OnFailure::Memory) => Stored::InMemory,
         };
         let now_ms = self.clock.now_ms();
-        let Effects { changes, answers, unstored } = batch.apply(&self.registry, now_ms, &stored, &self.status);
+        let Effects { changes, authors, answers, unstored } =
+            batch.apply(&self.registry, now_ms, &stored, &self.status);
         if let Err(error) = self.store.append_later(&unstored) {
             // This should never happen. The store only refuses rows that are too large, and the size of each row has
             // already been checked.
@@ -491,7 +515,7 @@ impl Committer {
             let _ = waiter.reply.send(outcome);
         }
         if !changes.is_empty() {
-            self.listeners.iter().for_each(|listener| listener(&changes));
+            self.listeners.iter().for_each(|listener| listener(&changes, &authors));
         }
     }
 

@@ -33,6 +33,7 @@
 
 mod alone;
 mod async_ledger;
+mod authors;
 mod entry;
 mod group;
 mod log;
@@ -67,6 +68,7 @@ use crate::store::Durability;
 use crate::store::ledger::{self, Ledger};
 pub use alone::go_on_alone;
 use async_ledger::AsyncLedger;
+use authors::Authors;
 use log::Log;
 pub use log::check_format;
 pub use message::GROUP;
@@ -213,6 +215,7 @@ struct Inner {
 struct Base {
     id: Id,
     apply: Arc<dyn Apply>,
+    authors: Authors,
     registry: Arc<Registry>,
     ledger: AsyncLedger,
     network: Network,
@@ -273,7 +276,8 @@ impl Consensus {
         let id = group::identity(&ledger).await?;
         let network = Network::new(transport, members.clone(), id, Duration::from_millis(options.heartbeat_ms));
         let config = Arc::new(raft_config(&options)?);
-        let base = Base { id, apply, registry, ledger, network, config, dir: options.dir.clone() };
+        let authors = Authors::default();
+        let base = Base { id, apply, authors, registry, ledger, network, config, dir: options.dir.clone() };
         let running = base.run(options.rows_may_be_missing).await?;
         let (writer, writings) = mpsc::channel(WAITING);
         let inner = Inner {

@@ -19,6 +19,7 @@
 //! their registrations. A repeated registration changes nothing. So subscribers don't notice that the connection was
 //! lost or that the node was restarted.
 
+mod answered;
 pub mod client;
 mod configuration;
 pub mod holders;
@@ -93,7 +94,7 @@ impl Grpc {
         self.holders.lock().open(client.number);
         self.clients.lock().insert(client.number, Arc::clone(&client));
         let _end = EndOnDrop { grpc: Arc::clone(&self), client: Arc::clone(&client) };
-        let service = service_fn(move |request| stream::answer(Arc::clone(&self), Arc::clone(&client), request));
+        let service = service_fn(move |request| answered::answer(Arc::clone(&self), Arc::clone(&client), request));
         let mut protocol = http2::Builder::new(TokioExecutor::new());
         protocol.initial_stream_window_size(WINDOW_BYTES).initial_connection_window_size(WINDOW_BYTES);
         protocol.max_concurrent_streams(MAX_REQUESTS);

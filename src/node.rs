@@ -43,11 +43,11 @@ use crate::api::SwitchLookup;
 use crate::api::live::LiveSettings;
 use crate::api::records::Console;
 use crate::api::records::events::Events;
-use crate::api::{Actuator, Collect};
+use crate::api::{Actuator, Collect, subscriptions};
 use crate::cluster::driver::{Driver, PendingChanges};
 use crate::cluster::members::Members;
 use crate::cluster::ownership;
-use crate::commit::{self, Listener, Started};
+use crate::commit::{self, Observer, Started};
 use crate::config::{self, Config, Flags};
 use crate::consensus::Consensus;
 pub use crate::consensus::{check_format, go_on_alone};
@@ -59,7 +59,7 @@ use crate::http::router::Router;
 use crate::model::clock::{AWAKE_START_MS, AwakeClock};
 use crate::net::conn::Conn;
 use crate::net::server::{Limits, Server};
-use crate::push::{Push, Sender};
+use crate::push::Push;
 use crate::registry::Registry;
 use crate::telemetry::performance::{self, Numbers};
 use crate::telemetry::process::ProcessMeter;
@@ -92,7 +92,7 @@ pub fn run(mut config: Config, flags: Flags) -> Result<()> {
     restore::check_format(&config)?;
     let display = restore::ProgressDisplay::start();
     let options = commit_options(&config, &members);
-    let started = commit::start(registry.clone(), clock.clone(), options, listeners, &|at| display.show(at))?;
+    let started = commit::start_observed(registry.clone(), clock.clone(), options, listeners, &|at| display.show(at))?;
     drop(display);
     let Started { commit, thread: committer, restored: report, stats: store_stats } = started;
     let restart = restore::finish(&config, &registry, &push, &report, started_ms);
@@ -105,7 +105,6 @@ pub fn run(mut config: Config, flags: Flags) -> Result<()> {
     let (cluster, driver) = cluster::start(&config, &shared, notes, &report, &runtime)?.unzip();
     let group = runtime.block_on(consensus::start(&config, &shared, &report, cluster.as_ref()))?;
     let SharedState { registry, members, commit, clock } = shared;
-    let sender = Sender::start(push.clone(), registry.clone(), commit.clone(), config.bind)?;
     let (server, grpc_server) = (Server::new(limits(&config)), Server::new(grpc::limits(&config)));
     let traffic = Arc::new(crate::console::routes::traffic());
     let metrics = Arc::new(NodeMetrics {
@@ -127,7 +126,7 @@ pub fn run(mut config: Config, flags: Flags) -> Result<()> {
     });
     runtime.spawn(figures::keep_history(metrics.clone()));
     let (switch_lookup, switches) = mpsc::channel(1);
-    let app = App {
+    let app = Arc::new(App {
         registry,
         commit: commit.clone(),
         clock,
@@ -144,7 +143,8 @@ pub fn run(mut config: Config, flags: Flags) -> Result<()> {
         actuator: actuator(&config, metrics),
         console,
         switch_lookup,
-    };
+    });
+    let sender = subscriptions::start_sender(&app, config.bind)?;
     let served = serve(&runtime, ServerSetup { config, flags, app, server, grpc_server, sockets, switches }, hangups);
     leave_cluster(&runtime, driver, group);
     health.stop();
@@ -222,7 +222,7 @@ fn leave_cluster(runtime: &Runtime, driver: Option<Driver>, group: Option<Consen
 struct ServerSetup {
     config: Config,
     flags: Flags,
-    app: App,
+    app: Arc<App>,
     server: Server,
     grpc_server: Server,
     sockets: Sockets,
@@ -256,7 +256,7 @@ fn serve(runtime: &Runtime, setup: ServerSetup, hangups: Signal) -> Result<()> {
             tokio::spawn(serve_metrics(listener, alone));
         }
         tokio::spawn(performance::run(numbers(app.registry.clone(), app.push.clone())));
-        let (app, max_connections) = (Arc::new(app), config.http.max_connections);
+        let max_connections = config.http.max_connections;
         let watching = tokio::spawn(systemd::watch(app.clone()));
         if let Some(group) = &app.consensus {
             tokio::spawn(consensus::serve_after(group.clone(), config.restore.peer_wait_ms));
@@ -348,15 +348,15 @@ fn listeners(
     push: &Push,
     events: &Arc<Events>,
     notes: &PendingChanges,
-) -> Vec<Listener> {
+) -> Vec<Observer> {
     let (inbox, push, events, notes) = (inbox.clone(), push.clone(), events.clone(), notes.clone());
-    let mut listeners: Vec<Listener> = vec![
-        Box::new(move |changes| inbox.note(changes)),
-        Box::new(move |changes| push.note(changes)),
-        Box::new(move |changes| events.record(changes, restore::wall_now_ms())),
+    let mut listeners: Vec<Observer> = vec![
+        Box::new(move |changes, _| inbox.note(changes)),
+        Box::new(move |changes, _| push.note(changes)),
+        Box::new(move |changes, authors| events.record_by(changes, authors, restore::wall_now_ms())),
     ];
     if !config.standalone {
-        listeners.push(Box::new(move |changes| notes.add_all(changes)));
+        listeners.push(Box::new(move |changes, _| notes.add_all(changes)));
     }
     listeners
 }

@@ -28,6 +28,7 @@
 //! the subscriptions are stored later.
 
 pub mod costs;
+mod deliveries;
 pub mod list;
 pub mod packet;
 pub mod pushable;
@@ -42,6 +43,7 @@ pub mod throttle;
 pub mod unacknowledged;
 pub mod unstored;
 
+use std::any::Any;
 use std::collections::HashSet;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
@@ -70,6 +72,11 @@ const LEAST_LIFE_MS: u64 = 10_000;
 const MAX_SHOWN: usize = 100;
 /// Maximum number of bytes of each datagram that the API shows at `push/state`.
 const MAX_SHOWN_BYTES: usize = 64 << 10;
+
+/// Says who has subscribed. This module only keeps it for the [`Gate`], because it knows nothing about logins.
+pub(crate) type Proof = Box<dyn Any + Send + Sync>;
+/// Decides whether a subscriber may get a datagram about a service now.
+pub(crate) type Gate = Box<dyn Fn(&ServiceKey, Option<&Proof>) -> bool + Send>;
 
 /// Returns after how many ms a silent client loses its subscription. The time begins again whenever the client asks for
 /// the list of instances or acknowledges a datagram.
@@ -150,12 +157,29 @@ impl Push {
     /// Call this method before reading the list for the answer. Then every change is either in that list or sent in a
     /// datagram.
     pub fn subscribe(&self, service: ServiceKey, request: &SubscribeRequest<'_>) -> bool {
+        self.subscribe_with(service, request, None)
+    }
+
+    /// Like [`subscribe`](Self::subscribe), and keeps `proof` with the subscription.
+    pub(crate) fn subscribe_with(
+        &self,
+        service: ServiceKey,
+        request: &SubscribeRequest<'_>,
+        proof: Option<Proof>,
+    ) -> bool {
         let Some(key) = self.subscriber(request) else { return false };
+        let mut state = self.state();
+        if let Some(known) = state.subscriptions.renewed(&service, &key, self.now_ms()) {
+            known.proof = proof;
+            return true;
+        }
         let source = request.peer.to_canonical();
         let (app, grouped_names) = (request.app.into(), request.grouped_names);
-        let new = NewSubscription { service, key, source, app, grouped_names };
-        let mut state = self.state();
+        let new = NewSubscription { service: service.clone(), key: key.clone(), source, app, grouped_names };
         let subscribed = state.subscribe(new, self.now_ms());
+        if let Some(added) = state.subscriptions.get_mut(&service, &key) {
+            added.proof = proof;
+        }
         self.update_count(&state);
         drop(state);
         if !subscribed && !self.0.warned.swap(true, Ordering::Relaxed) {
@@ -273,19 +297,24 @@ impl Push {
         found
     }
 
-    /// Returns all services that have subscriptions, each with the number of its subscriptions.
+    /// Returns all services that have subscriptions, each with the number of its subscribers over UDP and gRPC.
     pub fn counts(&self) -> Vec<(ServiceKey, usize)> {
-        self.state().subscriptions.counts()
+        let mut counts = self.0.streams.counts();
+        let of_udp = self.state().subscriptions.counts();
+        for (service, count) in of_udp {
+            *counts.entry(service).or_default() += count;
+        }
+        counts.into_iter().collect()
     }
 
-    /// Returns the numbers that the API and the metrics show about sent datagrams and subscriptions.
+    /// Returns the numbers that the API and the metrics show about pushes. Only `subscriptions` leaves out gRPC.
     pub fn counters(&self) -> Counters {
-        self.state().counters()
+        self.0.streams.deliveries.counters_with(self.state().counters())
     }
 
-    /// Returns how long subscribers took to acknowledge datagrams in the last complete period of 15 s.
+    /// Returns how long subscribers took to acknowledge pushes in the last complete period of 15 s.
     pub fn costs(&self) -> Costs {
-        self.state().costs()
+        self.0.streams.deliveries.costs_with(&self.state().periods)
     }
 
     /// Number of subscriptions. Expired subscriptions count until they are removed.
@@ -295,7 +324,7 @@ impl Push {
 
     /// Number of services that have at least one subscriber.
     pub fn services_subscribed(&self) -> usize {
-        self.state().subscriptions.service_count()
+        self.counts().len()
     }
 
     /// Returns the JSON texts of datagrams that subscribers still have to acknowledge. There are at most 100 texts. A

@@ -37,6 +37,12 @@ impl Admitted {
         self.login().map(|login| &login.user)
     }
 
+    /// Makes `user` the caller of a request that a member has admitted and forwarded. Only a member is believed.
+    pub(crate) fn on_behalf_of(self, app: &App, user: Option<&str>) -> Self {
+        let user = user.filter(|_| self.is_member());
+        user.map_or(self, |user| Self(Who::User(Arc::new(Login::of(app.registry.settings(), user)))))
+    }
+
     pub(crate) fn is_member(&self) -> bool {
         self.0 == Who::Member
     }

@@ -103,10 +103,20 @@ impl App {
     /// # Errors
     /// Returns the errors of [`Commit::run_stamped`] and [`Consensus::run`].
     pub async fn run_stamped(&self, command: Command, stamp: Option<Stamp>) -> Result<Outcome> {
+        self.run_by(command, stamp, None).await
+    }
+
+    /// Like [`run_stamped`](Self::run_stamped), but the log and the events name `user`.
+    pub(super) async fn run_by(
+        &self,
+        command: Command,
+        stamp: Option<Stamp>,
+        user: Option<&Arc<str>>,
+    ) -> Result<Outcome> {
         match (&self.consensus, stamp) {
-            (Some(group), _) if group.is_agreed(&command) => group.run(command).await,
-            (_, Some(stamp)) => self.commit.run_stamped(command, stamp).await,
-            (_, None) => self.commit.run(command).await,
+            (Some(group), _) if group.is_agreed(&command) => group.run_by(command, user).await,
+            (_, Some(stamp)) => self.commit.by(user).run_stamped(command, stamp).await,
+            (_, None) => self.commit.by(user).run(command).await,
         }
     }
 

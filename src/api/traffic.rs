@@ -1,15 +1,17 @@
 //! Counts requests and measures how long they take, for the metrics. Each route and status code has its own counters.
-//! Counting a request costs two atomic additions.
+//! So has each type and error code of gRPC. Counting an HTTP request costs two atomic additions.
 //!
 //! A metric label never contains a text from a client. Otherwise anybody could create any number of labels, and the
 //! metrics would grow without limit. So all requests that match no route are counted under one path, [`UNMATCHED`].
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use hyper::Method;
-use parking_lot::Mutex;
+use parking_lot::{Mutex, RwLock};
 
+use crate::telemetry::history::RequestSample;
 use crate::telemetry::page::Page;
 
 /// All status codes that nacre uses on its own. An operator can block a URL and choose any other code for its answers.
@@ -28,6 +30,12 @@ const CLASSES: [&str; 5] = ["1xx", "2xx", "3xx", "4xx", "5xx"];
 /// The metrics show how long the slowest request took. The maximum is recorded for periods of this length, and the
 /// metrics cover the current and the previous period. So they show the slowest request of the last one to two minutes.
 const WINDOW_MS: u64 = 60_000;
+/// The label `module` of a gRPC request, by a word in the name of its type.
+const MODULES: [(&str, &str); 4] =
+    [("Config", "config"), ("Instance", "naming"), ("Service", "naming"), ("Check", "internal")];
+
+/// Takes a counter with its labels and its count.
+type Show<'a> = &'a mut dyn FnMut(&[(&str, &str)], &Cell, u64);
 
 /// Counters for the requests of all routes.
 pub struct Traffic {
@@ -35,6 +43,8 @@ pub struct Traffic {
     /// The number of routes. `rows` begins with one row for each route. The rows after them count requests that match
     /// no route, one row for each of [`METHODS`].
     routes: usize,
+    /// The counters for gRPC by type and error code. Both are constants of this program, so the map stays small.
+    grpc: RwLock<BTreeMap<(&'static str, Option<u16>), Cell>>,
     unknown_beats: AtomicU64,
     known_beats_shown: AtomicU64,
     window_began_ms: Mutex<u64>,
@@ -53,6 +63,33 @@ struct Cell {
     sum_ns: AtomicU64,
     max_ns: AtomicU64,
     max_before_ns: AtomicU64,
+}
+
+impl Cell {
+    #[inline]
+    fn note(&self, took: Duration) {
+        let took_ns = took.as_nanos() as u64;
+        self.count.fetch_add(1, Ordering::Relaxed);
+        self.sum_ns.fetch_add(took_ns, Ordering::Relaxed);
+        if took_ns > self.max_ns.load(Ordering::Relaxed) {
+            self.max_ns.fetch_max(took_ns, Ordering::Relaxed);
+        }
+    }
+}
+
+/// Writes the count, the total time and the longest time of the counters that `each` visits.
+fn show_times(page: &mut Page, name: &str, each: impl Fn(Show<'_>)) {
+    let seconds = |ns: &AtomicU64| ns.load(Ordering::Relaxed) as f64 / 1e9;
+    let mut times = page.summary(name, "Requests answered, and seconds until the answer.");
+    each(&mut |labels, cell, count| {
+        times.sum(labels, count, seconds(&cell.sum_ns));
+    });
+    drop(times);
+    let name = format!("{name}_max");
+    let mut longest = page.gauge(&name, "Longest request of the last minute or two, in seconds.");
+    each(&mut |labels, cell, _| {
+        longest.put(labels, seconds(&cell.max_ns).max(seconds(&cell.max_before_ns)));
+    });
 }
 
 impl Row {
@@ -92,6 +129,7 @@ impl Traffic {
         Self {
             rows: rows.into(),
             routes,
+            grpc: RwLock::default(),
             unknown_beats: AtomicU64::new(0),
             known_beats_shown: AtomicU64::new(0),
             window_began_ms: Mutex::new(0),
@@ -108,12 +146,27 @@ impl Traffic {
     /// and its answer.
     pub fn note(&self, index: usize, status: u16, took: Duration) {
         let Some(cell) = self.rows.get(index).and_then(|row| row.cells.get(cell_of(status))) else { return };
-        let took_ns = took.as_nanos() as u64;
-        cell.count.fetch_add(1, Ordering::Relaxed);
-        cell.sum_ns.fetch_add(took_ns, Ordering::Relaxed);
-        if took_ns > cell.max_ns.load(Ordering::Relaxed) {
-            cell.max_ns.fetch_max(took_ns, Ordering::Relaxed);
+        cell.note(took);
+    }
+
+    /// Counts an answered gRPC request of the type `kind`. `error` is the code of its refusal.
+    pub(super) fn note_grpc(&self, kind: &'static str, error: Option<u16>, took: Duration) {
+        if let Some(cell) = self.grpc.read().get(&(kind, error)) {
+            return cell.note(took);
         }
+        self.grpc.write().entry((kind, error)).or_default().note(took);
+    }
+
+    /// Returns the sums over all gRPC requests so far, as a sample for the time `at_ms`.
+    pub(crate) fn grpc_sample(&self, at_ms: u64) -> RequestSample {
+        let mut sample = RequestSample { at_ms, ..RequestSample::default() };
+        for ((_, error), cell) in self.grpc.read().iter() {
+            let count = cell.count.load(Ordering::Relaxed);
+            sample.count += count;
+            sample.refused += error.map_or(0, |_| count);
+            sample.sum_ns += cell.sum_ns.load(Ordering::Relaxed);
+        }
+        sample
     }
 
     /// Counts a heartbeat for an unknown instance. Such a heartbeat is answered with the code 20404, which makes the
@@ -137,27 +190,31 @@ impl Traffic {
         (self.known_beats_shown.fetch_max(known, Ordering::Relaxed).max(known), unknown)
     }
 
-    /// Writes the metric `http_server_requests_seconds` in the same form as Spring, the web framework of Nacos.
+    /// Writes the metrics `http_server_requests_seconds` and `grpc_server_requests_seconds` in the same form as Nacos.
     /// `now_ms` can come from any clock that never goes back.
     pub fn show(&self, page: &mut Page, now_ms: u64) {
         self.move_window(now_ms);
-        let seconds = |ns: u64| ns as f64 / 1e9;
-        let mut times =
-            page.summary("http_server_requests_seconds", "Requests answered, and seconds until the answer.");
-        self.each(|labels, cell, count| {
-            times.sum(labels, count, seconds(cell.sum_ns.load(Ordering::Relaxed)));
-        });
-        drop(times);
-        let mut longest =
-            page.gauge("http_server_requests_seconds_max", "Longest request of the last minute or two, in seconds.");
-        self.each(|labels, cell, _| {
-            let max_ns = cell.max_ns.load(Ordering::Relaxed).max(cell.max_before_ns.load(Ordering::Relaxed));
-            longest.put(labels, seconds(max_ns));
-        });
+        show_times(page, "http_server_requests_seconds", |show| self.each_of_http(show));
+        show_times(page, "grpc_server_requests_seconds", |show| self.each_of_grpc(show));
+    }
+
+    fn each_of_grpc(&self, show: Show<'_>) {
+        for ((kind, error), cell) in self.grpc.read().iter() {
+            let code = error.unwrap_or(0).to_string();
+            let module = MODULES.iter().find(|(word, _)| kind.contains(word)).map_or("unknown", |(_, module)| module);
+            let labels = [
+                ("errorCode", code.as_str()),
+                ("module", module),
+                ("requestClass", kind),
+                ("success", if error.is_none() { "true" } else { "false" }),
+                ("throwableClass", "None"),
+            ];
+            show(&labels, cell, cell.count.load(Ordering::Relaxed));
+        }
     }
 
     /// Calls `show` for every counter that isn't zero, with its metric labels.
-    fn each(&self, mut show: impl FnMut(&[(&str, &str)], &Cell, u64)) {
+    fn each_of_http(&self, show: Show<'_>) {
         for row in &self.rows {
             for (number, cell) in row.cells.iter().enumerate() {
                 let count = cell.count.load(Ordering::Relaxed);
@@ -185,7 +242,7 @@ impl Traffic {
             return;
         }
         *began_ms = now_ms;
-        for cell in self.rows.iter().flat_map(|row| &row.cells) {
+        for cell in self.rows.iter().flat_map(|row| &row.cells).chain(self.grpc.read().values()) {
             let max_ns = cell.max_ns.swap(0, Ordering::Relaxed);
             cell.max_before_ns.store(max_ns, Ordering::Relaxed);
         }

@@ -11,14 +11,14 @@ use crate::registry::{Before, Change, Lookup, Registry, Service, Slot};
 
 /// Applies `step`, one of the changes that a command consists of, to the registry. Returns the change that has to be
 /// reported to the health checks, to subscribers and to other nodes. Returns `None` if there is nothing to report.
-pub(super) fn apply(step: Step, cause: Cause, registry: &Registry, now_ms: u64) -> Option<Change> {
+pub(super) fn apply(step: Step, cause: Cause, user: Option<&str>, registry: &Registry, now_ms: u64) -> Option<Change> {
     match step {
-        Step::Row { row, found, source } => apply_row(row, found, source, cause, registry, now_ms),
+        Step::Row { row, found, source } => apply_row(row, found, source, cause, user, registry, now_ms),
         Step::CreateService(key) => {
             let known = registry.service_count();
             let service = registry.ensure_service(&key);
             (registry.service_count() > known).then(|| {
-                logging::log_new_service(&key);
+                logging::log_new_service(&key, user);
                 Change::ServiceCreated { service }
             })
         }
@@ -37,7 +37,9 @@ pub(super) fn apply(step: Step, cause: Cause, registry: &Registry, now_ms: u64) 
             registry.settings().override_switches(*switches);
             None
         }
-        Step::SetHealth { service, slot, healthy, .. } => set_health(service, slot, healthy, cause, registry, now_ms),
+        Step::SetHealth { service, slot, healthy, .. } => {
+            set_health(service, slot, healthy, cause, user, registry, now_ms)
+        }
         Step::Renew(slot) => {
             slot.touch(now_ms);
             None
@@ -54,6 +56,7 @@ fn set_health(
     slot: Arc<Slot>,
     healthy: bool,
     cause: Cause,
+    user: Option<&str>,
     registry: &Registry,
     now_ms: u64,
 ) -> Option<Change> {
@@ -64,7 +67,7 @@ fn set_health(
     let row = Row::Instance(slot.key(service.key()), Some(instance));
     let found = Lookup { service: Some(service), slot: Some(slot) };
     let change = registry.apply_found(row, found, now_ms, false)?.because_of(cause);
-    logging::log_change(&change);
+    logging::log_change(&change, user);
     Some(change)
 }
 
@@ -73,6 +76,7 @@ fn apply_row(
     found: Lookup,
     source: Source,
     cause: Cause,
+    user: Option<&str>,
     registry: &Registry,
     now_ms: u64,
 ) -> Option<Change> {
@@ -90,8 +94,8 @@ fn apply_row(
     if let Change::Put { service, .. } | Change::Settings { service, .. } = &change
         && registry.service_count() > known
     {
-        logging::log_new_service(service.key());
+        logging::log_new_service(service.key(), user);
     }
-    logging::log_change(&change);
+    logging::log_change(&change, user);
     Some(change)
 }

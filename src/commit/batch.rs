@@ -10,7 +10,7 @@ use super::footprint::Footprint;
 use super::logging;
 use super::resolve::{Resolved, Source, Step};
 use super::status::{self, Status};
-use super::{Request, Waiter};
+use super::{Author, Request, Waiter};
 use crate::error::{Error, Result};
 use crate::model::Row;
 use crate::model::command::{Cause, Command, Outcome, SwitchChange};
@@ -41,9 +41,9 @@ struct Entry {
     waiter: Option<Waiter>,
     /// Whether the command must fail while the store on disk is broken.
     needs_store: bool,
-    /// The log line about a change of user accounts, or `None` for other commands. It is written to the log when the
-    /// change takes effect.
-    account: Option<String>,
+    /// The log line about a change of accounts, switches or namespaces. It is written when the change takes effect.
+    line: Option<logging::SettingLine>,
+    author: Author,
 }
 
 /// Result of writing a group of commands to the store on disk.
@@ -62,6 +62,8 @@ pub(super) struct Effects {
     /// Changes that have to be reported to health checks, subscribers and other nodes, in the order in which they
     /// happened.
     pub(super) changes: Vec<Change>,
+    /// The author of each of the `changes`.
+    pub(super) authors: Vec<Author>,
     /// Waiting callers with the outcomes of their commands.
     pub(super) answers: Vec<(Waiter, Result<Outcome>)>,
     /// Rows that have taken effect in memory although the store on disk is broken. They must be written later, in this
@@ -136,7 +138,7 @@ impl Batch {
     /// Adds a command to the batch. `resolved` holds the steps that carry out the command, or an error if it is not
     /// possible.
     pub(super) fn push(&mut self, request: Request, resolved: Result<Resolved>, registry: &Registry) {
-        let Request { command, stamp, waiter, agreed } = request;
+        let Request { command, stamp, waiter, agreed, author } = request;
         self.footprint.add(&command);
         let cause = Cause::from(&command);
         let Resolved { mut steps, outcome } =
@@ -148,7 +150,8 @@ impl Batch {
             name: status::name(&command),
             cause,
             needs_store: agreed.is_none() && !command.is_observed() && !is_for_memory(&command),
-            account: outcome.as_ref().ok().and_then(|_| logging::account_line(&command)),
+            line: outcome.as_ref().ok().and_then(|_| logging::SettingLine::of(&command, &steps)),
+            author,
             steps,
             outcome,
             waiter,
@@ -205,9 +208,12 @@ impl Batch {
                     if !matches!(stored, Stored::Yes) {
                         effects.unstored.extend(entry.rows().cloned());
                     }
-                    let changes = entry.steps.into_iter().filter_map(|step| apply(step, entry.cause, registry, now_ms));
+                    let user = entry.author.as_deref();
+                    let changes =
+                        entry.steps.into_iter().filter_map(|step| apply(step, entry.cause, user, registry, now_ms));
                     effects.changes.extend(changes);
-                    entry.account.iter().for_each(|text| logging::log_account(text));
+                    effects.authors.resize(effects.changes.len(), entry.author.clone());
+                    entry.line.iter().for_each(|line| line.log(user));
                     entry.outcome
                 }
             };

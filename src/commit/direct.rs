@@ -30,7 +30,7 @@ pub fn carry_out(registry: &Registry, command: Command, stamp: Stamp, now_ms: u6
         Err(error) => Err::<Outcome, Error>(error.clone()),
     };
     let mut batch = Batch::default();
-    batch.push(Request { command, stamp, waiter: None, agreed: None }, resolved, registry);
+    batch.push(Request { command, stamp, waiter: None, agreed: None, author: None }, resolved, registry);
     let rows = batch.rows().cloned().collect();
     let changes = batch.apply(registry, now_ms, &Stored::Yes, &Status::default()).changes;
     Done { rows, changes, outcome }

@@ -2,11 +2,13 @@
 //!
 //! The lines have the same words as in the log files of Nacos, so that people can search for what they know
 //! (`spec/configuration.md` 7). The target of a line, for example `nacre::event`, decides to which file it is written.
-//! The number of lines per minute is limited, so some lines may be missing.
+//! The number of lines per minute is limited, so some lines may be missing. A line ends with the field `user` if a
+//! user has asked for the change.
 
+use super::resolve::Step;
 use crate::model::ServiceKey;
 use crate::model::account::AccountChange;
-use crate::model::command::{Cause, Command};
+use crate::model::command::{Cause, Command, LabelChange, Switch, SwitchChange};
 use crate::registry::{Before, Change, Slot};
 
 const EVENT: &str = "nacre::event";
@@ -26,10 +28,10 @@ fn health_reason(cause: Cause) -> Option<&'static str> {
 }
 
 /// Logs a change of the registry.
-pub(super) fn log_change(change: &Change) {
+pub(super) fn log_change(change: &Change, user: Option<&str>) {
     match change {
         Change::Put { service, slot, before, cause } => {
-            log_instance(service.key(), slot, matches!(before, Before::Missing), *cause);
+            log_instance(service.key(), slot, matches!(before, Before::Missing), *cause, user);
         }
         Change::Removed { service, slot, cause } => {
             let key = service.key();
@@ -41,12 +43,13 @@ pub(super) fn log_change(change: &Change) {
             }
             tracing::info!(
                 target: EVENT,
+                user,
                 "[IP-UPDATED] {{IP-DEAD}} namespace: {}, service: {}, ip: {}", key.namespace, key.name, Place(slot)
             );
         }
         Change::ServiceRemoved { service, cause } => {
             let key = service.key();
-            tracing::info!(target: SERVICE, "[DEAD-SERVICE] namespace: {}, service: {}", key.namespace, key.name);
+            tracing::info!(target: SERVICE, user, "[DEAD-SERVICE] namespace: {}, service: {}", key.namespace, key.name);
             if *cause == Cause::Empty {
                 tracing::info!(
                     target: SERVICE,
@@ -54,26 +57,34 @@ pub(super) fn log_change(change: &Change) {
                 );
             }
         }
+        Change::Settings { service, new: false } => {
+            let key = service.key();
+            tracing::info!(target: SERVICE, user, "[SERVICE-UPDATE] namespace: {}, service: {}", key.namespace, key.name);
+        }
         Change::ServiceCreated { .. } | Change::Unchanged { .. } | Change::Settings { .. } => {}
     }
 }
 
-fn log_instance(key: &ServiceKey, slot: &Slot, new: bool, cause: Cause) {
+fn log_instance(key: &ServiceKey, slot: &Slot, new: bool, cause: Cause, user: Option<&str>) {
     match health_reason(cause) {
         Some(why) if slot.with(|known| known.healthy) => tracing::info!(
             target: EVENT,
+            user,
             "{{IP-ENABLED}} namespace: {}, service: {}, ip: {}, {why}", key.namespace, key.name, Place(slot)
         ),
         Some(why) => tracing::info!(
             target: EVENT,
+            user,
             "{{IP-DISABLED}} namespace: {}, service: {}, ip: {}, {why}", key.namespace, key.name, Place(slot)
         ),
         None if new => tracing::info!(
             target: EVENT,
+            user,
             "[IP-UPDATED] {{IP-NEW}} namespace: {}, service: {}, ip: {}", key.namespace, key.name, Place(slot)
         ),
         None => tracing::info!(
             target: EVENT,
+            user,
             "[IP-UPDATED] namespace: {}, service: {}, ip: {}", key.namespace, key.name, Place(slot)
         ),
     }
@@ -89,15 +100,60 @@ impl std::fmt::Display for Place<'_> {
 }
 
 /// Logs that a service was created.
-pub(super) fn log_new_service(key: &ServiceKey) {
-    tracing::info!(target: SERVICE, "[NEW-SERVICE] namespace: {}, service: {}", key.namespace, key.name);
+pub(super) fn log_new_service(key: &ServiceKey, user: Option<&str>) {
+    tracing::info!(target: SERVICE, user, "[NEW-SERVICE] namespace: {}, service: {}", key.namespace, key.name);
 }
 
-/// Returns the log line for a command that changes users, roles or permissions, and `None` for other commands. The line
-/// never contains passwords.
-pub(super) fn account_line(command: &Command) -> Option<String> {
-    let Command::Account(change) = command else { return None };
-    Some(match change {
+/// The log line about a command that changes no service, so that no [`Change`] reports it.
+pub(super) enum SettingLine {
+    Account(String),
+    Other(String),
+}
+
+impl SettingLine {
+    /// Returns the line for a command that changes accounts, switches or namespaces by these `steps`.
+    pub(super) fn of(command: &Command, steps: &[Step]) -> Option<Self> {
+        if let Command::Account(change) = command {
+            Some(Self::Account(account_line(change)))
+        } else if let Command::Switch(change) = command {
+            Some(Self::Other(switch_line(change)))
+        } else if let Command::Label(change) = command
+            && !steps.is_empty()
+        {
+            Some(Self::Other(namespace_line(change)))
+        } else {
+            None
+        }
+    }
+
+    /// Writes the line. Call this after the change has taken effect.
+    pub(super) fn log(&self, user: Option<&str>) {
+        match self {
+            Self::Account(text) => tracing::info!(target: ACCOUNT, user, "{text}"),
+            Self::Other(text) => tracing::info!(target: SERVICE, user, "{text}"),
+        }
+    }
+}
+
+fn switch_line(SwitchChange { switch, debug }: &SwitchChange) -> String {
+    let scope = if *debug { " on this node only" } else { "" };
+    match switch {
+        Switch::All(_) => format!("all switches were replaced{scope}"),
+        one => format!("the switch {one:?} was set{scope}"),
+    }
+}
+
+fn namespace_line(change: &LabelChange) -> String {
+    match change {
+        LabelChange::Create(id, _) => format!("namespace {id} was created"),
+        LabelChange::Rename(id, _) => format!("namespace {id} was renamed"),
+        LabelChange::Remove(id) => format!("namespace {id} was deleted"),
+    }
+}
+
+/// Describes a change of users, roles or permissions. The text never contains passwords.
+fn account_line(change: &AccountChange) -> String {
+    match change {
         AccountChange::FirstAdmin { user, .. } => format!("the first admin, {user}, was made"),
         AccountChange::AddUser { user, .. } => format!("user {user} was added"),
         AccountChange::SetPassword { user, .. } => format!("user {user} has another password"),
@@ -107,10 +163,5 @@ pub(super) fn account_line(command: &Command) -> Option<String> {
         AccountChange::Revoke { role, user: None } => format!("all users lost the role {role}"),
         AccountChange::Permit { role, resource, action } => format!("role {role} may {action} {resource}"),
         AccountChange::Forbid { role, resource, action } => format!("role {role} may no longer {action} {resource}"),
-    })
-}
-
-/// Writes the log line about a change of users, roles or permissions. Call this after the change has taken effect.
-pub(super) fn log_account(text: &str) {
-    tracing::info!(target: ACCOUNT, "{text}");
+    }
 }

@@ -69,7 +69,7 @@ impl World {
             .map(|command| {
                 let (reply, answer) = oneshot::channel();
                 let (stamp, waiter) = (self.commit.time().stamp(), Some(Waiter { reply, since: Instant::now() }));
-                self.commit.send(Request { command, stamp, waiter, agreed: None }).unwrap();
+                self.commit.send(Request { command, stamp, waiter, agreed: None, author: None }).unwrap();
                 answer
             })
             .collect();

@@ -5,8 +5,8 @@
 //! is certainly not in the log. Otherwise the command could take effect twice, and the client would get an error such
 //! as "service already exists". When there has been no leader for a long time, commands are refused immediately.
 
-use std::sync::Weak;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use openraft::error::{ClientWriteError, RaftError};
@@ -15,6 +15,7 @@ use tokio::time::Instant;
 
 use super::entry::{CommandList, CommandOutcome, EncodedCommand, MAX_BYTES};
 use super::message::{Request, Response};
+use super::state_machine::apply_by;
 use super::types::Metrics;
 use super::{Consensus, GROUP, scope};
 use crate::cluster::message::Failure;
@@ -70,13 +71,18 @@ impl Consensus {
     /// - [`Error::Limit`] if too many commands are waiting.
     /// - Other errors come from the command itself and are the same on all nodes.
     pub async fn run(&self, command: Command) -> Result<Outcome> {
+        self.run_by(command, None).await
+    }
+
+    /// Like [`run`](Self::run), but the log and the events of this node name `user`.
+    pub(crate) async fn run_by(&self, command: Command, user: Option<&Arc<str>>) -> Result<Outcome> {
         let parts = scope::split(&self.inner.base.registry, command);
         let agreed = match parts.agreed {
-            Some(command) => Some(self.propose(command).await?),
+            Some(command) => Some(self.propose(command, user).await?),
             None => None,
         };
         let own = match parts.own {
-            Some(command) => Some(self.inner.base.apply.run(command).await?),
+            Some(command) => Some(apply_by(&self.inner.base.apply, user).run(command).await?),
             None => None,
         };
         Ok(match (agreed, own) {
@@ -89,7 +95,7 @@ impl Consensus {
         })
     }
 
-    async fn propose(&self, command: Command) -> Result<Outcome> {
+    async fn propose(&self, command: Command, user: Option<&Arc<str>>) -> Result<Outcome> {
         let inner = &self.inner;
         let one_more = |counter: &AtomicU64| counter.fetch_add(1, Ordering::Relaxed);
         let Ok(_waiting) = inner.waiting.try_acquire() else {
@@ -107,6 +113,7 @@ impl Consensus {
         let command = EncodedCommand::of(&command)?;
         // The leader checks this too, unless it is one of the members that are behind.
         inner.members.require_level(command.level())?;
+        let _proposal = user.map(|user| inner.base.authors.remember(&command, user));
         loop {
             match self.ask_leader(Request::Propose(command.clone()), deadline).await {
                 Response::Agreed(outcome, index) => {

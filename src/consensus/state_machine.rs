@@ -18,6 +18,7 @@ use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder, SnapshotMeta};
 use serde::{Deserialize, Serialize};
 
 use super::async_ledger::AsyncLedger;
+use super::authors::Authors;
 use super::entry::{CommandOutcome, EncodedCommand};
 use super::log::json;
 use super::types::{Config, Entry, Fault, Id, Membership, Position, read_fault, write_fault};
@@ -46,9 +47,23 @@ pub trait Apply: Send + Sync + 'static {
     /// inner future. The inner future ends when the command has been carried out. Its outcome is [`Error::Unavailable`]
     /// if the node is stopping.
     fn run_agreed(&self, command: Command, position: Arc<str>) -> Pin<Box<dyn Future<Output = Applying> + Send>>;
+
+    /// Returns a handle whose changes are logged under the name of `user`, or `None` if no names are logged.
+    fn for_user(&self, _user: &Arc<str>) -> Option<Arc<dyn Apply>> {
+        None
+    }
+}
+
+/// Returns the handle for a command that `user` has asked for.
+pub(super) fn apply_by(apply: &Arc<dyn Apply>, user: Option<&Arc<str>>) -> Arc<dyn Apply> {
+    user.and_then(|user| apply.for_user(user)).unwrap_or_else(|| apply.clone())
 }
 
 impl Apply for Commit {
+    fn for_user(&self, user: &Arc<str>) -> Option<Arc<dyn Apply>> {
+        Some(Arc::new(self.by(Some(user)).into_owned()))
+    }
+
     fn run(&self, command: Command) -> Applying {
         let commit = self.clone();
         Box::pin(async move { Commit::run(&commit, command).await })
@@ -80,6 +95,7 @@ struct Applied {
 /// Applies entries of the Raft log to the registry (the data in memory), and creates and installs snapshots.
 pub(super) struct StateMachine {
     apply: Arc<dyn Apply>,
+    authors: Authors,
     registry: Arc<Registry>,
     ledger: AsyncLedger,
     applied: Applied,
@@ -130,6 +146,7 @@ impl StateMachine {
         let applied = stored(registry).unwrap_or_default();
         let mut machine = Self {
             apply: apply.clone(),
+            authors: base.authors.clone(),
             registry: registry.clone(),
             ledger: ledger.clone(),
             applied,
@@ -214,7 +231,8 @@ impl StateMachine {
                 Vec::new()
             }
             EntryPayload::Normal(commands) => {
-                let commands = commands.0.iter().map(EncodedCommand::command).collect::<Result<Vec<_>>>();
+                let decode = |one: &EncodedCommand| one.command().map(|command| (command, self.authors.take(one)));
+                let commands = commands.0.iter().map(decode).collect::<Result<Vec<_>>>();
                 commands.map_err(|error| {
                     tracing::error!(%error, at = %entry.log_id, "can't read a committed entry of the Raft log");
                     read_fault(error)
@@ -223,16 +241,16 @@ impl StateMachine {
         };
         commands.drain(..self.applied.ahead.min(commands.len()));
         if commands.is_empty() {
-            commands.push(Command::Nothing);
+            commands.push((Command::Nothing, None));
         }
         let count = commands.len();
         let mut outcomes = Vec::with_capacity(count);
-        for (number, command) in commands.into_iter().enumerate() {
+        for (number, (command, author)) in commands.into_iter().enumerate() {
             self.applied.ahead += 1;
             if number + 1 == count {
                 (self.applied.last, self.applied.ahead) = (Some(entry.log_id), 0);
             }
-            outcomes.push(self.carry_out(command).await?);
+            outcomes.push(hand_over(&*apply_by(&self.apply, author.as_ref()), command, &self.applied).await?);
         }
         Ok(outcomes)
     }

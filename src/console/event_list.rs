@@ -3,7 +3,7 @@
 
 use maud::{Markup, html};
 
-use crate::api::records::events::{Event, Kind, Reason};
+use crate::api::records::events::{Entry, Event, Kind, Reason};
 use crate::console::view::View;
 use crate::console::widgets::{Severity, duration, namespace_badge, number, status, time};
 use crate::console::words::{Text, Words, fill};
@@ -23,20 +23,20 @@ const KINDS: [(Kind, &str, Severity, Text); 8] = [
 const DAY_MS: u64 = 86_400_000;
 
 /// Splits `events` into groups, each of which is shown as one line. A group contains neighbouring events with the same
-/// kind and reason for instances of one service.
-pub(in crate::console) fn groups(events: &[Event]) -> Vec<&[Event]> {
+/// kind, reason and user for instances of one service.
+pub(in crate::console) fn groups(events: &[Entry]) -> Vec<&[Entry]> {
     let is_same = |one: &Event, other: &Event| {
         one.address.is_some()
             && other.address.is_some()
             && (one.kind, one.reason) == (other.kind, other.reason)
             && one.service == other.service
     };
-    events.chunk_by(is_same).collect()
+    events.chunk_by(|one, other| one.author == other.author && is_same(&one.event, &other.event)).collect()
 }
 
 /// Draws the list of events, the newest first. The function [`groups`] has put neighbouring events with the same
 /// meaning into one group. Each group is one line.
-pub(in crate::console) fn draw(view: &View, groups: &[&[Event]]) -> Markup {
+pub(in crate::console) fn draw(view: &View, groups: &[&[Entry]]) -> Markup {
     html! {
         ul.events {
             @for group in groups {
@@ -46,11 +46,11 @@ pub(in crate::console) fn draw(view: &View, groups: &[&[Event]]) -> Markup {
     }
 }
 
-fn line(view: &View, newest: &Event, group: &[Event]) -> Markup {
+fn line(view: &View, Entry { event: newest, author }: &Entry, group: &[Entry]) -> Markup {
     let words = view.words;
     // A line stands for a group of events, and newer events can join the group. The id of the line must stay the same
     // then. So it contains the number of the oldest event in the group.
-    let oldest = group.last().unwrap_or(newest);
+    let oldest = group.last().map_or(newest, |entry| &entry.event);
     let age_ms = view.app.wall_now_ms().saturating_sub(newest.at_ms);
     html! {
         li id={ "e" (oldest.number) } {
@@ -65,6 +65,7 @@ fn line(view: &View, newest: &Event, group: &[Event]) -> Markup {
                     (None, _) => {},
                 }
                 " " small { (reason(words, newest.reason)) }
+                @if let Some(user) = author { " " small { (fill(words.by_user, &[user])) } }
             }
         }
     }
@@ -88,15 +89,16 @@ fn reason(words: &Words, reason: Reason) -> String {
     text.to_owned()
 }
 
-/// Keeps the events that match the parameters `kind` and `q` of the page. `q` is a part of the name of a service or of
-/// an address.
-pub(in crate::console) fn filter(view: &View, mut events: Vec<Event>) -> Vec<Event> {
+/// Keeps the events that match the parameters `kind` and `q` of the page. `q` is a part of the name of a service or a
+/// user, or of an address.
+pub(in crate::console) fn filter(view: &View, mut events: Vec<Entry>) -> Vec<Entry> {
     let params = view.params();
     let wanted = params.given("kind").and_then(|name| KINDS.iter().find(|(_, known, ..)| *known == name));
     let sought = params.given("q").unwrap_or_default().to_lowercase();
-    events.retain(|event| {
+    events.retain(|Entry { event, author }| {
+        let is_by_user = author.as_ref().is_some_and(|user| user.to_lowercase().contains(&sought));
         let is_wanted = wanted.is_none_or(|(kind, ..)| *kind == event.kind);
-        is_wanted && (sought.is_empty() || is_about(event, &sought))
+        is_wanted && (sought.is_empty() || is_by_user || is_about(event, &sought))
     });
     events
 }
@@ -143,7 +145,10 @@ mod tests {
             event(3, "g@@b", Kind::Removed, None),
             event(2, "g@@b", Kind::Removed, None),
         ];
+        let mut events = events.map(|event| Entry { event, author: None });
         let sizes: Vec<usize> = groups(&events).iter().map(|group| group.len()).collect();
         assert_eq!(sizes, [2, 1, 1, 1, 1]);
+        events[0].author = Some("ann".into());
+        assert_eq!(groups(&events).len(), 6);
     }
 }

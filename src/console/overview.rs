@@ -14,7 +14,7 @@ use super::view::View;
 use super::widgets::{Severity, badge, duration, element_id, health_bar, namespace_badge, number};
 use super::words::fill;
 use super::{Content, restart};
-use crate::api::records::events::Event;
+use crate::api::records::events::Entry;
 use crate::api::records::summary::{ServiceSummary, Trouble};
 use crate::auth::access::READ;
 use crate::telemetry::history::Span;
@@ -58,9 +58,9 @@ fn uptime(view: &View) -> Markup {
 
 /// Returns the events of the services that the user may read. Every user who is logged in can open the overview, so the
 /// permissions for each service are checked here.
-fn readable_events(view: &View) -> Vec<Event> {
-    let mut events = view.console().events.last();
-    events.retain(|event| view.may_for(READ, &event.service));
+fn readable_events(view: &View) -> Vec<Entry> {
+    let mut events = view.console().events.entries();
+    events.retain(|entry| view.may_for(READ, &entry.event.service));
     events
 }
 

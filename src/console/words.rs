@@ -79,6 +79,8 @@ words! {
     heartbeats: "Heartbeats" / "心跳";
     unknown_beats: "{} unknown" / "{} 个未知";
     changes: "Changes" / "变更";
+    grpc_requests: "gRPC requests" / "gRPC 请求";
+    refused_and_mean: "{} refused, mean {} ms" / "{} 个被拒绝，平均 {} 毫秒";
     pushes: "Pushes" / "推送";
     delivered: "{} % delivered" / "送达 {} %";
     disk_sync: "Disk sync" / "磁盘同步";
@@ -101,7 +103,7 @@ words! {
     events_kept: "The last 500 changes since the server was started" / "服务器启动以来的最近 500 次变更";
     no_events: "Nothing has changed since the server was started." / "服务器启动以来没有变更。";
     no_event_matches: "No event matches these filters." / "没有符合条件的事件。";
-    event_contains: "Service or address contains" / "服务名或地址包含";
+    event_contains: "Service, address or user contains" / "服务名、地址或用户包含";
     event_kind: "Kind of event" / "事件类型";
     all_kinds: "All kinds" / "全部类型";
     instance_count: "{} instances" / "{} 个实例";
@@ -119,6 +121,7 @@ words! {
     by_check: "found by a health check" / "由健康检查发现";
     by_request: "set by a request" / "由请求设置";
     was_empty: "it was empty" / "服务为空";
+    by_user: "by {}" / "操作人：{}";
     by_peer: "replicated by another server" / "由其他节点通知";
     went_offline: "taken offline" / "已下线";
     went_online: "put online" / "已上线";

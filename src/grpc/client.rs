@@ -9,6 +9,7 @@ use tokio::sync::{Mutex as AsyncMutex, SetOnce, mpsc};
 use tokio::time::timeout;
 
 use super::payload::Payload;
+use crate::api::Admitted;
 use crate::net::conn::Conn;
 use crate::push::streams::Outbox;
 
@@ -40,6 +41,8 @@ pub struct Client {
     /// the queue of the module `commit`.
     pub batch_turn: AsyncMutex<()>,
     introduction: SetOnce<Introduction>,
+    /// The caller of the latest admitted request that had a login. Its rights decide which lists the client gets.
+    caller: Mutex<Option<Admitted>>,
     /// Time of the client's latest message, in ms on the `AwakeClock`.
     heard_ms: AtomicU64,
     /// Whether the client was asked for a sign of life and has sent nothing since.
@@ -58,6 +61,7 @@ impl Client {
             outbox: Arc::new(Outbox::new(number)),
             batch_turn: AsyncMutex::default(),
             introduction: SetOnce::new(),
+            caller: Mutex::default(),
             heard_ms: AtomicU64::new(now_ms),
             is_asked: AtomicBool::new(false),
             requests: Mutex::default(),
@@ -80,6 +84,18 @@ impl Client {
             Some(known) => Some(known),
             None => timeout(SETUP_WAIT, self.introduction.wait()).await.ok(),
         }
+    }
+
+    /// Keeps the login of an admitted request, if it has one.
+    pub(super) fn note_caller(&self, admitted: &Admitted) {
+        if admitted.login().is_some() {
+            *self.caller.lock() = Some(admitted.clone());
+        }
+    }
+
+    /// Returns the latest caller that has shown a login on this connection.
+    pub(super) fn caller(&self) -> Option<Admitted> {
+        self.caller.lock().clone()
     }
 
     /// Records that a message of the client has arrived at `now_ms`.

@@ -53,25 +53,26 @@ impl Grpc {
         let mut checking: Option<JoinHandle<()>> = None;
         loop {
             tokio::select! {
-                _ = ticks.tick() => {
-                    count += 1;
-                    self.close_silent_connections();
-                    if count.is_multiple_of(TICKS_PER_BEAT) {
-                        self.beat();
-                        // Checking many orphans can take minutes if their network is down. Don't begin again before
-                        // that has ended.
-                        if checking.as_ref().is_none_or(JoinHandle::is_finished) {
-                            let orphans = self.holders.lock().orphans();
-                            checking = Some(tokio::spawn(Arc::clone(&self).check_orphans(orphans)));
+                            _ = ticks.tick() => {
+                                count += 1;
+                                self.close_silent_connections();
+            self.close_anonymous_subscribers();
+                                if count.is_multiple_of(TICKS_PER_BEAT) {
+                                    self.beat();
+                                    // Checking many orphans can take minutes if their network is down. Don't begin again before
+                                    // that has ended.
+                                    if checking.as_ref().is_none_or(JoinHandle::is_finished) {
+                                        let orphans = self.holders.lock().orphans();
+                                        checking = Some(tokio::spawn(Arc::clone(&self).check_orphans(orphans)));
+                                    }
+                                }
+                            }
+                            // When a process ends, its connection ends too. So check these instances at once.
+                            () = self.wake.notified() => {
+                                let released = std::mem::take(&mut *self.released.lock());
+                                tokio::spawn(Arc::clone(&self).check_orphans(released));
+                            }
                         }
-                    }
-                }
-                // When a process ends, its connection ends too. So check these instances at once.
-                () = self.wake.notified() => {
-                    let released = std::mem::take(&mut *self.released.lock());
-                    tokio::spawn(Arc::clone(&self).check_orphans(released));
-                }
-            }
         }
     }
 
@@ -88,7 +89,7 @@ impl Grpc {
         }
     }
 
-    fn all_clients(&self) -> Vec<Arc<Client>> {
+    pub(super) fn all_clients(&self) -> Vec<Arc<Client>> {
         self.clients.lock().values().cloned().collect()
     }
 

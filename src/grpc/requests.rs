@@ -3,7 +3,9 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Instant;
 
+use super::answered::Answered;
 use super::client::{Client, Introduction};
 use super::payload::Payload;
 use super::{Grpc, configuration};
@@ -39,8 +41,17 @@ fn look_up(kind: &str) -> Option<(&'static str, Access)> {
     KINDS.iter().find(|(known, ..)| *known == kind).map(|(_, answer, access)| (*answer, *access))
 }
 
+/// Returns the name of a type of requests that this node answers.
+pub(super) fn known_kind(kind: &str) -> Option<&'static str> {
+    KINDS
+        .iter()
+        .map(|(known, ..)| *known)
+        .chain(["ServerCheckRequest", "HealthCheckRequest"])
+        .find(|known| *known == kind)
+}
+
 /// The reason why a request is refused. What a client does then depends on the code (`spec/grpc.md` 4.3).
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Refusal {
     code: u16,
     message: String,
@@ -115,23 +126,18 @@ impl Grpc {
     /// Answers one request.
     pub(super) async fn answer(&self, client: &Arc<Client>, payload: &Payload) -> Payload {
         client.hear(self.app.clock.now_ms());
-        let Some(request) = Request::read(payload.json()) else {
-            return Refusal::unreadable().into_answer(payload.kind(), "");
+        let begun = Instant::now();
+        let (id, result) = match Request::read(payload.json()) {
+            Some(request) => (request.request_id.clone(), self.answer_type(client, payload, request).await),
+            None => (Default::default(), Err(Refusal::unreadable())),
         };
-        let id = request.request_id.clone();
-        match self.answer_type(client, payload, request).await {
-            Ok(answer) => answer,
-            Err(refusal) => {
-                tracing::debug!(
-                    peer = %client.conn.peer(),
-                    kind = payload.kind(),
-                    code = refusal.code,
-                    reason = refusal.message,
-                    "a gRPC request was refused"
-                );
-                refusal.into_answer(payload.kind(), &id)
-            }
-        }
+        let (answer, refusal) = match result {
+            Ok(answer) => (answer, None),
+            Err(refusal) => (refusal.clone().into_answer(payload.kind(), &id), Some(refusal)),
+        };
+        let refusal = refusal.as_ref().map(|refusal| (refusal.code, &*refusal.message));
+        Answered { client, request: Some(payload), refusal, bytes: answer.json().len() }.record(&self.app, begun);
+        answer
     }
 
     async fn answer_type(&self, client: &Arc<Client>, payload: &Payload, request: Request) -> Result<Payload, Refusal> {
@@ -153,6 +159,7 @@ impl Grpc {
         }
         let (answer_kind, access) = look_up(kind).ok_or_else(|| Refusal::unknown_type(kind))?;
         let admitted = self.admit(access, payload, &request)?;
+        client.note_caller(&admitted);
         let call = Call { client, introduction, request, admitted, answer_kind };
         match kind {
             "InstanceRequest" => self.register(call).await,

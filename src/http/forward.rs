@@ -15,6 +15,8 @@
 
 use std::time::Duration;
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use hyper::Method;
 use hyper::header::{
@@ -54,6 +56,9 @@ const NO_AGENT: HeaderValue = HeaderValue::from_static("");
 const APPLIED_INDEX: HeaderName = HeaderName::from_static("nacre-carried-out");
 /// A header of forwarded requests. It contains the time at which the client's request arrived, and the number of the
 /// node that received it. This *stamp* decides which of two conflicting changes wins.
+///
+/// A second header of this name has the client's user in Base64. Every release removes this name from the requests of
+/// clients, while an earlier release would pass on a forged header with a new name.
 const STAMP: HeaderName = HeaderName::from_static("nacre-stamp");
 /// A header in the answer to a forwarded request. The body of this answer has two parts: the body for the client, and
 /// the new state of the instances that the request has changed. The header gives the length of the second part in
@@ -335,6 +340,11 @@ impl Forwarded {
     }
 }
 
+/// Returns the user whom the forwarding member has named in these headers.
+pub(super) fn user(headers: &HeaderMap) -> Option<String> {
+    String::from_utf8(STANDARD.decode(headers.get_all(STAMP).iter().nth(1)?).ok()?).ok()
+}
+
 fn parse_stamp(text: &str) -> Option<Stamp> {
     let (time_us, node) = text.split_once('.')?;
     let stamp = Stamp { time_us: time_us.parse().ok()?, node: node.parse().ok()? };
@@ -353,6 +363,9 @@ fn outgoing(call: &Call<'_>, stamp: Option<Stamp>) -> Option<Outgoing> {
     if let Some(Stamp { time_us, node }) = stamp {
         headers.extend(applied_index_header(call.app));
         headers.insert(STAMP, HeaderValue::from_str(&format!("{time_us}.{node}")).unwrap_or(NO_AGENT));
+        if let Some(user) = call.caller.user().filter(|_| !call.is_beat() || call.params.given("beat").is_some()) {
+            headers.append(STAMP, HeaderValue::from_str(&STANDARD.encode(user.as_bytes())).unwrap_or(NO_AGENT));
+        }
         // The `User-Agent` header of the forwarded request names this node. So the `User-Agent` of the client goes into
         // another header.
         headers.insert(CLIENT_AGENT, HeaderValue::from_str(call.agent_text()).unwrap_or(NO_AGENT));

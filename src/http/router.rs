@@ -22,6 +22,7 @@ use hyper::header::CONTENT_TYPE;
 use hyper::http::request::Parts;
 use hyper::{Method, Request, Response};
 
+use super::answered::Answered;
 use super::auth::peer;
 use super::body;
 use super::call::{Call, Caller, Step, Then};
@@ -31,8 +32,9 @@ use super::params::Params;
 use super::path::{self, Path};
 use super::reply::{Failure, Reply};
 use super::routes::{self, Route};
-use super::{answered, auth, availability, cors, discovery};
+use super::{auth, availability, cors, discovery};
 use crate::api::admit::Admitted;
+use crate::api::answered::Counter;
 use crate::api::{self, App};
 use crate::auth::access::PEER;
 #[doc(hidden)]
@@ -40,7 +42,6 @@ pub use crate::console::routes::traffic;
 use crate::error::{Error, Result};
 use crate::model::InstanceKey;
 use crate::model::command::Outcome;
-use crate::model::fact::Stamp;
 use crate::model::settings::Switches;
 use crate::net::conn::Conn;
 use crate::net::work_queue::{WorkQueue, spare_threads};
@@ -99,8 +100,8 @@ impl Router {
         };
         let mut response = reply.into_response(&head.method, &head.headers);
         cors::permit(&self.app.live.origins(), &head.method, &head.headers, &mut response);
-        self.app.traffic.note(index, response.status().as_u16(), began.elapsed());
-        answered::note(&head, &conn, began, &response);
+        let answered = Answered { head: &head, conn: &conn, response: &response };
+        api::answered::record(&self.app, Counter::Route(index), began, answered);
         response
     }
 
@@ -174,7 +175,7 @@ impl Router {
         drop(body);
         match step {
             Ok(Step::Answer(reply)) if origin.forwarded.is_none() => reply,
-            step => Box::pin(self.finish(step, conn, admitted, origin, route, head.uri.path())).await,
+            step => Box::pin(self.finish(step, conn, admitted, origin, route, head)).await,
         }
     }
 
@@ -221,16 +222,16 @@ impl Router {
         admitted: Option<Admitted>,
         origin: Origin,
         route: &Route,
-        path: &str,
+        head: &Parts,
     ) -> Reply {
         let mut changed = Vec::new();
-        let result = self.take_steps(step, conn, admitted, origin.stamp, &mut changed).await;
+        let result = self.take_steps(step, conn, admitted, &origin, head, &mut changed).await;
         let reply = match (result, &origin.forwarded) {
             (Ok(reply), _) => reply,
             // This node has not changed anything. It refuses the request, and the node that has forwarded the request
             // then handles it.
             (Err(Error::Storage(_) | Error::Limit(_) | Error::Unavailable(_)), Some(_)) => {
-                Reply::misdirected(conn.peer().ip(), path)
+                Reply::misdirected(conn.peer().ip(), head.uri.path())
             }
             (Err(error), _) if route.is_wrapped => Reply::failure(Failure::from(&error), error.message()),
             (Err(error), _) => Reply::error(&error),
@@ -248,7 +249,8 @@ impl Router {
         mut step: Result<Step>,
         conn: &Conn,
         admitted: Option<Admitted>,
-        stamp: Option<Stamp>,
+        origin: &Origin,
+        head: &Parts,
         changed: &mut Vec<InstanceKey>,
     ) -> Result<Reply> {
         let (command, then) = loop {
@@ -264,7 +266,9 @@ impl Router {
         };
         changed.extend(command.instances());
         let admitted = admitted.ok_or_else(|| Error::Denied("the request was not admitted".into()))?;
-        let outcome = match (api::change(&self.app, &admitted, command, stamp).await, &then) {
+        let user = origin.forwarded.as_ref().and_then(|_| forward::user(&head.headers));
+        let admitted = admitted.on_behalf_of(&self.app, user.as_deref());
+        let outcome = match (api::change(&self.app, &admitted, command, origin.stamp).await, &then) {
             (Err(error), Then::Confirm(usual)) if error.is_refusal() => {
                 return Ok(Reply::failure(Failure::of(&error, *usual), error.message()));
             }

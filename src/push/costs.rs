@@ -59,7 +59,14 @@ impl Periods {
 
     /// Returns how long subscribers took to acknowledge datagrams in the last complete period of 15 s.
     pub fn closed(&self) -> Costs {
-        let Tally { count, sum_ms, max_ms } = self.closed;
+        self.closed_with(&Self::default())
+    }
+
+    /// Like [`closed`](Self::closed), for the acknowledgements of both together.
+    pub(super) fn closed_with(&self, other: &Self) -> Costs {
+        let (one, other) = (self.closed, other.closed);
+        let (count, max_ms) = (one.count + other.count, one.max_ms.max(other.max_ms));
+        let sum_ms = one.sum_ms.saturating_add(other.sum_ms);
         if count == 0 {
             return Costs::default();
         }

@@ -19,7 +19,7 @@ use tokio::time::{MissedTickBehavior, interval};
 use super::packet::Content;
 use super::socket::PushSocket;
 use super::state::numbering_ms;
-use super::{Push, costs, life_ms, list};
+use super::{Gate, Push, costs, life_ms, list};
 use crate::commit::Commit;
 use crate::commit::wall_now_ms;
 use crate::error::{Error, Result};
@@ -55,6 +55,17 @@ impl Sender {
     /// subscriptions to `commit`, which writes them to disk. The datagrams are sent from the local address `bind`. With
     /// `None`, the operating system chooses the address.
     pub fn start(push: Push, registry: Arc<Registry>, commit: Commit, bind: Option<IpAddr>) -> Result<Self> {
+        Self::start_with(push, registry, commit, bind, Box::new(|_, _| true))
+    }
+
+    /// Like [`start`](Self::start), but a subscription ends when `gate` refuses a datagram for it.
+    pub(crate) fn start_with(
+        push: Push,
+        registry: Arc<Registry>,
+        commit: Commit,
+        bind: Option<IpAddr>,
+        gate: Gate,
+    ) -> Result<Self> {
         let failed = |what: &str, error: &dyn std::fmt::Display| {
             Error::Setup(format!("can't create the {what} for push: {error}"))
         };
@@ -66,7 +77,7 @@ impl Sender {
         let stop = Arc::new(Notify::new());
         let stopping = stop.clone();
         let (queue, buffer, begun) = (VecDeque::new(), vec![0; MAX_ACK_BYTES], Instant::now());
-        let mut worker = Worker { push, registry, commit, socket, queue, buffer, begun };
+        let mut worker = Worker { push, registry, commit, gate, socket, queue, buffer, begun };
         let run = move || runtime.block_on(worker.run(&stopping));
         let thread = std::thread::Builder::new().name("push".into()).spawn(run);
         Ok(Self { stop, thread: thread.map_err(|e| failed("thread", &e))? })
@@ -86,6 +97,7 @@ struct Worker {
     push: Push,
     registry: Arc<Registry>,
     commit: Commit,
+    gate: Gate,
     socket: PushSocket,
     /// The datagrams that have to be sent, the oldest first, each with its destination and its number. When new
     /// datagrams are added, outdated ones are removed. So the queue holds at most one datagram for each subscription.
@@ -123,6 +135,7 @@ impl Worker {
         let life_ms = life_ms(&self.registry.settings().switches());
         let (now_ms, wall_ms) = (self.push.now_ms(), wall_now_ms());
         let today = costs::date(wall_ms, &TimeZone::system());
+        self.push.streams().deliveries.tick(wall_ms, today);
         let (due, resend) = {
             let mut state = self.push.state();
             state.tick(wall_ms, today);
@@ -162,6 +175,11 @@ impl Worker {
         let (now_ms, floor_ms) = (self.push.now_ms(), self.registry.ref_floor_ms());
         let numbering_ms = numbering_ms(wall_now_ms(), floor_ms);
         let list_ms = list::now_ms(&self.registry, &self.commit);
+        let forbidden = self.push.state().end_forbidden(service, &self.gate);
+        for to in forbidden {
+            let (namespace, service) = (&*service.namespace, &*service.name);
+            tracing::info!(%to, namespace, service, "a subscription has ended, because it lacks a login or a right");
+        }
         let targets = self.push.state().begin(service, now_ms, life_ms(&switches), numbering_ms);
         let mut contents: HashMap<(Arc<str>, bool), Option<Content>> = HashMap::new();
         let mut built: HashMap<(Arc<str>, bool, i64), Option<Bytes>> = HashMap::new();

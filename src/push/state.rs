@@ -11,12 +11,12 @@ use std::sync::Arc;
 use bytes::Bytes;
 use jiff::civil::Date;
 
-use super::LEAST_LIFE_MS;
 use super::costs::{Costs, Periods};
 use super::subscriptions::{NewSubscription, SubscriberKey, Subscriptions};
 use super::throttle::Throttle;
 use super::unacknowledged::{Overdue, SentPush, Unacknowledged};
 use super::unstored::SubscriptionChange;
+use super::{Gate, LEAST_LIFE_MS};
 use crate::model::ServiceKey;
 
 /// Time between two searches for expired subscriptions, in ms (`spec/push.md`).
@@ -50,7 +50,7 @@ pub struct Target {
     pub number: i64,
 }
 
-/// The numbers that the API and the metrics show about pushes (`spec/push.md` 5). A push is one datagram, which tells
+/// The numbers that the API and the metrics show about pushes (`spec/push.md` 5). A push is one message, which tells
 /// one subscriber that a service has changed. `total`, `given_up` and `awaited` only count the pushes of the current
 /// day.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -96,7 +96,7 @@ pub struct State {
     life_ms: u64,
     /// When expired subscriptions were last removed to make room for new ones, in ms.
     room_made_ms: Option<u64>,
-    periods: Periods,
+    pub(super) periods: Periods,
     today: Option<Date>,
 }
 
@@ -230,6 +230,20 @@ impl State {
             self.settle(sent, *number);
         }
         resend
+    }
+
+    /// Ends the subscriptions to `service` that `gate` doesn't let pass, and returns their addresses.
+    pub(super) fn end_forbidden(&mut self, service: &ServiceKey, gate: &Gate) -> Vec<SocketAddr> {
+        let mut ended = Vec::new();
+        self.subscriptions.remove_of(
+            service,
+            |one| !gate(service, one.proof.as_ref()),
+            |to, number| {
+                self.unacknowledged.give_up(to, number);
+                ended.push(to);
+            },
+        );
+        ended
     }
 
     /// Removes expired subscriptions, at most once every 20 s.

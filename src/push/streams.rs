@@ -17,6 +17,7 @@
 //!   gets no other list of this service. Such a list could arrive at the same time as the answer to the subscription,
 //!   and Go clients might then keep the older of the two.
 //! - again if it hasn't acknowledged the last one in time.
+//! - as soon as it may read a list that was withheld from it. Such a list is put into the outbox again every second.
 //!
 //! Subscriptions are not stored. A client repeats them when it has lost its connection.
 
@@ -29,6 +30,7 @@ use std::task::{Context, Poll, Waker};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
+use super::deliveries::{Deliveries, Delivery};
 use super::throttle::Throttle;
 use crate::model::ServiceKey;
 use crate::registry::{Before, Change};
@@ -39,6 +41,10 @@ const PAUSE_MS: u64 = 500;
 const FIRST_MS: u64 = 500;
 /// If a client doesn't acknowledge a list within this many ms, it gets the list again.
 const ANSWER_MS: u64 = 6_000;
+/// A withheld list is put into the outbox again after this many ms.
+const RETRY_MS: u64 = 1_000;
+/// Maximum number of withheld lists that one tick puts back, because each costs a check of rights.
+const MAX_RETRIES: usize = 500;
 /// Maximum number of subscriptions of one connection. Real clients have one for each service that they call.
 const MAX_TOPICS: usize = 10_000;
 
@@ -84,7 +90,7 @@ struct OutboxState {
     /// The number that the next entry of `due` gets.
     next_due: u64,
     /// The lists that the client hasn't acknowledged yet, by the numbers of the messages that contained them.
-    awaited: HashMap<u64, Arc<Topic>>,
+    awaited: HashMap<u64, (Arc<Topic>, Delivery)>,
     /// Wakes the task that writes to the connection.
     waker: Option<Waker>,
     /// Whether the connection has ended. A late request of the client must not create a subscription then.
@@ -98,12 +104,14 @@ struct TopicState {
     due: Option<u64>,
     /// The number of the latest message with the list, until the client acknowledges it.
     awaited: Option<u64>,
+    /// While the list is withheld, this is the time of the next attempt.
+    retry_ms: Option<u64>,
 }
 
 impl OutboxState {
     /// Removes a subscription. Returns `false` if the client doesn't have it.
     fn remove(&mut self, topic: &Topic) -> bool {
-        let Some(TopicState { due, awaited }) = self.topics.remove(topic) else { return false };
+        let Some(TopicState { due, awaited, .. }) = self.topics.remove(topic) else { return false };
         due.and_then(|number| self.due.remove(&number));
         awaited.and_then(|message| self.awaited.remove(&message));
         true
@@ -120,6 +128,14 @@ impl Outbox {
     pub fn introduce(&self, client: ClientInfo) {
         // This fails if the client has introduced itself before.
         let _ = self.client.set(client);
+    }
+
+    pub(crate) fn client(&self) -> Option<&ClientInfo> {
+        self.client.get()
+    }
+
+    pub(crate) fn has_subscriptions(&self) -> bool {
+        !self.state.lock().topics.is_empty()
     }
 
     /// Returns the next subscription whose list has to be sent to the client. If there is none, the calling task is
@@ -154,29 +170,32 @@ impl Outbox {
     /// Notes that the client has to acknowledge the message with this number, which contains a list for `topic`.
     /// Earlier messages for the same subscription needn't be acknowledged any more. Returns `false` if the client is no
     /// longer subscribed.
-    fn expect(&self, topic: &Arc<Topic>, message: u64) -> bool {
+    fn expect(&self, topic: &Arc<Topic>, message: u64, deliveries: &Deliveries) -> bool {
         let mut state = self.state.lock();
         let Some(of_topic) = state.topics.get_mut(topic) else { return false };
+        of_topic.retry_ms = None;
         let earlier = of_topic.awaited.replace(message);
         earlier.and_then(|earlier| state.awaited.remove(&earlier));
-        state.awaited.insert(message, topic.clone());
+        state.awaited.insert(message, (topic.clone(), deliveries.begin()));
         true
     }
 
     /// Records that the client has acknowledged the message with this number.
     pub fn acknowledged(&self, message: u64) {
-        self.take_awaited(message);
+        if let Some((_, delivery)) = self.take_awaited(message) {
+            delivery.acknowledge();
+        }
     }
 
     /// Stops waiting for the acknowledgement of a message. Returns the subscription that the message was about, or
     /// `None` if nobody waits for this acknowledgement.
-    fn take_awaited(&self, message: u64) -> Option<Arc<Topic>> {
+    fn take_awaited(&self, message: u64) -> Option<(Arc<Topic>, Delivery)> {
         let mut state = self.state.lock();
-        let topic = state.awaited.remove(&message)?;
+        let (topic, delivery) = state.awaited.remove(&message)?;
         if let Some(of_topic) = state.topics.get_mut(&topic) {
             of_topic.awaited = None;
         }
-        Some(topic)
+        Some((topic, delivery))
     }
 }
 
@@ -189,6 +208,7 @@ pub struct Streams {
     wake: Notify,
     /// Number of subscriptions. While it is 0, changes of services are ignored.
     count: AtomicUsize,
+    pub(super) deliveries: Deliveries,
 }
 
 struct State {
@@ -200,6 +220,8 @@ struct State {
     /// The numbers of messages with lists, each with the time until which the client has to acknowledge it. The
     /// earliest time comes first.
     sent: VecDeque<(u64, Weak<Outbox>, u64)>,
+    /// The withheld lists, each with the time of the next attempt. The earliest comes first.
+    withheld: VecDeque<(u64, Weak<Outbox>, Arc<Topic>)>,
 }
 
 /// A connected client with its subscriptions to one service. There may be several, for different clusters.
@@ -212,10 +234,10 @@ struct Subscriber {
 
 impl Default for Streams {
     fn default() -> Self {
-        let (services, new, sent) = Default::default();
-        let state = State { services, throttle: Throttle::new(PAUSE_MS), new, sent };
-        let (changed, wake, count) = Default::default();
-        Self { state: Mutex::new(state), changed, wake, count }
+        let (services, new, sent, withheld) = Default::default();
+        let state = State { services, throttle: Throttle::new(PAUSE_MS), new, sent, withheld };
+        let (changed, wake, count, deliveries) = Default::default();
+        Self { state: Mutex::new(state), changed, wake, count, deliveries }
     }
 }
 
@@ -226,7 +248,11 @@ impl Streams {
         let topic = Arc::new(topic);
         let mut state = self.state.lock();
         let mut of_client = outbox.state.lock();
-        if of_client.is_closed || (of_client.topics.len() >= MAX_TOPICS && !of_client.topics.contains_key(&topic)) {
+        if of_client.is_closed {
+            return false;
+        }
+        if of_client.topics.len() >= MAX_TOPICS && !of_client.topics.contains_key(&topic) {
+            self.deliveries.note_refusal();
             return false;
         }
         let first_ms = now_ms + FIRST_MS;
@@ -316,17 +342,44 @@ impl Streams {
         }
         while let Some((_, outbox, message)) = state.sent.pop_front_if(|(until_ms, ..)| *until_ms <= now_ms) {
             let Some(outbox) = outbox.upgrade() else { continue };
-            if let Some(topic) = outbox.take_awaited(message) {
+            if let Some((topic, _)) = outbox.take_awaited(message) {
                 outbox.add(&topic);
             }
         }
+        let mut retries = 0;
+        while retries < MAX_RETRIES
+            && let Some((at_ms, outbox, topic)) = state.withheld.pop_front_if(|(at_ms, ..)| *at_ms <= now_ms)
+        {
+            let Some(outbox) = outbox.upgrade() else { continue };
+            // In the meantime, the list may have been sent, or withheld once more.
+            let retry_ms = outbox.state.lock().topics.get(&topic).and_then(|of_topic| of_topic.retry_ms);
+            if retry_ms == Some(at_ms) {
+                outbox.add(&topic);
+                retries += 1;
+            }
+        }
+    }
+
+    /// Records that the client may not get the list for `topic` now. Returns `true` only for the first time since the
+    /// client's last list.
+    pub(crate) fn withhold(&self, outbox: &Arc<Outbox>, topic: &Arc<Topic>, now_ms: u64) -> bool {
+        let mut state = self.state.lock();
+        let mut of_client = outbox.state.lock();
+        let Some(of_topic) = of_client.topics.get_mut(topic) else { return false };
+        state.withheld.push_back((now_ms + RETRY_MS, Arc::downgrade(outbox), topic.clone()));
+        of_topic.retry_ms.replace(now_ms + RETRY_MS).is_none()
+    }
+
+    /// Returns the number of connected subscribers of each service that has some.
+    pub(super) fn counts(&self) -> HashMap<ServiceKey, usize> {
+        self.state.lock().services.iter().map(|(service, subscribers)| (service.clone(), subscribers.len())).collect()
     }
 
     /// Records that a list for `topic` is being sent to a client in the message with this number. If the client doesn't
     /// acknowledge it in time, it gets the list again.
     pub fn sent(&self, outbox: &Arc<Outbox>, topic: &Arc<Topic>, message: u64, now_ms: u64) {
         let mut state = self.state.lock();
-        if outbox.expect(topic, message) {
+        if outbox.expect(topic, message, &self.deliveries) {
             state.sent.push_back((now_ms + ANSWER_MS, Arc::downgrade(outbox), message));
         }
     }
@@ -370,137 +423,4 @@ impl State {
 }
 
 #[cfg(test)]
-mod tests {
-    use std::task::Waker;
-
-    use super::*;
-    use crate::model::{Instance, InstanceKey, Row};
-    use crate::registry::Registry;
-
-    struct World {
-        registry: Registry,
-        streams: Streams,
-    }
-
-    fn topic(name: &str) -> Topic {
-        Topic { service: ServiceKey::new("public", name), clusters: "".into() }
-    }
-
-    fn outbox(number: u64) -> Arc<Outbox> {
-        Arc::new(Outbox::new(number))
-    }
-
-    /// Takes everything out of an outbox and returns the names of the services.
-    fn taken(outbox: &Outbox) -> Vec<String> {
-        let mut cx = Context::from_waker(Waker::noop());
-        let next = || match outbox.poll_next(&mut cx) {
-            Poll::Ready(topic) => Some(topic.service.name.to_string()),
-            Poll::Pending => None,
-        };
-        std::iter::from_fn(next).collect()
-    }
-
-    impl World {
-        fn new() -> Self {
-            Self { registry: Registry::default(), streams: Streams::default() }
-        }
-
-        fn change(&self, name: &str, weight: f64) {
-            let service = ServiceKey::new("public", name);
-            let key = InstanceKey { service, cluster: "c".into(), ip: "a".into(), port: 1, ephemeral: true };
-            let row = Row::Instance(key, Some(Arc::new(Instance { weight, ..Instance::default() })));
-            self.streams.note(&[self.registry.apply(row, 1, true).unwrap()]);
-        }
-    }
-
-    #[test]
-    fn changes_within_the_pause_come_together() {
-        let (world, client) = (World::new(), outbox(1));
-        assert!(world.streams.subscribe(&client, topic("g@@a"), 0));
-        world.streams.tick(499);
-        assert_eq!(taken(&client), [""; 0]);
-        world.streams.tick(500);
-        assert_eq!(taken(&client), ["g@@a"], "a new subscriber always gets the list");
-        world.change("g@@a", 1.0);
-        world.change("g@@other", 1.0);
-        world.streams.tick(1_000);
-        assert_eq!(taken(&client), ["g@@a"]);
-        world.change("g@@a", 2.0);
-        world.change("g@@a", 3.0);
-        world.streams.tick(1_499);
-        assert_eq!(taken(&client), [""; 0]);
-        world.streams.tick(1_500);
-        assert_eq!(taken(&client), ["g@@a"]);
-        world.change("g@@a", 3.0);
-        world.streams.tick(3_000);
-        assert_eq!(taken(&client), [""; 0], "the instance is as before");
-    }
-
-    #[test]
-    fn a_new_subscriber_gets_no_list_together_with_the_answer() {
-        let (world, old, new) = (World::new(), outbox(1), outbox(2));
-        world.streams.subscribe(&old, topic("g@@a"), 0);
-        world.streams.tick(500);
-        taken(&old);
-        world.streams.subscribe(&new, topic("g@@a"), 1_000);
-        world.change("g@@a", 1.0);
-        world.streams.tick(1_001);
-        assert_eq!((taken(&old).len(), taken(&new).len()), (1, 0));
-        world.streams.tick(1_500);
-        assert_eq!((taken(&old).len(), taken(&new).len()), (0, 1));
-
-        world.streams.subscribe(&old, topic("g@@a"), 3_000);
-        world.change("g@@a", 2.0);
-        world.streams.tick(3_001);
-        assert_eq!((taken(&old).len(), taken(&new).len()), (0, 1), "a repeated subscription begins anew");
-        world.streams.tick(3_500);
-        assert_eq!((taken(&old).len(), taken(&new).len(), world.streams.count()), (1, 0, 2));
-    }
-
-    #[test]
-    fn a_slow_client_gets_one_list_for_many_changes() {
-        let (world, client) = (World::new(), outbox(1));
-        world.streams.subscribe(&client, topic("g@@a"), 0);
-        for number in 0..10_u32 {
-            world.change("g@@a", f64::from(number));
-            world.streams.tick(u64::from(number) * 1_000);
-        }
-        assert_eq!(taken(&client), ["g@@a"]);
-    }
-
-    #[test]
-    fn a_list_is_repeated_until_it_is_acknowledged() {
-        let (world, client) = (World::new(), outbox(1));
-        world.streams.subscribe(&client, topic("g@@a"), 0);
-        world.streams.tick(500);
-        assert_eq!(taken(&client).len(), 1);
-        let topic = Arc::new(topic("g@@a"));
-        world.streams.sent(&client, &topic, 7, 500);
-        world.streams.tick(500 + ANSWER_MS);
-        assert_eq!(taken(&client).len(), 1);
-        world.streams.sent(&client, &topic, 8, 10_000);
-        client.acknowledged(7);
-        world.streams.tick(10_000 + ANSWER_MS);
-        assert_eq!(taken(&client).len(), 1, "only the latest message counts");
-        world.streams.sent(&client, &topic, 9, 20_000);
-        client.acknowledged(9);
-        world.streams.tick(60_000);
-        assert_eq!(taken(&client).len(), 0);
-    }
-
-    #[test]
-    fn nothing_is_left_of_a_client_that_has_gone() {
-        let (world, client, other) = (World::new(), outbox(1), outbox(2));
-        for name in ["g@@a", "g@@b"] {
-            world.streams.subscribe(&client, topic(name), 0);
-            world.streams.subscribe(&other, topic(name), 0);
-        }
-        world.streams.unsubscribe(&client, &topic("g@@a"));
-        assert_eq!(world.streams.count(), 3);
-        world.streams.remove(&client);
-        assert!(!world.streams.subscribe(&client, topic("g@@c"), 0), "a late request of an ended connection");
-        assert_eq!((world.streams.count(), Arc::strong_count(&client)), (2, 1));
-        world.streams.remove(&other);
-        assert!(world.streams.state.lock().services.is_empty());
-    }
-}
+mod tests;

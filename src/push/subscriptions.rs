@@ -14,6 +14,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::ops::SubAssign;
 use std::sync::Arc;
 
+use super::Proof;
 use super::unstored::{SubscriptionChange, Unstored};
 use crate::model::ServiceKey;
 use crate::model::subscription::{Subscription, SubscriptionKey};
@@ -66,6 +67,8 @@ pub struct ActiveSubscription {
     /// True if this subscription has an entry on disk, or if the entry is about to be written. The entry has to be
     /// removed when the subscription ends.
     is_stored: bool,
+    /// Who has last asked for the list. A restored subscription has no proof, because none is stored.
+    pub(super) proof: Option<Proof>,
 }
 
 /// The subscriptions of one service.
@@ -174,7 +177,14 @@ impl Subscriptions {
         let subscription = subscription.into();
         self.add(
             key,
-            ActiveSubscription { subscription, unacknowledged: None, heard_ms: now_ms, is_unheard: false, is_stored },
+            ActiveSubscription {
+                subscription,
+                unacknowledged: None,
+                heard_ms: now_ms,
+                is_unheard: false,
+                is_stored,
+                proof: None,
+            },
         );
         true
     }
@@ -192,6 +202,7 @@ impl Subscriptions {
                     heard_ms: now_ms,
                     is_unheard: true,
                     is_stored: true,
+                    proof: None,
                 },
             );
         } else {
@@ -253,10 +264,20 @@ impl Subscriptions {
     /// Renews a subscription, because its client has asked for the list of instances or acknowledged a datagram.
     /// Returns `false` if there is no such subscription.
     pub fn renew(&mut self, service: &ServiceKey, key: &SubscriberKey, now_ms: u64) -> bool {
-        let Some(one) = self.get_mut(service, key) else { return false };
+        self.renewed(service, key, now_ms).is_some()
+    }
+
+    /// Like [`renew`](Self::renew), but returns the subscription.
+    pub(super) fn renewed(
+        &mut self,
+        service: &ServiceKey,
+        key: &SubscriberKey,
+        now_ms: u64,
+    ) -> Option<&mut ActiveSubscription> {
+        let one = self.get_mut(service, key)?;
         one.heard_ms = now_ms;
         one.is_unheard = false;
-        true
+        Some(one)
     }
 
     /// Removes the subscribers of a service that have sent nothing within the last `life_ms` milliseconds, and returns
@@ -270,22 +291,29 @@ impl Subscriptions {
         service: &ServiceKey,
         now_ms: u64,
         life_ms: u64,
-        mut ended: impl FnMut(SocketAddr, Option<i64>),
+        ended: impl FnMut(SocketAddr, Option<i64>),
     ) -> Vec<(Arc<SubscriberKey>, bool)> {
-        let Some(of) = self.services.get_mut(service) else { return Vec::new() };
         let since_ms = now_ms.saturating_sub(life_ms);
-        of.remove(
-            |subscription| subscription.heard_ms < since_ms,
-            |key, subscription| {
-                ended(key.to, subscription.unacknowledged);
-                self.totals.end(service, key, subscription);
-            },
-        );
-        let living = of.all.iter().map(|(key, one)| (key.clone(), one.subscription.grouped_names)).collect();
+        self.remove_of(service, |subscription| subscription.heard_ms < since_ms, ended);
+        let Some(of) = self.services.get(service) else { return Vec::new() };
+        of.all.iter().map(|(key, one)| (key.clone(), one.subscription.grouped_names)).collect()
+    }
+
+    /// Like [`remove`](Self::remove), for the subscriptions of one service.
+    pub(super) fn remove_of(
+        &mut self,
+        service: &ServiceKey,
+        is_over: impl Fn(&ActiveSubscription) -> bool,
+        mut ended: impl FnMut(SocketAddr, Option<i64>),
+    ) {
+        let Some(of) = self.services.get_mut(service) else { return };
+        of.remove(is_over, |key, subscription| {
+            ended(key.to, subscription.unacknowledged);
+            self.totals.end(service, key, subscription);
+        });
         if of.all.is_empty() {
             self.services.remove(service);
         }
-        living
     }
 
     /// Removes all subscriptions whose clients have sent nothing within the last `life_ms` milliseconds. Calls `ended`

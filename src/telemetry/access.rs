@@ -1,4 +1,4 @@
-//! Writes the access log, which has one line for each HTTP request. The lines have the same format as in Nacos
+//! Writes the access log, which has one line for each request. The lines have the same format as in Nacos
 //! (`spec/configuration.md` 7).
 //!
 //! ```text
@@ -55,7 +55,7 @@ pub(super) fn install(queue: NonBlocking) {
     let _ = QUEUE.set(queue);
 }
 
-/// An HTTP request that has been answered, with everything that its log line shows.
+/// A request that has been answered, with everything that its log line shows.
 #[derive(Debug, Clone, Copy)]
 pub struct Request<'a> {
     /// Address of the client.

@@ -2,7 +2,7 @@
 //!
 //! Every 2 s, the module `node` adds a [`Sample`] with the values of all counters. Because counters only grow, the
 //! difference between two samples shows what happened in the time between them. A chart of 5 minutes uses every sample,
-//! and a chart of an hour every 15th. All samples together take about 500 KiB.
+//! and a chart of an hour every 15th. All samples together take about 600 KiB.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -44,6 +44,17 @@ pub struct Sample {
     pub syncs: Spread,
 }
 
+/// The sums over the requests of one transport since the start of the node.
+#[derive(Debug, Default)]
+pub(crate) struct RequestSample {
+    /// Time of the sample, on the same clock as [`Sample::at_ms`].
+    pub(crate) at_ms: u64,
+    pub(crate) count: u64,
+    pub(crate) refused: u64,
+    /// The time that all answers took together.
+    pub(crate) sum_ns: u64,
+}
+
 /// The time that a chart covers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Span {
@@ -74,11 +85,35 @@ pub struct Point {
 
 /// The samples of the last hour.
 #[derive(Debug, Default)]
-pub struct History(Mutex<VecDeque<Arc<Sample>>>);
+pub struct History {
+    node: Series<Sample>,
+    pub(crate) grpc: Series<RequestSample>,
+}
 
 impl History {
     /// Adds a sample. Must be called every 2 s ([`EVERY`]).
     pub fn add(&self, sample: Sample) {
+        self.node.add(sample);
+    }
+
+    /// Returns the samples for a chart of `span`, oldest first. The newest sample is always included.
+    pub fn samples(&self, span: Span) -> Vec<Arc<Sample>> {
+        self.node.samples(span)
+    }
+}
+
+/// The samples of one type in a [`History`].
+#[derive(Debug)]
+pub(crate) struct Series<S>(Mutex<VecDeque<Arc<S>>>);
+
+impl<S> Default for Series<S> {
+    fn default() -> Self {
+        Self(Mutex::default())
+    }
+}
+
+impl<S> Series<S> {
+    pub(crate) fn add(&self, sample: S) {
         let mut samples = self.0.lock();
         samples.push_back(Arc::new(sample));
         if samples.len() > KEPT {
@@ -86,8 +121,7 @@ impl History {
         }
     }
 
-    /// Returns the samples for a chart of `span`, oldest first. The newest sample is always included.
-    pub fn samples(&self, span: Span) -> Vec<Arc<Sample>> {
+    pub(crate) fn samples(&self, span: Span) -> Vec<Arc<S>> {
         let (count, step) = match span {
             Span::Minutes => (151, 1),
             Span::Hour => (KEPT, 15),
@@ -110,12 +144,17 @@ pub fn total(samples: &[Arc<Sample>], counter: impl Fn(&Sample) -> u64) -> u64 {
 
 /// Returns how fast `counter` was growing at each sample, in events per second.
 pub fn rates(samples: &[Arc<Sample>], counter: impl Fn(&Sample) -> u64) -> Vec<Point> {
-    let rate_at = |(number, after): (usize, &Arc<Sample>)| {
+    rates_of(samples, |sample| sample.at_ms, counter)
+}
+
+/// Like [`rates`], for samples of any type.
+pub(crate) fn rates_of<S>(samples: &[Arc<S>], at_ms: fn(&S) -> u64, counter: impl Fn(&S) -> u64) -> Vec<Point> {
+    let rate_at = |(number, after): (usize, &Arc<S>)| {
         let earlier = samples.get(..number)?;
-        let before = earlier.iter().find(|before| before.at_ms + RATE_MS >= after.at_ms).or(earlier.last())?;
-        let seconds = after.at_ms.saturating_sub(before.at_ms) as f64 / 1e3;
+        let before = earlier.iter().find(|before| at_ms(before) + RATE_MS >= at_ms(after)).or(earlier.last())?;
+        let seconds = at_ms(after).saturating_sub(at_ms(before)) as f64 / 1e3;
         let value = growth(counter(before), counter(after)) as f64 / seconds;
-        (seconds > 0.0).then_some(Point { at_ms: after.at_ms, value })
+        (seconds > 0.0).then_some(Point { at_ms: at_ms(after), value })
     };
     samples.iter().enumerate().filter_map(rate_at).collect()
 }

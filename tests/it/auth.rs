@@ -36,7 +36,7 @@ pub(crate) const UNSIGNED: &str = "eyJhbGciOiJub25lIn0.eyJzdWIiOiJuYWNvcyIsImV4c
 
 /// A node that requires a login, together with a token of its administrator.
 pub(crate) struct Site {
-    server: Server,
+    pub(crate) server: Server,
     pub(crate) admin: String,
 }
 
@@ -57,14 +57,14 @@ impl Site {
     }
 
     /// Sends one request. `target` is the path below the context path, with the query.
-    fn send(&self, method: &str, target: &str, headers: &[(&str, &str)]) -> Answer {
+    pub(crate) fn send(&self, method: &str, target: &str, headers: &[(&str, &str)]) -> Answer {
         let headers: Vec<(String, String)> =
             headers.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
         self.server.client().send(method, &format!("/nacos{target}"), &headers, None).expect("an answer")
     }
 
     /// Sends one request with a token.
-    fn by(&self, token: &str, method: &str, target: &str) -> Answer {
+    pub(crate) fn by(&self, token: &str, method: &str, target: &str) -> Answer {
         self.send(method, target, &[("Authorization", &format!("Bearer {token}"))])
     }
 

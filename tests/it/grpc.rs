@@ -4,8 +4,10 @@ pub(crate) mod client;
 mod cluster;
 mod faults;
 mod floods;
+mod records;
 mod registrations;
 mod requirements;
+mod revoked;
 mod rights;
 
 use std::time::{Duration, Instant};

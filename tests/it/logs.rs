@@ -39,6 +39,18 @@ fn wait_for(what: &str, test: impl Fn() -> bool) {
     wait_until(WAIT, what, || if test() { Ok(()) } else { Err("not yet".to_owned()) });
 }
 
+/// Waits for a line that contains all `parts` in a log whose name begins with `name`. Returns the number of such lines.
+pub(crate) fn wait_for_line(server: &Server, name: &str, parts: &[&str]) -> usize {
+    let mut count = 0;
+    wait_until(WAIT, &format!("{parts:?} in {name}"), || {
+        let files = log_files(server).into_iter().filter(|(file, _)| file.starts_with(name));
+        let text: String = files.map(|(_, text)| text).collect();
+        count = text.lines().filter(|line| parts.iter().all(|part| line.contains(part))).count();
+        if count > 0 { Ok(()) } else { Err(text) }
+    });
+    count
+}
+
 fn send(client: &mut Client, method: &str, path: &str, pairs: &[(&str, &str)]) -> Answer {
     client.send(method, &format!("/nacos/v1/ns/{path}?{}", form(pairs)), &[], None).expect("an answer")
 }

@@ -12,6 +12,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
+use crate::commit::Author;
 use crate::model::command::Cause;
 use crate::model::{Instance, ServiceKey};
 use crate::registry::{Before, Change, Registry, Service, Slot};
@@ -34,6 +35,13 @@ pub struct Event {
     pub kind: Kind,
     /// Why the event happened, or what exactly has changed.
     pub reason: Reason,
+}
+
+/// An event together with the user who has caused it.
+#[derive(Clone)]
+pub(crate) struct Entry {
+    pub(crate) event: Event,
+    pub(crate) author: Author,
 }
 
 /// What happened to a service or an instance.
@@ -96,7 +104,7 @@ pub struct Events {
 #[derive(Default)]
 struct State {
     /// The last events, the oldest first.
-    last: VecDeque<Event>,
+    last: VecDeque<Entry>,
     /// The number of events since the node was started.
     count: u64,
     never_heard: u64,
@@ -111,8 +119,13 @@ impl Events {
 
     /// Records `changes` that took effect at the Unix time `now_ms`.
     pub fn record(&self, changes: &[Change], now_ms: u64) {
+        self.record_by(changes, &[], now_ms);
+    }
+
+    /// Like [`record`](Self::record), with the author of each change.
+    pub(crate) fn record_by(&self, changes: &[Change], authors: &[Author], now_ms: u64) {
         let mut state = self.state.lock();
-        for change in changes {
+        for (place, change) in changes.iter().enumerate() {
             if self.is_removal_of_unheard(change) {
                 state.never_heard += 1;
             }
@@ -129,7 +142,7 @@ impl Events {
             if state.last.len() == KEPT {
                 state.last.pop_front();
             }
-            state.last.push_back(event);
+            state.last.push_back(Entry { event, author: authors.get(place).cloned().flatten() });
         }
     }
 
@@ -147,6 +160,11 @@ impl Events {
 
     /// Returns the events that are still in memory, the newest first.
     pub fn last(&self) -> Vec<Event> {
+        self.entries().into_iter().map(|entry| entry.event).collect()
+    }
+
+    /// Like [`last`](Self::last), with the author of each event.
+    pub(crate) fn entries(&self) -> Vec<Entry> {
         self.state.lock().last.iter().rev().cloned().collect()
     }
 

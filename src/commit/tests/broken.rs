@@ -73,7 +73,7 @@ fn unstored_rows_are_returned_in_order() {
     for (command, agreed) in requests {
         let resolved = resolve::resolve(Visible::everything(&registry), &command, 1);
         let stamp = Stamp { time_us: 1, node: 1 };
-        batch.push(Request { command, stamp, waiter: None, agreed }, resolved, &registry);
+        batch.push(Request { command, stamp, waiter: None, agreed, author: None }, resolved, &registry);
     }
     let refused = Stored::Refused(Error::Storage("broken".into()));
     let unstored = batch.apply(&registry, 1, &refused, &Status::default()).unstored;

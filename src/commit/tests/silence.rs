@@ -30,7 +30,7 @@ fn register(registry: &Registry, key: &InstanceKey, now_ms: u64) {
 fn storing(registry: &Registry, command: Command, now_ms: u64) -> Batch {
     let mut batch = Batch::default();
     let resolved = resolve::resolve(Visible::everything(registry), &command, now_ms);
-    batch.push(Request { command, stamp: stamp(now_ms), waiter: None, agreed: None }, resolved, registry);
+    batch.push(Request { command, stamp: stamp(now_ms), waiter: None, agreed: None, author: None }, resolved, registry);
     batch
 }
 
@@ -62,7 +62,11 @@ fn a_beat_that_comes_before_the_decision_keeps_its_instance_and_nothing_is_store
     let resolved = resolve::resolve(Visible::everything(&registry), &command, now_ms);
     assert_eq!(slot.beat(now_ms), Arrival::InTime);
     let mut batch = Batch::default();
-    batch.push(Request { command, stamp: stamp(now_ms), waiter: None, agreed: None }, resolved, &registry);
+    batch.push(
+        Request { command, stamp: stamp(now_ms), waiter: None, agreed: None, author: None },
+        resolved,
+        &registry,
+    );
     assert_eq!(batch.row_count(), 0);
     batch.apply(&registry, now_ms + 1, &Stored::Yes, &Status::default());
     assert!(registry.find(&key).is_some());

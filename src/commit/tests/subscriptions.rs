@@ -59,7 +59,7 @@ fn subscriptions_take_effect_while_the_store_is_broken() {
         assert!(!batch.conflicts_with(&command));
         let resolved = resolve::resolve(Visible::everything(&registry), &command, 1);
         let stamp = Stamp { time_us: 1, node: 1 };
-        batch.push(Request { command, stamp, waiter: None, agreed: None }, resolved, &registry);
+        batch.push(Request { command, stamp, waiter: None, agreed: None, author: None }, resolved, &registry);
     }
     let refused = Stored::Refused(Error::Storage("broken".into()));
     batch.apply(&registry, 1, &refused, &Status::default());

@@ -1,4 +1,6 @@
-//! Draws the five charts at the top of the overview. They describe the whole node, not the namespace that is selected.
+//! Draws the charts at the top of the overview. They describe the whole node, not the namespace that is selected.
+
+use std::sync::Arc;
 
 use maud::{Markup, html};
 
@@ -6,7 +8,7 @@ use crate::console::chart::{Window, small};
 use crate::console::view::View;
 use crate::console::widgets::{decimal, number};
 use crate::console::words::fill;
-use crate::telemetry::history::{Point, Sample, Span, rates, sync_time, sync_times, total};
+use crate::telemetry::history::{Point, RequestSample, Sample, Span, rates, rates_of, sync_time, sync_times, total};
 
 /// A small chart at the top of the overview page, together with its newest value as a number.
 struct Tile<'a> {
@@ -20,11 +22,10 @@ struct Tile<'a> {
 
 pub(super) fn draw(view: &View, span: Span) -> Markup {
     let (words, console) = (view.words, view.console());
-    let samples = console.history.samples(span);
+    let (samples, grpc) = (console.history.samples(span), console.history.grpc.samples(span));
     let unhealthy: usize = view.summaries().iter().map(|service| service.unhealthy()).sum();
     let grown = |counter: fn(&Sample) -> u64| total(&samples, counter);
-    let rate = |name, note, counter: fn(&Sample) -> u64| {
-        let points = rates(&samples, counter);
+    let rate = |name, note, points: Vec<Point>| {
         let value = points.last().map_or_else(|| words.unknown.to_owned(), |now| decimal(now.value));
         Tile { name, note, value, unit: words.per_second, points }
     };
@@ -39,9 +40,10 @@ pub(super) fn draw(view: &View, span: Span) -> Markup {
             unit: "",
             points: samples.iter().map(|one| Point { at_ms: one.at_ms, value: one.instances as f64 }).collect(),
         },
-        rate(words.heartbeats, unknown_beats, |sample| sample.beats + sample.unknown_beats),
-        rate(words.changes, String::new(), |sample| sample.changes),
-        rate(words.pushes, delivered, |sample| sample.pushes),
+        rate(words.heartbeats, unknown_beats, rates(&samples, |sample| sample.beats + sample.unknown_beats)),
+        rate(words.grpc_requests, refused_and_mean(view, &grpc), rates_of(&grpc, |one| one.at_ms, |one| one.count)),
+        rate(words.changes, String::new(), rates(&samples, |sample| sample.changes)),
+        rate(words.pushes, delivered, rates(&samples, |sample| sample.pushes)),
         Tile {
             name: words.disk_sync,
             note: console.store_settings.durability.as_str().to_owned(),
@@ -59,6 +61,17 @@ pub(super) fn draw(view: &View, span: Span) -> Markup {
                 (small(window, &tile.points))
             }
         } }
+    }
+}
+
+/// Says how many requests were refused and how long an answer took. The text is empty if there were no requests.
+fn refused_and_mean(view: &View, samples: &[Arc<RequestSample>]) -> String {
+    match samples {
+        [first, .., last] if last.count > first.count => {
+            let mean_ms = (last.sum_ns - first.sum_ns) as f64 / (last.count - first.count) as f64 / 1e6;
+            fill(view.words.refused_and_mean, &[&number(last.refused - first.refused), &decimal(mean_ms)])
+        }
+        _ => String::new(),
     }
 }
 

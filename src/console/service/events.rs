@@ -9,8 +9,8 @@ use crate::console::view::View;
 use crate::registry::Service;
 
 pub(super) fn draw(view: &View, service: &Arc<Service>) -> Markup {
-    let mut events = view.console().events.last();
-    events.retain(|event| event.service == *service.key());
+    let mut events = view.console().events.entries();
+    events.retain(|entry| entry.event.service == *service.key());
     html! {
         section.card {
             @if events.is_empty() { div.empty { p { (view.words.no_events) } } } @else { (event_list::draw(view, &event_list::groups(&events))) }

@@ -38,6 +38,7 @@ fn monitor(metrics: &NodeMetrics, page: &mut Page) {
         // Old dashboards show the value `domCount`. Nacos no longer reports it, but nacre does.
         ("domCount", services),
         ("ipCount", instances),
+        ("subscriberCount", (metrics.push.subscription_count() + metrics.push.streams().count()) as f64),
         ("maxPushCost", max_cost_ms),
         ("avgPushCost", avg_cost_ms),
         ("totalPush", pushes.total as f64),
@@ -51,6 +52,7 @@ fn monitor(metrics: &NodeMetrics, page: &mut Page) {
     for (name, value) in naming {
         monitor.put(&[("module", "naming"), ("name", name)], value);
     }
+    monitor.count(&[("module", "core"), ("name", "longConnection")], metrics.grpc_server.stats().open as u64);
     for name in CONFIG {
         monitor.put(&[("module", "config"), ("name", name)], 0.0);
     }

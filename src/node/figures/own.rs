@@ -122,7 +122,7 @@ fn push(metrics: &NodeMetrics, page: &mut Page) {
         .count(&[], counters.refused);
     page.gauge("nacre_push_services", "Services with subscriptions.")
         .count(&[], metrics.push.services_subscribed() as u64);
-    page.counter("nacre_push_total", "Pushes to single subscribers since midnight, retries not counted.")
+    page.counter("nacre_push_total", "Pushes to single subscribers since midnight, UDP retries not counted.")
         .count(&[], counters.total);
     page.counter("nacre_push_failed_total", "Pushes since midnight that were never acknowledged.")
         .count(&[], counters.given_up);

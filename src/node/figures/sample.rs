@@ -16,6 +16,7 @@ pub(in crate::node) async fn keep_history(metrics: Arc<NodeMetrics>) {
         ticks.tick().await;
         let sample = metrics.sample();
         metrics.console.restart.note_unknown_beats(sample.unknown_beats, wall_now_ms());
+        metrics.console.history.grpc.add(metrics.traffic.grpc_sample(sample.at_ms));
         metrics.console.history.add(sample);
     }
 }

@@ -10,7 +10,7 @@ use super::{Node, query};
 use crate::auth::{EXPIRED, FORGED, PROPERTIES, Site, UNSIGNED};
 
 /// Starts a node that requires a login. The second value is its port for gRPC.
-fn start(properties: &str) -> (Site, u16) {
+pub(super) fn start(properties: &str) -> (Site, u16) {
     let Node { server, port } = Node::start_with(&format!("{PROPERTIES}{properties}"));
     (Site::of(server), port)
 }

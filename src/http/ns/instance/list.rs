@@ -5,6 +5,7 @@
 //! whenever the list changes.
 
 use crate::api::naming::now_ms;
+use crate::api::subscriptions::subscribe_udp;
 use crate::error::Result;
 use crate::http::call::{Call, RequestedService, Step};
 use crate::push::list::{build, chosen};
@@ -50,14 +51,10 @@ pub fn list_of(call: &Call<'_>, named: RequestedService<'_>) -> Result<Step> {
     Step::json(push::list::list(&service, &key, || now_ms(call.app)))
 }
 
-/// The maximum length of the parameter `clusters` in a subscription, in bytes. Clients with a longer value are not
-/// notified of changes, because this node would have to build a list for this value after every change.
-const MAX_SUBSCRIBED_CLUSTERS: usize = 1024;
-
 /// Creates or renews the subscription of a client, which is then notified when the instances of the service change.
 /// Returns `false` if this node will not notify the client.
 fn subscribe(call: &Call<'_>, named: &RequestedService<'_>, agent: &Agent, udp_port: i32, clusters: &str) -> bool {
-    if !call.switches.push_enabled || !is_pushable(agent, call.switches) || clusters.len() > MAX_SUBSCRIBED_CLUSTERS {
+    if !call.switches.push_enabled || !is_pushable(agent, call.switches) {
         return false;
     }
     let request = SubscribeRequest {
@@ -69,5 +66,5 @@ fn subscribe(call: &Call<'_>, named: &RequestedService<'_>, agent: &Agent, udp_p
         app: call.params.optional("app", ""),
         grouped_names: agent.is_modern_java(),
     };
-    call.app.push.subscribe(named.key(), &request)
+    call.admitted().is_ok_and(|admitted| subscribe_udp(call.app, &admitted, named.key(), &request))
 }

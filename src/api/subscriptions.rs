@@ -1,0 +1,90 @@
+//! Subscribes clients to services, and admits them again before every list that they get.
+//!
+//! A subscription outlives its request, so the caller is kept with it, in memory only. The caller's rights and password
+//! count as they are at the time of each list. The expiry of the token doesn't matter, because an idle subscriber sends
+//! no request in which it could show a new one.
+//!
+//! A UDP subscription ends with its right, and the client's next allowed query begins a new one. A connected client
+//! never asks again, so its subscription stays, and the list is withheld until it is allowed.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use super::admit::{Credentials, Need, would_admit};
+use super::naming::check_format;
+use super::{Admitted, App};
+use crate::auth::Area;
+use crate::auth::access::{Names, READ};
+use crate::error::{Error, Result};
+use crate::model::ServiceKey;
+use crate::push::streams::{Outbox, Topic};
+use crate::push::{Gate, Proof, Sender, SubscribeRequest};
+
+/// The maximum length of all names in the subscription of a connected client together, in bytes.
+const MAX_TOPIC_BYTES: usize = 2048;
+/// The maximum length of the names of the clusters in a UDP subscription, in bytes. This node has to build a list for
+/// them after every change.
+const MAX_CLUSTERS_BYTES: usize = 1024;
+
+/// Creates or renews a subscription to datagrams. Returns `false` if the client gets none.
+#[inline]
+pub(crate) fn subscribe_udp(
+    app: &App,
+    admitted: &Admitted,
+    service: ServiceKey,
+    request: &SubscribeRequest<'_>,
+) -> bool {
+    let is_known = admitted.login().is_some() || admitted.is_member();
+    let proof = is_known.then(|| Box::new(admitted.clone()) as Proof);
+    request.clusters.len() <= MAX_CLUSTERS_BYTES && app.push.subscribe_with(service, request, proof)
+}
+
+/// Starts the thread that sends datagrams to the subscribers that may read them.
+pub(crate) fn start_sender(app: &Arc<App>, bind: Option<IpAddr>) -> Result<Sender> {
+    let shared = Arc::clone(app);
+    let gate: Gate =
+        Box::new(move |service, proof| may_read(&shared, proof.and_then(|proof| proof.downcast_ref()), service));
+    Sender::start_with(app.push.clone(), app.registry.clone(), app.commit.clone(), bind, gate)
+}
+
+/// Subscribes a connected client. Call this before reading the list for the answer, so that no change is missed.
+pub(crate) fn subscribe(app: &App, _: &Admitted, outbox: &Arc<Outbox>, topic: &Topic) -> Result<()> {
+    check_format(&topic.service.name)?;
+    if topic.service.namespace.len() + topic.service.name.len() + topic.clusters.len() > MAX_TOPIC_BYTES {
+        return Err(Error::Input(format!("the names may have {MAX_TOPIC_BYTES} bytes together")));
+    }
+    let is_subscribed = app.push.streams().subscribe(outbox, topic.clone(), app.clock.now_ms());
+    if is_subscribed { Ok(()) } else { Err(Error::Limit("too many subscriptions".into())) }
+}
+
+/// Ends a subscription of a connected client.
+pub(crate) fn unsubscribe(app: &App, _: &Admitted, outbox: &Outbox, topic: &Topic) -> Result<()> {
+    check_format(&topic.service.name)?;
+    app.push.streams().unsubscribe(outbox, topic);
+    Ok(())
+}
+
+/// Decides whether a connected client gets a list that is due. If not, the list becomes due again later.
+pub(crate) fn admit_list(app: &App, caller: Option<&Admitted>, outbox: &Arc<Outbox>, topic: &Arc<Topic>) -> bool {
+    let is_allowed = may_read(app, caller, &topic.service);
+    if !is_allowed && app.push.streams().withhold(outbox, topic, app.clock.now_ms()) {
+        tracing::info!(
+            target: "nacre::push",
+            to = outbox.client().map(|client| tracing::field::display(client.address)),
+            namespace = &*topic.service.namespace,
+            service = &*topic.service.name,
+            user = caller.and_then(Admitted::user).map(|user| &**user),
+            "lists are withheld from a subscriber, because it lacks a login or a right"
+        );
+    }
+    is_allowed
+}
+
+/// Whether the caller of an earlier request may read `service` now.
+fn may_read(app: &App, caller: Option<&Admitted>, service: &ServiceKey) -> bool {
+    let credentials = || match caller {
+        Some(caller) if caller.is_member() => Credentials::Member,
+        _ => caller.and_then(Admitted::login).cloned().into(),
+    };
+    would_admit(app, Need { status: None, area: Area::Clients, access: READ }, credentials, |_| Names::of(service))
+}

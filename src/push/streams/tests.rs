@@ -1,0 +1,151 @@
+//! Tests of the times at which connected clients get their lists.
+
+use std::task::Waker;
+
+use super::*;
+use crate::model::{Instance, InstanceKey, Row};
+use crate::registry::Registry;
+
+struct World {
+    registry: Registry,
+    streams: Streams,
+}
+
+fn topic(name: &str) -> Topic {
+    Topic { service: ServiceKey::new("public", name), clusters: "".into() }
+}
+
+fn outbox(number: u64) -> Arc<Outbox> {
+    Arc::new(Outbox::new(number))
+}
+
+/// Takes everything out of an outbox and returns the names of the services.
+fn taken(outbox: &Outbox) -> Vec<String> {
+    let mut cx = Context::from_waker(Waker::noop());
+    let next = || match outbox.poll_next(&mut cx) {
+        Poll::Ready(topic) => Some(topic.service.name.to_string()),
+        Poll::Pending => None,
+    };
+    std::iter::from_fn(next).collect()
+}
+
+impl World {
+    fn new() -> Self {
+        Self { registry: Registry::default(), streams: Streams::default() }
+    }
+
+    fn change(&self, name: &str, weight: f64) {
+        let service = ServiceKey::new("public", name);
+        let key = InstanceKey { service, cluster: "c".into(), ip: "a".into(), port: 1, ephemeral: true };
+        let row = Row::Instance(key, Some(Arc::new(Instance { weight, ..Instance::default() })));
+        self.streams.note(&[self.registry.apply(row, 1, true).unwrap()]);
+    }
+}
+
+#[test]
+fn changes_within_the_pause_come_together() {
+    let (world, client) = (World::new(), outbox(1));
+    assert!(world.streams.subscribe(&client, topic("g@@a"), 0));
+    world.streams.tick(499);
+    assert_eq!(taken(&client), [""; 0]);
+    world.streams.tick(500);
+    assert_eq!(taken(&client), ["g@@a"], "a new subscriber always gets the list");
+    world.change("g@@a", 1.0);
+    world.change("g@@other", 1.0);
+    world.streams.tick(1_000);
+    assert_eq!(taken(&client), ["g@@a"]);
+    world.change("g@@a", 2.0);
+    world.change("g@@a", 3.0);
+    world.streams.tick(1_499);
+    assert_eq!(taken(&client), [""; 0]);
+    world.streams.tick(1_500);
+    assert_eq!(taken(&client), ["g@@a"]);
+    world.change("g@@a", 3.0);
+    world.streams.tick(3_000);
+    assert_eq!(taken(&client), [""; 0], "the instance is as before");
+}
+
+#[test]
+fn a_new_subscriber_gets_no_list_together_with_the_answer() {
+    let (world, old, new) = (World::new(), outbox(1), outbox(2));
+    world.streams.subscribe(&old, topic("g@@a"), 0);
+    world.streams.tick(500);
+    taken(&old);
+    world.streams.subscribe(&new, topic("g@@a"), 1_000);
+    world.change("g@@a", 1.0);
+    world.streams.tick(1_001);
+    assert_eq!((taken(&old).len(), taken(&new).len()), (1, 0));
+    world.streams.tick(1_500);
+    assert_eq!((taken(&old).len(), taken(&new).len()), (0, 1));
+
+    world.streams.subscribe(&old, topic("g@@a"), 3_000);
+    world.change("g@@a", 2.0);
+    world.streams.tick(3_001);
+    assert_eq!((taken(&old).len(), taken(&new).len()), (0, 1), "a repeated subscription begins anew");
+    world.streams.tick(3_500);
+    assert_eq!((taken(&old).len(), taken(&new).len(), world.streams.count()), (1, 0, 2));
+}
+
+#[test]
+fn a_slow_client_gets_one_list_for_many_changes() {
+    let (world, client) = (World::new(), outbox(1));
+    world.streams.subscribe(&client, topic("g@@a"), 0);
+    for number in 0..10_u32 {
+        world.change("g@@a", f64::from(number));
+        world.streams.tick(u64::from(number) * 1_000);
+    }
+    assert_eq!(taken(&client), ["g@@a"]);
+}
+
+#[test]
+fn a_list_is_repeated_until_it_is_acknowledged() {
+    let (world, client) = (World::new(), outbox(1));
+    world.streams.subscribe(&client, topic("g@@a"), 0);
+    world.streams.tick(500);
+    assert_eq!(taken(&client).len(), 1);
+    let topic = Arc::new(topic("g@@a"));
+    world.streams.sent(&client, &topic, 7, 500);
+    world.streams.tick(500 + ANSWER_MS);
+    assert_eq!(taken(&client).len(), 1);
+    world.streams.sent(&client, &topic, 8, 10_000);
+    client.acknowledged(7);
+    world.streams.tick(10_000 + ANSWER_MS);
+    assert_eq!(taken(&client).len(), 1, "only the latest message counts");
+    world.streams.sent(&client, &topic, 9, 20_000);
+    client.acknowledged(9);
+    world.streams.tick(60_000);
+    assert_eq!(taken(&client).len(), 0);
+}
+
+#[test]
+fn nothing_is_left_of_a_client_that_has_gone() {
+    let (world, client, other) = (World::new(), outbox(1), outbox(2));
+    for name in ["g@@a", "g@@b"] {
+        world.streams.subscribe(&client, topic(name), 0);
+        world.streams.subscribe(&other, topic(name), 0);
+    }
+    world.streams.unsubscribe(&client, &topic("g@@a"));
+    assert_eq!(world.streams.count(), 3);
+    world.streams.remove(&client);
+    assert!(!world.streams.subscribe(&client, topic("g@@c"), 0), "a late request of an ended connection");
+    assert_eq!((world.streams.count(), Arc::strong_count(&client)), (2, 1));
+    world.streams.remove(&other);
+    assert!(world.streams.state.lock().services.is_empty());
+}
+
+#[test]
+fn a_withheld_list_is_offered_again_until_it_is_sent() {
+    let (streams, client, topic) = (Streams::default(), outbox(1), Arc::new(topic("g@@a")));
+    let offers = |now_ms| {
+        streams.tick(now_ms);
+        taken(&client).len()
+    };
+    streams.subscribe(&client, (*topic).clone(), 0);
+    assert_eq!(offers(500), 1);
+    assert!(streams.withhold(&client, &topic, 500));
+    assert!(!streams.withhold(&client, &topic, 900), "only the first time is logged");
+    assert_eq!((offers(500 + RETRY_MS), offers(900 + RETRY_MS)), (0, 1));
+    streams.withhold(&client, &topic, 2_000);
+    streams.sent(&client, &topic, 1, 2_500);
+    assert_eq!(offers(2_000 + RETRY_MS), 0);
+}

@@ -1,0 +1,114 @@
+//! A subscriber gets lists only while it has the right to read them.
+
+use std::net::UdpSocket;
+use std::time::Duration;
+
+use super::client::{Client, addresses};
+use super::rights::start;
+use super::{Node, query};
+use crate::auth::{PROPERTIES, Site};
+use crate::logs::wait_for_line;
+
+const RIGHT: &str = "/v1/auth/permissions?role=u&resource=:G:naming/s&action=r";
+
+fn change(site: &Site, method: &str, target: &str) {
+    let answer = site.by(&site.admin, method, target);
+    assert_eq!(answer.status, 200, "{target}: {}", answer.text());
+}
+
+fn register(site: &Site, service: &str, ip: &str) {
+    change(site, "POST", &format!("/v1/ns/instance?serviceName=G@@{service}&ip={ip}&port=80"));
+}
+
+/// Returns the next list that has instances.
+async fn next_list(client: &mut Client) -> Vec<String> {
+    loop {
+        let (kind, message) = client.next().await;
+        if kind == "NotifySubscriberRequest" && !addresses(&message).is_empty() {
+            return addresses(&message);
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_list_is_withheld_until_the_right_is_back() {
+    let (site, port) = start("");
+    let token = site.user("u", "pw", &[(":G:naming/s", "r"), (":G:naming/other", "r")]);
+    let mut client = Client::connect(port).await;
+    client.log_in(&token);
+    client.subscribe("s").await;
+    change(&site, "DELETE", RIGHT);
+    register(&site, "s", "127.0.0.2");
+    let lines = || wait_for_line(&site.server, "naming-push", &["withheld", "G@@s", "user=\"u\""]);
+    lines();
+    register(&site, "s", "127.0.0.3");
+    client.subscribe("other").await;
+    register(&site, "other", "127.0.0.9");
+    assert_eq!(next_list(&mut client).await, ["127.0.0.9"]);
+    change(&site, "POST", RIGHT);
+    while next_list(&mut client).await != ["127.0.0.2", "127.0.0.3"] {}
+    assert_eq!(lines(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn after_a_new_password_lists_wait_for_a_fresh_token() {
+    let (site, port) = start("");
+    let token = site.user("u", "pw", &[(":G:*", "r")]);
+    let mut client = Client::connect(port).await;
+    client.log_in(&token);
+    client.subscribe("s").await;
+    change(&site, "PUT", "/v1/auth/users?username=u&newPassword=other");
+    register(&site, "s", "127.0.0.2");
+    wait_for_line(&site.server, "naming-push", &["withheld"]);
+    client.log_in(&site.token("u", "other"));
+    client.list("another").await;
+    assert_eq!(next_list(&mut client).await, ["127.0.0.2"]);
+}
+
+#[tokio::test]
+async fn a_subscription_outlives_its_token() {
+    let (mut site, port) = start("nacos.core.auth.default.token.expire.seconds=5\n");
+    let mut client = Client::connect(port).await;
+    client.log_in(&site.token("nacos", "nacos"));
+    client.subscribe("s").await;
+    while client.request("ServiceQueryRequest", query("s")).await.1["success"] == true {
+        tokio::time::sleep(Duration::from_millis(200)).await;
+    }
+    site.admin = site.token("nacos", "nacos");
+    register(&site, "s", "127.0.0.2");
+    assert_eq!(next_list(&mut client).await, ["127.0.0.2"]);
+}
+
+#[tokio::test]
+async fn subscribers_connect_again_when_logins_are_switched_on() {
+    let node = Node::start_with(&PROPERTIES.replace("auth.enabled=true", "auth.enabled=false"));
+    let (mut subscriber, mut other) = (Client::connect(node.port).await, Client::connect(node.port).await);
+    subscriber.subscribe("s").await;
+    node.server.configure(PROPERTIES);
+    node.server.signal("HUP");
+    assert!(!subscriber.stream_end().await);
+    wait_for_line(&node.server, "naming-server", &["a subscriber has shown no login"]);
+    other.succeed("HealthCheckRequest", serde_json::json!({})).await;
+}
+
+#[test]
+fn datagrams_end_with_the_right() {
+    let (site, _) = start("");
+    let token = site.user("u", "pw", &[(":G:naming/s", "r")]);
+    let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
+    socket.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
+    let port = socket.local_addr().unwrap().port();
+    let subscribe = || {
+        let target = format!("/v1/ns/instance/list?serviceName=G@@s&udpPort={port}&accessToken={token}");
+        assert_eq!(site.send("GET", &target, &[("User-Agent", "Nacos-Java-Client:v1.4.2")]).status, 200);
+    };
+    subscribe();
+    change(&site, "DELETE", RIGHT);
+    register(&site, "s", "127.0.0.2");
+    wait_for_line(&site.server, "naming-push", &["a subscription has ended"]);
+    assert!(site.send("GET", "/v1/ns/operator/push/state", &[]).text().contains("\"total\":0"));
+    change(&site, "POST", RIGHT);
+    subscribe();
+    register(&site, "s", "127.0.0.3");
+    socket.recv(&mut [0; 4096]).expect("a datagram");
+}
