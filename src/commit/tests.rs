@@ -363,7 +363,7 @@ fn a_refused_registration_leaves_no_service_that_could_not_be_stored() {
 fn a_full_queue_refuses_at_once() {
     let (queue, requests) = sync_channel(1);
     let time = Arc::new(ClusterTime::new(0, 0, 0));
-    let commit = Commit { queue, status: Arc::default(), interceptor: Arc::default(), time };
+    let commit = Commit { queue, status: Arc::default(), interceptor: Arc::default(), time, author: None };
     let beat = || Command::TurnHealthy(key("g@@s", "1.1.1.1"));
     commit.post(beat()).unwrap();
     assert!(matches!(commit.post(beat()), Err(Error::Limit(_))));
