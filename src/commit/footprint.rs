@@ -15,7 +15,7 @@ use foldhash::fast::FixedState;
 
 use crate::model::command::Command;
 use crate::model::fact::Fact;
-use crate::model::{InstanceKey, ServiceKey};
+use crate::model::{Instance, InstanceKey, ServiceKey};
 use crate::registry::is_cluster_name;
 
 /// The data that the commands of a batch read or write. A batch is a group of commands that are written to disk
@@ -44,6 +44,7 @@ fn hash<T: Hash>(key: &T) -> u64 {
 enum Reach<'a> {
     Instance(&'a InstanceKey),
     Facts(&'a [Fact]),
+    Exchange(&'a [(InstanceKey, Instance)], &'a [InstanceKey]),
     WholeService(&'a ServiceKey),
     /// The command changes settings of the whole node, for example user accounts. The value is the type of the command.
     /// Commands of different types never change the same settings.
@@ -66,6 +67,10 @@ fn reach(command: &Command) -> Reach<'_> {
         | Command::Expire { key, .. }
         | Command::CheckedHealth { key, .. } => Reach::Instance(key),
         Command::Register(key, _) | Command::Replace(key, ..) => Reach::WholeService(&key.service),
+        Command::Exchange { register, remove } => match register.iter().find(|(_, new)| new.wants_number_id()) {
+            Some((key, _)) => Reach::WholeService(&key.service),
+            None => Reach::Exchange(register, remove),
+        },
         Command::Patch(address, _) | Command::SetHealth(address, _) => Reach::WholeService(&address.service),
         Command::ChangeMetadata(key, ..)
         | Command::CreateService(key, _)
@@ -94,6 +99,7 @@ impl Footprint {
         match reach(command) {
             Reach::Instance(key) => self.touches(key),
             Reach::Facts(facts) => facts.iter().any(|fact| self.touches(&fact.key)),
+            Reach::Exchange(new, old) => new.iter().map(|(key, _)| key).chain(old).any(|key| self.touches(key)),
             Reach::WholeService(key) => self.services.contains(&hash(key)),
             Reach::NodeWide(kind) => self.node_wide.contains(&kind),
             Reach::Nothing => false,
@@ -107,6 +113,7 @@ impl Footprint {
         match reach(command) {
             Reach::Instance(key) => self.touch(key),
             Reach::Facts(facts) => facts.iter().for_each(|fact| self.touch(&fact.key)),
+            Reach::Exchange(new, old) => new.iter().map(|(key, _)| key).chain(old).for_each(|key| self.touch(key)),
             Reach::WholeService(key) => {
                 self.whole_services.insert(hash(key));
                 self.services.insert(hash(key));

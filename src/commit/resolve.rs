@@ -197,6 +197,7 @@ pub(super) fn resolve(visible: Visible<'_>, command: &Command, now_ms: u64) -> R
     match command {
         Command::Register(key, instance) => instance::register(visible, key, instance.clone()),
         Command::Deregister(key) => instance::deregister(registry, key),
+        Command::Exchange { register, remove } => instance::exchange(visible, register, remove),
         Command::Replace(key, instance, text) => instance::replace(visible, key, instance.clone(), text),
         Command::Patch(address, patch) => instance::patch(visible, address, patch),
         Command::ChangeMetadata(service, scope, change) => instance::change_metadata(visible, service, scope, change),

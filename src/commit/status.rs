@@ -14,7 +14,8 @@ use crate::telemetry::histogram::{Histogram, SIZES, Spread, TIMES_US};
 /// Returns the name that a command has in the metrics.
 pub(super) fn name(command: &Command) -> &'static str {
     match command {
-        Command::Register(..) => "register",
+        Command::Exchange { register, .. } if register.is_empty() => "deregister",
+        Command::Register(..) | Command::Exchange { .. } => "register",
         Command::Deregister(..) => "deregister",
         Command::Replace(..) => "replace",
         Command::Patch(..) => "patch",

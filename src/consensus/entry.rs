@@ -139,6 +139,7 @@ impl EncodedCommand {
             | Command::Merge(_)
             | Command::Forget(_)
             | Command::PeerHealth(..)
+            | Command::Exchange { .. }
             | Command::Nothing
             | Command::Install(_) => return Err(Error::Refused("this command is not replicated by Raft".into())),
         };

@@ -111,6 +111,14 @@ pub enum Command {
     Install(Vec<Row>),
     /// Removes a service like [`CleanService`](Self::CleanService), but fails if it is unknown or has instances.
     DeleteEmptyService(ServiceKey),
+    /// Registers and removes ephemeral instances of one service, wholly or not at all. A key that occurs several times
+    /// gets its last registration.
+    Exchange {
+        /// The instances to register. They take effect first, so the service is never empty in between.
+        register: Vec<(InstanceKey, Instance)>,
+        /// The instances to remove.
+        remove: Vec<InstanceKey>,
+    },
 }
 
 impl Command {

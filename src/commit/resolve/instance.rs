@@ -10,7 +10,34 @@ use crate::model::command::{Address, MetadataChange, Outcome, Patch, Scope};
 use crate::model::{Instance, InstanceKey, Metadata, Row, ServiceKey};
 use crate::registry::{Lookup, Registry, Service, check_cluster_name, check_service_name, is_cluster_name};
 
-pub(super) fn register(visible: Visible<'_>, key: &InstanceKey, mut instance: Instance) -> Result<Resolved> {
+/// The most memory that one change of metadata may add to ephemeral instances, in bytes. Each of them gets a copy.
+const MAX_ADDED_BYTES: usize = 64 << 20;
+
+pub(super) fn register(visible: Visible<'_>, key: &InstanceKey, instance: Instance) -> Result<Resolved> {
+    register_numbered(visible, key, instance, &mut FreeNumbers::default())
+}
+
+/// Joins the steps of several registrations and removals. If one of them is refused, there are no steps at all.
+pub(super) fn exchange(visible: Visible<'_>, new: &[(InstanceKey, Instance)], old: &[InstanceKey]) -> Result<Resolved> {
+    let (mut seen, mut numbers, mut steps) = (HashSet::new(), FreeNumbers::default(), Vec::new());
+    let last_of_each: Vec<_> = new.iter().rev().filter(|(key, _)| seen.insert(key)).collect();
+    for (key, instance) in last_of_each.into_iter().rev() {
+        let part = register_numbered(visible, key, instance.clone(), &mut numbers)?;
+        part.outcome?;
+        steps.extend(part.steps);
+    }
+    for key in old.iter().filter(|key| seen.insert(*key)) {
+        steps.extend(deregister(visible.registry, key)?.steps);
+    }
+    Ok(Resolved::unchecked(steps))
+}
+
+fn register_numbered(
+    visible: Visible<'_>,
+    key: &InstanceKey,
+    mut instance: Instance,
+    numbers: &mut FreeNumbers,
+) -> Result<Resolved> {
     let found = visible.find(key);
     let service = found.service.as_deref();
     if service.is_none() {
@@ -40,7 +67,7 @@ pub(super) fn register(visible: Visible<'_>, key: &InstanceKey, mut instance: In
                 instance = known.changed_by_operator(instance);
             }
         }
-        None if instance.wants_number_id() => instance.id = Some(free_number(service, key.ephemeral)),
+        None if instance.wants_number_id() => instance.id = Some(numbers.take(service, key.ephemeral)),
         None => instance.id = None,
     }
     // Some clients register the same instance again and again. If nothing has changed, a node without peers doesn't
@@ -60,14 +87,26 @@ pub(super) fn register(visible: Visible<'_>, key: &InstanceKey, mut instance: In
     Resolved::steps(steps)
 }
 
-/// Returns an id for a new instance: the smallest number that no other instance of the service uses as its id.
-/// Ephemeral and persistent instances are numbered separately (`spec/instance-api.md` 2.3).
-fn free_number(service: Option<&Service>, ephemeral: bool) -> Box<str> {
-    let slots = service.map(Service::slots).unwrap_or_default();
-    let of_kind = slots.iter().filter(|slot| slot.is_ephemeral() == ephemeral);
-    let taken: HashSet<u64> = of_kind.filter_map(|slot| slot.with(|known| known.id.as_ref()?.parse().ok())).collect();
-    let free = (0..).find(|number| !taken.contains(number)).unwrap_or_default();
-    free.to_string().into()
+/// Hands out the ids for the new instances of one command: the smallest numbers that no other instance of the service
+/// uses as its id. Ephemeral and persistent instances are numbered separately (`spec/instance-api.md` 2.3).
+#[derive(Default)]
+struct FreeNumbers {
+    /// The ids in the registry. They are read when the first number is needed.
+    taken: Option<HashSet<u64>>,
+    next: u64,
+}
+
+impl FreeNumbers {
+    fn take(&mut self, service: Option<&Service>, ephemeral: bool) -> Box<str> {
+        let taken = self.taken.get_or_insert_with(|| {
+            let slots = service.map(Service::slots).unwrap_or_default();
+            let of_kind = slots.iter().filter(|slot| slot.is_ephemeral() == ephemeral);
+            of_kind.filter_map(|slot| slot.with(|known| known.id.as_ref()?.parse().ok())).collect()
+        });
+        let free = (self.next..).find(|number| !taken.contains(number)).unwrap_or_default();
+        self.next = free + 1;
+        free.to_string().into()
+    }
 }
 
 pub(super) fn deregister(registry: &Registry, key: &InstanceKey) -> Result<Resolved> {
@@ -156,6 +195,8 @@ pub(super) fn change_metadata(
             keys.iter().filter(|key| seen.insert(*key)).cloned().collect()
         }
     };
+    // Persistent instances don't count, because members of all releases must come to the same result for them.
+    check_added(change, keys.iter().filter(|key| key.ephemeral).count())?;
     keys.sort_by_key(|key| key.ephemeral);
     let (mut steps, mut updated) = (Vec::with_capacity(keys.len()), Vec::with_capacity(keys.len()));
     for key in keys {
@@ -164,10 +205,20 @@ pub(super) fn change_metadata(
         let before = slot.instance();
         let metadata = Some(changed_metadata(before.metadata.as_ref(), change));
         let instance = before.changed_by_operator(Instance { metadata, ..(*before).clone() });
-        steps.push(Step::put(key.clone(), instance, found, false));
+        // Each row is checked at once, so that metadata that are too large are not copied for every instance first.
+        steps.extend(Resolved::steps(vec![Step::put(key.clone(), instance, found, false)])?.steps);
         updated.push(key);
     }
-    Ok(Resolved { outcome: Ok(Outcome::Updated(updated)), ..Resolved::steps(steps)? })
+    Ok(Resolved { outcome: Ok(Outcome::Updated(updated)), ..Resolved::unchecked(steps) })
+}
+
+fn check_added(change: &MetadataChange, instances: usize) -> Result<()> {
+    let MetadataChange::Merge(added) = change else { return Ok(()) };
+    let bytes: usize = added.iter().map(|pair| size_of_val(&pair) + pair.0.len() + pair.1.len()).sum();
+    if bytes.saturating_mul(instances) > MAX_ADDED_BYTES {
+        return Err(Error::Input(format!("one request may add {MAX_ADDED_BYTES} bytes of metadata to all instances")));
+    }
+    Ok(())
 }
 
 fn changed_metadata(before: Option<&Metadata>, change: &MetadataChange) -> Metadata {
