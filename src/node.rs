@@ -105,7 +105,7 @@ pub fn run(mut config: Config, flags: Flags) -> Result<()> {
     let (cluster, driver) = cluster::start(&config, &shared, notes, &report, &runtime)?.unzip();
     let group = runtime.block_on(consensus::start(&config, &shared, &report, cluster.as_ref()))?;
     let SharedState { registry, members, commit, clock } = shared;
-    let (server, grpc_server) = (Server::new(limits(&config)), Server::new(grpc::limits(&config)));
+    let (server, grpc_server) = Server::pair(limits(&config), grpc::limits(&config));
     let traffic = Arc::new(crate::console::routes::traffic());
     let metrics = Arc::new(NodeMetrics {
         registry: registry.clone(),

@@ -9,6 +9,7 @@
 
 pub mod agent;
 pub mod beat;
+pub(crate) mod bounds;
 pub mod catalog;
 pub mod checker;
 pub mod checksum;

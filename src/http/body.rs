@@ -2,10 +2,11 @@
 
 use std::fmt;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use http_body_util::BodyExt;
 use hyper::body::{Body, Incoming};
 
+use crate::net::budget::append;
 use crate::net::conn::Conn;
 
 /// The maximum size of a form that a client may send, in bytes. `spec/instance-api.md` 1.1 asks for at least 8 MiB.
@@ -56,27 +57,20 @@ where
     if body.size_hint().lower() > limit_bytes as u64 {
         return Err(too_large);
     }
-    let mut first = Bytes::new();
-    let mut joined = BytesMut::new();
+    let mut joined = Vec::new();
     while !body.is_end_stream() {
         let Some(frame) = body.frame().await else { break };
         let frame = frame.map_err(|fault| BodyError::Broken(fault.to_string()))?;
         let Ok(data) = frame.into_data() else { continue };
-        if data.len() > limit_bytes - first.len().max(joined.len()) {
+        if data.len() > limit_bytes - joined.len() {
             return Err(too_large);
         }
-        if first.is_empty() && joined.is_empty() && body.is_end_stream() {
+        if joined.is_empty() && body.is_end_stream() {
             return Ok(data);
         }
-        conn.keep_body(data.len());
-        if first.is_empty() && joined.is_empty() {
-            first = data;
-            continue;
-        }
-        if joined.is_empty() {
-            joined.extend_from_slice(&std::mem::take(&mut first));
-        }
-        joined.extend_from_slice(&data);
+        let to_come = body.size_hint().upper().and_then(|bytes| usize::try_from(bytes).ok());
+        let max_bytes = to_come.map_or(limit_bytes, |to_come| joined.len() + data.len() + to_come);
+        conn.keep_body(append(&mut joined, &data, max_bytes));
     }
-    Ok(if joined.is_empty() { first } else { joined.freeze() })
+    Ok(if joined.is_empty() { Bytes::new() } else { joined.into() })
 }

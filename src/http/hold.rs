@@ -103,17 +103,18 @@ mod tests {
     use hyper::header::HeaderMap;
 
     use super::*;
+    use crate::net::budget::Budget;
     use crate::net::conn::Order;
     use crate::net::connections::Connections;
 
     const LONG: Duration = Duration::from_secs(3600);
 
-    fn conn() -> Conn {
+    fn conn() -> Arc<Conn> {
         conn_from([127, 0, 0, 1])
     }
 
-    fn conn_from(address: [u8; 4]) -> Conn {
-        Conn::new((address, 1).into(), Arc::new(Connections::new(100)))
+    fn conn_from(address: [u8; 4]) -> Arc<Conn> {
+        Conn::new((address, 1).into(), Arc::new(Connections::new(Budget::new(100))))
     }
 
     fn status(reply: Reply) -> u16 {

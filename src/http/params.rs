@@ -12,6 +12,7 @@ use hyper::Method;
 use hyper::header::HeaderValue;
 
 use crate::error::{Error, Result};
+use crate::wire::bounds::VALUE_BYTES;
 use charset::Charset;
 
 /// The maximum number of parameters in one request, in the query and the form together. Further parameters are ignored,
@@ -20,6 +21,11 @@ pub const MAX_PARAMS: usize = 10_000;
 
 /// The initial capacity for the parameters of a request. A registration by the Java client has 10 parameters.
 const USUAL_PARAMS: usize = 10;
+
+/// The memory of a request is only counted if its query and its body together have more bytes than this.
+pub(super) const UNCOUNTED_BYTES: usize = 2048;
+/// The largest number of values that a handler keeps of the parameters. More don't fit into its command.
+const MAX_KEPT_VALUES: usize = 100_000;
 
 type Pairs<'a> = Vec<(Cow<'a, str>, Cow<'a, str>)>;
 
@@ -153,6 +159,14 @@ impl<'a> Params<'a> {
     /// blank.
     pub fn optional<'s>(&'s self, name: &str, default: &'s str) -> &'s str {
         self.given(name).unwrap_or(default)
+    }
+
+    /// Estimates the memory in bytes that the decoded parameters take, together with the metadata and lists in them.
+    #[cold]
+    pub(super) fn decoded_bytes(&self) -> usize {
+        let texts: usize = self.iter().map(|(name, value)| name.len() + value.len()).sum();
+        let commas = self.iter().flat_map(|(_, value)| memchr::memchr_iter(b',', value.as_bytes()));
+        texts + (self.pairs.capacity() + commas.take(MAX_KEPT_VALUES).count()) * VALUE_BYTES
     }
 
     /// Returns the names and values of all parameters. A parameter that was sent more than once appears more than once.

@@ -28,7 +28,7 @@ use super::body;
 use super::call::{Call, Caller, Step, Then};
 use super::forward::{self, Origin};
 use super::hold::Holds;
-use super::params::Params;
+use super::params::{Params, UNCOUNTED_BYTES};
 use super::path::{self, Path};
 use super::reply::{Failure, Reply};
 use super::routes::{self, Route};
@@ -194,7 +194,11 @@ impl Router {
         (origin, admitted): (&mut Origin, &mut Option<Admitted>),
     ) -> Result<Step> {
         let Parts { method, headers, uri, .. } = head;
-        let params = Params::read(method, uri.query(), headers.get(CONTENT_TYPE), body)?;
+        let query = uri.query();
+        let params = Params::read(method, query, headers.get(CONTENT_TYPE), body)?;
+        if query.map_or(0, str::len) + body.len() > UNCOUNTED_BYTES {
+            conn.keep_body(params.decoded_bytes());
+        }
         let (app, path, peer, caller) = (&self.app, uri.path(), conn.peer().ip(), Caller::Anybody);
         let mut call = Call { app, route, method, path, headers, params, body, switches, peer, caller };
         let decision = match auth::admit(&call, route.access) {

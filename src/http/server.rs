@@ -18,7 +18,7 @@ use hyper_util::rt::TokioIo;
 use tokio::net::TcpListener;
 
 use super::auth::session::FORWARDED_PROTO;
-use crate::net::conn::{Conn, Order, Phase, Watched};
+use crate::net::conn::{Conn, Order, Watched};
 use crate::net::server::linger;
 use crate::net::tls::Stream;
 #[doc(hidden)]
@@ -77,14 +77,11 @@ where
         async move {
             let (head, body) = answering.await.into_parts();
             let body = body.into_inner().unwrap_or_default();
-            // A cached instance list may be sent to many clients at once, but it takes its memory only once. So a body
-            // is only counted if it belongs to this answer alone.
-            conn.keep_body(if body.is_unique() { body.len() } else { 0 });
+            conn.begin_answer(&body);
             let mut response = Response::from_parts(head, Full::new(body));
             if conn.is_unread() && response.status() == StatusCode::PAYLOAD_TOO_LARGE {
                 response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
             }
-            conn.enter(Phase::Writing);
             Ok::<_, Infallible>(response)
         }
     });

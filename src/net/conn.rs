@@ -9,14 +9,16 @@
 use std::future::poll_fn;
 use std::net::SocketAddr;
 use std::pin::Pin;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, AtomicUsize, Ordering};
+use std::sync::{Arc, Weak};
 use std::task::{Context, Poll, Waker};
 use std::{fmt, io};
 
+use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
+use super::budget::{Budget, Charge};
 use super::connections::Connections;
 use super::server::Limits;
 
@@ -61,14 +63,19 @@ pub(crate) enum Order {
 
 /// The connection of a client.
 pub struct Conn {
+    /// Lets the budget close this connection.
+    itself: Weak<Conn>,
     peer: SocketAddr,
     connections: Arc<Connections>,
     /// The lowest three bits say what the connection is doing (its [`Phase`]). The other bits contain the time at which
     /// this phase began, in ms since the server started. Only the tasks that serve the connection change this value.
     state: AtomicU64,
-    /// Memory in bytes that the bodies of the current requests and responses take. Clients of gRPC can send several
-    /// requests at the same time.
-    body_bytes: AtomicUsize,
+    /// The memory of the current HTTP request.
+    body: Mutex<Option<Charge>>,
+    /// Whether `body` has a charge. Most requests have none, and this saves them the lock.
+    has_body: AtomicBool,
+    /// The place in memory and the size of the current HTTP answer.
+    answer: (AtomicUsize, AtomicUsize),
     order: AtomicU8,
     /// Whether a part of the current request body has not been read yet.
     unread: AtomicBool,
@@ -84,16 +91,19 @@ impl fmt::Debug for Conn {
 }
 
 impl Conn {
-    pub(crate) fn new(peer: SocketAddr, connections: Arc<Connections>) -> Self {
-        let conn = Self {
+    pub(crate) fn new(peer: SocketAddr, connections: Arc<Connections>) -> Arc<Self> {
+        let conn = Arc::new_cyclic(|itself| Self {
+            itself: itself.clone(),
             peer,
             connections,
             state: AtomicU64::new(0),
-            body_bytes: AtomicUsize::new(0),
+            body: Mutex::new(None),
+            has_body: AtomicBool::new(false),
+            answer: Default::default(),
             order: AtomicU8::new(Order::Serve as u8),
             unread: AtomicBool::new(false),
             waker: Mutex::new(None),
-        };
+        });
         conn.enter(Phase::Head);
         conn
     }
@@ -105,31 +115,52 @@ impl Conn {
 
     pub(crate) fn enter(&self, phase: Phase) {
         self.state.store(self.connections.now_ms() << PHASE_BITS | phase as u64, Ordering::Relaxed);
-        if matches!(phase, Phase::Serving | Phase::Idle) {
+        if phase == Phase::Idle && self.has_body.load(Ordering::Relaxed) {
             self.free_body();
         }
     }
 
-    /// Counts `bytes` of memory for a request body that is arriving, or for a response body that is being sent. If all
-    /// clients together take too much memory, the server closes connections of the address that takes most. When an
-    /// HTTP request was answered, `enter` sets the count back to 0. A gRPC request calls
-    /// [`give_back`](Self::give_back) instead.
+    /// Counts `bytes` more memory for the current request, until its HTTP answer has been sent or
+    /// [`give_back`](Self::give_back) is called. If all clients together take too much, the server closes connections.
     pub fn keep_body(&self, bytes: usize) {
         if bytes > 0 {
-            self.body_bytes.fetch_add(bytes, Ordering::Relaxed);
-            self.connections.take_memory(bytes, self.peer.ip());
+            self.has_body.store(true, Ordering::Relaxed);
+            self.body.lock().get_or_insert_with(|| self.charge(0)).resize(|kept| kept + bytes);
         }
     }
 
+    #[cold]
     fn free_body(&self) {
-        if self.body_bytes.load(Ordering::Relaxed) > 0 {
-            self.connections.give_back_memory(self.body_bytes.swap(0, Ordering::Relaxed));
-        }
+        self.has_body.store(false, Ordering::Relaxed);
+        *self.body.lock() = None;
     }
 
-    /// Returns how much memory the current request or response body takes, in bytes.
-    pub(crate) fn body_bytes(&self) -> usize {
-        self.body_bytes.load(Ordering::Relaxed)
+    pub(crate) fn budget(&self) -> &Arc<Budget> {
+        &self.connections.budget
+    }
+
+    /// Counts memory that the end of this connection would free.
+    pub(crate) fn charge(&self, bytes: usize) -> Charge {
+        self.budget().charge(self.itself.clone(), bytes)
+    }
+
+    /// Counts an answer for as long as the returned bytes exist.
+    pub(crate) fn sending(&self, answer: Bytes) -> Bytes {
+        self.budget().share(self.itself.clone(), answer.as_ptr().addr(), answer.len()).attach(answer)
+    }
+
+    /// Records that an HTTP answer is about to be sent. Nearly all answers are written at once, so [`Watched`] counts
+    /// their memory only when a write has to wait.
+    pub(crate) fn begin_answer(&self, body: &[u8]) {
+        self.answer.0.store(body.as_ptr().addr(), Ordering::Relaxed);
+        self.answer.1.store(body.len(), Ordering::Relaxed);
+        self.enter(Phase::Writing);
+    }
+
+    #[cold]
+    fn charge_answer(&self) -> Charge {
+        let (place, bytes) = &self.answer;
+        self.budget().share(self.itself.clone(), place.load(Ordering::Relaxed), bytes.load(Ordering::Relaxed))
     }
 
     pub(crate) fn phase(&self) -> Phase {
@@ -214,8 +245,9 @@ impl Conn {
 
     /// Records that `bytes` of memory are free again, because a request was answered.
     pub fn give_back(&self, bytes: usize) {
-        self.body_bytes.fetch_sub(bytes, Ordering::Relaxed);
-        self.connections.give_back_memory(bytes);
+        if let Some(charge) = &*self.body.lock() {
+            charge.resize(|kept| kept.saturating_sub(bytes));
+        }
     }
 
     /// Closes the connection at once.
@@ -234,12 +266,6 @@ impl Conn {
     }
 }
 
-impl Drop for Conn {
-    fn drop(&mut self) {
-        self.free_body();
-    }
-}
-
 fn phase_of(state: u64) -> Phase {
     let bits = state & ((1 << PHASE_BITS) - 1);
     PHASES.get(bits as usize).copied().unwrap_or(Phase::Idle)
@@ -251,22 +277,26 @@ fn phase_of(state: u64) -> Phase {
 pub(crate) struct Watched<S> {
     stream: S,
     conn: Arc<Conn>,
+    /// The memory of an answer that waits for the client to read.
+    stalled: Option<Charge>,
 }
 
 impl<S> Watched<S> {
     pub(crate) fn new(stream: S, conn: Arc<Conn>) -> Self {
-        Self { stream, conn }
+        Self { stream, conn, stalled: None }
     }
 
     pub(crate) fn into_inner(self) -> S {
         self.stream
     }
 
-    fn written(&self, result: &Poll<io::Result<usize>>) {
+    fn written(&mut self, result: &Poll<io::Result<usize>>) {
         // The time limit for sending an answer begins again with every part that was written. This also happens in the
         // phase `Idle`: hyper may flush the stream in the middle of an answer, and `poll_flush` then sets this phase.
         if matches!(result, Poll::Ready(Ok(1..))) && matches!(self.conn.phase(), Phase::Writing | Phase::Idle) {
             self.conn.enter(Phase::Writing);
+        } else if result.is_pending() && self.stalled.is_none() {
+            self.stalled = Some(self.conn.charge_answer());
         }
     }
 }
@@ -308,6 +338,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Watched<S> {
         let result = Pin::new(&mut self.stream).poll_flush(cx);
         if result.is_ready() && self.conn.phase() == Phase::Writing {
             self.conn.enter(Phase::Idle);
+            self.stalled = None;
         }
         result
     }
@@ -321,8 +352,8 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Watched<S> {
 mod tests {
     use super::*;
 
-    fn conn() -> Conn {
-        Conn::new(([127, 0, 0, 1], 1).into(), Arc::new(Connections::new(100)))
+    fn conn() -> Arc<Conn> {
+        Conn::new(([127, 0, 0, 1], 1).into(), Arc::new(Connections::new(Budget::new(100))))
     }
 
     #[test]

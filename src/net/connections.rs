@@ -1,10 +1,7 @@
-//! Divides the limited resources of the server among all open connections.
+//! Keeps the open connections of a server, and limits their number. No client may shut out the others by taking all
+//! places.
 //!
-//! The server limits the number of connections and the memory for bodies. This memory holds request bodies that are
-//! still arriving and response bodies that are still being sent. No client may shut out the others by using up one of
-//! these resources.
-//!
-//! When a resource runs out, **the address that uses most of it has to give some back**. The server closes connections
+//! When the places run out, **the address that has most of them has to give some back**. The server closes connections
 //! of that address. On the port for HTTP, it begins with those that have been idle for longest, and on the port for
 //! gRPC with the newest ones. It never interrupts an HTTP request that is being answered. A single address, such as
 //! that of a proxy, may use everything as long as nobody else needs it.
@@ -13,10 +10,11 @@ use std::cmp::Reverse;
 use std::collections::HashMap;
 use std::net::{IpAddr, Ipv6Addr};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 
+use super::budget::Budget;
 use super::conn::{Conn, Order, Phase};
 use super::server::Limits;
 
@@ -33,20 +31,12 @@ pub(crate) struct Connections {
     open: Mutex<HashMap<u64, Arc<Conn>>>,
     /// The number of connections since the start. It is also the number that the next connection gets.
     accepted: AtomicU64,
-    /// The memory in bytes that the request and response bodies of all connections take now.
-    body_bytes: AtomicUsize,
-    max_body_bytes: usize,
+    pub(super) budget: Arc<Budget>,
 }
 
 impl Connections {
-    pub(crate) fn new(max_body_bytes: usize) -> Self {
-        Self {
-            clock_ms: AtomicU64::new(0),
-            open: Mutex::default(),
-            accepted: AtomicU64::new(0),
-            body_bytes: AtomicUsize::new(0),
-            max_body_bytes,
-        }
+    pub(crate) fn new(budget: Arc<Budget>) -> Self {
+        Self { clock_ms: AtomicU64::new(0), open: Mutex::default(), accepted: AtomicU64::new(0), budget }
     }
 
     pub(crate) fn now_ms(&self) -> u64 {
@@ -100,50 +90,25 @@ impl Connections {
     /// Closes some connections, because the server is full and a new client at the address `newcomer` wants to connect.
     pub(crate) fn free_places(&self, newcomer: IpAddr) {
         let open = self.open.lock();
-        give_way(&open, open.len().div_ceil(SHARE_TO_FREE), newcomer, |_| 1);
-    }
-
-    /// Records that a request or response body of a client at `ip` takes `bytes` more memory. If the bodies of all
-    /// connections together now take too much memory, some connections are closed.
-    pub(crate) fn take_memory(&self, bytes: usize, ip: IpAddr) {
-        let taken = self.body_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes;
-        if taken > self.max_body_bytes {
-            give_way(&self.open.lock(), taken - self.max_body_bytes, ip, Conn::body_bytes);
-        }
-    }
-
-    /// Records that `bytes` of the memory for request and response bodies are free again.
-    pub(crate) fn give_back_memory(&self, bytes: usize) {
-        self.body_bytes.fetch_sub(bytes, Ordering::Relaxed);
-    }
-
-    /// Returns how much memory the request and response bodies of all connections take, in bytes.
-    pub(crate) fn body_bytes(&self) -> usize {
-        self.body_bytes.load(Ordering::Relaxed)
+        give_way(&open, open.len().div_ceil(SHARE_TO_FREE), newcomer);
     }
 }
 
-/// Closes connections until `needed` units of a resource are free for the client `newcomer`. The resource is either the
-/// number of connections or the memory for bodies, and `used` returns how much of this resource one connection uses.
+/// Closes `needed` connections to make room for the client `newcomer`.
 ///
-/// The address that uses most of the resource loses connections first, even if it is `newcomer` itself. Addresses that
-/// use less than `newcomer` lose none.
-fn give_way(open: &HashMap<u64, Arc<Conn>>, needed: usize, newcomer: IpAddr, used: impl Fn(&Conn) -> usize) {
+/// The address with most connections loses them first, even if it is `newcomer` itself. Addresses that have fewer than
+/// `newcomer` lose none.
+fn give_way(open: &HashMap<u64, Arc<Conn>>, needed: usize, newcomer: IpAddr) {
     let mut totals: HashMap<IpAddr, usize> = HashMap::new();
     for conn in open.values().filter(|conn| conn.order() != Order::Cut) {
-        *totals.entry(network_of(conn.peer().ip())).or_default() += used(conn);
+        *totals.entry(network_of(conn.peer().ip())).or_default() += 1;
     }
     let total = |ip: IpAddr| totals.get(&network_of(ip)).copied().unwrap_or_default();
-    let can_end = |conn: &&Arc<Conn>| conn.order() == Order::Serve && conn.phase() != Phase::Serving && used(conn) > 0;
+    let can_end = |conn: &&Arc<Conn>| conn.order() == Order::Serve && conn.phase() != Phase::Serving;
     let mut candidates: Vec<&Arc<Conn>> = open.values().filter(can_end).collect();
     candidates.retain(|conn| total(conn.peer().ip()) >= total(newcomer));
     candidates.sort_by_cached_key(|conn| (Reverse(total(conn.peer().ip())), closing_order(conn)));
-    let mut freed = 0;
-    for conn in candidates {
-        if freed >= needed {
-            break;
-        }
-        freed += used(conn);
+    for conn in candidates.into_iter().take(needed) {
         // The client of an idle connection may be sending a request at this moment. `Drain` still answers such a
         // request, and then closes the connection.
         conn.give(if conn.phase() == Phase::Idle { Order::Drain } else { Order::Cut });

@@ -20,6 +20,7 @@ use tokio::net::TcpListener;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout};
 
+use super::budget::Budget;
 use super::conn::{Conn, Order, Phase};
 use super::connections::Connections;
 use super::tls::{Stream, Tls};
@@ -52,8 +53,8 @@ pub struct Limits {
     /// one with more than 100 headers, is answered with status 431. A URL above 65,534 bytes is answered with 414.
     pub max_head_bytes: usize,
     /// The maximum memory in bytes for all request and response bodies that are being received or sent. When they need
-    /// more, the server closes connections of the address that uses most of this memory. A cached body that is sent to
-    /// many clients doesn't count.
+    /// more, the server closes the connections that have kept most for longest. A body that is sent to many clients
+    /// counts once.
     pub max_body_memory: usize,
     /// How long a client may take to send the head of a request. The time begins with the first byte of the head. For
     /// the first request, it begins when the connection is opened.
@@ -153,9 +154,20 @@ impl Drop for CutOnDrop<'_> {
 impl Server {
     /// Creates a server that doesn't run yet. [`run`](Self::run) starts it.
     pub fn new(limits: Limits) -> Self {
+        let budget = Budget::new(limits.max_body_memory);
+        Self::with_budget(limits, budget)
+    }
+
+    /// Creates the servers for two ports. They share the `max_body_memory` of the first one.
+    pub(crate) fn pair(first: Limits, second: Limits) -> (Self, Self) {
+        let budget = Budget::new(first.max_body_memory);
+        (Self::with_budget(first, Arc::clone(&budget)), Self::with_budget(second, budget))
+    }
+
+    fn with_budget(limits: Limits, budget: Arc<Budget>) -> Self {
         let all_places = u32::try_from(limits.max_connections).unwrap_or(u32::MAX).max(1);
         let shared = Shared {
-            connections: Arc::new(Connections::new(limits.max_body_memory)),
+            connections: Arc::new(Connections::new(budget)),
             places: Arc::new(Semaphore::new(all_places as usize)),
             all_places,
             reaped: AtomicU64::new(0),
@@ -196,7 +208,7 @@ impl Server {
             accepted,
             reaped: self.shared.reaped.load(Ordering::Relaxed),
             refused: self.shared.refused.load(Ordering::Relaxed),
-            body_memory: connections.body_bytes(),
+            body_memory: connections.budget.taken(),
         }
     }
 
@@ -262,7 +274,7 @@ impl Shared {
                     let _ = stream.set_nodelay(true);
                     let place = self.find_place(peer.ip()).await;
                     let connections = Arc::clone(&self.connections);
-                    let conn = Arc::new(Conn::new(peer, Arc::clone(&connections)));
+                    let conn = Conn::new(peer, Arc::clone(&connections));
                     let entry = Entry { number: connections.add(Arc::clone(&conn)), connections, _place: place };
                     let (tls, serve) = (Arc::clone(&self.tls.read()), serve.clone());
                     tokio::spawn(async move {

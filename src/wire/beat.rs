@@ -10,6 +10,7 @@ use std::sync::LazyLock;
 use bytes::Bytes;
 use serde::{Deserialize, Deserializer, Serialize};
 
+use super::bounds::check_row_text;
 use super::lenient::{self, Lenient};
 use super::{json, metadata};
 use crate::error::{Error, Result};
@@ -60,6 +61,7 @@ pub fn parse(text: &str) -> Result<Option<Beat<'_>>> {
     if text.trim().is_empty() || lenient::is_null(text) {
         return Ok(None);
     }
+    check_row_text("a beat", text.as_bytes())?;
     // Nacos prints the name of a Java class instead of `beat`, and adds details about the cause at the end.
     let unreadable = || Error::Refused("errCode: 101, errMsg: Nacos deserialize for class [beat] failed.  ".into());
     lenient::object(text).map(Some).ok_or_else(unreadable)

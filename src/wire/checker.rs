@@ -4,6 +4,7 @@ use std::borrow::Cow;
 
 use serde::{Deserialize, Serialize};
 
+use super::bounds::check_row_text;
 use super::lenient::{self, Lenient};
 use crate::error::{Error, Result};
 use crate::model::{HealthChecker, MASKED_PASSWORD};
@@ -67,6 +68,7 @@ impl<'a> CheckerJson<'a> {
 /// Reads the parameter `healthChecker`, which is a JSON object. If the field `type` is missing or unknown, the result
 /// is [`HealthChecker::None`]. Types are case-sensitive, so `tcp` is unknown.
 pub fn parse(text: &str) -> Result<HealthChecker> {
+    check_row_text("a health checker", text.as_bytes())?;
     if lenient::is_null(text) {
         return Err(Error::Input("Param 'healthChecker' is illegal, it can't be null".into()));
     }

@@ -4,6 +4,8 @@
 //! answers: some of them fail if a field is missing or `null`. They are careless about requests, so these are read as
 //! leniently as everywhere else (see the module `lenient`).
 
+pub(crate) mod head;
+
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};

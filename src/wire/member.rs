@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use serde_json::value::RawValue;
 
+use super::bounds::check_row_text;
 use super::json;
 use crate::error::{Error, Result};
 use crate::model::member::{Extend, Member, State};
@@ -196,6 +197,7 @@ pub fn write_addresses(addresses: &[String], out: &mut Vec<u8>) {
 
 /// Reads a JSON array of addresses.
 pub fn addresses(body: &[u8]) -> Result<Vec<String>> {
+    check_row_text("a list of addresses", body)?;
     serde_json::from_slice(body)
         .map_err(|fault| Error::Refused(format!("the list of addresses is unreadable: {fault}")))
 }

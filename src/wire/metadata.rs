@@ -6,9 +6,10 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+use super::bounds::check_row_text;
 use super::json;
 use super::lenient::{self, Lenient};
-use crate::error::{Error, Refusal, Result};
+use crate::error::{Refusal, Result};
 use crate::model::Metadata;
 
 /// Prints metadata as a JSON object, in the order of their keys.
@@ -43,6 +44,7 @@ pub(super) fn read<'de, D: Deserializer<'de>>(source: D) -> Result<Option<Metada
 /// Reads metadata from a JSON object or from pairs such as `zone=a,version=2`. The JSON value `null` gives `Ok(None)`,
 /// and a blank text gives empty metadata.
 pub fn parse(text: &str) -> Result<Option<Metadata>> {
+    check_row_text("metadata", text.as_bytes())?;
     if text.chars().all(|c| c <= ' ' || c.is_whitespace()) {
         return Ok(Some(Metadata::default()));
     }

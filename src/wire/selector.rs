@@ -3,6 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::bounds::check_row_text;
 use super::json;
 use super::lenient::{self, Lenient};
 use crate::error::{Error, Result};
@@ -37,6 +38,7 @@ struct Parameter {
 /// Reads the fields `type` and `expression` of the HTTP parameter `selector`. The field `type` must exist. If it
 /// contains the JSON value `null`, the returned type is the text `null`, as in Nacos.
 pub(super) fn type_and_expression(text: &str) -> Result<(String, Option<String>)> {
+    check_row_text("a selector", text.as_bytes())?;
     let unreadable = || Error::Refused("a selector must be a JSON object with a type".into());
     let Parameter { selector_type, expression } = lenient::object(text).ok_or_else(unreadable)?;
     Ok((selector_type.0.unwrap_or_else(|| "null".to_owned()), expression.0))

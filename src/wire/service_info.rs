@@ -69,6 +69,8 @@ impl ServiceInfo<'_> {
         if let Some(brace) = out.get_mut(brace) {
             *brace = b',';
         }
+        // The memory budget counts the length of a list, so room for instances that were left out must not stay.
+        out.shrink_to_fit();
         out
     }
 }

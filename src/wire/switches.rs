@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
+use super::bounds::check_row_text;
 use super::number;
 use crate::error::{Error, Result};
 use crate::model::command::{PushLanguage, Switch};
@@ -44,6 +45,7 @@ pub fn json(switches: &Switches) -> Vec<u8> {
 /// Returns [`Error::Input`] with the message of Nacos if the value is not allowed. Returns [`Error::Refused`] if Nacos
 /// would fail with an exception.
 pub fn parse(entry: &str, value: &str) -> Result<Option<Switch>> {
+    check_row_text("a switch", value.as_bytes())?;
     let strict = || number::strict_bool(value);
     Ok(Some(match entry {
         "batch" => Switch::All(Box::new(all(value)?)),

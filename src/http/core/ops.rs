@@ -8,6 +8,7 @@ use crate::error::{Error, Result};
 use crate::http::call::{Call, Step};
 use crate::http::reply::Reply;
 use crate::telemetry::levels;
+use crate::wire::bounds::check_row_text;
 use crate::wire::wrapped;
 
 /// Handles `PUT log`: sets the log level of a part of the program. As in Nacos, the answer is the text `200`.
@@ -26,6 +27,7 @@ pub fn id_info(_: &Call<'_>) -> Result<Step> {
 /// Nacos also has commands to change the members and the leader. nacre needs none, because the group follows the list
 /// of members and elects its leader by itself.
 pub fn raft(call: &Call<'_>) -> Result<Step> {
+    check_row_text("a command", call.body)?;
     let unreadable = |fault| Error::Refused(format!("the command is not readable: {fault}"));
     let request: Map<String, Value> = serde_json::from_slice(call.body).map_err(unreadable)?;
     if request.is_empty() {

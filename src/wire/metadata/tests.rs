@@ -1,6 +1,7 @@
 use proptest::prelude::*;
 
 use super::*;
+use crate::error::Error;
 
 fn printed(metadata: &Option<Metadata>) -> String {
     String::from_utf8(json::to_vec(&metadata.as_ref().map(MetadataJson))).unwrap()

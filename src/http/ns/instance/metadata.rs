@@ -2,12 +2,17 @@
 //! (`spec/instance-api.md` 5.12).
 
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 
 use crate::error::{Error, Result};
 use crate::http::call::{Call, Step, Then};
 use crate::model::command::{Command, MetadataChange, Scope};
 use crate::model::{DEFAULT_CLUSTER, InstanceKey, Metadata, ServiceKey};
+use crate::wire::bounds::count_values;
 use crate::wire::metadata as texts;
+
+/// The largest number of entries in the parameter `instances`.
+const MAX_LISTED: usize = 50_000;
 
 /// Handles `PUT instance/metadata/batch`: adds the given pairs to the metadata of the selected instances.
 pub fn merge_metadata(call: &Call<'_>) -> Result<Step> {
@@ -30,7 +35,7 @@ fn change(call: &Call<'_>, make: fn(Metadata) -> MetadataChange) -> Result<Step>
         Some("ephemeral") => Scope::All(true),
         Some("persist") => Scope::All(false),
         Some(_) => Scope::Instances(Vec::new()),
-        None => Scope::Instances(listed_instances(call, &service)),
+        None => Scope::Instances(listed_instances(call, &service)?),
     };
     Ok(Step::Write(Command::ChangeMetadata(service, scope, make(metadata)), Then::Updated))
 }
@@ -48,8 +53,12 @@ struct InstanceAddress {
 
 /// Returns the keys of the instances in the parameter `instances`. As in Nacos, a text that can't be parsed counts as
 /// an empty list.
-fn listed_instances(call: &Call<'_>, service: &ServiceKey) -> Vec<InstanceKey> {
+fn listed_instances(call: &Call<'_>, service: &ServiceKey) -> Result<Vec<InstanceKey>> {
     let text = call.params.optional("instances", "[]");
+    count_values(text.as_bytes())?;
+    if serde_json::from_str::<Vec<IgnoredAny>>(text).is_ok_and(|entries| entries.len() > MAX_LISTED) {
+        return Err(Error::Input(format!("a request may list {MAX_LISTED} instances")));
+    }
     let parsed: Result<Vec<InstanceAddress>, Error> =
         serde_json::from_str(text).map_err(|_| Error::Input("instances is not a list".into()));
     let keys = parsed.unwrap_or_default().into_iter().filter_map(|address| {
@@ -61,5 +70,5 @@ fn listed_instances(call: &Call<'_>, service: &ServiceKey) -> Vec<InstanceKey> {
             ephemeral: address.ephemeral.unwrap_or(true),
         })
     });
-    keys.collect()
+    Ok(keys.collect())
 }

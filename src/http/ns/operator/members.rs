@@ -68,7 +68,7 @@ pub fn cluster_state(call: &Call<'_>) -> Result<Step> {
 pub fn server_status(call: &Call<'_>) -> Result<Step> {
     let members = &call.app.members;
     for line in call.present("serverStatus")?.split("\r\n") {
-        let parts: Vec<&str> = line.split('#').collect();
+        let parts: Vec<&str> = line.split('#').take(4).collect();
         let [site, address, _, weight, ..] = parts.as_slice() else { continue };
         let unknown = || Error::Input(format!("server: {address} is not in serverlist"));
         let mut extend = members.find(address).ok_or_else(unknown)?.extend;
