@@ -22,6 +22,8 @@
 mod answered;
 pub mod client;
 mod configuration;
+mod decode;
+mod frames;
 pub mod holders;
 mod liveness;
 mod naming;
@@ -44,6 +46,7 @@ use crate::api::App;
 use crate::model::InstanceKey;
 use crate::net::conn::Conn;
 use crate::net::tls::Stream;
+use crate::net::work_queue::WorkQueue;
 use client::Client;
 use holders::Holders;
 
@@ -52,6 +55,8 @@ const WINDOW_BYTES: u32 = 256 << 10;
 /// How many requests of a client this node answers at the same time. Further ones wait in the client. Each answer can
 /// be a long list, which takes memory until the client has read it.
 const MAX_REQUESTS: u32 = 32;
+/// While this many bytes of a stream wait to be written, it builds no further lists.
+const SEND_BYTES: usize = 32 << 10;
 
 /// All clients that are connected over gRPC, and what they have registered.
 pub struct Grpc {
@@ -68,6 +73,8 @@ pub struct Grpc {
     released: Mutex<Vec<InstanceKey>>,
     /// Wakes the task of the module `liveness` after an instance was added to `released`.
     wake: Notify,
+    /// Decodes long messages.
+    decoders: WorkQueue,
 }
 
 impl Grpc {
@@ -81,7 +88,15 @@ impl Grpc {
             }
         }
         let (clients, released, wake) = Default::default();
-        Self { app, holders: Mutex::new(holders), clients, next_number: AtomicU64::new(1), released, wake }
+        Self {
+            app,
+            holders: Mutex::new(holders),
+            clients,
+            next_number: AtomicU64::new(1),
+            released,
+            wake,
+            decoders: decode::queue(),
+        }
     }
 
     /// Serves one connection until the client or the server closes it.
@@ -97,7 +112,7 @@ impl Grpc {
         let service = service_fn(move |request| answered::answer(Arc::clone(&self), Arc::clone(&client), request));
         let mut protocol = http2::Builder::new(TokioExecutor::new());
         protocol.initial_stream_window_size(WINDOW_BYTES).initial_connection_window_size(WINDOW_BYTES);
-        protocol.max_concurrent_streams(MAX_REQUESTS);
+        protocol.max_concurrent_streams(MAX_REQUESTS).max_send_buf_size(SEND_BYTES);
         let serving = protocol.serve_connection(TokioIo::new(stream), service);
         // When the node stops, it closes the connection without ending the client's stream properly. The Python client
         // only connects again if its stream ends with an error.

@@ -37,7 +37,7 @@ pub(super) struct Answered<'a> {
     pub(super) request: Option<&'a Payload>,
     /// The code and the reason, if the request was refused.
     pub(super) refusal: Option<(u16, &'a str)>,
-    /// The size of the answer's JSON text.
+    /// The size of the answer.
     pub(super) bytes: usize,
 }
 

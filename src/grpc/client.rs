@@ -40,6 +40,8 @@ pub struct Client {
     /// Locked while a batch of instances is registered. So a client registers only one batch at a time, and can't fill
     /// the queue of the module `commit`.
     pub batch_turn: AsyncMutex<()>,
+    /// Locked while a list is built for a request of the client.
+    pub(super) list_turn: Arc<AsyncMutex<()>>,
     introduction: SetOnce<Introduction>,
     /// The caller of the latest admitted request that had a login. Its rights decide which lists the client gets.
     caller: Mutex<Option<Admitted>>,
@@ -60,6 +62,7 @@ impl Client {
             conn,
             outbox: Arc::new(Outbox::new(number)),
             batch_turn: AsyncMutex::default(),
+            list_turn: Arc::default(),
             introduction: SetOnce::new(),
             caller: Mutex::default(),
             heard_ms: AtomicU64::new(now_ms),

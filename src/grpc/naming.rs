@@ -1,9 +1,11 @@
 //! Answers requests about instances and services (`spec/grpc.md` 5).
 //!
 //! An ephemeral instance belongs to the connection over which it was registered. A new registration for the same
-//! service replaces all instances that this connection had registered for it before.
+//! service replaces all instances that this connection had registered for it before. It is one command, so it takes
+//! effect wholly or not at all.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::net::TcpStream;
@@ -11,7 +13,9 @@ use tokio::time::{Instant, timeout_at};
 
 use super::Grpc;
 use super::client::Client;
-use super::holders::Holders;
+use super::decode::SHORT_BYTES;
+use super::frames::Message;
+use super::holders::Pending;
 use super::payload::Payload;
 use super::requests::{Call, Refusal};
 use crate::api::naming;
@@ -19,7 +23,7 @@ use crate::api::{self, Admitted};
 use crate::error::{Error, Result};
 use crate::model::command::Command;
 use crate::model::lifetime::{ConnectedClient, Lifetime};
-use crate::model::{Instance, InstanceKey};
+use crate::model::{Instance, InstanceKey, ServiceKey};
 use crate::push::streams::Topic;
 use crate::registry::{ListForm, check_cluster_name};
 use crate::wire::filter::Filter;
@@ -28,23 +32,16 @@ use crate::wire::grpc::{InstanceRecord, success, with_service_info};
 /// When a client registers new instances, this node tries to connect to them. It waits at most this long for all of
 /// them together.
 const CONNECT_WAIT: Duration = Duration::from_millis(100);
-/// The largest number of instances in a batch. All of them wait in the queue of the module `commit` at the same time,
-/// and there must be room for the requests of other clients.
-const MAX_BATCH: usize = 5_000;
 /// The largest number of services on one page of a list.
 const MAX_PAGE: i32 = 100_000;
 
 impl Grpc {
     /// Registers or removes an ephemeral instance.
-    pub(super) async fn register(&self, mut call: Call<'_>) -> Result<Payload, Refusal> {
+    pub(super) async fn register(self: &Arc<Self>, mut call: Call<'_>) -> Result<Payload, Refusal> {
         let record = call.request.instance.take().ok_or_else(no_instance)?;
         match &*call.request.action {
-            "registerInstance" => self.replace(&call, vec![record]).await?,
-            "deregisterInstance" => {
-                let named = key_of(&call, &record, true)?;
-                naming::check_key(&named)?;
-                self.carry_out(&call.admitted, |holders| holders.deregister(call.client.number, named)).await?;
-            }
+            "registerInstance" => self.replace(&mut call, vec![record]).await?,
+            "deregisterInstance" => self.deregister(&call, key_of(service_of(&call)?, &record, true)).await?,
             action => return Err(unsupported(action).into()),
         }
         Ok(instance_answer(&call))
@@ -52,23 +49,19 @@ impl Grpc {
 
     /// Registers several instances of a service at once. They replace all instances that the connection had registered
     /// for it.
-    pub(super) async fn register_batch(&self, mut call: Call<'_>) -> Result<Payload, Refusal> {
+    pub(super) async fn register_batch(self: &Arc<Self>, mut call: Call<'_>) -> Result<Payload, Refusal> {
         if call.request.action != "batchRegisterInstance" {
             return Err(unsupported(&call.request.action).into());
         }
         let records = call.request.instances.take().unwrap_or_default();
-        if records.len() > MAX_BATCH {
-            return Err(Error::Input(format!("a batch may have {MAX_BATCH} instances")).into());
-        }
-        let _turn = call.client.batch_turn.lock().await;
-        self.replace(&call, records).await?;
+        self.replace(&mut call, records).await?;
         Ok(instance_answer(&call))
     }
 
     /// Registers or removes a persistent instance, which doesn't belong to the connection.
     pub(super) async fn register_persistent(&self, mut call: Call<'_>) -> Result<Payload, Refusal> {
         let mut record = call.request.instance.take().ok_or_else(no_instance)?;
-        let key = key_of(&call, &record, false)?;
+        let key = key_of(service_of(&call)?, &record, false);
         let command = match &*call.request.action {
             "registerInstance" => naming::register(&call.admitted, key, instance_of(&call, &mut record))?,
             "deregisterInstance" => naming::deregister(&call.admitted, key)?,
@@ -80,11 +73,11 @@ impl Grpc {
 
     /// Registers the instances `records`, and removes all others that the same connection had registered for this
     /// service.
-    async fn replace(&self, call: &Call<'_>, records: Vec<InstanceRecord>) -> Result<(), Refusal> {
+    async fn replace(self: &Arc<Self>, call: &mut Call<'_>, records: Vec<InstanceRecord>) -> Result<(), Refusal> {
+        let service = service_of(call)?;
         let (mut instances, deadline) = (Vec::with_capacity(records.len()), Instant::now() + CONNECT_WAIT);
         for mut record in records {
-            let key = key_of(call, &record, true)?;
-            // Refuse an invalid request now, before it replaces the earlier registration in `holders`.
+            let key = key_of(service.clone(), &record, true);
             check_cluster_name(&key.cluster)?;
             let mut instance = naming::registration(&call.admitted, &key, instance_of(call, &mut record))?;
             let is_reachable = self.is_reachable(call.client, &key, deadline).await;
@@ -93,38 +86,50 @@ impl Grpc {
             instance.lifetime = Lifetime::Connection(Box::new(client));
             instances.push((key, instance));
         }
-        let service = call.request.service();
-        let (connection, mut number) = (call.client.number, 0);
-        let register = |holders: &mut Holders| {
-            let (registration, commands) = holders.register(connection, &service, instances)?;
-            number = registration;
-            Some(commands)
-        };
-        self.carry_out(&call.admitted, register).await?;
-        self.carry_out(&call.admitted, |holders| Some(holders.remove_earlier(connection, &service, number))).await
+        let enqueue = |command| api::enqueue(&self.app, &call.admitted, command);
+        let begun = self.holders.lock().exchange(call.client.number, service, instances, enqueue)?;
+        let (pending, outcome) = begun.ok_or_else(Refusal::unregistered)?;
+        let (grpc, admitted, memory) = (Arc::clone(self), call.admitted.clone(), call.memory.take());
+        // The command stays in the queue if the client cancels its request. So a task of its own sees it through.
+        let settled = tokio::spawn(async move {
+            let outcome = outcome.await;
+            grpc.settle(&admitted, &pending, outcome.is_ok());
+            drop(memory);
+            outcome
+        });
+        settled.await.map_err(|_| Refusal::unregistered())??;
+        Ok(())
     }
 
-    /// Changes `holders`, and carries out the commands that `change` returns. They are added to the queue while
-    /// `holders` is locked. So they take effect in the order in which `holders` has changed.
-    async fn carry_out(
-        &self,
-        admitted: &Admitted,
-        change: impl FnOnce(&mut Holders) -> Option<Vec<Command>>,
-    ) -> Result<(), Refusal> {
-        let (gone, outcomes) = {
+    /// Tells `holders` the outcome of a registration.
+    fn settle(&self, admitted: &Admitted, pending: &Pending, has_succeeded: bool) {
+        let is_registered = |key: &InstanceKey| self.app.registry.find(key).is_some();
+        let mut holders = self.holders.lock();
+        if !has_succeeded {
+            return holders.revert(pending, is_registered, self.app.clock.now_ms());
+        }
+        // The command has spared the instances that another connection held too, which may have given them up since.
+        // If they can't be removed now, they expire.
+        let remove: Vec<_> = holders.confirm(pending).into_iter().filter(is_registered).collect();
+        if !remove.is_empty() {
+            drop(api::enqueue(&self.app, admitted, Command::Exchange { register: Vec::new(), remove }));
+        }
+    }
+
+    /// Removes all instances that the connection has registered for the service of `named`.
+    async fn deregister(&self, call: &Call<'_>, named: InstanceKey) -> Result<(), Refusal> {
+        naming::check_key(&named)?;
+        let (gone, queued) = {
             let mut holders = self.holders.lock();
-            let commands = change(&mut holders).ok_or_else(Refusal::unregistered)?;
-            let gone: Vec<InstanceKey> = commands.iter().filter_map(removed_by).cloned().collect();
-            let enqueue = |command| api::enqueue(&self.app, admitted, command);
-            (gone, commands.into_iter().map(enqueue).collect::<Result<Vec<_>>>())
-        };
-        let result = async {
-            for outcome in outcomes? {
-                outcome.await?;
+            let gone = holders.give_up(call.client.number, named).ok_or_else(Refusal::unregistered)?;
+            if gone.is_empty() {
+                return Ok(());
             }
-            Ok(())
+            let command = Command::Exchange { register: Vec::new(), remove: gone.clone() };
+            (gone, api::enqueue(&self.app, &call.admitted, command))
         };
-        result.await.inspect_err(|_: &Error| {
+        let outcome = async { queued?.await };
+        outcome.await.inspect_err(|_: &Error| {
             // `holders` has already forgotten the instances that had to be removed. Make them orphans, so that the
             // client can still deregister them if it repeats its request. Otherwise they expire.
             let (mut holders, now_ms) = (self.holders.lock(), self.app.clock.now_ms());
@@ -150,18 +155,18 @@ impl Grpc {
         }
         let Some(address) = super::liveness::address(key) else { return false };
         let is_own = address.ip() == client.conn.peer().ip().to_canonical();
-        is_own && matches!(timeout_at(deadline, TcpStream::connect(address)).await, Ok(Ok(_)))
+        is_own
+            && Instant::now() < deadline
+            && matches!(timeout_at(deadline, TcpStream::connect(address)).await, Ok(Ok(_)))
     }
 
     /// Answers with the instances of a service.
-    pub(super) fn query(&self, call: &Call<'_>) -> Payload {
-        let Call { request, .. } = call;
-        let info = self.service_info(&call.admitted, &call.topic(), request.healthy_only);
-        Payload::new(call.answer_kind, with_service_info(&request.request_id, &info))
+    pub(super) fn query(&self, call: &Call<'_>) -> Result<Message, Refusal> {
+        Ok(self.list_answer(call, &call.topic(), call.request.healthy_only)?)
     }
 
     /// Answers with one page of the names of all services in a group.
-    pub(super) fn list_services(&self, call: &Call<'_>) -> Result<Payload, Refusal> {
+    pub(super) fn list_services(&self, call: &Call<'_>) -> Result<Message, Refusal> {
         let Call { request, admitted, .. } = call;
         let group = (request.namespace(), request.group());
         // Dubbo asks for page 0 and means the first one.
@@ -171,27 +176,44 @@ impl Grpc {
             ("count", serde_json::Value::from(count)),
             ("serviceNames", serde_json::Value::from(names)),
         ]);
-        Ok(Payload::new(call.answer_kind, success(&request.request_id, fields)))
+        let answer = Message::from(Payload::new(call.answer_kind, success(&request.request_id, fields)));
+        Ok(answer.checked(request.namespace(), request.group())?)
     }
 
-    /// Returns the instances of a service as JSON. A service that doesn't exist has none.
-    pub(super) fn service_info(&self, admitted: &Admitted, topic: &Topic, healthy_only: bool) -> bytes::Bytes {
-        naming::instances(&self.app, admitted, &topic.service, ListForm::Grpc, healthy_only, &topic.clusters)
+    /// Returns an answer with the instances of a service. A service that doesn't exist has none.
+    pub(super) fn list_answer(&self, call: &Call<'_>, topic: &Topic, healthy_only: bool) -> Result<Message> {
+        let Topic { service, clusters } = topic;
+        let list = naming::instances(&self.app, &call.admitted, service, ListForm::Grpc, healthy_only, clusters);
+        let json = with_service_info(&call.request.request_id, &[]);
+        Message::with_list(call.answer_kind, json, list).checked(&service.namespace, &service.name)
     }
 }
 
 impl Call<'_> {
+    /// Lets `build` make an answer with a list. After a long list, the other connections get their turn before this one
+    /// gets its next list.
+    pub(super) async fn in_turn(
+        &self,
+        build: impl FnOnce(&Self) -> Result<Message, Refusal>,
+    ) -> Result<Message, Refusal> {
+        let turn = Arc::clone(&self.client.list_turn).lock_owned().await;
+        if self.client.conn.is_ending() {
+            return Err(Refusal::unregistered());
+        }
+        let answer = build(self);
+        if !answer.as_ref().is_ok_and(|answer| answer.len() <= SHORT_BYTES) {
+            // The answer itself must not wait, because its memory is only counted once it is being sent.
+            tokio::spawn(async move {
+                tokio::task::yield_now().await;
+                drop(turn);
+            });
+        }
+        answer
+    }
+
     /// Returns the service and the clusters that the request is about.
     pub(super) fn topic(&self) -> Topic {
         Topic { service: self.request.service(), clusters: self.request.wanted_clusters().into() }
-    }
-}
-
-/// Returns the instance that a command removes, if it removes one.
-fn removed_by(command: &Command) -> Option<&InstanceKey> {
-    match command {
-        Command::Deregister(key) => Some(key),
-        _ => None,
     }
 }
 
@@ -209,13 +231,16 @@ fn instance_answer(call: &Call<'_>) -> Payload {
     Payload::new(call.answer_kind, success(&call.request.request_id, action))
 }
 
-fn key_of(call: &Call<'_>, record: &InstanceRecord, ephemeral: bool) -> Result<InstanceKey> {
-    let service = call.request.service();
+fn service_of(call: &Call<'_>) -> Result<ServiceKey> {
     if call.request.plain_service_name().is_empty() {
         return Err(Error::Input("Param 'serviceName' is required.".into()));
     }
+    Ok(call.request.service())
+}
+
+fn key_of(service: ServiceKey, record: &InstanceRecord, ephemeral: bool) -> InstanceKey {
     let (cluster, ip) = (record.cluster().into(), record.ip.as_str().into());
-    Ok(InstanceKey { service, cluster, ip, port: record.port, ephemeral })
+    InstanceKey { service, cluster, ip, port: record.port, ephemeral }
 }
 
 fn instance_of(call: &Call<'_>, record: &mut InstanceRecord) -> Instance {

@@ -1,13 +1,14 @@
 //! Defines the messages that clients and nodes exchange over gRPC, and their binary form (`spec/grpc.md` 2).
 //!
 //! All messages have the same form, a [`Payload`]. It contains the name of its type, such as `InstanceRequest`, and a
-//! JSON text. The library `prost` translates a payload to bytes and back, and the library `tonic` sends and receives
-//! it.
+//! JSON text. The library `prost` translates a payload to bytes and back. A node sends and receives these
+//! bytes with the module `frames`, and a client with the library `tonic`.
 
 use std::collections::HashMap;
 
 use bytes::{Buf, Bytes};
 use prost::Message;
+use prost::encoding::{WireType, encode_key, encode_varint, encoded_len_varint, key_len, message};
 use tonic::Status;
 use tonic::codec::{BufferSettings, Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 
@@ -16,12 +17,25 @@ use tonic::codec::{BufferSettings, Codec, DecodeBuf, Decoder, EncodeBuf, Encoder
 const BUFFER_BYTES: usize = 512;
 /// When this many bytes are waiting, they are written to the connection before further messages are encoded.
 const WRITE_AT_BYTES: usize = 32 << 10;
+/// The maximum size of the type and the headers of a message, in bytes.
+const MAX_METADATA_BYTES: usize = 64 << 10;
+/// The largest number of headers in a message. The port for HTTP has the same limit.
+const MAX_HEADERS: usize = 100;
 
 /// A message in either direction.
 #[derive(Clone, PartialEq, Message)]
 pub struct Payload {
     #[prost(message, optional, tag = "2")]
     metadata: Option<Metadata>,
+    #[prost(message, optional, tag = "3")]
+    body: Option<Content>,
+}
+
+/// A [`Payload`] whose metadata are not decoded yet.
+#[derive(Message)]
+struct Outline {
+    #[prost(bytes = "bytes", optional, tag = "2")]
+    metadata: Option<Bytes>,
     #[prost(message, optional, tag = "3")]
     body: Option<Content>,
 }
@@ -49,6 +63,40 @@ impl Payload {
     pub fn new(kind: &str, json: Vec<u8>) -> Self {
         let metadata = Metadata { kind: kind.to_owned(), headers: HashMap::new() };
         Self { metadata: Some(metadata), body: Some(Content { value: json.into() }) }
+    }
+
+    /// Decodes a message within the limits for its headers. The JSON text is not copied.
+    pub(super) fn read(bytes: Bytes) -> Result<Self, Status> {
+        let malformed = |error: prost::DecodeError| Status::internal(error.to_string());
+        let Outline { metadata, body } = Outline::decode(bytes).map_err(malformed)?;
+        if metadata.as_ref().is_some_and(|metadata| metadata.len() > MAX_METADATA_BYTES) {
+            return Err(Status::out_of_range(format!("the headers may have {MAX_METADATA_BYTES} bytes")));
+        }
+        let metadata = metadata.map(Metadata::decode).transpose().map_err(malformed)?;
+        if metadata.as_ref().is_some_and(|metadata| metadata.headers.len() > MAX_HEADERS) {
+            return Err(Status::out_of_range(format!("a message may have {MAX_HEADERS} headers")));
+        }
+        Ok(Self { metadata, body })
+    }
+
+    /// Returns what precedes the JSON text in the binary form, if that text has `json_bytes`. The numbers are the tags
+    /// of the fields `metadata`, `body` and `value`.
+    pub(super) fn envelope(&self, json_bytes: usize) -> Vec<u8> {
+        let mut out = Vec::with_capacity(64);
+        if let Some(metadata) = &self.metadata {
+            message::encode(2, metadata, &mut out);
+        }
+        let body_bytes = key_len(2) + encoded_len_varint(json_bytes as u64) + json_bytes;
+        for (tag, bytes) in [(3, body_bytes), (2, json_bytes)] {
+            encode_key(tag, WireType::LengthDelimited, &mut out);
+            encode_varint(bytes as u64, &mut out);
+        }
+        out
+    }
+
+    /// Returns the JSON text in a form that another thread can read.
+    pub(super) fn shared_json(&self) -> Bytes {
+        self.body.as_ref().map(|body| body.value.clone()).unwrap_or_default()
     }
 
     /// Returns the name of the type of this message. It is empty if the sender didn't name one.
@@ -110,8 +158,7 @@ impl Decoder for PayloadCodec {
     type Error = Status;
 
     fn decode(&mut self, from: &mut DecodeBuf<'_>) -> Result<Option<Payload>, Status> {
-        let bytes = from.copy_to_bytes(from.remaining());
-        Payload::decode(bytes).map(Some).map_err(|error| Status::internal(error.to_string()))
+        Payload::read(from.copy_to_bytes(from.remaining())).map(Some)
     }
 
     fn buffer_settings(&self) -> BufferSettings {
@@ -131,6 +178,7 @@ mod tests {
         expected.extend([0x1a, 4, 0x12, 2]);
         expected.extend(b"{}");
         assert_eq!(payload.encode_to_vec(), expected);
+        assert_eq!([&*payload.envelope(2), payload.json()].concat(), expected);
         assert_eq!(Payload::decode(&*expected).unwrap(), payload);
     }
 

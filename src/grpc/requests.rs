@@ -7,6 +7,7 @@ use std::time::Instant;
 
 use super::answered::Answered;
 use super::client::{Client, Introduction};
+use super::frames::Message;
 use super::payload::Payload;
 use super::{Grpc, configuration};
 use crate::api;
@@ -14,6 +15,8 @@ use crate::api::admit::{Admitted, Credentials, Denial, Need, check_status};
 use crate::auth::Area;
 use crate::auth::access::{Access, Action, LOGGED_IN, Names, READ, READ_GROUP, Target, WRITE};
 use crate::error::Error;
+use crate::net::budget::Charge;
+use crate::wire::grpc::head::Head;
 use crate::wire::grpc::{Request, done, failure, success};
 
 /// The code for errors that have no code of their own. It is also the `resultCode` of nearly every refusal.
@@ -77,7 +80,7 @@ impl Refusal {
         Self::new(302, &format!("nacre has no handler for the request {kind}"))
     }
 
-    fn unreadable() -> Self {
+    pub(super) fn unreadable() -> Self {
         Self::new(502, "the request is no JSON object with the expected fields")
     }
 
@@ -120,30 +123,37 @@ pub(super) struct Call<'a> {
     pub(super) admitted: Admitted,
     /// The type that the answer must have.
     pub(super) answer_kind: &'static str,
+    /// The memory that is reserved for the decoded request. A small request has none.
+    pub(super) memory: Option<Charge>,
 }
 
 impl Grpc {
     /// Answers one request.
-    pub(super) async fn answer(&self, client: &Arc<Client>, payload: &Payload) -> Payload {
+    pub(super) async fn answer(self: &Arc<Self>, client: &Arc<Client>, payload: &Payload) -> Message {
         client.hear(self.app.clock.now_ms());
         let begun = Instant::now();
-        let (id, result) = match Request::read(payload.json()) {
-            Some(request) => (request.request_id.clone(), self.answer_type(client, payload, request).await),
-            None => (Default::default(), Err(Refusal::unreadable())),
+        let (result, id) = match self.decode_head(client, payload).await {
+            Ok(head) => (self.answer_type(client, payload, &head).await, head.request.request_id),
+            Err(refusal) => (Err(refusal), String::new()),
         };
         let (answer, refusal) = match result {
             Ok(answer) => (answer, None),
-            Err(refusal) => (refusal.clone().into_answer(payload.kind(), &id), Some(refusal)),
+            Err(refusal) => (refusal.clone().into_answer(payload.kind(), &id).into(), Some(refusal)),
         };
         let refusal = refusal.as_ref().map(|refusal| (refusal.code, &*refusal.message));
-        Answered { client, request: Some(payload), refusal, bytes: answer.json().len() }.record(&self.app, begun);
+        Answered { client, request: Some(payload), refusal, bytes: answer.len() }.record(&self.app, begun);
         answer
     }
 
-    async fn answer_type(&self, client: &Arc<Client>, payload: &Payload, request: Request) -> Result<Payload, Refusal> {
-        let kind = payload.kind();
+    async fn answer_type(
+        self: &Arc<Self>,
+        client: &Arc<Client>,
+        payload: &Payload,
+        head: &Head,
+    ) -> Result<Message, Refusal> {
+        let (kind, request) = (payload.kind(), &head.request);
         if kind == "ServerCheckRequest" {
-            return self.check_server(client, &request);
+            return self.check_server(client, request).map(Message::from);
         }
         let Some(introduction) = client.introduction().await else {
             // A Python client that gets the code 301 for a health check keeps its connection and never repeats its
@@ -155,21 +165,24 @@ impl Grpc {
             });
         };
         if kind == "HealthCheckRequest" {
-            return Ok(Payload::new("HealthCheckResponse", done(&request.request_id)));
+            return Ok(Payload::new("HealthCheckResponse", done(&request.request_id)).into());
         }
         let (answer_kind, access) = look_up(kind).ok_or_else(|| Refusal::unknown_type(kind))?;
-        let admitted = self.admit(access, payload, &request)?;
+        let admitted = self.admit(access, payload, request)?;
         client.note_caller(&admitted);
-        let call = Call { client, introduction, request, admitted, answer_kind };
-        match kind {
-            "InstanceRequest" => self.register(call).await,
-            "BatchInstanceRequest" => self.register_batch(call).await,
-            "PersistentInstanceRequest" => self.register_persistent(call).await,
-            "ServiceQueryRequest" => Ok(self.query(&call)),
-            "SubscribeServiceRequest" => self.subscribe(&call),
-            "ServiceListRequest" => self.list_services(&call),
-            _ => configuration::answer(kind, &call).ok_or_else(|| Refusal::unknown_type(kind)),
-        }
+        let decoded_bytes = head.decoded_bytes(introduction.app.as_deref().unwrap_or_default())?;
+        let _turn = if kind == "BatchInstanceRequest" { Some(client.batch_turn.lock().await) } else { None };
+        let (request, memory) = self.decode_request(client, payload, decoded_bytes).await?;
+        let call = Call { client, introduction, request, admitted, answer_kind, memory };
+        Ok(match kind {
+            "InstanceRequest" => self.register(call).await?.into(),
+            "BatchInstanceRequest" => self.register_batch(call).await?.into(),
+            "PersistentInstanceRequest" => self.register_persistent(call).await?.into(),
+            "ServiceQueryRequest" => call.in_turn(|call| self.query(call)).await?,
+            "SubscribeServiceRequest" => call.in_turn(|call| self.subscribe(call)).await?,
+            "ServiceListRequest" => call.in_turn(|call| self.list_services(call)).await?,
+            _ => configuration::answer(kind, &call).ok_or_else(|| Refusal::unknown_type(kind))?.into(),
+        })
     }
 
     /// Answers the first request of a client, with which it asks whether this node accepts clients.

@@ -1,4 +1,4 @@
-//! Connects the library `tonic`, which implements gRPC, with the functions that answer requests.
+//! Connects the calls of gRPC with the functions that answer requests.
 //!
 //! The protocol has two methods. `Request/request` answers a single request. `BiRequestStream/requestBiStream` opens
 //! the stream on which this node sends requests to the client.
@@ -6,28 +6,24 @@
 use std::convert::Infallible;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::{Context, Poll, ready};
 
-use bytes::Bytes;
-use hyper::Request;
-use hyper::body::{Body, Frame, Incoming};
+use hyper::body::Incoming;
+use hyper::header::{CONTENT_TYPE, HeaderValue};
+use hyper::{Request, Response};
 use tokio::sync::mpsc;
-use tonic::codegen::http::Response;
-use tonic::codegen::tokio_stream::Stream;
-use tonic::codegen::{BoxFuture, Service};
-use tonic::{Code, Status, Streaming};
+use tonic::Status;
+use tonic::body::Body;
+use tonic::codegen::tokio_stream::{Stream, once};
 
 use super::Grpc;
 use super::client::{Client, Introduction};
-use super::payload::{Payload, PayloadCodec};
+use super::frames::{MAX_MESSAGE_BYTES, Message, Reader, Writer};
+use super::payload::Payload;
 use crate::model::DEFAULT_APP;
-use crate::net::conn::Conn;
 use crate::push::streams::ClientInfo;
 use crate::wire::grpc::{self as messages, server_request};
 
-/// The largest request or answer, in bytes. Nacos has the same limit.
-const MAX_MESSAGE_BYTES: usize = 10 << 20;
 /// The largest message that a client may send on its stream, in bytes. Clients only send short messages there.
 const MAX_STREAM_MESSAGE_BYTES: usize = 32 << 10;
 /// How long an instance waits for the return of its client, in ms. The text is the beginning of the client's version.
@@ -42,105 +38,48 @@ pub(super) async fn answer(
     grpc: Arc<Grpc>,
     client: Arc<Client>,
     request: Request<Incoming>,
-) -> Result<Response<tonic::body::Body>, Infallible> {
-    let mut protocol = tonic::server::Grpc::new(PayloadCodec).max_encoding_message_size(MAX_MESSAGE_BYTES);
-    // This is dropped when the request was answered. The memory counts as free then.
-    let memory = Arc::new(Memory { conn: Arc::clone(&client.conn), bytes: AtomicUsize::new(0) });
-    let method = Method { grpc, client };
-    Ok(match request.uri().path() {
-        "/Request/request" => {
-            protocol = protocol.max_decoding_message_size(MAX_MESSAGE_BYTES);
-            protocol.unary(method, request.map(|body| CountedBody { body, memory: Arc::clone(&memory) })).await
-        }
-        "/BiRequestStream/requestBiStream" => {
-            protocol = protocol.max_decoding_message_size(MAX_STREAM_MESSAGE_BYTES);
-            protocol.streaming(method, request).await
-        }
-        _ => Status::new(Code::Unimplemented, "").into_http(),
-    })
+) -> Result<Response<Body>, Infallible> {
+    let body = match request.uri().path() {
+        "/Request/request" => answer_request(&grpc, &client, request.into_body()).await,
+        "/BiRequestStream/requestBiStream" => Ok(open_stream(grpc, client, request.into_body())),
+        _ => Err(Status::unimplemented("")),
+    };
+    Ok(body.map_or_else(Status::into_http, |body| {
+        let mut response = Response::new(body);
+        response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
+        response
+    }))
 }
 
-/// Counts the memory that a request takes until it was answered. If all clients together take too much, the server
-/// closes connections.
-struct Memory {
-    conn: Arc<Conn>,
-    bytes: AtomicUsize,
+async fn answer_request(grpc: &Arc<Grpc>, client: &Arc<Client>, body: Incoming) -> Result<Body, Status> {
+    let mut reader = Reader::new(body, &client.conn, MAX_MESSAGE_BYTES);
+    let (Some(message), false) = (reader.next().await?, reader.has_more().await?) else {
+        return Err(Status::internal("a request must have exactly one message"));
+    };
+    // `message` stays until the answer is made. So its memory is counted even if it consists of headers alone.
+    let payload = grpc.decode_payload(client, message.clone()).await?;
+    let answer = grpc.answer(client, &payload).await;
+    Ok(Body::new(Writer::new(once(answer), &client.conn)))
 }
 
-impl Drop for Memory {
-    fn drop(&mut self) {
-        self.conn.give_back(*self.bytes.get_mut());
-    }
-}
-
-/// The body of a request. It counts the bytes that arrive.
-struct CountedBody {
-    body: Incoming,
-    memory: Arc<Memory>,
-}
-
-impl Body for CountedBody {
-    type Data = Bytes;
-    type Error = hyper::Error;
-
-    fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, hyper::Error>>> {
-        let frame = ready!(Pin::new(&mut self.body).poll_frame(cx));
-        if let Some(Ok(data)) = frame.as_ref().map(|frame| frame.as_ref().map(Frame::data_ref)) {
-            let bytes = data.map_or(0, Bytes::len);
-            self.memory.conn.keep_body(bytes);
-            self.memory.bytes.fetch_add(bytes, Ordering::Relaxed);
-        }
-        Poll::Ready(frame)
-    }
-}
-
-/// Answers the requests of one client. tonic calls it with the decoded messages.
-struct Method {
-    grpc: Arc<Grpc>,
-    client: Arc<Client>,
-}
-
-impl Service<tonic::Request<Payload>> for Method {
-    type Response = tonic::Response<Payload>;
-    type Error = Status;
-    type Future = BoxFuture<Self::Response, Status>;
-
-    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Status>> {
-        Poll::Ready(Ok(()))
-    }
-
-    fn call(&mut self, request: tonic::Request<Payload>) -> Self::Future {
-        let (grpc, client) = (Arc::clone(&self.grpc), Arc::clone(&self.client));
-        Box::pin(async move { Ok(tonic::Response::new(grpc.answer(&client, &request.into_inner()).await)) })
-    }
-}
-
-impl Service<tonic::Request<Streaming<Payload>>> for Method {
-    type Response = tonic::Response<Outgoing>;
-    type Error = Status;
-    type Future = std::future::Ready<Result<Self::Response, Status>>;
-
-    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Status>> {
-        Poll::Ready(Ok(()))
-    }
-
-    fn call(&mut self, request: tonic::Request<Streaming<Payload>>) -> Self::Future {
-        let (grpc, client) = (Arc::clone(&self.grpc), Arc::clone(&self.client));
-        let (requests, stream) = client.open_stream();
-        let outgoing = Outgoing { grpc: Arc::clone(&grpc), client: Arc::clone(&client), requests };
-        tokio::spawn(async move {
-            read(grpc, &client, request.into_inner()).await;
-            // The client has ended its half of the stream, so this node ends the other half. Java clients wait for that
-            // before they close the connection.
-            client.end_stream(&stream);
-        });
-        std::future::ready(Ok(tonic::Response::new(outgoing)))
-    }
+fn open_stream(grpc: Arc<Grpc>, client: Arc<Client>, body: Incoming) -> Body {
+    let (requests, stream) = client.open_stream();
+    let outgoing = Outgoing { grpc: Arc::clone(&grpc), client: Arc::clone(&client), requests };
+    let writer = Writer::new(outgoing, &client.conn);
+    tokio::spawn(async move {
+        read(grpc, &client, Reader::new(body, &client.conn, MAX_STREAM_MESSAGE_BYTES)).await;
+        // The client has ended its half of the stream, so this node ends the other half. Java clients wait for that
+        // before they close the connection.
+        client.end_stream(&stream);
+    });
+    Body::new(writer)
 }
 
 /// Reads what a client sends on its stream: first an introduction, and then the answers to requests of this node.
-async fn read(grpc: Arc<Grpc>, client: &Client, mut incoming: Streaming<Payload>) {
-    while let Ok(Some(message)) = incoming.message().await {
+async fn read(grpc: Arc<Grpc>, client: &Client, mut incoming: Reader) {
+    while let Ok(Some(bytes)) = incoming.next().await
+        && let Ok(message) = Payload::read(bytes)
+    {
         client.hear(grpc.app.clock.now_ms());
         let Some(content) = messages::Request::read(message.json()) else { continue };
         match message.kind() {
@@ -185,17 +124,18 @@ struct Outgoing {
 }
 
 impl Stream for Outgoing {
-    type Item = Result<Payload, Status>;
+    type Item = Message;
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         if let Poll::Ready(request) = self.requests.poll_recv(cx) {
-            return Poll::Ready(request.map(Ok));
+            return Poll::Ready(request.map(Message::from));
         }
-        loop {
-            let topic = ready!(self.client.outbox.poll_next(cx));
-            if let Some(list) = self.grpc.notification(&self.client, &topic) {
-                return Poll::Ready(Some(Ok(list)));
-            }
+        let topic = ready!(self.client.outbox.poll_next(cx));
+        if let Some(list) = self.grpc.notification(&self.client, &topic) {
+            return Poll::Ready(Some(list));
         }
+        // The list may have been built in vain, so other tasks get their turn before the next one.
+        cx.waker().wake_by_ref();
+        Poll::Pending
     }
 }

@@ -4,16 +4,17 @@ use std::sync::Arc;
 
 use super::Grpc;
 use super::client::Client;
+use super::frames::Message;
 use super::payload::Payload;
 use super::requests::{Call, Refusal};
 use crate::api::{naming, subscriptions};
 use crate::push::streams::Topic;
 use crate::registry::ListForm;
-use crate::wire::grpc::{notification, with_service_info};
+use crate::wire::grpc::{done, notification};
 
 impl Grpc {
     /// Subscribes a client to a service, or ends its subscription. Both are answered with the instances of the service.
-    pub(super) fn subscribe(&self, call: &Call<'_>) -> Result<Payload, Refusal> {
+    pub(super) fn subscribe(&self, call: &Call<'_>) -> Result<Message, Refusal> {
         let Call { request, client, .. } = call;
         let topic = call.topic();
         if request.subscribe {
@@ -21,8 +22,15 @@ impl Grpc {
         } else {
             subscriptions::unsubscribe(&self.app, &call.admitted, &client.outbox, &topic)?;
         }
-        let info = self.service_info(&call.admitted, &topic, false);
-        Ok(Payload::new(call.answer_kind, with_service_info(&request.request_id, &info)))
+        match self.list_answer(call, &topic, false) {
+            Ok(answer) => Ok(answer),
+            // The subscription has ended, and the client doesn't need the list that is too large.
+            Err(_) if !request.subscribe => Ok(Payload::new(call.answer_kind, done(&request.request_id)).into()),
+            Err(error) => {
+                subscriptions::unsubscribe(&self.app, &call.admitted, &client.outbox, &topic)?;
+                Err(error.into())
+            }
+        }
     }
 
     /// Closes the connections that have subscribed before logins were required, and have shown none since. They would
@@ -41,13 +49,15 @@ impl Grpc {
 
     /// Builds the message that tells a client which instances a service has now. Also notes that the client has to
     /// acknowledge it. Returns `None` if the list is not to be sent.
-    pub(super) fn notification(&self, client: &Client, topic: &Arc<Topic>) -> Option<Payload> {
+    pub(super) fn notification(&self, client: &Client, topic: &Arc<Topic>) -> Option<Message> {
         if !subscriptions::admit_list(&self.app, client.caller().as_ref(), &client.outbox, topic) {
             return None;
         }
         let number = client.next_request();
+        let list = naming::service_info(&self.app, &topic.service, ListForm::Grpc, false, &topic.clusters);
+        let message = Message::with_list("NotifySubscriberRequest", notification(&number.to_string(), &[]), list);
+        let message = message.checked(&topic.service.namespace, &topic.service.name).ok()?;
         self.app.push.streams().sent(&client.outbox, topic, number, self.app.clock.now_ms());
-        let info = naming::service_info(&self.app, &topic.service, ListForm::Grpc, false, &topic.clusters);
-        Some(Payload::new("NotifySubscriberRequest", notification(&number.to_string(), &info)))
+        Some(message)
     }
 }

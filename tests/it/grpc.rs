@@ -4,6 +4,8 @@ pub(crate) mod client;
 mod cluster;
 mod faults;
 mod floods;
+mod large;
+mod overload;
 mod records;
 mod registrations;
 mod requirements;
@@ -77,6 +79,11 @@ impl Node {
 /// The content of a `ServiceQueryRequest` for the service `G@@name`.
 fn query(name: &str) -> Value {
     json!({"serviceName": name, "groupName": "G"})
+}
+
+/// Instances with these ports and 60 KB of metadata each.
+fn heavy_instances(ports: std::ops::Range<u16>) -> Vec<Value> {
+    ports.map(|port| json!({"ip": "10.0.0.1", "port": port, "metadata": {"text": "x".repeat(60_000)}})).collect()
 }
 
 #[tokio::test]

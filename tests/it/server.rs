@@ -33,6 +33,7 @@ pub(crate) struct Server {
     host: Ipv4Addr,
     /// A program that starts the node, with its arguments. The command line of the node is appended.
     through: Vec<String>,
+    program: PathBuf,
 }
 
 impl Server {
@@ -71,7 +72,8 @@ impl Server {
         let flags = flags.iter().map(|flag| (*flag).to_owned()).collect();
         let (environment, through) = (Vec::new(), Vec::new());
         let host = Ipv4Addr::LOCALHOST;
-        let server = Self { child: None, folder, port: free_port(), flags, environment, host, through };
+        let program = env!("CARGO_BIN_EXE_nacre").into();
+        let server = Self { child: None, folder, port: free_port(), flags, environment, host, through, program };
         fs::create_dir(server.home()).expect("a home folder");
         fill(&server.home());
         server
@@ -80,6 +82,11 @@ impl Server {
     /// Sets an environment variable for the next start.
     pub(crate) fn set_variable(&mut self, name: &str, value: &str) {
         self.environment.push((name.to_owned(), value.to_owned()));
+    }
+
+    /// From the next start on, the node is this program instead of the one that was built with the tests.
+    pub(crate) fn set_program(&mut self, path: &str) {
+        self.program = fs::canonicalize(path).expect("an existing program");
     }
 
     /// Adds a command line flag for the next start.
@@ -110,7 +117,7 @@ impl Server {
     pub(crate) fn spawn(&mut self) {
         assert!(self.child.is_none(), "the server runs already");
         let log = File::options().create(true).append(true).open(self.log_path()).expect("a file for the output");
-        let mut words = self.through.iter().map(String::as_str).chain([env!("CARGO_BIN_EXE_nacre")]);
+        let mut words = self.through.iter().map(Path::new).chain([&*self.program]);
         let mut command = Command::new(words.next().expect("a program"));
         command.args(words);
         for (name, _) in std::env::vars_os() {

@@ -85,7 +85,8 @@ fn many_nulls_take_no_quadratic_time() {
     let keys: Vec<String> = (0..100_000).map(|n| format!("\"k{n}\":1")).collect();
     let nulls: Vec<String> = (1..100_000).map(|n| format!("\"k{n}\":null")).collect();
     let text = format!("{{{},{}}}", keys.join(","), nulls.join(","));
-    assert_eq!(printed(&parse(&text).unwrap()), r#"{"k0":"1"}"#);
+    assert_eq!(printed(&read(&mut serde_json::Deserializer::from_str(&text)).unwrap()), r#"{"k0":"1"}"#);
+    assert!(matches!(parse(&text), Err(Error::Input(_))), "only a peer may send a text of this length");
 }
 
 proptest! {

@@ -4,8 +4,8 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use bytes::BufMut;
-use hyper::body::Incoming;
+use bytes::{BufMut, Bytes};
+use hyper::body::{Body, Frame, Incoming};
 use hyper::client::conn::http2;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use nacre::grpc::payload::{Payload, PayloadCodec};
@@ -84,9 +84,31 @@ impl Stream for Sent {
     }
 }
 
+/// The body of a request that never ends.
+struct Unfinished {
+    /// The pieces that are still to be sent, the last one first.
+    pieces: Vec<Bytes>,
+    /// It is dropped when the connection has taken all pieces or has ended.
+    sending: Option<mpsc::Sender<()>>,
+}
+
+impl Body for Unfinished {
+    type Data = Bytes;
+    type Error = Status;
+
+    fn poll_frame(mut self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
+        let Some(piece) = self.pieces.pop() else {
+            drop(self.sending.take());
+            return Poll::Pending;
+        };
+        Poll::Ready(Some(Ok(Frame::data(piece))))
+    }
+}
+
 /// A client with one open connection. Dropping it closes the connection.
 pub(crate) struct Client {
     grpc: Grpc<Connection>,
+    sender: http2::SendRequest<tonic::body::Body>,
     to_server: Option<mpsc::UnboundedSender<Payload>>,
     from_server: Option<Streaming<Payload>>,
     connection: JoinHandle<()>,
@@ -117,13 +139,29 @@ impl Client {
             http2::handshake(TokioExecutor::new(), TokioIo::new(stream)).await.expect("the server speaks HTTP/2");
         let connection = tokio::spawn(async { drop(serving.await) });
         let origin = format!("http://127.0.0.1:{port}").parse().expect("an address");
-        let grpc = Grpc::with_origin(Connection(sender), origin).max_decoding_message_size(100 << 20);
-        Self { grpc, to_server: None, from_server: None, connection, answers: true, headers: Vec::new() }
+        let grpc = Grpc::with_origin(Connection(sender.clone()), origin).max_decoding_message_size(100 << 20);
+        Self { grpc, sender, to_server: None, from_server: None, connection, answers: true, headers: Vec::new() }
     }
 
     /// Connects like a Java client of this version.
     pub(crate) async fn connect(port: u16) -> Self {
         Self::connect_as(port, "Nacos-Java-Client:v2.5.1").await
+    }
+
+    /// Connects, and sends a sign of life every second as real clients do. So the node keeps the connection however
+    /// long a test takes.
+    pub(crate) async fn connect_lively(port: u16) -> Self {
+        let socket = TcpStream::connect(("127.0.0.1", port)).await.expect("the port for gRPC is open");
+        socket.set_nodelay(true).expect("an open socket");
+        let mut client = Self::over(socket, port).await;
+        client.introduce("Nacos-Java-Client:v2.5.1").await;
+        let stream = client.to_server.as_ref().expect("a stream").downgrade();
+        tokio::spawn(async move {
+            while stream.upgrade().is_some_and(|to| to.send(payload("ClientDetectionResponse", &json!({}))).is_ok()) {
+                tokio::time::sleep(Duration::from_secs(1)).await;
+            }
+        });
+        client
     }
 
     /// Connects and introduces itself with this name.
@@ -210,6 +248,37 @@ impl Client {
             });
         }
         calls.join_all().await.into_iter().filter(|succeeded| *succeeded == Some(true)).count()
+    }
+
+    /// Sends these requests at once. Returns the answers that have begun, without reading them.
+    pub(crate) async fn leave_unread(&self, kind: &str, contents: Vec<Value>) -> Vec<Streaming<Payload>> {
+        let mut calls = JoinSet::new();
+        for content in contents {
+            let (mut grpc, request) = (self.grpc.clone(), tonic::Request::new(payload(kind, &content)));
+            calls.spawn(async move {
+                grpc.ready().await.ok()?;
+                Some(grpc.server_streaming(request, path("/Request/request"), PayloadCodec).await.ok()?.into_inner())
+            });
+        }
+        calls.join_all().await.into_iter().flatten().collect()
+    }
+
+    /// Begins `count` requests that announce `length` bytes, and sends about `bytes` of each. They stay open until the
+    /// result is dropped.
+    pub(crate) async fn leave_unfinished(&mut self, count: usize, length: u32, bytes: usize) -> JoinSet<()> {
+        let (mut calls, (sending, mut sent)) = (JoinSet::new(), mpsc::channel(1));
+        let mut pieces = vec![Bytes::from(vec![0; 16 << 10]); bytes.div_ceil(16 << 10)];
+        pieces.push([&[0][..], &length.to_be_bytes()].concat().into());
+        for sending in vec![sending; count] {
+            let body = tonic::body::Body::new(Unfinished { pieces: pieces.clone(), sending: Some(sending) });
+            let request = Request::post("http://127.0.0.1/Request/request").body(body).expect("a request");
+            let answer = self.sender.send_request(request);
+            calls.spawn(async { drop(answer.await) });
+        }
+        timeout(PATIENCE, sent.recv()).await.expect("the node takes the bytes or closes the connection");
+        // This answer shows that the node has seen the requests, unless it has closed the connection.
+        let _ = self.try_request("HealthCheckRequest", json!({})).await;
+        calls
     }
 
     /// Sends a request that has to succeed, and returns the content of the answer.
