@@ -4,8 +4,6 @@
 //! The paths and formats are those of Spring Boot, the framework that Nacos is built on. Nacos can also expose its
 //! environment variables, its memory and its loggers below `/actuator`. nacre never does.
 
-use std::sync::Arc;
-
 use bytes::Bytes;
 use http_body_util::Full;
 use hyper::body::Incoming;
