@@ -13,6 +13,7 @@ pub mod password;
 mod signature;
 pub mod token;
 
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -33,6 +34,11 @@ use token::{Claims, TokenError, Tokens};
 /// How many password checks may wait for a free thread. Each client address has at most one check in the queue. A check
 /// takes about 50 ms, so the last one waits for about 3 s.
 const MAX_WAITING_LOGINS: usize = 64;
+
+/// When this many tokens are remembered as verified, all of them are forgotten.
+const MAX_VERIFIED: usize = 10_000;
+/// Longer tokens are verified each time, so that the remembered ones take little memory.
+const MAX_VERIFIED_BYTES: usize = 512;
 
 /// A part of the node for which logins can be required. Each value is one bit of a set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -109,6 +115,9 @@ pub(crate) struct Policy {
     pub(crate) identity: Option<ServerIdentity>,
     pub(crate) check_peers: bool,
     pub(crate) tokens: Tokens,
+    /// Tokens that have been verified with this key, each with its expiry time in seconds since 1970. Verifying a token
+    /// costs more than all the rest of a beat.
+    verified: RwLock<HashMap<Box<str>, (u64, Arc<Login>)>>,
 }
 
 impl Policy {
@@ -119,7 +128,12 @@ impl Policy {
             Ok::<_, Error>(ServerIdentity { header, digest: Sha256::digest(value.as_bytes()).into() })
         });
         let tokens = Tokens::new(&options.token_key, options.token_ttl_s);
-        Ok(Self { identity: identity.transpose()?, check_peers: options.check_peers, tokens })
+        Ok(Self {
+            identity: identity.transpose()?,
+            check_peers: options.check_peers,
+            tokens,
+            verified: RwLock::default(),
+        })
     }
 }
 
@@ -194,6 +208,25 @@ impl Auth {
     /// Returns the queue in which the password of `attempt` is compared with its hash.
     pub(crate) fn queue_for(&self, attempt: &Attempt) -> &WorkQueue {
         if attempt.is_logged_in { &self.renewed_logins } else { &self.logins }
+    }
+
+    /// Returns the login that `token` proves.
+    pub(crate) fn login_of(&self, settings: &Settings, token: &str) -> Result<Arc<Login>, TokenError> {
+        let policy = self.policy();
+        let known = policy.verified.read().get(token).cloned();
+        if let Some((_, login)) = known.filter(|(expires_s, login)| now_s() < *expires_s && login.is_current(settings))
+        {
+            return Ok(login);
+        }
+        let (claims, login) = self.read_token(settings, token)?;
+        let (login, mut verified) = (Arc::new(login), policy.verified.write());
+        if verified.len() >= MAX_VERIFIED {
+            verified.clear();
+        }
+        if token.len() <= MAX_VERIFIED_BYTES {
+            verified.insert(token.into(), (claims.expires_s, login.clone()));
+        }
+        Ok(login)
     }
 
     /// Verifies `token`. Tokens of Nacos and of earlier releases name no password, so they count until they expire.

@@ -192,9 +192,9 @@ fn identify(app: &App, credentials: Credentials<'_>) -> Result<Who, Denial> {
     let login = match credentials {
         Credentials::None => return Err(Denial::NoLogin),
         Credentials::Member => return Ok(Who::Member),
-        Credentials::Token(token) => app.auth.read_token(settings, &token).map_err(Denial::Token)?.1,
-        Credentials::Login(login) if login.is_current(settings) => login,
+        Credentials::Token(token) => app.auth.login_of(settings, &token).map_err(Denial::Token)?,
+        Credentials::Login(login) if login.is_current(settings) => Arc::new(login),
         Credentials::Login(_) => return Err(Denial::Token(TokenError::Expired)),
     };
-    Ok(Who::User(Arc::new(login)))
+    Ok(Who::User(login))
 }
