@@ -18,7 +18,7 @@ use crate::auth::access::{Names, READ};
 use crate::error::{Error, Result};
 use crate::model::ServiceKey;
 use crate::push::streams::{Outbox, Topic};
-use crate::push::{Gate, Proof, Sender, SubscribeRequest};
+use crate::push::{Gate, Proof, Sender, SubscribeRequest, life_ms};
 
 /// The maximum length of all names in the subscription of a connected client together, in bytes.
 const MAX_TOPIC_BYTES: usize = 2048;
@@ -42,8 +42,14 @@ pub(crate) fn subscribe_udp(
 /// Starts the thread that sends datagrams to the subscribers that may read them.
 pub(crate) fn start_sender(app: &Arc<App>, bind: Option<IpAddr>) -> Result<Sender> {
     let shared = Arc::clone(app);
-    let gate: Gate =
-        Box::new(move |service, proof| may_read(&shared, proof.and_then(|proof| proof.downcast_ref()), service));
+    // On a node that starts with logins, only restored subscriptions lack a caller. They were admitted before the restart,
+    // and count until their clients have had the time to ask again.
+    let restored_until_ms =
+        app.auth.is_enabled().then(|| app.clock.now_ms() + life_ms(&app.registry.settings().switches()));
+    let gate: Gate = Box::new(move |service, proof| {
+        let is_restored = proof.is_none() && restored_until_ms.is_some_and(|end_ms| shared.clock.now_ms() < end_ms);
+        is_restored || may_read(&shared, proof.and_then(|proof| proof.downcast_ref()), service)
+    });
     Sender::start_with(app.push.clone(), app.registry.clone(), app.commit.clone(), bind, gate)
 }
 

@@ -112,3 +112,18 @@ fn datagrams_end_with_the_right() {
     register(&site, "s", "127.0.0.3");
     socket.recv(&mut [0; 4096]).expect("a datagram");
 }
+
+#[test]
+fn a_restored_subscriber_gets_datagrams_before_it_has_asked_again() {
+    let (mut site, _) = start("");
+    change(&site, "PUT", "/v1/ns/operator/switches?entry=pushCacheMillis&value=60000");
+    let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
+    socket.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
+    let target = format!("/v1/ns/instance/list?serviceName=G@@s&udpPort={}", socket.local_addr().unwrap().port());
+    let headers = [("User-Agent", "Nacos-Java-Client:v1.4.2"), ("accessToken", &site.admin)];
+    assert_eq!(site.send("GET", &target, &headers).status, 200);
+    site.server.term();
+    site.server.restart();
+    register(&site, "s", "127.0.0.2");
+    socket.recv(&mut [0; 4096]).expect("a datagram");
+}
