@@ -42,6 +42,8 @@ use hyper_util::rt::{TokioExecutor, TokioIo};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
+#[doc(hidden)]
+pub use self::decode::names_a_service;
 use crate::api::App;
 use crate::model::InstanceKey;
 use crate::net::conn::Conn;

@@ -67,3 +67,12 @@ impl Grpc {
         Box::pin(self.decoders.run(client.conn.peer().ip(), move || step(bytes))).await
     }
 }
+
+/// Takes all steps of decoding without a node, and returns whether the message names a service. It is for the fuzzer.
+pub fn names_a_service(message: &[u8]) -> bool {
+    let Ok(payload) = Payload::read(Bytes::copy_from_slice(message)) else { return false };
+    let Ok(Some(head)) = Head::read(payload.json()) else { return false };
+    let Some(request) = head.decoded_bytes("").ok().and_then(|_| Request::read(payload.json())) else { return false };
+    assert_eq!(head.request.service(), request.service(), "the admitted service is the one that is used");
+    !request.service().name.is_empty()
+}

@@ -151,7 +151,9 @@ impl Auth {
 /// and the header `accessToken`, and then in the session cookie of the web console.
 fn token_of<'c>(call: &'c Call<'_>) -> Option<Cow<'c, str>> {
     let header = call.headers.get(AUTHORIZATION).and_then(|value| value.as_bytes().strip_prefix(BEARER));
-    let own_header = || call.headers.get(ACCESS_TOKEN)?.to_str().ok().filter(|token| !token.is_empty());
+    // The naming API of version 1 answers as Nacos 1.4 does, which doesn't read this header.
+    let counts = |token: &&str| !token.is_empty() && !call.route.path.starts_with("/v1/ns/");
+    let own_header = || call.headers.get(ACCESS_TOKEN)?.to_str().ok().filter(counts);
     let elsewhere =
         || call.params.given("accessToken").or_else(own_header).or_else(|| session::token(call)).map(Cow::Borrowed);
     header.map(String::from_utf8_lossy).or_else(elsewhere)

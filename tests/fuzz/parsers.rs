@@ -20,7 +20,7 @@ pub(crate) struct Parser {
 }
 
 pub(crate) static PARSERS: [Parser; 5] = [
-    Parser { name: "payloads", accepts: payload, examples: payloads },
+    Parser { name: "payloads", accepts: nacre::grpc::names_a_service, examples: payloads },
     Parser { name: "parameters", accepts: parameters, examples: || REQUESTS.map(Vec::from).into() },
     Parser { name: "json", accepts: json, examples: || OBJECTS.map(Vec::from).into() },
     Parser { name: "records", accepts: record, examples: records },
@@ -50,11 +50,6 @@ fn payloads() -> Vec<Vec<u8>> {
         payload.encode_to_vec()
     };
     OBJECTS.map(encode).into()
-}
-
-fn payload(input: &[u8]) -> bool {
-    let Ok(payload) = Payload::decode(input) else { return false };
-    wire::grpc::Request::read(payload.json()).is_some_and(|request| !request.service().name.is_empty())
 }
 
 /// The input has the query and the content type on one line each, and then the body.

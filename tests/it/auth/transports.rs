@@ -91,6 +91,7 @@ async fn is_admitted(site: &Site, client: &mut Client, token: &str, way: &Way, n
             let [namespace, group, name] = names.map(encode);
             let rest = "ip=127.0.0.1&port=1&pageNo=1&pageSize=9";
             let target = format!("{target}namespaceId={namespace}&groupName={group}&serviceName={name}&{rest}");
+            let target = if target.starts_with("/v1/ns/") { format!("{target}&accessToken={token}") } else { target };
             site.send(method, &target, &[("accessToken", token)]).status != 403
         }
         Grpc(kind, action, answer_kind) => {

@@ -116,7 +116,8 @@ fn a_cluster_names_the_user_of_forwarded_and_agreed_changes() {
         wait_for_line(&site.server, "nacos-cluster", &[&format!("{} is UP", member.address())]);
     }
     let target = format!("/v1/ns/instance?serviceName={}&ip=127.0.0.2&port=80", owned_by(1, 3, "far"));
-    let headers = [("accessToken", &*site.admin), ("nacre-stamp", "1.1"), ("nacre-stamp", "ZXZl")];
+    let bearer = format!("Bearer {}", site.admin);
+    let headers = [("Authorization", &*bearer), ("nacre-stamp", "1.1"), ("nacre-stamp", "ZXZl")];
     assert_eq!(site.send("POST", &target, &headers).status, 200);
     wait_for_line(&owner, "naming-event", &["IP-NEW", BY_ADMIN]);
     settings_name_their_user(&site);

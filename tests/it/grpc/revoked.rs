@@ -120,7 +120,8 @@ fn a_restored_subscriber_gets_datagrams_before_it_has_asked_again() {
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
     socket.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
     let target = format!("/v1/ns/instance/list?serviceName=G@@s&udpPort={}", socket.local_addr().unwrap().port());
-    let headers = [("User-Agent", "Nacos-Java-Client:v1.4.2"), ("accessToken", &site.admin)];
+    let bearer = format!("Bearer {}", site.admin);
+    let headers = [("User-Agent", "Nacos-Java-Client:v1.4.2"), ("Authorization", &bearer)];
     assert_eq!(site.send("GET", &target, &headers).status, 200);
     site.server.term();
     site.server.restart();
