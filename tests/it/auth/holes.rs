@@ -208,8 +208,8 @@ fn issue_15682_an_unknown_user_looks_like_a_wrong_password() {
     site.admin("POST", "/v1/auth/users?username=u&password=pw");
     let answers: Vec<_> = ["u", "nobody"]
         .map(|user| {
-            let began = Instant::now();
             let times = (0..5).map(|guess| {
+                let began = Instant::now();
                 let answer = site.login(user, &format!("first-{guess}"));
                 let took = began.elapsed().as_secs_f64();
                 assert_eq!((answer.status, answer.text()), (403, "unknown user!".to_owned()));
