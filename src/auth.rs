@@ -117,8 +117,10 @@ pub(crate) struct Policy {
     pub(crate) tokens: Tokens,
     /// Tokens that have been verified with this key, each with its expiry time in seconds since 1970. Verifying a token
     /// costs more than all the rest of a beat.
-    verified: RwLock<HashMap<Box<str>, (u64, Arc<Login>)>>,
+    verified: RwLock<HashMap<Box<str>, Verified>>,
 }
+
+type Verified = (u64, Arc<Login>);
 
 impl Policy {
     fn new(options: Options) -> Result<Self> {

@@ -117,7 +117,7 @@ impl EncodedCommand {
             Command::CreateService(key, settings) => LoggedCommand::CreateService(key, settings),
             Command::UpdateService(key, settings) => LoggedCommand::UpdateService(key, settings),
             Command::DeleteService(key) => LoggedCommand::DeleteService(key),
-            // Both have the same effect, so the deletion needs no format level of its own.
+            // Both store the same rows, so the deletion needs no format level of its own.
             Command::CleanService(key) | Command::DeleteEmptyService(key) => LoggedCommand::CleanService(key),
             Command::UpdateCluster(key, settings) => LoggedCommand::UpdateCluster(key, settings),
             Command::Switch(SwitchChange { switch: Switch::All(all), .. }) => {

@@ -28,6 +28,9 @@ const LOOK: Duration = Duration::from_millis(50);
 /// A command may look invalid only because this node has outdated data. Before the node refuses the command, it waits
 /// up to this time for the latest data.
 const CATCH_UP: Duration = Duration::from_secs(1);
+/// The deletion of an empty service waits this long for Distro, which sends changes every 100 ms by default. A member
+/// keeps the service if the deletion overtakes the removal of its last ephemeral instance.
+const SETTLE: Duration = Duration::from_millis(400);
 /// Maximum number of commands in one log entry.
 const TOGETHER: usize = 256;
 
@@ -102,6 +105,10 @@ impl Consensus {
             one_more(&inner.proposals.busy);
             return Err(busy());
         };
+        let must_delete = matches!(command, Command::DeleteEmptyService(_));
+        if must_delete {
+            tokio::time::sleep(SETTLE).await;
+        }
         let deadline = Instant::now() + Duration::from_millis(inner.options.write_timeout_ms);
         if commit::check(&inner.base.registry, &command).is_err() {
             // The command seems to be invalid, but this node may have outdated data. So get the latest data and check
@@ -109,7 +116,6 @@ impl Consensus {
             self.catch_up(CATCH_UP).await;
             commit::check(&inner.base.registry, &command)?;
         }
-        let must_delete = matches!(command, Command::DeleteEmptyService(_));
         let command = EncodedCommand::of(&command)?;
         // The leader checks this too, unless it is one of the members that are behind.
         inner.members.require_level(command.level())?;

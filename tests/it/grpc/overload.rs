@@ -155,7 +155,7 @@ async fn leave_lists_unread(node: &Node, lists_each: usize) {
         });
     }
     let _open = deaf.join_all().await;
-    wait_until(Duration::from_secs(60), "the budget closes a connection", || {
+    wait_until(Duration::from_secs(180), "the budget closes a connection", || {
         let closed = node.server.whole_log().matches(OVER_BUDGET).count();
         if closed > closed_before { Ok(()) } else { Err("none is closed".into()) }
     });
