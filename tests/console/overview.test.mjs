@@ -35,7 +35,7 @@ test("figures, events and services in trouble follow three clients, one of which
 test("typing filters the events, and so does their kind", async (t) => {
   const tab = await console.open(t, "?events=all");
   const lines = tab.locator(".events li");
-  await tab.getByLabel("Service or address contains").fill("10.0.3.");
+  await tab.getByLabel("Service, address or user contains").fill("10.0.3.");
   await becomes(async () => new Set(await lines.locator("a").allTextContents()), new Set(["payment-gateway"]));
   await tab.getByLabel("Kind of event").selectOption("removed");
   await tab.getByText("No event matches these filters.").waitFor();
