@@ -1,0 +1,33 @@
+//! Lists the routes for configurations.
+
+use super::{Route, delete, get, post};
+use crate::auth::access::{ADMIN, LOGGED_IN, OPEN};
+use crate::http::{cs, v2, v3};
+
+/// The configuration APIs of all versions. Their use cases check the rights for each key.
+pub(super) fn configurations() -> Vec<Route> {
+    let mixed = |route: Route| Route { is_administration: Some(cs::is_administration), ..route.for_clients() };
+    let with_text = |route| Route { takes_text: true, ..route };
+    vec![
+        mixed(get("/v1/cs/configs", cs::show, LOGGED_IN)),
+        with_text(mixed(post("/v1/cs/configs", cs::publish, LOGGED_IN))),
+        mixed(delete("/v1/cs/configs", cs::remove, LOGGED_IN)),
+        Route { is_long_poll: true, ..post("/v1/cs/configs/listener", cs::listen, LOGGED_IN).for_clients() },
+        get("/v1/cs/configs/listener", cs::listener::of_key, LOGGED_IN),
+        get("/v1/cs/listener", cs::listener::at_address, LOGGED_IN),
+        get("/v1/cs/history", cs::history::show, LOGGED_IN),
+        get("/v1/cs/history/previous", cs::history::show_previous, LOGGED_IN),
+        post("/v1/cs/history/rollback", cs::history::roll_back, LOGGED_IN),
+        get("/v1/cs/health", cs::health, OPEN),
+        delete("/v1/cs/doubt", cs::end_doubt, ADMIN),
+        get("/v2/cs/config", v2::configuration::read, LOGGED_IN).for_clients().wrapped(),
+        with_text(post("/v2/cs/config", v2::configuration::publish, LOGGED_IN).for_clients().wrapped()),
+        delete("/v2/cs/config", v2::configuration::remove, LOGGED_IN).for_clients().wrapped(),
+        get("/v2/cs/config/searchDetail", cs::search::in_2x, LOGGED_IN).wrapped(),
+        get("/v2/cs/history", v2::configuration::revision, LOGGED_IN).wrapped(),
+        get("/v2/cs/history/list", v2::configuration::history, LOGGED_IN).wrapped(),
+        get("/v2/cs/history/previous", v2::configuration::previous, LOGGED_IN).wrapped(),
+        get("/v2/cs/history/configs", v2::configuration::of_namespace, LOGGED_IN).wrapped(),
+        get("/v3/client/cs/config", v3::configuration, LOGGED_IN).for_clients().wrapped(),
+    ]
+}

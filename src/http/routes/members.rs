@@ -1,0 +1,45 @@
+//! Lists the routes for the members of a cluster.
+
+use super::{Route, delete, get, post, put};
+use crate::api::survey;
+use crate::auth::access::{ADMIN, OPEN, PEER, PEER_OR_ADMIN};
+use crate::cluster::peer::{pulse, relay};
+use crate::http::core;
+use crate::http::ns::{distro, raft};
+
+/// Returns the routes for requests between the members of a cluster, and for requests about the members.
+pub(super) fn members() -> Vec<Route> {
+    vec![
+        put("/v1/ns/distro/datum", distro::push, PEER),
+        get("/v1/ns/distro/datum", distro::fetch, PEER),
+        put("/v1/ns/distro/checksum", distro::checksum, PEER),
+        get("/v1/ns/distro/datums", distro::snapshot, PEER),
+        post("/v1/ns/raft/vote", raft::stopped, PEER),
+        post("/v1/ns/raft/beat", raft::stopped, PEER),
+        get("/v1/ns/raft/peer", raft::stopped, PEER),
+        put("/v1/ns/raft/datum/reload", raft::stopped, PEER),
+        post("/v1/ns/raft/datum", raft::stopped, PEER),
+        delete("/v1/ns/raft/datum", raft::stopped, PEER),
+        get("/v1/ns/raft/datum", raft::stopped, PEER),
+        get("/v1/ns/raft/state", raft::stopped, PEER),
+        post("/v1/ns/raft/datum/commit", raft::stopped, PEER),
+        delete("/v1/ns/raft/datum/commit", raft::stopped, PEER),
+        get("/v1/ns/raft/leader", raft::stopped, PEER),
+        get("/v1/ns/raft/listeners", raft::stopped, PEER),
+        get("/v1/core/cluster/self", core::cluster::own, OPEN),
+        get("/v1/core/cluster/nodes", core::cluster::nodes, OPEN),
+        get("/v1/core/cluster/simple/nodes", core::cluster::simple_nodes, OPEN),
+        get("/v1/core/cluster/health", core::cluster::health, OPEN),
+        post("/v1/core/cluster/report", core::cluster::report, PEER_OR_ADMIN),
+        post("/v1/core/cluster/sync", core::sync::answer, PEER),
+        get(pulse::PATH, core::links::pulse, PEER),
+        post(relay::PATH, core::links::relay, PEER),
+        post(survey::PATH, core::survey::answer, PEER),
+        post("/v1/core/cluster/server/leave", core::cluster::leave, PEER_OR_ADMIN),
+        post("/v1/core/cluster/switch/lookup", core::cluster::switch_lookup, PEER_OR_ADMIN),
+        put("/v1/core/ops/log", core::ops::log, ADMIN),
+        get("/v1/core/ops/idInfo", core::ops::id_info, ADMIN),
+        post("/v1/core/ops/raft", core::ops::raft, ADMIN),
+        post("/v1/core/raft", core::raft::ask, PEER),
+    ]
+}

@@ -1,0 +1,94 @@
+//! Lists the routes for services and their instances.
+
+use super::{Heartbeats, Route, delete, find_dom, find_service, get, patch, post, put};
+use crate::auth::access::{
+    ADMIN, LOGGED_IN, OPEN, PEER, PEER_OR_ADMIN, PUSH_STATE, READ, READ_ALL, READ_DOM, READ_GROUP, READ_NAMESPACE,
+    WRITE, WRITE_DOM, WRITE_SWITCHES,
+};
+use crate::http::ns::{catalog, cluster, health, instance, legacy, operator, service};
+use crate::http::{v2, v3};
+
+/// The naming API of Nacos 1.x.
+pub(super) fn naming() -> Vec<Route> {
+    vec![
+        post("/v1/ns/instance", instance::register, WRITE).for_clients().by_owner_if_ephemeral(find_service),
+        delete("/v1/ns/instance", instance::deregister, WRITE).for_clients().by_owner_if_ephemeral(find_service),
+        put("/v1/ns/instance", instance::replace, WRITE).for_clients().by_owner_if_ephemeral(find_service),
+        patch("/v1/ns/instance", instance::patch, WRITE).for_clients().by_owner(find_service),
+        get("/v1/ns/instance", instance::detail, READ).for_clients(),
+        get("/v1/ns/instance/list", instance::list, READ).for_clients(),
+        put("/v1/ns/instance/beat", instance::beat, WRITE)
+            .for_clients()
+            .by_owner(find_service)
+            .with_heartbeats(Heartbeats::All),
+        delete("/v1/ns/instance/override", instance::reset_override, WRITE),
+        get("/v1/ns/instance/statuses", instance::statuses, PEER),
+        put("/v1/ns/instance/metadata/batch", instance::merge_metadata, WRITE).by_owner(find_service),
+        delete("/v1/ns/instance/metadata/batch", instance::remove_metadata, WRITE).by_owner(find_service),
+        get("/v1/ns/api/srvIPXT", legacy::list, READ_DOM).for_clients(),
+        get("/v1/ns/api/clientBeat", legacy::beat, WRITE_DOM)
+            .for_clients()
+            .by_owner(find_dom)
+            .with_heartbeats(Heartbeats::All),
+        get("/v1/ns/api/allDomNames", legacy::all_names, READ_ALL).for_clients(),
+        put("/v1/ns/health", health::set, WRITE).by_owner(find_service),
+        put("/v1/ns/health/instance", health::set, WRITE).by_owner(find_service),
+        get("/v1/ns/health/server", health::server, OPEN),
+        post("/v1/ns/service", service::create, WRITE),
+        delete("/v1/ns/service", service::delete, WRITE),
+        put("/v1/ns/service", service::update, WRITE),
+        get("/v1/ns/service", service::detail, READ),
+        get("/v1/ns/service/list", service::list, READ_GROUP).for_clients(),
+        get("/v1/ns/service/names", service::names, READ_ALL),
+        get("/v1/ns/service/subscribers", service::subscribers, READ_NAMESPACE),
+        put("/v1/ns/service/checksum", service::checksum, PEER),
+        post("/v1/ns/service/status", service::status, PEER),
+        put("/v1/ns/cluster", cluster::update, WRITE),
+        get("/v1/ns/catalog/service", catalog::service, READ),
+        get("/v1/ns/catalog/instances", catalog::instances, READ),
+        get("/v1/ns/catalog/services", catalog::services, READ_NAMESPACE),
+        get("/v1/ns/catalog/rt/service", catalog::response_times, READ),
+        get("/v1/ns/operator/metrics", operator::metrics, OPEN),
+        get("/v1/ns/operator/restore", operator::restore, LOGGED_IN),
+        get("/v1/ns/operator/switches", operator::switches::show, OPEN),
+        put("/v1/ns/operator/switches", operator::switches::change, WRITE_SWITCHES),
+        get("/v1/ns/operator/servers", operator::members::servers, OPEN),
+        get("/v1/ns/operator/push/state", operator::push_state, PUSH_STATE),
+        get("/v1/ns/operator/distro/server", operator::members::distro_server, READ),
+        get("/v1/ns/operator/distro/status", operator::members::distro_status, OPEN),
+        get("/v1/ns/operator/cluster/state", operator::members::cluster_state, OPEN),
+        put("/v1/ns/operator/log", operator::log, ADMIN),
+        get("/v1/ns/operator/server/status", operator::members::server_status, PEER_OR_ADMIN),
+    ]
+}
+
+/// The naming APIs of Nacos 2.x and 3.x, for programs without a Nacos client. Nacos clients of these versions use gRPC.
+pub(super) fn newer_naming() -> Vec<Route> {
+    let routes = [
+        post("/v2/ns/instance", v2::instance::register, WRITE).for_clients().by_owner_if_ephemeral(find_service),
+        delete("/v2/ns/instance", v2::instance::deregister, WRITE).for_clients().by_owner_if_ephemeral(find_service),
+        put("/v2/ns/instance", v2::instance::update, WRITE).for_clients().by_owner(find_service),
+        get("/v2/ns/instance", v2::instance::detail, READ).for_clients(),
+        get("/v2/ns/instance/list", v2::instance::list, READ).for_clients(),
+        put("/v2/ns/instance/beat", instance::beat, WRITE)
+            .for_clients()
+            .by_owner(find_service)
+            .with_heartbeats(Heartbeats::All),
+        put("/v2/ns/health", v2::instance::set_health, WRITE).by_owner(find_service),
+        put("/v2/ns/health/instance", v2::instance::set_health, WRITE).by_owner(find_service),
+        post("/v2/ns/service", v2::service::create, WRITE),
+        delete("/v2/ns/service", v2::service::delete, WRITE),
+        put("/v2/ns/service", v2::service::update, WRITE),
+        get("/v2/ns/service", v2::service::detail, READ),
+        get("/v2/ns/service/list", v2::service::list, READ_GROUP).for_clients(),
+        post("/v3/client/ns/instance", v3::register, WRITE)
+            .for_clients()
+            .by_owner_if_ephemeral(find_service)
+            .with_heartbeats(Heartbeats::Marked),
+        delete("/v3/client/ns/instance", v2::instance::deregister, WRITE)
+            .for_clients()
+            .by_owner_if_ephemeral(find_service),
+        get("/v3/client/ns/instance/list", v3::list, READ).for_clients(),
+    ];
+    routes.map(Route::wrapped).into()
+}
