@@ -78,7 +78,7 @@ impl RunInfo {
     /// [`Error::Unavailable`] when the server can't be reached.
     async fn new(tool: &'static str, session: &Arc<Session>) -> Result<Self> {
         let mut connection = Connection::new(session, Duration::from_secs(10));
-        let (server, mut server_version) = (session.server.url(), None);
+        let (server, mut server_version) = (session.url(), None);
         // Nacos 3.x only knows the second path.
         for path in ["/v1/console/server/state", "/v3/admin/core/state"] {
             let answer = connection.send(&Request::get(path)).await;

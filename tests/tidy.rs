@@ -109,7 +109,7 @@ const CRATE_ROOMS: &[(&str, &[&str])] = &[
     ("hyper_util", &["http", "grpc", "cluster::peer", "health::checks::http", "tools"]),
     ("http_body_util", &["http", "cluster::peer", "health::checks::http", "tools"]),
     ("axum", &["http"]),
-    ("tokio_rustls", &["config::tls", "net::tls"]),
+    ("tokio_rustls", &["config::tls", "net::tls", "tools::client::transport"]),
     ("tonic", &["grpc", "tools::client"]),
     ("prost", &["grpc"]),
     ("mysql_async", &["health::checks::mysql"]),

@@ -14,6 +14,7 @@ mod connection;
 mod grpc;
 mod server;
 mod session;
+mod transport;
 
 pub use connection::{Answer, Connection, Fault, Request};
 pub use grpc::{GrpcConnection, GrpcFault, GrpcStream};

@@ -237,3 +237,41 @@ async fn a_renewed_certificate_needs_no_signal_and_a_bad_one_changes_nothing() {
     get(&server, &new, LIST).await.expect("the new certificate for HTTP");
     connect(port, &new, "h2").await.expect("the new certificate for gRPC");
 }
+
+#[test]
+fn the_tools_accept_https_and_verify_the_certificate() {
+    let (mut server, grpc_port, _) = start("nacre.tls.required=true\n");
+    let (port, home) = (server.address().port(), server.home());
+    let load = |host: &str, trusted: &Path, more: &str| {
+        let line = format!("load --server https://{host}:{port} --services 1 --instances 1 {more}");
+        let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_nacre"));
+        let output = command.env_clear().env("SSL_CERT_FILE", trusted).args(line.split(' ')).output().expect("it runs");
+        (output.status.code(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())
+    };
+    let expect = |(code, text): (Option<i32>, String), expected: i32, words: &str| {
+        assert!(code == Some(expected) && text.contains(words), "{code:?}: {text}");
+    };
+    let (own, few) = (home.join("conf/node.pem"), "--count 5 --warm-up 0s");
+    expect(load("localhost", &own, few), 0, "https://localhost:");
+    expect(load("localhost", &own, &format!("--grpc --grpc-port {grpc_port} --duration 100ms")), 0, "GOOD");
+    expect(load("localhost", &home.join("missing.pem"), few), 2, "no certificate to trust");
+    let stranger = tempfile::tempdir().expect("a folder");
+    certify(stranger.path());
+    let other = stranger.path().join("conf/node.pem");
+
+    // `openssl req -x509` makes a certificate that is marked as that of an authority.
+    let mut marked = rcgen::CertificateParams::new(["localhost".to_owned()]).expect("a name");
+    marked.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
+    let key = rcgen::KeyPair::generate().expect("a key");
+    for is_marked in [false, true] {
+        if is_marked {
+            assert!(server.term().success());
+            fs::write(&own, marked.self_signed(&key).expect("a certificate").pem()).expect("a certificate file");
+            fs::write(home.join("conf/node.key"), key.serialize_pem()).expect("a key file");
+            server.restart();
+            expect(load("localhost", &own, few), 0, "GOOD");
+        }
+        expect(load("127.0.0.1", &own, few), 3, "for another name");
+        expect(load("localhost", &other, few), 3, "is not trusted");
+    }
+}

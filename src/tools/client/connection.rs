@@ -6,10 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::io::{AsyncWriteExt as _, BufReader};
-use tokio::net::TcpStream;
 
 use super::Session;
 use super::answer::read_answer;
+use super::transport::{HTTP_1, Stream};
 
 /// The reason why a request got no answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -24,12 +24,14 @@ pub enum Fault {
     Malformed(&'static str),
     /// The answer exceeds the size limits of this client.
     TooLarge,
+    /// The TLS handshake has failed for this reason.
+    Tls(&'static str),
 }
 
 impl Fault {
     /// Returns whether the server may have received the request. If so, it may have carried it out.
     pub fn may_have_arrived(self) -> bool {
-        !matches!(self, Self::Unreachable(_))
+        !matches!(self, Self::Unreachable(_) | Self::Tls(_))
     }
 }
 
@@ -41,6 +43,7 @@ impl fmt::Display for Fault {
             Self::Timeout => f.write_str("timeout"),
             Self::Malformed(what) => write!(f, "malformed answer: {what}"),
             Self::TooLarge => f.write_str("answer too large"),
+            Self::Tls(why) => f.write_str(why),
         }
     }
 }
@@ -78,7 +81,7 @@ pub struct Connection {
     session: Arc<Session>,
     /// Longest time for one request, including the time to connect.
     timeout: Duration,
-    stream: Option<BufReader<TcpStream>>,
+    stream: Option<BufReader<Box<dyn Stream>>>,
     request: Vec<u8>,
     head: Vec<u8>,
     body: Vec<u8>,
@@ -141,9 +144,13 @@ impl Connection {
         self.body.clear();
         let stream = match &mut self.stream {
             Some(stream) => stream,
-            None => self.stream.insert(connect(&self.session).await?),
+            None => {
+                let stream = self.session.connect(self.session.server.address.port(), HTTP_1).await?;
+                self.stream.insert(BufReader::new(stream))
+            }
         };
         stream.write_all(&self.request).await.map_err(|_| Fault::Closed)?;
+        stream.flush().await.map_err(|_| Fault::Closed)?;
         let head = read_answer(stream, &mut self.head, &mut self.body).await?;
         // If there are more bytes after the answer, close the connection. Otherwise the next request would take these
         // bytes for its own answer.
@@ -152,13 +159,4 @@ impl Connection {
         }
         Ok(head.status)
     }
-}
-
-async fn connect(session: &Session) -> Result<BufReader<TcpStream>, Fault> {
-    let stream = TcpStream::connect(session.server.address).await;
-    let stream = stream.map_err(|error| Fault::Unreachable(error.kind()))?;
-    // Without this option (`TCP_NODELAY`), small requests are delayed. An error can be ignored, because the connection
-    // works without the option.
-    let _ = stream.set_nodelay(true);
-    Ok(BufReader::new(stream))
 }

@@ -20,7 +20,6 @@ use hyper::client::conn::http2;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use tokio::net::TcpStream;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
@@ -33,6 +32,7 @@ use tonic::codegen::{BoxFuture, Service};
 use tonic::{Status, Streaming};
 
 use super::Session;
+use super::transport::HTTP_2;
 use crate::grpc::payload::{Payload, PayloadCodec};
 
 /// The usual limit for the time until an answer. The Java client has the same limit.
@@ -177,14 +177,11 @@ impl GrpcConnection {
     }
 
     async fn open_transport(session: &Arc<Session>, patience: Duration) -> Result<Self, GrpcFault> {
-        let mut address = session.server.address;
-        address.set_port(session.server.grpc_port);
         let fault = |error: &dyn fmt::Display| GrpcFault::NoAnswer(error.to_string());
-        let stream = TcpStream::connect(address).await.map_err(|error| fault(&error))?;
-        // Without this option (`TCP_NODELAY`), small requests are delayed. An error can be ignored, because the
-        // connection works without the option.
-        let _ = stream.set_nodelay(true);
-        let origin: Uri = format!("http://{address}").parse().map_err(|error| fault(&error))?;
+        let port = session.server.grpc_port;
+        let stream = session.connect(port, HTTP_2).await.map_err(|error| fault(&error))?;
+        let origin = format!("{}://{}:{port}", session.scheme(), session.server.name());
+        let origin: Uri = origin.parse().map_err(|error| fault(&error))?;
         let opened = http2::handshake(TokioExecutor::new(), TokioIo::new(stream)).await;
         let (sender, transport) = opened.map_err(|error| fault(&error))?;
         let transport = tokio::spawn(async { drop(transport.await) });

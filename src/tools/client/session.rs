@@ -8,7 +8,8 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use serde::Deserialize;
 
-use super::{Connection, Request, Server, encoded};
+use super::transport::{self, Stream, Tls};
+use super::{Connection, Fault, Request, Server, encoded};
 use crate::config::flags::TargetFlags;
 use crate::error::{Error, Result};
 
@@ -23,6 +24,8 @@ const MIN_TOKEN_LIFE: Duration = Duration::from_secs(2);
 pub struct Session {
     /// The server that all connections of this session talk to.
     pub server: Server,
+    /// Encrypts the connections if the URL of the server begins with `https://`.
+    tls: Option<Tls>,
     /// The form parameters of a login, or `None` for anonymous requests.
     credentials: Option<String>,
     /// The headers that every HTTP request carries. Each line ends in CRLF.
@@ -42,7 +45,7 @@ struct Token {
 impl Session {
     /// Creates a session without a login.
     pub fn anonymous(server: Server) -> Arc<Self> {
-        Self::new(server, None)
+        Self::new(server, None, None)
     }
 
     /// Creates the session with the server and the user from the command line. Call [`Session::log_in`] as soon as the
@@ -51,18 +54,40 @@ impl Session {
     /// # Errors
     /// The same as [`Server::parse`].
     pub fn from_flags(flags: &TargetFlags) -> Result<Arc<Self>> {
-        let mut server = Server::parse(&flags.server, flags.allow_remote)?;
+        Self::for_flag("--server", flags)
+    }
+
+    /// Does the same as [`Session::from_flags`] for a command that takes the URL in another `flag`.
+    pub(crate) fn for_flag(flag: &str, flags: &TargetFlags) -> Result<Arc<Self>> {
+        let (mut server, uses_tls) = Server::parse_flag(flag, &flags.server, flags.allow_remote)?;
+        let tls = uses_tls.then(|| Tls::new(server.name().trim_matches(['[', ']']))).transpose()?;
         server.uses_grpc = flags.grpc;
         server.grpc_port = flags.grpc_port.unwrap_or(server.grpc_port);
         let credentials = flags.username.as_ref().zip(flags.password.as_ref());
         let form =
             |(name, password): (&String, &String)| format!("username={}&password={}", encoded(name), encoded(password));
-        Ok(Self::new(server, credentials.map(form)))
+        Ok(Self::new(server, tls, credentials.map(form)))
     }
 
-    fn new(server: Server, credentials: Option<String>) -> Arc<Self> {
+    fn new(server: Server, tls: Option<Tls>, credentials: Option<String>) -> Arc<Self> {
         let headers = headers(&server);
-        Arc::new(Self { server, credentials, headers, token: Mutex::default() })
+        Arc::new(Self { server, tls, credentials, headers, token: Mutex::default() })
+    }
+
+    /// Returns the URL of the server, such as `https://localhost:8848/nacos`.
+    pub(crate) fn url(&self) -> String {
+        format!("{}://{}{}", self.scheme(), self.server.host, self.server.context)
+    }
+
+    pub(super) fn scheme(&self) -> &'static str {
+        if self.tls.is_some() { "https" } else { "http" }
+    }
+
+    /// Opens a connection to a `port` of the server, in order to speak `protocol`.
+    pub(super) async fn connect(&self, port: u16, protocol: &[u8]) -> Result<Box<dyn Stream>, Fault> {
+        let mut address = self.server.address;
+        address.set_port(port);
+        transport::connect(address, self.tls.as_ref(), protocol).await
     }
 
     /// Logs in and starts a task that renews the token before it expires. Does nothing in an anonymous session.
@@ -85,7 +110,8 @@ impl Session {
     /// Requests a new token for all connections and returns how long it is valid.
     async fn renew_token(&self, credentials: &str) -> Result<Duration> {
         // Log in without the token of this session. It may have expired, which could make the server reject the login.
-        let mut connection = Connection::new(&Self::anonymous(self.server.clone()), LOGIN_TIMEOUT);
+        let anonymous = Self::new(self.server.clone(), self.tls.clone(), None);
+        let mut connection = Connection::new(&anonymous, LOGIN_TIMEOUT);
         // The password is sent in the body because access logs contain the query.
         let request = Request { method: "POST", target: "/v1/auth/users/login".into(), body: credentials.to_owned() };
         let answer = connection.send(&request).await;

@@ -331,7 +331,7 @@ pub(super) async fn start_server(
 ) -> Result<()> {
     if !flags.running && flags.pid.is_none() && flags.pid_file.is_none() {
         if server.listens() {
-            let url = session.server.url();
+            let url = session.url();
             let text = format!("something listens at {url} already: stop it, or use --pid, --pid-file or --running");
             return Err(Error::Input(text));
         }
