@@ -41,3 +41,8 @@ pub mod moving {}
 #[doc = include_str!("guide/links.md")]
 #[doc = include_str!("guide/measuring.md")]
 pub mod measuring {}
+
+/// The parts of the test command, and what they install.
+///
+#[doc = include_str!("guide/testing.md")]
+pub mod testing {}

@@ -115,7 +115,7 @@
 //! The test `tests/tidy.rs` checks which module may import which, and limits the size of files and functions.
 //!
 //! Many comments name a page such as `spec/push.md`. These pages describe how Nacos and its clients behave. They are
-//! notes of the developers, and not a part of this repository.
+//! in `src/guide/spec/`, and a number after the name is that of a section.
 
 pub mod api;
 pub mod auth;
