@@ -11,6 +11,8 @@
     reason = "all of it is test code; clippy.toml only knows functions marked as tests"
 )]
 
+#[path = "tidy/citations.rs"]
+mod citations;
 #[path = "tidy/source.rs"]
 mod source;
 
