@@ -8,18 +8,22 @@ use crate::report;
 use crate::source::{files, text};
 
 const PAGES: &str = "src/guide/spec";
+/// Numbers such as `1, 2.1 and 3`. Of a range such as `2 to 4`, only the ends are checked.
+const LIST: &str = r"\d+(?:\.\d+)?(?:(?:, | and | to )\d+(?:\.\d+)?)*";
+const NAME: &str = r"`?(?P<folder>spec/)?(?P<page>[a-z0-9-]+\.md)`?";
 
 /// A line break with the comment sign of the next line. A citation may continue after it.
 static BREAK: LazyLock<Regex> = LazyLock::new(|| expression(r"[ \t]*\n[ \t]*(?://[/!]?[ \t]*)?"));
 static NUMBER: LazyLock<Regex> = LazyLock::new(|| expression(r"\d+(?:\.\d+)?"));
-/// A page with the sections before or after its name. The test of the parser below has an example of each form.
+/// A citation that names its sections first. It is turned into the usual order before [`CITATION`] reads it.
+static REVERSED: LazyLock<Regex> = LazyLock::new(|| {
+    expression(&format!(r"(?:rule (?P<rule>\d+) in )?[Ss]ections? (?P<sections>{LIST}) (?:of|in) (?P<name>{NAME})"))
+});
+/// A page with its sections and items. The last test has an example of each form.
 static CITATION: LazyLock<Regex> = LazyLock::new(|| {
-    let list = r"\d+(?:\.\d+)?(?:(?:, | and | to )\d+(?:\.\d+)?)*";
-    let before = format!(r"(?:(?:rule (?P<rule>\d+) in )?[Ss]ections? (?P<before>{list}) (?:of|in) )?");
-    let page = r"`?(?P<folder>spec/)?(?P<page>[a-z0-9-]+\.md)`?";
-    let after = format!(r"(?:(?:, sections?)? (?P<after>{list})(?:, (?:row|step|rule|item)s? (?P<items>{list}))?)?");
-    let later = format!(r"(?:,[a-z ]* sections? (?P<later>{list}) of the same (?:file|page))?");
-    expression(&format!("{before}{page}{after}{later}"))
+    let after = format!(r"(?:(?:, sections?)? (?P<after>{LIST})(?:, (?:row|step|rule|item)s? (?P<items>{LIST}))?)?");
+    let later = format!(r"(?:,[a-z ]* sections? (?P<later>{LIST}) of the same (?:file|page))?");
+    expression(&format!("{NAME}{after}{later}"))
 });
 
 fn expression(pattern: &str) -> Regex {
@@ -37,15 +41,16 @@ struct Citation {
 /// Finds the citations in the text of a file. The pages themselves cite each other without the folder.
 fn citations(content: &str, is_page: bool) -> Vec<Citation> {
     let joined = BREAK.replace_all(content, " ");
+    let ordered = REVERSED.replace_all(&joined, "${name} ${sections}, rule ${rule};");
     let mut all = Vec::new();
-    for found in CITATION.captures_iter(&joined) {
+    for found in CITATION.captures_iter(&ordered) {
         let numbers = |groups: &[&str]| -> Vec<String> {
             let lists = groups.iter().filter_map(|group| found.name(group));
             lists.flat_map(|list| NUMBER.find_iter(list.as_str())).map(|number| number.as_str().to_owned()).collect()
         };
         // On a page, a name without backticks is a link, which another rule checks.
         if found.name("folder").is_some() || is_page && found[0].contains('`') {
-            let (sections, items) = (numbers(&["before", "after", "later"]), numbers(&["rule", "items"]));
+            let (sections, items) = (numbers(&["after", "later"]), numbers(&["items"]));
             all.push(Citation { page: found["page"].to_owned(), sections, items });
         }
     }
