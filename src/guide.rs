@@ -24,6 +24,12 @@ pub mod operating {}
 #[doc = include_str!("guide/configurations.md")]
 pub mod configurations {}
 
+/// The paths of the HTTP API, and who may use them.
+///
+#[doc = include_str!("guide/links.md")]
+#[doc = include_str!("guide/routes.md")]
+pub mod routes {}
+
 /// Running several nodes as a cluster.
 ///
 #[doc = include_str!("guide/links.md")]

@@ -106,6 +106,12 @@ fn check_serving(app: &App) -> Result<()> {
     Err(Error::Unavailable(format!("this node serves no configurations at present: {reason}")))
 }
 
+/// Fails unless the caller may read a key, and this node serves configurations.
+fn check_readable(app: &App, admitted: &Admitted, key: &Key) -> Result<()> {
+    require(app, admitted, Action::Read, key)?;
+    check_serving(app)
+}
+
 /// Waits until this node has every change that was acknowledged before the call. Returns `false` if that fails.
 /// Callers that arrive together share one question to the leader.
 pub(crate) async fn catch_up(app: &App) -> bool {
@@ -124,8 +130,7 @@ pub(crate) async fn catch_up(app: &App) -> bool {
 
 /// Looks for something that belongs to `key`. Returns `None` only if this node is sure that there is no such thing.
 async fn find<T>(app: &App, admitted: &Admitted, key: &Key, look: impl Fn() -> Option<T>) -> Result<Option<T>> {
-    require(app, admitted, Action::Read, key)?;
-    check_serving(app)?;
+    check_readable(app, admitted, key)?;
     let deadline = Instant::now() + ELECTION;
     loop {
         let is_current = catch_up(app).await;
@@ -172,15 +177,13 @@ pub(crate) async fn current(app: &App, admitted: &Admitted, key: &Key) -> Result
 
 /// Returns the beta text of a key, as far as this node knows.
 pub(crate) fn beta(app: &App, admitted: &Admitted, key: &Key) -> Result<Option<Arc<Configuration>>> {
-    require(app, admitted, Action::Read, key)?;
-    check_serving(app)?;
+    check_readable(app, admitted, key)?;
     Ok(app.registry.configurations().beta(key))
 }
 
 /// Returns the history of a key with the numbers of its entries, the newest first.
 pub(crate) fn history(app: &App, admitted: &Admitted, key: &Key) -> Result<Vec<(u64, Arc<Revision>)>> {
-    require(app, admitted, Action::Read, key)?;
-    check_serving(app)?;
+    check_readable(app, admitted, key)?;
     Ok(app.registry.configurations().history(key))
 }
 
@@ -189,8 +192,7 @@ pub(crate) fn history(app: &App, admitted: &Admitted, key: &Key) -> Result<Vec<(
 /// # Errors
 /// [`Error::Denied`] if the entry belongs to another key, as in Nacos.
 pub(crate) fn revision(app: &App, admitted: &Admitted, key: &Key, number: u64) -> Result<Option<Arc<Revision>>> {
-    require(app, admitted, Action::Read, key)?;
-    check_serving(app)?;
+    check_readable(app, admitted, key)?;
     match app.registry.configurations().revision(key, number) {
         None if app.registry.configurations().has_number(number) => {
             Err(Error::Denied("Please check dataId and group.".into()))

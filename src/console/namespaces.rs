@@ -14,8 +14,8 @@ use super::table::{actions_head, table};
 use super::view::{View, in_namespace};
 use super::widgets::{PLUS, Severity, badge, icon, number};
 use super::words::{Words, fill};
+use crate::api::namespaces::is_id;
 use crate::auth::access::ADMIN;
-use crate::http::console::namespaces::is_id;
 use crate::model::DEFAULT_NAMESPACE;
 
 /// The beginning of an API address that checks whether a namespace id is taken. The script `console.js` adds the id at

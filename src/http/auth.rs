@@ -2,6 +2,7 @@
 //! into an answer (`spec/auth.md` 3). The modules below this one handle logins and accounts.
 
 pub mod access;
+mod forms;
 pub mod login;
 pub mod peer;
 pub mod permissions;

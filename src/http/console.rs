@@ -30,9 +30,14 @@ pub fn readiness(call: &Call<'_>) -> Result<Step> {
     }))
 }
 
+/// Returns the word by which Nacos says whether a node belongs to a cluster.
+pub(super) fn startup_mode(call: &Call<'_>) -> &'static str {
+    if call.app.cluster.is_none() { "standalone" } else { "cluster" }
+}
+
 /// Handles `GET /v1/console/server/state`: answers with the version, and says whether this node belongs to a cluster.
 pub fn state(call: &Call<'_>) -> Result<Step> {
-    let alone = if call.app.cluster.is_none() { "standalone" } else { "cluster" };
+    let alone = startup_mode(call);
     let mut body = format!("{{\"version\":\"{NACOS_VERSION}\",\"standalone_mode\":\"{alone}\",\"function_mode\":");
     let mut mode = Vec::new();
     match &call.app.function_mode {

@@ -6,7 +6,7 @@
 pub(super) mod history;
 pub(super) mod listener;
 pub(super) mod search;
-mod transfer;
+pub(super) mod transfer;
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -185,7 +185,7 @@ pub(super) fn publish_then(call: &Call<'_>, key: Key, answer: Reply) -> Result<S
 /// Handles `DELETE /v1/cs/configs`: removes one configuration, several by their numbers, or a beta text.
 pub(super) fn remove(call: &Call<'_>) -> Result<Step> {
     if has(call, "delType", "ids") {
-        return transfer::remove_by_ids(call);
+        return transfer::remove_by_ids(call, Reply::json(wrapped::success(b"true")));
     }
     let key = key(call)?;
     if !has(call, "beta", "true") {

@@ -1,5 +1,6 @@
 //! Turns results and errors into HTTP answers. No other module chooses a status code (`spec/instance-api.md` 3).
 
+mod administration;
 mod configuration;
 mod failure;
 
@@ -19,7 +20,7 @@ use serde::Serialize;
 use super::body::BodyError;
 use crate::error::Error;
 use crate::registry::DatedList;
-use crate::wire::{json, wrapped};
+use crate::wire::wrapped;
 
 /// The header that names the right that a refused caller lacks, such as `permission w for dev:*:*`.
 const NEEDED_RIGHT: HeaderName = HeaderName::from_static("nacre-needed-right");
@@ -262,9 +263,7 @@ impl Reply {
     /// Creates the answer to a request to the API of Nacos 2.x or 3.x that has failed. `text` explains the failure to
     /// people.
     pub fn failure(failure: Failure, text: &str) -> Self {
-        let (status, code, description) = failure.parts();
-        let body = wrapped::object(code, Some(description), &json::to_vec(text));
-        Self::new(status, Some(JSON), body)
+        Self::coded(failure.parts(), text)
     }
 
     /// Refuses a request whose path is ambiguous, for example because it contains `//`.

@@ -126,6 +126,11 @@ impl Router {
             exact.map_or_else(|| path::resolve(sent, &self.app.context), |(path, _)| Path::Inside((*path).into()));
         let path = match resolved {
             Path::Inside(path) => path,
+            Path::Outside if sent == "/" && matches!(*method, Method::GET | Method::HEAD) => {
+                // The address is relative, so it also works behind a proxy that adds a prefix.
+                let console = format!(".{}/", self.app.context.trim_end_matches('/'));
+                return (unmatched(), Err(Reply::redirect(console)));
+            }
             Path::Outside => return (unmatched(), Err(Reply::not_found(sent))),
             Path::Refused(fault) => return (unmatched(), Err(Reply::bad_path(fault))),
         };

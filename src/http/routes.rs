@@ -1,12 +1,16 @@
 //! Lists all paths of the HTTP API, each with its handler and the rights that a caller needs.
 //!
 //! The table has one row for each method and path. To add a route, write its handler and add a row in a submodule.
+//! Then renew the table in [the guide](crate::guide::routes) with `RENEW_GUIDE=1 cargo test --lib routes::guide`.
+//!
 //! The paths in the table don't contain the context path (`/nacos`). A request matches a row if its decoded path,
 //! without a slash at the end, is equal to the path in the table. Only the row `/prometheus` also matches all paths
 //! below it.
 
 mod administration;
 mod configurations;
+#[cfg(test)]
+mod guide;
 mod members;
 mod naming;
 
@@ -14,7 +18,7 @@ use std::borrow::Cow;
 
 use hyper::Method;
 
-use self::administration::{accounts, console_and_probes};
+use self::administration::{accounts, console_and_probes, newer_namespaces};
 use self::configurations::configurations;
 use self::members::members;
 use self::naming::{naming, newer_naming};
@@ -138,7 +142,9 @@ impl Route {
 
 /// Returns all routes of the API.
 pub(crate) fn table() -> Vec<Route> {
-    let mut routes = [naming(), newer_naming(), configurations(), members(), accounts(), console_and_probes()].concat();
+    let mut routes =
+        [naming(), newer_naming(), configurations(), members(), accounts(), newer_namespaces(), console_and_probes()]
+            .concat();
     for (path, alias) in ALIASES {
         let below: Vec<Route> = routes.iter().filter(|route| is_at_or_below(&route.path, path)).cloned().collect();
         routes.extend(below.into_iter().map(|route| {

@@ -12,6 +12,8 @@
 
 pub(super) mod configuration;
 pub mod instance;
+pub(super) mod member;
+pub(super) mod namespace;
 pub mod service;
 
 use super::call::{Call, Handler, Step, Then};

@@ -1,16 +1,23 @@
 //! Handles requests to the HTTP API of Nacos 3.x (`spec/grpc.md` 9).
 //!
-//! nacre only has a small part of this API. Programs without a Nacos client register their instances by requests to
-//! `/v3/client/ns/instance`, and read configurations at `/v3/client/cs/config`.
-//! Clients and probes ask for the state of this node by requests to the paths below
-//! `/v3/admin/core/state`. The answers have the same form as in [`v2`].
+//! Programs without a Nacos client register their instances by requests to `/v3/client/ns/instance`, and read
+//! configurations at `/v3/client/cs/config`. Clients and probes ask for the state of this node below
+//! `/v3/admin/core/state`. The rest of `/v3/admin` is for the tools of operators. The answers have the same form as in
+//! [`v2`], which also has the handlers for namespaces and members.
+
+pub(super) mod configurations;
+
+use serde_json::json;
 
 use super::call::{Call, Step};
+use super::console::{NACOS_VERSION, startup_mode};
 use super::ns::instance;
+use super::paging::ListPage;
 use super::reply::{Failure, Reply};
 use super::v2::instance::ADDRESS;
 use super::{cs, v2};
 use crate::api::configurations::texts::Form;
+use crate::auth::Area;
 use crate::error::Result;
 use crate::model::DEFAULT_CLUSTER;
 use crate::registry::ListForm;
@@ -19,6 +26,14 @@ use crate::wire::wrapped;
 
 /// The answer to a successful request that has no other result.
 const OK: &[u8] = b"\"ok\"";
+
+/// The number of items on a page if a request names none, as in Nacos.
+const PAGE_SIZE: i32 = 100;
+
+/// Returns the number and the size of the page that a request asks for. Both parameters are optional.
+pub(super) fn place(call: &Call<'_>) -> Result<(usize, usize)> {
+    ListPage::<()>::place(call.integer_or("pageNo", 1)?, call.integer_or("pageSize", PAGE_SIZE)?)
+}
 
 /// Handles `POST /v3/client/ns/instance`: registers an instance. With the parameter `heartBeat=true`, the request is a
 /// heartbeat instead. It only renews an instance that is registered already.
@@ -49,6 +64,18 @@ pub(super) fn configuration(call: &Call<'_>) -> Result<Step> {
             Reply::success_of(&[&before_text_over_http(found), &text, b"}"]).never_stored()
         })
     })
+}
+
+/// Handles `GET /v3/admin/core/state`: answers with facts about this node. As in Nacos, all values are texts.
+pub(super) fn state(call: &Call<'_>) -> Result<Step> {
+    let state = json!({
+        "version": NACOS_VERSION,
+        "startup_mode": startup_mode(call),
+        "function_mode": call.app.function_mode,
+        "auth_enabled": call.app.auth.guards(Area::Admin).to_string(),
+        "auth_system_type": "nacos",
+    });
+    v2::answer(state.to_string().as_bytes())
 }
 
 /// Handles `GET /v3/admin/core/state/liveness`: answers with the code 0 as long as the process can answer at all. Java

@@ -1,6 +1,8 @@
 //! Reads and prints the forms of configurations in the HTTP APIs (`spec/config-service.md` 3 and 7,
 //! `spec/config-service-2x.md` 4 and 6).
 
+pub(crate) mod admin;
+
 use core::net::IpAddr;
 use std::borrow::Cow;
 
@@ -8,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::lenient::Lenient;
 use crate::error::{Error, Result};
-use crate::model::configuration::{Configuration, IllegalName, Key, Kind, Operation, Revision, detail};
+use crate::model::configuration::{Configuration, Content, IllegalName, Key, Kind, Operation, Revision, detail};
 
 /// Ends an entry in the list of a listener.
 const ENTRY_END: char = '\u{1}';
@@ -20,6 +22,7 @@ const PART_END: char = '\u{2}';
 pub(crate) enum Api {
     V1,
     V2,
+    V3,
 }
 
 impl From<IllegalName> for Error {
@@ -191,6 +194,26 @@ struct HistorySince2x<'a> {
     encrypted_data_key: Option<&'a str>,
 }
 
+impl<'a> HistorySince2x<'a> {
+    fn of(content: &'a Content, has_text: bool) -> Self {
+        Self {
+            publish_type: "formal",
+            gray_name: "",
+            ext_info: format!(r#"{{"type":"{}"}}"#, content.kind.name()),
+            encrypted_data_key: has_text.then(|| content.detail(detail::ENCRYPTED_KEY).unwrap_or_default()),
+        }
+    }
+}
+
+/// Returns the name of an operation. The blanks come from a column of fixed width in Nacos' database.
+fn op_type(operation: Operation) -> &'static str {
+    match operation {
+        Operation::Create => "I         ",
+        Operation::Update => "U         ",
+        Operation::Remove => "D         ",
+    }
+}
+
 impl<'a> HistoryEntry<'a> {
     /// Returns the entry with this `number`. An item of a list has no `text`. `time` is the printed time of the change.
     pub(crate) fn of(
@@ -201,12 +224,7 @@ impl<'a> HistoryEntry<'a> {
         time: String,
     ) -> Self {
         let Revision { operation, content, by } = revision;
-        let since_2x = (api == Api::V2).then(|| HistorySince2x {
-            publish_type: "formal",
-            gray_name: "",
-            ext_info: format!(r#"{{"type":"{}"}}"#, content.kind.name()),
-            encrypted_data_key: text.as_ref().map(|_| content.detail(detail::ENCRYPTED_KEY).unwrap_or_default()),
-        });
+        let since_2x = (api == Api::V2).then(|| HistorySince2x::of(content, text.is_some()));
         Self {
             id: number.to_string(),
             last_id: -1,
@@ -218,12 +236,7 @@ impl<'a> HistoryEntry<'a> {
             content: text,
             src_ip: by.address,
             src_user: by.user.as_deref(),
-            // The blanks come from a column of fixed width in Nacos' database.
-            op_type: match operation {
-                Operation::Create => "I         ",
-                Operation::Update => "U         ",
-                Operation::Remove => "D         ",
-            },
+            op_type: op_type(*operation),
             created_time: time.clone(),
             last_modified_time: time,
             since_2x,

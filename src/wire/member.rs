@@ -75,6 +75,11 @@ pub fn state_word(state: State) -> &'static str {
     STATES.iter().find(|(_, known)| *known == state).map_or("", |(word, _)| word)
 }
 
+/// Returns the state that has this name in the Nacos API.
+pub(crate) fn state_named(word: &str) -> Option<State> {
+    STATES.iter().find(|(known, _)| *known == word).map(|(_, state)| *state)
+}
+
 /// A report, in which a member describes itself.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -102,8 +107,7 @@ impl Report<'_> {
         let host_and_port = host_and_port.and_then(|(host, port)| Some((host, port.parse().ok()?)));
         let (host, port) = host_and_port.unwrap_or((&address, port));
         let word = self.state.as_deref().unwrap_or("UP");
-        let state = STATES.iter().find(|(known, _)| *known == word).map(|(_, state)| *state);
-        let state = state.ok_or_else(|| unreadable(format!("its state is {word}")))?;
+        let state = state_named(word).ok_or_else(|| unreadable(format!("its state is {word}")))?;
         Ok(Some(Member {
             state,
             failures: self.fail_access_cnt.unwrap_or_default() as u32,

@@ -2,7 +2,9 @@
 
 use serde::Serialize;
 
+use super::configuration::Api;
 use super::json;
+use crate::model::DEFAULT_NAMESPACE;
 use crate::model::settings::Namespace;
 
 /// A namespace as JSON. Its quota is constant, because nacre has one quota for all namespaces.
@@ -69,6 +71,27 @@ pub(crate) fn detail_counted(created: Option<(&str, &Namespace)>, config_count: 
         Some((id, namespace)) => (NamespaceJson::created(id, namespace), namespace.description.as_deref()),
     };
     json::to_vec(&NamespaceJson { namespace_desc: Some(description), config_count, ..shown })
+}
+
+/// Returns a namespace in the form of Nacos 2.x or 3.x, which is the same in a list and alone. `None` stands for the
+/// public namespace, and `count` returns the number of configurations for an id.
+pub(crate) fn since_2x<'a, C: Fn(&str) -> usize>(
+    api: Api,
+    created: Option<(&'a str, &'a Namespace)>,
+    count: C,
+) -> impl Serialize + use<'a, C> {
+    let mut shown = match created {
+        None => NamespaceJson { namespace_desc: Some(Some("Default Namespace")), ..NamespaceJson::public("public") },
+        Some((id, label)) => {
+            NamespaceJson { namespace_desc: Some(label.description.as_deref()), ..NamespaceJson::created(id, label) }
+        }
+    };
+    shown.config_count = count(shown.namespace);
+    match (api, created) {
+        (Api::V3, None) => NamespaceJson { namespace: DEFAULT_NAMESPACE, ..shown },
+        (Api::V3, Some(_)) => NamespaceJson { namespace_type: 1, ..shown },
+        (Api::V1 | Api::V2, _) => shown,
+    }
 }
 
 #[cfg(test)]

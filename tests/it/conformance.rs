@@ -132,6 +132,13 @@ fn configurations() {
     assert_eq!(faults(&cases, Server::start(&[]).address(), &[], THREADS), [""; 0]);
 }
 
+#[test]
+fn the_api_of_nacos_2() {
+    let cases = cases_below(&Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/conformance-v2"));
+    assert!(cases.len() >= 5, "{} cases", cases.len());
+    assert_eq!(faults(&cases, Server::start(&[]).address(), &[], THREADS), [""; 0]);
+}
+
 macro_rules! folders {
     ($($name:ident),*) => {
         $(#[test]

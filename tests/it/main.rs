@@ -10,6 +10,7 @@
 )]
 
 mod address_server;
+mod admin;
 mod auth;
 mod checks;
 mod client;

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use super::{check_serving, may, require};
+use super::{check_readable, may};
 use crate::api::{Admitted, App};
 use crate::auth::access::{Access, Action, Names, matches};
 use crate::error::Result;
@@ -12,8 +12,7 @@ use crate::model::configuration::{Configuration, Key};
 
 /// Returns the current text of a key, as far as this node knows.
 pub(crate) fn current(app: &App, admitted: &Admitted, key: &Key) -> Result<Option<Arc<Configuration>>> {
-    require(app, admitted, Action::Read, key)?;
-    check_serving(app)?;
+    check_readable(app, admitted, key)?;
     Ok(app.registry.configurations().current(key))
 }
 

@@ -6,7 +6,6 @@ use super::shared;
 use super::texts::{self, Form};
 use crate::api::App;
 use crate::error::{Error, Result};
-use crate::model::DEFAULT_NAMESPACE;
 use crate::model::configuration::{Condition, Key};
 use crate::wire::archive::{self, Archive, Packed};
 
@@ -22,11 +21,6 @@ pub(crate) struct Transfer {
     pub(crate) taken: Vec<Key>,
     /// The names of the files that are no configurations.
     pub(crate) unrecognized: Vec<String>,
-}
-
-/// Whether configurations may be copied into a namespace. As in Nacos, somebody must have created it.
-pub(crate) fn is_target(app: &App, namespace: &str) -> bool {
-    namespace == DEFAULT_NAMESPACE || app.registry.settings().namespace(namespace).is_some()
 }
 
 /// Publishes the configurations of an archive in `namespace`, with one command.

@@ -1,15 +1,15 @@
-//! Handles requests to `/v1/auth/roles`, which list the roles of users, give roles to users and take them away
-//! (`spec/auth.md` 6.2). A role exists as long as at least one user has it.
+//! Handles requests to `/v1/auth/roles` and `/v3/auth/role`, which list the roles of users, give roles to users and take
+//! them away (`spec/auth.md` 6.2). A role exists as long as at least one user has it.
 
 use std::sync::Arc;
 
 use serde::Serialize;
 
+use super::forms;
 use super::users::change_account;
 use crate::api::accounts;
 use crate::error::Result;
 use crate::http::call::{Call, Step};
-use crate::http::paging::{answer_json, answer_page};
 use crate::model::account::AccountChange;
 
 /// One pair of a role and a user who has it, in the JSON answer of [`list`].
@@ -20,12 +20,12 @@ struct ListedRole {
 }
 
 /// Handles `GET roles`: answers with one page of all pairs of a role and a user. With the parameter `username`, only
-/// the roles of this user are listed.
+/// the roles of this user are listed. Nacos 3.x also filters them by `role`.
 pub fn list(call: &Call<'_>) -> Result<Step> {
-    let wanted = call.params.raw("username").filter(|name| !name.is_empty());
-    let is_wanted = |(_, user): &(Arc<str>, Arc<str>)| wanted.is_none_or(|wanted| **user == *wanted);
+    let (is_user, is_role) = (forms::selection(call, "username"), forms::selection(call, "role"));
+    let is_wanted = |(role, user): &(Arc<str>, Arc<str>)| is_user(user) && (!forms::is_of_3x(call) || is_role(role));
     let listed = |(role, username)| ListedRole { role, username };
-    answer_page(call, || call.app.registry.settings().roles().into_iter().filter(is_wanted).map(listed).collect())
+    forms::page(call, call.app.registry.settings().roles().into_iter().filter(is_wanted).map(listed))
 }
 
 /// Handles `GET roles/search`: answers with the roles whose name contains the given text. As in Nacos, a role appears
@@ -33,13 +33,13 @@ pub fn list(call: &Call<'_>) -> Result<Step> {
 pub fn search(call: &Call<'_>) -> Result<Step> {
     let part = call.present("role")?;
     let names = call.app.registry.settings().roles().into_iter().map(|(role, _)| role);
-    answer_json(&names.filter(|name| name.contains(part)).collect::<Vec<_>>())
+    forms::data(call, &names.filter(|name| name.contains(part)).collect::<Vec<_>>())
 }
 
 /// Handles `POST roles`: gives a role to an existing user. Nobody can get the admin role in this way.
 pub fn grant(call: &Call<'_>) -> Result<Step> {
     let (role, user) = (call.present("role")?, call.present("username")?);
-    change_account("add role ok!", accounts::grant(&*call.admitted()?, role, user)?)
+    change_account(forms::done(call, "add role ok!"), accounts::grant(&*call.admitted()?, role, user)?)
 }
 
 /// Handles `DELETE roles`: takes a role away from one user, or from all users if the request names no user. The admin
@@ -48,5 +48,5 @@ pub fn revoke(call: &Call<'_>) -> Result<Step> {
     let role = call.present("role")?;
     let user = call.params.raw("username").filter(|name| !name.is_empty());
     let message = format!("delete role of user {} ok!", user.unwrap_or_default());
-    change_account(&message, AccountChange::Revoke { role: role.into(), user: user.map(Into::into) })
+    change_account(forms::done(call, &message), AccountChange::Revoke { role: role.into(), user: user.map(Into::into) })
 }

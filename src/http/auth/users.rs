@@ -1,16 +1,16 @@
-//! Handles requests to `/v1/auth/users`, which list, create and delete users and change their passwords (`spec/auth.md`
-//! 6.1).
+//! Handles requests to `/v1/auth/users` and `/v3/auth/user`, which list, create and delete users and change their
+//! passwords (`spec/auth.md` 6.1).
 
 use std::sync::Arc;
 
 use serde::Serialize;
 
+use super::forms;
 #[doc(hidden)]
 pub use crate::api::accounts::MAX_NAME_CHARS;
 use crate::api::accounts::{self, Hashing};
 use crate::error::{Error, Result};
 use crate::http::call::{Call, Step, Then};
-use crate::http::paging::{answer_json, answer_page};
 use crate::http::reply::Reply;
 use crate::model::account::AccountChange;
 use crate::model::command::Command;
@@ -23,45 +23,53 @@ struct ListedUser {
     password: &'static str,
 }
 
-/// Handles `GET users`: answers with one page of all users, in the order in which they were created.
+/// Handles `GET users`: answers with one page of all users, in the order in which they were created. Only Nacos 3.x
+/// filters them by `username`.
 pub fn list(call: &Call<'_>) -> Result<Step> {
     let listed = |(username, _)| ListedUser { username, password: "" };
-    answer_page(call, || call.app.registry.settings().users().into_iter().map(listed).collect())
+    let (all, is_selected) = (call.app.registry.settings().users().into_iter(), forms::selection(call, "username"));
+    forms::page(call, all.filter(|(name, _)| !forms::is_of_3x(call) || is_selected(name)).map(listed))
 }
 
 /// Handles `GET users/search`: answers with the user names that contain the given text.
 pub fn search(call: &Call<'_>) -> Result<Step> {
     let part = call.present("username")?;
     let names = call.app.registry.settings().users().into_iter().map(|(name, _)| name);
-    answer_json(&names.filter(|name| name.contains(part)).collect::<Vec<_>>())
+    forms::data(call, &names.filter(|name| name.contains(part)).collect::<Vec<_>>())
 }
 
 /// Handles `POST users`: creates a user without any role.
 pub fn create(call: &Call<'_>) -> Result<Step> {
     let (user, password) = (call.present("username")?, call.present("password")?);
-    hash_and_change("create user ok!", accounts::create_user(call.app, &*call.admitted()?, user, password)?)
+    hash_and_change(
+        forms::done(call, "create user ok!"),
+        accounts::create_user(call.app, &*call.admitted()?, user, password)?,
+    )
 }
 
 /// Handles `PUT users`: sets a new password. Users can change their own password, and admins can change all passwords.
 pub fn change_password(call: &Call<'_>) -> Result<Step> {
     let (user, password) = (call.present("username")?, call.present("newPassword")?);
     match accounts::set_password(call.app, &*call.admitted()?, user, password) {
-        Err(Error::Denied(_)) => Ok(Step::Answer(Reply::not_yours())),
-        hashing => hash_and_change("update user ok!", hashing?),
+        Err(Error::Denied(_)) if !forms::is_of_3x(call) => Ok(Step::Answer(Reply::not_yours())),
+        hashing => hash_and_change(forms::done(call, "update user ok!"), hashing?),
     }
 }
 
 /// Handles `DELETE users`: deletes a user together with the user's roles. Admins can't be deleted.
 pub fn delete(call: &Call<'_>) -> Result<Step> {
-    change_account("delete user ok!", AccountChange::DeleteUser { user: call.present("username")?.into() })
+    change_account(
+        forms::done(call, "delete user ok!"),
+        AccountChange::DeleteUser { user: call.present("username")?.into() },
+    )
 }
 
-/// Returns the next step of a request: store `change`, and then answer with `message`.
-pub(super) fn change_account(message: &str, change: AccountChange) -> Result<Step> {
-    Ok(Step::Write(Command::Account(change), Then::Answer(Reply::done(message))))
+/// Returns the next step of a request: store `change`, and then send `answer`.
+pub(super) fn change_account(answer: Reply, change: AccountChange) -> Result<Step> {
+    Ok(Step::Write(Command::Account(change), Then::Answer(answer)))
 }
 
-/// Runs `hashing` on another thread, stores its change, and answers with `message`.
-fn hash_and_change(message: &'static str, hashing: Hashing) -> Result<Step> {
-    Ok(Step::Blocking(Box::new(move || change_account(message, hashing()?))))
+/// Runs `hashing` on another thread, stores its change, and sends `answer`.
+fn hash_and_change(answer: Reply, hashing: Hashing) -> Result<Step> {
+    Ok(Step::Blocking(Box::new(move || change_account(answer, hashing()?))))
 }

@@ -4,19 +4,12 @@
 //! These names and descriptions are only labels that consoles show. Clients can register instances in a namespace
 //! without a label. When a label is deleted, the services of its namespace stay.
 
+use crate::api::namespaces;
 use crate::error::{Error, Result};
 use crate::http::call::{Call, Step, Then};
 use crate::http::reply::Reply;
-use crate::model::DEFAULT_NAMESPACE;
 use crate::model::command::{Command, LabelChange, LabelText};
 use crate::wire::{namespace, wrapped};
-
-/// The maximum length of the ID of a namespace, in characters.
-const MAX_ID_CHARS: usize = 128;
-/// The maximum length of the name that consoles show for a namespace, in characters.
-const MAX_NAME_CHARS: usize = 128;
-/// The maximum length of the description of a namespace, in characters.
-const MAX_DESCRIPTION_CHARS: usize = 256;
 
 /// Answers with `true` or `false` as JSON.
 fn answer_bool(value: bool) -> Result<Step> {
@@ -28,8 +21,7 @@ fn answer_bool(value: bool) -> Result<Step> {
 /// `customNamespaceId` exists.
 pub fn show(call: &Call<'_>) -> Result<Step> {
     let settings = call.app.registry.settings();
-    let counts = call.app.registry.configurations().counts();
-    let count = |id: &str| counts.get(if id.is_empty() { DEFAULT_NAMESPACE } else { id }).copied().unwrap_or_default();
+    let count = namespaces::configuration_counts(call.app, &*call.admitted()?);
     let one = call.params.raw("show") == Some("all");
     let check = call.params.raw("checkNamespaceIdExist") == Some("true");
     match (one, check) {
@@ -44,7 +36,7 @@ pub fn show(call: &Call<'_>) -> Result<Step> {
         },
         (false, true) => {
             let id = call.present("customNamespaceId")?;
-            answer_bool(id == DEFAULT_NAMESPACE || settings.namespace(id).is_some())
+            answer_bool(namespaces::exists(call.app, id))
         }
         (false, false) => {
             let labels = settings.namespaces();
@@ -54,22 +46,10 @@ pub fn show(call: &Call<'_>) -> Result<Step> {
     }
 }
 
-/// Whether `id` has a valid form for the ID of a new namespace. The ID `public` is refused, because it belongs to the
-/// default namespace. An empty ID is allowed, because the namespace then gets a random one.
-pub(crate) fn is_id(id: &str) -> bool {
-    let fits = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-');
-    id.len() <= MAX_ID_CHARS && id != DEFAULT_NAMESPACE && id.bytes().all(fits)
-}
-
 /// Returns the label of a namespace, which consists of `name` and the description in the request. Returns an error with
 /// the message `failure` if one of the two is too long.
 fn label_text(call: &Call<'_>, name: &str, failure: &str) -> Result<LabelText> {
-    let description = call.params.raw("namespaceDesc");
-    let too_long = |text: &str, limit| text.chars().nth(limit).is_some();
-    if too_long(name, MAX_NAME_CHARS) || description.is_some_and(|text| too_long(text, MAX_DESCRIPTION_CHARS)) {
-        return Err(Error::Refused(failure.into()));
-    }
-    Ok(LabelText { name: name.to_owned(), description: description.map(str::to_owned) })
+    namespaces::label(name, call.params.raw("namespaceDesc")).map_err(|_| Error::Refused(failure.into()))
 }
 
 /// Handles `POST namespaces`: creates a namespace. The answer is `false` if the ID is invalid or exists already. If the
@@ -77,13 +57,9 @@ fn label_text(call: &Call<'_>, name: &str, failure: &str) -> Result<LabelText> {
 pub fn create(call: &Call<'_>) -> Result<Step> {
     call.present("customNamespaceId")?;
     let name = call.present("namespaceName")?;
-    let id = match call.params.given("customNamespaceId") {
-        Some(id) if !is_id(id) => return answer_bool(false),
-        Some(id) => id.to_owned(),
-        None => uuid::Uuid::new_v4().to_string(),
-    };
+    let Ok(id) = namespaces::new_id(call.params.given("customNamespaceId")) else { return answer_bool(false) };
     let text = label_text(call, name, "Namespace creation failed")?;
-    Ok(Step::Write(Command::Label(LabelChange::Create(id.into(), text)), Then::Made))
+    Ok(Step::Write(Command::Label(LabelChange::Create(id, text)), Then::Made))
 }
 
 fn write(change: LabelChange) -> Result<Step> {
@@ -101,19 +77,4 @@ pub fn rename(call: &Call<'_>) -> Result<Step> {
 /// the answer is `true` even if the namespace doesn't exist.
 pub fn remove(call: &Call<'_>) -> Result<Step> {
     write(LabelChange::Remove(call.present("namespaceId")?.into()))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn ids() {
-        for id in ["a", "A-b_9", &"x".repeat(128)] {
-            assert!(is_id(id), "{id}");
-        }
-        for id in ["a b", "a.b", "é", "public", &"x".repeat(129)] {
-            assert!(!is_id(id), "{id}");
-        }
-    }
 }

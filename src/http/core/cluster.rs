@@ -24,11 +24,16 @@ pub(in crate::http) fn write_members(call: &Call<'_>, keep: impl Fn(&Member) -> 
     out.push(b']');
 }
 
-/// Handles `GET self`: answers with the entry of this node in the list of members.
-pub fn own(call: &Call<'_>) -> Result<Step> {
+/// Returns the entry of this node in the list of members as JSON.
+pub(in crate::http) fn own_entry(call: &Call<'_>) -> Vec<u8> {
     let mut out = Vec::new();
     member::write(&call.app.members.own(), Some(NACOS_VERSION), &mut out);
-    Step::json(wrapped::success(&out))
+    out
+}
+
+/// Handles `GET self`: answers with the entry of this node in the list of members.
+pub fn own(call: &Call<'_>) -> Result<Step> {
+    Step::json(wrapped::success(&own_entry(call)))
 }
 
 /// Handles `GET nodes`: answers with the list of members. The parameter `keyword` selects those whose address begins

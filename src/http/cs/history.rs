@@ -1,7 +1,8 @@
-//! Handles requests for the history of a configuration, in the forms of Nacos 1.4 and 2.x (`spec/config-service.md` 7).
+//! Handles requests for the history of a configuration, in the forms of all versions of Nacos (`spec/config-service.md` 7).
 
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
+use serde::Serialize;
 
 use super::search::slowly;
 use super::{condition, key, number, wait};
@@ -10,9 +11,9 @@ use crate::api::configurations::{self, publish, texts};
 use crate::error::Result;
 use crate::http::call::{Call, Step, missing};
 use crate::http::paging::ListPage;
-use crate::http::reply::Reply;
+use crate::http::reply::{Failure, Reply};
 use crate::model::configuration::{Key, Revision};
-use crate::wire::configuration::{Api, HistoryEntry};
+use crate::wire::configuration::{Api, HistoryEntry, admin};
 use crate::wire::json;
 
 /// The usual and the largest number of entries on a page, as in Nacos.
@@ -44,17 +45,29 @@ fn long(call: &Call<'_>, name: &str) -> Result<u64> {
 
 /// Answers with JSON. Where there is none, Nacos 1.4 sends an empty body.
 fn answer(api: Api, data: Option<Vec<u8>>) -> Result<Step> {
-    let reply = match api {
-        Api::V1 => Reply::json(data.unwrap_or_default()),
-        Api::V2 => Reply::success(data.as_deref().unwrap_or(b"null")),
+    let reply = match (api, data) {
+        (Api::V1, data) => Reply::json(data.unwrap_or_default()),
+        (Api::V3, None) => Reply::failure(Failure::NotFound, "the history has no such entry"),
+        (Api::V2 | Api::V3, data) => Reply::success(data.as_deref().unwrap_or(b"null")),
     };
     Ok(Step::Answer(reply.never_stored()))
 }
 
-fn entry<'a>(api: Api, key: &'a Key, number: u64, revision: &'a Revision, text: Option<String>) -> HistoryEntry<'a> {
+/// An entry of the history in the form of the request.
+#[derive(Serialize)]
+#[serde(untagged)]
+enum Entry<'a> {
+    Before3x(HistoryEntry<'a>),
+    Since3x(admin::HistoryEntry<'a>),
+}
+
+fn entry<'a>(api: Api, key: &'a Key, number: u64, revision: &'a Revision, text: Option<String>) -> Entry<'a> {
+    if api == Api::V3 {
+        return Entry::Since3x(admin::HistoryEntry::of(key, (number, revision), text));
+    }
     let time = Timestamp::from_millisecond(revision.by.time_ms().cast_signed()).unwrap_or_default();
     let time = time.to_zoned(TimeZone::system()).strftime("%Y-%m-%dT%H:%M:%S%.3f%:z").to_string();
-    HistoryEntry::of(api, key, (number, revision), text, time)
+    Entry::Before3x(HistoryEntry::of(api, key, (number, revision), text, time))
 }
 
 fn with_text(app: &App, api: Api, key: &Key, found: Option<(u64, &Revision)>) -> Result<Step> {

@@ -9,17 +9,19 @@ use percent_encoding::percent_decode_str;
 use serde_json::json;
 
 use super::{address, header, key, wait};
+use crate::api::App;
 use crate::api::configurations::listen::{self, Held, Listening};
 use crate::api::configurations::may;
-use crate::api::survey::{self, Question, Survey};
+use crate::api::survey::{self, Question, Replies, Survey};
 use crate::auth::access::Action;
 use crate::error::{Error, Result};
 use crate::http::call::{Call, Step, not_a_number};
 use crate::http::reply::Reply;
+use crate::http::v2;
 use crate::model::address::ip_of;
 use crate::model::configuration::Key;
 use crate::push::listeners::Watch;
-use crate::wire::configuration::{self, malformed_listener};
+use crate::wire::configuration::{self, Api, malformed_listener};
 
 const TIMEOUT: HeaderName = HeaderName::from_static("long-pulling-timeout");
 const NO_WAITING: HeaderName = HeaderName::from_static("long-pulling-timeout-no-hangup");
@@ -90,44 +92,77 @@ fn in_header(changed: &[Watch]) -> Reply {
     in_body(&[]).with_header((HeaderName::from_static("probe-modify-response-new"), value))
 }
 
-/// Handles `GET /v1/cs/configs/listener`: answers with the addresses that listen to a key on any member, and the MD5 of
-/// the text that each has.
+/// Handles `GET /v1/cs/configs/listener`.
 pub(in crate::http) fn of_key(call: &Call<'_>) -> Result<Step> {
-    let key = key(call)?;
+    list_of_key(call, Api::V1, key(call)?)
+}
+
+/// Answers with the addresses that listen to a key, and the MD5 of the text that each has.
+pub(in crate::http) fn list_of_key(call: &Call<'_>, api: Api, key: Key) -> Result<Step> {
+    let listing = Listing::of(call, api, "config")?;
     wait(call, |app, by| async move {
         let replies = listen::ask_who_listens(&app, &by.admitted, key).await?;
-        Ok(Step::Blocking(Box::new(move || statuses(replies.join(&app), |one| Some(one.address.to_string())))))
+        Ok(Step::Blocking(Box::new(move || listing.answer(&app, replies, |one| Some(one.address.to_string())))))
     })
 }
 
-/// Handles `GET /v1/cs/listener`: answers with the keys that the clients at an address listen to, in one namespace or
-/// with `all=true` in all. Keys that the caller may not read are left out.
+/// Handles `GET /v1/cs/listener`, which is about one namespace, or with `all=true` about all.
 pub(in crate::http) fn at_address(call: &Call<'_>) -> Result<Step> {
-    let address = ip_of(call.present("ip")?.trim()).ok_or_else(|| Error::Input("ip must be an IP address".into()))?;
     let tenant = call.params.given("tenant");
-    let namespace = Key::namespace_of(tenant.unwrap_or_default())?.to_owned();
+    let namespace = Key::namespace_of(tenant.unwrap_or_default())?;
     let is_everywhere = tenant.is_none() && call.boolean("all", false)?;
+    list_at_address(call, Api::V1, (!is_everywhere).then_some(namespace))
+}
+
+/// Answers with the keys that the clients at the address `ip` listen to, in one `namespace` or in all. Keys that the
+/// caller may not read are left out.
+pub(in crate::http) fn list_at_address(call: &Call<'_>, api: Api, namespace: Option<&str>) -> Result<Step> {
+    let address = ip_of(call.present("ip")?.trim()).ok_or_else(|| Error::Input("ip must be an IP address".into()))?;
+    let (listing, namespace) = (Listing::of(call, api, "ip")?, namespace.map(str::to_owned));
     wait(call, |app, by| async move {
         let replies = survey::ask(&app, &by.admitted, Question::ListenersAt(address)).await;
         Ok(Step::Blocking(Box::new(move || {
-            statuses(replies.join(&app), |Listening { key, .. }| {
-                let is_shown =
-                    (is_everywhere || key.namespace() == namespace) && may(&app, &by.admitted, Action::Read, key);
-                is_shown.then(|| [key.data_id(), key.group(), key.tenant()].join("+").trim_end_matches('+').to_owned())
+            listing.answer(&app, replies, |Listening { key, .. }| {
+                let is_shown = namespace.as_ref().is_none_or(|name| key.namespace() == name)
+                    && may(&app, &by.admitted, Action::Read, key);
+                let tenant = if api == Api::V3 { key.namespace() } else { key.tenant() };
+                is_shown.then(|| [key.data_id(), key.group(), tenant].join("+").trim_end_matches('+').to_owned())
             })
         })))
     })
 }
 
-/// Answers with the MD5 of each listener under the name that `name` gives it. Of several listeners with one name, an
-/// outdated one is shown.
-fn statuses(survey: Survey, name: impl Fn(&Listening) -> Option<String>) -> Result<Step> {
-    let mut listeners: Vec<&Listening> = survey.listeners.iter().map(|(_, one)| one).collect();
-    listeners.sort_by_key(|one| !one.is_current);
-    let md5s: BTreeMap<String, &str> = listeners.into_iter().filter_map(|one| Some((name(one)?, &*one.md5))).collect();
-    let mut answer = json!({"collectStatus": 200, "lisentersGroupkeyStatus": md5s});
-    if let Some(fields) = answer.as_object_mut().filter(|_| !survey.gaps.is_empty()) {
-        fields.insert("missingMembers".into(), survey.gaps.iter().map(|(member, _)| &**member).collect());
+/// How a request wants listeners to be listed.
+struct Listing {
+    api: Api,
+    /// The word of Nacos 3.x for what the request has named.
+    query_type: &'static str,
+    /// Whether the listeners of the other members are listed too.
+    is_of_cluster: bool,
+}
+
+impl Listing {
+    fn of(call: &Call<'_>, api: Api, query_type: &'static str) -> Result<Self> {
+        Ok(Self { api, query_type, is_of_cluster: api != Api::V3 || call.boolean("aggregation", true)? })
     }
-    Step::json(answer.to_string())
+
+    /// Answers with the MD5 of each listener under the name that `name` gives it. Of several listeners with one name,
+    /// an outdated one is shown.
+    fn answer(self, app: &App, replies: Replies, name: impl Fn(&Listening) -> Option<String>) -> Result<Step> {
+        let (Survey { mut listeners, gaps, .. }, own) = (replies.join(app), app.members.own().address());
+        listeners.retain(|(member, _)| self.is_of_cluster || **member == own);
+        listeners.sort_by_key(|(_, one)| !one.is_current);
+        let md5s: BTreeMap<String, &str> =
+            listeners.iter().filter_map(|(_, one)| Some((name(one)?, &*one.md5))).collect();
+        let mut answer = if self.api == Api::V3 {
+            json!({"queryType": self.query_type, "listenersStatus": md5s})
+        } else {
+            json!({"collectStatus": 200, "lisentersGroupkeyStatus": md5s})
+        };
+        if let Some(fields) = answer.as_object_mut().filter(|_| self.is_of_cluster && !gaps.is_empty()) {
+            fields.insert("missingMembers".into(), gaps.iter().map(|(member, _)| &**member).collect());
+        }
+        let answer = answer.to_string();
+        if self.api == Api::V3 { v2::answer(answer.as_bytes()) } else { Step::json(answer) }
+    }
 }

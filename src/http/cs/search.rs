@@ -17,16 +17,22 @@ const MAX_PAGE_BYTES: usize = 32 << 20;
 
 /// Returns the query that the parameters describe.
 pub(in crate::http) fn query(call: &Call<'_>, is_blurred: bool) -> Query {
+    query_named(call, ["tenant", "group", "config_detail", "config_tags", "types"], is_blurred)
+}
+
+/// Like [`query`], with the names that an API has for the parameters.
+pub(in crate::http) fn query_named(call: &Call<'_>, names: [&str; 5], is_blurred: bool) -> Query {
+    let [tenant, group, pattern, tags, kinds] = names;
     let text = |name| call.params.get(name).unwrap_or_default().to_owned();
     Query {
-        tenant: text("tenant"),
-        group: text("group"),
+        tenant: text(tenant),
+        group: text(group),
         data_id: text("dataId"),
         is_blurred,
-        text: text("config_detail"),
+        text: text(pattern),
         app: text("appName"),
-        tags: text("config_tags"),
-        kinds: text("types"),
+        tags: text(tags),
+        kinds: text(kinds),
     }
 }
 

@@ -9,6 +9,7 @@ use super::{has, number, publisher, wait};
 use crate::api::configurations::publish;
 use crate::api::configurations::search::{self, Query};
 use crate::api::configurations::transfer::{self, Transfer};
+use crate::api::namespaces;
 use crate::auth::access::Action;
 use crate::error::{Error, Result};
 use crate::http::call::{Call, Step, missing};
@@ -54,15 +55,13 @@ pub(super) fn export(call: &Call<'_>) -> Result<Step> {
     })
 }
 
-/// Removes the configurations in `ids`.
-pub(super) fn remove_by_ids(call: &Call<'_>) -> Result<Step> {
+/// Removes the configurations in `ids`, and then sends `answer`.
+pub(in crate::http) fn remove_by_ids(call: &Call<'_>, answer: Reply) -> Result<Step> {
     let (ids, by) = (ids(call)?.ok_or_else(|| missing("ids", "List"))?, publisher(call)?);
     slowly(call, move |app, admitted| {
         let found = search::by_ids(app, admitted, Action::Write, ids.into_iter())?;
         let (app, keys) = (app.clone(), found.into_values().map(|(key, _)| key).collect());
-        Ok(Step::Wait(Box::pin(async move {
-            publish::remove(&app, &by, keys).await.and_then(|()| Step::json(wrapped::success(b"true")))
-        })))
+        Ok(Step::Wait(Box::pin(async move { publish::remove(&app, &by, keys).await.map(|()| Step::Answer(answer)) })))
     })
 }
 
@@ -75,10 +74,11 @@ fn policy(call: &Call<'_>) -> Result<Condition> {
     }
 }
 
-/// Returns the namespace in the parameter `name`, or `None` if nothing may be copied there.
+/// Returns the namespace in the parameter `name`, or `None` if nothing may be copied there. As in Nacos, somebody
+/// must have created it.
 fn target(call: &Call<'_>, name: &str) -> Option<String> {
     let namespace = Key::namespace_of(call.params.raw(name).unwrap_or_default()).ok();
-    namespace.filter(|namespace| transfer::is_target(call.app, namespace)).map(str::to_owned)
+    namespace.filter(|namespace| namespaces::exists(call.app, namespace)).map(str::to_owned)
 }
 
 fn refuse((code, message): (u32, &str)) -> Result<Step> {

@@ -4,7 +4,9 @@ use super::{Route, delete, get, post, put};
 use crate::auth::access::{ADMIN, LOGGED_IN, OPEN, OWN, READ_ACCOUNTS, READ_ALL, WRITE_ACCOUNTS};
 use crate::http::auth::{login::login, permissions, roles, session, users};
 use crate::http::console::{self, namespaces};
+use crate::http::v2::namespace;
 use crate::http::{actuator, discovery, v3};
+use crate::wire::configuration::Api;
 
 /// Returns the routes for logins, and for the administration of users, roles and permissions.
 pub(super) fn accounts() -> Vec<Route> {
@@ -25,6 +27,36 @@ pub(super) fn accounts() -> Vec<Route> {
         get("/v1/auth/permissions", permissions::list, READ_ACCOUNTS),
         post("/v1/auth/permissions", permissions::permit, WRITE_ACCOUNTS),
         delete("/v1/auth/permissions", permissions::forbid, WRITE_ACCOUNTS),
+        get("/v3/auth/user/list", users::list, READ_ACCOUNTS).wrapped(),
+        get("/v3/auth/user/search", users::search, READ_ACCOUNTS).wrapped(),
+        post("/v3/auth/user", users::create, WRITE_ACCOUNTS).wrapped(),
+        put("/v3/auth/user", users::change_password, OWN).wrapped(),
+        delete("/v3/auth/user", users::delete, WRITE_ACCOUNTS).wrapped(),
+        get("/v3/auth/role/list", roles::list, READ_ACCOUNTS).wrapped(),
+        get("/v3/auth/role/search", roles::search, READ_ACCOUNTS).wrapped(),
+        post("/v3/auth/role", roles::grant, WRITE_ACCOUNTS).wrapped(),
+        delete("/v3/auth/role", roles::revoke, WRITE_ACCOUNTS).wrapped(),
+        get("/v3/auth/permission/list", permissions::list, READ_ACCOUNTS).wrapped(),
+        get("/v3/auth/permission", permissions::exists, READ_ACCOUNTS).wrapped(),
+        post("/v3/auth/permission", permissions::permit, WRITE_ACCOUNTS).wrapped(),
+        delete("/v3/auth/permission", permissions::forbid, WRITE_ACCOUNTS).wrapped(),
+    ]
+}
+
+/// Returns the routes for namespaces in the APIs of Nacos 2.x and 3.x.
+pub(super) fn newer_namespaces() -> Vec<Route> {
+    vec![
+        get("/v2/console/namespace/list", |call| namespace::list(call, Api::V2), LOGGED_IN).wrapped(),
+        get("/v2/console/namespace", |call| namespace::show(call, Api::V2), LOGGED_IN).wrapped(),
+        post("/v2/console/namespace", |call| namespace::create(call, Api::V2), ADMIN).wrapped(),
+        put("/v2/console/namespace", namespace::rename, ADMIN).wrapped(),
+        delete("/v2/console/namespace", namespace::remove, ADMIN).wrapped(),
+        get("/v3/admin/core/namespace/list", |call| namespace::list(call, Api::V3), LOGGED_IN).wrapped(),
+        get("/v3/admin/core/namespace/check", namespace::count, LOGGED_IN).wrapped(),
+        get("/v3/admin/core/namespace", |call| namespace::show(call, Api::V3), LOGGED_IN).wrapped(),
+        post("/v3/admin/core/namespace", |call| namespace::create(call, Api::V3), ADMIN).wrapped(),
+        put("/v3/admin/core/namespace", namespace::rename, ADMIN).wrapped(),
+        delete("/v3/admin/core/namespace", namespace::remove, ADMIN).wrapped(),
     ]
 }
 
@@ -34,8 +66,13 @@ pub(super) fn console_and_probes() -> Vec<Route> {
         get("/v1/console/health/liveness", console::liveness, OPEN),
         get("/v1/console/health/readiness", console::readiness, OPEN),
         get("/v1/console/server/state", console::state, OPEN),
+        get("/v2/console/health/liveness", v3::liveness, OPEN),
+        get("/v2/console/health/readiness", v3::readiness, OPEN),
+        get("/v3/admin/core/state", v3::state, OPEN),
         get("/v3/admin/core/state/liveness", v3::liveness, OPEN),
         get("/v3/admin/core/state/readiness", v3::readiness, OPEN),
+        // The maintainer client of Nacos 3.0 asks for the readiness at this path.
+        get("/v3/admin/core/ops/readiness", v3::readiness, OPEN),
         get("/v1/console/namespaces", namespaces::show, LOGGED_IN),
         post("/v1/console/namespaces", namespaces::create, ADMIN),
         put("/v1/console/namespaces", namespaces::rename, ADMIN),

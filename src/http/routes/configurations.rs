@@ -2,7 +2,9 @@
 
 use super::{Route, delete, get, post};
 use crate::auth::access::{ADMIN, LOGGED_IN, OPEN};
+use crate::http::v3::configurations as admin;
 use crate::http::{cs, v2, v3};
+use crate::wire::configuration::Api;
 
 /// The configuration APIs of all versions. Their use cases check the rights for each key.
 pub(super) fn configurations() -> Vec<Route> {
@@ -27,7 +29,20 @@ pub(super) fn configurations() -> Vec<Route> {
         get("/v2/cs/history", v2::configuration::revision, LOGGED_IN).wrapped(),
         get("/v2/cs/history/list", v2::configuration::history, LOGGED_IN).wrapped(),
         get("/v2/cs/history/previous", v2::configuration::previous, LOGGED_IN).wrapped(),
-        get("/v2/cs/history/configs", v2::configuration::of_namespace, LOGGED_IN).wrapped(),
+        get("/v2/cs/history/configs", |call| v2::configuration::of_namespace(call, Api::V2), LOGGED_IN).wrapped(),
         get("/v3/client/cs/config", v3::configuration, LOGGED_IN).for_clients().wrapped(),
+        get("/v3/admin/cs/config", admin::show, LOGGED_IN).wrapped(),
+        with_text(post("/v3/admin/cs/config", admin::publish, LOGGED_IN).wrapped()),
+        delete("/v3/admin/cs/config", admin::remove, LOGGED_IN).wrapped(),
+        delete("/v3/admin/cs/config/batch", admin::remove_by_ids, LOGGED_IN).wrapped(),
+        get("/v3/admin/cs/config/list", admin::list, LOGGED_IN).wrapped(),
+        get("/v3/admin/cs/config/beta", admin::show_beta, LOGGED_IN).wrapped(),
+        delete("/v3/admin/cs/config/beta", admin::stop_beta, LOGGED_IN).wrapped(),
+        get("/v3/admin/cs/config/listener", admin::listeners_of_key, LOGGED_IN).wrapped(),
+        get("/v3/admin/cs/listener", admin::listeners_at_address, LOGGED_IN).wrapped(),
+        get("/v3/admin/cs/history", admin::revision, LOGGED_IN).wrapped(),
+        get("/v3/admin/cs/history/list", admin::history, LOGGED_IN).wrapped(),
+        get("/v3/admin/cs/history/previous", admin::previous, LOGGED_IN).wrapped(),
+        get("/v3/admin/cs/history/configs", |call| v2::configuration::of_namespace(call, Api::V3), LOGGED_IN).wrapped(),
     ]
 }

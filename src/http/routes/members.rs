@@ -2,10 +2,11 @@
 
 use super::{Route, delete, get, post, put};
 use crate::api::survey;
-use crate::auth::access::{ADMIN, OPEN, PEER, PEER_OR_ADMIN};
+use crate::auth::access::{ADMIN, LOGGED_IN, OPEN, PEER, PEER_OR_ADMIN};
 use crate::cluster::peer::{pulse, relay};
 use crate::http::core;
 use crate::http::ns::{distro, raft};
+use crate::http::v2::member;
 
 /// Returns the routes for requests between the members of a cluster, and for requests about the members.
 pub(super) fn members() -> Vec<Route> {
@@ -41,5 +42,10 @@ pub(super) fn members() -> Vec<Route> {
         get("/v1/core/ops/idInfo", core::ops::id_info, ADMIN),
         post("/v1/core/ops/raft", core::ops::raft, ADMIN),
         post("/v1/core/raft", core::raft::ask, PEER),
+        get("/v2/core/cluster/node/self", member::own, LOGGED_IN).wrapped(),
+        get("/v2/core/cluster/node/self/health", member::health, OPEN).wrapped(),
+        get("/v2/core/cluster/node/list", member::list, LOGGED_IN).wrapped(),
+        get("/v3/admin/core/cluster/node/self", member::own, LOGGED_IN).wrapped(),
+        get("/v3/admin/core/cluster/node/list", member::list, LOGGED_IN).wrapped(),
     ]
 }

@@ -7,7 +7,7 @@ use crate::http::call::{Call, Step};
 use crate::http::cs::{self, history};
 use crate::http::reply::{Failure, Reply};
 use crate::model::configuration::{IllegalName, Key};
-use crate::wire::configuration::{self, Api};
+use crate::wire::configuration::{self, Api, admin};
 use crate::wire::json;
 
 /// Answers a request by `handler`, if it has the names of a configuration and the further parameters `required`.
@@ -63,16 +63,19 @@ pub(in crate::http) fn previous(call: &Call<'_>) -> Result<Step> {
     with_key(call, ("group", &["id"]), |key| history::previous(call, Api::V2, key))
 }
 
-/// Handles `GET /v2/cs/history/configs`: answers with all configurations of a namespace, without their texts.
-pub(in crate::http) fn of_namespace(call: &Call<'_>) -> Result<Step> {
+/// Handles `GET /v2/cs/history/configs` and its twin in Nacos 3.x: answers with all configurations of a namespace,
+/// without their texts.
+pub(in crate::http) fn of_namespace(call: &Call<'_>, api: Api) -> Result<Step> {
     let Some(tenant) = call.params.get("namespaceId") else {
         return Ok(Step::Answer(Reply::failure(Failure::MissingParameter, "the parameter 'namespaceId' is missing")));
     };
     let query = Query { tenant: tenant.to_owned(), ..Query::default() };
     cs::search::slowly(call, move |app, admitted| {
         let found = search::search(app, admitted, &query)?;
-        super::answer(&json::to_vec(
-            &found.iter().map(|(key, one)| configuration::listed(key, one)).collect::<Vec<_>>(),
-        ))
+        super::answer(&if api == Api::V3 {
+            json::to_vec(&found.iter().map(|(key, one)| admin::Basic::of(key, one)).collect::<Vec<_>>())
+        } else {
+            json::to_vec(&found.iter().map(|(key, one)| configuration::listed(key, one)).collect::<Vec<_>>())
+        })
     })
 }

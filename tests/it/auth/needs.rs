@@ -95,7 +95,13 @@ const STATED: &[(&str, &str, Access)] = &[
     ("GET", "/v1/core/cluster/pulse", PEER),
     ("POST", "/v1/core/cluster/relay", PEER),
     ("POST", "/v1/core/cluster/survey", PEER),
+    ("GET", "/v2/core/cluster/node/self/health", OPEN),
+    ("GET", "/v2/core/cluster/node/*", LOGGED_IN),
+    ("GET", "/v3/admin/core/cluster/node/*", LOGGED_IN),
     // The console and the probes.
+    ("GET", "/v2/console/health/*", OPEN),
+    ("GET", "/v3/admin/core/state", OPEN),
+    ("GET", "/v3/admin/core/ops/readiness", OPEN),
     ("GET", "/v1/console/server/state", OPEN),
     ("GET", "/v1/console/health/*", OPEN),
     ("GET", "/v3/admin/core/state/*", OPEN),
@@ -107,6 +113,7 @@ const STATED: &[(&str, &str, Access)] = &[
     ("GET POST DELETE", "/v1/cs/*", LOGGED_IN),
     ("GET POST DELETE", "/v2/cs/*", LOGGED_IN),
     ("GET", "/v3/client/cs/config", LOGGED_IN),
+    ("GET POST DELETE", "/v3/admin/cs/*", LOGGED_IN),
     // In Nacos, these routes are closed by default, and open to everybody if they are enabled.
     ("GET", "/actuator/info", LOGGED_IN),
     ("GET", "/actuator/prometheus", LOGGED_IN),
@@ -140,6 +147,10 @@ const STATED: &[(&str, &str, Access)] = &[
     ("GET POST", "/logout", OPEN),
     ("GET", "/v1/console/namespaces", LOGGED_IN),
     ("POST PUT DELETE", "/v1/console/namespaces", ADMIN),
+    ("GET", "/v2/console/namespace*", LOGGED_IN),
+    ("POST PUT DELETE", "/v2/console/namespace", ADMIN),
+    ("GET", "/v3/admin/core/namespace*", LOGGED_IN),
+    ("POST PUT DELETE", "/v3/admin/core/namespace", ADMIN),
     // Users, roles and permissions.
     ("POST", "/v1/auth/login", OPEN),
     ("POST", "/v1/auth/users/login", OPEN),
@@ -150,6 +161,9 @@ const STATED: &[(&str, &str, Access)] = &[
     ("GET", "/v1/auth/*", READ_ACCOUNTS),
     ("POST DELETE", "/v1/auth", WRITE_ACCOUNTS),
     ("POST DELETE", "/v1/auth/*", WRITE_ACCOUNTS),
+    ("PUT", "/v3/auth/user", OWN),
+    ("GET", "/v3/auth/*", READ_ACCOUNTS),
+    ("POST DELETE", "/v3/auth/*", WRITE_ACCOUNTS),
 ];
 
 fn stated(method: &str, path: &str) -> Option<Access> {

@@ -118,8 +118,8 @@ fn every_route_and_method_requires_the_access_of_the_table() {
                     Some(access) if ["/configurations", "/editor"].contains(path) => {
                         (caller.expected_refusal)(access).is_some() && !is_closed_page(&answer)
                     }
-                    // This route checks them too, and refuses a user who may read nothing in the namespace.
-                    Some(access) if *path == "/v2/cs/history/configs" => {
+                    // These routes check them too, and refuse a user who may read nothing in the namespace.
+                    Some(access) if path.ends_with("/cs/history/configs") || *path == "/v3/admin/cs/config/list" => {
                         (caller.expected_refusal)(access).is_some() && answer.status != 403
                     }
                     Some(access) if is_page(path) => {

@@ -1,0 +1,72 @@
+//! The use cases of the labels of namespaces, which are their names and descriptions.
+//!
+//! Clients can use a namespace without a label. When a label is removed, its services and configurations stay.
+
+use std::sync::Arc;
+
+use super::{Admitted, App};
+use crate::error::{Error, Result};
+use crate::model::DEFAULT_NAMESPACE;
+use crate::model::command::LabelText;
+
+/// The maximum length of the ID of a namespace, in characters.
+const MAX_ID_CHARS: usize = 128;
+/// The maximum length of the name that consoles show for a namespace, in characters.
+const MAX_NAME_CHARS: usize = 128;
+/// The maximum length of the description of a namespace, in characters.
+const MAX_DESCRIPTION_CHARS: usize = 256;
+
+/// Whether `id` is the public namespace or one that somebody has created.
+pub(crate) fn exists(app: &App, id: &str) -> bool {
+    id == DEFAULT_NAMESPACE || app.registry.settings().namespace(id).is_some()
+}
+
+/// Returns a function that counts the configurations of a namespace. An empty ID stands for the public one.
+pub(crate) fn configuration_counts(app: &App, _: &Admitted) -> impl Fn(&str) -> usize + use<> {
+    let counts = app.registry.configurations().counts();
+    move |id| counts.get(if id.is_empty() { DEFAULT_NAMESPACE } else { id }).copied().unwrap_or_default()
+}
+
+/// Whether `id` has a valid form for the ID of a new namespace. The ID `public` is refused, because it belongs to the
+/// default namespace. An empty ID is allowed, because the namespace then gets a random one.
+pub(crate) fn is_id(id: &str) -> bool {
+    let fits = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-');
+    id.len() <= MAX_ID_CHARS && id != DEFAULT_NAMESPACE && id.bytes().all(fits)
+}
+
+/// Returns the ID of a new namespace, which is the `wanted` one or else a random one.
+pub(crate) fn new_id(wanted: Option<&str>) -> Result<Arc<str>> {
+    match wanted {
+        None => Ok(uuid::Uuid::new_v4().to_string().into()),
+        Some(id) if is_id(id) => Ok(id.into()),
+        Some(_) => Err(Error::Input(format!(
+            "the ID of a namespace may have {MAX_ID_CHARS} letters, digits, '_' and '-', and can't be 'public'"
+        ))),
+    }
+}
+
+/// Returns the label with this name and description, unless one of them is too long.
+pub(crate) fn label(name: &str, description: Option<&str>) -> Result<LabelText> {
+    let too_long = |text: &str, limit| text.chars().nth(limit).is_some();
+    if too_long(name, MAX_NAME_CHARS) || description.is_some_and(|text| too_long(text, MAX_DESCRIPTION_CHARS)) {
+        return Err(Error::Input(format!(
+            "the name of a namespace may have {MAX_NAME_CHARS} characters, and its description {MAX_DESCRIPTION_CHARS}"
+        )));
+    }
+    Ok(LabelText { name: name.to_owned(), description: description.map(str::to_owned) })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ids() {
+        for id in ["a", "A-b_9", &"x".repeat(128)] {
+            assert!(is_id(id), "{id}");
+        }
+        for id in ["a b", "a.b", "é", "public", &"x".repeat(129)] {
+            assert!(!is_id(id), "{id}");
+        }
+    }
+}

@@ -1,0 +1,105 @@
+//! Checks that the table in `src/guide/routes.md` describes the routes. If the variable [`RENEW`] is set, the test
+//! writes the table instead.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::{env, fs};
+
+use super::{ALIASES, ROUTES, Route, is_at_or_below};
+use crate::auth::Area;
+use crate::auth::access::{Access, Action, Target};
+
+const RENEW: &str = "RENEW_GUIDE";
+/// The table begins with this text, and ends at the next empty line.
+const HEAD: &str = "| path | methods and their rights | area |\n|---|---|---|\n";
+
+fn right(route: &Route) -> String {
+    let letter = |action| if action == Action::Read { "`r`" } else { "`w`" };
+    let target = |target| match target {
+        Target::Service | Target::Dom => "service",
+        Target::Group => "group",
+        Target::Namespace => "namespace",
+        Target::Everything => "everything",
+    };
+    match route.access {
+        Access::Open => "open".into(),
+        Access::OpenWithout(names) => format!("open, but admin with `{}`", names.join("` or `")),
+        // The use cases of configurations check the rights for each key.
+        Access::LoggedIn if route.path.contains("/cs/") => "each key".into(),
+        Access::Configuration(_) => "each key".into(),
+        Access::LoggedIn => "login".into(),
+        Access::Own => "own account".into(),
+        Access::Naming(action, names) => format!("{} {}", letter(action), target(names)),
+        Access::Fixed(action, resource) => format!("{} `{resource}`", letter(action)),
+        Access::Admin | Access::Accounts(_) => "admin".into(),
+        Access::Peer => "member".into(),
+        Access::PeerOrAdmin => "member or admin".into(),
+    }
+}
+
+/// Returns an empty text if the area doesn't matter.
+fn area(route: &Route) -> String {
+    let name = match (route.access, route.area) {
+        (Access::Open | Access::Peer, _) => "",
+        (Access::Accounts(_) | Access::Own, _) => "any",
+        (_, Area::Clients) if route.is_administration.is_some() => "mixed",
+        (_, Area::Clients) => "clients",
+        (_, Area::Admin) => "admin",
+        (_, Area::Console) => "console",
+    };
+    name.to_owned()
+}
+
+/// Joins the methods that have the same description: `GET: open; POST PUT: admin`.
+fn by_methods(routes: &[&Route], describe: fn(&Route) -> String) -> String {
+    let mut groups: Vec<(String, Vec<&str>)> = Vec::new();
+    for route in routes {
+        let (text, method) = (describe(route), route.method.as_str());
+        match groups.iter_mut().find(|(known, _)| *known == text) {
+            Some((_, methods)) => methods.push(method),
+            None if text.is_empty() => {}
+            None => groups.push((text, vec![method])),
+        }
+    }
+    groups.iter().map(|(text, methods)| format!("{}: {text}", methods.join(" "))).collect::<Vec<_>>().join("; ")
+}
+
+fn is_alias(route: &Route) -> bool {
+    ALIASES.iter().filter(|(_, alias)| is_at_or_below(&route.path, alias)).any(|(path, alias)| {
+        let first_name = route.path.replacen(alias, path, 1);
+        ROUTES.iter().any(|other| other.method == route.method && other.path == first_name)
+    })
+}
+
+fn table() -> String {
+    let mut paths: BTreeMap<_, Vec<&Route>> = BTreeMap::new();
+    for route in ROUTES.iter().filter(|route| !is_alias(route)) {
+        // The APIs of Nacos come before the pages of the console.
+        paths.entry((!route.path.starts_with("/v"), &*route.path)).or_default().push(route);
+    }
+    let mut table = HEAD.to_owned();
+    for ((_, path), routes) in paths {
+        let mut areas: Vec<String> = routes.iter().map(|route| area(route)).filter(|name| !name.is_empty()).collect();
+        areas.dedup();
+        let areas = if areas.len() > 1 { by_methods(&routes, area) } else { areas.concat() };
+        table += &format!("| `{path}` | {} | {areas} |\n", by_methods(&routes, right));
+    }
+    table
+}
+
+#[test]
+fn the_guide_has_every_route_with_its_rights() {
+    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/guide/routes.md");
+    let guide = fs::read_to_string(&file).unwrap();
+    for (path, alias) in ALIASES {
+        assert!(guide.contains(&format!("`{alias}` for `{path}`")), "the guide doesn't name the alias {alias}");
+    }
+    let (before, rest) = guide.split_once(HEAD).expect("the head of the table");
+    let after: String = rest.split_inclusive('\n').skip_while(|line| line.starts_with('|')).collect();
+    let wanted = [before, &table(), &after].concat();
+    if env::var_os(RENEW).is_some() {
+        return fs::write(&file, wanted).unwrap();
+    }
+    let difference = guide.lines().zip(wanted.lines()).find(|(has, wants)| has != wants);
+    assert!(guide == wanted, "{difference:?}: run `{RENEW}=1 cargo test --lib routes::guide` to renew the guide");
+}

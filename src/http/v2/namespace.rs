@@ -1,0 +1,101 @@
+//! Handles requests to `/v2/console/namespace` and `/v3/admin/core/namespace`, which take the same parameters
+//! (`spec/config-service-2x.md` 6 and 7). A member first catches up with its cluster, so a script can read at one
+//! member what it has just changed at another.
+
+use super::{answer, lacks};
+use crate::api::{self, namespaces};
+use crate::error::Result;
+use crate::http::call::{Call, Step, Then};
+use crate::http::cs::search::slowly;
+use crate::http::cs::wait;
+use crate::http::reply::{Failure, Reply};
+use crate::model::DEFAULT_NAMESPACE;
+use crate::model::command::{Command, LabelChange, LabelText, Outcome};
+use crate::wire::configuration::Api;
+use crate::wire::{json, namespace};
+
+const ID: &str = "namespaceId";
+const NAME: &str = "namespaceName";
+
+/// Answers a request by `handler`, if it has the parameter `namespaceId`. The ID is `None` if it is blank.
+fn with_id(call: &Call<'_>, handler: impl FnOnce(Option<&str>) -> Result<Step>) -> Result<Step> {
+    if call.params.raw(ID).is_none() {
+        return Ok(Step::Answer(Reply::failure(Failure::MissingParameter, "the parameter 'namespaceId' is missing")));
+    }
+    handler(call.params.given(ID))
+}
+
+/// Answers a request by `handler`, if it has a valid name and description.
+fn with_label(call: &Call<'_>, handler: impl FnOnce(LabelText) -> Result<Step>) -> Result<Step> {
+    if let Some(refusal) = lacks(call, &[NAME]) {
+        return Ok(refusal);
+    }
+    handler(namespaces::label(call.present(NAME)?, call.params.raw("namespaceDesc"))?)
+}
+
+fn write(change: LabelChange) -> Result<Step> {
+    Ok(Step::Write(Command::Label(change), Then::Answer(Reply::success(b"true"))))
+}
+
+/// Handles `GET list`: answers with the public namespace and all that somebody has created.
+pub(in crate::http) fn list(call: &Call<'_>, api: Api) -> Result<Step> {
+    slowly(call, move |app, admitted| {
+        let (labels, count) = (app.registry.settings().namespaces(), namespaces::configuration_counts(app, admitted));
+        let all = [None].into_iter().chain(labels.iter().map(|(id, label)| Some((&**id, label))));
+        answer(&json::to_vec(&all.map(|created| namespace::since_2x(api, created, &count)).collect::<Vec<_>>()))
+    })
+}
+
+/// Handles `GET`: answers with one namespace.
+pub(in crate::http) fn show(call: &Call<'_>, api: Api) -> Result<Step> {
+    with_id(call, |id| {
+        let id = id.unwrap_or(DEFAULT_NAMESPACE).to_owned();
+        slowly(call, move |app, admitted| {
+            let label = app.registry.settings().namespace(&id);
+            if label.is_none() && id != DEFAULT_NAMESPACE {
+                return Ok(Step::Answer(Reply::unknown_namespace(&format!("the namespace {id} doesn't exist"))));
+            }
+            let (created, count) =
+                (label.as_ref().map(|label| (&*id, label)), namespaces::configuration_counts(app, admitted));
+            answer(&json::to_vec(&namespace::since_2x(api, created, count)))
+        })
+    })
+}
+
+/// Handles `GET check`: answers with the number of namespaces that have this ID.
+pub(in crate::http) fn count(call: &Call<'_>) -> Result<Step> {
+    with_id(call, |id| {
+        let id = id.unwrap_or(DEFAULT_NAMESPACE).to_owned();
+        slowly(call, move |app, _| answer(if namespaces::exists(app, &id) { b"1" } else { b"0" }))
+    })
+}
+
+/// Handles `POST`: creates a namespace. If the ID is blank, the namespace gets a random one.
+pub(in crate::http) fn create(call: &Call<'_>, api: Api) -> Result<Step> {
+    let refuse_taken = if api == Api::V3 { Reply::namespace_exists } else { Reply::illegal_namespace };
+    with_id(call, |wanted| {
+        let id = match namespaces::new_id(wanted) {
+            Ok(id) => id,
+            Err(error) => return Ok(Step::Answer(Reply::illegal_namespace(error.message()))),
+        };
+        with_label(call, |label| {
+            wait(call, |app, by| async move {
+                let command = Command::Label(LabelChange::Create(id.clone(), label));
+                if api::change(&app, &by.admitted, command, None).await? == Outcome::Exists {
+                    return Ok(Step::Answer(refuse_taken(&format!("the namespace {id} exists already"))));
+                }
+                answer(b"true")
+            })
+        })
+    })
+}
+
+/// Handles `PUT`: changes the name and the description. As in Nacos, it is no error if the namespace doesn't exist.
+pub(in crate::http) fn rename(call: &Call<'_>) -> Result<Step> {
+    with_id(call, |id| with_label(call, |label| write(LabelChange::Rename(id.unwrap_or_default().into(), label))))
+}
+
+/// Handles `DELETE`: removes the name and the description. As in Nacos, it is no error if the namespace doesn't exist.
+pub(in crate::http) fn remove(call: &Call<'_>) -> Result<Step> {
+    with_id(call, |id| write(LabelChange::Remove(id.unwrap_or_default().into())))
+}
