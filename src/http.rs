@@ -8,7 +8,7 @@
 //! 3. [`router`] handles what all requests have in common. It reads the body and the parameters ([`params`]), has the
 //!    request admitted ([`auth`]), and forwards a request that another node is responsible for (`forward`).
 //! 4. The handlers are in [`ns`] (instances and services), [`core`] (the cluster), [`cs`] (configurations), [`console`]
-//!    and [`actuator`]. They implement the API of Nacos 1.4. The modules [`v2`] and [`v3`] offer some of the same
+//!    and [`actuator`]. They implement the API of Nacos 1.4. The modules [`v2`] and [`v3`] offer most of the same
 //!    operations in the forms of Nacos 2.x and 3.x. A handler gets the request as a [`call::Call`], and returns what to
 //!    do next as a [`call::Step`].
 //! 5. [`reply`] turns results and errors into HTTP answers. No other module chooses a status code.

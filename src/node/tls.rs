@@ -12,9 +12,11 @@ use crate::net::tls::{Protocol, Tls};
 /// replace them. Kubernetes, for example, changes a link to their folder.
 pub(super) const RENEWAL_INTERVAL: Duration = Duration::from_secs(2);
 /// The health probes, which need no TLS. Their answers contain no data of clients.
-const PROBES: [&str; 4] = [
+const PROBES: [&str; 6] = [
     "/v1/console/health/liveness",
     "/v1/console/health/readiness",
+    "/v2/console/health/liveness",
+    "/v2/console/health/readiness",
     "/v3/admin/core/state/liveness",
     "/v3/admin/core/state/readiness",
 ];

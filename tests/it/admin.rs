@@ -169,6 +169,8 @@ fn every_member_shows_what_was_changed_at_another() {
     assert_eq!(third.data("DELETE", NAMESPACE, "namespaceId=dev"), true);
     shows(&first, "/v3/admin/core/namespace/check", "namespaceId=dev", "", json!(0));
     shows(&third, CONFIG, key, "/content", json!("one"));
+    assert_eq!(third.data("POST", NAMESPACE, "namespaceName=Random"), true);
+    assert_eq!(third.data("GET", "/v3/admin/core/namespace/list", "")[1]["namespace"].as_str().unwrap().len(), 36);
 
     let nodes = "/v3/admin/core/cluster/node/list";
     assert_eq!(first.data("GET", "/v3/admin/core/state", "")["startup_mode"], "cluster");

@@ -133,10 +133,11 @@ fn configurations() {
 }
 
 #[test]
-fn the_api_of_nacos_2() {
-    let cases = cases_below(&Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/conformance-v2"));
-    assert!(cases.len() >= 5, "{} cases", cases.len());
-    assert_eq!(faults(&cases, Server::start(&[]).address(), &[], THREADS), [""; 0]);
+fn console_and_core_of_nacos_2() {
+    let (root, server) = (Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/conformance-v2"), Server::start(&[]));
+    for folder in ["console", "core"] {
+        replay_all(&root, folder, &server, &[]);
+    }
 }
 
 macro_rules! folders {

@@ -185,6 +185,7 @@ async fn probes_need_no_tls_but_open_no_way_for_other_requests() {
     for (target, status) in [
         (READINESS, 200),
         ("/nacos/v1/console/health/liveness?a=b", 200),
+        ("/nacos/v2/console/health/readiness", 200),
         ("/nacos/v3/admin/core/state/readiness", 200),
         ("/nacos/v1/console/health/readiness/../../namespaces", 400),
         (LIST, 400),

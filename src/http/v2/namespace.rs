@@ -73,7 +73,7 @@ pub(in crate::http) fn count(call: &Call<'_>) -> Result<Step> {
 /// Handles `POST`: creates a namespace. If the ID is blank, the namespace gets a random one.
 pub(in crate::http) fn create(call: &Call<'_>, api: Api) -> Result<Step> {
     let refuse_taken = if api == Api::V3 { Reply::namespace_exists } else { Reply::illegal_namespace };
-    with_id(call, |wanted| {
+    let create = |wanted: Option<&str>| {
         let id = match namespaces::new_id(wanted) {
             Ok(id) => id,
             Err(error) => return Ok(Step::Answer(Reply::illegal_namespace(error.message()))),
@@ -87,7 +87,9 @@ pub(in crate::http) fn create(call: &Call<'_>, api: Api) -> Result<Step> {
                 answer(b"true")
             })
         })
-    })
+    };
+    // The maintainer client of Nacos 3.0 leaves an empty ID out of its form.
+    if api == Api::V3 { create(call.params.given(ID)) } else { with_id(call, create) }
 }
 
 /// Handles `PUT`: changes the name and the description. As in Nacos, it is no error if the namespace doesn't exist.
