@@ -5,9 +5,9 @@
 //! ```
 //!
 //! A *use case* is one thing that a caller can ask for, such as a registration. Each is one function in `naming`,
-//! `subscriptions`, `configurations`, `namespaces` or `accounts`. It takes an [`Admitted`], which only `admit` can make.
-//! A use case that changes something returns a command, and `change` carries it out. A command that has no rules beyond
-//! those of the committer needs no function of its own. Conditions on the state, such as "only if the service is
+//! `subscriptions`, `configurations`, `namespaces` or `accounts`. It takes an [`Admitted`], which only `admit` can
+//! make. A use case that changes something returns a command, and `change` carries it out. A command that has no rules
+//! beyond those of the committer needs no function of its own. Conditions on the state, such as "only if the service is
 //! empty", are part of the command.
 //!
 //! `answered` counts and logs every request after its answer.

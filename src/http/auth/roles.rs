@@ -1,5 +1,5 @@
-//! Handles requests to `/v1/auth/roles` and `/v3/auth/role`, which list the roles of users, give roles to users and take
-//! them away (`spec/auth.md` 6.2). A role exists as long as at least one user has it.
+//! Handles requests to `/v1/auth/roles` and `/v3/auth/role`, which list the roles of users, give roles to users and
+//! take them away (`spec/auth.md` 6.2). A role exists as long as at least one user has it.
 
 use std::sync::Arc;
 

@@ -1,4 +1,5 @@
-//! Handles requests for the history of a configuration, in the forms of all versions of Nacos (`spec/config-service.md` 7).
+//! Handles requests for the history of a configuration, in the forms of all versions of Nacos
+//! (`spec/config-service.md` 7).
 
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
