@@ -132,6 +132,14 @@ fn configurations() {
     assert_eq!(faults(&cases, Server::start(&[]).address(), &[], THREADS), [""; 0]);
 }
 
+#[test]
+fn console_and_core_of_nacos_2() {
+    let (root, server) = (Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/conformance-v2"), Server::start(&[]));
+    for folder in ["console", "core"] {
+        replay_all(&root, folder, &server, &[]);
+    }
+}
+
 macro_rules! folders {
     ($($name:ident),*) => {
         $(#[test]
