@@ -7,11 +7,14 @@
 //! the function [`or_default`]. The function [`object`] then reads the struct from a text.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 
 use serde::Serialize;
+use serde::de::value::MapDeserializer;
 use serde::de::{Deserialize, Deserializer, Error};
 use serde_json::value::RawValue;
 
+use super::bounds::count_values;
 use super::number;
 
 /// A field of type `T` that a client may send as a JSON string, number or boolean. For example, a port can be `80` or
@@ -105,12 +108,19 @@ pub(super) fn or_default<'de, D: Deserializer<'de>, T: FromScalar<'de> + Default
 }
 
 /// Reads a struct from a JSON object at the beginning of `text`. Anything after the object is ignored, as in Nacos.
+/// If a field stands twice, its last value counts. Java clients of Nacos 3 send the `type` of a selector twice.
 pub(super) fn object<'a, T: Deserialize<'a>>(text: &'a str) -> Option<T> {
     // Without this check, serde would also read a struct from an array of its fields.
     if !text.trim_start().starts_with('{') {
         return None;
     }
-    T::deserialize(&mut serde_json::Deserializer::from_str(text)).ok()
+    let source = || serde_json::Deserializer::from_str(text);
+    // A derived struct refuses a repeated field. The way through a map is slower, so heartbeats don't take it.
+    T::deserialize(&mut source()).ok().or_else(|| {
+        count_values(text.as_bytes()).ok()?;
+        let fields = BTreeMap::<String, &RawValue>::deserialize(&mut source()).ok()?;
+        T::deserialize(MapDeserializer::<_, serde_json::Error>::new(fields.into_iter())).ok()
+    })
 }
 
 /// Whether `text` is the JSON `null`.
