@@ -66,10 +66,12 @@ fn print(registry: &Registry, scope: &Scope) -> Vec<u8> {
     let in_service = |name: &str| scope.service.as_deref().is_none_or(|wanted| wanted == plain_name(name));
     let namespaces = registry.namespaces().into_iter().filter(|namespace| in_namespace(namespace.name()));
     let services = namespaces.flat_map(|namespace| namespace.services());
-    let slots = services.filter(|service| in_service(&service.key().name)).flat_map(|service| service.slots());
+    let services = services.filter(|service| in_service(&service.key().name));
+    let slots = services.flat_map(|service| service.slots().into_iter().map(move |slot| (service.clone(), slot)));
     let mut out = b"[".to_vec();
-    json::separated(slots, &mut out, |slot, out| {
-        targets::write(slot.cluster(), slot.ip(), slot.port(), slot.instance().metadata.as_ref(), out);
+    json::separated(slots, &mut out, |(service, slot), out| {
+        let (place, address) = ((service.key(), &**slot.cluster()), (slot.ip(), slot.port()));
+        targets::write_of(place, address, slot.instance().metadata.as_ref(), out);
     });
     out.push(b']');
     out

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use super::json;
-use crate::model::Metadata;
 use crate::model::address::{canonical, needs_zone, with_port};
+use crate::model::{Metadata, ServiceKey};
 
 /// The label that contains the name of the instance's cluster. Nacos 2 uses the same name.
 const CLUSTER: &str = "__meta_clusterName";
@@ -20,8 +20,28 @@ struct Target<'a> {
 
 /// Appends the JSON object of an instance to `out`. Its metadata become labels.
 pub fn write(cluster: &str, ip: &str, port: i32, metadata: Option<&Metadata>, out: &mut Vec<u8>) {
+    write_labelled(&[(CLUSTER, cluster)], (ip, port), metadata, out);
+}
+
+/// Like [`write()`], with further labels that name the service. Metadata can't replace these labels.
+pub(crate) fn write_of(
+    (service, cluster): (&ServiceKey, &str),
+    address: (&str, i32),
+    metadata: Option<&Metadata>,
+    out: &mut Vec<u8>,
+) {
+    let names = [
+        ("__meta_namespaceId", &*service.namespace),
+        ("__meta_groupName", service.group()),
+        ("__meta_serviceName", service.plain_name()),
+        (CLUSTER, cluster),
+    ];
+    write_labelled(&names, address, metadata, out);
+}
+
+fn write_labelled(names: &[(&str, &str)], (ip, port): (&str, i32), metadata: Option<&Metadata>, out: &mut Vec<u8>) {
     let pairs = metadata.into_iter().flat_map(Metadata::iter).filter(|(key, _)| !key.is_empty());
-    let labels = pairs.map(|(key, value)| (label(key), value)).chain([(CLUSTER.to_owned(), cluster)]).collect();
+    let labels = pairs.chain(names.iter().copied()).map(|(key, value)| (label(key), value)).collect();
     let address = if needs_zone(ip) { with_port(ip, port) } else { with_port(&canonical(ip), port) };
     json::write(&Target { targets: [address], labels }, out);
 }

@@ -375,7 +375,8 @@ fn prometheus_finds_all_instances() {
     let (orders, labelled) = targets("/namespaceId/public/service/orders");
     assert_eq!(orders, r#""10.0.0.1:80" "[::1]:81""#);
     let first = labelled.iter().find(|one| one["targets"][0] == "10.0.0.1:80").expect("the first instance");
-    let labels = serde_json::json!({"__meta_clusterName": "c1", "zone": "a", "build_no_1": "7"});
+    let labels = serde_json::json!({"__meta_namespaceId": "public", "__meta_groupName": "DEFAULT_GROUP",
+        "__meta_serviceName": "orders", "__meta_clusterName": "c1", "zone": "a", "build_no_1": "7"});
     assert_eq!((&first["labels"], first["targets"].as_array().map(Vec::len)), (&labels, Some(1)));
     let in_public = r#""10.0.0.1:80" "10.0.0.4:80" "[::1]:81""#;
     assert_eq!(targets("/namespaceId/public").0, in_public);
