@@ -18,6 +18,7 @@ pub(crate) mod accounts;
 pub(crate) mod admit;
 pub(crate) mod answered;
 pub mod app;
+pub(crate) mod clients;
 pub(crate) mod configurations;
 pub(crate) mod fitness;
 pub mod live;

@@ -11,6 +11,7 @@
 pub mod account;
 pub(crate) mod address;
 pub(crate) mod check;
+pub(crate) mod client;
 pub mod clock;
 pub mod command;
 pub mod configuration;

@@ -9,11 +9,13 @@
 
 pub mod agent;
 pub(crate) mod archive;
+pub(crate) mod batch;
 pub mod beat;
 pub(crate) mod bounds;
 pub mod catalog;
 pub mod checker;
 pub mod checksum;
+pub(crate) mod clients;
 pub(crate) mod configuration;
 pub mod datum;
 pub mod distro;

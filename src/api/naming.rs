@@ -8,7 +8,7 @@ use bytes::Bytes;
 use super::selection::Selection;
 use super::{Admitted, App};
 use crate::error::{Error, Refusal, Result};
-use crate::model::command::{Address, Command, Patch};
+use crate::model::command::{Address, Command, Patch, Scope};
 use crate::model::weight::{MAX_WEIGHT, bounded_weight, is_weight};
 use crate::model::{GROUP_SEPARATOR, Instance, InstanceKey, MAX_ROW_BYTES, Metadata, ServiceKey, format, group_end};
 use crate::push;
@@ -72,12 +72,55 @@ pub(crate) fn update_persistent(app: &App, key: &InstanceKey, names_kind: bool, 
     let address = Address { service, cluster, ip, port };
     let known = app.registry.find(&address.instance_key(false))?.instance();
     let is_meant = (ephemeral && !names_kind) || app.registry.has_connected(&key.service);
+    let metadata = with_other_keys(&known, named);
+    let applies = is_meant && !(ephemeral && exists(app, &address.instance_key(true)));
+    applies.then(|| Command::Patch(address, Patch { metadata, ..named.clone() }))
+}
+
+/// Returns the metadata for a patch that adds the keys in `named` to an instance and removes none.
+fn with_other_keys(known: &Instance, named: &Patch) -> Option<Option<Metadata>> {
     let added = named.metadata.iter().flatten().find(|added| !added.is_empty());
     // The committer keeps the other keys of a detached instance by itself.
     let kept = known.metadata.iter().filter(|_| !known.is_detached());
-    let metadata = added.map(|added| Some(kept.chain([added]).flat_map(Metadata::iter).collect()));
-    let applies = is_meant && !(ephemeral && exists(app, &address.instance_key(true)));
-    applies.then(|| Command::Patch(address, Patch { metadata, ..named.clone() }))
+    added.map(|added| Some(kept.chain([added]).flat_map(Metadata::iter).collect()))
+}
+
+/// Turns the result of [`patch`] into an update of Nacos 3.x, which neither sets the health nor removes registered
+/// metadata. Its client library always sends both, also when the caller has only set a weight.
+pub(crate) fn as_in_3x(app: &App, command: Command) -> Command {
+    match command {
+        Command::Override(key, patch) => Command::Override(key, Patch { healthy: None, ..patch }),
+        Command::Patch(address, mut patch) => {
+            let slot = [false, true].into_iter().find_map(|kind| app.registry.find(&address.instance_key(kind)));
+            if let Some(known) = slot.map(|slot| slot.instance()).filter(|known| known.connected_client().is_none()) {
+                patch.metadata = with_other_keys(&known, &patch);
+            }
+            Command::Patch(address, Patch { healthy: None, ..patch })
+        }
+        other => other,
+    }
+}
+
+/// Returns the key of the instance at an address, whatever its kind is. If there are two, `key` decides.
+pub(crate) fn key_of_any_kind(app: &App, key: InstanceKey) -> InstanceKey {
+    let key = app.registry.key_for_change(key);
+    if exists(app, &key) { key } else { InstanceKey { ephemeral: !key.ephemeral, ..key } }
+}
+
+/// Selects all instances of a service, of both kinds.
+pub(crate) fn whole_service(app: &App, _: &Admitted, key: &ServiceKey) -> Scope {
+    match app.registry.find_service(key).filter(|service| service.has_persistent()) {
+        None => Scope::All(true),
+        Some(service) if !service.has_ephemeral() => Scope::All(false),
+        Some(service) => Scope::Instances(service.view().slots.iter().map(|slot| slot.key(key)).collect()),
+    }
+}
+
+/// Returns the time of the last heartbeat of an instance, in milliseconds since 1970. If the client has sent no
+/// heartbeat since this process was started, returns the time of the start instead. If the process was paused after the
+/// last heartbeat, returns the end of the pause.
+pub(crate) fn last_beat_ms(app: &App, service: &Service, slot: &Slot) -> u64 {
+    app.wall_now_ms().saturating_sub(app.clock.now_ms().saturating_sub(app.registry.silent_from_ms(service, slot)))
 }
 
 /// Removes a service with the instances that it has now, except those of connected clients.

@@ -21,6 +21,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
+use super::clients::Clients;
 use super::configurations::listen::Listening;
 use super::{Admitted, App};
 use crate::cluster::peer::{Bounds, Outgoing, Peers};
@@ -62,6 +63,7 @@ pub(crate) struct Survey {
     pub(crate) client_count: usize,
     pub(crate) failed_check: Option<(Arc<str>, FailedCheck)>,
     pub(crate) listeners: Vec<(Arc<str>, Listening)>,
+    pub(super) wanted_clients: Clients,
     pub(crate) gaps: Vec<(Arc<str>, Gap)>,
 }
 
@@ -74,6 +76,9 @@ impl Survey {
         }
         self.clients.extend(report.clients.into_iter().map(|one| (member.clone(), one)));
         self.listeners.extend(report.listeners.into_iter().map(|one| (member.clone(), one)));
+        for (id, client) in report.wanted_clients {
+            self.wanted_clients.entry(id).or_default().join(client);
+        }
         self.client_count = self.client_count.saturating_add(report.client_count);
         if let Some(check) = report.failed_check {
             self.failed_check = Some((member.clone(), check));
@@ -103,8 +108,8 @@ pub(crate) struct Replies {
 }
 
 /// Puts `question` to all peers. It doesn't wait for those that are known not to answer.
-pub(crate) async fn ask(app: &App, _: &Admitted, question: Question) -> Replies {
-    let Some(cluster) = &app.cluster else { return Replies { question, bodies: Vec::new(), _turn: None } };
+pub(crate) async fn ask(app: &App, admitted: &Admitted, question: Question) -> Replies {
+    let Some(cluster) = &app.cluster else { return ask_here(admitted, question) };
     let turn = timeout(WAIT, app.console.survey_turns.clone().acquire_owned()).await.ok().and_then(Result::ok);
     let body = Bytes::from(json::to_vec(&question));
     let mut calls = JoinSet::new();
@@ -117,6 +122,11 @@ pub(crate) async fn ask(app: &App, _: &Admitted, question: Question) -> Replies 
         });
     }
     Replies { question, bodies: calls.join_all().await, _turn: turn }
+}
+
+/// Puts `question` to this node alone.
+pub(crate) fn ask_here(_: &Admitted, question: Question) -> Replies {
+    Replies { question, bodies: Vec::new(), _turn: None }
 }
 
 async fn ask_peer(peers: &Peers, address: &str, body: Bytes) -> Result<Bytes, Gap> {

@@ -1,6 +1,8 @@
 //! Answers requests for one page of a list, such as the list of all users. Nacos divides the lists of users, roles and
 //! permissions into pages (`spec/auth.md` 6), and also the list of configurations.
 
+use std::ops::Range;
+
 use serde::Serialize;
 
 use super::call::{Call, Step, missing};
@@ -31,10 +33,14 @@ impl<T> ListPage<T> {
         place.ok_or_else(|| Error::Input("pageNo and pageSize must be greater than zero".into()))
     }
 
-    pub(super) fn of(list: impl ExactSizeIterator<Item = T>, (page_number, page_size): (usize, usize)) -> Self {
-        let (total_count, pages_available) = (list.len(), list.len().div_ceil(page_size));
-        let page_items = list.skip((page_number - 1).saturating_mul(page_size)).take(page_size).collect();
-        Self { total_count, page_number, pages_available, page_items }
+    /// Returns a page of a list of `total_count` items. `page_items` are those at the [`indexes`] of the page.
+    pub(super) fn holding(page_items: Vec<T>, total_count: usize, (page_number, page_size): (usize, usize)) -> Self {
+        Self { total_count, page_number, pages_available: total_count.div_ceil(page_size), page_items }
+    }
+
+    pub(super) fn of(list: impl ExactSizeIterator<Item = T>, place: (usize, usize)) -> Self {
+        let (total_count, wanted) = (list.len(), indexes(place));
+        Self::holding(list.skip(wanted.start).take(wanted.len()).collect(), total_count, place)
     }
 
     pub(super) fn items(&self) -> impl Iterator<Item = &T> {
@@ -47,6 +53,11 @@ impl<T> ListPage<T> {
         let page_items = page_items.into_iter().map(convert).collect::<Result<_>>()?;
         Ok(ListPage { total_count, page_number, pages_available, page_items })
     }
+}
+
+/// Returns the indexes of the items that belong on the page with this number and size.
+pub(super) fn indexes((page_number, page_size): (usize, usize)) -> Range<usize> {
+    (page_number - 1).saturating_mul(page_size)..page_number.saturating_mul(page_size)
 }
 
 fn number(call: &Call<'_>, name: &str) -> Result<i32> {

@@ -10,8 +10,11 @@
 //!                                               error                 error -> {"code":21008,"message":...}
 //! ```
 
+pub(super) mod clients;
 pub(super) mod configuration;
 pub mod instance;
+pub(super) mod metadata;
+pub(super) mod operator;
 pub mod service;
 
 use super::call::{Call, Handler, Step, Then};

@@ -5,6 +5,8 @@
 //! Clients and probes ask for the state of this node by requests to the paths below
 //! `/v3/admin/core/state`. The answers have the same form as in [`v2`].
 
+pub(super) mod naming;
+
 use super::call::{Call, Step};
 use super::ns::instance;
 use super::reply::{Failure, Reply};

@@ -98,7 +98,12 @@ fn print_beat_answer(interval_ms: u64, light_enabled: bool) -> Bytes {
 /// Returns the answer to a heartbeat for an unknown instance. The code 20404 makes the client register the instance
 /// again.
 pub fn unknown_answer(interval_ms: u64) -> Bytes {
-    json::to_vec(&Answer { client_beat_interval: interval_ms, code: 20_404, light_beat_enabled: None }).into()
+    unknown_answer_with(interval_ms, None)
+}
+
+/// Like [`unknown_answer`]. In the API of Nacos 2.x, this answer also says whether light heartbeats are allowed.
+pub(crate) fn unknown_answer_with(interval_ms: u64, light_beat_enabled: Option<bool>) -> Bytes {
+    json::to_vec(&Answer { client_beat_interval: interval_ms, code: 20_404, light_beat_enabled }).into()
 }
 
 #[cfg(test)]

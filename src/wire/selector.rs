@@ -21,6 +21,25 @@ enum SelectorShape {
 #[derive(Serialize)]
 pub(super) struct SelectorJson<'a>(#[serde(serialize_with = "SelectorShape::serialize")] pub(super) &'a Selector);
 
+/// Prints a selector as Nacos 2.x and 3.x do. They also name the kind of data by which it chooses.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct NewerSelectorJson<'a> {
+    #[serde(flatten)]
+    selector: SelectorJson<'a>,
+    context_type: &'static str,
+}
+
+impl<'a> NewerSelectorJson<'a> {
+    pub(super) fn of(selector: &'a Selector) -> Self {
+        let context_type = match selector {
+            Selector::None => "NONE",
+            Selector::Label { .. } => "CMDB",
+        };
+        Self { selector: SelectorJson(selector), context_type }
+    }
+}
+
 /// Appends the selector as JSON.
 pub fn write_json(selector: &Selector, out: &mut Vec<u8>) {
     json::write(&SelectorJson(selector), out);

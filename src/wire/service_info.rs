@@ -6,6 +6,7 @@ use serde::Serialize;
 
 use super::instance::{self, Host};
 use super::json;
+use super::v2::HostJson;
 use crate::model::{Instance, Metadata, group_end, plain_name};
 
 /// Before a list of instances is printed, this many bytes of memory are reserved for each instance.
@@ -50,7 +51,11 @@ impl ServiceInfo<'_> {
     pub fn print<'h>(&self, hosts: impl Iterator<Item = (Host<'h>, bool)>) -> Vec<u8> {
         let mut out = Vec::with_capacity(hosts.size_hint().1.unwrap_or_default() * USUAL_HOST_BYTES + 512);
         out.extend_from_slice(br#"{"hosts":"#);
-        write_hosts(self.service, hosts, &mut out);
+        if self.grouped_name {
+            write_hosts(self.service, hosts, &mut out);
+        } else {
+            write_for_grpc(self.service, hosts, &mut out);
+        }
         let fields = Fields {
             name: if self.grouped_name { self.service } else { plain_name(self.service) },
             group_name: group_end(self.service).and_then(|end| self.service.get(..end)).unwrap_or_default(),
@@ -77,6 +82,14 @@ impl ServiceInfo<'_> {
 
 /// Appends the instances of `service` as a JSON array, each with the health that the client gets to see.
 pub fn write_hosts<'h>(service: &str, hosts: impl Iterator<Item = (Host<'h>, bool)>, out: &mut Vec<u8>) {
+    out.push(b'[');
+    json::separated(hosts, out, |(host, healthy), out| json::write(&HostJson::shown_as(healthy, host, service), out));
+    out.push(b']');
+}
+
+/// Like [`write_hosts`], but without the times of heartbeats. Client libraries compute them from the metadata, and they
+/// would make every push larger.
+fn write_for_grpc<'h>(service: &str, hosts: impl Iterator<Item = (Host<'h>, bool)>, out: &mut Vec<u8>) {
     out.push(b'[');
     json::separated(hosts, out, |(host, healthy), out| match host.instance.metadata {
         Some(_) => instance::write_host(&host, service, service, healthy, out),
@@ -111,8 +124,12 @@ mod tests {
         let list: Value = serde_json::from_slice(&info.print([(host, false)].into_iter())).unwrap();
         let grouped = ServiceInfo { grouped_name: true, ..info };
         let grouped: Value = serde_json::from_slice(&grouped.print([(host, false)].into_iter())).unwrap();
-        assert_eq!((&grouped["name"], &grouped["hosts"]), (&json!("G@@orders"), &list["hosts"]));
         let shown = &list["hosts"][0];
+        let mut timed = shown.clone();
+        timed["instanceHeartBeatInterval"] = json!(5_000);
+        timed["instanceHeartBeatTimeOut"] = json!(15_000);
+        timed["ipDeleteTimeout"] = json!(30_000);
+        assert_eq!((&grouped["name"], &grouped["hosts"]), (&json!("G@@orders"), &json!([timed])));
         let expected = json!({"name": "orders", "groupName": "G", "clusters": "c1,c2", "cacheMillis": 10_000,
             "lastRefTime": 1_702_622_686_968_u64, "checksum": "", "allIPs": false, "reachProtectionThreshold": true,
             "valid": true, "hosts": [shown]});

@@ -6,6 +6,7 @@ mod configurations;
 mod faults;
 mod floods;
 mod large;
+mod listed_clients;
 mod lists;
 mod names;
 mod overload;

@@ -110,8 +110,13 @@ pub(super) fn holding(app: &App, key: &InstanceKey) -> Vec<Connection> {
     select(app, 0, |client| client.instances.first.contains(key).then_some(client))
 }
 
+/// Returns the transport that keeps connections, if this node has one.
+pub(in crate::api) fn connections(app: &App) -> Option<Arc<dyn Connections>> {
+    app.console.connections.get().and_then(Weak::upgrade)
+}
+
 fn select(app: &App, max_services: usize, keep: impl Fn(Connection) -> Option<Connection>) -> Vec<Connection> {
-    let Some(connections) = app.console.connections.get().and_then(Weak::upgrade) else { return Vec::new() };
+    let Some(connections) = connections(app) else { return Vec::new() };
     let mut clients: Vec<_> = connections.describe().filter_map(keep).map(|one| one.cut(max_services)).collect();
     clients.sort_unstable_by(|a, b| a.order().cmp(&b.order()));
     clients

@@ -7,8 +7,10 @@ use serde::{Deserialize, Serialize};
 
 use super::clients::{self, Connection, Visible};
 use crate::api::App;
+use crate::api::clients::Wanted;
 use crate::api::configurations::listen::{self, Listening};
 use crate::model::check::FailedCheck;
+use crate::model::client::{Client, ClientId};
 use crate::model::configuration::Key;
 use crate::model::{InstanceKey, ServiceKey};
 use crate::wire::push::Subscriber;
@@ -32,6 +34,8 @@ pub(crate) enum Question {
     Listeners(Key),
     /// The configurations that the clients at an address listen to.
     ListenersAt(IpAddr),
+    /// Connections and subscribers as the clients that the newer HTTP APIs show.
+    WantedClients(Wanted),
 }
 
 /// The answer of one member. The fields that the question is not about are empty.
@@ -44,6 +48,8 @@ pub(crate) struct Report {
     pub(super) failed_check: Option<FailedCheck>,
     #[serde(default)]
     pub(super) listeners: Vec<Listening>,
+    #[serde(default)]
+    pub(super) wanted_clients: Vec<(ClientId, Client)>,
 }
 
 impl Question {
@@ -67,6 +73,7 @@ impl Question {
                 report.clients.truncate(*limit);
             }
             Self::Client { visible, address } => report.clients = clients::at(app, visible, *address),
+            Self::WantedClients(wanted) => report.wanted_clients = wanted.on_this_node(app).into_iter().collect(),
             Self::Listeners(key) => report.listeners = listen::describe(app, Some(key), None),
             Self::ListenersAt(address) => report.listeners = listen::describe(app, None, Some(*address)),
             Self::Instance(key) if key.ephemeral => report.clients = clients::holding(app, key),

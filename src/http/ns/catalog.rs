@@ -4,17 +4,17 @@
 mod services;
 
 pub use services::services;
+pub(in crate::http) use services::{matching, summary};
 
 use std::collections::HashSet;
 use std::ops::Range;
 
 use super::argument;
 use super::service::not_found;
-use crate::api::App;
+use crate::api::naming::last_beat_ms;
 use crate::error::{Error, Result};
 use crate::http::call::{Call, Step};
 use crate::push::list::{host, with_further_entries};
-use crate::registry::{Service, Slot};
 use crate::wire::catalog::{self as shape, CheckTimes, ClusterPart, Listed};
 
 /// Handles `GET catalog/service`: answers with the settings of a service and of its clusters.
@@ -51,16 +51,9 @@ pub fn instances(call: &Call<'_>) -> Result<Step> {
     Step::json(shape::instances(&named.name, listed, all.len()))
 }
 
-/// Returns the time of the last heartbeat of an instance, in milliseconds since 1970. If the client has sent no
-/// heartbeat since this process was started, returns the time of the start instead. If the process was paused after the
-/// last heartbeat, returns the end of the pause.
-fn last_beat_ms(app: &App, service: &Service, slot: &Slot) -> u64 {
-    app.wall_now_ms().saturating_sub(app.clock.now_ms().saturating_sub(app.registry.silent_from_ms(service, slot)))
-}
-
 /// Returns the indexes of the instances that belong on page `page_no`, out of `count` instances. The first page has the
 /// number 1. Pages with a smaller number are empty.
-fn cut(page_no: i64, page_size: i64, count: usize) -> Result<Range<usize>> {
+pub(in crate::http) fn cut(page_no: i64, page_size: i64, count: usize) -> Result<Range<usize>> {
     if page_size < 0 {
         return Err(Error::Input(format!("pageSize must not be negative: {page_size}")));
     }

@@ -254,7 +254,8 @@ pub fn beat_of<'c>(
         (None, Some(beat)) => register_by_beat(call, &named, &cluster, beat),
         (None, None) => {
             call.app.traffic.note_unknown_beat();
-            Step::json(beats::unknown_answer(usual_interval_ms(call)))
+            let light_enabled = call.route.is_wrapped.then_some(call.switches.light_beat_enabled);
+            Step::json(beats::unknown_answer_with(usual_interval_ms(call), light_enabled))
         }
     }
 }

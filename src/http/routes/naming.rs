@@ -2,8 +2,8 @@
 
 use super::{Heartbeats, Route, delete, find_dom, find_service, get, patch, post, put};
 use crate::auth::access::{
-    ADMIN, LOGGED_IN, OPEN, PEER, PEER_OR_ADMIN, PUSH_STATE, READ, READ_ALL, READ_DOM, READ_GROUP, READ_NAMESPACE,
-    WRITE, WRITE_DOM, WRITE_SWITCHES,
+    ADMIN, Access, LOGGED_IN, OPEN, PEER, PEER_OR_ADMIN, PUSH_STATE, READ, READ_ALL, READ_DOM, READ_GROUP,
+    READ_NAMESPACE, WRITE, WRITE_DOM, WRITE_SWITCHES,
 };
 use crate::http::ns::{catalog, cluster, health, instance, legacy, operator, service};
 use crate::http::{v2, v3};
@@ -68,6 +68,10 @@ pub(super) fn newer_naming() -> Vec<Route> {
         post("/v2/ns/instance", v2::instance::register, WRITE).for_clients().by_owner_if_ephemeral(find_service),
         delete("/v2/ns/instance", v2::instance::deregister, WRITE).for_clients().by_owner_if_ephemeral(find_service),
         put("/v2/ns/instance", v2::instance::update, WRITE).for_clients().by_owner(find_service),
+        patch("/v2/ns/instance", v2::instance::patch, WRITE).for_clients().by_owner(find_service),
+        put("/v2/ns/instance/metadata/batch", v2::metadata::merge, WRITE).by_owner(find_service),
+        delete("/v2/ns/instance/metadata/batch", v2::metadata::remove, WRITE).by_owner(find_service),
+        get("/v2/ns/catalog/instances", v2::instance::catalog, READ),
         get("/v2/ns/instance", v2::instance::detail, READ).for_clients(),
         get("/v2/ns/instance/list", v2::instance::list, READ).for_clients(),
         put("/v2/ns/instance/beat", instance::beat, WRITE)
@@ -90,5 +94,59 @@ pub(super) fn newer_naming() -> Vec<Route> {
             .by_owner_if_ephemeral(find_service),
         get("/v3/client/ns/instance/list", v3::list, READ).for_clients(),
     ];
-    routes.map(Route::wrapped).into()
+    let mut routes = Vec::from(routes);
+    routes.extend(administration_of_3x());
+    for parent in ["/v2/ns/client", "/v3/admin/ns/client"] {
+        routes.extend(below(parent, clients()));
+    }
+    for (parent, read) in [("/v2/ns/operator", OPEN), ("/v2/ns/ops", OPEN), ("/v3/admin/ns/ops", LOGGED_IN)] {
+        routes.extend(below(parent, switches_and_metrics(read)));
+    }
+    routes.into_iter().map(Route::wrapped).collect()
+}
+
+/// The routes by which tools of Nacos 3.x manage services and instances.
+fn administration_of_3x() -> Vec<Route> {
+    vec![
+        post("/v3/admin/ns/service", v2::service::create, WRITE),
+        delete("/v3/admin/ns/service", v2::service::delete, WRITE),
+        put("/v3/admin/ns/service", v2::service::update, WRITE),
+        get("/v3/admin/ns/service", v3::naming::service, READ),
+        get("/v3/admin/ns/service/list", v3::naming::services, READ_NAMESPACE),
+        get("/v3/admin/ns/service/subscribers", v3::naming::subscribers, READ),
+        post("/v3/admin/ns/instance", v2::instance::register, WRITE).by_owner_if_ephemeral(find_service),
+        delete("/v3/admin/ns/instance", v2::instance::deregister, WRITE).by_owner_if_ephemeral(find_service),
+        put("/v3/admin/ns/instance", v3::naming::update_instance, WRITE).by_owner(find_service),
+        put("/v3/admin/ns/instance/partial", v3::naming::update_instance, WRITE).by_owner(find_service),
+        get("/v3/admin/ns/instance", v3::naming::instance, READ),
+        get("/v3/admin/ns/instance/list", v3::naming::instances, READ),
+        put("/v3/admin/ns/instance/metadata/batch", v2::metadata::merge, WRITE).by_owner(find_service),
+        delete("/v3/admin/ns/instance/metadata/batch", v2::metadata::remove, WRITE).by_owner(find_service),
+        put("/v3/admin/ns/cluster", v3::naming::update_cluster, WRITE),
+    ]
+}
+
+fn clients() -> Vec<Route> {
+    vec![
+        get("", v2::clients::detail, READ_ALL),
+        get("/list", v2::clients::list, READ_ALL),
+        get("/publish/list", v2::clients::published, READ_ALL),
+        get("/subscribe/list", v2::clients::subscribed, READ_ALL),
+        get("/service/publisher/list", v2::clients::publishers, READ),
+        get("/service/subscriber/list", v2::clients::subscribers, READ),
+    ]
+}
+
+/// `read` is what a caller needs to see them.
+fn switches_and_metrics(read: Access) -> Vec<Route> {
+    vec![
+        get("/switches", v2::operator::switches, read),
+        put("/switches", v2::operator::change_switch, WRITE_SWITCHES),
+        get("/metrics", v2::operator::metrics, read),
+    ]
+}
+
+/// Puts `parent` in front of the paths of `routes`.
+fn below(parent: &str, routes: Vec<Route>) -> impl Iterator<Item = Route> {
+    routes.into_iter().map(move |route| Route { path: [parent, &route.path].concat().into(), ..route })
 }

@@ -1,14 +1,15 @@
-//! Handles requests to `/v2/ns/instance` and `/v2/ns/health`.
+//! Handles requests to `/v2/ns/instance`, `/v2/ns/catalog` and `/v2/ns/health`.
 
-use super::{answer, handle};
+use super::{answer, handle, lacks};
 use crate::api::naming;
 use crate::error::{Error, Result};
 use crate::http::call::{Call, Step, Then};
-use crate::http::ns::{health, instance};
+use crate::http::ns::{catalog, health, instance};
 use crate::http::reply::{Failure, Reply};
-use crate::push::list::host;
+use crate::push::list::{host, with_further_entries};
 use crate::registry::ListForm;
-use crate::wire::v2 as shape;
+use crate::wire::instance::Host;
+use crate::wire::v2::{self as shape, HostJson};
 
 /// The parameters that name an instance. Without `clusterName`, the instance is in the cluster `DEFAULT`.
 pub(in crate::http) const ADDRESS: [&str; 3] = ["serviceName", "ip", "port"];
@@ -29,13 +30,42 @@ pub fn update(call: &Call<'_>) -> Result<Step> {
     handle(call, &ADDRESS, instance::patch)
 }
 
+/// Handles `PATCH instance`, which does the same as [`update`]. As in Nacos, it answers with a plain `ok`.
+pub(in crate::http) fn patch(call: &Call<'_>) -> Result<Step> {
+    lacks(call, &ADDRESS).map_or_else(|| instance::patch(call), Ok)
+}
+
 /// Handles `GET instance`: answers with the properties of one instance.
 pub fn detail(call: &Call<'_>) -> Result<Step> {
-    handle(call, &ADDRESS, |call| match instance::named_instance(call) {
-        Ok((named, slot)) => answer(&shape::instance(&host(&(slot.clone(), slot.instance())), &named.name)),
+    handle(call, &ADDRESS, |call| show(call, shape::instance))
+}
+
+/// Answers with the instance that a request names. `print` also gets the name of the service with its group.
+pub(in crate::http) fn show(call: &Call<'_>, print: fn(&Host<'_>, &str) -> Vec<u8>) -> Result<Step> {
+    match instance::named_instance(call) {
+        Ok((named, slot)) => answer(&print(&host(&(slot.clone(), slot.instance())), &named.name)),
         Err(Error::Refused(text)) => Ok(Step::Answer(Reply::failure(Failure::NotFound, &text))),
         Err(error) => Err(error),
+    }
+}
+
+/// Handles `GET catalog/instances`: answers with one page of the instances of a service, including disabled ones. As in
+/// Nacos, `healthyOnly=false` selects the unhealthy instances, and `enabledOnly=false` the disabled ones.
+pub(in crate::http) fn catalog(call: &Call<'_>) -> Result<Step> {
+    handle(call, &["serviceName", "pageNo", "pageSize"], |call| {
+        let (named, page_no, page_size) = (call.service()?, call.integer("pageNo")?, call.integer("pageSize")?);
+        let (healthy, enabled) = (flag(call, "healthyOnly")?, flag(call, "enabledOnly")?);
+        let mut all = with_further_entries(call.find(&named)?.map(|one| one.view().instances()).unwrap_or_default());
+        all.retain(|(_, one)| healthy != Some(!one.healthy) && enabled != Some(!one.enabled));
+        let page = all.get(catalog::cut(page_no.max(1).into(), page_size.into(), all.len())?).unwrap_or_default();
+        let page: Vec<_> = page.iter().map(|one| HostJson::of(host(one), &named.name)).collect();
+        answer(&shape::catalog(&page, all.len()))
     })
+}
+
+/// Reads a boolean parameter. A blank one counts as missing, and an unknown word is an error.
+pub(in crate::http) fn flag(call: &Call<'_>, name: &str) -> Result<Option<bool>> {
+    call.params.given(name).map(|_| call.boolean(name, false)).transpose()
 }
 
 /// Handles `GET instance/list`: answers with the instances of a service. If the service doesn't exist, the list is

@@ -6,7 +6,9 @@ use crate::http::call::{Call, Step};
 use crate::http::ns::service;
 use crate::model::ServiceSettings;
 use crate::model::command::Command;
-use crate::wire::v2 as shape;
+use crate::registry::{Service, ServiceView};
+use crate::wire::json;
+use crate::wire::v2::{self as shape, Api, ServiceJson};
 
 /// The number of services on a page of the list, if the request doesn't choose another number.
 const USUAL_PAGE: i32 = 20;
@@ -37,13 +39,22 @@ pub fn update(call: &Call<'_>) -> Result<Step> {
 
 /// Handles `GET service`: answers with the settings of a service and of its clusters.
 pub fn detail(call: &Call<'_>) -> Result<Step> {
-    handle(call, &["serviceName"], |call| {
-        let named = call.service()?;
-        let service = call.find(&named)?.ok_or_else(|| service::not_found(&named))?;
-        let view = service.view();
-        let clusters = view.clusters.iter().map(|(name, settings)| (&**name, &**settings));
-        answer(&shape::service(service.key(), &view.settings, !service.is_stored(), clusters))
-    })
+    handle(call, &["serviceName"], |call| show(call, Api::V2))
+}
+
+/// Answers with the service that a request names.
+pub(in crate::http) fn show(call: &Call<'_>, api: Api) -> Result<Step> {
+    let named = call.service()?;
+    let service = call.find(&named)?.ok_or_else(|| service::not_found(&named))?;
+    answer(&json::to_vec(&describe(api, &service, &service.view())))
+}
+
+/// Describes a service without its instances. In Nacos, a service is either ephemeral or persistent. Here its instances
+/// decide that, and an empty service is persistent if it is stored.
+pub(in crate::http) fn describe<'a>(api: Api, service: &'a Service, view: &'a ServiceView) -> ServiceJson<'a> {
+    let ephemeral = if service.is_empty() { !service.is_stored() } else { !service.has_persistent() };
+    let clusters = view.clusters.iter().map(|(name, settings)| (&**name, &**settings));
+    ServiceJson::new(api, service.key(), &view.settings, ephemeral, clusters)
 }
 
 /// Handles `GET service/list`: answers with one page of the names of all services in a group.

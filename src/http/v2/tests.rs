@@ -2,6 +2,7 @@ use std::net::SocketAddr;
 
 use serde_json::{Value, json};
 
+use crate::auth::access::OPEN;
 use crate::cluster::members::Members;
 use crate::http::routes::ROUTES;
 use crate::http::world::{World, options, send};
@@ -55,7 +56,7 @@ async fn a_service_is_created_changed_listed_and_removed() {
     let service = "serviceName=orders&groupName=shop";
     assert_eq!(ask(to, &format!("POST service?{service}&protectThreshold=0.5&metadata=a=1")).await, success("ok"));
     let mut detail = json!({"namespace": "public", "serviceName": "orders", "groupName": "shop", "clusterMap": {},
-        "metadata": {"a": "1"}, "protectThreshold": 0.5, "selector": {"type": "none"}, "ephemeral": false});
+        "metadata": {"a": "1"}, "protectThreshold": 0.5, "selector": {"type": "none", "contextType": "NONE"}, "ephemeral": false});
     assert_eq!(ask(to, &format!("GET service?{service}")).await, success(detail.clone()));
     assert_eq!(ask(to, &format!("PUT service?{service}&metadata=b=2")).await, success("ok"));
     (detail["metadata"], detail["protectThreshold"]) = (json!({"b": "2"}), json!(0.0));
@@ -156,13 +157,13 @@ async fn a_beat_gets_the_same_answer_as_in_the_1_x_api() {
 async fn nobody_gets_in_without_a_login_while_authentication_is_on() {
     let to = World::alone().serve().await;
     let mut asked = 0;
-    for route in ROUTES.iter().filter(|route| route.is_wrapped) {
+    for route in ROUTES.iter().filter(|route| route.is_wrapped && route.access != OPEN) {
         let head = format!("{} /nacos{}?{INSTANCE}", route.method, route.path);
         let heard = send("127.0.0.1", to, &head, b"").await;
         assert!(heard.status == 403 && heard.text().contains("unknown user!"), "{head}: {}", heard.text());
         asked += 1;
     }
-    assert_eq!(asked, 25);
+    assert!(asked >= 60, "{asked}");
 }
 
 #[tokio::test]

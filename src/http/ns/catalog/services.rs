@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use crate::api::naming;
+use crate::api::selection::Selection;
 use crate::error::Result;
 use crate::http::call::{Call, Step};
 use crate::http::ns::{argument, pattern::Pattern};
@@ -18,12 +19,7 @@ pub fn services(call: &Call<'_>) -> Result<Step> {
     let with_instances = sent_boolean(call, "withInstances")?;
     let (page_no, page_size) = (argument::integer(call, "pageNo")?, argument::integer(call, "pageSize")?);
     let instances_only = sent_boolean(call, "hasIpCount")?;
-    let filter = |name| call.params.raw(name).unwrap_or_default();
-    let pattern = Pattern::of_parts(filter("groupNameParam"), filter("serviceNameParam"))?;
-    let mut services = naming::services(call.app, &*call.admitted()?, call.namespace(), None);
-    if !pattern.matches_all() {
-        services = services.filter(|service| pattern.matches(&service.key().name));
-    }
+    let mut services = matching(call)?;
     if with_instances {
         let page = services.page(cut(page_no.into(), page_size.into(), services.len()));
         return Step::json(in_full(&page));
@@ -39,6 +35,14 @@ pub fn services(call: &Call<'_>) -> Result<Step> {
     // If the page is empty, Nacos answers 0 instead of the number of all services.
     let shown_count = if page.is_empty() { 0 } else { count };
     Step::json(in_numbers(&page, shown_count))
+}
+
+/// Selects the services of a namespace that match the parameters `groupNameParam` and `serviceNameParam`.
+pub(in crate::http) fn matching(call: &Call<'_>) -> Result<Selection> {
+    let filter = |name| call.params.raw(name).unwrap_or_default();
+    let pattern = Pattern::of_parts(filter("groupNameParam"), filter("serviceNameParam"))?;
+    let services = naming::services(call.app, &*call.admitted()?, call.namespace(), None);
+    Ok(if pattern.matches_all() { services } else { services.filter(|service| pattern.matches(&service.key().name)) })
 }
 
 /// Reads a boolean parameter. A missing parameter counts as `false`, but an empty one is an error.
@@ -62,18 +66,20 @@ fn cut(page: i64, page_size: i64, count: usize) -> Range<usize> {
 
 /// Returns a page in JSON that shows how many clusters and instances each service has.
 fn in_numbers(page: &[Arc<Service>], count: usize) -> Vec<u8> {
-    let lines = page.iter().map(|service| {
-        let counts = service.counts();
-        ServiceSummary {
-            name: service.key().plain_name(),
-            group_name: service.key().group(),
-            clusters: counts.clusters,
-            instances: counts.instances,
-            healthy: counts.healthy,
-            protected: service.settings().is_protected(counts.healthy, counts.instances),
-        }
-    });
-    shape::services(lines, count)
+    shape::services(page.iter().map(|service| summary(service)), count)
+}
+
+/// Counts the clusters and instances of a service.
+pub(in crate::http) fn summary(service: &Service) -> ServiceSummary<'_> {
+    let counts = service.counts();
+    ServiceSummary {
+        name: service.key().plain_name(),
+        group_name: service.key().group(),
+        clusters: counts.clusters,
+        instances: counts.instances,
+        healthy: counts.healthy,
+        protected: service.settings().is_protected(counts.healthy, counts.instances),
+    }
 }
 
 /// Returns a page in JSON that shows the instances of each service, grouped by cluster.

@@ -15,10 +15,12 @@ pub fn show(call: &Call<'_>) -> Result<Step> {
 /// Handles `PUT switches`: changes a switch, which is a setting for the whole cluster. The parameter `entry` contains
 /// the name of the switch. With `entry=batch` the request replaces all switches at once.
 pub fn change(call: &Call<'_>) -> Result<Step> {
+    command(call)?.map_or_else(|| Ok(Step::Answer(Reply::ok())), Step::write)
+}
+
+/// Reads the change that a request asks for. Returns `None` if it names no switch.
+pub(in crate::http) fn command(call: &Call<'_>) -> Result<Option<Command>> {
     let debug = call.boolean("debug", false)?;
     let (entry, value) = (call.present("entry")?, call.present("value")?);
-    match switches::parse(entry, value)? {
-        Some(switch) => Step::write(Command::Switch(SwitchChange { switch, debug })),
-        None => Ok(Step::Answer(Reply::ok())),
-    }
+    Ok(switches::parse(entry, value)?.map(|switch| Command::Switch(SwitchChange { switch, debug })))
 }

@@ -1,0 +1,41 @@
+//! Handles requests for the switches and the metrics, below `/v2/ns/operator` and `/v3/admin/ns/ops`.
+
+use super::clients::{api_of, with_clients};
+use super::instance::flag;
+use super::{answer, handle};
+use crate::api::clients::{self, Wanted, Which};
+use crate::error::{Error, Result};
+use crate::http::call::{Call, Step};
+use crate::http::ns::operator;
+use crate::http::reply::Reply;
+use crate::telemetry::host;
+use crate::wire::clients::{Machine, Metrics};
+use crate::wire::v2::Api;
+use crate::wire::{json, switches};
+
+/// Handles `GET switches`: answers with all switches.
+pub(in crate::http) fn switches(call: &Call<'_>) -> Result<Step> {
+    answer(&switches::json(call.switches))
+}
+
+/// Handles `PUT switches`: changes a switch. Unlike in Nacos, a request that would change nothing is an error.
+pub(in crate::http) fn change_switch(call: &Call<'_>) -> Result<Step> {
+    handle(call, &["entry", "value"], |call| {
+        let unknown = || Error::Input(format!("no switch '{}' can be changed", call.params.optional("entry", "")));
+        Step::write(operator::switches::command(call)?.ok_or_else(unknown)?)
+    })
+}
+
+/// Handles `GET metrics`: answers with the status of this node. With `onlyStatus=false` it adds the numbers of
+/// services, instances and clients.
+pub(in crate::http) fn metrics(call: &Call<'_>) -> Result<Step> {
+    let (status, api, app) = (call.app.status(call.switches).name(), api_of(call), call.app.clone());
+    if flag(call, "onlyStatus")?.unwrap_or(true) {
+        return answer(&json::to_vec(&Metrics { status, counts: None, machine: None }));
+    }
+    with_clients(call, Wanted { namespace: None, which: Which::All }, move |all| {
+        let load = (api == Api::V2).then(host::read);
+        let machine = load.map(|host| Machine { cpu: host.cpu.unwrap_or_default(), load: host.load, mem: host.memory });
+        Reply::success(&json::to_vec(&Metrics { status, counts: Some(clients::count(&app, &all)), machine }))
+    })
+}

@@ -1,0 +1,110 @@
+//! Handles the requests below `/v3/admin/ns` that differ from those of `/v2/ns` (`spec/config-service-2x.md` 7).
+//!
+//! Scripts, the maintainer client and the MCP server of Nacos 3.x use this API. Its lists also contain disabled
+//! instances, and always show the true health.
+
+use serde::Serialize;
+
+use crate::api::naming;
+use crate::api::survey::Question;
+use crate::error::Result;
+use crate::http::call::{Call, Step};
+use crate::http::ns::{catalog, cluster, instance, service};
+use crate::http::paging::{ListPage, indexes};
+use crate::http::reply::{Failure, Reply};
+use crate::http::v2::clients::with_survey;
+use crate::http::v2::instance::{ADDRESS, flag};
+use crate::http::v2::{self, answer, handle};
+use crate::push::list::{chosen, host, with_further_entries};
+use crate::wire::v2::{Api, HostJson};
+use crate::wire::{clients, json};
+
+/// The number of items on a page, if the request doesn't choose another number.
+const USUAL_PAGE: i32 = 100;
+
+/// Reads the number and the size of the wanted page.
+fn place(call: &Call<'_>) -> Result<(usize, usize)> {
+    ListPage::<()>::place(call.integer_or("pageNo", 1)?, call.integer_or("pageSize", USUAL_PAGE)?)
+}
+
+fn success(data: &impl Serialize) -> Reply {
+    Reply::success(&json::to_vec(data))
+}
+
+/// Handles `GET service`: answers with the settings of a service and of its clusters.
+pub(in crate::http) fn service(call: &Call<'_>) -> Result<Step> {
+    handle(call, &["serviceName"], |call| v2::service::show(call, Api::V3))
+}
+
+/// Handles `GET service/list`: answers with one page of the services of a namespace. The page has the numbers of their
+/// instances or, with `withInstances=true`, the instances themselves.
+pub(in crate::http) fn services(call: &Call<'_>) -> Result<Step> {
+    let (place, mut selected) = (place(call)?, catalog::matching(call)?);
+    if flag(call, "ignoreEmptyService")? == Some(true) {
+        selected = selected.filter(|service| !service.is_empty());
+    }
+    let (count, page) = (selected.len(), selected.page(indexes(place)));
+    if flag(call, "withInstances")? != Some(true) {
+        let summaries = page.iter().map(|service| catalog::summary(service)).collect();
+        return Ok(Step::Answer(success(&ListPage::holding(summaries, count, place))));
+    }
+    Ok(Step::Blocking(Box::new(move || {
+        let views: Vec<_> = page.iter().map(|service| service.view()).collect();
+        let instances: Vec<_> = views.iter().map(|view| with_further_entries(view.instances())).collect();
+        let details = page.iter().zip(&views).zip(&instances).map(|((service, view), instances)| {
+            let hosts = instances.iter().map(|one| HostJson::of(host(one), &service.key().name));
+            v2::service::describe(Api::V3, service, view).with_hosts(hosts)
+        });
+        Ok(Step::Answer(success(&ListPage::holding(details.collect(), count, place))))
+    })))
+}
+
+/// Handles `GET service/subscribers`: answers with one page of the subscribers of a service. With `aggregation=false`,
+/// the other members are not asked for theirs.
+pub(in crate::http) fn subscribers(call: &Call<'_>) -> Result<Step> {
+    handle(call, &["serviceName"], |call| {
+        let (service, place) = (call.service()?.key(), place(call)?);
+        let asks_peers = flag(call, "aggregation")?.unwrap_or(true);
+        with_survey(call, Question::Subscribers(service.clone()), asks_peers, move |survey| {
+            let all = survey.subscribers.iter().map(|(_, one)| clients::subscription(&service, one));
+            success(&ListPage::of(all, place))
+        })
+    })
+}
+
+/// Handles `GET instance`: answers with one instance.
+pub(in crate::http) fn instance(call: &Call<'_>) -> Result<Step> {
+    handle(call, &ADDRESS, |call| v2::instance::show(call, |host, service| json::to_vec(&HostJson::of(*host, service))))
+}
+
+/// Handles `GET instance/list`: answers with the instances of a service. `clusterName` may name several clusters,
+/// separated by commas. Without it, Nacos only lists the cluster `DEFAULT`, but its MCP server expects all clusters.
+pub(in crate::http) fn instances(call: &Call<'_>) -> Result<Step> {
+    handle(call, &["serviceName"], |call| {
+        let (named, healthy_only) = (call.service()?, flag(call, "healthyOnly")? == Some(true));
+        let Some(found) = call.find(&named)? else {
+            return Ok(Step::Answer(Reply::failure(Failure::NotFound, service::not_found(&named).message())));
+        };
+        let all = with_further_entries(found.view().instances());
+        let shown = chosen(&all, call.params.optional("clusterName", "")).into_iter();
+        let shown = shown.filter(|(_, instance)| instance.healthy || !healthy_only);
+        answer(&json::to_vec(&shown.map(|one| HostJson::of(host(one), &named.name)).collect::<Vec<_>>()))
+    })
+}
+
+/// Handles `PUT instance` and `PUT instance/partial`: changes the given properties of an instance.
+pub(in crate::http) fn update_instance(call: &Call<'_>) -> Result<Step> {
+    handle(call, &ADDRESS, |call| match instance::patch(call)? {
+        Step::Write(command, then) => Ok(Step::Write(naming::as_in_3x(call.app, command), then)),
+        step => Ok(step),
+    })
+}
+
+/// Handles `PUT cluster`: replaces the settings of a cluster within a service.
+pub(in crate::http) fn update_cluster(call: &Call<'_>) -> Result<Step> {
+    handle(
+        call,
+        &["serviceName", "clusterName", "checkPort", "useInstancePort4Check", "healthChecker"],
+        cluster::update,
+    )
+}

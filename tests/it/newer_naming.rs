@@ -1,0 +1,201 @@
+//! The naming routes below `/v2/ns` and `/v3/admin/ns`. The parameters are those of the maintainer client of Nacos 3.
+
+use std::fs;
+use std::path::Path;
+
+use serde_json::{Value, json};
+
+use crate::auth::{PROPERTIES, Site};
+use crate::client::{Answer, encode};
+use crate::conformance::faults;
+use crate::replay::Case;
+use crate::server::Server;
+
+const ORDERS: &str = "namespaceId=dev&groupName=shop&serviceName=orders";
+
+/// The conversations that were recorded with Nacos 2.5.1.
+fn recorded_cases() -> Vec<(String, Case)> {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/conformance-v2/ns");
+    let files = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+    let read = |file: &Path| serde_json::from_slice(&fs::read(file).unwrap()).unwrap();
+    let cases: Vec<_> = files.map(|file| (file.display().to_string(), read(&file))).collect();
+    assert!(cases.len() >= 16, "{} cases", cases.len());
+    cases
+}
+
+/// Sends a request such as `GET /v2/ns/client/list`.
+pub(crate) fn send(server: &Server, request: &str) -> Answer {
+    let (method, target) = request.split_once(' ').unwrap();
+    server.client().send(method, &format!("/nacos{target}"), &[], None).unwrap()
+}
+
+/// Returns the data of a successful answer.
+pub(crate) fn data(answer: &Answer) -> Value {
+    let body: Value = serde_json::from_slice(&answer.body).unwrap_or_default();
+    assert_eq!((answer.status, &body["code"]), (200, &json!(0)), "{}", answer.text());
+    body["data"].clone()
+}
+
+/// Returns one field of each item in a list.
+pub(crate) fn column(list: &Value, field: &str) -> Value {
+    list.as_array().unwrap().iter().map(|item| item[field].clone()).collect()
+}
+
+/// A node without logins.
+struct Admin(Server);
+
+impl Admin {
+    fn start() -> Self {
+        Self(Server::start(&["--durability", "off"]))
+    }
+
+    fn send(&self, request: &str) -> Answer {
+        send(&self.0, &request.replacen(' ', " /v3/admin/ns/", 1))
+    }
+
+    fn ask(&self, request: &str) -> Value {
+        data(&self.send(request))
+    }
+
+    fn change(&self, request: &str) {
+        assert_eq!(self.ask(request), "ok", "{request}");
+    }
+}
+
+#[test]
+fn the_recorded_cases_pass() {
+    assert_eq!(faults(&recorded_cases(), Server::start(&[]).address(), &[], 8), [""; 0]);
+}
+
+#[test]
+fn services_and_clusters_are_managed() {
+    let node = Admin::start();
+    let selector = encode(r#"{"type":"none","type":"none","contextType":"none"}"#);
+    node.change(&format!(
+        "POST service?{ORDERS}&metadata=a=1&ephemeral=false&protectThreshold=0.5&selector={selector}"
+    ));
+    let checker = encode(r#"{"type":"NONE","type":"NONE"}"#);
+    let cluster = format!("clusterName=c1&checkPort=81&useInstancePort4Check=false&healthChecker={checker}");
+    node.change(&format!("PUT cluster?{ORDERS}&{cluster}&metadata=null"));
+    let c1 = json!({"clusterName": "c1", "healthChecker": {"type": "NONE"}, "healthyCheckPort": 81,
+        "useInstancePortForCheck": false, "metadata": {}, "hosts": null});
+    let detail = json!({"namespaceId": "dev", "groupName": "shop", "serviceName": "orders", "clusterMap": {"c1": c1},
+        "metadata": {"a": "1"}, "protectThreshold": 0.5, "selector": {"type": "none", "contextType": "NONE"},
+        "ephemeral": false});
+    assert_eq!(node.ask(&format!("GET service?{ORDERS}")), detail);
+
+    let rule = "CONSUMER.label.a=PROVIDER.label.a";
+    let selector = encode(&format!(r#"{{"type":"LabelSelector","type":"label","expression":"{rule}"}}"#));
+    let update = format!("PUT /v1/ns/service?{ORDERS}&protectThreshold=0&selector={selector}");
+    assert_eq!(send(&node.0, &update).text(), "ok");
+    let label = json!({"type": "label", "expression": rule, "labels": ["a"], "contextType": "CMDB"});
+    assert_eq!(node.ask(&format!("GET service?{ORDERS}"))["selector"], label);
+
+    node.change("POST instance?namespaceId=dev&serviceName=stock&ip=127.0.0.2&port=80&enabled=false");
+    node.change("PUT service?namespaceId=dev&serviceName=stock&protectThreshold=1");
+    let list = |query: &str| node.ask(&format!("GET service/list?namespaceId=dev&{query}"));
+    let stock = json!({"name": "stock", "groupName": "DEFAULT_GROUP", "clusterCount": 1, "ipCount": 1,
+        "healthyInstanceCount": 1, "triggerFlag": "true"});
+    assert_eq!(
+        list("pageSize=1"),
+        json!({"totalCount": 2, "pageNumber": 1, "pagesAvailable": 2, "pageItems": [stock]})
+    );
+    for (query, names) in [
+        ("groupNameParam=&serviceNameParam=", json!(["stock", "orders"])),
+        ("pageNo=2&pageSize=1", json!(["orders"])),
+        ("pageNo=2147483647&pageSize=2147483647", json!([])),
+        ("groupNameParam=ho&serviceNameParam=rde", json!(["orders"])),
+        ("ignoreEmptyService=true", json!(["stock"])),
+    ] {
+        assert_eq!(column(&list(query)["pageItems"], "name"), names, "{query}");
+    }
+    let full = &list("withInstances=true")["pageItems"];
+    assert_eq!(column(&full[0]["clusterMap"]["DEFAULT"]["hosts"], "enabled"), json!([false]));
+    assert_eq!((column(full, "ephemeral"), &full[1]["clusterMap"]["c1"]["hosts"]), (json!([true, false]), &json!([])));
+    node.change(&format!("DELETE service?{ORDERS}"));
+    assert_eq!(list("")["totalCount"], 1);
+}
+
+#[test]
+fn instances_are_managed() {
+    let node = Admin::start();
+    let (first, second) = (format!("{ORDERS}&ip=127.0.0.2&port=80"), format!("{ORDERS}&ip=127.0.0.3&port=80"));
+    node.change(&format!("POST instance?{first}&metadata=own=x&healthy=false"));
+    node.change(&format!("POST instance?{second}&clusterName=c1"));
+    node.change(&format!("PUT instance/partial?{first}&weight=3.0&healthy=true&enabled=true&metadata=%7B%7D"));
+    node.change(&format!("PUT instance?{first}&enabled=false&metadata=zone=a"));
+    let shown = node.ask(&format!("GET instance?{first}"));
+    let changed = ["weight", "enabled", "healthy", "metadata"].map(|field| &shown[field]);
+    assert_eq!(json!(changed), json!([3.0, false, false, {"own": "x", "zone": "a"}]));
+
+    let ips = |query: &str| column(&node.ask(&format!("GET instance/list?{ORDERS}&{query}")), "ip");
+    assert_eq!(ips(""), json!(["127.0.0.2", "127.0.0.3"]));
+    assert_eq!(ips("clusterName=c1,other"), json!(["127.0.0.3"]));
+    assert_eq!(ips("healthyOnly=true"), json!(["127.0.0.3"]));
+    let catalog = format!("GET /v2/ns/catalog/instances?{ORDERS}&pageNo=1&pageSize=9&enabledOnly=false");
+    assert_eq!(data(&send(&node.0, &catalog)), json!({"instances": [shown], "count": 1}));
+
+    node.change(&format!("POST instance?{ORDERS}&ip=127.0.0.4&port=80&ephemeral=false"));
+    let batch = |query: &str| node.ask(&format!("PUT instance/metadata/batch?{ORDERS}&metadata=b=2&{query}"));
+    let listed = |entry: Value| format!("instances={}", encode(&json!([entry]).to_string()));
+    let only = listed(json!({"ip": "127.0.0.2", "port": "80", "clusterName": null}));
+    let updated = json!({"updated": ["127.0.0.2:80:unknown:DEFAULT:ephemeral"]});
+    assert_eq!(batch(&format!("consistencyType=ephemeral&{only}")), updated);
+    let persistent = json!({"updated": ["127.0.0.4:80:unknown:DEFAULT:persist"]});
+    assert_eq!(batch(&listed(json!({"ip": "127.0.0.4", "port": 80}))), persistent);
+    assert_eq!(batch("consistencyType=persist"), persistent);
+    assert_eq!(batch("")["updated"].as_array().unwrap().len(), 3);
+    assert_eq!(node.ask(&format!("DELETE instance/metadata/batch?{ORDERS}&metadata=own=1&{only}")), updated);
+    assert_eq!(node.ask(&format!("GET instance?{first}"))["metadata"], json!({"b": "2", "zone": "a"}));
+    node.change(&format!("DELETE instance?{second}&clusterName=c1"));
+    assert_eq!(ips("clusterName=c1"), json!([]));
+
+    for (request, status, code) in [
+        (&*format!("PUT instance/metadata/batch?{ORDERS}&metadata=c=3&instances=oops"), 400, 20_002),
+        (&format!("PUT instance/metadata/batch?{ORDERS}&metadata=c=3&instances=%5B%7B%7D%5D"), 400, 20_002),
+        (&format!("PUT instance/metadata/batch?{ORDERS}&metadata=c=3&consistencyType=all"), 400, 20_002),
+        (&format!("PUT instance/partial?{second}"), 400, 21_004),
+        (&format!("PUT cluster?{ORDERS}&clusterName=c1"), 400, 10_000),
+        (&format!("GET instance?{second}"), 404, 20_004),
+        ("GET instance/list?serviceName=unknown", 404, 20_004),
+        ("GET service/list?pageNo=0", 400, 20_002),
+        ("GET service/list?withInstances=maybe", 400, 20_002),
+        ("GET client", 400, 10_000),
+        ("GET client?clientId=127.0.0.9:80%23true", 404, 20_004),
+        ("PUT ops/switches?entry=unknown&value=1", 400, 20_002),
+    ] {
+        let answer = node.send(request);
+        let body: Value = serde_json::from_slice(&answer.body).unwrap();
+        assert_eq!((answer.status, &body["code"]), (status, &json!(code)), "{request}");
+    }
+    node.change("PUT ops/switches?entry=defaultCacheMillis&value=4000");
+    assert_eq!(node.ask("GET ops/switches")["defaultCacheMillis"], 4_000);
+    node.change("PUT ops/switches?entry=overriddenServerStatus&value=READ_ONLY");
+    assert_eq!(node.ask("GET ops/metrics"), json!({"status": "READ_ONLY"}));
+    assert_eq!(node.send(&format!("DELETE instance?{first}")).status, 503);
+}
+
+#[test]
+fn a_user_sees_no_client_or_service_of_another_namespace() {
+    let site = Site::of(Server::configured(&["--durability", "off"], PROPERTIES));
+    for instance in ["dev&serviceName=mine&port=1", "prod&serviceName=secret&port=1", "prod&serviceName=secret&port=2"]
+    {
+        data(&site.by(&site.admin, "POST", &format!("/v3/admin/ns/instance?ip=127.0.0.2&namespaceId={instance}")));
+    }
+    let user = site.user("dev", "pw", &[("dev:*:*", "r")]);
+    for api in ["/v2/ns", "/v3/admin/ns"] {
+        let get = |token: &str, target: &str| site.by(token, "GET", &format!("{api}/client{target}"));
+        let published = "/publish/list?clientId=127.0.0.2:1%23true";
+        assert_eq!(column(&data(&get(&site.admin, published)), "serviceName"), json!(["mine", "secret"]));
+        assert_eq!(column(&data(&get(&user, &format!("{published}&namespaceId=dev"))), "serviceName"), json!(["mine"]));
+        assert_eq!(data(&get(&user, "/list?namespaceId=dev")), json!(["127.0.0.2:1#true"]));
+        assert_eq!(get(&user, "?clientId=127.0.0.2:2%23true&namespaceId=dev").status, 404);
+        let of_service = "/service/publisher/list?serviceName=secret&namespaceId";
+        assert_eq!(data(&get(&user, &format!("{of_service}=dev"))), json!([]));
+        for target in
+            [published, "/list", "/list?namespaceId=", "/list?namespaceId=prod", &format!("{of_service}=prod")]
+        {
+            assert_eq!(get(&user, target).status, 403, "{api} {target}");
+        }
+    }
+}
