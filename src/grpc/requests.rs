@@ -219,7 +219,7 @@ impl Grpc {
         let allows = |action| check_status(&self.app, &self.app.registry.settings().switches(), action);
         allows(Action::Read).or_else(|_| allows(Action::Write)).map_err(Denial::Closed)?;
         let peer = client.conn.peer();
-        let id = format!("{}_{}_{}", self.app.wall_now_ms(), peer.ip().to_canonical(), peer.port());
+        let id = format!("{}_{}_{}", client.since_ms, peer.ip().to_canonical(), peer.port());
         let fields = BTreeMap::from([
             ("connectionId", serde_json::Value::from(id)),
             ("supportAbilityNegotiation", serde_json::Value::from(true)),

@@ -316,9 +316,10 @@ impl Router {
         if let Outcome::Updated(keys) = &outcome {
             changed.extend(keys.iter().cloned());
         }
+        let json = |data: Vec<u8>| if route.is_wrapped { Reply::success(&data) } else { Reply::json(data) };
         Ok(match (outcome, then) {
-            (Outcome::Updated(keys), Then::Updated) => Reply::json(statuses::updated(&keys)),
-            (_, Then::Updated) => Reply::json(statuses::updated([])),
+            (Outcome::Updated(keys), Then::Updated) => json(statuses::updated(&keys)),
+            (_, Then::Updated) => json(statuses::updated([])),
             (_, Then::Answer(reply)) => reply,
             (_, Then::Confirm(_)) => Reply::success(b"\"ok\""),
             (outcome, Then::Made) => Reply::json(if outcome == Outcome::Exists { "false" } else { "true" }),

@@ -9,6 +9,8 @@ pub(super) mod configurations;
 
 use serde_json::json;
 
+pub(super) mod naming;
+
 use super::call::{Call, Step};
 use super::console::{NACOS_VERSION, startup_mode};
 use super::ns::instance;

@@ -56,7 +56,7 @@ async fn a_service_is_created_changed_listed_and_removed() {
     let service = "serviceName=orders&groupName=shop";
     assert_eq!(ask(to, &format!("POST service?{service}&protectThreshold=0.5&metadata=a=1")).await, success("ok"));
     let mut detail = json!({"namespace": "public", "serviceName": "orders", "groupName": "shop", "clusterMap": {},
-        "metadata": {"a": "1"}, "protectThreshold": 0.5, "selector": {"type": "none"}, "ephemeral": false});
+        "metadata": {"a": "1"}, "protectThreshold": 0.5, "selector": {"type": "none", "contextType": "NONE"}, "ephemeral": false});
     assert_eq!(ask(to, &format!("GET service?{service}")).await, success(detail.clone()));
     assert_eq!(ask(to, &format!("PUT service?{service}&metadata=b=2")).await, success("ok"));
     (detail["metadata"], detail["protectThreshold"]) = (json!({"b": "2"}), json!(0.0));
