@@ -94,6 +94,7 @@
 //! | [`config`] | reads flags, environment variables and the files in `conf/` |
 //! | [`telemetry`] | logs and metrics |
 //! | [`tools`] | command-line tools that test and measure any server with this API; they use no code of the server |
+//! | [`migrate`] | copies a running Nacos server into a new data folder |
 //! | [`node`] | starts and stops all parts in the right order; the only file that knows all of them |
 //! | [`guide`] | no code, but guides for people who run nacre |
 //!
@@ -129,6 +130,7 @@ pub mod grpc;
 pub mod guide;
 pub mod health;
 pub mod http;
+pub mod migrate;
 pub mod model;
 pub mod net;
 pub mod node;

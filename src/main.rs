@@ -7,7 +7,7 @@ use std::process::ExitCode;
 use clap::error::ErrorKind;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use nacre::config::flags::{
-    BenchFlags, ConfigDrillFlags, ConfigLoadFlags, DrillFlags, LoadFlags, UserCommand, UserFlags,
+    BenchFlags, ConfigDrillFlags, ConfigLoadFlags, DrillFlags, LoadFlags, MigrateFlags, UserCommand, UserFlags,
 };
 use nacre::config::{self, Config, Flags, Source, StoreCommand, StoreFlags};
 use nacre::error::{Error, Result, one_line};
@@ -25,10 +25,10 @@ const FAILED: u8 = 1;
 /// Exit code for wrong flags and a wrong configuration. Starting again without correcting them would fail as well.
 const MISCONFIGURED: u8 = 2;
 /// Exit code of `nacre load`, `nacre drill` and `nacre bench` after a test with a bad result, for example because the
-/// server has lost data.
+/// server has lost data. `nacre migrate` ends with it if it had to leave something out.
 const BAD_RESULT: u8 = 1;
 /// Exit code of `nacre load`, `nacre drill` and `nacre bench` if the test could not be run, for example because the
-/// server can't be reached.
+/// server can't be reached. `nacre migrate` ends with it if it has copied nothing.
 const NO_RESULT: u8 = 3;
 
 const EPILOGUE: &str = "\
@@ -56,6 +56,25 @@ Exit codes:
   0  the node was stopped by a signal, or --check-config found no error
   1  the node could not start or failed; one line on standard error says why
   2  the flags or the configuration are wrong; one line on standard error says where";
+
+const MIGRATE_EPILOGUE: &str = "\
+Examples:
+  nacre migrate --from http://nacos.example:8848 --dry-run            show what would be copied
+  nacre migrate --from http://nacos.example:8848 --home /srv/nacre    copy into /srv/nacre/data
+  NACRE_PASSWORD=... nacre migrate --from nacos.example --username nacos
+
+The command copies namespaces, configurations with their beta texts, services, clusters, persistent and ephemeral \
+instances, users with their passwords, roles, permissions and switches. It changes nothing in Nacos. The data folder \
+gets the whole copy or nothing.
+
+Afterwards, stop Nacos and start nacre at its address. The ephemeral instances wait for their clients as after a \
+restart. For a cluster, copy into the folder of one member before any member is started.
+
+Exit codes:
+  0  everything was copied
+  1  the copy was made, but some things had to be left out; the result names them
+  2  the flags or the configuration are wrong; one line on standard error says what
+  3  nothing was copied, for example because the password is wrong or the folder has data";
 
 const LOAD_EPILOGUE: &str = "\
 Examples:
@@ -140,6 +159,9 @@ enum Command {
     /// Run a node. This is what nacre does without a command
     #[command(after_help = EPILOGUE)]
     Serve(Box<Flags>),
+    /// Copy all data of a running Nacos 1.4, 2.x or 3.x into a new data folder
+    #[command(after_help = MIGRATE_EPILOGUE)]
+    Migrate(Box<MigrateFlags>),
     /// Send requests to a server and check that it keeps what it acknowledges. Works with nacre and Nacos
     #[command(after_help = LOAD_EPILOGUE)]
     Load {
@@ -187,6 +209,7 @@ fn main() -> ExitCode {
     };
     match cli.command.unwrap_or_else(|| Command::Serve(Box::new(cli.flags))) {
         Command::Serve(flags) => serve(*flags),
+        Command::Migrate(flags) => migrate(&flags),
         Command::Load { flags, configurations } => exit_code(nacre::tools::load::run_with(&flags, &configurations)),
         Command::Drill { flags, configurations } => exit_code(nacre::tools::drill::run_with(&flags, &configurations)),
         Command::Bench(flags) => exit_code(nacre::tools::bench::run(&flags)),
@@ -209,7 +232,7 @@ fn parse() -> Result<Cli, clap::Error> {
     Cli::from_arg_matches(&given)
 }
 
-/// Returns the exit code of the subcommands that test a server: `nacre load`, `nacre drill` and `nacre bench`.
+/// Returns the exit code of the subcommands that work with a server, such as `nacre load`.
 fn exit_code(verdict: Result<Verdict>) -> ExitCode {
     match verdict {
         Ok(Verdict::Good) => ExitCode::SUCCESS,
@@ -217,6 +240,22 @@ fn exit_code(verdict: Result<Verdict>) -> ExitCode {
         Err(Error::Input(text)) => fail(MISCONFIGURED, &text),
         Err(error) => fail(NO_RESULT, error.message()),
     }
+}
+
+/// Runs `nacre migrate`, which copies a Nacos server.
+fn migrate(flags: &MigrateFlags) -> ExitCode {
+    let of_node = Flags { home: flags.home.clone(), data_dir: flags.data_dir.clone(), ..Flags::default() };
+    let config = match Config::load(&of_node, config::environment()) {
+        Ok(config) => config,
+        Err(error) => return fail(MISCONFIGURED, error.message()),
+    };
+    let bar = Bar::on_terminal();
+    let report = nacre::migrate::run(flags, &config, &|what, done, of| bar.show(what, done, of));
+    bar.clear();
+    exit_code(report.map(|report| {
+        let is_printed = print(|out| write!(out, "{report}")) == ExitCode::SUCCESS;
+        if is_printed && report.is_complete() { Verdict::Good } else { Verdict::Bad }
+    }))
 }
 
 /// Runs `nacre user passwd`, which sets a new password for `user`.

@@ -22,6 +22,7 @@ pub mod member;
 pub(crate) mod overrides;
 pub mod parts;
 pub mod restart;
+pub(crate) mod return_time;
 pub mod settings;
 pub mod status;
 pub mod subscription;

@@ -31,6 +31,7 @@ pub mod generator;
 pub mod lists;
 pub mod load;
 pub mod naming_client;
+pub(crate) mod reader;
 pub mod report;
 pub mod stats;
 pub mod workload;

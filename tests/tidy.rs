@@ -96,7 +96,8 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
             "tools",
         ],
     ),
-    ("main", &["config", "node", "telemetry", "tools", "store::tools"]),
+    ("migrate", &["config", "wire", "registry", "store::tools", "tools"]),
+    ("main", &["config", "migrate", "node", "telemetry", "tools", "store::tools"]),
     ("guide", &[]),
     ("lib", &[]),
 ];

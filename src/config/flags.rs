@@ -4,6 +4,7 @@
 mod bench;
 mod drill;
 mod load;
+mod migrate;
 mod span;
 mod store;
 mod target;
@@ -14,6 +15,7 @@ use std::path::PathBuf;
 pub use bench::{BenchFlags, Mode, Part};
 pub use drill::{ConfigDrillFlags, DrillFlags};
 pub use load::{ConfigLoadFlags, LoadFlags, Scenario};
+pub use migrate::MigrateFlags;
 pub use store::{DataFlags, StoreCommand, StoreFlags};
 pub use target::TargetFlags;
 pub use user::{UserCommand, UserFlags};

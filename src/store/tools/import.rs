@@ -18,7 +18,7 @@ use crate::model::kind::RowKind;
 use crate::model::settings::{Setting, SettingKey};
 use crate::model::weight::is_weight;
 use crate::model::{Row, RowKey};
-use crate::store::{KEY_FILE, LEDGER_FOLDER, check_size, format1, replace_file};
+use crate::store::{KEY_FILE, LEDGER_FOLDER, Store, check_size, format1, replace_file};
 
 /// Longest line in bytes that an import accepts. A row has at most 64 KiB, and its JSON can be up to six times as long.
 const MAX_LINE_BYTES: u64 = 1 << 20;
@@ -73,7 +73,7 @@ pub fn import(job: &Job<'_>, from: Option<&Path>, merge: bool) -> Result<Importe
         }
         None => Some(read_export(&mut io::stdin().lock(), &mut incoming)?),
     };
-    let (mut store, mut rows, report) = opened.map_or_else(|| open(job), Ok)?;
+    let (store, rows, report) = opened.map_or_else(|| open(job), Ok)?;
     let is_empty = rows.0.is_empty();
     let kinds = incoming.rows.counts();
     check_member(job, &rows, &incoming.rows)?;
@@ -89,17 +89,56 @@ pub fn import(job: &Job<'_>, from: Option<&Path>, merge: bool) -> Result<Importe
         Some(key) => !restore_key(&job.dir, &key, is_empty)?,
         None => false,
     };
-    store.start_generation(&mut std::iter::empty())?;
-    store.append(incoming.rows.0.values())?;
-    rows.0.extend(incoming.rows.0);
-    let all = rows.len();
-    // Write all rows once more in small batches. If one batch is damaged later, only few rows are lost.
-    store.rewrite(&mut rows.0.into_values())?;
     let last_alive_ms = report.last_alive_ms.filter(|_| !is_empty).or(alive_ms).unwrap_or_else(wall_now_ms);
-    store.close(all, last_alive_ms)?;
+    let all = write(store, rows, incoming.rows, last_alive_ms)?;
     let from_nacos = from.is_some_and(Path::is_dir);
     let from = from.map_or_else(|| PathBuf::from("standard input"), Path::to_owned);
     Ok(Imported { from, kinds, rows: all, from_nacos, kept_own_key })
+}
+
+/// Adds `new` to the `rows` of `store` as one batch, and closes the store. Returns the number of all its rows.
+fn write(mut store: Store, mut rows: Rows, new: Rows, last_alive_ms: u64) -> Result<u64> {
+    store.start_generation(&mut std::iter::empty())?;
+    store.append(new.0.values())?;
+    rows.0.extend(new.0);
+    let all = rows.len();
+    // Write all rows once more in small batches. If one batch is damaged later, only few rows are lost.
+    store.rewrite(&mut rows.0.into_values())?;
+    store.close(all, last_alive_ms)?;
+    Ok(all)
+}
+
+/// Fails if the folder of `job` has data, or if a node runs on it. This changes nothing.
+pub(crate) fn check_vacant(job: &Job<'_>) -> Result<()> {
+    let dir = job.dir.display();
+    if job.dir.exists() && !job.dir.is_dir() {
+        return Err(Error::Setup(format!("{dir} is not a folder")));
+    }
+    // A folder without a store can't be read, and is vacant. `fill` finds out if there was another reason.
+    let content = reading::read(job).ok();
+    if content.as_ref().is_some_and(|content| content.is_in_use) {
+        return Err(Error::Setup(format!("a node is running on {dir}: stop it, or choose another data folder")));
+    }
+    let has_rows = content.is_some_and(|content| !content.rows.0.is_empty() || !content.found.damage.is_empty());
+    // The Raft log of a member would replace the new rows. Nacos has a folder of the same name.
+    if has_rows || job.dir.join(LEDGER_FOLDER).exists() { Err(occupied(job)) } else { Ok(()) }
+}
+
+fn occupied(job: &Job<'_>) -> Error {
+    Error::Setup(format!("{} has data already: move the folder away, or choose another one", job.dir.display()))
+}
+
+/// Writes `rows` into the vacant folder of `job`, all or none. They must have passed [`check_row`].
+pub(crate) fn fill(job: &Job<'_>, rows: Vec<Row>) -> Result<()> {
+    check_vacant(job)?;
+    let (store, stored, report) = open(job)?;
+    check_sound(report.damage.as_slice())?;
+    if !stored.0.is_empty() {
+        return Err(occupied(job));
+    }
+    (job.progress)("writing rows", 0, None);
+    let new = Rows(rows.into_iter().map(|row| (row.key(), row)).collect());
+    write(store, stored, new, wall_now_ms()).map(drop)
 }
 
 /// Stores the `key` of the tokens from an export, unless the folder has data and a key of its own, which its clients
@@ -149,8 +188,7 @@ impl IncomingRows<'_, '_> {
     /// comes.
     fn take(&mut self, row: Row, place: &dyn fmt::Display) -> Result<()> {
         let wrong = |what: &str| Error::Input(format!("{place}: {what}"));
-        check(&row).map_err(wrong)?;
-        check_size(&row).map_err(|error| wrong(error.message()))?;
+        check_row(&row).map_err(|what| wrong(&what))?;
         if self.rows.0.contains_key(&row.key()) {
             return Err(wrong("this row occurs twice"));
         }
@@ -160,6 +198,12 @@ impl IncomingRows<'_, '_> {
         }
         Ok(())
     }
+}
+
+/// Returns the reason if a store can't take `row`.
+pub(crate) fn check_row(row: &Row) -> Result<(), String> {
+    check(row)?;
+    check_size(row).map_err(|error| error.message().to_owned())
 }
 
 /// Checks the values for which the Rust types allow too much, such as a negative weight.

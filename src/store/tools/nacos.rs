@@ -147,8 +147,8 @@ pub(super) fn read(path: &Path, take: &mut Take<'_>) -> Result<()> {
             let key = service_key(name).ok_or_else(|| wrong(&"the key has no ## or no @@"))?;
             let list: InstancesRecord<'_> = serde_json::from_str(value).map_err(|error| wrong(&error))?;
             for one in list.instance_list {
-                let row = instance(&key, one).map_err(|error| wrong(&error))?;
-                take(row, &place)?;
+                let (key, instance) = instance(&key, one).map_err(|error| wrong(&error))?;
+                take(Row::Instance(key, Some(Arc::new(instance))), &place)?;
             }
             named.insert(key, file.clone());
         } else {
@@ -196,29 +196,50 @@ fn service_key(text: &str) -> Option<ServiceKey> {
 /// Converts the record of a service to rows: one for the service and one for each of its clusters.
 fn service_rows(key: &ServiceKey, text: &str) -> Result<Vec<Row>, String> {
     let record: ServiceRecord<'_> = serde_json::from_str(text).map_err(|error| error.to_string())?;
-    let selector = record.selector.map_or("", RawValue::get);
-    let settings = ServiceSettings {
-        protect_threshold: record.protect_threshold,
-        metadata: metadata_of(record.metadata)?.unwrap_or_default(),
-        selector: if selector == "null" { Default::default() } else { selector::parse(selector).map_err(message)? },
-    };
-    let mut rows = vec![Row::Service(key.clone(), Some(Arc::new(settings)))];
+    let mut rows = vec![Row::Service(key.clone(), Some(Arc::new(service_settings(&record)?)))];
     for (name, cluster) in record.cluster_map {
-        let default = ClusterSettings::default();
-        let checker = cluster.health_checker.map(RawValue::get).filter(|text| *text != "null");
-        let settings = ClusterSettings {
-            checker: checker.map_or(Ok(default.checker), checker::parse).map_err(message)?,
-            check_port: cluster.check_port.unwrap_or(default.check_port),
-            use_instance_port: cluster.use_instance_port.unwrap_or(default.use_instance_port),
-            metadata: metadata_of(cluster.metadata)?.unwrap_or_default(),
-        };
         let key = ClusterKey { service: key.clone(), name: name.into() };
-        rows.push(Row::Cluster(key, Some(Arc::new(settings))));
+        rows.push(Row::Cluster(key, Some(Arc::new(cluster_settings(&cluster)?))));
     }
     Ok(rows)
 }
 
-fn instance(service: &ServiceKey, record: InstanceRecord<'_>) -> Result<Row, String> {
+/// Reads the settings of a service from the JSON that Nacos 1.4 writes.
+pub(crate) fn nacos_service(json: &str) -> Result<ServiceSettings, String> {
+    service_settings(&serde_json::from_str(json).map_err(|error| error.to_string())?)
+}
+
+/// Reads the settings of a cluster from the JSON that Nacos 1.4 writes.
+pub(crate) fn nacos_cluster(json: &str) -> Result<ClusterSettings, String> {
+    cluster_settings(&serde_json::from_str(json).map_err(|error| error.to_string())?)
+}
+
+/// Reads an instance of `service` from the JSON that Nacos writes. The key is that of a persistent instance.
+pub(crate) fn nacos_instance(service: &ServiceKey, json: &str) -> Result<(InstanceKey, Instance), String> {
+    instance(service, serde_json::from_str(json).map_err(|error| error.to_string())?)
+}
+
+fn service_settings(record: &ServiceRecord<'_>) -> Result<ServiceSettings, String> {
+    let selector = record.selector.map_or("", RawValue::get);
+    Ok(ServiceSettings {
+        protect_threshold: record.protect_threshold,
+        metadata: metadata_of(record.metadata)?.unwrap_or_default(),
+        selector: if selector == "null" { Default::default() } else { selector::parse(selector).map_err(message)? },
+    })
+}
+
+fn cluster_settings(record: &ClusterRecord<'_>) -> Result<ClusterSettings, String> {
+    let default = ClusterSettings::default();
+    let checker = record.health_checker.map(RawValue::get).filter(|text| *text != "null");
+    Ok(ClusterSettings {
+        checker: checker.map_or(Ok(default.checker), checker::parse).map_err(message)?,
+        check_port: record.check_port.unwrap_or(default.check_port),
+        use_instance_port: record.use_instance_port.unwrap_or(default.use_instance_port),
+        metadata: metadata_of(record.metadata)?.unwrap_or_default(),
+    })
+}
+
+fn instance(service: &ServiceKey, record: InstanceRecord<'_>) -> Result<(InstanceKey, Instance), String> {
     let InstanceRecord { instance_id, ip, port, weight, healthy, enabled, marked, cluster_name, app, metadata } =
         record;
     let cluster = cluster_name.filter(|name| !name.is_empty()).unwrap_or_else(|| DEFAULT_CLUSTER.to_owned());
@@ -244,7 +265,7 @@ fn instance(service: &ServiceKey, record: InstanceRecord<'_>) -> Result<Row, Str
     };
     let (cluster, ip) = (cluster.into(), ip.into());
     let key = InstanceKey { service: service.clone(), cluster, ip, port, ephemeral: false };
-    Ok(Row::Instance(key, Some(Arc::new(value))))
+    Ok((key, value))
 }
 
 fn metadata_of(text: Option<&RawValue>) -> Result<Option<Metadata>, String> {

@@ -1,0 +1,27 @@
+//! Defines the flags of `nacre migrate`, which copies the data of a running Nacos server.
+
+use std::path::PathBuf;
+
+/// The Nacos server that `nacre migrate` reads, and the data folder that it fills.
+#[derive(Debug, Clone, Default, PartialEq, Eq, clap::Args)]
+#[non_exhaustive]
+pub struct MigrateFlags {
+    /// URL of the Nacos server, such as http://nacos.example:8848; add the context path if it is not /nacos
+    #[arg(long, value_name = "URL")]
+    pub from: String,
+    /// Administrator of the Nacos server to log in as
+    #[arg(long, value_name = "NAME", requires = "password")]
+    pub username: Option<String>,
+    /// Password of the user. When it is given in the environment, other users of this machine can't see it
+    #[arg(long, value_name = "TEXT", env = "NACRE_PASSWORD", hide_env_values = true)]
+    pub password: Option<String>,
+    /// Home folder of the new node [env: NACOS_HOME] [default: the working directory]
+    #[arg(long, value_name = "DIR")]
+    pub home: Option<PathBuf>,
+    /// Folder of the store, which must have no data yet [default: data/ in the home folder]
+    #[arg(long, visible_alias = "dir", value_name = "DIR")]
+    pub data_dir: Option<String>,
+    /// Read and check everything and print the result, but write nothing
+    #[arg(long)]
+    pub dry_run: bool,
+}

@@ -1,0 +1,220 @@
+//! Copies configurations and their beta texts.
+//!
+//! Listeners compare texts by their MD5, so each text must arrive byte for byte. It is taken from the details of its
+//! configuration. The lists lack members, and the route for clients may return a beta text instead.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::net::Ipv4Addr;
+use std::sync::Arc;
+
+use serde_json::Value;
+
+use super::report::Harvest;
+use super::source::{Found, Generation, Listed, Source, member, text};
+use crate::error::Result;
+use crate::model::address::ip_of;
+use crate::model::configuration::{
+    Configuration, Content, IllegalName, Key, Kind, MAX_TEXT_BYTES, NumberedPiece, Record, RecordKey, Signature, Text,
+    detail,
+};
+use crate::model::kind::RowKind;
+use crate::model::{DEFAULT_NAMESPACE, Row};
+use crate::tools::client::encoded;
+
+/// The size of a page of configurations. Before Nacos 3, a page holds all of its texts.
+const PAGE: usize = 200;
+/// The beginning of the data ids whose texts an encryption plugin handles.
+const ENCRYPTED: &str = "cipher-";
+
+const RESTLESS: &str = "These configurations kept changing during the copy, so their texts may be outdated";
+const WRONG_MD5: &str = "These texts are copied as Nacos shows them, although it has stored another MD5";
+const DECRYPTED: &str = "Nacos only shows these texts decrypted, so the copy has them in clear; publish them again";
+const UNKNOWN_TYPE: &str = "These configurations have a type that nacre doesn't know, and get the type text";
+const OTHER_PUBLIC: &str = "These configurations have the tenant `public`, and move to the public namespace";
+const OVER_QUOTA: &str = "The texts exceed the quota, so nacre would refuse new ones; raise this property";
+
+/// The name of a configuration as Nacos has stored it.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Name {
+    tenant: String,
+    group: String,
+    data_id: String,
+}
+
+impl fmt::Display for Name {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let namespace = if self.tenant.is_empty() { DEFAULT_NAMESPACE } else { &self.tenant };
+        write!(f, "{namespace}/{}/{}", self.group, self.data_id)
+    }
+}
+
+/// A text that is ready to be stored.
+struct Packed {
+    configuration: Configuration,
+    pieces: Vec<NumberedPiece>,
+    remarks: Vec<&'static str>,
+}
+
+/// The texts of one configuration. An error says why a text can't be copied.
+struct Texts {
+    current: Result<Packed, String>,
+    beta: Option<Result<Packed, String>>,
+}
+
+pub(super) fn copy(source: &Source<'_>, quota_bytes: usize, harvest: &mut Harvest) -> Result<()> {
+    let settled = source.settle("reading configurations", || list(source), |name| read(source, name))?;
+    settled.restless.iter().for_each(|name| harvest.remark(RESTLESS, name));
+    let mut sizes = BTreeMap::new();
+    let mut earlier: BTreeMap<Key, Option<Text>> = BTreeMap::new();
+    // The empty tenant sorts first, so its text wins against that of the tenant `public`, as it does for clients.
+    for (name, found) in settled.items {
+        let key = Key::new(&name.tenant, &name.group, &name.data_id);
+        let key = key.map_err(|(IllegalName::Tenant(why) | IllegalName::Other(why))| why);
+        let (key, texts) = match key.and_then(|key| Ok((key, found.shown()?))) {
+            Ok(both) => both,
+            Err(why) => {
+                harvest.leave_out(RowKind::Configurations, &name, &why);
+                continue;
+            }
+        };
+        let text = texts.current.as_ref().ok().map(|packed| packed.configuration.content.text);
+        if let Some(winner) = earlier.get(&key) {
+            if *winner != text {
+                let why = "the tenant `public` has a second text, but clients read that of the empty tenant";
+                harvest.leave_out(RowKind::Configurations, &name, &why);
+            }
+            continue;
+        }
+        earlier.insert(key.clone(), text);
+        if name.tenant == DEFAULT_NAMESPACE && source.generation != Generation::Three {
+            harvest.remark(OTHER_PUBLIC, &name);
+        }
+        for (kind, packed) in [(RowKind::Configurations, Some(texts.current)), (RowKind::BetaTexts, texts.beta)] {
+            match packed {
+                Some(Ok(packed)) => {
+                    sizes.extend(packed.pieces.iter().map(|(id, index, piece)| ((*id, *index), piece.size())));
+                    add(harvest, &key, packed);
+                }
+                Some(Err(why)) => harvest.leave_out(kind, &name, &why),
+                None => {}
+            }
+        }
+    }
+    let bytes: usize = sizes.values().sum();
+    if bytes > quota_bytes {
+        harvest.remark(OVER_QUOTA, &format_args!("nacre.configurations.quota-bytes={quota_bytes}, used: {bytes}"));
+    }
+    Ok(())
+}
+
+fn add(harvest: &mut Harvest, key: &Key, Packed { configuration, pieces, remarks }: Packed) {
+    let (name, record_key, record) = if configuration.content.detail(detail::BETA_ADDRESSES).is_some() {
+        (format!("{key} (beta)"), RecordKey::Beta(key.clone()), Record::Beta(Arc::new(configuration)))
+    } else {
+        (key.to_string(), RecordKey::Current(key.clone()), Record::Current(Arc::new(configuration)))
+    };
+    if harvest.add(&name, Row::Configuration(record_key, Some(record))) {
+        remarks.into_iter().for_each(|remark| harvest.remark(remark, &name));
+        for (id, index, piece) in pieces {
+            harvest.add(&name, Row::Configuration(RecordKey::Piece(id, index), Some(Record::Piece(piece))));
+        }
+    }
+}
+
+/// Lists the configurations of all namespaces, also of those that nobody has created.
+fn list(source: &Source<'_>) -> Result<Vec<Listed<Name>>> {
+    let target = source.either(
+        "/v1/cs/configs?search=blur&dataId=&group=&tenant=*",
+        "/v3/admin/cs/config/list?search=blur&namespaceId=*",
+    );
+    let names = source.either(["tenant", "group", "dataId"], ["namespaceId", "groupName", "dataId"]);
+    source.list(target, PAGE, |item| {
+        let [tenant, group, data_id] = names.map(|name| text(&item, name).to_owned());
+        // Nacos 3 keeps copies under the empty tenant for older servers, and only shows the originals.
+        let tenant = if tenant.is_empty() { source.either("", DEFAULT_NAMESPACE).to_owned() } else { tenant };
+        Name { tenant, group, data_id }
+    })
+}
+
+fn read(source: &Source<'_>, name: &Name) -> Result<Found<Texts>> {
+    let [tenant, group, data_id] = [&name.tenant, &name.group, &name.data_id].map(|part| encoded(part));
+    let query = source.either(
+        format!("dataId={data_id}&group={group}&tenant={tenant}"),
+        format!("dataId={data_id}&groupName={group}&namespaceId={tenant}"),
+    );
+    let [current, beta] = source.either(
+        ["/v1/cs/configs?show=all&", "/v1/cs/configs?beta=true&"],
+        ["/v3/admin/cs/config?", "/v3/admin/cs/config/beta?"],
+    );
+    source.find(&format!("{current}{query}"))?.try_map(|mut details| {
+        if source.generation == Generation::Three && !has_right_md5(&details) {
+            take_stored_text(source, &query, &mut details);
+        }
+        let beta = match source.find(&format!("{beta}{query}"))? {
+            Found::Gone => None,
+            found => Some(found.shown().and_then(|beta| pack(name, &details, Some(&beta)))),
+        };
+        Ok(Texts { current: pack(name, &details, None), beta })
+    })
+}
+
+/// Whether the text has the MD5 that Nacos has stored with it. Some versions have none for a beta text.
+fn has_right_md5(details: &Value) -> bool {
+    let md5 = text(details, "md5");
+    md5.is_empty() || Text::of(text(details, "content").as_bytes()).md5.is(md5)
+}
+
+/// Replaces a text that an encryption plugin has decrypted by the stored one, which Nacos 3 shows to clients.
+fn take_stored_text(source: &Source<'_>, query: &str, details: &mut Value) {
+    let Some(served) = source.glance(&format!("/v3/client/cs/config?{query}")) else { return };
+    let is_stored = text(&served, "md5") == text(details, "md5") && has_right_md5(&served);
+    if let Some(members) = details.as_object_mut().filter(|_| is_stored) {
+        members.extend(["content", detail::ENCRYPTED_KEY].map(|name| (name.into(), member(&served, &[name]).clone())));
+    }
+}
+
+/// Packs the text of a configuration with these `details`, or its `beta` text.
+fn pack(name: &Name, details: &Value, beta: Option<&Value>) -> Result<Packed, String> {
+    let (shown, mut remarks) = (beta.unwrap_or(details), Vec::new());
+    let content = member(shown, &["content"]).as_str().ok_or("Nacos shows no text")?;
+    if content.len() > MAX_TEXT_BYTES {
+        return Err(format!("the text has {} bytes, and nacre keeps up to {MAX_TEXT_BYTES}", content.len()));
+    }
+    let mut kept = BTreeMap::from(detail::PUBLISHED.map(|name| (name, text(shown, name).to_owned())));
+    kept.insert(detail::TAGS, text(shown, "configTags").to_owned());
+    if let Some(beta) = beta {
+        kept.insert(detail::BETA_ADDRESSES, beta_addresses(beta).ok_or("Nacos names no addresses for it")?);
+    }
+    if !has_right_md5(shown) {
+        // With the key, clients would try to decrypt the clear text.
+        let is_decrypted = name.data_id.starts_with(ENCRYPTED);
+        kept.retain(|name, _| !is_decrypted || *name != detail::ENCRYPTED_KEY);
+        remarks.push(if is_decrypted { DECRYPTED } else { WRONG_MD5 });
+    }
+    // Nacos serves a beta text with the type of its configuration.
+    let kind_name = text(details, "type").trim();
+    let kind = Kind::named(kind_name);
+    if beta.is_none() && !kind_name.is_empty() && !kind_name.eq_ignore_ascii_case(kind.name()) {
+        remarks.push(UNKNOWN_TYPE);
+    }
+    let (text, pieces) = Text::pack(content);
+    let content = Content { text, kind, details: kept.into_iter().filter(|(_, value)| !value.is_empty()).collect() };
+    let [created, modified] = ["createTime", "modifyTime"].map(|time| signature(details, time));
+    Ok(Packed { configuration: Configuration { content, created, modified }, pieces, remarks })
+}
+
+/// Returns the addresses of the clients that read a beta text. Nacos 3 has them in a rule, which is JSON in a text.
+fn beta_addresses(beta: &Value) -> Option<String> {
+    let rule: Value = serde_json::from_str(text(beta, "grayRule")).unwrap_or_default();
+    [text(beta, "betaIps"), text(&rule, "expr")].into_iter().find(|list| !list.is_empty()).map(str::to_owned)
+}
+
+/// Returns the publisher, with the time in the member `time`. Nacos only remembers the last publisher.
+fn signature(details: &Value, time: &str) -> Signature {
+    Signature {
+        time_us: member(details, &[time]).as_u64().unwrap_or_default().saturating_mul(1_000),
+        user: Some(text(details, "createUser")).filter(|user| !user.is_empty()).map(Arc::from),
+        address: ip_of(text(details, "createIp")).unwrap_or(Ipv4Addr::UNSPECIFIED.into()),
+    }
+}

@@ -1,0 +1,237 @@
+//! Copies services with their clusters and instances.
+//!
+//! The instances come from the catalog, because the lists for clients hide disabled instances and may call unhealthy
+//! ones healthy. An ephemeral instance is stored as if its client had registered it with nacre just before a restart.
+//! So it waits for the next heartbeat or for the return of its connected client, whose registration then changes
+//! nothing.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use serde_json::{Value, json};
+
+use super::clients::{self, Clients, Holder};
+use super::report::Harvest;
+use super::source::{Found, Generation, LARGE_PAGE, Listed, Source, member, text};
+use crate::error::Result;
+use crate::model::address::{canonical, with_port};
+use crate::model::fact::{Stamp, Version};
+use crate::model::kind::RowKind;
+use crate::model::overrides::Entry;
+use crate::model::parts::Parts;
+use crate::model::{
+    ClusterKey, ClusterSettings, GROUP_SEPARATOR, Instance, InstanceKey, Row, ServiceKey, ServiceSettings,
+};
+use crate::registry::{check_cluster_name, check_storable_name};
+use crate::store::tools::{nacos_cluster, nacos_instance, nacos_service};
+use crate::tools::client::encoded;
+
+const DISABLED: &str = "These ephemeral instances are disabled. If an operator did that, do it again after their \
+                        clients have registered with nacre";
+const UNKNOWN_SELECTOR: &str = "These services have a selector that nacre doesn't know, and get none";
+const RESTLESS: &str = "The instances of these services kept changing during the copy";
+const MISCOUNTED: &str = "Nacos counts more instances in these services than it shows";
+
+/// A service as the list of its namespace shows it.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Summary {
+    namespace: String,
+    group: String,
+    name: String,
+    instance_count: u64,
+}
+
+impl Summary {
+    fn key(&self) -> ServiceKey {
+        ServiceKey::new(&self.namespace, &[&*self.group, &self.name].join(GROUP_SEPARATOR))
+    }
+}
+
+/// What Nacos shows of a service.
+struct Service {
+    settings: Value,
+    clusters: Vec<Value>,
+    instances: Vec<Value>,
+}
+
+/// Copies the services of all namespaces. Ephemeral instances get the time `began_us`, so that everything that their
+/// clients do from now on counts as later.
+pub(super) fn copy(
+    source: &Source<'_>,
+    created: &BTreeSet<String>,
+    began_us: u64,
+    harvest: &mut Harvest,
+) -> Result<()> {
+    let clients = clients::read(source, harvest)?;
+    let mut namespaces = &(created | &clients.namespaces) | &harvest.namespaces_in_use();
+    if source.generation != Generation::Three {
+        let names = source.get("/v1/ns/service/names")?;
+        let by_namespace = member(&names, &["services", "META-INF/services"]).as_object();
+        namespaces.extend(by_namespace.into_iter().flat_map(|map| map.keys().cloned()));
+    }
+    // Nacos would take the empty id for that of the public namespace.
+    namespaces.remove("");
+    let settled = source.settle("reading services", || list(source, &namespaces), |one| read(source, one))?;
+    settled.restless.iter().for_each(|summary| harvest.remark(RESTLESS, &name_of(&summary.key())));
+    let version = Version::new(Stamp { time_us: began_us, node: 0 });
+    for (summary, found) in settled.items {
+        let key = summary.key();
+        let storable = check_storable_name(&key.name).map_err(|error| error.message().to_owned());
+        match storable.and_then(|()| found.shown()) {
+            Ok(service) => {
+                if (service.instances.len() as u64) < summary.instance_count {
+                    harvest.remark(MISCOUNTED, &name_of(&key));
+                }
+                add_settings(harvest, &key, &service);
+                add_instances(harvest, &key, &service.instances, &clients, version);
+            }
+            Err(why) => {
+                let name = format!("{} with its {} instances", name_of(&key), summary.instance_count);
+                harvest.leave_out(RowKind::Services, &name, &why);
+            }
+        }
+    }
+    Ok(())
+}
+
+fn name_of(service: &ServiceKey) -> String {
+    format!("{}/{}", service.namespace, service.name)
+}
+
+fn list(source: &Source<'_>, namespaces: &BTreeSet<String>) -> Result<Vec<Listed<Summary>>> {
+    let (route, mut all) = (source.either("/v1/ns/catalog/services", "/v3/admin/ns/service/list"), Vec::new());
+    for namespace in namespaces {
+        all.extend(source.list(&format!("{route}?namespaceId={}", encoded(namespace)), LARGE_PAGE, |item| {
+            let [group, name] = ["groupName", "name"].map(|name| text(&item, name).to_owned());
+            let instance_count = member(&item, &["ipCount"]).as_u64().unwrap_or_default();
+            Summary { namespace: namespace.clone(), group, name, instance_count }
+        })?);
+    }
+    Ok(all)
+}
+
+fn read(source: &Source<'_>, summary: &Summary) -> Result<Found<Service>> {
+    let [namespace, group, name] = [&summary.namespace, &summary.group, &summary.name].map(|part| encoded(part));
+    let query = source.either(
+        format!("namespaceId={namespace}&serviceName={}", encoded(&summary.key().name)),
+        format!("namespaceId={namespace}&groupName={group}&serviceName={name}"),
+    );
+    let [details, hosts] = source.either(
+        ["/v1/ns/catalog/service", "/v1/ns/catalog/instances"],
+        ["/v3/admin/ns/service", "/v3/admin/ns/instance/list"],
+    );
+    source.find(&format!("{details}?{query}"))?.try_map(|shown| {
+        let clusters: Vec<Value> = match member(&shown, &["clusters", "clusterMap"]) {
+            Value::Object(by_name) => by_name.values().cloned().collect(),
+            list => list.as_array().cloned().unwrap_or_default(),
+        };
+        let mut instances = Vec::new();
+        for cluster in &clusters {
+            let target = format!("{hosts}?{query}&clusterName={}", encoded(cluster_name(cluster)));
+            // A cluster goes with its last instance. If others are missing, the count of the service shows it.
+            let listed = source.find_list(&target, LARGE_PAGE, |host| host)?.shown().unwrap_or_default();
+            instances.extend(listed.into_iter().map(|(host, _)| host));
+        }
+        Ok(Service { settings: shown.get("service").unwrap_or(&shown).clone(), clusters, instances })
+    })
+}
+
+fn cluster_name(cluster: &Value) -> &str {
+    member(cluster, &["name", "clusterName"]).as_str().unwrap_or_default()
+}
+
+fn is_ephemeral(host: &Value) -> bool {
+    member(host, &["ephemeral"]).as_bool().unwrap_or(true)
+}
+
+/// Adds the settings of a service and its clusters. As in nacre itself, a service that only exists through its
+/// ephemeral instances has no row.
+fn add_settings(harvest: &mut Harvest, key: &ServiceKey, service: &Service) {
+    let mut is_stored = service.instances.is_empty() || !service.instances.iter().all(is_ephemeral);
+    for cluster in &service.clusters {
+        let name = format!("{} in {}", cluster_name(cluster), name_of(key));
+        match cluster_settings(cluster) {
+            Ok(settings) if settings == ClusterSettings::default() => {}
+            Ok(settings) => {
+                let key = ClusterKey { service: key.clone(), name: cluster_name(cluster).into() };
+                is_stored |= harvest.add(&name, Row::Cluster(key, Some(Arc::new(settings))));
+            }
+            Err(why) => harvest.leave_out(RowKind::Clusters, &name, &why),
+        }
+    }
+    match service_settings(harvest, key, &service.settings) {
+        Ok(settings) if settings == ServiceSettings::default() && !is_stored => {}
+        Ok(settings) => drop(harvest.add(&name_of(key), Row::Service(key.clone(), Some(Arc::new(settings))))),
+        Err(why) => harvest.leave_out(RowKind::Services, &name_of(key), &why),
+    }
+}
+
+fn service_settings(harvest: &mut Harvest, key: &ServiceKey, shown: &Value) -> Result<ServiceSettings, String> {
+    let record = |selector: &Value| {
+        let threshold = member(shown, &["protectThreshold"]).as_f64().unwrap_or_default();
+        json!({"protectThreshold": threshold, "metadata": member(shown, &["metadata"]), "selector": selector})
+    };
+    nacos_service(&record(member(shown, &["selector"])).to_string()).or_else(|_| {
+        let settings = nacos_service(&record(&Value::Null).to_string())?;
+        harvest.remark(UNKNOWN_SELECTOR, &name_of(key));
+        Ok(settings)
+    })
+}
+
+fn cluster_settings(shown: &Value) -> Result<ClusterSettings, String> {
+    check_cluster_name(cluster_name(shown)).map_err(|error| error.message().to_owned())?;
+    let record = json!({
+        "healthChecker": member(shown, &["healthChecker"]),
+        // Nacos 1.4 also has the last of these members, but its value there is always 80.
+        "defCkport": member(shown, &["defCkport", "healthyCheckPort", "defaultCheckPort"]),
+        "useIPPort4Check": member(shown, &["useIPPort4Check", "useInstancePortForCheck"]),
+        "metadata": member(shown, &["metadata"]),
+    });
+    nacos_cluster(&record.to_string())
+}
+
+fn add_instances(harvest: &mut Harvest, service: &ServiceKey, hosts: &[Value], clients: &Clients, version: Version) {
+    let mut by_address: BTreeMap<InstanceKey, (InstanceKey, Vec<Instance>)> = BTreeMap::new();
+    let name = |ip: &str, port| format!("{} in {}", with_port(ip, port), name_of(service));
+    let kind = |ephemeral| if ephemeral { RowKind::EphemeralInstances } else { RowKind::PersistentInstances };
+    for host in hosts {
+        let read = nacos_instance(service, &host.to_string()).and_then(|(key, instance)| {
+            check_cluster_name(&key.cluster).map_err(|error| error.message().to_owned())?;
+            Ok((InstanceKey { ephemeral: is_ephemeral(host), ..key }, instance))
+        });
+        match read {
+            Ok((key, instance)) => {
+                let address = InstanceKey { ip: canonical(&key.ip).into(), ..key.clone() };
+                by_address.entry(address).or_insert((key, Vec::new())).1.push(instance);
+            }
+            Err(why) => {
+                let port = member(host, &["port"]).as_i64().unwrap_or_default() as i32;
+                harvest.leave_out(kind(is_ephemeral(host)), &name(text(host, "ip"), port), &why);
+            }
+        }
+    }
+    for (address, (key, entries)) in by_address {
+        let (name, mut entries) = (name(&key.ip, key.port), entries.into_iter());
+        let Some(mut instance) = entries.next() else { continue };
+        match clients.holders.get(&address) {
+            Some(holder) => instance = connected(&instance, entries, holder),
+            None => {
+                entries.for_each(|_| harvest.leave_out(kind(key.ephemeral), &name, &"Nacos has this address twice"))
+            }
+        }
+        if key.ephemeral {
+            instance.version = version;
+            if !instance.enabled {
+                harvest.remark(DISABLED, &name);
+            }
+        }
+        harvest.add(&name, Row::Instance(key, Some(Arc::new(instance))));
+    }
+}
+
+/// Returns the instance of a connected client. A batch may have `further` entries for the same address.
+fn connected(first: &Instance, further: impl Iterator<Item = Instance>, holder: &Holder) -> Instance {
+    let entry = |instance: &Instance| Entry { app: holder.app.clone(), ..Entry::of(instance) };
+    let further = further.map(|instance| entry(&instance)).collect();
+    Parts { further, ..Parts::new(entry(first), holder.client.clone()) }.into_instance(true)
+}
