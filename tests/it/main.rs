@@ -28,6 +28,7 @@ mod limits;
 mod logs;
 mod members;
 mod metrics;
+mod migrate;
 mod parsers;
 mod paused;
 mod population;

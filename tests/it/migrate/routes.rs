@@ -1,0 +1,196 @@
+//! How each version of Nacos shows its data.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::{Value, json};
+
+use super::data::{Configuration, Data, Service, md5};
+use super::stand_in::{Answer, Params, Version, wrapped};
+
+fn plain(value: &Value) -> Answer {
+    (200, value.to_string())
+}
+
+impl Data {
+    /// Answers like Nacos 1.4.8 or 2.5.1. Returns `None` for an unknown route.
+    pub(super) fn before_3(&self, route: &str, params: &Params) -> Option<Answer> {
+        let is_2 = self.version == Version::V2;
+        let service = self.service(params, params.get("serviceName").trim_start_matches("G@@"));
+        let configuration = self.configuration(params.get("tenant"), params);
+        let unknown = (500, "caused: service is not found!;".to_owned());
+        Some(match route {
+            "/v1/console/namespaces" => plain(&json!({"code": 200, "data": namespaces("")})),
+            "/v1/cs/configs" if params.get("search") == "blur" => plain(&self.search(params.get("tenant"), params)),
+            "/v1/cs/configs" if params.get("show") == "all" => {
+                (200, configuration.map_or(String::new(), |one| details(one).to_string()))
+            }
+            "/v1/cs/configs" if params.get("beta") == "true" => {
+                let beta = configuration.and_then(|one| one.beta);
+                let beta =
+                    beta.map(|text| json!({"content": text, "md5": is_2.then(|| md5(text)), "betaIps": "127.0.0.1"}));
+                plain(&json!({"code": 200, "data": beta}))
+            }
+            "/v1/cs/configs" => (200, configuration?.beta.unwrap_or(&configuration?.text).to_owned()),
+            "/v1/ns/service/names" => {
+                let names: BTreeMap<_, _> = self.services.iter().map(|one| (one.namespace, [one.name])).collect();
+                plain(&json!({(if is_2 { "META-INF/services" } else { "services" }): names}))
+            }
+            "/v1/ns/catalog/services" => {
+                let all = self.summaries(params);
+                let page = if params.exceeds(all.len()) { all.clone() } else { params.cut(&all) };
+                plain(&json!({"count": all.len(), "serviceList": page}))
+            }
+            "/v1/ns/catalog/service" => service.map_or(unknown, |service| {
+                let clusters: Vec<_> = self.clusters(service).into_values().collect();
+                plain(&json!({"service": settings(service), "clusters": clusters}))
+            }),
+            "/v1/ns/catalog/instances" => service.map_or(unknown, |service| {
+                let all = hosts(service, params.get("clusterName"));
+                plain(&json!({"count": all.len(), "list": params.cut(&all)}))
+            }),
+            "/v1/ns/operator/switches" => plain(&switches()),
+            _ if is_2 && route.starts_with("/v1/auth/") && params.get("search") != "accurate" => (500, String::new()),
+            _ if is_2 && route.starts_with("/v2/ns/client") => {
+                self.client(route.strip_prefix("/v2/ns/client")?, params)?
+            }
+            _ => plain(&params.page(self.accounts(route.strip_prefix("/v1/auth/")?.strip_suffix('s')?)?)),
+        })
+    }
+
+    /// Answers like Nacos 3.0.3. Returns `None` for an unknown route.
+    pub(super) fn since_3(&self, route: &str, params: &Params) -> Option<Answer> {
+        let service = self.service(params, params.get("serviceName")).filter(|_| params.get("groupName") == "G");
+        let tenant = Some(params.get("namespaceId")).filter(|id| !id.is_empty()).unwrap_or("public");
+        let configuration = self.configuration(tenant, params);
+        let or_missing =
+            |data: Option<Value>| data.map_or((404, json!({"code": 20004}).to_string()), |it| wrapped(&it));
+        Some(match route {
+            "/v3/admin/core/namespace/list" => wrapped(&namespaces("public")),
+            "/v3/admin/cs/config/list" => wrapped(&self.search(tenant, params)),
+            "/v3/admin/cs/config" => or_missing(configuration.map(details)),
+            "/v3/admin/cs/config/beta" => or_missing(configuration.and_then(|one| one.beta).map(|text| {
+                let rule = json!({"type": "beta", "version": "1.0.0", "expr": "127.0.0.1"});
+                json!({"content": text, "md5": md5(text), "grayName": "beta", "grayRule": rule.to_string()})
+            })),
+            "/v3/client/cs/config" => or_missing(configuration.map(|one| {
+                let text = one.beta.unwrap_or(&one.text);
+                json!({"content": text, "md5": md5(text), "encryptedDataKey": one.encrypted_key})
+            })),
+            "/v3/admin/ns/service/list" => wrapped(&params.page(self.summaries(params))),
+            "/v3/admin/ns/service" => service.map_or((400, json!({"code": 21008}).to_string()), |service| {
+                let mut shown = settings(service);
+                shown["clusterMap"] = json!(self.clusters(service));
+                (200, wrapped(&shown).1.replace(r#""type":"none""#, r#""type":"NoneSelector","type":"none""#))
+            }),
+            "/v3/admin/ns/instance/list" => {
+                let cluster = Some(params.get("clusterName")).filter(|name| !name.is_empty()).unwrap_or("DEFAULT");
+                or_missing(service.map(|one| hosts(one, cluster)).filter(|all| !all.is_empty()).map(Value::from))
+            }
+            "/v3/admin/ns/ops/switches" => wrapped(&switches()),
+            _ if route.starts_with("/v3/admin/") => self.client(route.strip_prefix("/v3/admin/ns/client")?, params)?,
+            _ => wrapped(&params.page(self.accounts(route.strip_prefix("/v3/auth/")?.strip_suffix("/list")?)?)),
+        })
+    }
+
+    fn configuration(&self, tenant: &str, params: &Params) -> Option<&Configuration> {
+        let group = params.get(if self.version == Version::V3 { "groupName" } else { "group" });
+        let is_meant = |one: &&Configuration| (one.tenant, "G", &*one.data_id) == (tenant, group, params.get("dataId"));
+        self.configurations.iter().find(is_meant)
+    }
+
+    fn search(&self, tenant: &str, params: &Params) -> Value {
+        let item = |one: &Configuration| match self.version {
+            Version::V3 => {
+                json!({"namespaceId": one.tenant, "groupName": "G", "dataId": one.data_id, "md5": md5(&one.text)})
+            }
+            _ => json!({"tenant": one.tenant, "group": "G", "dataId": one.data_id, "content": one.text, "md5": null}),
+        };
+        params.page(self.configurations.iter().filter(|one| ["*", one.tenant].contains(&tenant)).map(item).collect())
+    }
+
+    fn service(&self, params: &Params, name: &str) -> Option<&Service> {
+        self.services.iter().find(|one| (one.namespace, one.name) == (params.get("namespaceId"), name))
+    }
+
+    fn summaries(&self, params: &Params) -> Vec<Value> {
+        let wanted = self.services.iter().filter(|one| one.namespace == params.get("namespaceId"));
+        wanted.map(|one| json!({"name": one.name, "groupName": "G", "ipCount": one.hosts.len()})).collect()
+    }
+
+    fn clusters<'s>(&self, service: &'s Service) -> BTreeMap<&'s str, Value> {
+        let cluster = |name| {
+            let (port, uses_own, checker) = if name == "east" { (3306, false, "NONE") } else { (80, true, "TCP") };
+            let mut shown = match self.version {
+                Version::V1 => {
+                    json!({"name": name, "defCkport": port, "defaultCheckPort": 80, "useIPPort4Check": uses_own})
+                }
+                Version::V2 => json!({"name": name, "defaultCheckPort": port, "useIPPort4Check": uses_own}),
+                Version::V3 => {
+                    json!({"clusterName": name, "healthyCheckPort": port, "useInstancePortForCheck": uses_own})
+                }
+            };
+            (shown["healthChecker"], shown["metadata"]) = (json!({"type": checker}), json!({}));
+            (name, shown)
+        };
+        service.hosts.iter().filter_map(|(_, host)| host["clusterName"].as_str()).map(cluster).collect()
+    }
+
+    /// Answers below the route of clients. The client at 127.0.0.4 is connected to another member.
+    fn client(&self, route: &str, params: &Params) -> Option<Answer> {
+        let all = || self.services.iter().flat_map(|one| one.hosts.iter().map(move |(id, host)| (id, one, host)));
+        let published = |(_, one, host): (_, &Service, &Value)| {
+            let (ip, cluster) = (&host["ip"], &host["clusterName"]);
+            if self.version == Version::V3 {
+                json!({"namespaceId": one.namespace, "groupName": "G", "serviceName": one.name,
+                    "publisherInfo": {"ip": ip, "port": 80, "clusterName": cluster}})
+            } else {
+                json!({"namespace": one.namespace, "group": "G", "serviceName": one.name,
+                    "registeredInstance": {"ip": ip, "port": 80, "cluster": cluster}})
+            }
+        };
+        let id = params.get("clientId");
+        Some(match route {
+            "/list" => wrapped(&json!(all().map(|(id, ..)| id).collect::<BTreeSet<_>>())),
+            "/publish/list" => wrapped(&all().filter(|(own, ..)| *own == id).map(published).collect()),
+            "" if id.contains("127.0.0.4") => (500, "caused: null".into()),
+            "" => wrapped(&json!({"appName": "shop", "version": "Nacos-Java-Client:v2.5.1"})),
+            _ => return None,
+        })
+    }
+
+    fn accounts(&self, kind: &str) -> Option<Vec<Value>> {
+        let permission = |resource| json!({"role": "readers", "resource": resource, "action": "r"});
+        Some(match kind {
+            "user" => ["root", "joe"].map(|name| json!({"username": name, "password": self.hash})).into(),
+            "role" => {
+                vec![json!({"role": "ROLE_ADMIN", "username": "root"}), json!({"role": "readers", "username": "joe"})]
+            }
+            "permission" => self.resources.iter().map(permission).collect(),
+            _ => return None,
+        })
+    }
+}
+
+fn namespaces(public: &str) -> Value {
+    json!([{"namespace": public, "namespaceShowName": "public"},
+        {"namespace": "dev", "namespaceShowName": "Development", "namespaceDesc": "for trials"}])
+}
+
+fn details(one: &Configuration) -> Value {
+    json!({"content": one.decrypted.unwrap_or(&one.text), "md5": md5(&one.text), "type": "yaml", "appName": "shop",
+        "encryptedDataKey": one.encrypted_key, "desc": "about it", "configTags": "a,b", "use": null,
+        "createTime": 1_600_000_000_000_u64, "modifyTime": 1_700_000_000_000_u64, "createUser": "joe",
+        "createIp": "127.0.0.9"})
+}
+
+fn settings(service: &Service) -> Value {
+    json!({"protectThreshold": service.threshold, "selector": {"type": "none", "contextType": "NONE"}, "metadata": {}})
+}
+
+fn hosts(service: &Service, cluster: &str) -> Vec<Value> {
+    service.hosts.iter().map(|(_, host)| host.clone()).filter(|host| host["clusterName"] == cluster).collect()
+}
+
+fn switches() -> Value {
+    json!({"clientBeatInterval": 4000, "masters": null, "overriddenServerStatus": "DOWN", "doubleWriteEnabled": false})
+}
