@@ -13,7 +13,7 @@ use super::source::{Found, Generation, Source, member, text};
 use crate::error::Result;
 use crate::model::address::canonical;
 use crate::model::lifetime::ConnectedClient;
-use crate::model::return_time::return_ms;
+use crate::model::return_time::{NO_NODE, return_ms};
 use crate::model::{GROUP_SEPARATOR, InstanceKey, ServiceKey};
 use crate::tools::client::encoded;
 
@@ -72,7 +72,7 @@ fn read_one(source: &Source<'_>, route: &str, id: &str) -> Result<(Vec<InstanceK
     let app = Some(text(&details, "appName")).filter(|app| !["", "-", "unknown"].contains(app)).map(Box::from);
     // No node has seen the port open, so a closed port proves nothing and only the time counts.
     let client = ConnectedClient {
-        node: 0,
+        node: NO_NODE,
         return_ms: return_ms(text(&details, "version")),
         is_reachable: false,
         registered: None,

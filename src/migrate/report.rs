@@ -27,7 +27,7 @@ const KINDS: [RowKind; 11] = [
     RowKind::Switches,
 ];
 
-/// What no route of Nacos lists, and what nacre has no use for.
+/// What every result says. Except for the history, Nacos has no route that lists these things.
 const NEVER_COPIED: &str = "\
 Never copied: the history of configurations, texts for a tag, beta texts of configurations that have no other text, and
 from Nacos 2.x and 3.x the settings of clusters without instances.

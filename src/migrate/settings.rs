@@ -12,6 +12,7 @@ use crate::model::command::Switch;
 use crate::model::kind::RowKind;
 use crate::model::settings::{Namespace, Setting, SettingKey, Switches, User};
 use crate::model::{DEFAULT_NAMESPACE, Row};
+use crate::tools::client::encoded;
 use crate::wire::switches;
 
 const NO_HASH: &str = "Nacos shows no password hash for these users, so they need new passwords (nacre user passwd)";
@@ -84,9 +85,15 @@ pub(super) fn copy_namespaces(source: &Source<'_>, harvest: &mut Harvest) -> Res
         if id.is_empty() || !ids.insert(id.to_owned()) {
             continue;
         }
-        let description = namespace.get("namespaceDesc").and_then(Value::as_str).map(str::to_owned);
+        // Older servers only have the description in the details of a namespace.
+        let details = || source.glance(&format!("/v1/console/namespaces?show=all&namespaceId={}", encoded(id)));
+        let description = description_of(namespace).or_else(|| description_of(&details()?));
         let namespace = Namespace { name: text(namespace, "namespaceShowName").to_owned(), description, created };
         harvest.add(&id, row(SettingKey::Namespace(id.into()), Setting::Namespace(namespace)));
     }
     Ok(ids)
+}
+
+fn description_of(namespace: &Value) -> Option<String> {
+    Some(namespace.get("namespaceDesc")?.as_str()?.to_owned())
 }

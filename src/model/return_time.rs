@@ -12,3 +12,6 @@ const LONGEST_RETURN_MS: u32 = 75_000;
 pub(crate) fn return_ms(version: &str) -> u32 {
     RETURN_MS.iter().find(|(name, _)| version.starts_with(name)).map_or(LONGEST_RETURN_MS, |(_, ms)| *ms)
 }
+
+/// The number of the node in an instance that `nacre migrate` has copied. Its client was connected to no member.
+pub(crate) const NO_NODE: u32 = 0;

@@ -253,7 +253,9 @@ fn changes_and_passing_faults_during_the_copy_do_no_harm() {
     let mut restless = 0;
     source.state().data.configurations.push(Configuration::new("dev", "restless", "0"));
     source.state().hook = Box::new(move |target, data| {
-        if target.contains("beta=true&dataId=odd") && data.configurations[0].text == ODD_TEXT {
+        if target.contains("search=blur") && target.ends_with("pageSize=200") {
+            return Some(Mishap::Oversize);
+        } else if target.contains("beta=true&dataId=odd") && data.configurations[0].text == ODD_TEXT {
             data.configurations[0].text = "changed".into();
             data.configurations[1] = Configuration::new("dev", "added", "late");
         } else if target.contains("beta=true&dataId=restless") {

@@ -19,7 +19,14 @@ impl Data {
         let configuration = self.configuration(params.get("tenant"), params);
         let unknown = (500, "caused: service is not found!;".to_owned());
         Some(match route {
-            "/v1/console/namespaces" => plain(&json!({"code": 200, "data": namespaces("")})),
+            "/v1/console/namespaces" if params.get("namespaceId") == "dev" => plain(&namespaces("")[1]),
+            "/v1/console/namespaces" => {
+                let mut all = namespaces("");
+                if !is_2 {
+                    all[1]["namespaceDesc"].take();
+                }
+                plain(&json!({"code": 200, "data": all}))
+            }
             "/v1/cs/configs" if params.get("search") == "blur" => plain(&self.search(params.get("tenant"), params)),
             "/v1/cs/configs" if params.get("show") == "all" => {
                 (200, configuration.map_or(String::new(), |one| details(one).to_string()))

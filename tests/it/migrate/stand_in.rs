@@ -61,6 +61,8 @@ pub(super) type Answer = (u16, String);
 /// What happens instead of an ordinary answer.
 pub(super) enum Mishap {
     Disconnect,
+    /// The head of the answer announces a gigabyte.
+    Oversize,
     Answer(Answer),
 }
 
@@ -114,27 +116,31 @@ fn serve(mut stream: &TcpStream, state: &Mutex<State>) -> Option<()> {
         let mut words = head[0].split(' ');
         let (method, target) = (words.next()?, words.next()?);
         let token = header("Authorization: Bearer ");
-        let (status, text) = state.lock().expect("a lock").answer(method, target, &body, token)?;
-        let answer = format!("HTTP/1.1 {status} X\r\nContent-Length: {}\r\n\r\n{text}", text.len());
+        let mut state = state.lock().expect("a lock");
+        let State { hook, data, .. } = &mut *state;
+        let framed =
+            |(status, text): Answer| format!("HTTP/1.1 {status} X\r\nContent-Length: {}\r\n\r\n{text}", text.len());
+        let answer = match hook(target, data) {
+            Some(Mishap::Disconnect) => return None,
+            Some(Mishap::Oversize) => "HTTP/1.1 200 X\r\nContent-Length: 1000000000\r\n\r\n".to_owned(),
+            Some(Mishap::Answer(answer)) => framed(answer),
+            None => framed(state.answer(method, target, &body, token)),
+        };
+        drop(state);
         stream.write_all(answer.as_bytes()).ok()?;
     }
 }
 
 impl State {
-    fn answer(&mut self, method: &str, target: &str, body: &[u8], token: Option<&str>) -> Option<Answer> {
+    fn answer(&mut self, method: &str, target: &str, body: &[u8], token: Option<&str>) -> Answer {
         let (path, query) = target.split_once('?').unwrap_or((target, ""));
         self.requests.push(format!("{method} {path}"));
-        match (self.hook)(target, &mut self.data) {
-            Some(Mishap::Disconnect) => return None,
-            Some(Mishap::Answer(answer)) => return Some(answer),
-            None => {}
-        }
         let pairs = [query.as_bytes(), body].into_iter().flat_map(|form| form_urlencoded::parse(form).into_owned());
         let (params, version) = (Params(pairs.collect()), self.data.version);
         let missing = (404, "<html>Not Found</html>".to_owned());
-        let Some(route) = path.strip_prefix(self.context) else { return Some(missing) };
+        let Some(route) = path.strip_prefix(self.context) else { return missing };
         let state = json!({"version": version.name()});
-        Some(match (route, version == Version::V3) {
+        match (route, version == Version::V3) {
             ("/v1/console/server/state", false) => (200, state.to_string()),
             ("/v3/admin/core/state", true) => wrapped(&state),
             ("/v1/auth/users/login", _) | ("/v3/auth/user/login", true) => self.log_in(&params),
@@ -146,7 +152,7 @@ impl State {
                     Some(_) => (403, json!({"status": 403, "message": "authorization failed!"}).to_string()),
                 }
             }
-        })
+        }
     }
 
     fn log_in(&mut self, params: &Params) -> Answer {
