@@ -3,7 +3,8 @@
 //! A property is a setting with a name, such as `server.port`. It can be set by a flag, by an environment variable or
 //! in the file `conf/application.properties`. If several of them set the same property, the first in this order wins. A
 //! property that nobody sets has a default value. Where Nacos has a property, nacre uses the same name
-//! (`spec/configuration.md`), so that files made for Nacos can be used unchanged.
+//! (`spec/configuration.md`), so that files made for Nacos can be used unchanged. The module `names` adds the names of later
+//! versions and of the container image, and `ignored` reports everything that has no effect.
 //!
 //! [`Config::load`] reads the configuration in two steps. First, the module `sources` collects the values of all
 //! properties as text. Then each struct of settings parses the texts of its own properties; the module `keys` explains
@@ -16,14 +17,19 @@ mod auth;
 mod cluster;
 mod diff;
 pub mod flags;
+mod ignored;
 mod keys;
 mod log;
 mod members;
 mod metrics;
+mod names;
 mod properties;
 mod settings;
 mod sources;
+mod summary;
+mod template;
 mod tls;
+mod token_key;
 mod value;
 
 #[cfg(test)]
@@ -43,6 +49,7 @@ pub use keys::{Key, keys};
 pub use log::{LogFileSettings, LogFormat, LogLimits, LogSettings};
 pub use members::{Member, parse as parse_members, read_file as read_members};
 pub use metrics::MetricsSettings;
+pub use properties::read_password;
 pub(crate) use settings::ConfigurationSettings;
 use settings::{CheckSettings, ServerProperties, WaitSettings};
 pub use settings::{
@@ -51,6 +58,7 @@ pub use settings::{
 };
 use sources::Sources;
 pub use sources::{Setting, Source};
+pub use template::write_template;
 pub use tls::TlsSettings;
 
 use crate::error::{Error, Result};
@@ -123,8 +131,8 @@ pub struct Config {
     pub settings: Vec<Setting>,
     /// Warnings about settings that are allowed but doubtful. They are logged as soon as logging has started.
     pub warnings: Vec<String>,
-    /// Messages about properties that nacre doesn't know and ignores. They are only logged at the level `debug`,
-    /// because most files made for Nacos have many of them.
+    /// Names of Nacos and Spring that are set but mean nothing to nacre. They get no warning each, because most files
+    /// made for Nacos have many of them.
     pub unused: Vec<String>,
 }
 
@@ -137,10 +145,11 @@ pub fn environment() -> impl Iterator<Item = (String, String)> {
 impl Config {
     /// Reads the configuration. Creates and changes no files.
     pub fn load(flags: &Flags, environment: impl IntoIterator<Item = (String, String)>) -> Result<Self> {
-        let mut sources = Sources::new(flags, environment)?;
+        let mut sources = Sources::new(flags, environment);
         let home = home(flags, &sources)?;
-        sources.add_file(&home.join("conf").join("application.properties"))?;
-        sources.warn_of_retired();
+        sources.warnings.extend(ignored::files(&home));
+        sources.add_file(&properties_path(&home))?;
+        ignored::report(&mut sources, &properties_path(&home))?;
         let server = ServerProperties::read(&mut sources)?;
         let (bind, port, ip) = (server.bind, server.port, server.ip.or(server.inetutils_ip));
         let (members, named_by) = cluster::members(&mut sources, &home)?;
@@ -154,6 +163,13 @@ impl Config {
         WaitSettings::read(&mut sources)?;
         ConfigurationSettings::read(&mut sources)?;
         let has_peers = members.iter().any(|member| !member.is_own(ip.as_deref(), bind, port));
+        let standalone = !has_peers && named_by != NamedBy::AddressServer;
+        if standalone && sources.variable("MODE") == Some("cluster") {
+            sources.warnings.push("MODE=cluster, but the node runs alone; NACOS_SERVERS names the members".to_owned());
+        }
+        if let Some(mode) = server.function_mode {
+            sources.warnings.push(format!("nacos.functionMode={mode} switches nothing off: nacre serves both parts"));
+        }
         Ok(Self {
             data_dir: data_dir(&sources, &home, &server.data_dir)?,
             port,
@@ -161,7 +177,7 @@ impl Config {
             bind,
             ip,
             function_mode: server.function_mode,
-            standalone: !has_peers && named_by != NamedBy::AddressServer,
+            standalone,
             members,
             named_by,
             address_server,
@@ -239,6 +255,10 @@ impl Config {
     pub fn conf_dir(&self) -> PathBuf {
         self.home.join("conf")
     }
+}
+
+fn properties_path(home: &Path) -> PathBuf {
+    home.join("conf").join("application.properties")
 }
 
 /// Finds the home folder, which contains `conf/`, `data/` and `logs/`. The properties file can't set it, because that

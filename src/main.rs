@@ -40,7 +40,7 @@ Examples:
   SERVER_PORT=8849 nacre                   set a property by an environment variable
 
 Flags win over environment variables, and variables over the file HOME/conf/application.properties. \
-The file that is shipped with nacre lists every property with its default. Properties have the same names as in Nacos.
+`nacre init` writes this file, which lists every property with its default. Properties have the same names as in Nacos.
 
 Files:
   HOME/conf/application.properties    the configuration
@@ -159,6 +159,12 @@ enum Command {
     /// Measure how fast each durability mode is on this machine
     #[command(after_help = BENCH_EPILOGUE)]
     Bench(Box<BenchFlags>),
+    /// Write conf/application.properties with all properties and their explanations. Never replaces a file
+    Init {
+        /// Home folder of the node [env: NACOS_HOME] [default: the working directory]
+        #[arg(long, value_name = "DIR")]
+        home: Option<PathBuf>,
+    },
     /// Inspect, check, back up and move the data of a node
     Store {
         #[command(flatten)]
@@ -190,6 +196,10 @@ fn main() -> ExitCode {
         Command::Load { flags, configurations } => exit_code(nacre::tools::load::run_with(&flags, &configurations)),
         Command::Drill { flags, configurations } => exit_code(nacre::tools::drill::run_with(&flags, &configurations)),
         Command::Bench(flags) => exit_code(nacre::tools::bench::run(&flags)),
+        Command::Init { home } => match config::write_template(home, config::environment()) {
+            Ok(path) => print(|out| writeln!(out, "wrote {}", path.display())),
+            Err(error) => fail(FAILED, error.message()),
+        },
         Command::Store { flags, scratch } => store(&flags.command, scratch.as_deref()),
         Command::User(UserFlags { command: UserCommand::Passwd { user, stdin, home } }) => passwd(&user, stdin, home),
         Command::Completions { shell } => print(|out| {
@@ -226,12 +236,11 @@ fn passwd(user: &str, stdin: bool, home: Option<PathBuf>) -> ExitCode {
         Ok(config) => config,
         Err(error) => return fail(MISCONFIGURED, error.message()),
     };
-    let mut given = String::new();
-    if stdin && (io::stdin().read_line(&mut given).is_err() || given.trim().is_empty()) {
-        return fail(MISCONFIGURED, "there is no password on standard input");
-    }
-    let given = given.trim_end_matches(['\r', '\n']);
-    match node::check_user(&config, user).and_then(|()| node::set_password(&config.data_dir, user, given)) {
+    let given = match stdin.then(|| config::read_password(io::stdin().lock())).transpose() {
+        Ok(given) => given.unwrap_or_default(),
+        Err(error) => return fail(MISCONFIGURED, error.message()),
+    };
+    match node::check_user(&config, user).and_then(|()| node::set_password(&config.data_dir, user, &given)) {
         Ok(password) => print(|out| {
             let shown = if given.is_empty() { format!("the password {password}") } else { "the new password".into() };
             writeln!(out, "When the node starts, the user {user} gets {shown}")
@@ -362,8 +371,14 @@ fn configure(flags: &Flags) -> Result<(Config, Logging)> {
 fn show(config: &Config) -> io::Result<()> {
     let mut out = io::stdout().lock();
     writeln!(out, "# configuration is good; home {}, data {}", config.home.display(), config.data_dir.display())?;
+    for line in config.summary() {
+        writeln!(out, "# {line}")?;
+    }
     for warning in &config.warnings {
         writeln!(out, "# warning: {warning}")?;
+    }
+    if !config.unused.is_empty() {
+        writeln!(out, "# ignored, because only Nacos needs them: {}", config.unused.join(", "))?;
     }
     for setting in &config.settings {
         match &setting.source {

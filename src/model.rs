@@ -14,6 +14,7 @@ pub(crate) mod check;
 pub mod clock;
 pub mod command;
 pub mod configuration;
+pub(crate) mod encoding;
 pub mod fact;
 pub(crate) mod format;
 pub(crate) mod kind;

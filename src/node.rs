@@ -246,7 +246,7 @@ fn serve(runtime: &Runtime, setup: ServerSetup, hangups: Signal) -> Result<()> {
             accounts::ensure_admin(&config, &app).await?;
         }
         let stop = signals::stop_requested()?;
-        announce(&listener, &app);
+        announce(&listener, &app, &config);
         fitness::start(&app);
         tokio::spawn(configurations::prune::run(app.clone()));
         app.console.restart.serve(restore::wall_now_ms());
@@ -309,7 +309,7 @@ async fn serve_metrics(listener: TcpListener, alone: MetricsServer) {
     Server::new(limits).run(listener, answer, std::future::pending()).await;
 }
 
-fn announce(listener: &TcpListener, app: &App) {
+fn announce(listener: &TcpListener, app: &App, config: &Config) {
     let address = listener.local_addr().map(|address| address.to_string()).unwrap_or_default();
     tracing::info!(
         address,
@@ -319,6 +319,12 @@ fn announce(listener: &TcpListener, app: &App) {
         "Nacos started successfully in {} mode. use embedded storage",
         if app.cluster.is_some() { "cluster" } else { "stand alone" }
     );
+    // A node that listens on all addresses names the one by which others know it.
+    let host =
+        if config.bind.is_some_and(|ip| !ip.is_unspecified()) { address.clone() } else { app.members.own().address() };
+    let scheme = if config.tls.certificate.is_some() { "https" } else { "http" };
+    let (logins, tls) = (config.logins_in_words(), config.tls_in_words());
+    tracing::info!("the console is at {scheme}://{host}{}/ (logins: {logins}; TLS: {tls})", app.context);
     lookup::log_members(&app.members);
     accounts::warn_if_unused(app);
     if app.console.store_settings.durability == config::Durability::Off {

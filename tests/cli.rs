@@ -4,6 +4,8 @@
 
 #[path = "cli/bench.rs"]
 mod bench;
+#[path = "cli/settings.rs"]
+mod settings;
 
 use std::fs;
 use std::io::Write as _;

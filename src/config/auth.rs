@@ -1,38 +1,35 @@
 //! Reads the settings that decide how clients and other nodes prove who they are (`spec/auth.md` 1).
 //!
 //! Configuration files made for Nacos often contain secrets that were copied from a public manual. Everybody knows
-//! these secrets. If clients have to log in, the node refuses to start with such a secret. If clients don't have to log
-//! in, the node starts and ignores the secret.
+//! these secrets. If applications have to log in, the node refuses to start with such a secret, unless it is told to
+//! accept it for the move from Nacos. Otherwise no application depends on the secret, so the node ignores it.
 
 use std::fmt;
 
-use base64::Engine;
-use base64::alphabet::STANDARD;
-use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
-
 use super::keys::{key, live, secret, settings};
-use super::sources::Sources;
+use super::sources::{Source, Sources};
+use super::token_key;
 use super::value::{boolean, parts, text, whole};
 use crate::error::{Error, Result};
 
 /// Name of the property that contains the key for signing login tokens.
 pub const TOKEN_KEY: &str = "nacos.core.auth.default.token.secret.key";
-const CONSOLE_KEY: &str = "nacos.core.auth.console.enabled";
-const ADMIN_KEY: &str = "nacos.core.auth.admin.enabled";
+pub(super) const TTL_KEY: &str = "nacos.core.auth.default.token.expire.seconds";
+pub(super) const ENABLED_KEY: &str = "nacos.core.auth.enabled";
+pub(super) const CONSOLE_KEY: &str = "nacos.core.auth.console.enabled";
+pub(super) const ADMIN_KEY: &str = "nacos.core.auth.admin.enabled";
 const TYPE_KEY: &str = "nacos.core.auth.system.type";
-const HEADER_KEY: &str = "nacos.core.auth.server.identity.key";
-const IDENTITY_KEY: &str = "nacos.core.auth.server.identity.value";
+pub(super) const HEADER_KEY: &str = "nacos.core.auth.server.identity.key";
+pub(super) const IDENTITY_KEY: &str = "nacos.core.auth.server.identity.value";
 const CHECK_PEERS_KEY: &str = "nacre.cluster.check-peers";
-const TRUST_AGENTS_KEY: &str = "nacos.core.auth.enable.userAgentAuthWhite";
+const ALLOW_PUBLIC_KEY: &str = "nacre.auth.allow-public-secrets";
+pub(super) const TRUST_AGENTS_KEY: &str = "nacos.core.auth.enable.userAgentAuthWhite";
 
-/// Minimum length of the key that signs login tokens, in bytes.
-const MIN_KEY_BYTES: usize = 32;
-/// Keys for signing login tokens, copied from public manuals and configuration files. nacre doesn't accept them,
-/// because everybody could create valid tokens with them.
-const KNOWN_KEYS: [&str; 2] = [
-    "SecretKey012345678901234567890123456789012345678901234567890123456789",
-    "VGhpc0lzTXlDdXN0b21TZWNyZXRLZXkwMTIzNDU2Nzg=",
-];
+/// The properties that switch logins on.
+pub(super) const LOGIN_SWITCHES: [&str; 3] = [ENABLED_KEY, CONSOLE_KEY, ADMIN_KEY];
+/// Names that only Nacos 3 has, or that its container image demands.
+const SIGNS_OF_NACOS_3: [&str; 4] =
+    ["nacos.server.main.port", "nacos.console.port", "nacos.deployment.type", "NACOS_AUTH_TOKEN"];
 /// HTTP headers with their values, copied from public manuals and container images. The nodes of a cluster recognize
 /// each other by a header with a secret value. nacre doesn't accept these three headers, because everybody knows them.
 const KNOWN_IDENTITIES: [(&str, &str); 3] =
@@ -40,8 +37,9 @@ const KNOWN_IDENTITIES: [(&str, &str); 3] =
 /// The nodes of a cluster recognize each other by the secret value of an HTTP header. A value with fewer bytes than
 /// this causes a warning, because somebody could guess it.
 const GOOD_IDENTITY_BYTES: usize = 16;
-/// Maximum time in seconds for which a login token can be valid: ten years.
-const MAX_TTL_S: u64 = 10 * 365 * 24 * 3_600;
+/// Maximum time in seconds for which a login token can be valid: a thousand years, since people write a row of nines
+/// for tokens that never end.
+const MAX_TTL_S: u64 = 1_000 * 365 * 24 * 3_600;
 
 /// A value that must not appear in a log. Its `Debug` output is `(hidden)`.
 #[derive(Clone, PartialEq, Eq)]
@@ -57,10 +55,10 @@ settings! {
     /// The properties about authentication as they are in the configuration. They are then checked together and become
     /// [`AuthSettings`].
     pub(super) struct AuthProperties {
-        enabled: bool = live("nacos.core.auth.enabled", "false"), boolean;
+        enabled: bool = live(ENABLED_KEY, "false"), boolean;
         system_type: String = key(TYPE_KEY, "nacos"), text;
         token_key: String = secret(TOKEN_KEY), text;
-        token_ttl_s: u64 = live("nacos.core.auth.default.token.expire.seconds", "18000"), whole(1, MAX_TTL_S);
+        token_ttl_s: u64 = live(TTL_KEY, "18000"), whole(1, MAX_TTL_S);
         /// This property of Nacos has no effect here. In Nacos, it allows a cache for users. In nacre, a changed user
         /// always takes effect at once.
         _caching: bool = key("nacos.core.auth.caching.enabled", "true"), boolean;
@@ -68,6 +66,7 @@ settings! {
         identity: String = secret(IDENTITY_KEY), visible_text;
         trust_agents: bool = key(TRUST_AGENTS_KEY, "false"), boolean;
         admin_password: String = secret("nacre.auth.admin.password"), text;
+        allow_public: bool = live(ALLOW_PUBLIC_KEY, "false"), boolean;
         check_peers: bool = live(CHECK_PEERS_KEY, "true"), boolean;
     }
 }
@@ -113,14 +112,17 @@ impl AuthSettings {
             sources.warnings.push(format!("{open} still needs no login; set {key}=true as well"));
         }
         let has_logins = auth.enabled || console || admin;
-        if has_logins && auth.system_type != "nacos" {
+        if has_logins && !auth.system_type.eq_ignore_ascii_case("nacos") {
             return Err(sources.refuse(TYPE_KEY, "nacos, because there is no other type"));
         }
-        let token_key = if has_logins && !auth.token_key.is_empty() {
-            Some(token_key(&auth.token_key).map_err(|allowed| sources.refuse(TOKEN_KEY, &allowed))?)
-        } else {
-            None
-        };
+        let is_unset = |key| *sources.source(key) == Source::Default;
+        if !has_logins && is_unset(CONSOLE_KEY) && SIGNS_OF_NACOS_3.iter().any(|name| sources.has(name)) {
+            sources.warnings.push(format!(
+                "logins are off; unlike Nacos 3, nacre only protects the console and the API for administration if \
+                 {CONSOLE_KEY} and {ADMIN_KEY} are set to true"
+            ));
+        }
+        let token_key = if has_logins { auth.token_key(sources)? } else { None };
         if auth.trust_agents {
             let text = format!("{TRUST_AGENTS_KEY}=true has no effect, because clients can send any agent name");
             sources.warnings.push(text);
@@ -130,12 +132,7 @@ impl AuthSettings {
                 format!("{CHECK_PEERS_KEY}=false: everybody who can reach this node can change its data like a peer");
             sources.warnings.push(text);
         }
-        let identity = match check_identity(&auth) {
-            Err(fault) if has_logins => {
-                return Err(Error::Setup(format!("{HEADER_KEY} and {IDENTITY_KEY}: {fault}")));
-            }
-            identity => identity.ok().flatten(),
-        };
+        let identity = auth.identity(sources, has_logins)?;
         if identity.is_some() && auth.identity.len() < GOOD_IDENTITY_BYTES {
             let text = format!("{IDENTITY_KEY} is short; whoever guesses it can change everything");
             sources.warnings.push(text);
@@ -151,26 +148,64 @@ impl AuthSettings {
     }
 }
 
-fn check_identity(auth: &AuthProperties) -> Result<Option<(String, Secret<String>)>, &'static str> {
-    let (header, value) = (auth.identity_header.as_str(), auth.identity.as_str());
-    let is_known = KNOWN_IDENTITIES.iter().any(|(h, v)| h.eq_ignore_ascii_case(header) && *v == value);
-    match (header, value) {
-        ("", "") => Ok(None),
-        ("", _) | (_, "") => Err("set both or neither"),
-        _ if is_known => Err("choose your own, because everybody knows this pair"),
-        _ => Ok(Some((header.to_owned(), Secret(value.to_owned())))),
+impl AuthProperties {
+    /// Returns the configured key for tokens, for a node that has logins.
+    fn token_key(&self, sources: &mut Sources) -> Result<Option<Secret<Vec<u8>>>> {
+        if self.token_key.is_empty() {
+            // Names that nacre doesn't use show that these settings were made for Nacos.
+            if self.enabled && !sources.unused.is_empty() {
+                let text = format!("{TOKEN_KEY} is not set, so clients with a token of Nacos have to log in again");
+                sources.warnings.push(text);
+            }
+            return Ok(None);
+        }
+        let key = token_key::parse(&self.token_key).map_err(|allowed| sources.refuse(TOKEN_KEY, &allowed))?;
+        let name = format!("the key for tokens ({})", sources.source(TOKEN_KEY));
+        if !token_key::is_public(&key) {
+            sources.warnings.extend(token_key::weakness(&self.token_key, &key).map(|fault| format!("{name} {fault}")));
+        } else if self.allow_public {
+            sources.warnings.push(format!("{name} is public, so everybody can log in as anybody; replace it"));
+        } else if self.enabled {
+            let allowed = format!("a key of your own, because everybody knows this one{}", how_to_allow());
+            return Err(sources.refuse(TOKEN_KEY, &allowed));
+        } else {
+            sources.warnings.push(format!("{name} is ignored, because everybody knows it; the node makes its own"));
+            return Ok(None);
+        }
+        Ok(Some(Secret(key)))
+    }
+
+    /// Returns the header by which the members recognize each other.
+    fn identity(&self, sources: &mut Sources, has_logins: bool) -> Result<Option<(String, Secret<String>)>> {
+        let (header, value) = (self.identity_header.as_str(), self.identity.as_str());
+        let is_public = KNOWN_IDENTITIES.iter().any(|(h, v)| h.eq_ignore_ascii_case(header) && *v == value);
+        let names = format!("{HEADER_KEY} and {IDENTITY_KEY}");
+        let reason = match (header, value) {
+            ("", "") => return Ok(None),
+            ("", _) | (_, "") if has_logins => return Err(Error::Setup(format!("{names}: set both or neither"))),
+            ("", _) | (_, "") => "only one of them is set",
+            _ if !is_public || self.allow_public => {
+                if is_public {
+                    sources.warnings.push(format!("{names} are public, so everybody can change everything"));
+                }
+                return Ok(Some((header.to_owned(), Secret(value.to_owned()))));
+            }
+            _ if self.enabled => {
+                let fault = format!("choose your own, because everybody knows this pair{}", how_to_allow());
+                return Err(Error::Setup(format!("{names}: {fault}")));
+            }
+            _ if has_logins => "everybody knows this pair",
+            // Nacos is shipped like this, and without logins the pair has protected nothing there either.
+            _ => return Ok(None),
+        };
+        sources.warnings.push(format!("{names} are ignored, because {reason}"));
+        Ok(None)
     }
 }
 
-fn token_key(text: &str) -> Result<Secret<Vec<u8>>, String> {
-    let config = GeneralPurposeConfig::new().with_decode_padding_mode(DecodePaddingMode::Indifferent);
-    let without_padding = |text: &'_ str| text.trim_end_matches('=').to_owned();
-    if KNOWN_KEYS.iter().any(|known| without_padding(known) == without_padding(text)) {
-        return Err("a key of your own, because everybody knows this one".to_owned());
-    }
-    let key = GeneralPurpose::new(&STANDARD, config).decode(text).ok().filter(|key| key.len() >= MIN_KEY_BYTES);
-    let allowed = || format!("Base64 of at least {MIN_KEY_BYTES} bytes, for example from `openssl rand -base64 32`");
-    key.map(Secret).ok_or_else(allowed)
+/// Ends the refusal of a secret that everybody knows.
+fn how_to_allow() -> String {
+    format!("; while you move from Nacos, {ALLOW_PUBLIC_KEY}=true accepts it")
 }
 
 fn host_names(text: &str) -> Result<Vec<String>, String> {

@@ -97,8 +97,8 @@ pub fn parse(text: &[u8]) -> Result<Vec<Member>, String> {
     for (index, line) in text.trim_start_matches('\u{feff}').split(['\n', '\r']).enumerate() {
         for part in value::parts(line.split('#').next().unwrap_or_default()) {
             let fault = |fault: String| format!("line {}: {fault}", index + 1);
-            let member =
-                Member::parse(part).map_err(|allowed| fault(format!("{} must be {allowed}", value::shown(part))))?;
+            let refuse = |allowed: String| fault(format!("{} {}", value::shown(part), value::must_be(part, &allowed)));
+            let member = Member::parse(part).map_err(refuse)?;
             add(&mut members, member).map_err(|allowed| fault(format!("there may be {allowed}")))?;
         }
     }

@@ -1,16 +1,20 @@
 //! Reads files in the format of Java properties. A file consists of lines such as `key=value`. Comments begin with `#`
 //! or `!`. `\uXXXX` stands for any character. A line that ends with `\` continues on the next one.
 
-use std::fmt::Display;
-use std::io::{ErrorKind, Read};
+use std::fs::File;
+use std::io::{BufRead, BufReader, ErrorKind, Read};
 use std::path::Path;
 
 use java_properties::{LineContent, PropertiesIter};
 
+use super::value;
 use crate::error::{Error, Result};
+use crate::model::encoding;
 
+/// What begins a comment in other formats. Nobody who writes this in front of a property wants it to count.
+const OTHER_COMMENT_MARKS: [&str; 6] = ["//", ";", "/*", "<!--", "\u{ff03}", "\u{ff1b}"];
 /// Maximum size of a configuration file in bytes. Nobody writes a larger one, so a larger file must be something else.
-const MAX_FILE_BYTES: u64 = 1 << 20;
+pub(super) const MAX_FILE_BYTES: u64 = 1 << 20;
 
 /// One property of a file, such as `server.port=8848`.
 #[derive(Debug, PartialEq, Eq)]
@@ -24,36 +28,48 @@ pub(super) struct Property {
 /// Reads a configuration file. Returns `None` when the file doesn't exist. If the file exists but can't be read, that
 /// is an error. Otherwise the node would start with default values that nobody wanted.
 pub(super) fn read_file(path: &Path) -> Result<Option<Vec<u8>>> {
-    let unreadable = |cause: &dyn Display| Error::Setup(format!("{} can't be read: {cause}", path.display()));
-    let file = match std::fs::File::open(path) {
-        Ok(file) => file,
-        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
-        Err(error) => return Err(unreadable(&error)),
-    };
-    let mut bytes = Vec::new();
-    file.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes).map_err(|error| unreadable(&error))?;
-    if bytes.len() as u64 > MAX_FILE_BYTES {
-        return Err(unreadable(&format_args!("it is larger than {MAX_FILE_BYTES} bytes")));
+    match File::open(path).and_then(|file| encoding::read(file, MAX_FILE_BYTES)) {
+        Ok(bytes) => Ok(Some(bytes)),
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(Error::Setup(format!("{} can't be read: {error}", path.display()))),
     }
-    Ok(Some(bytes))
 }
 
-/// Returns the properties of a file, in the order of their lines. Names and values must be UTF-8. Comments may have any
-/// encoding, as they often do in files that were made for Nacos.
-pub(super) fn parse(bytes: &[u8], path: &Path) -> Result<Vec<Property>> {
-    let fault = |line: usize, fault: &str| Error::Setup(format!("{} line {line}: {fault}", path.display()));
-    let bytes = without_comments(bytes);
-    if let Err(error) = std::str::from_utf8(&bytes) {
-        let line = bytes.iter().take(error.valid_up_to()).filter(|b| **b == b'\n').count() + 1;
-        return Err(fault(line, "not UTF-8; save the file as UTF-8 or use \\uXXXX"));
+/// Reads a password from the first line of `input`, which may be a file that an editor has saved.
+///
+/// # Errors
+/// [`Error::Setup`] when the line is blank or has an unknown encoding.
+pub fn read_password(input: impl Read) -> Result<String> {
+    let mut line = Vec::new();
+    let read = encoding::reader(input)
+        .and_then(|text| BufReader::new(text.take(MAX_FILE_BYTES)).read_until(b'\n', &mut line))
+        .and_then(|_| String::from_utf8(line).map_err(|_| encoding::not_utf8()));
+    match read {
+        Ok(line) if line.trim().is_empty() => Err(Error::Setup("there is no password on standard input".into())),
+        Ok(line) => Ok(line.trim_end_matches(['\r', '\n']).to_owned()),
+        Err(error) => Err(Error::Setup(format!("the password on standard input can't be read: {error}"))),
     }
+}
+
+/// Returns the properties of a file, in the order of their lines, and adds `warnings` about doubtful lines.
+///
+/// Bytes that are not UTF-8 become the replacement character. Files made for Nacos often have such bytes in comments or
+/// in properties that nacre ignores, where they do no harm.
+pub(super) fn parse(bytes: &[u8], path: &Path, warnings: &mut Vec<String>) -> Result<Vec<Property>> {
+    let at = |line: usize, text: &str| format!("{} line {line}: {text}", path.display());
+    let fault = |line: usize, fault: &str| Error::Setup(at(line, fault));
+    let mut warn = |line: usize, text: &str| warnings.push(at(line, text));
+    let text = without_comments(&String::from_utf8_lossy(bytes), &mut warn);
     let mut properties = Vec::new();
-    for line in PropertiesIter::new_with_encoding(bytes.as_slice(), encoding_rs::UTF_8) {
+    for line in PropertiesIter::new_with_encoding(text.as_bytes(), encoding_rs::UTF_8) {
         let line = line.map_err(|error| {
             fault(error.line_number().unwrap_or_default(), "malformed \\uXXXX; it needs four hexadecimal digits")
         })?;
         let number = line.line_number();
         if let LineContent::KVPair(name, value) = line.consume_content() {
+            if name.contains(value::is_full_width) {
+                warn(number, "there is full-width punctuation in or behind the name; use the = and . of ASCII");
+            }
             properties.push(Property { name, value: value.trim().to_owned(), line: number });
         }
     }
@@ -65,23 +81,28 @@ pub(super) fn parse(bytes: &[u8], path: &Path) -> Result<Vec<Property>> {
 ///
 /// - It decodes `\u` even in comments, so the comment `# C:\users` would be an error.
 /// - It ignores the last line of a file if that line ends with a backslash.
-fn without_comments(bytes: &[u8]) -> Vec<u8> {
-    let mut kept = Vec::with_capacity(bytes.len() + 1);
+fn without_comments(text: &str, warn: &mut impl FnMut(usize, &str)) -> String {
+    let mut kept = String::with_capacity(text.len() + 1);
     let mut is_continued = false;
-    for line in bytes.split_inclusive(|b| matches!(b, b'\n' | b'\r')) {
-        let text = line.trim_ascii();
-        if !is_continued && matches!(text.first(), Some(b'#' | b'!')) {
-            kept.extend(line.iter().filter(|b| matches!(b, b'\n' | b'\r')));
+    for (line, number) in text.replace("\r\n", "\n").split(['\n', '\r']).zip(1..) {
+        // Text from web pages is indented with other spaces than that of ASCII, and joined files have marks in between.
+        let line = line.trim_start_matches(|c: char| c.is_whitespace() || matches!(c, '\u{feff}' | '\u{200b}'));
+        let other_mark = OTHER_COMMENT_MARKS.iter().find(|mark| line.starts_with(**mark));
+        if is_continued {
+            if ["nacos.", "nacre.", "server."].iter().any(|name| line.starts_with(name)) && line.contains('=') {
+                warn(number, "this is no property, because the \\ at the end of the line before continues that line");
+            }
+        } else if other_mark.is_some() || line.starts_with(['#', '!']) {
+            if let Some(mark) = other_mark {
+                warn(number, &format!("ignored like a comment, but a comment begins with # and not with {mark}"));
+            }
+            kept.push('\n');
             continue;
         }
-        // A line that ends with a backslash is continued by the next line. In files with the line break `\r\n`, this
-        // loop sees each `\n` as a line of its own. Don't look for a backslash in these extra lines.
-        if line != b"\n" || kept.last() != Some(&b'\r') {
-            let end = line.strip_suffix(b"\n").or_else(|| line.strip_suffix(b"\r")).unwrap_or(line);
-            is_continued = end.iter().rev().take_while(|b| **b == b'\\').count() % 2 == 1;
-        }
-        kept.extend_from_slice(line);
+        is_continued = line.bytes().rev().take_while(|byte| *byte == b'\\').count() % 2 == 1;
+        kept.push_str(line);
+        kept.push('\n');
     }
-    kept.push(b'\n');
+    kept.push('\n');
     kept
 }

@@ -224,7 +224,7 @@ fn grpc_port(text: &str) -> Result<GrpcPort, String> {
 /// Parses the property `nacos.functionMode`. The node only shows it, and always serves both parts.
 fn function_mode(text: &str) -> Result<Option<&'static str>, String> {
     match text {
-        "" | "all" => Ok(None),
+        "" | "all" | "microservice" => Ok(None),
         "naming" => Ok(Some("naming")),
         "config" => Ok(Some("config")),
         _ => Err("blank, naming or config".to_owned()),

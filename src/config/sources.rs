@@ -4,29 +4,22 @@
 //!
 //! Names are compared in the same way as in the Java framework Spring. For example, `server.max-http-header-size`,
 //! `server.maxHttpHeaderSize` and the variable `SERVER_MAX_HTTP_HEADER_SIZE` are the same property. In the file, a
-//! value can refer to other properties by `${name}` or `${name:default}`.
+//! value can refer to other properties by `${name}` or `${name:default}`. A property can also have [other
+//! names](super::names).
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::fmt;
 use std::path::Path;
 
-use super::keys::{Key, RETIRED, keys};
-use super::tls::CERTIFICATE_KEY;
+use super::auth::LOGIN_SWITCHES;
+use super::keys::{Key, keys};
+use super::names::{self, JAVA_OPTIONS, VARIABLES, canonical};
 use super::{CONTEXT_PATH_KEY, Flags, Secret, properties, value};
 use crate::error::{Error, Result};
 
 /// Maximum number of references such as `${name}` that are replaced in one value. A value with more of them probably
 /// refers to itself.
 const MAX_REFERENCES: usize = 100;
-/// Prefix of the properties that only nacre has. If the configuration contains an unknown name with this prefix, it
-/// must be a typing error.
-const OWN_PREFIX: &str = "nacre.";
-/// The names of Nacos' properties for TLS begin with these texts, the first for HTTP and the second for gRPC. nacre
-/// only has a few of these properties.
-const OTHER_TLS_PREFIXES: [&str; 2] = ["server.ssl.", "nacos.remote.server.rpc.tls."];
-/// If the name of an environment variable differs from a property of nacre in at most this many letters, it is a typing
-/// error.
-const MAX_TYPING_ERRORS: usize = 2;
 
 /// The place where the value of a property was found.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -61,6 +54,8 @@ pub struct Setting {
     pub source: Source,
     /// The value as text. References such as `${name}` have been replaced.
     pub(super) text: Secret<String>,
+    /// The one of the property's names by which it was set.
+    name: &'static str,
 }
 
 impl Setting {
@@ -71,17 +66,36 @@ impl Setting {
 
     /// Creates an error message that names the property, its value and the place where the value was found.
     fn error(&self, fault: &str) -> Error {
-        let (name, value) = (self.key.name, value::shown(self.value()));
+        let (name, value) = (self.name, value::shown(self.value()));
         Error::Setup(format!("{name}={value} (from {}): {fault}", self.source))
     }
+}
+
+/// The kinds of places that set properties. An earlier one wins over a later one.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Layer {
+    Flag,
+    Environment,
+    File,
+    /// Variables of Nacos' container image that only count where the file has no value.
+    Gap,
+}
+
+/// A name and a value as somebody has written them.
+struct Given {
+    name: String,
+    text: String,
+    source: Source,
+    layer: Layer,
 }
 
 /// The values of properties that were found in flags, environment variables and the properties file.
 #[derive(Default)]
 pub(super) struct Sources {
-    /// The text of each value and the place where it was found. The keys are the names of the properties in their
-    /// [canonical] form, so that different spellings of a name are equal.
-    values: HashMap<String, (String, Source)>,
+    /// Everything that was found, layer by layer.
+    given: Vec<Given>,
+    /// The indexes into `given` for the [canonical] form of each name, so that different spellings are equal.
+    by_name: HashMap<String, Vec<usize>>,
     /// The properties that have been read, in the order of reading.
     pub(super) settings: Vec<Setting>,
     /// Warnings about doubtful settings. They become [`Config::warnings`](super::Config::warnings).
@@ -93,23 +107,35 @@ pub(super) struct Sources {
 impl Sources {
     /// Collects the values from the flags and the environment variables. Call [`Sources::add_file`] later to add the
     /// properties file, because a flag or a variable can say where that file is.
-    pub(super) fn new(flags: &Flags, environment: impl IntoIterator<Item = (String, String)>) -> Result<Self> {
+    pub(super) fn new(flags: &Flags, environment: impl IntoIterator<Item = (String, String)>) -> Self {
         let mut sources = Self::default();
         for (flag, name, text) in flags.properties() {
-            sources.add(name, &text, Source::Flag(flag));
+            sources.add(name, &text, Source::Flag(flag), Layer::Flag);
         }
-        for (name, text) in environment {
-            check_variable(&name)?;
-            sources.add(&name, &text, Source::Environment(name.clone()));
+        let environment: Vec<(String, String)> = environment.into_iter().collect();
+        for variable in JAVA_OPTIONS {
+            let options = environment.iter().filter(|(name, _)| name == variable);
+            // Of two options for one property, Java takes the last.
+            for option in options.flat_map(|(_, text)| text.split_whitespace()).rev() {
+                let property = option.strip_prefix("-D").or_else(|| option.strip_prefix("--"));
+                let property = property.and_then(|property| property.split_once('='));
+                if let Some((name, text)) = property.filter(|(name, _)| names::is_of_server(name)) {
+                    sources.add(name, text, Source::Environment(variable.to_owned()), Layer::Environment);
+                }
+            }
         }
-        Ok(sources)
+        for (name, text) in &environment {
+            sources.add(name, text, Source::Environment(name.clone()), Layer::Environment);
+        }
+        sources
     }
 
     /// Collects the values of properties that have been read before.
     pub(super) fn of(settings: &[Setting]) -> Self {
         let mut sources = Self::default();
         for setting in settings {
-            sources.add(setting.key.name, &setting.text.0, setting.source.clone());
+            // Like the value of a flag, this text is final: its references have been replaced.
+            sources.add(setting.name, &setting.text.0, setting.source.clone(), Layer::Flag);
         }
         sources
     }
@@ -117,70 +143,139 @@ impl Sources {
     /// Adds the values of the properties file. Does nothing if the file doesn't exist.
     pub(super) fn add_file(&mut self, path: &Path) -> Result<()> {
         let bytes = properties::read_file(path)?.unwrap_or_default();
-        let mut lines: HashMap<String, usize> = HashMap::new();
-        let properties = properties::parse(&bytes, path)?;
+        let properties = properties::parse(&bytes, path, &mut self.warnings)?;
+        let known: HashSet<String> = names::all().map(canonical).collect();
+        let mut last_lines: HashMap<String, usize> = HashMap::new();
         for property in &properties {
-            let (name, line) = (value::shown(&property.name), property.line);
-            if let Some(before) = lines.insert(canonical(&name), line) {
-                let text =
-                    format!("{name} is set on lines {before} and {line} of {}; the last one counts", path.display());
-                self.warnings.push(text);
+            let (name, line) = (canonical(&property.name), property.line);
+            if let Some(before) = last_lines.insert(name.clone(), line).filter(|_| known.contains(&name)) {
+                let (name, path) = (value::shown(&property.name), path.display());
+                self.warnings
+                    .push(format!("{name} is set on lines {before} and {line} of {path}; the last one counts"));
             }
-            self.check_property(&name, &format!("{} line {line}", path.display()))?;
         }
-        // If a file contains a property twice, the last value counts. But `add` keeps the first value that it gets, so
-        // add the properties in reverse order.
-        for property in properties.iter().rev() {
-            self.add(&property.name, &property.value, Source::File(path.display().to_string(), property.line));
+        for property in &properties {
+            // Lines without any letter or digit of ASCII all have the same canonical name, but repeat no property.
+            let name = canonical(&property.name);
+            if name.is_empty() || last_lines.get(&name) == Some(&property.line) {
+                let source = Source::File(path.display().to_string(), property.line);
+                self.add(&property.name, &property.value, source, Layer::File);
+            }
         }
         Ok(())
     }
 
-    /// Adds a warning for each of the [`RETIRED`] properties that is set.
-    pub(super) fn warn_of_retired(&mut self) {
-        for (name, reason) in RETIRED {
-            if let Some((_, source)) = self.values.get(&canonical(name)) {
-                self.warnings.push(format!("{name} ({source}) has no effect any more: {reason}"));
-            }
+    /// Adds a value. A blank one is ignored unless it comes from the file.
+    fn add(&mut self, name: &str, text: &str, source: Source, layer: Layer) {
+        if !text.trim().is_empty() || layer == Layer::File {
+            self.by_name.entry(canonical(name)).or_default().push(self.given.len());
+            self.given.push(Given { name: name.to_owned(), text: text.trim().to_owned(), source, layer });
         }
     }
 
-    /// Adds a value for a property, unless it already has one. A blank value is ignored if it comes from a flag or an
-    /// environment variable.
-    fn add(&mut self, name: &str, text: &str, source: Source) {
-        if !text.trim().is_empty() || matches!(source, Source::File(..)) {
-            self.values.entry(canonical(name)).or_insert_with(|| (text.trim().to_owned(), source));
-        }
+    /// Returns all values for a name, the one that wins first.
+    fn named(&self, name: &str) -> impl Iterator<Item = &Given> + use<'_> {
+        self.by_name.get(&canonical(name)).into_iter().flatten().filter_map(|index| self.given.get(*index))
+    }
+
+    /// Whether anything has this name, be it a property of nacre or not.
+    pub(super) fn has(&self, name: &str) -> bool {
+        self.named(name).next().is_some()
+    }
+
+    /// Returns every name that was found, with its value and its place.
+    pub(super) fn written(&self) -> impl Iterator<Item = (&str, String, &Source)> {
+        let text = |given: &Given| self.text_of(given).unwrap_or_else(|_| given.text.clone());
+        self.given.iter().map(move |given| (given.name.as_str(), text(given), &given.source))
+    }
+
+    /// Returns the canonical names that values in the file refer to, apart from their own.
+    pub(super) fn referenced_names(&self) -> HashSet<String> {
+        let in_file = self.given.iter().filter(|given| given.layer == Layer::File);
+        in_file.flat_map(|given| references(&given.text).filter(|name| *name != canonical(&given.name))).collect()
     }
 
     /// Returns the value of an environment variable that is not a property, such as `RUST_LOG`.
     pub(super) fn variable(&self, name: &str) -> Option<&str> {
-        let (text, source) = self.values.get(&canonical(name))?;
-        matches!(source, Source::Environment(_)).then_some(text)
+        self.given_variable(name).map(|given| given.text.as_str())
+    }
+
+    fn given_variable(&self, name: &str) -> Option<&Given> {
+        self.named(name).find(|given| matches!(&given.source, Source::Environment(variable) if *variable == given.name))
     }
 
     /// Returns the value of a property. `rule` parses its text, or returns an error that says which values are allowed.
     pub(super) fn read<T>(&mut self, key: &'static Key, rule: impl Fn(&str) -> Result<T, String>) -> Result<T> {
         let setting = self.find(key)?;
-        let value = rule(&setting.text.0).map_err(|allowed| setting.error(&format!("must be {allowed}")))?;
+        let (Secret(text), source) = (&setting.text, &setting.source);
+        if matches!(source, Source::File(..)) && text.contains(char::REPLACEMENT_CHARACTER) {
+            return Err(Error::Setup(format!("{source}: not UTF-8; save the file as UTF-8 or use \\uXXXX")));
+        }
+        let value = rule(text).map_err(|allowed| setting.error(&value::must_be(text, &allowed)))?;
+        if let Some(doubt) = value::doubt(text) {
+            self.warnings.push(format!("{} ({source}): {doubt}", setting.name));
+        }
         self.settings.push(setting);
         Ok(value)
     }
 
-    fn find(&self, key: &'static Key) -> Result<Setting> {
-        let default = Setting { key, source: Source::Default, text: Secret(key.default.to_owned()) };
-        let Some((text, source)) = self.values.get(&canonical(key.name)) else { return Ok(default) };
-        let mut setting = Setting { key, source: source.clone(), text: Secret(text.clone()) };
-        if matches!(source, Source::File(..)) {
-            let replaced = self.replace_references(text).map_err(|fault| {
-                setting.error(if key.is_secret { "a reference in the value can't be replaced" } else { &fault })
-            })?;
-            setting.text = Secret(replaced.trim().to_owned());
+    /// Finds the value that wins, and warns of other values whose authors may believe that they count.
+    fn find(&mut self, key: &'static Key) -> Result<Setting> {
+        let mut found = self.candidates(key).into_iter();
+        let Some((layer, setting)) = found.next() else {
+            return Ok(Setting { key, source: Source::Default, text: Secret(key.default.to_owned()), name: key.name });
+        };
+        let setting = setting?;
+        let switches_off = LOGIN_SWITCHES.contains(&key.name) && value::boolean(&setting.text.0) == Ok(false);
+        for (other_layer, other) in found {
+            let Some(other) = other.ok().filter(|other| other.text != setting.text) else { continue };
+            let loses_logins = switches_off && value::boolean(&other.text.0) == Ok(true);
+            if loses_logins || other_layer == layer || (other_layer == Layer::Gap && layer == Layer::File) {
+                let (ignored, counts) = (&other.source, &setting.source);
+                let text = format!("{} ({ignored}) is ignored, because {} ({counts}) wins", other.name, setting.name);
+                self.warnings.push(text);
+            }
         }
-        // Templates of configuration files often contain lines such as `nacos.server.ip=`. So a blank value means that
-        // the property is not set. Only the context path can really be blank.
-        let is_set = !setting.text.0.is_empty() || key.name == CONTEXT_PATH_KEY;
-        Ok(if is_set { setting } else { default })
+        Ok(setting)
+    }
+
+    /// Returns the values under all names of a property, the one that wins first.
+    fn candidates(&self, key: &'static Key) -> Vec<(Layer, Result<Setting>)> {
+        let setting =
+            |name, given: &Given, text| Setting { key, source: given.source.clone(), text: Secret(text), name };
+        let mut found = Vec::new();
+        for name in names::of(key.name) {
+            for given in self.named(name) {
+                match self.text_of(given) {
+                    // Templates of configuration files often contain lines such as `nacos.server.ip=`. So a blank value
+                    // means that the property is not set. Only the context path can really be blank.
+                    Ok(text) if text.is_empty() && key.name != CONTEXT_PATH_KEY => {}
+                    Ok(text) => found.push((given.layer, Ok(setting(name, given, text)))),
+                    Err(fault) => {
+                        let fault = if key.is_secret { "a reference in the value can't be replaced" } else { &fault };
+                        found.push((given.layer, Err(setting(name, given, given.text.clone()).error(fault))));
+                    }
+                }
+            }
+        }
+        for variable in VARIABLES.iter().filter(|variable| variable.key == key.name) {
+            if let Some(given) = self.given_variable(variable.name)
+                && let Some(text) = (variable.translate)(&given.text)
+            {
+                let layer = if variable.wins_over_file { Layer::Environment } else { Layer::Gap };
+                found.push((layer, Ok(setting(key.name, given, text))));
+            }
+        }
+        found.sort_by_key(|(layer, _)| *layer);
+        found
+    }
+
+    /// Returns a value without references. Only the file can have any.
+    fn text_of(&self, given: &Given) -> Result<String, String> {
+        if given.layer != Layer::File {
+            return Ok(given.text.clone());
+        }
+        Ok(self.replace_references(&given.text)?.trim().to_owned())
     }
 
     /// Returns the place where the value of a property was found. The property must have been read already.
@@ -212,62 +307,18 @@ impl Sources {
     /// between the braces.
     fn referenced<'a>(&'a self, reference: &'a str) -> Result<&'a str, String> {
         let (name, default) = reference.split_once(':').map_or((reference, None), |(name, text)| (name, Some(text)));
-        if let Some((text, _)) = self.values.get(&canonical(name)) {
-            return Ok(text);
+        // In `server.port=${SERVER_PORT:8848}`, the reference means the variable, and not the line that it stands in.
+        let is_own_line = |given: &Given| references(&given.text).any(|other| other == canonical(name));
+        if let Some(given) = self.named(name).find(|given| !is_own_line(given)) {
+            return Ok(&given.text);
         }
-        let own_default = || keys().find(|key| canonical(key.name) == canonical(name)).map(|key| key.default);
+        let own_default =
+            || keys().find(|key| canonical(key.name) == canonical(name) && !self.has(name)).map(|key| key.default);
         default.or_else(own_default).ok_or_else(|| format!("${{{}}} is not set anywhere", value::shown(name)))
     }
-
-    /// Checks the name of a property in `application.properties`. An unknown name that begins with `nacre.` must be a
-    /// typing error, so it is refused. All other unknown names are allowed, because files made for Nacos contain many
-    /// properties that nacre doesn't have.
-    fn check_property(&mut self, name: &str, place: &str) -> Result<()> {
-        let is = |other: &str| canonical(name) == canonical(other);
-        if is("nacos.home") {
-            return Err(Error::Setup(format!("{name} ({place}): can only be set by --home or NACOS_HOME")));
-        }
-        if keys().any(|key| is(key.name)) || RETIRED.iter().any(|(retired, _)| is(retired)) {
-            return Ok(());
-        }
-        if name.to_lowercase().starts_with(OWN_PREFIX) {
-            let (nearest, _) = nearest(name);
-            return Err(Error::Setup(format!("{name} ({place}): no such property, did you mean {nearest}?")));
-        }
-        // Warn an operator who configures TLS with a property that only Nacos has. Otherwise the operator might believe
-        // that all connections are encrypted.
-        if OTHER_TLS_PREFIXES.iter().any(|prefix| name.starts_with(prefix)) {
-            self.warnings.push(format!("{name} ({place}) has no effect, see {CERTIFICATE_KEY}"));
-        } else {
-            self.unused.push(name.to_owned());
-        }
-        Ok(())
-    }
 }
 
-/// Returns an error if the name of an environment variable looks like a misspelled property of nacre. All other unknown
-/// names are allowed, even if they begin with `NACRE_`. For example, Kubernetes sets `NACRE_SERVICE_HOST`.
-fn check_variable(name: &str) -> Result<()> {
-    match nearest(name) {
-        (nearest, 1..=MAX_TYPING_ERRORS) if name.to_ascii_uppercase().starts_with("NACRE_") => {
-            let shown = value::shown(name);
-            Err(Error::Setup(format!("environment variable {shown}: no such property, did you mean {nearest}?")))
-        }
-        _ => Ok(()),
-    }
-}
-
-/// Returns only the letters and digits of a name, in lower case. Two names mean the same property if this form is
-/// equal: `server.port` and `SERVER_PORT` both become `serverport`.
-fn canonical(name: &str) -> String {
-    name.chars().filter(char::is_ascii_alphanumeric).map(|c| c.to_ascii_lowercase()).collect()
-}
-
-/// Finds the property of nacre whose name is most similar to `name`. Returns the name of the property and the number of
-/// letters that differ.
-fn nearest(name: &str) -> (&'static str, usize) {
-    let name = canonical(name);
-    let own = keys().filter(|key| key.name.starts_with(OWN_PREFIX));
-    let distances = own.map(|key| (key.name, strsim::osa_distance(&name, &canonical(key.name))));
-    distances.min_by_key(|(_, distance)| *distance).unwrap_or(("", usize::MAX))
+/// Returns the canonical names that a value refers to.
+fn references(text: &str) -> impl Iterator<Item = String> {
+    text.split("${").skip(1).filter_map(|rest| rest.split([':', '}']).next()).map(canonical)
 }

@@ -3,6 +3,7 @@
 //! Both are PEM files. The node reads them together with its other settings. So it doesn't start with a wrong file. A
 //! running node reads them again and again, to notice a renewal.
 
+use std::fs::File;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -15,9 +16,11 @@ use tokio_rustls::rustls::sign::CertifiedKey;
 use tokio_rustls::rustls::{CertificateError, Error as TlsError, InconsistentKeys, RootCertStore};
 
 use super::keys::{live, settings};
+use super::properties::MAX_FILE_BYTES;
 use super::sources::{Setting, Sources};
 use super::value::{self, boolean};
 use crate::error::Result;
+use crate::model::encoding;
 
 /// The property with the file of the certificate.
 pub(super) const CERTIFICATE_KEY: &str = "server.ssl.certificate";
@@ -99,7 +102,8 @@ impl TlsSettings {
         let chain = chain.map_err(|allowed| sources.refuse(CERTIFICATE_KEY, &allowed))?;
         let key = match private_key.as_str() {
             "" => Err("the PEM file with the private key of the certificate".to_owned()),
-            file => PrivateKeyDer::from_pem_file(home.join(path(file)))
+            file => read_pem(&home.join(path(file)))
+                .and_then(|pem| PrivateKeyDer::from_pem_slice(&pem))
                 .map_err(|error| format!("a PEM file with a private key without a password, but {}", fault(&error))),
         };
         let key = key.map_err(|allowed| sources.refuse(PRIVATE_KEY_KEY, &allowed))?;
@@ -125,9 +129,16 @@ fn path(text: &str) -> &str {
 
 /// Reads all certificates of a file. The error text says what is expected, and what is wrong with this file.
 fn read_chain(file: &Path) -> Result<Vec<CertificateDer<'static>>, String> {
-    let chain = CertificateDer::pem_file_iter(file).and_then(Iterator::collect::<Result<Vec<_>, _>>);
+    let chain = read_pem(file).and_then(|pem| CertificateDer::pem_slice_iter(&pem).collect::<Result<Vec<_>, _>>());
     let chain = chain.and_then(|chain| if chain.is_empty() { Err(pem::Error::NoItemsFound) } else { Ok(chain) });
     chain.map_err(|error| format!("a PEM file with a certificate, but {}", fault(&error)))
+}
+
+/// Reads a PEM file without the spaces around its lines, which it gets when it is copied from a web page or from YAML.
+fn read_pem(file: &Path) -> Result<Vec<u8>, pem::Error> {
+    let bytes = File::open(file).and_then(|file| encoding::read(file, MAX_FILE_BYTES)).map_err(pem::Error::Io)?;
+    let text = String::from_utf8_lossy(&bytes).replace('\u{feff}', "");
+    Ok(text.split(['\n', '\r']).map(str::trim).collect::<Vec<_>>().join("\n").into_bytes())
 }
 
 fn fault(error: &pem::Error) -> String {

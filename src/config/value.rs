@@ -171,6 +171,38 @@ pub(super) fn networks(text: &str) -> Result<Vec<IpNet>, String> {
     parts(text).map(network).collect()
 }
 
+/// Whether this is one of the punctuation marks that a Chinese keyboard types in place of those of ASCII.
+pub(super) fn is_full_width(c: char) -> bool {
+    matches!(c, '\u{ff01}'..='\u{ff5e}' | '\u{3001}' | '\u{3002}' | '\u{2018}' | '\u{2019}' | '\u{201c}' | '\u{201d}')
+}
+
+/// Returns what is part of a value although its author has hardly meant it so. The answer never repeats the value.
+pub(super) fn doubt(text: &str) -> Option<&'static str> {
+    let is_quoted = |quote: char| text.len() > 1 && text.starts_with(quote) && text.ends_with(quote);
+    if text.contains(is_full_width) {
+        Some("the value has full-width punctuation, which doesn't count as that of ASCII")
+    } else if text.starts_with(';') || text.starts_with("//") {
+        Some("only # begins a comment")
+    } else if [" #", "\t#", " //", " ;"].iter().any(|mark| text.contains(mark)) {
+        Some("a comment behind a value is a part of the value, so it needs a line of its own")
+    } else if is_quoted('"') || is_quoted('\'') {
+        Some("the quotes are a part of the value")
+    } else {
+        None
+    }
+}
+
+/// Returns the fault of a text that a rule has refused, with its likely cause.
+pub(super) fn must_be(text: &str, allowed: &str) -> String {
+    doubt(text).map_or_else(|| format!("must be {allowed}"), |doubt| format!("must be {allowed}; {doubt}"))
+}
+
+/// Returns the name at the beginning of a line.
+pub(super) fn name_in(line: &str) -> &str {
+    let is_of_name = |c: char| c.is_ascii_alphanumeric() || "._-[]".contains(c);
+    line.trim_start_matches(|c: char| !c.is_ascii_alphanumeric()).split(|c| !is_of_name(c)).next().unwrap_or_default()
+}
+
 /// Returns the beginning of a text in a form that is safe to show on one line. For example, a line break becomes `\n`.
 pub(super) fn shown(text: &str) -> String {
     match text.char_indices().nth(SHOWN_CHARS) {

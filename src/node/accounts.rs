@@ -1,7 +1,7 @@
 //! Prepares authentication: loads the key that signs login tokens, and creates the first administrator.
 
 use std::fs::{self, File};
-use std::io::{self, ErrorKind, Read, Write};
+use std::io::{self, ErrorKind, Write};
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::sync::Arc;
@@ -17,6 +17,7 @@ use crate::config::{Config, Secret};
 use crate::error::{Error, Result};
 use crate::model::account::{ADMIN_ROLE, ADMIN_USER, AccountChange};
 use crate::model::command::Command;
+use crate::model::encoding;
 use crate::store::{KEY_FILE, replace_file};
 
 const KEY_BYTES: usize = 32;
@@ -101,9 +102,8 @@ fn read_key(file: File, path: &Path) -> Result<Vec<u8>, String> {
         let path = path.display();
         tracing::warn!(%path, "other users can read or change the token key; run chmod 600 on the file");
     }
-    let mut text = String::new();
     // Read at most 4 KiB, which is more than any key needs, because the file could be a very large one by mistake.
-    file.take(4_096).read_to_string(&mut text).map_err(|error| error.to_string())?;
+    let text = encoding::read_text(file, 4_096).map_err(|error| error.to_string())?;
     let key = STANDARD.decode(text.trim()).ok().filter(|key| key.len() >= KEY_BYTES);
     key.ok_or_else(|| {
         format!(

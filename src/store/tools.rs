@@ -16,6 +16,7 @@ mod line;
 mod nacos;
 mod owner;
 mod reading;
+mod saved;
 mod verify;
 
 use std::fmt;

@@ -5,6 +5,7 @@ use super::*;
 const ON: &str = "nacos.core.auth.enabled=true\n";
 /// A valid key: the Base64 form of 43 bytes.
 const GOOD_KEY: &str = "bmFjcmUtdW5pdC10ZXN0LXNlY3JldC1rZXktMDEyMzQ1Njc4OS0wMTIzNA==";
+const HOW_TO_ALLOW: &str = "; while you move from Nacos, nacre.auth.allow-public-secrets=true accepts it";
 
 fn key(text: &str) -> String {
     format!("{ON}nacos.core.auth.default.token.secret.key={text}")
@@ -23,16 +24,11 @@ fn authentication_is_off_unless_asked_for() {
 #[test]
 fn keys_that_everybody_knows_or_could_guess_are_refused() {
     let name = "nacos.core.auth.default.token.secret.key=(hidden) (from FILE line 2): must be";
-    let known = format!("{name} a key of your own, because everybody knows this one");
+    let known = format!("{name} a key of your own, because everybody knows this one{HOW_TO_ALLOW}");
     assert_eq!(refused(&key("SecretKey012345678901234567890123456789012345678901234567890123456789")), known);
     assert_eq!(refused(&key("VGhpc0lzTXlDdXN0b21TZWNyZXRLZXkwMTIzNDU2Nzg=")), known);
     assert_eq!(refused(&key("VGhpc0lzTXlDdXN0b21TZWNyZXRLZXkwMTIzNDU2Nzg")), known);
-    for bad in [
-        "short",
-        "c2hvcnQ=",
-        "MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIzNDU2Nzg5MA==",
-        "not base64 at all, however long it may be!",
-    ] {
+    for bad in ["short", "c2hvcnQ=", "MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIzNDU2Nzg5MA==", "not base64, and short!"] {
         assert!(refused(&key(bad)).starts_with(&format!("{name} Base64 of at least 32 bytes")), "{bad}");
     }
     let good = load(&key(GOOD_KEY)).unwrap().auth.token_key.unwrap();
@@ -55,7 +51,7 @@ fn an_identity_is_a_header_and_a_value_of_ones_own() {
     let names = "nacos.core.auth.server.identity.key and nacos.core.auth.server.identity.value";
     assert_eq!(refused(&identity("x-cluster", "")), format!("{names}: set both or neither"));
     assert_eq!(refused(&identity("", "x")), format!("{names}: set both or neither"));
-    let known = format!("{names}: choose your own, because everybody knows this pair");
+    let known = format!("{names}: choose your own, because everybody knows this pair{HOW_TO_ALLOW}");
     assert_eq!(refused(&identity("serverIdentity", "security")), known);
     assert!(refused(&identity("a b", "x")).ends_with("must be the name of an HTTP header"));
     // Without authentication, an invalid identity is ignored and doesn't stop the start.
@@ -67,7 +63,7 @@ fn an_identity_is_a_header_and_a_value_of_ones_own() {
     assert_eq!(off("x-cluster", "0123456789abcdef"), (good, 0), "members know each other by it");
     assert_eq!(
         [off("serverIdentity", "security"), off("x-cluster", ""), off("", "x")],
-        [(None, 0), (None, 0), (None, 0)]
+        [(None, 0), (None, 1), (None, 1)]
     );
     let bad = refused(&identity("x-cluster", "sesam\u{e9}"));
     assert!(bad.contains("identity.value=(hidden)") && !bad.contains("sesam"), "{bad}");

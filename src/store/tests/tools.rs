@@ -289,9 +289,20 @@ fn an_import_is_all_or_nothing() {
         (with(2, &moved), "line 5: the checksum is wrong"),
         (lines[..4].join("\n") + "\n", "line 5: the export ends before its last line"),
         ([&lines[..2], &lines[3..]].concat().join("\n") + "\n", "line 4: the export ends here with 2 rows, but its"),
-        (good.trim_end().to_owned(), "line 5: the export ends before its last line"),
-        (format!("{good}\n"), "line 6: there is more text"),
+        (good[..good.len() - 2].to_owned(), "line 5: the export ends before its last line"),
+        (format!("{good}\nx"), "line 6: there is more text"),
     ];
+    let windows = format!("\u{feff}{}\r\n", good.replace('\n', " \r\n"));
+    let utf16 = windows.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    for saved in [utf16, windows.into_bytes(), good.trim_end().into()] {
+        let to = tempfile::tempdir().unwrap();
+        fs::write(&file, saved).unwrap();
+        tools::import(&job(to.path()), Some(&file), false).unwrap();
+        assert_eq!(
+            exported(to.path(), &to.path().join("file")).lines().skip(1).take(3).collect::<Vec<_>>(),
+            lines[1..4]
+        );
+    }
     for (text, said) in cases {
         let to = tempfile::tempdir().unwrap();
         fs::write(&file, text).unwrap();

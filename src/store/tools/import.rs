@@ -2,7 +2,7 @@
 
 use std::fmt;
 use std::fs::File;
-use std::io::{self, BufRead, BufReader, Read, Write};
+use std::io::{self, BufRead, Read, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use super::export::{FORMAT, HeaderRead, Trailer, token_key};
 use super::kind::Counts;
 use super::line::Line;
 use super::reading::{self, PROGRESS_EVERY, Rows, check_sound, wall_now_ms};
-use super::{Job, nacos};
+use super::{Job, nacos, saved};
 use crate::error::{Error, Result};
 use crate::model::configuration::RecordKey;
 use crate::model::kind::RowKind;
@@ -21,7 +21,7 @@ use crate::model::{Row, RowKey};
 use crate::store::{KEY_FILE, LEDGER_FOLDER, check_size, format1, replace_file};
 
 /// Longest line in bytes that an import accepts. A row has at most 64 KiB, and its JSON can be up to six times as long.
-const MAX_LINE_BYTES: u64 = 1 << 20;
+pub(super) const MAX_LINE_BYTES: u64 = 1 << 20;
 
 /// The result of [`import`]: where the rows came from and how many were stored.
 #[derive(Debug, Clone)]
@@ -69,9 +69,12 @@ pub fn import(job: &Job<'_>, from: Option<&Path>, merge: bool) -> Result<Importe
         }
         Some(path) => {
             let unreadable = |error| Error::Input(format!("{} can't be read: {error}", path.display()));
-            Some(read_export(&mut BufReader::new(File::open(path).map_err(unreadable)?), &mut incoming)?)
+            Some(read_export(&mut File::open(path).and_then(saved::lines).map_err(unreadable)?, &mut incoming)?)
         }
-        None => Some(read_export(&mut io::stdin().lock(), &mut incoming)?),
+        None => {
+            let unreadable = |error| Error::Input(format!("standard input can't be read: {error}"));
+            Some(read_export(&mut saved::lines(io::stdin().lock()).map_err(unreadable)?, &mut incoming)?)
+        }
     };
     let (mut store, mut rows, report) = opened.map_or_else(|| open(job), Ok)?;
     let is_empty = rows.0.is_empty();

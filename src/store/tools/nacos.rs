@@ -8,7 +8,6 @@
 use std::collections::{BTreeMap, HashSet};
 use std::fmt;
 use std::fs::{self, File};
-use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -16,6 +15,7 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 
 use crate::error::{Error, Result};
+use crate::model::encoding;
 use crate::model::lifetime::Lifetime;
 use crate::model::settings::{Setting, SettingKey, Switches};
 use crate::model::weight::bounded_weight;
@@ -178,13 +178,8 @@ fn collect(folder: &Path, depth: usize, files: &mut Vec<PathBuf>) -> Result<()> 
 
 fn text_of(path: &Path) -> Result<String> {
     let unreadable = |error: &dyn fmt::Display| Error::Input(format!("{} can't be read: {error}", path.display()));
-    let mut text = String::new();
-    let file = File::open(path).map_err(|error| unreadable(&error))?;
-    file.take(MAX_FILE_BYTES + 1).read_to_string(&mut text).map_err(|error| unreadable(&error))?;
-    if text.len() as u64 > MAX_FILE_BYTES {
-        return Err(unreadable(&"it is too large"));
-    }
-    Ok(text)
+    let text = File::open(path).and_then(|file| encoding::read_text(file, MAX_FILE_BYTES));
+    text.map_err(|error| unreadable(&error))
 }
 
 /// Parses a service name of the form `NAMESPACE##GROUP@@NAME`.

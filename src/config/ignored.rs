@@ -1,0 +1,283 @@
+//! Reports everything in the configuration that nacre ignores.
+//!
+//! A file made for Nacos has dozens of names that mean nothing here, such as those of its database. They are only listed
+//! ([`Config::unused`](super::Config::unused)), so that the warnings stay few enough to be read. A warning is for a name
+//! from which its author expects something that nacre doesn't do, and for one that Nacos doesn't have either. An
+//! unknown name that begins with `nacre.` is an error.
+
+use std::collections::HashSet;
+use std::path::Path;
+
+use super::keys::RETIRED;
+use super::names::{self, VARIABLES, canonical, nearest};
+use super::sources::{Source, Sources};
+use super::value;
+use crate::error::{Error, Result};
+
+/// Prefix of the properties that only nacre has.
+const OWN_PREFIX: &str = "nacre.";
+/// A name that differs from a known one in at most this many letters is a typing error.
+const MAX_TYPING_ERRORS: usize = 2;
+/// After this many unknown names the file must be something else, and the search for similar names ends.
+const MAX_UNKNOWN: usize = 200;
+/// A warning names at most this many lines.
+const MAX_SHOWN_LINES: usize = 10;
+
+/// Beginnings of the names that belong to Nacos, Spring or the container image, and need no warning.
+const FOREIGN: &str = "db. spring. management. logging. server.tomcat. server.error. server.servlet. server.contextPath \
+    server.compression. server.undertow. server.jetty. server.shutdown server.forward-headers-strategy nacos.ai. \
+    nacos.cmdb. nacos.config. nacos.console. nacos.core.api. nacos.core.auth.ldap. nacos.core.auth.nacos.anonymous. \
+    nacos.core.auth.plugin.nacos.token.cache. nacos.core.config. nacos.core.member.meta. nacos.core.monitor. \
+    nacos.core.param. nacos.core.protocol. nacos.core.snowflake. nacos.core.sys. nacos.extension. nacos.inetutils. \
+    nacos.istio. nacos.k8s. nacos.logs. nacos.metrics. nacos.naming. nacos.persistence. nacos.plugin. nacos.prefer \
+    nacos.prometheus. nacos.remote. nacos.security.ignore. embeddedStorage useAddressServer MYSQL_SERVICE_ \
+    MYSQL_DATABASE_NUM JVM_ PREFER_HOST_MODE PREFERRED_NETWORKS IGNORED_INTERFACES USE_ONLY_SITE_INTERFACES";
+/// Beginnings of the environment variables that are meant for a server like this one. All others are not reported.
+const MEANT_FOR_NACOS: &str = "NACOS_ SERVER_SSL_ SPRING_DATASOURCE_PLATFORM SPRING_SQL_INIT_ SPRING_SECURITY_ \
+    MYSQL_SERVICE_ MYSQL_DATABASE_NUM EMBEDDED_STORAGE JVM_X JVM_MS JVM_MMS PREFER_HOST_MODE PREFERRED_NETWORKS \
+    IGNORED_INTERFACES USE_ONLY_SITE_INTERFACES";
+/// Parts of the variables that Kubernetes sets for each Service.
+const SERVICE_LINKS: [&str; 4] = ["_SERVICE_HOST", "_SERVICE_PORT", "_TCP", "_UDP"];
+/// Words in the names of variables that are meant to protect the node.
+const PROTECTING: [&str; 6] = ["auth", "tls", "ssl", "secur", "password", "token"];
+
+/// Names from which somebody expects what nacre doesn't do.
+struct Expectation {
+    /// Beginnings of the names, with spaces between them.
+    names: &'static str,
+    /// Values that ask for nothing, or for what nacre does anyway.
+    harmless: &'static [&'static str],
+    advice: &'static str,
+}
+
+const EXPECTATIONS: [Expectation; 13] = [
+    Expectation {
+        names: "server.ssl.client-auth nacos.remote.server.rpc.tls.mutualAuth",
+        harmless: &["false", "none"],
+        advice: "nacre doesn't ask clients for certificates; use logins",
+    },
+    Expectation {
+        names: "nacos.remote.server.rpc.tls.compatibility",
+        harmless: &["true"],
+        advice: "clients without TLS are accepted unless nacre.tls.required is true",
+    },
+    Expectation {
+        names: "server.ssl. nacos.remote.server.rpc.tls. tls.",
+        harmless: &["false"],
+        advice: "TLS needs PEM files in server.ssl.certificate and server.ssl.certificate-private-key, and clients \
+                 without TLS are accepted unless nacre.tls.required is true",
+    },
+    Expectation {
+        names: "nacos.remote.peer.rpc.tls.",
+        harmless: &["false"],
+        advice: "the members of a cluster send each other their data without TLS",
+    },
+    Expectation {
+        names: "spring.security. management.security security.basic.",
+        harmless: &["false"],
+        advice: "logins are switched on by nacos.core.auth.enabled",
+    },
+    Expectation {
+        names: "nacos.console.port",
+        harmless: &[],
+        advice: "the console has no port of its own, and is served on the port for clients",
+    },
+    Expectation {
+        names: "nacos.console.ui.enabled nacos.deployment.type nacos.core.api.compatibility. \
+                nacos.prometheus.metrics.enabled",
+        harmless: &["true", "merged"],
+        advice: "the console and all APIs are always served; nacos.core.auth.console.enabled and \
+                 nacos.core.auth.admin.enabled put them behind a login",
+    },
+    Expectation {
+        names: "management.server. management.endpoints.enabled-by-default",
+        harmless: &["true"],
+        advice: "the pages in management.endpoints.web.exposure.include are on the port for clients; see \
+                 nacre.metrics.bind",
+    },
+    Expectation {
+        names: "nacos.plugin.control.manager nacos.core.config.plugin. nacos.config.encryption",
+        harmless: &["false"],
+        advice: "nacre has no plugins that limit, check, report or encrypt requests",
+    },
+    Expectation {
+        names: "spring.datasource.platform spring.sql.init.platform",
+        harmless: &["\"\"", "derby", "embedded"],
+        advice: "nacre keeps its data in its own folder and reads no database; `nacre migrate` copies the data of Nacos",
+    },
+    Expectation {
+        names: "spring.config.import spring.config.location spring.config.additional-location spring.profiles.",
+        harmless: &[],
+        advice: "nacre reads no other properties than those in conf/application.properties",
+    },
+    Expectation { names: "nacos.server.grpc.port.offset", harmless: &["1000"], advice: "see nacre.grpc.port" },
+    Expectation {
+        names: "NACOS_REPLICAS",
+        harmless: &["1"],
+        advice: "nacre doesn't search for its members, so NACOS_SERVERS must name them",
+    },
+];
+
+/// The state of one walk through all names.
+#[derive(Default)]
+struct Report {
+    /// The canonical names that values refer to. They are in use, although they are no properties.
+    referenced: HashSet<String>,
+    /// The advice that has been given. One warning is enough for a group of names.
+    advised: HashSet<&'static str>,
+    unknown: usize,
+    /// The numbers of the lines that look like no property. Their text is not shown, because it may be part of a secret.
+    stray_lines: Vec<usize>,
+    warnings: Vec<String>,
+    unused: Vec<String>,
+}
+
+/// Sorts all names that nacre ignores into the warnings and the unused names of `sources`.
+pub(super) fn report(sources: &mut Sources, file: &Path) -> Result<()> {
+    let known: HashSet<String> = names::all().map(canonical).collect();
+    let mut report = Report { referenced: sources.referenced_names(), ..Report::default() };
+    for (name, text, source) in sources.written() {
+        if !known.contains(&canonical(name)) {
+            report.add(name, &text, source)?;
+        }
+    }
+    let Report { stray_lines, warnings, unused, .. } = report;
+    sources.warnings.extend(warnings);
+    sources.unused = unused;
+    if !stray_lines.is_empty() {
+        let shown: Vec<String> = stray_lines.iter().take(MAX_SHOWN_LINES).map(usize::to_string).collect();
+        let more = if stray_lines.len() > shown.len() { " and more" } else { "" };
+        let place = format!("{} line {}{more}", file.display(), shown.join(", "));
+        sources.warnings.push(format!("{place}: ignored, because this is neither a property nor a comment with #"));
+    }
+    Ok(())
+}
+
+impl Report {
+    fn add(&mut self, written: &str, text: &str, source: &Source) -> Result<()> {
+        // Without a proper `=`, the value has become a part of the name. It may be a secret, so it is cut off.
+        let name = value::shown(value::name_in(written));
+        let is_variable = matches!(source, Source::Environment(variable) if variable == written);
+        if let Some((retired, reason)) = RETIRED.iter().find(|(retired, _)| canonical(retired) == canonical(written)) {
+            // The files of Nacos' image switch the warm-up on, which asks for what nacre always does.
+            match text {
+                "true" => self.unused.push(name),
+                _ => self.warnings.push(format!("{retired} ({source}) has no effect any more: {reason}")),
+            }
+            return Ok(());
+        }
+        if is_variable {
+            check_own_variable(written)?;
+            if !is_meant_for_nacos(written, text) {
+                return Ok(());
+            }
+        } else if let Source::File(..) = source {
+            check_own_property(&name, source)?;
+        }
+        if let Some(expected) = EXPECTATIONS.iter().find(|expected| begins_with_any(&name, expected.names)) {
+            let is_harmless = text.is_empty() || expected.harmless.contains(&text.to_lowercase().as_str());
+            if !is_harmless && self.advised.insert(expected.advice) {
+                self.warnings.push(format!("{name} ({source}) has no effect: {}", expected.advice));
+            } else {
+                self.unused.push(name);
+            }
+        } else if !self.referenced.contains(&canonical(written)) {
+            self.add_other(name, source, is_variable);
+        }
+        Ok(())
+    }
+
+    /// Adds a name about which nacre knows nothing in particular.
+    fn add_other(&mut self, name: String, source: &Source, is_variable: bool) {
+        let is_foreign = begins_with_any(&name, FOREIGN);
+        if let Source::File(_, line) = source
+            && !is_foreign
+            && !name.contains(['.', '_'])
+        {
+            self.stray_lines.push(*line);
+            return;
+        }
+        if self.unknown >= MAX_UNKNOWN {
+            self.unused.push(name);
+            return;
+        }
+        let variables = VARIABLES.iter().map(|variable| variable.name).filter(|_| is_variable);
+        let (nearest, distance) = nearest(&name, names::all().chain(variables));
+        let protects = PROTECTING.iter().any(|word| canonical(&name).contains(word));
+        if distance > MAX_TYPING_ERRORS && (is_foreign || (is_variable && !protects)) {
+            self.unused.push(name);
+            return;
+        }
+        self.unknown += 1;
+        self.warnings.push(match distance {
+            0 => format!("{name} ({source}) is ignored, because no = follows the name"),
+            _ => format!("{name} ({source}) is unknown and ignored; the nearest known name is {nearest}"),
+        });
+    }
+}
+
+fn begins_with_any(name: &str, beginnings: &str) -> bool {
+    let name = canonical(name);
+    beginnings.split_whitespace().any(|beginning| name.starts_with(&canonical(beginning)))
+}
+
+/// Whether a variable that is no property deserves a word.
+fn is_meant_for_nacos(name: &str, text: &str) -> bool {
+    let is_link = text.starts_with("tcp://")
+        || (name.starts_with("NACOS_") && SERVICE_LINKS.iter().any(|part| name.contains(part)));
+    let is_read = name == "NACOS_HOME" || VARIABLES.iter().any(|variable| canonical(variable.name) == canonical(name));
+    begins_with_any(name, MEANT_FOR_NACOS) && !is_link && !is_read
+}
+
+fn nearest_own(name: &str) -> (&'static str, usize) {
+    nearest(name, names::all().filter(|known| known.starts_with(OWN_PREFIX)))
+}
+
+/// Fails if a name in the properties file can only be a mistake.
+fn check_own_property(name: &str, source: &Source) -> Result<()> {
+    if canonical(name) == canonical("nacos.home") {
+        return Err(Error::Setup(format!("{name} ({source}): can only be set by --home or NACOS_HOME")));
+    }
+    if !name.to_lowercase().starts_with(OWN_PREFIX) {
+        return Ok(());
+    }
+    Err(Error::Setup(match nearest_own(name) {
+        (_, 0) => format!("{name} ({source}): an ASCII = must follow the name"),
+        (nearest, _) => format!("{name} ({source}): no such property, did you mean {nearest}?"),
+    }))
+}
+
+/// Fails if the name of an environment variable looks like a misspelled property of nacre. All other unknown names are
+/// allowed, even if they begin with `NACRE_`. For example, Kubernetes sets `NACRE_SERVICE_HOST`.
+fn check_own_variable(name: &str) -> Result<()> {
+    match name.to_ascii_uppercase().starts_with("NACRE_").then(|| nearest_own(name)) {
+        Some((nearest, 1..=MAX_TYPING_ERRORS)) => {
+            let shown = value::shown(name);
+            Err(Error::Setup(format!("environment variable {shown}: no such property, did you mean {nearest}?")))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Returns warnings about a home folder that is missing, and about files in it that look like settings but are not read.
+pub(super) fn files(home: &Path) -> Vec<String> {
+    if !home.exists() {
+        return vec![format!("the home folder {} doesn't exist, so no properties file was read", home.display())];
+    }
+    let entries = |folder: &Path| std::fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());
+    let conf = home.join("conf");
+    let read = [conf.join("application.properties"), conf.join("cluster.conf")];
+    let looks_like_settings = |path: &Path| {
+        let name = path.file_name().unwrap_or_default().to_string_lossy().to_lowercase();
+        let name = name.strip_suffix(".txt").unwrap_or(&name);
+        let is_application = [".properties", ".yml", ".yaml"].iter().any(|ending| name.ends_with(ending));
+        (name.starts_with("application") && is_application) || ["custom.properties", "cluster.conf"].contains(&name)
+    };
+    // A file in the home folder itself only matters if `--home` may have been given the folder `conf`.
+    let beside = entries(home).filter(|_| !read.iter().any(|path| path.exists()));
+    let found = entries(&conf).chain(entries(&home.join("init.d"))).chain(beside);
+    let mut unread: Vec<_> = found.filter(|path| looks_like_settings(path) && !read.contains(path)).collect();
+    unread.sort();
+    let only = format!("nacre only reads application.properties and cluster.conf in {}", conf.display());
+    unread.iter().map(|path| format!("{} is ignored: {only}", value::shown(&path.to_string_lossy()))).collect()
+}

@@ -1,0 +1,226 @@
+//! Tests of settings and files as people have them: made for any version of Nacos or its container image, typed with
+//! mistakes, and saved by any editor.
+
+use std::io::{BufRead, BufReader};
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use nacre::config::{self, Config, Flags};
+
+use super::*;
+
+const ON: &str = "nacos.core.auth.enabled=true\n";
+const KEY: &str = "nacos.core.auth.plugin.nacos.token.secret.key";
+const OLD_KEY: &str = "nacos.core.auth.default.token.secret.key";
+const PUBLIC_KEY: &str = "SecretKey012345678901234567890123456789012345678901234567890123456789";
+
+fn load_from(home: &TempDir, variables: &[(&str, &str)]) -> Result<Config, String> {
+    let flags = Flags { home: Some(home.path().to_owned()), ..Flags::default() };
+    let variables = variables.iter().map(|(name, text)| ((*name).to_owned(), (*text).to_owned()));
+    Config::load(&flags, variables).map_err(|error| error.message().to_owned())
+}
+
+fn load(properties: &str, variables: &[(&str, &str)]) -> Result<Config, String> {
+    load_from(&home_with(properties), variables)
+}
+
+#[track_caller]
+fn assert_warns(config: &Config, parts: &[&str]) {
+    assert_eq!(config.warnings.len(), parts.len(), "{:#?}", config.warnings);
+    for (warning, part) in config.warnings.iter().zip(parts) {
+        assert!(warning.contains(part), "{warning}");
+    }
+}
+
+/// Returns a text in the forms in which editors and Windows save it.
+fn as_saved(text: &str) -> Vec<Vec<u8>> {
+    let windows = text.replace('\n', "\r\n");
+    let marked = format!("\u{feff}{windows}");
+    vec![
+        marked.clone().into_bytes(),
+        marked.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+        marked.encode_utf16().flat_map(u16::to_be_bytes).collect(),
+        windows.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+        text.trim_end().into(),
+        format!("{windows}\r\n \r\n").into_bytes(),
+    ]
+}
+
+#[test]
+fn the_names_of_later_versions_work() {
+    let file = "nacos.server.main.port=11848\nnacos.server.contextPath=\nnacos.core.auth.console.enabled=true\n\
+                nacos.core.auth.admin.enabled=true\nnacos.core.auth.plugin.nacos.token.expire.seconds=9999999999\n";
+    let config = load(file, &[]).unwrap();
+    assert_eq!((config.port, config.context_path.as_str(), config.auth.token_ttl_s), (11848, "", 9_999_999_999));
+    assert_warns(&config, &[]);
+    assert_eq!(load("server.port=1", &[("NACOS_SERVER_MAIN_PORT", "2")]).unwrap().port, 2);
+    assert!(load("nacos.server.main.port=x", &[]).unwrap_err().starts_with("nacos.server.main.port=x (from "));
+    assert_warns(&load("nacos.server.main.port=1", &[]).unwrap(), &["unlike Nacos 3"]);
+    let both = load(&format!("{ON}{KEY}={}\n{OLD_KEY}={PUBLIC_KEY}", STANDARD.encode([7; 32])), &[]).unwrap();
+    assert_warns(&both, &["line 3) is ignored, because nacos.core.auth.plugin."]);
+    assert_eq!(both.auth.token_key.unwrap().0, [7; 32]);
+}
+
+#[test]
+fn the_token_key_has_the_same_bytes_as_in_nacos() {
+    let key = |text: &str| load(&format!("{ON}{KEY}={text}"), &[]).unwrap().auth.token_key.unwrap().0;
+    let (text, bytes) = ("YWJj".repeat(11), b"abc".repeat(11));
+    for (end, more) in [("", ""), ("Z", ""), ("ZH", "d"), ("ZGV", "de"), ("ZA==", "d"), ("ZGV=", "de"), ("!", "")] {
+        assert_eq!(key(&format!("{text}{end}")), [&bytes, more.as_bytes()].concat(), "{end}");
+    }
+    assert_eq!(key(&format!("\"{text}\"")), bytes);
+    assert_eq!(key(&format!("{text}=")), bytes[..32], "padding behind a whole group costs a byte");
+    let words = "our-own-key_with.more-than-32-characters";
+    assert_eq!(key(words), words.as_bytes());
+}
+
+#[test]
+fn public_secrets_never_pass_silently() {
+    let public = format!(
+        "{KEY}={PUBLIC_KEY}\nnacos.core.auth.server.identity.key=serverIdentity\n\
+         nacos.core.auth.server.identity.value=security\n"
+    );
+    for file in [public.clone(), format!("{KEY}='{PUBLIC_KEY}'"), format!("{KEY}={}", &PUBLIC_KEY[..68])] {
+        assert!(load(&format!("{ON}{file}"), &[]).unwrap_err().contains("nacre.auth.allow-public-secrets=true"));
+    }
+    let allowed = load(&format!("{ON}{public}"), &[("NACRE_AUTH_ALLOW_PUBLIC_SECRETS", "true")]).unwrap();
+    assert_warns(&allowed, &["is public", "are public", "is short"]);
+    assert_eq!(allowed.auth.token_key.unwrap().0.len(), 51);
+    let people = load(&public, &[("NACOS_AUTH_ADMIN_ENABLE", "true"), ("NACOS_AUTH_CONSOLE_ENABLE", "true")]).unwrap();
+    assert_warns(&people, &["is ignored", "are ignored"]);
+    assert_eq!((people.auth.token_key, people.auth.identity), (None, None));
+    assert_warns(&load(&format!("{ON}{KEY}={}", STANDARD.encode(PUBLIC_KEY)), &[]).unwrap(), &["is derived"]);
+    assert_warns(&load(&format!("{ON}db.num=1"), &[]).unwrap(), &["have to log in again"]);
+}
+
+#[test]
+fn the_variables_of_the_image_work() {
+    let key = STANDARD.encode([7; 32]);
+    let variables = [
+        ("NACOS_AUTH_ENABLE", "true"),
+        ("NACOS_AUTH_TOKEN", key.as_str()),
+        ("NACOS_AUTH_IDENTITY_KEY", "ours"),
+        ("NACOS_AUTH_IDENTITY_VALUE", "0123456789abcdef"),
+        ("NACOS_APPLICATION_PORT", "9000"),
+        ("NACOS_SERVERS", "a:1  b:2"),
+        ("MODE", "cluster"),
+        ("JVM_XMS", "1g"),
+        ("NACOS_SERVER_PORT", "tcp://10.0.0.1:8848"),
+        ("NACOS_HEADLESS_SERVICE_HOST", "10.0.0.1"),
+    ];
+    let config = load(&format!("nacos.core.auth.enabled=false\n{KEY}=\n"), &variables).unwrap();
+    assert_warns(&config, &[]);
+    assert_eq!(config.summary()[..2], ["members: a:1 b:2, named by environment variable NACOS_SERVERS", "logins: on"]);
+    assert_eq!((config.port, config.unused), (9000, vec!["JVM_XMS".to_owned()]));
+    assert_eq!((config.auth.token_key.unwrap().0, config.auth.identity.unwrap().0), (vec![7; 32], "ours".into()));
+    let mounted = load("server.port=1", &variables).unwrap();
+    assert_eq!(mounted.port, 1);
+    assert_warns(&mounted, &["NACOS_APPLICATION_PORT) is ignored"]);
+    assert!(load("nacos.member.list=a,b", &[("MODE", "standalone")]).unwrap().standalone);
+    assert_warns(&load("", &[("MODE", "cluster")]).unwrap(), &["runs alone"]);
+    assert_warns(&load(ON, &[("NACOS_AUTH_ENABLE", "false")]).unwrap(), &["line 1) is ignored"]);
+    assert_warns(&load("", &[("NACOS_AUTH_ENABLED", "true")]).unwrap(), &["nearest known name is NACOS_AUTH_ENABLE"]);
+    let options = load("", &[("JAVA_OPT", "-Xmx1g -Dfile.encoding=UTF-8 -Dnacos.core.auth.enabled=true")]).unwrap();
+    assert!(options.auth.enabled && options.warnings.is_empty());
+}
+
+#[test]
+fn a_property_may_refer_to_the_variable_of_its_own_name() {
+    let file = "server.port=${SERVER_PORT:7}";
+    assert_eq!([load(file, &[]).unwrap().port, load(file, &[("SERVER_PORT", "8")]).unwrap().port], [7, 8]);
+    assert!(load("nacos.core.auth.enabled=${NACOS_CORE_AUTH_ENABLED}", &[]).unwrap_err().contains("not set anywhere"));
+}
+
+#[test]
+fn lines_without_effect_get_a_warning_if_somebody_relies_on_them() {
+    let cases: [(&str, &[&str]); 14] = [
+        ("nacos.core.auth.enable=true", &["nearest known name is nacos.core.auth.enabled"]),
+        ("nacos.naming.expireInstanc=true", &["nearest known name is nacos.naming.expireInstance"]),
+        ("nacos.core.auth.enabled\u{ff1d}true", &["line 1: there is full-width", "no = follows"]),
+        ("nacre.auth.admin.password=a\u{ff0c}Sesame", &["full-width"]),
+        ("nacos.core.auth.server.identity.value\u{ff1a}Sesame", &["full-width", "no = follows"]),
+        ("//nacos.core.auth.enabled=true\n ; server.port=1", &["line 1: ignored like a", "line 2: ignored like a"]),
+        ("\u{3000}#nacos.core.auth.enabled=true", &[]),
+        ("server.tomcat.basedir=D:\\nacos\\\nnacos.core.auth.enabled=true", &["line 2: this is no property"]),
+        ("nacos:\n  auth: true\nSesame==", &["line 1, 2, 3: ignored"]),
+        ("server.ssl.enabled=true\nserver.ssl.key-store=a.jks", &["TLS needs PEM files"]),
+        ("nacos.remote.server.rpc.tls.enableTls=false\nnacos.console.ui.enabled=true\ndb.num=1", &[]),
+        ("nacos.console.ui.enabled=false", &["always served"]),
+        ("spring.sql.init.platform=${PLATFORM:mysql}\ndb.url.0=${NOT_SET}", &["reads no database"]),
+        ("ours=7\nnacre.commit.queue-len=${ours}", &[]),
+    ];
+    for (file, warnings) in cases {
+        let config = load(file, &[]).unwrap();
+        assert_warns(&config, warnings);
+        assert!(!config.auth.enabled && config.port == 8848 && !format!("{config:?}").contains("Sesame"), "{file}");
+    }
+    for (line, cause) in [("server.port=1 # ours", "a line of its own"), ("nacos.member.list=a\u{ff0c}b", "full-width")]
+    {
+        assert!(load(line, &[]).unwrap_err().contains(cause), "{line}");
+    }
+}
+
+#[test]
+fn the_check_and_the_start_say_what_is_in_effect() {
+    let home = home_with("nacos.core.auth.enable=true\ndb.num=1\nnacre.log.files=false\n");
+    fs::write(home.path().join("conf/cluster.conf.txt"), "").unwrap();
+    let output = nacre(home.path(), &["--check-config"], &[]);
+    let checked = stdout(&output);
+    assert!(checked.contains("\n# members: none, the node runs alone\n# logins: off\n# TLS: off\n"), "{checked}");
+    assert!(checked.contains("needs them: db.num\n") && checked.contains("cluster.conf.txt is ignored"), "{checked}");
+    assert!(stdout(&nacre(home.path(), &["--check-config", "--home", "typo"], &[])).contains("typo doesn't exist"));
+    let mut command = Command::new(env!("CARGO_BIN_EXE_nacre"));
+    command.env_clear().current_dir(home.path()).args(["--bind", "127.0.0.1", "--port", "0"]);
+    let mut node = command.stderr(Stdio::piped()).spawn().unwrap();
+    let mut log = String::new();
+    for line in BufReader::new(node.stderr.take().unwrap()).lines().map_while(Result::ok) {
+        log.push_str(&line);
+        if line.contains("authentication is off") || line.contains("the console is at") {
+            break;
+        }
+    }
+    node.kill().and_then(|()| node.wait()).unwrap();
+    assert!(log.contains("is at http://127.0.0.1:") && log.contains("/nacos/ (logins: off; TLS: off)"), "{log}");
+    let warnings: Vec<&str> = checked.lines().filter_map(|line| line.strip_prefix("# warning: ")).collect();
+    assert!(warnings.len() == 2 && warnings.iter().all(|warning| log.contains(warning)), "{warnings:?} {log}");
+}
+
+#[test]
+fn init_writes_the_properties_file_once() {
+    let home = tempfile::tempdir().unwrap();
+    let path = home.path().join("new/conf/application.properties");
+    assert!(nacre(home.path(), &["init", "--home", "new"], &[]).status.success());
+    assert_eq!(fs::read_to_string(&path).unwrap(), include_str!("../../conf/application.properties"));
+    fs::write(&path, ON).unwrap();
+    assert!(refusal(&nacre(home.path(), &["init"], &[("NACOS_HOME", "new")]), 1).contains("exists already"));
+    assert_eq!(fs::read_to_string(&path).unwrap(), ON);
+}
+
+#[test]
+fn settings_and_passwords_are_the_same_however_they_were_saved() {
+    let home = home_with("");
+    let made = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
+    let properties =
+        "# 端口\nnacre.data-dir=数据\nserver.ssl.certificate=a.pem\nserver.ssl.certificate-private-key=a.key\n";
+    let files = [
+        ("conf/application.properties", properties.to_owned()),
+        ("conf/cluster.conf", "a:1\nb:2\n".to_owned()),
+        ("a.pem", made.cert.pem().replace('\n', "\n  ")),
+        ("a.key", made.signing_key.serialize_pem()),
+    ];
+    files.iter().for_each(|(name, text)| fs::write(home.path().join(name), text).unwrap());
+    let plain = load_from(&home, &[]).unwrap();
+    assert!(plain.data_dir.ends_with("数据") && plain.members.len() == 2 && plain.tls.certificate.is_some());
+    for (name, text) in &files {
+        for bytes in as_saved(text) {
+            fs::write(home.path().join(name), &bytes).unwrap();
+            assert_eq!(load_from(&home, &[]).as_ref(), Ok(&plain), "{name}: {bytes:?}");
+        }
+    }
+    for bytes in as_saved("one 密码\n") {
+        assert_eq!(config::read_password(bytes.as_slice()).unwrap(), "one 密码");
+    }
+    assert!(config::read_password(&b"\xc3\xdc\xc2\xeb"[..]).unwrap_err().message().contains("not UTF-8"));
+    fs::write(home.path().join("conf/application.properties"), b"db.password=\xc3\xdc\nserver.port=7").unwrap();
+    assert_eq!(load_from(&home, &[]).unwrap().port, 7);
+}
