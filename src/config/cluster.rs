@@ -38,7 +38,7 @@ settings! {
     pub(super) struct MemberProperties {
         standalone: bool = key("nacos.standalone", "false"), boolean;
         members: Vec<Member> = live(MEMBERS_KEY, ""), members::list;
-        lookup: Option<Lookup> = key("nacos.core.member.lookup.type", ""), value::optional(one_of(Lookup::WORDS));
+        lookup: Option<Lookup> = key("nacos.core.member.lookup.type", ""), lookup;
     }
 }
 
@@ -79,6 +79,15 @@ impl Lookup {
     /// Parses `file` or `address-server`, the names of the variants in the configuration.
     pub fn parse(text: &str) -> Option<Self> {
         one_of(Self::WORDS)(text).ok()
+    }
+}
+
+/// Parses the property `nacos.core.member.lookup.type`. Nacos takes a word that it doesn't know for none, so its users
+/// have `standalone` there, or the list of choices from its template.
+fn lookup(text: &str) -> Result<Option<Lookup>, String> {
+    match text {
+        "" | "standalone" | "[file,address-server]" => Ok(None),
+        _ => one_of(Lookup::WORDS)(text).map(Some),
     }
 }
 

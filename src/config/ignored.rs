@@ -177,7 +177,7 @@ impl Report {
         if let Some(expected) = EXPECTATIONS.iter().find(|expected| begins_with_any(&name, expected.names)) {
             let is_harmless = text.is_empty() || expected.harmless.contains(&text.to_lowercase().as_str());
             if !is_harmless && self.advised.insert(expected.advice) {
-                self.warnings.push(format!("{name} ({source}) has no effect: {}", expected.advice));
+                self.warnings.push(format!("{} has no effect: {}", placed(&name, source), expected.advice));
             } else {
                 self.unused.push(name);
             }
@@ -209,10 +209,19 @@ impl Report {
             return;
         }
         self.unknown += 1;
+        let name = placed(&name, source);
         self.warnings.push(match distance {
-            0 => format!("{name} ({source}) is ignored, because no = follows the name"),
-            _ => format!("{name} ({source}) is unknown and ignored; the nearest known name is {nearest}"),
+            0 => format!("{name} is ignored, because no = follows the name"),
+            _ => format!("{name} is unknown and ignored; the nearest known name is {nearest}"),
         });
+    }
+}
+
+/// Returns a name together with the place where it was found.
+fn placed(name: &str, source: &Source) -> String {
+    match source {
+        Source::Environment(variable) if variable == name => source.to_string(),
+        _ => format!("{name} ({source})"),
     }
 }
 

@@ -53,6 +53,7 @@ fn the_names_of_later_versions_work() {
     let config = load(file, &[]).unwrap();
     assert_eq!((config.port, config.context_path.as_str(), config.auth.token_ttl_s), (11848, "", 9_999_999_999));
     assert_warns(&config, &[]);
+    assert!(load("nacos.core.member.lookup.type=standalone", &[]).unwrap().standalone);
     assert_eq!(load("server.port=1", &[("NACOS_SERVER_MAIN_PORT", "2")]).unwrap().port, 2);
     assert!(load("nacos.server.main.port=x", &[]).unwrap_err().starts_with("nacos.server.main.port=x (from "));
     assert_warns(&load("nacos.server.main.port=1", &[]).unwrap(), &["unlike Nacos 3"]);
