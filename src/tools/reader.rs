@@ -86,10 +86,7 @@ impl Reader {
     /// Prepares the reading of the server that `flags` name. With `at_root`, the server has no context path.
     pub(crate) fn new(flags: &MigrateFlags, at_root: bool) -> Result<Self> {
         let target = TargetFlags { server: flags.from.clone(), allow_remote: true, ..TargetFlags::default() };
-        let mut session = Session::from_flags(&target).map_err(|error| match error {
-            Error::Input(text) => Error::Input(text.replacen("--server", "--from", 1)),
-            other => Error::Unavailable(other.message().replacen("--server", "--from", 1)),
-        })?;
+        let mut session = Session::for_flag("--from", &target)?;
         if let Some(session) = Arc::get_mut(&mut session).filter(|_| at_root) {
             session.server.context.clear();
         }

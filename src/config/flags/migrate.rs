@@ -6,7 +6,8 @@ use std::path::PathBuf;
 #[derive(Debug, Clone, Default, PartialEq, Eq, clap::Args)]
 #[non_exhaustive]
 pub struct MigrateFlags {
-    /// URL of the Nacos server, such as http://nacos.example:8848; add the context path if it is not /nacos
+    /// URL of the Nacos server, such as http://nacos.example:8848; add the context path if it is not /nacos. With
+    /// https://, the variable SSL_CERT_FILE can name the certificates to trust
     #[arg(long, value_name = "URL")]
     pub from: String,
     /// Administrator of the Nacos server to log in as
