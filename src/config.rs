@@ -170,8 +170,8 @@ impl Config {
         if let Some(mode) = server.function_mode {
             sources.warnings.push(format!("nacos.functionMode={mode} switches nothing off: nacre serves both parts"));
         }
+        let data_dir = data_dir(&sources, &home, &server.data_dir)?;
         Ok(Self {
-            data_dir: data_dir(&sources, &home, &server.data_dir)?,
             port,
             grpc_port: server.grpc_port,
             bind,
@@ -182,7 +182,8 @@ impl Config {
             named_by,
             address_server,
             context_path: server.context_path,
-            auth: AuthSettings::read(&mut sources)?,
+            auth: AuthSettings::read(&mut sources, &data_dir)?,
+            data_dir,
             log: LogSettings::read(&mut sources, &home)?,
             cluster: ClusterSettings::read(&mut sources)?,
             store: StoreSettings::read(&mut sources)?,

@@ -5,12 +5,14 @@
 //! accept it for the move from Nacos. Otherwise no application depends on the secret, so the node ignores it.
 
 use std::fmt;
+use std::path::Path;
 
 use super::keys::{key, live, secret, settings};
 use super::sources::{Source, Sources};
 use super::token_key;
 use super::value::{boolean, parts, text, whole};
 use crate::error::{Error, Result};
+use crate::model::account::KEY_FILE;
 
 /// Name of the property that contains the key for signing login tokens.
 pub const TOKEN_KEY: &str = "nacos.core.auth.default.token.secret.key";
@@ -103,7 +105,7 @@ pub struct AuthSettings {
 }
 
 impl AuthSettings {
-    pub(super) fn read(sources: &mut Sources) -> Result<Self> {
+    pub(super) fn read(sources: &mut Sources, data_dir: &Path) -> Result<Self> {
         let auth = AuthProperties::read(sources)?;
         let GuardSettings { console, admin, .. } = GuardSettings::read(sources)?;
         if console != admin && !auth.enabled {
@@ -122,7 +124,7 @@ impl AuthSettings {
                  {CONSOLE_KEY} and {ADMIN_KEY} are set to true"
             ));
         }
-        let token_key = if has_logins { auth.token_key(sources)? } else { None };
+        let token_key = if has_logins { auth.token_key(sources, &data_dir.join(KEY_FILE))? } else { None };
         if auth.trust_agents {
             let text = format!("{TRUST_AGENTS_KEY}=true has no effect, because clients can send any agent name");
             sources.warnings.push(text);
@@ -149,8 +151,9 @@ impl AuthSettings {
 }
 
 impl AuthProperties {
-    /// Returns the configured key for tokens, for a node that has logins.
-    fn token_key(&self, sources: &mut Sources) -> Result<Option<Secret<Vec<u8>>>> {
+    /// Returns the configured key for tokens, for a node that has logins. `own_key` is the file in which the node keeps
+    /// a key that it has generated.
+    fn token_key(&self, sources: &mut Sources, own_key: &Path) -> Result<Option<Secret<Vec<u8>>>> {
         if self.token_key.is_empty() {
             // Names that nacre doesn't use show that these settings were made for Nacos.
             if self.enabled && !sources.unused.is_empty() {
@@ -159,8 +162,17 @@ impl AuthProperties {
             }
             return Ok(None);
         }
-        let key = token_key::parse(&self.token_key).map_err(|allowed| sources.refuse(TOKEN_KEY, &allowed))?;
         let name = format!("the key for tokens ({})", sources.source(TOKEN_KEY));
+        // Earlier releases only read the name of Nacos 1.4. Their clients hold tokens of the generated key, and an
+        // upgrade must not lock them out.
+        if sources.has_other_name(TOKEN_KEY) && own_key.exists() {
+            let file = own_key.display();
+            sources.warnings.push(format!(
+                "{name} is ignored, because clients may hold tokens of the node's own key; delete {file} to use it"
+            ));
+            return Ok(None);
+        }
+        let key = token_key::parse(&self.token_key).map_err(|allowed| sources.refuse(TOKEN_KEY, &allowed))?;
         if !token_key::is_public(&key) {
             sources.warnings.extend(token_key::weakness(&self.token_key, &key).map(|fault| format!("{name} {fault}")));
         } else if self.allow_public {

@@ -283,6 +283,12 @@ impl Sources {
         self.settings.iter().find(|setting| setting.key.name == name).map_or(&Source::Default, |found| &found.source)
     }
 
+    /// Whether a property was set under a name of Nacos 2.x, 3.x or the container image, and not under its own.
+    pub(super) fn has_other_name(&self, name: &str) -> bool {
+        let is_image = |found: &Setting| matches!(&found.source, Source::Environment(set) if VARIABLES.iter().any(|variable| variable.name == set));
+        self.settings.iter().any(|found| found.key.name == name && (found.name != name || is_image(found)))
+    }
+
     /// Creates the error message for a value that is valid by itself, but doesn't fit the other settings. `allowed`
     /// describes the values that would fit.
     pub(super) fn refuse(&self, name: &str, allowed: &str) -> Error {

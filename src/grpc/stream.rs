@@ -22,17 +22,12 @@ use super::frames::{MAX_MESSAGE_BYTES, Message, Reader, Writer};
 use super::payload::Payload;
 use crate::model::DEFAULT_APP;
 use crate::model::address::ip_of;
+use crate::model::return_time::return_ms;
 use crate::push::streams::ClientInfo;
 use crate::wire::grpc::{self as messages, server_request};
 
 /// The largest message that a client may send on its stream, in bytes. Clients only send short messages there.
 const MAX_STREAM_MESSAGE_BYTES: usize = 32 << 10;
-/// How long an instance waits for the return of its client, in ms. The text is the beginning of the client's version.
-/// Some clients take longer than others to connect and register again (`spec/grpc.md` 11 and 12).
-const RETURN_MS: [(&str, u32); 3] =
-    [("Nacos-Java-Client", 15_000), ("Nacos-Go-Client", 15_000), ("Nacos-Python-Client", 40_000)];
-/// The same time for all clients that `RETURN_MS` doesn't name.
-const LONGEST_RETURN_MS: u32 = 75_000;
 
 /// Answers one HTTP/2 request of a client.
 pub(super) async fn answer(
@@ -104,8 +99,7 @@ fn introduce(client: &Client, content: messages::Request) {
     let app = content.labels.as_ref().and_then(|labels| labels.get("AppName"));
     // A Java application without a name sends "unknown".
     let app = app.filter(|name| !name.is_empty() && *name != "unknown").map(Box::from);
-    let return_ms = RETURN_MS.iter().find(|(name, _)| content.client_version.starts_with(name));
-    let return_ms = return_ms.map_or(LONGEST_RETURN_MS, |(_, return_ms)| *return_ms);
+    let return_ms = return_ms(&content.client_version);
     client.outbox.introduce(ClientInfo {
         address: client.conn.peer(),
         agent: content.client_version.into(),

@@ -20,6 +20,7 @@ use std::sync::Arc;
 use super::TICK_MS;
 use super::wheel::Wheel;
 use crate::model::command::Command;
+use crate::model::return_time::NO_NODE;
 use crate::model::{DEFAULT_BEAT_TIMEOUT_MS, DEFAULT_DELETE_TIMEOUT_MS, InstanceKey};
 use crate::registry::{EXPIRY_GRACE_MS, Registry, Service, Slot};
 
@@ -108,7 +109,9 @@ impl Expiry {
         }
         let least = |ms: u64, default_ms: u64| if is_owner { ms } else { ms.max(default_ms) };
         let (timeout_ms, delete_ms) = match (client_node, self.member) {
-            (Some(node), Some(own)) if node != own => (self.away_ms.max(timeout_ms), self.away_ms.max(delete_ms)),
+            (Some(node), Some(own)) if node != own && node != NO_NODE => {
+                (self.away_ms.max(timeout_ms), self.away_ms.max(delete_ms))
+            }
             (Some(_), _) => (timeout_ms, delete_ms),
             (None, _) => (least(timeout_ms, DEFAULT_BEAT_TIMEOUT_MS), least(delete_ms, DEFAULT_DELETE_TIMEOUT_MS)),
         };

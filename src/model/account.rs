@@ -5,6 +5,9 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+/// Name of the file in the data folder that contains the key for signing login tokens, if the node has generated one.
+pub(crate) const KEY_FILE: &str = "token.key";
+
 /// Name of the role whose holders may do everything.
 pub const ADMIN_ROLE: &str = "ROLE_ADMIN";
 /// Name of the administrator account that is created at the very first start.

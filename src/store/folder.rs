@@ -22,10 +22,8 @@ use jiff::Timestamp;
 
 use super::reader::Source;
 use crate::error::{Error, Result};
+pub(crate) use crate::model::account::KEY_FILE;
 
-/// Name of the file in the data folder that contains the generated key for signing login tokens. It is only used when
-/// no key is configured.
-pub(crate) const KEY_FILE: &str = "token.key";
 const CURRENT: &str = "CURRENT";
 const CURRENT_NEW: &str = "CURRENT.new";
 const GENERATION: &str = "store-";

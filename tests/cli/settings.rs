@@ -76,6 +76,25 @@ fn the_token_key_has_the_same_bytes_as_in_nacos() {
 }
 
 #[test]
+fn a_node_keeps_its_own_key_unless_the_first_name_replaces_it() {
+    let good = "YWJj".repeat(11);
+    for (file, variables, is_kept) in [
+        (format!("{KEY}={good}"), vec![], true),
+        (format!("{KEY}={PUBLIC_KEY}"), vec![], true),
+        (format!("{KEY}=short"), vec![], true),
+        (String::new(), vec![("NACOS_AUTH_TOKEN", &*good)], true),
+        (format!("{OLD_KEY}={good}"), vec![], false),
+    ] {
+        let home = home_with(&format!("{ON}{file}"));
+        fs::create_dir_all(home.path().join("data")).unwrap();
+        fs::write(home.path().join("data/token.key"), "").unwrap();
+        let config = load_from(&home, &variables).unwrap();
+        assert_eq!(config.auth.token_key.is_none(), is_kept, "{file}");
+        assert_warns(&config, if is_kept { &["token.key to use it"] } else { &[] });
+    }
+}
+
+#[test]
 fn public_secrets_never_pass_silently() {
     let public = format!(
         "{KEY}={PUBLIC_KEY}\nnacos.core.auth.server.identity.key=serverIdentity\n\

@@ -76,7 +76,8 @@ impl Timeline {
     /// [`Error::Input`] when the file can't be read or has another content.
     pub(super) fn read(path: &Path) -> Result<Vec<Self>> {
         let fault = |error: &dyn std::fmt::Display| Error::Input(format!("--with {}: {error}", path.display()));
-        let bytes = std::fs::read(path).map_err(|error| fault(&error))?;
+        let bytes = std::fs::File::open(path).and_then(|file| crate::model::encoding::read(file, u64::MAX));
+        let bytes = bytes.map_err(|error| fault(&error))?;
         let drill: Drill = serde_json::from_slice(&bytes).map_err(|error| fault(&error))?;
         Ok(drill.timelines)
     }
