@@ -20,6 +20,7 @@
 //! lost or that the node was restarted.
 
 mod answered;
+mod calls;
 pub mod client;
 mod configuration;
 mod decode;
@@ -38,12 +39,15 @@ mod stream;
 mod subscriptions;
 
 use std::collections::HashMap;
+use std::future::poll_fn;
+use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::task::Poll;
 
 use hyper::server::conn::http2;
 use hyper::service::service_fn;
-use hyper_util::rt::{TokioExecutor, TokioIo};
+use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
 
 #[doc(hidden)]
@@ -52,6 +56,7 @@ use crate::api::App;
 use crate::net::conn::Conn;
 use crate::net::tls::Stream;
 use crate::net::work_queue::WorkQueue;
+use calls::Calls;
 use client::Client;
 use keeper::Keeper;
 
@@ -118,18 +123,31 @@ impl Grpc {
         self.keeper.lock().open(client.number, conn.peer().ip());
         self.clients.lock().insert(client.number, Arc::clone(&client));
         let _end = EndOnDrop { grpc: Arc::clone(&self), client: Arc::clone(&client) };
-        let service = service_fn(move |request| answered::answer(Arc::clone(&self), Arc::clone(&client), request));
-        let mut protocol = http2::Builder::new(TokioExecutor::new());
-        protocol.initial_stream_window_size(WINDOW_BYTES).initial_connection_window_size(WINDOW_BYTES);
-        protocol.max_concurrent_streams(MAX_REQUESTS).max_send_buf_size(SEND_BYTES);
-        let serving = protocol.serve_connection(TokioIo::new(stream), service);
-        // When the node stops, it closes the connection without ending the client's stream properly. The Python client
-        // only connects again if its stream ends with an error.
-        tokio::select! {
-            _ = serving => {}
-            () = conn.ordered_to_end() => {}
-        }
+        let service =
+            service_fn(move |request| answered::answer(Arc::clone(&self), Arc::clone(&client), stream::begin(request)));
+        let calls = Calls::default();
+        let mut serving = Box::pin(protocol(calls.clone()).serve_connection(TokioIo::new(stream), service));
+        let mut is_listening = false;
+        let mut connection = poll_fn(|cx| {
+            if !std::mem::replace(&mut is_listening, true) {
+                // The waker of the connection never changes, so it is stored only once.
+                conn.listen(cx.waker());
+            }
+            // When the node stops, it closes the connection without ending the client's stream properly. The Python
+            // client only connects again if its stream ends with an error.
+            if conn.is_ending() { Poll::Ready(()) } else { serving.as_mut().poll(cx).map(drop) }
+        });
+        calls.run(Pin::new(&mut connection)).await;
     }
+}
+
+fn protocol(calls: Calls) -> http2::Builder<Calls> {
+    let mut protocol = http2::Builder::new(calls);
+    protocol.initial_stream_window_size(WINDOW_BYTES).initial_connection_window_size(WINDOW_BYTES);
+    protocol.max_concurrent_streams(MAX_REQUESTS).max_send_buf_size(SEND_BYTES);
+    // gRPC has no use for the date, and each new one would stay in the connection's table of headers.
+    protocol.auto_date_header(false);
+    protocol
 }
 
 /// Releases everything that belongs to a connection when its task ends, even if the task panics.

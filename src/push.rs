@@ -184,8 +184,13 @@ impl Push {
         if let Some(added) = state.subscriptions.get_mut(&service, &key) {
             added.proof = proof;
         }
+        let is_first = self.subscription_count() == 0;
         self.update_count(&state);
         drop(state);
+        if is_first {
+            // The sender has been pausing for longer than a subscription may wait to be stored.
+            self.0.wake.notify_one();
+        }
         if !subscribed && !self.0.warned.swap(true, Ordering::Relaxed) {
             tracing::warn!(%source, MAX_OF_SOURCE, MAX_TOTAL, "too many subscriptions: further clients have to poll");
         }

@@ -58,7 +58,7 @@ struct Names {
 pub(super) async fn answer(
     grpc: Arc<Grpc>,
     client: Arc<Client>,
-    request: hyper::Request<Incoming>,
+    request: (Option<stream::Method>, Incoming),
 ) -> Result<hyper::Response<tonic::body::Body>, Infallible> {
     let begun = Instant::now();
     let response = stream::answer(Arc::clone(&grpc), Arc::clone(&client), request).await?;

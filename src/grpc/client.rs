@@ -95,7 +95,7 @@ impl Client {
     pub async fn introduction(&self) -> Option<&Introduction> {
         match self.introduction.get() {
             Some(known) => Some(known),
-            None => timeout(SETUP_WAIT, self.introduction.wait()).await.ok(),
+            None => Box::pin(timeout(SETUP_WAIT, self.introduction.wait())).await.ok(),
         }
     }
 

@@ -29,6 +29,8 @@ const STALL_MS: u64 = 2_000;
 /// How often this node looks for lists that it has to send to subscribers. Only lists that can't be sent at once have
 /// to wait for this.
 const NOTIFY_TICK: Duration = Duration::from_millis(50);
+/// The same while no list waits. A list that begins to wait meanwhile is due later than this.
+const IDLE_NOTIFY_TICK: Duration = Duration::from_millis(400);
 /// A client that has sent nothing for this many ms loses its connection.
 const CLOSE_AFTER_MS: u64 = 13_000;
 /// How long to wait for the answer of an instance when this node tries to connect to it.
@@ -74,7 +76,8 @@ impl Grpc {
         let streams = self.app.push.streams();
         loop {
             // When a service has changed, don't wait for the whole tick, because the first change is sent at once.
-            let _ = timeout(NOTIFY_TICK, streams.service_changed()).await;
+            let pause = if streams.is_idle() { IDLE_NOTIFY_TICK } else { NOTIFY_TICK };
+            let _ = timeout(pause, streams.service_changed()).await;
             // An operator can switch all notifications off. They come later then.
             if self.app.registry.settings().switches().push_enabled {
                 streams.tick(self.app.clock.now_ms());

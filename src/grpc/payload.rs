@@ -25,8 +25,9 @@ const MAX_HEADERS: usize = 100;
 /// A message in either direction.
 #[derive(Clone, PartialEq, Message)]
 pub struct Payload {
-    #[prost(message, optional, tag = "2")]
-    metadata: Option<Metadata>,
+    /// They are in a box, because the queue of each client has room for 32 payloads.
+    #[prost(message, optional, boxed, tag = "2")]
+    metadata: Option<Box<Metadata>>,
     #[prost(message, optional, tag = "3")]
     body: Option<Content>,
 }
@@ -65,7 +66,7 @@ impl Payload {
     /// Creates a message of the type `kind` with the JSON text `json`.
     pub fn new(kind: &str, json: Vec<u8>) -> Self {
         let metadata = Metadata { kind: kind.to_owned(), headers: HashMap::new(), client_ip: String::new() };
-        Self { metadata: Some(metadata), body: Some(Content { value: json.into() }) }
+        Self { metadata: Some(Box::new(metadata)), body: Some(Content { value: json.into() }) }
     }
 
     /// Decodes a message within the limits for its headers. The JSON text is not copied.
@@ -75,7 +76,7 @@ impl Payload {
         if metadata.as_ref().is_some_and(|metadata| metadata.len() > MAX_METADATA_BYTES) {
             return Err(Status::out_of_range(format!("the headers may have {MAX_METADATA_BYTES} bytes")));
         }
-        let metadata = metadata.map(Metadata::decode).transpose().map_err(malformed)?;
+        let metadata = metadata.map(Box::<Metadata>::decode).transpose().map_err(malformed)?;
         if metadata.as_ref().is_some_and(|metadata| metadata.headers.len() > MAX_HEADERS) {
             return Err(Status::out_of_range(format!("a message may have {MAX_HEADERS} headers")));
         }

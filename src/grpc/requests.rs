@@ -184,6 +184,19 @@ impl Grpc {
             }
             return Ok(Payload::new("HealthCheckResponse", done(&request.request_id)).into());
         }
+        Box::pin(self.answer_work(client, introduction, payload, head)).await
+    }
+
+    /// Answers a request that has to be admitted. Its future is large, and so are those of changes. They are in boxes,
+    /// so that a health check or a query doesn't copy their memory.
+    async fn answer_work(
+        self: &Arc<Self>,
+        client: &Arc<Client>,
+        introduction: &Introduction,
+        payload: &Payload,
+        head: &Head,
+    ) -> Result<Message, Refusal> {
+        let (kind, request) = (payload.kind(), &head.request);
         let (answer_kind, access) = look_up(kind).ok_or_else(|| Refusal::unknown_type(kind))?;
         let admitted = self.admit(access, payload, request)?;
         client.note_caller(&admitted);
@@ -198,9 +211,9 @@ impl Grpc {
         let (request, memory) = self.decode_request(client, payload, decoded_bytes, Request::read).await?;
         let call = Call { client, introduction, request, admitted, answer_kind, memory };
         Ok(match kind {
-            "InstanceRequest" => self.register(call).await?.into(),
-            "BatchInstanceRequest" => self.register_batch(call).await?.into(),
-            "PersistentInstanceRequest" => self.register_persistent(call).await?.into(),
+            "InstanceRequest" => Box::pin(self.register(call)).await?.into(),
+            "BatchInstanceRequest" => Box::pin(self.register_batch(call)).await?.into(),
+            "PersistentInstanceRequest" => Box::pin(self.register_persistent(call)).await?.into(),
             "ServiceQueryRequest" => call.in_turn(|call| self.query(call)).await?,
             "SubscribeServiceRequest" => call.in_turn(|call| self.subscribe(call)).await?,
             "ServiceListRequest" => call.in_turn(|call| self.list_services(call)).await?,

@@ -29,16 +29,35 @@ use crate::wire::grpc::{self as messages, server_request};
 /// The largest message that a client may send on its stream, in bytes. Clients only send short messages there.
 const MAX_STREAM_MESSAGE_BYTES: usize = 32 << 10;
 
+/// A method of the protocol.
+#[derive(Clone, Copy)]
+pub(super) enum Method {
+    Request,
+    Stream,
+}
+
+/// Returns the method that a call names, and its body. The headers are dropped, because they keep the buffers of the
+/// connection from being used again.
+pub(super) fn begin(request: Request<Incoming>) -> (Option<Method>, Incoming) {
+    let method = match request.uri().path() {
+        "/Request/request" => Some(Method::Request),
+        "/BiRequestStream/requestBiStream" => Some(Method::Stream),
+        _ => None,
+    };
+    (method, request.into_body())
+}
+
 /// Answers one HTTP/2 request of a client.
 pub(super) async fn answer(
     grpc: Arc<Grpc>,
     client: Arc<Client>,
-    request: Request<Incoming>,
+    (method, body): (Option<Method>, Incoming),
 ) -> Result<Response<Body>, Infallible> {
-    let body = match request.uri().path() {
-        "/Request/request" => answer_request(&grpc, &client, request.into_body()).await,
-        "/BiRequestStream/requestBiStream" => Ok(open_stream(grpc, client, request.into_body())),
-        _ => Err(Status::unimplemented("")),
+    let body = match method {
+        // Without the box, the stream of each client would keep the memory for a request for as long as it lives.
+        Some(Method::Request) => Box::pin(answer_request(&grpc, &client, body)).await,
+        Some(Method::Stream) => Ok(open_stream(grpc, client, body)),
+        None => Err(Status::unimplemented("")),
     };
     Ok(body.map_or_else(Status::into_http, |body| {
         let mut response = Response::new(body);

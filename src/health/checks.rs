@@ -15,13 +15,13 @@ mod tcp;
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
 use tokio::runtime::Runtime;
+use tokio::sync::Notify;
 use tokio::task::{Id, JoinSet};
-use tokio::time::MissedTickBehavior;
+use tokio::time::{Instant, sleep_until};
 
 use super::counters::HealthCounters;
 use super::{Inbox, IsOwner, TICK_MS};
@@ -40,10 +40,12 @@ pub const IN_FLIGHT: usize = 512;
 /// Maximum number of threads that resolve host names. They only start if an instance is registered with a host name
 /// instead of an IP address.
 const LOOKUP_THREADS: usize = 16;
+/// While there is nothing to check, the thread looks for new instances this seldom, in ms.
+const IDLE_TICK_MS: u64 = 500;
 
 /// Handle for the thread that runs the health checks.
 pub struct Checks {
-    stop: Arc<AtomicBool>,
+    stop: Arc<Notify>,
     thread: JoinHandle<()>,
 }
 
@@ -80,7 +82,7 @@ impl Checks {
             .thread_name("lookup")
             .build()
             .map_err(|e| Error::Setup(format!("can't start the runtime for health checks: {e}")))?;
-        let stop = Arc::new(AtomicBool::new(false));
+        let stop = Arc::new(Notify::new());
         let schedule = Schedule::new(clock.now_ms());
         let checker = Checker {
             schedule,
@@ -103,14 +105,14 @@ impl Checks {
 
     /// Stops the thread and waits until it has ended. Running checks are cancelled.
     pub fn stop(self) {
-        self.stop.store(true, Ordering::Relaxed);
+        self.stop.notify_one();
         if self.thread.join().is_err() {
             tracing::error!("the thread for health checks has panicked");
         }
     }
 }
 
-fn run(runtime: Runtime, checker: Checker, stop: &AtomicBool) {
+fn run(runtime: Runtime, checker: Checker, stop: &Notify) {
     runtime.block_on(checker.run(stop));
     // Threads that are resolving a host name can't be cancelled, so don't wait for them.
     runtime.shutdown_background();
@@ -134,12 +136,16 @@ struct Checker {
 }
 
 impl Checker {
-    async fn run(mut self, stop: &AtomicBool) {
-        let mut ticks = tokio::time::interval(Duration::from_millis(TICK_MS));
-        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        while !stop.load(Ordering::Relaxed) {
+    async fn run(mut self, stop: &Notify) {
+        let mut due = Instant::now();
+        loop {
             tokio::select! {
-                _ = ticks.tick() => self.tick(),
+                () = stop.notified() => return,
+                () = sleep_until(due) => {
+                    self.tick();
+                    let pause_ms = if self.schedule.is_empty() { IDLE_TICK_MS } else { TICK_MS };
+                    due = Instant::now() + Duration::from_millis(pause_ms);
+                }
                 Some(done) = self.running.join_next_with_id() => {
                     let (id, result) = done.unwrap_or_else(|error| {
                         tracing::error!(%error, "a health check has panicked");

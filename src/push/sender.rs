@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use jiff::tz::TimeZone;
 use tokio::sync::Notify;
-use tokio::time::{MissedTickBehavior, interval};
+use tokio::time::sleep_until;
 
 use super::packet::Content;
 use super::socket::PushSocket;
@@ -32,6 +32,8 @@ use crate::wire::push as shape;
 /// Interval of the regular work: sending changes that had to wait, repeating datagrams that were not acknowledged, and
 /// removing expired subscriptions.
 const TICK: Duration = Duration::from_millis(50);
+/// The same while there is no subscription.
+const IDLE_TICK: Duration = Duration::from_secs(1);
 /// Maximum number of datagrams that this node sends before it reads the acknowledgements that have arrived. Otherwise
 /// too many of them would pile up in the socket.
 const BURST: usize = 64;
@@ -110,16 +112,20 @@ struct Worker {
 
 impl Worker {
     async fn run(&mut self, stop: &Notify) {
-        let mut ticks = interval(TICK);
-        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let push = self.push.clone();
+        self.tick();
+        let mut ticked = tokio::time::Instant::now();
         loop {
+            let due = ticked + if push.subscription_count() == 0 { IDLE_TICK } else { TICK };
             tokio::select! {
                 () = stop.notified() => return self.store_subscriptions(usize::MAX),
                 () = push.service_changed() => {}
                 _ = self.socket.readable() => {}
                 _ = self.socket.writable(), if !self.queue.is_empty() => {}
-                _ = ticks.tick() => self.tick(),
+                () = sleep_until(due) => {
+                    self.tick();
+                    ticked = tokio::time::Instant::now();
+                }
             }
             self.receive();
             for service in push.take_changed() {

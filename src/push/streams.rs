@@ -329,6 +329,13 @@ impl Streams {
         self.wake.notified().await;
     }
 
+    /// Whether no list waits for its time. Repetitions of unacknowledged lists don't count, because they may be late.
+    pub(crate) fn is_idle(&self) -> bool {
+        let has_changes = !self.changed.lock().is_empty();
+        let state = self.state.lock();
+        !has_changes && state.throttle.is_empty() && state.new.is_empty() && state.withheld.is_empty()
+    }
+
     /// Fills the outboxes with everything that is due at `now_ms`.
     pub fn tick(&self, now_ms: u64) {
         let changed = std::mem::take(&mut *self.changed.lock());

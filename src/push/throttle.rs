@@ -51,6 +51,11 @@ impl Throttle {
         true
     }
 
+    /// Whether no service is in a pause.
+    pub(super) fn is_empty(&self) -> bool {
+        self.pauses.is_empty()
+    }
+
     /// Returns the services whose changes had to wait and can be sent now. A change has to wait if the subscribers of
     /// the service were notified a short time before.
     pub fn due(&mut self, now_ms: u64) -> Vec<ServiceKey> {

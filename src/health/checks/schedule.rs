@@ -96,6 +96,11 @@ impl Schedule {
         self.random_state.hash_one((self.last_number, salt)).checked_rem(limit).unwrap_or(0)
     }
 
+    /// Whether there is nothing to check.
+    pub(super) fn is_empty(&self) -> bool {
+        self.clusters.is_empty()
+    }
+
     /// Adds a new persistent instance, so that its health is checked regularly.
     pub fn watch(&mut self, service: Arc<Service>, slot: Arc<Slot>, now_ms: u64, params: &CheckParams) {
         self.last_number += 1;
