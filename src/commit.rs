@@ -144,7 +144,8 @@ struct Waiter {
 
 #[allow(clippy::large_enum_variant, reason = "all but the last one are requests")]
 enum Message {
-    Request(Request),
+    /// The request is in a box, because the queue takes the memory for all its places at the start.
+    Request(Box<Request>),
     Stop,
 }
 
@@ -243,8 +244,8 @@ impl Commit {
     ) -> Result<impl Future<Output = Result<Outcome>> + Send + use<>> {
         let (reply, answer) = oneshot::channel();
         let waiter = Some(Waiter { reply, since: Instant::now() });
-        let mut request =
-            Request { command, stamp: Stamp::default(), waiter, agreed: Some(position), author: self.author.clone() };
+        let (stamp, author) = (Stamp::default(), self.author.clone());
+        let mut request = Box::new(Request { command, stamp, waiter, agreed: Some(position), author });
         loop {
             match self.queue.try_send(Message::Request(request)) {
                 Ok(()) => break,
@@ -277,7 +278,7 @@ impl Commit {
     }
 
     fn send(&self, request: Request) -> Result<()> {
-        match self.queue.try_send(Message::Request(request)) {
+        match self.queue.try_send(Message::Request(Box::new(request))) {
             Ok(()) => {
                 self.status.count_queued();
                 Ok(())
@@ -456,7 +457,7 @@ impl Committer {
 
     /// Takes commands from the queue and puts them into a batch, a group of commands that are written to disk together.
     /// This ends when the queue is empty, when the batch is full, or when a command depends on changes of this batch.
-    fn collect(&mut self, first: Request) -> Batch {
+    fn collect(&mut self, first: Box<Request>) -> Batch {
         let mut batch = Batch::default();
         let mut next = Some(first);
         while let Some(request) = next.take() {
@@ -470,7 +471,7 @@ impl Committer {
             };
             let resolved = resolve::resolve(visible, &request.command, request.stamp, self.clock.now_ms());
             self.status.count_taken();
-            batch.push(request, resolved, &self.registry);
+            batch.push(*request, resolved, &self.registry);
             if batch.row_count() < self.options.batch_rows {
                 match self.requests.try_recv() {
                     Ok(Message::Request(request)) => next = Some(request),

@@ -17,6 +17,7 @@
 //! A client may repeat an outdated password for ever. Because of rule 2 this counts as one guess only, so the client
 //! doesn't lock out others in its network.
 
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use bcrypt::Version;
@@ -160,15 +161,17 @@ impl Passwords {
 /// Remembers checked passwords as digests, in a table of fixed size. Each digest has one possible slot, and overwrites
 /// an older digest in the same slot. So the table can't grow, however many passwords clients send. A password whose
 /// digest was overwritten is compared with its bcrypt hash again.
-struct DigestSet(Box<[AtomicU64]>);
+///
+/// The table is only created for the first digest, because most nodes have no logins.
+struct DigestSet(OnceLock<Box<[AtomicU64]>>);
 
 impl DigestSet {
     fn new() -> Self {
-        Self((0..SET_SLOTS).map(|_| AtomicU64::new(0)).collect())
+        Self(OnceLock::new())
     }
 
     fn slot(&self, digest: u64) -> Option<&AtomicU64> {
-        self.0.get(digest as usize % SET_SLOTS)
+        self.0.get()?.get(digest as usize % SET_SLOTS)
     }
 
     fn contains(&self, digest: u64) -> bool {
@@ -177,6 +180,7 @@ impl DigestSet {
     }
 
     fn insert(&self, digest: u64) {
+        self.0.get_or_init(|| (0..SET_SLOTS).map(|_| AtomicU64::new(0)).collect());
         if let Some(slot) = self.slot(digest) {
             slot.store(digest, Ordering::Relaxed);
         }

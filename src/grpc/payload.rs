@@ -25,11 +25,11 @@ const MAX_HEADERS: usize = 100;
 /// A message in either direction.
 #[derive(Clone, PartialEq, Message)]
 pub struct Payload {
-    /// They are in a box, because the queue of each client has room for 32 payloads.
+    /// Both parts are in boxes, because the queue of each client has room for 32 payloads.
     #[prost(message, optional, boxed, tag = "2")]
     metadata: Option<Box<Metadata>>,
-    #[prost(message, optional, tag = "3")]
-    body: Option<Content>,
+    #[prost(message, optional, boxed, tag = "3")]
+    body: Option<Box<Content>>,
 }
 
 /// A [`Payload`] whose metadata are not decoded yet.
@@ -37,8 +37,8 @@ pub struct Payload {
 struct Outline {
     #[prost(bytes = "bytes", optional, tag = "2")]
     metadata: Option<Bytes>,
-    #[prost(message, optional, tag = "3")]
-    body: Option<Content>,
+    #[prost(message, optional, boxed, tag = "3")]
+    body: Option<Box<Content>>,
 }
 
 /// Describes a message.
@@ -66,7 +66,7 @@ impl Payload {
     /// Creates a message of the type `kind` with the JSON text `json`.
     pub fn new(kind: &str, json: Vec<u8>) -> Self {
         let metadata = Metadata { kind: kind.to_owned(), headers: HashMap::new(), client_ip: String::new() };
-        Self { metadata: Some(Box::new(metadata)), body: Some(Content { value: json.into() }) }
+        Self { metadata: Some(Box::new(metadata)), body: Some(Box::new(Content { value: json.into() })) }
     }
 
     /// Decodes a message within the limits for its headers. The JSON text is not copied.

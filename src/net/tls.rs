@@ -34,6 +34,8 @@ use crate::net::conn::{Conn, Order};
 const HANDSHAKE: u8 = 22;
 /// The request line of a health probe must be within this many bytes at the beginning of the first packet.
 const MAX_PROBE_BYTES: usize = 512;
+/// The pieces of a write are joined if they have at most this many bytes together.
+const JOINED_BYTES: usize = 4096;
 /// The answer to an HTTP request without TLS, if TLS is required.
 const HTTP_REFUSAL: &str = "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\n\
     This port only accepts https (nacre.tls.required).\n";
@@ -166,6 +168,16 @@ impl AsyncRead for Stream {
     }
 }
 
+/// Copies all `pieces` to `space` and returns them as one. Returns `None` if they don't fit.
+fn join<'a>(pieces: &[io::IoSlice<'_>], space: &'a mut [u8]) -> Option<&'a [u8]> {
+    let joined = space.get_mut(..pieces.iter().map(|piece| piece.len()).sum())?;
+    let mut free = &mut *joined;
+    for piece in pieces {
+        free.split_off_mut(..piece.len())?.copy_from_slice(piece);
+    }
+    Some(joined)
+}
+
 impl AsyncWrite for Stream {
     fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
         match self.get_mut() {
@@ -180,7 +192,11 @@ impl AsyncWrite for Stream {
         bufs: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         match self.get_mut() {
-            Self::Plain(stream) | Self::Probe(stream) => Pin::new(stream).poll_write_vectored(cx, bufs),
+            // For sockets, Linux has a shorter path for `send` than for `writev`.
+            Self::Plain(stream) | Self::Probe(stream) => match join(bufs, &mut [0; JOINED_BYTES]) {
+                Some(bytes) => Pin::new(stream).poll_write(cx, bytes),
+                None => Pin::new(stream).poll_write_vectored(cx, bufs),
+            },
             Self::Encrypted(stream) => Pin::new(stream).poll_write_vectored(cx, bufs),
         }
     }
