@@ -7,7 +7,8 @@ use std::process::ExitCode;
 use clap::error::ErrorKind;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use nacre::config::flags::{
-    BenchFlags, ConfigDrillFlags, ConfigLoadFlags, DrillFlags, LoadFlags, MigrateFlags, UserCommand, UserFlags,
+    BenchFlags, ConfigDrillFlags, ConfigLoadFlags, DrillFlags, LightnessFlags, LoadFlags, MigrateFlags, UserCommand,
+    UserFlags,
 };
 use nacre::config::{self, Config, Flags, Source, StoreCommand, StoreFlags};
 use nacre::error::{Error, Result, one_line};
@@ -82,15 +83,19 @@ Examples:
   nacre load --server http://127.0.0.1:8848 --scenario beat-light --connections 64 --duration 30s
   nacre load --server http://127.0.0.1:8848 --scenario register --rate 20000 --json load.json
   nacre load --server http://127.0.0.1:8848 --grpc --services 500 --duration 2m
+  nacre load --server http://127.0.0.1:8848 --grpc --scenario churn --services 100 --subscribers 300
   nacre load --server http://127.0.0.1:8848 --scenario config-read --configurations 1000
   nacre load --server http://127.0.0.1:8848 --scenario config-listen --listeners 500 --grpc
 
 The tool registers instances in services named nacre-load-SEED-*, and removes them at the end (unless --keep is given). \
 Before that it reads all lists and compares them with the acknowledged requests.
 
-With --grpc it sends no load. Instead, each instance has a client of its own, which registers it and stays connected, \
-like an application with the Java client 2.5. The tool measures how long all clients take to register. When you restart \
-the server meanwhile, it also measures how long they take to return.
+With --grpc, the scenarios register, list and churn are sent over gRPC. A connection holds one instance of a service, \
+so --connections must be at least --instances. The last lists that --subscribers receive are compared too.
+
+With --grpc and no scenario it sends no load. Instead, each instance has a client of its own, which registers it and \
+stays connected, like an application with the Java client 2.5. The tool measures how long all clients take to register. \
+When you restart the server meanwhile, it also measures how long they take to return.
 
 The scenarios config-* publish configurations named nacre-load-SEED-*.yaml, check every text that they read, and remove \
 the configurations at the end (unless --keep is given). With --grpc they send the same requests over gRPC.
@@ -128,8 +133,10 @@ Exit codes:
 
 const BENCH_EPILOGUE: &str = "\
 Examples:
-  nacre bench                                               measure everything, print a table
+  nacre bench                                               measure the usual parts, print tables
   nacre bench --html bench.html --json bench.json           also write the results to files
+  nacre bench --only persistence                            what does persistence cost on this machine?
+  nacre bench --only lightness --baseline ./nacre-old       compare memory and CPU time with another version
   nacre bench --only rates --modes synced,off --rounds 9    compare two durability modes
   nacre bench --only scale --scale 10k,100k,1m              measure restarts, memory and disk
   nacre bench --only service                                measure one service with 10,000 instances
@@ -180,7 +187,12 @@ enum Command {
     },
     /// Measure how fast each durability mode is on this machine
     #[command(after_help = BENCH_EPILOGUE)]
-    Bench(Box<BenchFlags>),
+    Bench {
+        #[command(flatten)]
+        flags: Box<BenchFlags>,
+        #[command(flatten)]
+        lightness: LightnessFlags,
+    },
     /// Write conf/application.properties with all properties and their explanations. Never replaces a file
     Init {
         /// Home folder of the node [env: NACOS_HOME] [default: the working directory]
@@ -218,7 +230,7 @@ fn main() -> ExitCode {
         Command::Migrate(flags) => migrate(&flags),
         Command::Load { flags, configurations } => exit_code(nacre::tools::load::run_with(&flags, &configurations)),
         Command::Drill { flags, configurations } => exit_code(nacre::tools::drill::run_with(&flags, &configurations)),
-        Command::Bench(flags) => exit_code(nacre::tools::bench::run(&flags)),
+        Command::Bench { flags, lightness } => exit_code(nacre::tools::bench::run_with(&flags, &lightness)),
         Command::Init { home } => match config::write_template(home, config::environment()) {
             Ok(path) => print(|out| writeln!(out, "wrote {}", path.display())),
             Err(error) => fail(FAILED, error.message()),

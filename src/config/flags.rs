@@ -12,7 +12,7 @@ mod user;
 
 use std::path::PathBuf;
 
-pub use bench::{BenchFlags, Mode, Part};
+pub use bench::{BenchFlags, LightnessFlags, Mode, Part};
 pub use drill::{ConfigDrillFlags, DrillFlags};
 pub use load::{ConfigLoadFlags, LoadFlags, Scenario};
 pub use migrate::MigrateFlags;

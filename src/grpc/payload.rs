@@ -84,7 +84,7 @@ impl Payload {
 
     /// Returns what precedes the JSON text in the binary form, if that text has `json_bytes`. The numbers are the tags
     /// of the fields `metadata`, `body` and `value`.
-    pub(super) fn envelope(&self, json_bytes: usize) -> Vec<u8> {
+    pub(crate) fn envelope(&self, json_bytes: usize) -> Vec<u8> {
         let mut out = Vec::with_capacity(64);
         if let Some(metadata) = &self.metadata {
             message::encode(2, metadata, &mut out);

@@ -4,17 +4,23 @@
 //!
 //! | part | what it measures |
 //! |---|---|
+//! | `persistence` | the cost of each durability mode compared with `off`, over HTTP and gRPC |
 //! | `rates` | requests per second, latencies, processor time and written bytes |
 //! | `restarts` | time to start again, memory and disk space, with several numbers of instances |
 //! | `large_service` | registrations and list requests in a service with many instances |
+//! | `lightness` | memory and processor time at rest, and processor time for requests; only runs on request |
 //! | `configurations` | reads, notifications, memory and restarts with configurations; these only run on request |
 //!
 //! The benchmark compares nacre's durability modes, which decide how safely a write is stored before it is
-//! acknowledged. The part `rates` also measures a *bare server*: an HTTP server that answers every request with `ok`.
+//! acknowledged. Some parts also measure a *bare server*, which answers every request with a constant.
 
+mod bare;
 mod configurations;
 mod large_service;
+mod lightness;
 pub mod machine;
+mod persistence;
+mod processor;
 mod rates;
 mod restarts;
 pub mod server;
@@ -22,38 +28,49 @@ pub mod server;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use serde::Serialize;
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
 
 use self::server::Server;
-use super::fleet::Fleet;
+use super::fleet::{Fleet, MAX_INSTANCES};
 use super::generator::{Generator, Load, Settings, Until};
 use super::lists::{Verification, verify};
 use super::report::{Progress, Report, Section, grouped};
 use super::stats::{LatencySummary, LoadStats};
 use super::workload::Workload;
 use super::{Verdict, allow_connections, cores, stop_on_signal};
-use crate::config::flags::{BenchFlags, Mode, Part};
+use crate::config::flags::{BenchFlags, LightnessFlags, Mode, Part};
 use crate::error::{Error, Result};
 
 /// Longest time to wait for one answer.
 const TIMEOUT: Duration = Duration::from_secs(30);
+/// More registrations per second than any server can process. The benchmark prepares enough new instances for this
+/// rate, so that they don't run out during a measurement.
+const MAX_RATE: f64 = 400_000.0;
 
 /// Runs `nacre bench`, which measures how fast nacre is on this machine.
 ///
 /// # Errors
 /// [`Error::Input`] for invalid flags; other errors when something can't be measured.
 pub fn run(flags: &BenchFlags) -> Result<Verdict> {
+    run_with(flags, &LightnessFlags::default())
+}
+
+/// Does the same as [`run`], and also takes the flags of the part `lightness`.
+pub fn run_with(flags: &BenchFlags, lightness: &LightnessFlags) -> Result<Verdict> {
     if flags.bare_server {
-        match server::run_bare_server()? {}
+        match bare::run(lightness)? {}
+    }
+    if !flags.only.contains(&Part::Lightness) && *lightness != LightnessFlags::default() {
+        return Err(Error::Input("--clients and --baseline need --only lightness".into()));
     }
     if flags.seconds < Duration::from_millis(50) || flags.seconds > Duration::from_secs(600) {
         return Err(Error::Input("--seconds must be from 50ms to 10m".into()));
     }
-    let bench = Bench::new(with_defaults(flags))?;
+    let bench = Bench::new(with_defaults(flags), lightness)?;
     let figures = bench.measure()?;
     let report = figures.report();
     drop(bench);
@@ -77,11 +94,40 @@ fn with_defaults(flags: &BenchFlags) -> BenchFlags {
     flags
 }
 
+/// Returns the numbers of clients for the part `lightness`, after checking that this process may connect them.
+fn client_counts(flags: &BenchFlags, given: &[u32]) -> Result<Vec<u32>> {
+    let mut counts = match given {
+        _ if !flags.only.contains(&Part::Lightness) => return Ok(Vec::new()),
+        [] if flags.quick => vec![50],
+        [] => vec![1_000, 5_000, 10_000],
+        given => given.to_vec(),
+    };
+    counts.sort_unstable();
+    counts.dedup();
+    let most = counts.last().copied().unwrap_or_default();
+    allow_connections(most);
+    match rlimit::Resource::NOFILE.get_soft() {
+        Ok(limit) if limit < u64::from(most) + 100 => {
+            Err(Error::Setup(format!("{most} clients need more than {limit} open files; use --clients or ulimit -n")))
+        }
+        _ => Ok(counts),
+    }
+}
+
+/// Describes instances that never send heartbeats.
+fn fleet(prefix: &str, services: u32, instances: u32) -> Fleet {
+    Fleet::new(services, instances, prefix, ("public", "DEFAULT_GROUP"), None)
+}
+
 /// The settings and resources that all parts of the benchmark use.
 struct Bench {
     flags: BenchFlags,
     /// The nacre binary to measure.
     program: PathBuf,
+    /// The nacre binary that the part `lightness` compares it with.
+    baseline: Option<PathBuf>,
+    /// The numbers of gRPC clients in the part `lightness`.
+    clients: Vec<u32>,
     progress: Progress,
     runtime: Runtime,
     /// Becomes true when the user interrupts the run.
@@ -103,6 +149,8 @@ struct Figures {
     seconds: f64,
     /// Latency of fdatasync after an append of 4 KiB, measured before everything else.
     fdatasync: LatencySummary,
+    persistence: Option<persistence::Persistence>,
+    lightness: Option<lightness::Lightness>,
     rates: Option<rates::Rates>,
     restarts: Vec<restarts::Restarts>,
     large_service: Option<large_service::LargeService>,
@@ -113,20 +161,23 @@ struct Figures {
 }
 
 impl Bench {
-    fn new(flags: BenchFlags) -> Result<Self> {
+    fn new(flags: BenchFlags, lightness: &LightnessFlags) -> Result<Self> {
         let setup = |error: std::io::Error| Error::Setup(format!("the tool can't start: {error}"));
         // Each server runs in its own folder, so a relative path would not find the program.
         let program = match &flags.program {
             Some(program) => std::path::absolute(program).map_err(setup)?,
             None => std::env::current_exe().map_err(setup)?,
         };
+        let baseline = lightness.baseline.as_ref().map(std::path::absolute).transpose().map_err(setup)?;
+        let clients = client_counts(&flags, &lightness.clients)?;
         let dir = std::path::absolute(flags.dir.as_deref().unwrap_or(Path::new("."))).map_err(setup)?;
         let folder = tempfile::Builder::new().prefix("nacre-bench-").tempdir_in(&dir);
         let folder = folder.map_err(|error| Error::Setup(format!("no folder for the data: {error}")))?;
         let runtime = Runtime::new().map_err(setup)?;
         let stop = stop_on_signal(&runtime);
-        allow_connections(flags.connections);
-        Ok(Self { flags, program, progress: Progress::new(), runtime, stop, folder })
+        // The gRPC connections to all nodes of a comparison are open at the same time.
+        allow_connections(flags.connections * 4);
+        Ok(Self { flags, program, baseline, clients, progress: Progress::new(), runtime, stop, folder })
     }
 
     fn measure(&self) -> Result<Figures> {
@@ -140,6 +191,8 @@ impl Bench {
             rounds: self.flags.rounds,
             seconds: self.flags.seconds.as_secs_f64(),
             fdatasync: machine::fdatasync_latency(self.folder.path(), if self.flags.quick { 20 } else { 400 })?,
+            persistence: None,
+            lightness: None,
             rates: None,
             restarts: Vec::new(),
             large_service: None,
@@ -148,6 +201,8 @@ impl Bench {
         };
         for part in &self.flags.only {
             match part {
+                Part::Persistence => figures.persistence = Some(persistence::measure(self, &mut figures.verification)?),
+                Part::Lightness => figures.lightness = Some(lightness::measure(self, &mut figures.verification)?),
                 Part::Rates => figures.rates = Some(rates::measure(self, &mut figures.verification)?),
                 Part::Scale => figures.restarts = restarts::measure(self, &mut figures.verification)?,
                 Part::Service => figures.large_service = Some(large_service::measure(self)?),
@@ -178,8 +233,17 @@ impl Bench {
 
     /// Creates a load generator for instances that never send heartbeats.
     fn generator(&self, server: &Server, prefix: &str, services: u32, instances: u32) -> Generator {
-        let fleet = Fleet::new(services, instances, prefix, ("public", "DEFAULT_GROUP"), None);
-        let connections = self.flags.connections.min(instances);
+        self.generator_for(server, fleet(prefix, services, instances), self.flags.connections.min(instances))
+    }
+
+    /// Creates a load generator that has enough new instances for one measurement of registrations.
+    fn temporary_generator(&self, server: &Server) -> Generator {
+        let instances = (MAX_RATE * self.flags.seconds.as_secs_f64()) as u32;
+        let instances = instances.clamp(self.flags.connections, MAX_INSTANCES);
+        self.generator(server, "nacre-bench-temporary", self.flags.services, instances)
+    }
+
+    fn generator_for(&self, server: &Server, fleet: Fleet, connections: u32) -> Generator {
         let settings = Settings { connections, threads: (cores() / 2).max(1), timeout: TIMEOUT, seed: self.flags.seed };
         Generator::new(&server.session, fleet, settings, &self.stop)
     }
@@ -196,6 +260,27 @@ impl Bench {
             None => Ok(stats),
             Some(fault) => Err(Error::Unavailable(format!("{name} failed: {} {}", fault.fault, fault.example))),
         }
+    }
+
+    /// Sends requests for some time. On a busy machine, a short time can pass before the first request is sent. Then
+    /// the measurement is repeated.
+    fn run_for(&self, generator: &mut Generator, workload: Workload, time: Duration, name: &str) -> Result<LoadStats> {
+        loop {
+            let stats = self.run(generator, workload, Until::After(time), name)?;
+            if !stats.requests.is_empty() {
+                return Ok(stats);
+            }
+        }
+    }
+
+    /// Waits for some time, unless the user interrupts the run.
+    fn pause(&self, time: Duration) -> Result<()> {
+        let began = Instant::now();
+        while let Some(rest) = time.checked_sub(began.elapsed()) {
+            self.check_stop()?;
+            std::thread::sleep(rest.min(Duration::from_millis(200)));
+        }
+        Ok(())
     }
 
     fn verify(&self, server: &Server, generator: &Generator) -> Verification {
@@ -218,7 +303,11 @@ impl Figures {
             "fdatasync after an append of 4 KiB takes p50 {:.2} ms, p99 {:.2} ms",
             self.fdatasync.p50_ms, self.fdatasync.p99_ms
         );
-        let mut sections: Vec<Section> = self.rates.iter().flat_map(rates::Rates::sections).collect();
+        let mut facts = vec![("machine", self.machine.clone()), ("disk", disk), ("load", load)];
+        facts.extend(self.lightness.iter().filter_map(|lightness| Some(("baseline", lightness.baseline.clone()?))));
+        let mut sections: Vec<Section> = self.persistence.iter().map(persistence::Persistence::section).collect();
+        sections.extend(self.lightness.iter().flat_map(lightness::Lightness::sections));
+        sections.extend(self.rates.iter().flat_map(rates::Rates::sections));
         if !self.restarts.is_empty() {
             sections.push(restarts::section(&self.restarts));
         }
@@ -229,9 +318,9 @@ impl Figures {
         let mut remarks = if has_instances { self.verification.sentences() } else { Vec::new() };
         remarks.extend(self.configurations.iter().flat_map(configurations::Comparisons::remarks));
         Report {
-            overview: Default::default(),
+            overview: self.persistence.as_ref().map(persistence::Persistence::overview).unwrap_or_default(),
             title: format!("nacre {} on {}", self.version, self.began),
-            facts: vec![("machine", self.machine.clone()), ("disk", disk), ("load", load)],
+            facts,
             sections,
             is_good: self.verification.is_good()
                 && self.configurations.iter().all(configurations::Comparisons::is_good),

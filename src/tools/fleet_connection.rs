@@ -9,6 +9,8 @@ use super::fleet::{Fleet, RequestKind};
 /// A server that is still starting may accept connections but refuse all requests. This pause between the attempts
 /// keeps them from slowing the server down.
 const START_PAUSE: Duration = Duration::from_millis(50);
+/// Longest time to wait for an answer, as in the Java client.
+const TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A connection for requests about the fleet of a tool. It is opened by the first request, and again when it was lost.
 pub struct FleetConnection {
@@ -41,7 +43,7 @@ impl FleetConnection {
     async fn try_send(&mut self, kind: RequestKind, number: u32) -> Result<Vec<u8>, GrpcFault> {
         let connection = match self.open.take() {
             Some(connection) => connection,
-            None => connect(&self.session).await?,
+            None => connect(&self.session, TIMEOUT).await?,
         };
         let (name, content) = self.fleet.grpc_request(kind, number);
         let answer = connection.send(name, &content).await;
@@ -52,8 +54,9 @@ impl FleetConnection {
     }
 }
 
-async fn connect(session: &Arc<Session>) -> Result<GrpcConnection, GrpcFault> {
-    let opened = GrpcConnection::open(session).await;
+/// Opens a connection on which every request may take up to `timeout`.
+pub(super) async fn connect(session: &Arc<Session>, timeout: Duration) -> Result<GrpcConnection, GrpcFault> {
+    let opened = GrpcConnection::open_for(session, "naming", timeout).await;
     if matches!(opened, Err(GrpcFault::Refused { .. })) {
         tokio::time::sleep(START_PAUSE).await;
     }

@@ -6,8 +6,10 @@
 //!
 //! The connections are divided among several threads, and each thread has its own single-threaded runtime. So a request
 //! never moves between threads. This saves processor time, which matters when the generator and the server share the
-//! cores of one machine.
+//! cores of one machine. Connections over gRPC have to outlive a load test, so they share one runtime that the generator
+//! keeps.
 
+mod link;
 mod schedule;
 mod worker;
 
@@ -17,12 +19,14 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use tokio::runtime::Runtime;
 use tokio::task::JoinSet;
 
+use self::link::{GrpcLink, Link};
 pub use self::schedule::Until;
 pub(super) use self::schedule::{Pace, Schedule};
 use self::worker::{AnswerChecker, Worker};
-use super::client::{Connection, Session};
+use super::client::{Connection, Request, Session};
 use super::fleet::Fleet;
 use super::stats::LoadStats;
 use super::workload::{Expected, Script, Workload};
@@ -77,13 +81,46 @@ pub struct Generator {
     session: Arc<Session>,
     settings: Settings,
     stop: Arc<AtomicBool>,
+    /// `None` if the requests are sent over HTTP.
+    grpc: Option<GrpcClients>,
+}
+
+/// The connections of a generator that uses gRPC, and the runtime that keeps them alive.
+struct GrpcClients {
+    /// The connections by their numbers. During a load test, the workers have them.
+    links: Vec<Option<Link>>,
+    runtime: Runtime,
 }
 
 impl Generator {
     /// Creates a load generator without sending any request. Setting `stop` to true ends a running load test early.
     pub fn new(session: &Arc<Session>, fleet: Fleet, settings: Settings, stop: &Arc<AtomicBool>) -> Self {
         let expected = vec![Expected::default(); fleet.instances as usize];
-        Self { fleet: Arc::new(fleet), expected, session: Arc::clone(session), settings, stop: Arc::clone(stop) }
+        let (session, stop) = (Arc::clone(session), Arc::clone(stop));
+        Self { fleet: Arc::new(fleet), expected, session, settings, stop, grpc: None }
+    }
+
+    /// Opens the connections over gRPC, which then carry all requests. A generator that registers instances needs at
+    /// least as many connections as a service has instances.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`] when a connection can't be opened.
+    pub(super) fn over_grpc(mut self) -> Result<Self> {
+        /// Number of connections that are opened at the same time.
+        const AT_ONCE: u32 = 128;
+        let Settings { connections, threads, timeout, .. } = self.settings;
+        let (runtime, mut links) = (super::runtime(threads)?, Vec::new());
+        for first in (0..connections).step_by(AT_ONCE as usize) {
+            let opening =
+                (first..connections.min(first + AT_ONCE)).map(|_| GrpcLink::open(self.session.clone(), timeout));
+            for opened in runtime.block_on(async { opening.collect::<JoinSet<_>>().join_all().await }) {
+                let port = self.session.server.grpc_port;
+                let failed = |fault| Error::Unavailable(format!("port {port} can't be reached over gRPC: {fault}"));
+                links.push(Some(Link::Grpc(opened.map_err(failed)?)));
+            }
+        }
+        self.grpc = Some(GrpcClients { links, runtime });
+        Ok(self)
     }
 
     /// Runs a load test to its end and returns the results. `progress` regularly receives the results so far. Failed
@@ -100,7 +137,11 @@ impl Generator {
                 .map(|connection| self.worker(load.workload, connection, &schedule, &stats))
                 .collect();
             all_stats.push(stats);
-            running.push(thread::spawn(move || run_workers(workers)));
+            let kept = self.grpc.as_ref().map(|grpc| grpc.runtime.handle().clone());
+            running.push(thread::spawn(move || match kept {
+                Some(runtime) => Ok(runtime.block_on(run_workers(workers))),
+                None => Ok(own_runtime()?.block_on(run_workers(workers))),
+            }));
         }
         let sum = || {
             let mut sum = LoadStats::default();
@@ -116,8 +157,11 @@ impl Generator {
             }
         }
         for thread in running {
-            let workers = thread.join().map_err(|_| Error::Setup("a thread of the load panicked".into()))??;
-            for worker in workers {
+            let workers: Result<_> = thread.join().map_err(|_| Error::Setup("a thread of the load panicked".into()))?;
+            for worker in workers? {
+                if let Some(kept) = self.kept_link(worker.number) {
+                    *kept = Some(worker.link);
+                }
                 for (instance, state) in worker.script.instances().zip(worker.expected) {
                     if let Some(expected) = self.expected.get_mut(instance as usize) {
                         *expected = state;
@@ -128,21 +172,28 @@ impl Generator {
         Ok(sum())
     }
 
+    /// Returns the place of a gRPC connection between two load tests.
+    fn kept_link(&mut self, connection: u32) -> Option<&mut Option<Link>> {
+        self.grpc.as_mut()?.links.get_mut(connection as usize)
+    }
+
     fn worker(
-        &self,
+        &mut self,
         workload: Workload,
         connection: u32,
         schedule: &Arc<Schedule>,
         stats: &Arc<Mutex<LoadStats>>,
     ) -> Worker {
         let Settings { connections, timeout, seed, .. } = self.settings;
-        let script = Script::new(workload, &self.fleet, connection, connections, seed);
+        let script = if self.grpc.is_some() { Script::consecutive } else { Script::new };
+        let script = script(workload, &self.fleet, connection, connections, seed);
+        let link = self.kept_link(connection).and_then(Option::take);
         let state = |instance: u32| self.expected.get(instance as usize).copied().unwrap_or_default();
         Worker {
             expected: script.instances().map(state).collect(),
             script,
             number: connection,
-            connection: Connection::new(&self.session, timeout),
+            link: link.unwrap_or_else(|| Link::Http(Connection::new(&self.session, timeout), Request::default())),
             fleet: Arc::clone(&self.fleet),
             schedule: Arc::clone(schedule),
             stats: Arc::clone(stats),
@@ -153,11 +204,15 @@ impl Generator {
     }
 }
 
-/// Sends the requests of several connections from the current thread, until the load test ends.
-fn run_workers(workers: Vec<Worker>) -> Result<Vec<Worker>> {
+/// Creates a runtime whose tasks run on the current thread.
+fn own_runtime() -> Result<Runtime> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let runtime = runtime.map_err(|error| Error::Setup(format!("a thread of the load can't start: {error}")))?;
-    Ok(runtime.block_on(async { workers.into_iter().map(Worker::run).collect::<JoinSet<Worker>>().join_all().await }))
+    runtime.map_err(|error| Error::Setup(format!("a thread of the load can't start: {error}")))
+}
+
+/// Sends the requests of several connections until the load test ends.
+async fn run_workers(workers: Vec<Worker>) -> Vec<Worker> {
+    workers.into_iter().map(Worker::run).collect::<JoinSet<Worker>>().join_all().await
 }
 
 #[cfg(test)]

@@ -229,7 +229,13 @@ impl Verification {
     }
 
     /// Counts the differences between the list of one service and the expected state of its instances.
-    fn compare(&mut self, fleet: &Fleet, service: u32, list: &Result<ListedInstances, String>, expected: &[Expected]) {
+    pub(super) fn compare(
+        &mut self,
+        fleet: &Fleet,
+        service: u32,
+        list: &Result<ListedInstances, String>,
+        expected: &[Expected],
+    ) {
         let name = fleet.service_name(service);
         let listed = match list {
             Ok(listed) => listed,

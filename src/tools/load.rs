@@ -5,9 +5,11 @@
 //! measures them. After that it reads all instance lists: they must contain every acknowledged registration and no
 //! deregistered instance. At the end it deregisters its instances.
 //!
-//! With `--grpc` it connects clients instead and keeps them connected, see the module `connected`. The scenarios
-//! for configurations are in the module `configurations`.
+//! With `--grpc`, the scenarios `register`, `list` and `churn` do the same over gRPC, and can have subscribers, see the
+//! module `audience`. Without a scenario, `--grpc` connects clients instead and keeps them connected, see the module
+//! `connected`. The scenarios for configurations are in the module `configurations`.
 
+mod audience;
 mod configurations;
 mod connected;
 mod requests;
@@ -19,6 +21,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 
+use self::audience::{Audience, Outcome};
 use self::requests::Requests;
 use super::client::Session;
 use super::fleet::{Fleet, MAX_INSTANCES, RequestKind};
@@ -59,15 +62,20 @@ pub fn run_with(flags: &LoadFlags, configurations: &ConfigLoadFlags) -> Result<V
     let info = runtime.block_on(RunInfo::new("nacre load", &session))?;
     let stop = stop_on_signal(&runtime);
     let generator = Generator::new(&session, fleet, settings, &stop);
+    let generator = if flags.sends_grpc_load() { generator.over_grpc()? } else { generator };
     let mut tool = Tool { flags, session, generator, runtime, progress: Progress::new() };
-    if flags.target.grpc {
+    if flags.target.grpc && !flags.sends_grpc_load() {
         return connected::run(tool, info, &stop);
     }
+    let audience = flags.target.grpc.then(|| Audience::gather(&tool, &stop)).transpose()?;
     let measured = tool.measure();
+    let audience = audience.filter(|_| measured.is_ok());
+    let subscribers = audience.and_then(|audience| audience.verify(&tool.generator, flags.verify_wait));
     let cleaned = if flags.keep { Ok(()) } else { tool.deregister_all(&stop) };
     drop(tool);
     let (stats, verification) = measured?;
     let figures = Figures::new(info, flags, settings, stats, verification, stop.load(Ordering::Relaxed));
+    let figures = Figures { subscribers, ..figures };
     let verdict = figures.report().publish(&figures, flags.target.json.as_deref(), None)?;
     cleaned?;
     Ok(verdict)
@@ -80,10 +88,18 @@ fn plan(flags: &LoadFlags) -> Result<(Fleet, Settings)> {
     if instances > MAX_INSTANCES {
         return invalid(format!("--services times --instances must be at most {MAX_INSTANCES}"));
     }
-    let clients = instances.saturating_add(flags.subscribers);
+    let (senders, named) = if flags.sends_grpc_load() {
+        (flags.connections, "--connections")
+    } else {
+        (instances, "--services times --instances")
+    };
+    let clients = senders.saturating_add(flags.subscribers);
     if flags.target.grpc && clients > connected::MAX_CLIENTS {
-        let max = connected::MAX_CLIENTS;
-        return invalid(format!("with --grpc, --services times --instances plus --subscribers must be at most {max}"));
+        return invalid(format!("with --grpc, {named} plus --subscribers must be at most {}", connected::MAX_CLIENTS));
+    }
+    if flags.sends_grpc_load() && flags.instances > flags.connections {
+        let why = "a gRPC connection holds one instance of a service";
+        return invalid(format!("--connections must be at least --instances ({}), because {why}", flags.instances));
     }
     // Each instance belongs to one connection, and a connection without instances could only read lists. So open no
     // more connections than there are instances, except in the scenario `list`.
@@ -186,13 +202,18 @@ struct Figures {
     #[serde(flatten)]
     info: RunInfo,
     scenario: &'static str,
+    /// `HTTP` or `gRPC`.
+    protocol: &'static str,
     services: u32,
     instances_per_service: u32,
     #[serde(flatten)]
     requests: Requests<RequestKind>,
     /// Number of heartbeats that the server answered with "unknown instance", although the instance was registered.
+    /// Over gRPC, the number of registered instances that were missing when their connection returned.
     forgotten: u64,
     verification: Verification,
+    /// `None` without subscribers.
+    subscribers: Option<Outcome>,
 }
 
 impl Figures {
@@ -207,6 +228,8 @@ impl Figures {
         Self {
             info,
             scenario: flags.scenario.name(),
+            protocol: if flags.target.grpc { "gRPC" } else { "HTTP" },
+            subscribers: None,
             services: flags.services,
             instances_per_service: flags.instances,
             forgotten: stats.forgotten,
@@ -220,11 +243,14 @@ impl Figures {
         Report {
             overview: Default::default(),
             title: format!("Load `{}` on {}", self.scenario, self.info.server_name()),
-            facts: vec![("services", fleet), ("load", self.requests.conditions())],
+            facts: vec![("services", fleet), ("load", format!("{}, {}", self.requests.conditions(), self.protocol))],
             sections: vec![self.requests.section(RequestKind::name)],
             // A server that has answered no request correctly can't have lost any data. But it has failed the test all
             // the same.
-            is_good: self.verification.is_good() && self.forgotten == 0 && self.requests.has_good_answers(),
+            is_good: self.verification.is_good()
+                && self.forgotten == 0
+                && self.subscribers.iter().all(|outcome| outcome.wrong == 0)
+                && self.requests.has_good_answers(),
             remarks: self.remarks(),
         }
     }
@@ -232,9 +258,14 @@ impl Figures {
     fn remarks(&self) -> Vec<String> {
         let mut remarks = self.requests.remarks(RequestKind::name);
         if self.forgotten > 0 {
-            remarks.push(format!("{} beats came from registered instances that the server forgot.", self.forgotten));
+            let what = match self.protocol {
+                "HTTP" => "beats came from registered instances that the server forgot",
+                _ => "registered instances were missing when their connections returned",
+            };
+            remarks.push(format!("{} {what}.", self.forgotten));
         }
         remarks.extend(self.verification.sentences());
+        remarks.extend(self.subscribers.iter().flat_map(Outcome::sentences));
         remarks
     }
 }

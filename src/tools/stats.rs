@@ -7,7 +7,7 @@ use hdrhistogram::Histogram;
 use serde::Serialize;
 
 use super::fleet::RequestKind;
-use super::report::plain;
+use super::report::{figure, plain};
 
 /// The longest latency that is recorded exactly: one hour.
 const MAX_LATENCY_NS: u64 = 3_600_000_000_000;
@@ -117,7 +117,7 @@ pub struct LoadStatsOf<K> {
     /// How late requests were sent, because their connection was still waiting for an earlier answer.
     pub send_delays: Latencies,
     /// Number of heartbeats that the server answered with code 20404 (unknown instance), although the instance was
-    /// registered.
+    /// registered. Over gRPC, the number of registered instances that were missing when their connection returned.
     pub forgotten: u64,
     /// The times of the first request and of the last answer, counted from the start of the load test.
     span: Option<(Duration, Duration)>,
@@ -216,6 +216,26 @@ pub fn median(values: impl IntoIterator<Item = f64>) -> f64 {
     values.sort_unstable_by(f64::total_cmp);
     let value = |index: usize| values.get(index).copied().unwrap_or_default();
     f64::midpoint(value(values.len() / 2), value(values.len().saturating_sub(1) / 2))
+}
+
+/// A figure that was measured in several rounds.
+#[derive(Debug, Clone, Copy, PartialEq, Serialize)]
+pub(super) struct Spread {
+    pub(super) median: f64,
+    pub(super) lowest: f64,
+    pub(super) highest: f64,
+}
+
+impl Spread {
+    pub(super) fn of(rounds: impl Iterator<Item = f64> + Clone) -> Self {
+        let extreme = |choose: fn(f64, f64) -> f64| rounds.clone().fold(f64::NAN, choose);
+        Self { median: median(rounds.clone()), lowest: extreme(f64::min), highest: extreme(f64::max) }
+    }
+
+    /// Returns the median, the lowest and the highest value with two decimals.
+    pub(super) fn cells(self) -> [String; 3] {
+        [self.median, self.lowest, self.highest].map(|value| figure(value, 2))
+    }
 }
 
 #[cfg(test)]

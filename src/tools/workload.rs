@@ -70,11 +70,11 @@ pub struct Script {
     workload: Workload,
     /// Number of services that the load generator has registered.
     services: u32,
-    /// The number of this connection, counted from 0.
-    connection: u32,
-    /// Number of all connections. They share the instances evenly: for example, connection 1 of 4 sends the requests
-    /// about the instances 1, 5, 9 and so on.
-    connections: u32,
+    /// The number of the first instance of this connection.
+    first: u32,
+    /// The distance to its next instance. The connections share the instances evenly: for example, connection 1 of 4
+    /// sends the requests about the instances 1, 5, 9 and so on.
+    stride: u32,
     /// Number of instances that this connection sends requests about. A *slot* is the position of an instance among
     /// them, counted from 0.
     slots: u32,
@@ -99,8 +99,8 @@ impl Script {
         Self {
             workload,
             services: fleet.services.max(1),
-            connection,
-            connections,
+            first: connection,
+            stride: connections,
             slots,
             next: 0,
             rng: Rng::with_seed(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) ^ u64::from(connection)),
@@ -110,10 +110,19 @@ impl Script {
         }
     }
 
+    /// Does the same as [`Script::new`], but gives the connection consecutive instances. They are in different services
+    /// if no service has more instances than there are connections. gRPC needs this, because a registration replaces
+    /// the instance that its connection has in the same service.
+    pub(super) fn consecutive(workload: Workload, fleet: &Fleet, connection: u32, connections: u32, seed: u64) -> Self {
+        let (share, rest) = (fleet.instances / connections.max(1), fleet.instances % connections.max(1));
+        let first = connection * share + connection.min(rest);
+        Self { first, stride: 1, ..Self::new(workload, fleet, connection, connections, seed) }
+    }
+
     /// Returns the numbers of the instances that this connection sends requests about.
     pub fn instances(&self) -> impl Iterator<Item = u32> + use<> {
-        let (connection, connections) = (self.connection, self.connections);
-        (0..self.slots).map(move |slot| connection + slot * connections)
+        let (first, stride) = (self.first, self.stride);
+        (0..self.slots).map(move |slot| first + slot * stride)
     }
 
     /// Returns the next request, or `None` when the workload is done. `expected` contains the expected state of each
@@ -154,7 +163,7 @@ impl Script {
     }
 
     fn step(&self, kind: RequestKind, slot: u32) -> Step {
-        Step { kind, number: self.connection + slot * self.connections, slot }
+        Step { kind, number: self.first + slot * self.stride, slot }
     }
 
     /// Returns the next request of a workload that visits every instance once.
@@ -243,6 +252,20 @@ mod tests {
         assert_eq!(seen, (0..10).collect());
         let without_instances = Script::new(Workload::Scenario(Scenario::Register), &fleet(3, 10), 11, 12, 1).next(&[]);
         assert_eq!(without_instances, None);
+    }
+
+    #[test]
+    fn consecutive_instances_of_a_connection_are_in_different_services() {
+        for (services, per_service, connections) in [(4, 3, 3), (10, 2, 3), (7, 5, 8), (1, 4, 4), (2, 1, 5)] {
+            let (fleet, mut all) = (fleet(services, services * per_service), Vec::new());
+            for connection in 0..connections {
+                let script = Script::consecutive(Workload::RegisterAll, &fleet, connection, connections, 1);
+                let used: BTreeSet<_> = script.instances().map(|instance| instance % services).collect();
+                assert_eq!(used.len(), script.instances().count());
+                all.extend(script.instances());
+            }
+            assert_eq!(all, (0..fleet.instances).collect::<Vec<_>>());
+        }
     }
 
     #[test]

@@ -7,6 +7,8 @@ use super::span::span;
 
 /// Maximum number of instances that the flag `--scale` accepts.
 const MAX_SCALE: u32 = 5_000_000;
+/// Maximum number that the flag `--clients` accepts. Each client needs a local port, and Linux has about 28,000.
+const MAX_CLIENTS: u32 = 25_000;
 
 /// A durability mode of the server. It decides what an acknowledged write survives.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, clap::ValueEnum)]
@@ -50,6 +52,11 @@ pub enum Part {
     ConfigListeners,
     /// Memory and time to restart with configurations, compared with ten times as many instances (see --scale)
     ConfigScale,
+    /// What each durability mode costs compared with `off`, over HTTP and gRPC, for one client and for many
+    Persistence,
+    /// Memory and CPU time of an empty node and with gRPC clients at rest; CPU time of requests, compared with minimal
+    /// servers
+    Lightness,
 }
 
 /// Flags of `nacre bench`.
@@ -74,7 +81,7 @@ pub struct BenchFlags {
     #[arg(long, value_name = "MODE,...", value_enum, value_delimiter = ',', default_values = ["synced", "written", "interval", "off"])]
     pub modes: Vec<Mode>,
     /// Parts to run
-    #[arg(long, value_name = "PART,...", value_enum, value_delimiter = ',', default_values = ["rates", "scale", "service"])]
+    #[arg(long, value_name = "PART,...", value_enum, value_delimiter = ',', default_values = ["persistence", "rates", "scale", "service"])]
     pub only: Vec<Part>,
     /// Measure restarts of a server with this many instances [default: 10k,100k,1m]
     #[arg(long, value_name = "N,...", value_delimiter = ',', value_parser = scale)]
@@ -82,7 +89,7 @@ pub struct BenchFlags {
     /// How many times to restart the server for each number of instances in --scale
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=100))]
     pub restarts: u32,
-    /// How long the server runs after its last restart before its memory use is measured
+    /// How long the server runs after its last restart or change before its memory use is measured
     #[arg(long, value_name = "SPAN", default_value = "5s", value_parser = span)]
     pub rest: Duration,
     /// Folder on the disk to measure; the data is removed at the end [default: the working directory]
@@ -106,6 +113,31 @@ pub struct BenchFlags {
     /// Run only the minimal HTTP server that nacre is compared with
     #[arg(long, hide = true)]
     pub bare_server: bool,
+}
+
+/// The flags of `nacre bench` that only the part `lightness` has.
+#[derive(Debug, Clone, Default, PartialEq, Eq, clap::Args)]
+#[command(next_help_heading = "The part lightness")]
+#[non_exhaustive]
+pub struct LightnessFlags {
+    /// Measure a node at rest with this many connected gRPC clients [default: 1k,5k,10k]
+    #[arg(long, value_name = "N,...", value_delimiter = ',', value_parser = clients)]
+    pub clients: Vec<u32>,
+    /// Also measure this nacre binary, such as an earlier release, and show its figures for comparison
+    #[arg(long, value_name = "FILE")]
+    pub baseline: Option<PathBuf>,
+    /// The file with which the minimal server answers
+    #[arg(long, hide = true, requires = "bare_server")]
+    pub(crate) bare_answer: Option<PathBuf>,
+    /// Let the minimal server speak gRPC
+    #[arg(long, hide = true, requires = "bare_answer")]
+    pub(crate) bare_grpc: bool,
+}
+
+/// Reads a number of clients such as `500` or `5k`.
+fn clients(text: &str) -> Result<u32, String> {
+    let number = scale(text).ok().filter(|number| *number <= MAX_CLIENTS);
+    number.ok_or_else(|| format!("`{text}` is not a number of clients up to 25k; write 500 or 5k"))
 }
 
 /// Reads a number of instances such as `10000`, `10k` or `1m`.

@@ -54,6 +54,11 @@ impl Scenario {
         }
     }
 
+    /// Returns whether the requests are about instances, and gRPC has them too. It has no heartbeats.
+    fn is_naming_over_grpc(self) -> bool {
+        matches!(self, Self::Register | Self::List | Self::Churn)
+    }
+
     /// Returns whether the requests are about configurations. Otherwise they are about instances.
     pub(crate) fn is_about_configurations(self) -> bool {
         matches!(self, Self::ConfigRead | Self::ConfigPublish | Self::ConfigListen)
@@ -73,10 +78,11 @@ pub struct LoadFlags {
     /// Number of services
     #[arg(long, value_name = "N", default_value_t = 1_000, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     pub services: u32,
-    /// Number of instances in each service. With --grpc, each of them has its own client
+    /// Number of instances in each service. With --grpc and no scenario, each of them has its own client
     #[arg(long, value_name = "N", default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     pub instances: u32,
-    /// Number of clients that subscribe to the first service, to measure how soon they learn of a change
+    /// Number of clients that subscribe to the first service, to measure how soon they learn of a change. In a
+    /// scenario, they are spread over all services and must end with the right lists
     #[arg(long, value_name = "N", default_value_t = 0, requires = "grpc")]
     pub subscribers: u32,
     /// Number of connections
@@ -89,8 +95,8 @@ pub struct LoadFlags {
     /// time when it was due [default: each connection sends its next request as soon as it has an answer]
     #[arg(long, value_name = "N")]
     pub rate: Option<f64>,
-    /// How long to measure [default: 10s, unless --count is given]. Clients that register over gRPC stay connected
-    /// for this time after all have registered
+    /// How long to measure [default: 10s, unless --count is given]. With --grpc and no scenario, the clients stay
+    /// connected for this time after all have registered
     #[arg(long, value_name = "SPAN", value_parser = span, conflicts_with = "count")]
     pub duration: Option<Duration>,
     /// Number of requests to measure; in the scenario config-listen, number of publications
@@ -116,6 +122,11 @@ pub struct LoadFlags {
 }
 
 impl LoadFlags {
+    /// Returns whether a scenario for instances is sent over gRPC.
+    pub(crate) fn sends_grpc_load(&self) -> bool {
+        self.target.grpc && self.scenario.is_naming_over_grpc()
+    }
+
     /// Checks that the command line has no flag that would have no effect. The parser can't do this, because it depends
     /// on the scenario. `given` is the parsed command line of `nacre load`.
     ///
@@ -141,8 +152,11 @@ impl LoadFlags {
         }
         refuse(&["configurations", "text-bytes"], &reason)?;
         if given.get_flag("grpc") {
-            let flags = ["scenario", "connections", "rate", "count", "warm-up", "timeout", "keep"];
-            refuse(&flags, "--grpc, except in the scenarios for configurations")?;
+            refuse(&["keep"], "--grpc, because instances end with their connections")?;
+            if !scenario.is_naming_over_grpc() {
+                let flags = ["scenario", "connections", "rate", "count", "warm-up", "timeout"];
+                refuse(&flags, "--grpc, except in the scenarios register, list, churn and config-*")?;
+            }
         }
         Ok(())
     }

@@ -19,11 +19,12 @@ use serde::Serialize;
 use tokio::runtime::Runtime;
 use tokio::task::JoinSet;
 
+use super::processor::Stopwatch;
 use super::restarts::{self, Costs, storing_mode};
-use super::server::{Server, cpu_us, memory_mib};
+use super::server::{Server, memory_mib};
 use super::{Bench, TIMEOUT};
 use crate::error::{Error, Result};
-use crate::tools::client::{self, Session};
+use crate::tools::client::Session;
 use crate::tools::configurations::notifications::{self, Notifications, Plan};
 use crate::tools::configurations::{Catalog, ConfigGenerator, ConfigRequest, ConfigStats};
 use crate::tools::generator::{Pace, Settings, Until};
@@ -265,7 +266,7 @@ pub(super) fn bare_catalog() -> Catalog {
 fn start_with_grpc(bench: &Bench, name: &str) -> Result<(Server, Arc<Session>)> {
     bench.check_stop()?;
     let server = Server::nacre_with_grpc(&bench.program, &bench.folder.path().join(name), storing_mode(bench))?;
-    let session = Session::anonymous(client::Server { uses_grpc: true, ..server.session.server.clone() });
+    let session = server.grpc_session();
     Ok((server, session))
 }
 
@@ -322,14 +323,13 @@ impl<'a> Clients<'a> {
 
     /// Reads texts for the time of one measurement. Returns the server's processor time per read in microseconds.
     fn cpu_us_per_read(&self, server: &Server, generator: &ConfigGenerator) -> Result<f64> {
-        let used_us = || cpu_us(server.id()).map_or(f64::NAN, |us| us as f64);
         let pace = Pace { until: Until::After(self.bench.flags.seconds), warm_up: Duration::ZERO, rate: None };
-        let (stats, before) = (Arc::new(Mutex::new(ConfigStats::default())), used_us());
+        let (stats, stopwatch) = (Arc::new(Mutex::new(ConfigStats::default())), Stopwatch::start(server.id()));
         self.runtime.block_on(generator.measure(ConfigRequest::Read, pace, &stats));
-        let (stats, after) = (stats.lock(), used_us());
+        let (stats, used_us) = (stats.lock(), stopwatch.used_us());
         self.bench.check_stop()?;
         match stats.faults.first() {
-            None => Ok((after - before) / stats.total().good as f64),
+            None => Ok(used_us / stats.total().good as f64),
             Some(fault) => Err(Error::Unavailable(format!("reading failed: {} {}", fault.fault, fault.example))),
         }
     }

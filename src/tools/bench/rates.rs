@@ -6,11 +6,12 @@ use std::time::Duration;
 use serde::Serialize;
 
 use super::Bench;
-use super::server::{Server, cpu_us, number_after, written_bytes};
+use super::processor::Stopwatch;
+use super::server::{Server, number_after, written_bytes};
 use crate::config::flags::{Mode, Scenario};
 use crate::error::Result;
 use crate::tools::client::{Connection, Request};
-use crate::tools::fleet::{MAX_INSTANCES, RequestKind};
+use crate::tools::fleet::RequestKind;
 use crate::tools::generator::{Generator, Until};
 use crate::tools::lists::Verification;
 use crate::tools::report::chart::bar_chart;
@@ -18,9 +19,6 @@ use crate::tools::report::{Section, Table, figure};
 use crate::tools::stats::{LatencySummary, median};
 use crate::tools::workload::Workload;
 
-/// More registrations per second than any server can process. The benchmark prepares enough new instances for this
-/// rate, so that they don't run out during a measurement.
-const MAX_RATE: f64 = 400_000.0;
 /// After registrations and deregistrations, the benchmark waits this long before it reads how many bytes the server has
 /// written to the disk. In the durability mode `interval`, the server writes up to 100 ms late.
 const WRITE_DELAY: Duration = Duration::from_millis(200);
@@ -167,9 +165,7 @@ impl Subject {
             None => Server::bare(&bench.folder.path().join("bare"))?,
         };
         let flags = &bench.flags;
-        let new_instances = (MAX_RATE * flags.seconds.as_secs_f64()) as u32;
-        let new_instances = new_instances.clamp(flags.connections, MAX_INSTANCES);
-        let temporary = bench.generator(&server, "nacre-bench-temporary", flags.services, new_instances);
+        let temporary = bench.temporary_generator(&server);
         let instances = flags.services * flags.instances;
         let mut permanent = bench.generator(&server, "nacre-bench-permanent", flags.services, instances);
         bench.run(&mut permanent, Workload::RegisterAll, Until::Done, "registering permanent instances")?;
@@ -192,6 +188,7 @@ impl Subject {
             Task::Mixed => (&mut self.permanent, Workload::Scenario(Scenario::Mixed), timed),
         };
         let before = Counters::read(bench, &self.server);
+        let stopwatches = [self.server.id(), std::process::id()].map(Stopwatch::start);
         let console = (task == Task::WatchedBeat).then(|| bench.runtime.spawn(watch_console(&self.server)));
         let name = format!("{}, {}", task.name(), self.mode.map_or("bare", Mode::name));
         let stats = bench.run(generator, workload, until, &name);
@@ -204,6 +201,7 @@ impl Subject {
         if changes > 0.0 && self.mode.is_some() {
             std::thread::sleep(WRITE_DELAY);
         }
+        let [server_cpu_us, load_cpu_us] = stopwatches.map(|stopwatch| stopwatch.used_us());
         let after = Counters::read(bench, &self.server);
         let (total, requests) = (stats.total(), stats.total().good as f64);
         self.measurements.push((
@@ -211,8 +209,8 @@ impl Subject {
             Measurement {
                 rate: stats.per_second(total.good),
                 latency: total.latencies.summary(),
-                server_cpu_us: (after.server_cpu_us - before.server_cpu_us) / requests,
-                load_cpu_us: (after.load_cpu_us - before.load_cpu_us) / requests,
+                server_cpu_us: server_cpu_us / requests,
+                load_cpu_us: load_cpu_us / requests,
                 written_bytes: (after.written_bytes - before.written_bytes) / changes,
                 rows_per_batch: (after.rows - before.rows) / (after.batches - before.batches),
                 syncs: (after.syncs - before.syncs) / changes,
@@ -272,8 +270,6 @@ fn watch_console(server: &Server) -> impl Future<Output = ()> + use<> {
 
 /// Counters of a server process at one moment. Values that are not available are `NaN`.
 struct Counters {
-    server_cpu_us: f64,
-    load_cpu_us: f64,
     written_bytes: f64,
     /// Number of batches that the server has written to its store. A batch is a group of rows that are written
     /// together, and `rows` is the number of rows in all batches.
@@ -288,10 +284,7 @@ impl Counters {
         // Read nacre's metrics. The minimal HTTP server that nacre is compared with has none and just answers `ok`.
         // Then the counters `batches`, `rows` and `syncs` become `NaN`.
         let metrics = bench.runtime.block_on(server.get("/actuator/prometheus")).unwrap_or_default();
-        let cpu_us = |id: u32| cpu_us(id).map_or(f64::NAN, |us| us as f64);
         Self {
-            server_cpu_us: cpu_us(server.id()),
-            load_cpu_us: cpu_us(std::process::id()),
             written_bytes: written_bytes(server.id()),
             batches: number_after(&metrics, "nacre_store_batch_rows_count "),
             rows: number_after(&metrics, "nacre_store_batch_rows_sum "),

@@ -1,7 +1,6 @@
 //! Starts the servers that `nacre bench` measures, each as a child process. Asks the operating system how much
 //! processor time and memory a server uses, and how much it has written to the disk.
 
-use std::convert::Infallible;
 use std::fs::{self, File};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -9,22 +8,13 @@ use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use bytes::Bytes;
-use http_body_util::Full;
-use hyper::server::conn::http1;
-use hyper::service::service_fn;
-use hyper::{Request, Response};
-use hyper_util::rt::TokioIo;
-use tokio::net::TcpListener;
-
-use super::configurations::bare_catalog;
 use crate::config::flags::Mode;
 use crate::error::{Error, Result};
 use crate::tools::client::{self, Connection, Session};
 
 const START_TIMEOUT: Duration = Duration::from_secs(120);
 /// A server logs this text as soon as it accepts requests. The server's address follows on the same line.
-const STARTED: &str = "started successfully";
+pub(super) const STARTED: &str = "started successfully";
 
 /// A running server. Dropping this value kills the process.
 pub(super) struct Server {
@@ -60,9 +50,12 @@ impl Server {
         Self::start(command, folder)
     }
 
-    /// Does the same as [`Server::nacre`], but the server also opens its usual port for gRPC.
+    /// Does the same as [`Server::nacre`], but the server also opens its usual port for gRPC, for as many clients as
+    /// the benchmark can have.
     pub(super) fn nacre_with_grpc(program: &Path, folder: &Path, mode: Mode) -> Result<Self> {
-        Self::start(Self::serve_command(program, folder, mode), folder)
+        let mut command = Self::serve_command(program, folder, mode);
+        command.env("SERVER_TOMCAT_MAX_CONNECTIONS", "30000");
+        Self::start(command, folder)
     }
 
     fn serve_command(program: &Path, folder: &Path, mode: Mode) -> Command {
@@ -75,10 +68,32 @@ impl Server {
 
     /// Starts the bare server that nacre is compared with. It is an HTTP server that answers every request with `ok`.
     pub(super) fn bare(folder: &Path) -> Result<Self> {
+        Self::start(Self::bare_command()?, folder)
+    }
+
+    /// Starts a bare server that answers every request with `answer`, either over HTTP or over gRPC.
+    pub(super) fn bare_with(folder: &Path, answer: &[u8], uses_grpc: bool) -> Result<Self> {
+        let file = folder.join("answer");
+        let written = fs::create_dir_all(folder).and_then(|()| fs::write(&file, answer));
+        written.map_err(|error| Error::Setup(format!("{} can't be written: {error}", file.display())))?;
+        let mut command = Self::bare_command()?;
+        command.arg("--bare-answer").arg(file).args(uses_grpc.then_some("--bare-grpc"));
+        let mut bare = Self::start(command, folder)?;
+        let only_port = bare.session.server.address.port();
+        bare.session = Session::anonymous(client::Server { grpc_port: only_port, ..bare.session.server.clone() });
+        Ok(bare)
+    }
+
+    fn bare_command() -> Result<Command> {
         let program = std::env::current_exe().map_err(|error| Error::Setup(error.to_string()))?;
         let mut command = command(&program);
         command.args(["bench", "--bare-server"]);
-        Self::start(command, folder)
+        Ok(command)
+    }
+
+    /// Returns a session whose requests use gRPC.
+    pub(super) fn grpc_session(&self) -> Arc<Session> {
+        Session::anonymous(client::Server { uses_grpc: true, ..self.session.server.clone() })
     }
 
     /// Runs a command in `folder` and waits until its output says that the server has started.
@@ -148,37 +163,6 @@ fn started_address(log: &str) -> Option<SocketAddr> {
     let address = line.get(line.find("127.0.0.1:")?..)?;
     let end = address.find(|c: char| !c.is_ascii_digit() && c != '.' && c != ':')?;
     address.get(..end)?.parse().ok()
-}
-
-/// Runs an HTTP server that answers every request with `ok`. It shows how fast any server based on the library `hyper`
-/// can be on this machine. Only a request for a configuration gets another answer: the text of [`bare_catalog`].
-///
-/// # Errors
-/// [`Error::Setup`] when the server can't open a port. Otherwise this function never returns.
-pub(super) fn run_bare_server() -> Result<Infallible> {
-    let serve = async {
-        let listener = TcpListener::bind(("127.0.0.1", 0)).await?;
-        use std::io::Write as _;
-        writeln!(std::io::stdout(), "{STARTED} on {}", listener.local_addr()?)?;
-        let text = Bytes::from_static(bare_catalog().text(0, 1).leak().as_bytes());
-        loop {
-            let (stream, _) = listener.accept().await?;
-            stream.set_nodelay(true)?;
-            let text = text.clone();
-            tokio::spawn(async move {
-                let answer = |request: Request<_>| {
-                    let is_read = request.uri().path().ends_with("/configs");
-                    let body = if is_read { text.clone() } else { Bytes::from("ok") };
-                    async { Ok::<_, Infallible>(Response::new(Full::new(body))) }
-                };
-                // Ignore broken connections here, because the load generator at the other end reports them.
-                let _ = http1::Builder::new().serve_connection(TokioIo::new(stream), service_fn(answer)).await;
-            });
-        }
-    };
-    let result: std::io::Result<Infallible> =
-        tokio::runtime::Runtime::new().and_then(|runtime| runtime.block_on(serve));
-    result.map_err(|error| Error::Setup(format!("the bare server has failed: {error}")))
 }
 
 /// Returns the processor time that a process has used, in microseconds. `None` means that the operating system doesn't

@@ -6,8 +6,9 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use serde::Deserialize;
 
+use super::link::{Link, Reply};
 use super::schedule::Schedule;
-use crate::tools::client::{Answer, Connection, Fault, Request};
+use crate::tools::client::{Answer, Fault};
 use crate::tools::fleet::{Fleet, RequestKind};
 use crate::tools::stats::LoadStats;
 use crate::tools::workload::{Expected, Script, Step};
@@ -28,7 +29,7 @@ pub(super) struct Worker {
     pub(super) expected: Vec<Expected>,
     /// The number of this connection, counted from 0.
     pub(super) number: u32,
-    pub(super) connection: Connection,
+    pub(super) link: Link,
     pub(super) fleet: Arc<Fleet>,
     pub(super) schedule: Arc<Schedule>,
     /// The results of this connection, together with those of all other connections that the same thread serves.
@@ -39,7 +40,6 @@ pub(super) struct Worker {
 impl Worker {
     /// Sends requests until the load test ends.
     pub(super) async fn run(mut self) -> Self {
-        let mut request = Request::default();
         let mut index = 0;
         while let Some(turn) = self.schedule.turn(self.number, index).await {
             index += 1;
@@ -48,16 +48,22 @@ impl Worker {
                 self.stats.lock().add_fault(step.kind, "not sent in time", Some(turn.start.elapsed()), b"");
                 continue;
             }
-            self.fleet.write_request(step.kind, step.number, &mut request);
+            self.reconnect().await;
             let sent = Instant::now();
-            let answer = self.connection.send(&request).await;
+            let answer = self.link.send(&self.fleet, step).await;
             let end = Instant::now();
             let latency = end.saturating_duration_since(turn.start);
+            let size = self.fleet.instances_of(step.number).len();
             let verdict = match answer {
-                Ok(answer) => self.checker.check(step.kind, answer, self.fleet.instances_of(step.number).len()),
-                Err(fault) => Verdict::NoAnswer(fault),
+                Reply::Http(answer) => self.checker.check(step.kind, answer, size),
+                Reply::Grpc(content) if step.kind == RequestKind::List => {
+                    self.checker.check_list(content, b"\"ip\"", size)
+                }
+                Reply::Grpc(_) => Verdict::Good,
+                Reply::Refused(code, _) => Verdict::Wrong(format!("error {code}")),
+                Reply::Missing(fault, _) => Verdict::NoAnswer(fault),
             };
-            let body = answer.map_or(&b""[..], |answer| answer.body);
+            let body = answer.body();
             if turn.counts {
                 let mut stats = self.stats.lock();
                 stats.send_delays.add(sent.saturating_duration_since(turn.start));
@@ -68,7 +74,7 @@ impl Worker {
                     Verdict::Wrong(what) => stats.add_fault(step.kind, what, Some(latency), body),
                     Verdict::NoAnswer(fault) => {
                         let latency = (*fault == Fault::Timeout).then_some(latency);
-                        stats.add_fault(step.kind, &fault.to_string(), latency, b"");
+                        stats.add_fault(step.kind, &fault.to_string(), latency, body);
                     }
                 }
             }
@@ -78,6 +84,18 @@ impl Worker {
             }
         }
         self
+    }
+
+    /// Replaces a gRPC connection that was lost.
+    async fn reconnect(&mut self) {
+        let Link::Grpc(link) = &mut self.link else { return };
+        if !link.is_open() {
+            let states = self.script.instances().zip(&self.expected);
+            let registered =
+                states.filter_map(|(instance, state)| (*state == Expected::Registered).then_some(instance));
+            let forgotten = link.reopen(&self.fleet, registered.collect()).await;
+            self.stats.lock().forgotten += forgotten;
+        }
     }
 
     /// Updates the expected state of an instance after a request about it. `verdict` says how the server answered.
@@ -140,18 +158,23 @@ impl AnswerChecker {
         if answer.status != 200 {
             return Verdict::Wrong(format!("status {}", answer.status));
         }
-        let is_good = match kind {
-            RequestKind::Register | RequestKind::Deregister => answer.body == b"ok",
-            RequestKind::BeatFull | RequestKind::BeatLight => return self.check_beat(answer.body),
-            RequestKind::List if self.expects_full_lists => {
-                if memchr::memmem::find_iter(answer.body, br#""instanceId""#).count() < size {
-                    return Verdict::Wrong("incomplete list".into());
-                }
-                true
-            }
-            RequestKind::List => memchr::memmem::find(answer.body, br#""hosts""#).is_some(),
-        };
-        if is_good { Verdict::Good } else { Verdict::Wrong("unexpected answer".into()) }
+        match kind {
+            RequestKind::Register | RequestKind::Deregister if answer.body == b"ok" => Verdict::Good,
+            RequestKind::Register | RequestKind::Deregister => Verdict::Wrong("unexpected answer".into()),
+            RequestKind::BeatFull | RequestKind::BeatLight => self.check_beat(answer.body),
+            RequestKind::List => self.check_list(answer.body, br#""instanceId""#, size),
+        }
+    }
+
+    /// Checks a list without parsing it. `field` is a name that occurs once for each instance.
+    fn check_list(&self, body: &[u8], field: &[u8], size: usize) -> Verdict {
+        if self.expects_full_lists && memchr::memmem::find_iter(body, field).count() < size {
+            Verdict::Wrong("incomplete list".into())
+        } else if memchr::memmem::find(body, br#""hosts""#).is_none() {
+            Verdict::Wrong("unexpected answer".into())
+        } else {
+            Verdict::Good
+        }
     }
 
     fn check_beat(&mut self, body: &[u8]) -> Verdict {

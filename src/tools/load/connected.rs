@@ -1,4 +1,4 @@
-//! Runs `nacre load --grpc`, which connects many clients and keeps them connected.
+//! Runs `nacre load --grpc` without a scenario, which connects many clients and keeps them connected.
 //!
 //! Each client registers one instance, as the Java client 2.5 does. The tool measures how long it takes until all are
 //! registered. It does so at the start, and whenever clients have lost their connections, for example because somebody
@@ -35,7 +35,7 @@ const PATIENCE: Duration = Duration::from_secs(300);
 const CHECK_INTERVAL: Duration = Duration::from_millis(20);
 /// At the start, at most this many clients connect at the same time. Real applications don't start in the same second
 /// either. After a restart of the server, however, all clients return at once.
-const MAX_STARTING: u32 = 200;
+pub(super) const MAX_STARTING: u32 = 200;
 
 /// A period in which clients connect and register. The first one begins when the tool starts its clients, every other
 /// one when a client loses its connection. It ends when all clients are registered.

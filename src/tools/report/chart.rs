@@ -3,6 +3,7 @@
 use maud::{Markup, html};
 
 use super::grouped;
+use crate::tools::stats::Spread;
 
 /// A finished chart, as a part of an HTML page.
 pub type Chart = Markup;
@@ -33,6 +34,39 @@ pub fn bar_chart(title: &str, bars: &[(String, f64)]) -> Chart {
                 }
             }
         }
+    }
+}
+
+/// Draws shares as horizontal bars on a track that ends at 1. A line reaches from the lowest to the highest round.
+pub(in crate::tools) fn spread_chart(title: &str, bars: &[(String, Spread)]) -> Chart {
+    let longest = bars.iter().map(|(_, spread)| spread.highest).fold(1.0, f64::max);
+    let percent = |share: f64| format!("{:.1}%", 100.0 * share.max(0.0) / longest);
+    html! {
+        figure {
+            figcaption { (title) }
+            @for (name, spread) in bars {
+                @let [median, lowest, highest] = spread.cells();
+                div class="bar" style="grid-template-columns:180px 1fr max-content;column-gap:12px" {
+                    span { (name) }
+                    svg height="14" aria-hidden="true" {
+                        rect fill="var(--line)" width=(percent(1.0)) height="14" {}
+                        rect fill="var(--c1)" width=(percent(spread.median)) height="14" {}
+                        line style="stroke:currentColor;stroke-width:2" y1="7" y2="7"
+                            x1=(percent(spread.lowest)) x2=(percent(spread.highest)) {}
+                    }
+                    span { (median) " (" (lowest) " to " (highest) ")" }
+                }
+            }
+        }
+    }
+}
+
+/// Joins a heading, sentences and charts into the overview of a report.
+pub(in crate::tools) fn overview(heading: &str, sentences: &[String], charts: &[Chart]) -> Chart {
+    html! {
+        h2 { (heading) }
+        @for sentence in sentences { p { (sentence) } }
+        @for chart in charts { (chart) }
     }
 }
 

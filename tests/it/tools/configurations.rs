@@ -73,7 +73,7 @@ fn flags_without_an_effect_are_refused() {
         ("load --scenario config-listen --rate 5", "--rate can't be used"),
         ("load --scenario config-read --text-bytes 10", "--text-bytes"),
         ("load --scenario config-read --rate 0", "--rate must be"),
-        ("load --grpc --scenario list", "--scenario can't be used with --grpc"),
+        ("load --grpc --scenario mixed", "--scenario can't be used with --grpc"),
         ("load --grpc --warm-up 1s", "--warm-up can't be used with --grpc"),
         ("drill --start true --configurations 5 --max-missing 1", "--max-missing"),
         ("drill --start true --configurations 0", "--configurations"),

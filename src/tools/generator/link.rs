@@ -1,0 +1,125 @@
+//! Carries the requests of one connection of the load generator, over HTTP or gRPC.
+//!
+//! Over gRPC, an instance belongs to the connection that has registered it. So these connections stay open from one
+//! load test to the next. If one is lost, the next request opens a new one and first registers its instances again, as
+//! real clients do. Before that, it looks in the lists whether the server has forgotten them.
+
+use std::io::ErrorKind;
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::grpc::payload::Payload;
+use crate::tools::client::{Answer, Connection, Fault, GrpcConnection, GrpcFault, Request, Session};
+use crate::tools::fleet::{Fleet, RequestKind};
+use crate::tools::fleet_connection::connect;
+use crate::tools::lists::{InstanceList, ListedInstances};
+use crate::tools::workload::Step;
+
+/// One connection of the load generator.
+pub(super) enum Link {
+    /// The connection, and a buffer for its requests.
+    Http(Connection, Request),
+    Grpc(GrpcLink),
+}
+
+/// The result of a request.
+#[derive(Clone, Copy)]
+pub(super) enum Reply<'a> {
+    /// An HTTP answer with any status.
+    Http(Answer<'a>),
+    /// The content of a gRPC answer that reports a success.
+    Grpc(&'a [u8]),
+    /// The code and the message of a gRPC answer that reports an error.
+    Refused(i64, &'a str),
+    /// There was no answer. The text has details, if there are any.
+    Missing(Fault, &'a str),
+}
+
+impl<'a> Reply<'a> {
+    pub(super) fn body(self) -> &'a [u8] {
+        match self {
+            Self::Http(Answer { body, .. }) | Self::Grpc(body) => body,
+            Self::Refused(_, text) | Self::Missing(_, text) => text.as_bytes(),
+        }
+    }
+}
+
+impl Link {
+    /// Sends the request of a step.
+    pub(super) async fn send(&mut self, fleet: &Fleet, step: Step) -> Reply<'_> {
+        match self {
+            Self::Http(connection, request) => {
+                fleet.write_request(step.kind, step.number, request);
+                connection.send(request).await.map_or_else(|fault| Reply::Missing(fault, ""), Reply::Http)
+            }
+            Self::Grpc(link) => link.send(fleet, step).await,
+        }
+    }
+}
+
+/// A connection over gRPC.
+pub(super) struct GrpcLink {
+    session: Arc<Session>,
+    timeout: Duration,
+    /// `None` after the connection was lost.
+    open: Option<GrpcConnection>,
+    /// The result of the last request, or the reason why the connection could not be opened again.
+    last: Result<Payload, GrpcFault>,
+}
+
+impl GrpcLink {
+    /// Opens a connection. Every request may take up to `timeout`.
+    pub(super) async fn open(session: Arc<Session>, timeout: Duration) -> Result<Self, GrpcFault> {
+        let open = Some(connect(&session, timeout).await?);
+        Ok(Self { session, timeout, open, last: Ok(Payload::default()) })
+    }
+
+    pub(super) fn is_open(&self) -> bool {
+        self.open.is_some()
+    }
+
+    /// Tries to open a new connection and to register `instances` on it. Returns how many of them the server had lost.
+    pub(super) async fn reopen(&mut self, fleet: &Fleet, instances: Vec<u32>) -> u64 {
+        let mut forgotten = 0;
+        let reopened = async {
+            let connection = connect(&self.session, self.timeout).await?;
+            for instance in instances {
+                let service = instance % fleet.services.max(1);
+                let answer = exchange(&connection, fleet, RequestKind::List, service).await?;
+                let list = InstanceList::from_grpc(answer.json());
+                let listed = list.map(|list| ListedInstances::new(fleet, service, &list)).unwrap_or_default();
+                forgotten += u64::from(!listed.numbers.contains(&instance));
+                exchange(&connection, fleet, RequestKind::Register, instance).await?;
+            }
+            Ok(connection)
+        };
+        match reopened.await {
+            Ok(connection) => self.open = Some(connection),
+            Err(fault) => self.last = Err(fault),
+        }
+        forgotten
+    }
+
+    async fn send(&mut self, fleet: &Fleet, step: Step) -> Reply<'_> {
+        let mut fault = Fault::Unreachable(ErrorKind::NotConnected);
+        if let Some(connection) = &self.open {
+            self.last = exchange(connection, fleet, step.kind, step.number).await;
+            // After a timeout the connection stays open, because its end would remove all its instances.
+            let is_late = matches!(&self.last, Err(GrpcFault::NoAnswer(why)) if why == "timeout");
+            fault = if is_late { Fault::Timeout } else { Fault::Closed };
+            if !is_late && self.last.as_ref().is_err_and(GrpcFault::loses_connection) {
+                self.open = None;
+            }
+        }
+        match &self.last {
+            Ok(answer) => Reply::Grpc(answer.json()),
+            Err(GrpcFault::Refused { code, message }) if fault.may_have_arrived() => Reply::Refused(*code, message),
+            Err(GrpcFault::NoAnswer(why) | GrpcFault::Refused { message: why, .. }) => Reply::Missing(fault, why),
+        }
+    }
+}
+
+async fn exchange(over: &GrpcConnection, fleet: &Fleet, kind: RequestKind, number: u32) -> Result<Payload, GrpcFault> {
+    let (name, content) = fleet.grpc_request(kind, number);
+    over.send(name, &content).await
+}

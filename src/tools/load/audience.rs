@@ -1,0 +1,130 @@
+//! Keeps subscribers connected during a scenario of `nacre load --grpc`, and checks that they end with the right lists.
+//!
+//! The subscribers are spread evenly over the services. Each remembers the last list that the server has pushed to it.
+//! After the load, this list must have every acknowledged registration and no deregistered instance.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+use fastrand::Rng;
+use parking_lot::Mutex;
+use serde::Serialize;
+use tokio::task::JoinSet;
+
+use super::Tool;
+use super::connected::MAX_STARTING;
+use crate::error::{Error, Result};
+use crate::tools::generator::Generator;
+use crate::tools::lists::{ListedInstances, Verification};
+use crate::tools::naming_client::{Duty, NamingClient, Notice};
+use crate::tools::report::grouped;
+
+const CHECK_INTERVAL: Duration = Duration::from_millis(10);
+
+/// What one subscriber knows.
+#[derive(Default)]
+struct View {
+    service: u32,
+    has_subscribed: bool,
+    /// The last reason why it could not subscribe.
+    fault: Option<String>,
+    pushes: u64,
+    list: ListedInstances,
+}
+
+/// The subscribers. They end when this value is dropped.
+pub(super) struct Audience {
+    views: Vec<Arc<Mutex<View>>>,
+    running: JoinSet<()>,
+}
+
+/// How the subscribers have ended.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+pub(super) struct Outcome {
+    count: usize,
+    /// Number of lists that all subscribers together have received.
+    pushes: u64,
+    /// Number of subscribers whose last list differs from the acknowledged changes.
+    pub(super) wrong: u64,
+    /// The differences in the first of these lists.
+    examples: Vec<String>,
+}
+
+impl Audience {
+    /// Connects the subscribers and waits until all have subscribed.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`] when no further one succeeds within `--timeout`.
+    pub(super) fn gather(tool: &Tool<'_>, stop: &AtomicBool) -> Result<Self> {
+        let (count, fleet) = (tool.flags.subscribers, &tool.generator.fleet);
+        let mut audience = Self { views: Vec::new(), running: JoinSet::new() };
+        let (mut rng, mut subscribed, mut last_success) = (Rng::with_seed(tool.flags.seed), 0, Instant::now());
+        while subscribed < count && !stop.load(Ordering::Relaxed) {
+            tool.progress.show(format!("{subscribed} of {count} clients have subscribed"));
+            for number in audience.views.len() as u32..count.min(subscribed + MAX_STARTING) {
+                let service = number % fleet.services;
+                let view = Arc::new(Mutex::new(View { service, ..View::default() }));
+                audience.views.push(Arc::clone(&view));
+                let known = Arc::clone(fleet);
+                let observe = move |notice: Notice<'_>| {
+                    let mut view = view.lock();
+                    match notice {
+                        Notice::Done { .. } => view.has_subscribed = true,
+                        Notice::Failed(fault) => view.fault = Some(fault.to_string()),
+                        Notice::Notified(about, list) if about == service => {
+                            view.pushes += 1;
+                            view.list = ListedInstances::new(&known, service, list);
+                        }
+                        _ => {}
+                    }
+                };
+                let duty = Duty::Subscribe(service..service + 1);
+                let client = NamingClient::new(tool.session.clone(), fleet.clone(), duty, &mut rng, observe);
+                audience.running.spawn_on(client.run(), tool.runtime.handle());
+            }
+            std::thread::sleep(CHECK_INTERVAL);
+            let now = audience.views.iter().filter(|view| view.lock().has_subscribed).count() as u32;
+            if now > subscribed {
+                (subscribed, last_success) = (now, Instant::now());
+            } else if last_success.elapsed() > tool.flags.timeout {
+                let why = audience.views.iter().find_map(|view| view.lock().fault.clone());
+                let why = why.unwrap_or_else(|| "the server accepts no more connections".into());
+                return Err(Error::Unavailable(format!("only {subscribed} of {count} clients could subscribe: {why}")));
+            }
+        }
+        Ok(audience)
+    }
+
+    /// Waits up to `patience` until all subscribers have the lists that follow from the changes of `generator`. Returns
+    /// `None` if there are no subscribers.
+    pub(super) fn verify(self, generator: &Generator, patience: Duration) -> Option<Outcome> {
+        let began = Instant::now();
+        loop {
+            let mut outcome = Outcome { count: self.views.len(), ..Outcome::default() };
+            for view in &self.views {
+                let (view, mut found) = (view.lock(), Verification::default());
+                found.compare(&generator.fleet, view.service, &Ok(view.list.clone()), &generator.expected);
+                outcome.pushes += view.pushes;
+                outcome.wrong += u64::from(!found.is_good());
+                if outcome.examples.is_empty() {
+                    outcome.examples = found.examples;
+                }
+            }
+            if outcome.wrong == 0 || began.elapsed() >= patience {
+                return (outcome.count > 0).then_some(outcome);
+            }
+            std::thread::sleep(CHECK_INTERVAL * 5);
+        }
+    }
+}
+
+impl Outcome {
+    pub(super) fn sentences(&self) -> Vec<String> {
+        let Self { count, pushes, wrong, examples } = self;
+        let pushes = grouped(*pushes as f64);
+        let counts =
+            format!("{count} subscribers have received {pushes} lists; {wrong} of them end with a wrong list.");
+        [counts].into_iter().chain(examples.iter().map(|example| format!("for a subscriber, {example}"))).collect()
+    }
+}
