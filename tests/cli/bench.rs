@@ -26,6 +26,18 @@ fn a_quick_bench_measures_every_mode_and_cleans_up() {
 
     let json: Value = serde_json::from_slice(&fs::read(home.path().join("b.json")).unwrap()).unwrap();
     assert!(number(&json["cores"]) >= 1.0 && number(&json["fdatasync"]["p50_ms"]) > 0.0);
+    assert_eq!(text.lines().nth(2), Some("What does persistence cost on this machine?"), "{text}");
+    let costs = json["persistence"]["rows"].as_array().unwrap();
+    // Four modes, over two protocols, with one client and with four.
+    assert_eq!(costs.len(), 4 * 2 * 2);
+    for group in costs.chunks(4) {
+        let rate = |row: &Value| number(&row["changes_per_s"]["median"]);
+        assert_eq!((&group[0]["mode"], &group[3]["mode"]), (&"synced".into(), &"off".into()));
+        for row in group {
+            assert!((number(&row["share_of_off"]["median"]) - rate(row) / rate(&group[3])).abs() < 1e-9, "{group:#?}");
+        }
+    }
+    assert_eq!((&costs[15]["protocol"], &costs[15]["clients"]), (&"gRPC".into(), &4.into()));
     let rows = json["rates"]["rows"].as_array().unwrap();
     // Beats, lists and repeated registrations are measured in one mode, the other three tasks in all four.
     assert_eq!(rows.len(), 1 + 4 + 4 * 3);
@@ -53,10 +65,41 @@ fn a_quick_bench_measures_every_mode_and_cleans_up() {
     assert!(number(&service["lists_per_s"]) > 0.0 && number(&service["list_gb_per_s"]) > 0.0, "{service}");
 
     let page = fs::read_to_string(home.path().join("b.html")).unwrap();
-    for text in ["class=\"bar\"", "register, synced", "Restarts after kill -9", "fdatasync", "</html>"] {
+    for text in
+        ["class=\"bar\"", "register, synced", "4 clients over gRPC", "Restarts after kill -9", "fdatasync", "</html>"]
+    {
         assert!(page.contains(text), "the page does not contain {text}");
     }
     assert!(!page.contains("<script") && !page.contains("http://") && !page.contains("NaN"), "{page}");
+}
+
+#[test]
+fn the_part_lightness_puts_each_figure_beside_its_baseline() {
+    let home = tempdir().unwrap();
+    let mut arguments: Vec<_> =
+        "bench --quick --only lightness --clients 10 --services 2 --json -".split(' ').collect();
+    arguments.extend(["--seconds", "50ms", "--baseline", env!("CARGO_BIN_EXE_nacre")]);
+    let output = nacre(home.path(), &arguments, &[]);
+    let text = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success() && text.contains("memory per client, KiB: 10 clients"), "{text}");
+    let json: Value = serde_json::from_slice(&output.stdout).unwrap();
+    let [at_rest, requests] = ["at_rest", "requests"].map(|name| json["lightness"][name].as_array().unwrap());
+    assert_eq!((at_rest.len(), requests.len()), (3 * 2, 4 * 2));
+    for pair in at_rest.chunks(2).chain(requests.chunks(2)) {
+        assert_eq!((&pair[0]["program"], &pair[1]["program"]), (&"nacre".into(), &"baseline".into()));
+    }
+    for row in at_rest {
+        assert!(number(&row["memory_mib"]) > 1.0 && number(&row["cpu_percent"]) >= 0.0, "{row}");
+        assert_eq!(row["memory_kib_per_client"].is_null(), row["clients"] == 0, "{row}");
+    }
+    for row in requests {
+        let (own, bare) = (number(&row["cpu_us"][0]), number(&row["bare_cpu_us"][0]));
+        assert!((number(&row["bare_over_program"]["median"]) - bare / own).abs() < 1e-9, "{row}");
+        let is_list = row["task"] == "list" || row["task"] == "grpc-query";
+        assert_eq!(number(&row["answer_bytes"]) > 1_000.0, is_list, "{row}");
+    }
+    // Each program has had the instances of the clients and those of two services.
+    assert_eq!(json["verification"]["registered"], 2 * (10 + 2 * 10));
 }
 
 #[test]
@@ -66,6 +109,8 @@ fn wrong_flags_of_bench_print_one_line_and_exit_with_2() {
     assert!(refusal(&run(&["--modes", "fast"]), 2).contains("fast"));
     assert!(refusal(&run(&["--scale", "10x"]), 2).contains("write 10000, 10k or 1m"));
     assert!(refusal(&run(&["--seconds", "0"]), 2).contains("--seconds must be"));
+    assert!(refusal(&run(&["--clients", "5"]), 2).contains("need --only lightness"));
+    assert!(refusal(&run(&["--only", "lightness", "--clients", "1m"]), 2).contains("up to 25k"));
     let nowhere = run(&["--quick", "--dir", "nowhere"]);
     assert!(refusal(&nowhere, 3).contains("no folder for the data"));
     let other = run(&["--quick", "--program", "nacre-that-is-not-there"]);

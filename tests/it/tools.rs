@@ -1,6 +1,7 @@
 //! `nacre load` and `nacre drill` as processes, against a real node.
 
 mod configurations;
+mod grpc_load;
 
 use std::path::Path;
 use std::process::{Command, Output};

@@ -160,10 +160,11 @@ impl Persistence {
             charts.push(spread_chart(&load, &bars));
         }
         let added: Vec<_> =
-            first.iter().map(|row| format!("{:+.2} ms with {}", row.added_ms.median, row.mode)).collect();
+            first.iter().map(|row| format!("{:.2} ms with {}", row.added_ms.median, row.mode)).collect();
         let sentences = [
-            format!("Compared with the mode off, a single change over HTTP takes {}.", added.join(", ")),
-            "These are the changes per second as a share of those with off (lowest to highest round):".to_owned(),
+            format!("Storing prolongs a single change over HTTP by {}.", added.join(", ")),
+            "These are the changes per second as a share of those with the mode off (lowest to highest round):"
+                .to_owned(),
         ];
         let text = format!("\n{QUESTION}\n\n{}\n\n{}\n", sentences.join("\n"), table.text());
         (overview(QUESTION, &sentences, &charts), text)

@@ -128,3 +128,26 @@ impl Outcome {
         [counts].into_iter().chain(examples.iter().map(|example| format!("for a subscriber, {example}"))).collect()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tools::client::{Server, Session};
+    use crate::tools::fleet::Fleet;
+    use crate::tools::generator::Settings;
+    use crate::tools::workload::Expected;
+
+    #[test]
+    fn a_subscriber_with_an_outdated_list_is_wrong() {
+        let session = Session::anonymous(Server::parse("127.0.0.1:1", false).unwrap());
+        let settings = Settings { connections: 1, threads: 1, timeout: Duration::ZERO, seed: 1 };
+        let fleet = Fleet::new(1, 2, "p", ("public", "G"), None);
+        let mut generator = Generator::new(&session, fleet, settings, &Arc::default());
+        generator.expected = vec![Expected::Registered, Expected::Deregistered];
+        let view = |numbers| View { pushes: 2, list: ListedInstances { numbers, unhealthy: 0 }, ..View::default() };
+        let views = [vec![0], vec![], vec![0, 1]].map(|numbers| Arc::new(Mutex::new(view(numbers))));
+        let outcome = Audience { views: views.to_vec(), running: JoinSet::new() }.verify(&generator, Duration::ZERO);
+        let examples = vec!["missing: instance 0 of p-00000".to_owned()];
+        assert_eq!(outcome, Some(Outcome { count: 3, pushes: 6, wrong: 2, examples }));
+    }
+}

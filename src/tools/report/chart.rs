@@ -46,7 +46,7 @@ pub(in crate::tools) fn spread_chart(title: &str, bars: &[(String, Spread)]) -> 
             figcaption { (title) }
             @for (name, spread) in bars {
                 @let [median, lowest, highest] = spread.cells();
-                div class="bar" style="grid-template-columns:180px 1fr max-content;column-gap:12px" {
+                div class="bar" style="grid-template-columns:210px 1fr max-content;column-gap:12px" {
                     span { (name) }
                     svg height="14" aria-hidden="true" {
                         rect fill="var(--line)" width=(percent(1.0)) height="14" {}

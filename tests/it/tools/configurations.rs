@@ -10,14 +10,14 @@ const PASSWORD: &str = "a-Long-1-Password";
 
 /// Runs a tool with `flags`, which are separated by spaces, and with further arguments. Returns its exit code, its JSON
 /// report and everything that it has printed.
-fn run(flags: &str, arguments: &[&str]) -> (Option<i32>, Value, String) {
+pub(super) fn run(flags: &str, arguments: &[&str]) -> (Option<i32>, Value, String) {
     let flags: Vec<&str> = flags.split_whitespace().collect();
     let output = tool(&[&flags, arguments, &["--json", "-"]].concat());
     (output.status.code(), serde_json::from_slice(&output.stdout).unwrap_or_default(), shown(&output))
 }
 
 /// Starts a node. Returns it with the flags for `nacre load` over HTTP and over gRPC.
-fn start(flags: &[&str], properties: &str) -> (Server, [String; 2]) {
+pub(super) fn start(flags: &[&str], properties: &str) -> (Server, [String; 2]) {
     let grpc_port = free_port();
     let mut server = Server::stopped(flags, |_| {});
     server.configure(properties);

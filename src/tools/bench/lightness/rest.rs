@@ -145,7 +145,7 @@ pub(super) fn section(rows: &[Row]) -> Section {
     let columns: &[&str] = if has_baseline { &["figure", "nacre", "baseline", "ratio"] } else { &["figure", "nacre"] };
     let mut table = Table::new(columns);
     let node = |row: &Row| match row.clients {
-        0 => format!("empty, {}", row.mode),
+        0 => format!("empty {}", row.mode),
         clients => format!("{} clients", grouped(clients.into())),
     };
     let mut add = |name: &str, decimals: usize, value: fn(&Row) -> f64| {
