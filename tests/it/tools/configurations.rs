@@ -10,14 +10,14 @@ const PASSWORD: &str = "a-Long-1-Password";
 
 /// Runs a tool with `flags`, which are separated by spaces, and with further arguments. Returns its exit code, its JSON
 /// report and everything that it has printed.
-fn run(flags: &str, arguments: &[&str]) -> (Option<i32>, Value, String) {
+pub(super) fn run(flags: &str, arguments: &[&str]) -> (Option<i32>, Value, String) {
     let flags: Vec<&str> = flags.split_whitespace().collect();
     let output = tool(&[&flags, arguments, &["--json", "-"]].concat());
     (output.status.code(), serde_json::from_slice(&output.stdout).unwrap_or_default(), shown(&output))
 }
 
 /// Starts a node. Returns it with the flags for `nacre load` over HTTP and over gRPC.
-fn start(flags: &[&str], properties: &str) -> (Server, [String; 2]) {
+pub(super) fn start(flags: &[&str], properties: &str) -> (Server, [String; 2]) {
     let grpc_port = free_port();
     let mut server = Server::stopped(flags, |_| {});
     server.configure(properties);
@@ -73,7 +73,7 @@ fn flags_without_an_effect_are_refused() {
         ("load --scenario config-listen --rate 5", "--rate can't be used"),
         ("load --scenario config-read --text-bytes 10", "--text-bytes"),
         ("load --scenario config-read --rate 0", "--rate must be"),
-        ("load --grpc --scenario list", "--scenario can't be used with --grpc"),
+        ("load --grpc --scenario mixed", "--scenario can't be used with --grpc"),
         ("load --grpc --warm-up 1s", "--warm-up can't be used with --grpc"),
         ("drill --start true --configurations 5 --max-missing 1", "--max-missing"),
         ("drill --start true --configurations 0", "--configurations"),
