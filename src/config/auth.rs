@@ -155,6 +155,10 @@ impl AuthProperties {
     /// a key that it has generated.
     fn token_key(&self, sources: &mut Sources, own_key: &Path) -> Result<Option<Secret<Vec<u8>>>> {
         if self.token_key.is_empty() {
+            // A new key would lock out the clients that hold tokens of Nacos.
+            if let Some(error) = sources.skipped.remove(TOKEN_KEY).filter(|_| self.enabled && !own_key.exists()) {
+                return Err(error);
+            }
             // Names that nacre doesn't use show that these settings were made for Nacos.
             if self.enabled && !sources.unused.is_empty() {
                 let text = format!("{TOKEN_KEY} is not set, so clients with a token of Nacos have to log in again");
@@ -192,9 +196,13 @@ impl AuthProperties {
         let (header, value) = (self.identity_header.as_str(), self.identity.as_str());
         let is_public = KNOWN_IDENTITIES.iter().any(|(h, v)| h.eq_ignore_ascii_case(header) && *v == value);
         let names = format!("{HEADER_KEY} and {IDENTITY_KEY}");
+        // Earlier releases start with whatever the variables of the image say, and a node is safe without the pair.
+        let may_refuse = !(sources.has_other_name(HEADER_KEY) || sources.has_other_name(IDENTITY_KEY));
         let reason = match (header, value) {
             ("", "") => return Ok(None),
-            ("", _) | (_, "") if has_logins => return Err(Error::Setup(format!("{names}: set both or neither"))),
+            ("", _) | (_, "") if has_logins && may_refuse => {
+                return Err(Error::Setup(format!("{names}: set both or neither")));
+            }
             ("", _) | (_, "") => "only one of them is set",
             _ if !is_public || self.allow_public => {
                 if is_public {
@@ -202,7 +210,7 @@ impl AuthProperties {
                 }
                 return Ok(Some((header.to_owned(), Secret(value.to_owned()))));
             }
-            _ if self.enabled => {
+            _ if self.enabled && may_refuse => {
                 let fault = format!("choose your own, because everybody knows this pair{}", how_to_allow());
                 return Err(Error::Setup(format!("{names}: {fault}")));
             }

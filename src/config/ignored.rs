@@ -9,7 +9,7 @@ use std::collections::HashSet;
 use std::path::Path;
 
 use super::keys::RETIRED;
-use super::names::{self, VARIABLES, canonical, nearest};
+use super::names::{self, JAVA_OPTIONS, VARIABLES, canonical, nearest};
 use super::sources::{Source, Sources};
 use super::value;
 use crate::error::{Error, Result};
@@ -168,7 +168,10 @@ impl Report {
         }
         if is_variable {
             check_own_variable(written)?;
-            if !is_meant_for_nacos(written, text) {
+            if text.contains("-Dnacos.") && !JAVA_OPTIONS.contains(&written) {
+                self.warnings.push(format!("{source} is ignored; options for Java only count in JAVA_OPT"));
+            }
+            if !is_meant_for_nacos(written) {
                 return Ok(());
             }
         } else if let Source::File(..) = source {
@@ -231,9 +234,8 @@ fn begins_with_any(name: &str, beginnings: &str) -> bool {
 }
 
 /// Whether a variable that is no property deserves a word.
-fn is_meant_for_nacos(name: &str, text: &str) -> bool {
-    let is_link = text.starts_with("tcp://")
-        || (name.starts_with("NACOS_") && SERVICE_LINKS.iter().any(|part| name.contains(part)));
+fn is_meant_for_nacos(name: &str) -> bool {
+    let is_link = name.starts_with("NACOS_") && SERVICE_LINKS.iter().any(|part| name.contains(part));
     let is_read = name == "NACOS_HOME" || VARIABLES.iter().any(|variable| canonical(variable.name) == canonical(name));
     begins_with_any(name, MEANT_FOR_NACOS) && !is_link && !is_read
 }

@@ -9,7 +9,7 @@ use super::keys::keys;
 use super::{CONTEXT_PATH_KEY, MEMBERS_KEY};
 
 /// All names of the properties that have several. If one place sets two of them, the first counts, as in the versions of
-/// Nacos that know the later name.
+/// Nacos that know the later name. Only a good key for tokens counts under the name of Nacos 1.4 in any case.
 const SYNONYMS: [[&str; 2]; 5] = [
     ["server.port", "nacos.server.main.port"],
     [CONTEXT_PATH_KEY, "nacos.server.contextPath"],
@@ -66,11 +66,7 @@ pub(super) static VARIABLES: [Variable; 17] = [
     option("NACOS_AUTH_ADMIN_ENABLE", ADMIN_KEY),
     option("NACOS_AUTH_CONSOLE_ENABLE", CONSOLE_KEY),
     gap("NACOS_APPLICATION_PORT", "server.port"),
-    // Kubernetes sets this variable to a URL if there is a Service called nacos-server.
-    Variable {
-        translate: |port| (!port.contains("://")).then(|| port.to_owned()),
-        ..gap("NACOS_SERVER_PORT", "server.port")
-    },
+    gap("NACOS_SERVER_PORT", "server.port"),
     gap("NACOS_AUTH_TOKEN", TOKEN_KEY),
     gap("NACOS_AUTH_TOKEN_EXPIRE_SECONDS", TTL_KEY),
     gap("NACOS_AUTH_IDENTITY_KEY", HEADER_KEY),

@@ -11,10 +11,10 @@ use std::collections::{HashMap, HashSet};
 use std::fmt;
 use std::path::Path;
 
-use super::auth::LOGIN_SWITCHES;
+use super::auth::{LOGIN_SWITCHES, TOKEN_KEY};
 use super::keys::{Key, keys};
 use super::names::{self, JAVA_OPTIONS, VARIABLES, canonical};
-use super::{CONTEXT_PATH_KEY, Flags, Secret, properties, value};
+use super::{CONTEXT_PATH_KEY, Flags, Secret, properties, token_key, value};
 use crate::error::{Error, Result};
 
 /// Maximum number of references such as `${name}` that are replaced in one value. A value with more of them probably
@@ -64,6 +64,12 @@ impl Setting {
         if self.key.is_secret && !self.text.0.is_empty() { "(hidden)" } else { &self.text.0 }
     }
 
+    /// Whether the property was set under a name of Nacos 2.x, 3.x or the container image, and not under its own.
+    fn has_other_name(&self) -> bool {
+        let is_other = |name: &str| canonical(name) != canonical(self.key.name);
+        is_other(self.name) || matches!(&self.source, Source::Environment(variable) if is_other(variable))
+    }
+
     /// Creates an error message that names the property, its value and the place where the value was found.
     fn error(&self, fault: &str) -> Error {
         let (name, value) = (self.name, value::shown(self.value()));
@@ -96,6 +102,8 @@ pub(super) struct Sources {
     given: Vec<Given>,
     /// The indexes into `given` for the [canonical] form of each name, so that different spellings are equal.
     by_name: HashMap<String, Vec<usize>>,
+    /// For each property, why a line with another of its names had to be ignored.
+    pub(super) skipped: HashMap<&'static str, Error>,
     /// The properties that have been read, in the order of reading.
     pub(super) settings: Vec<Setting>,
     /// Warnings about doubtful settings. They become [`Config::warnings`](super::Config::warnings).
@@ -112,20 +120,22 @@ impl Sources {
         for (flag, name, text) in flags.properties() {
             sources.add(name, &text, Source::Flag(flag), Layer::Flag);
         }
-        let environment: Vec<(String, String)> = environment.into_iter().collect();
+        let environment: Vec<_> = environment.into_iter().filter(|(name, text)| !is_service_link(name, text)).collect();
+        for (name, text) in &environment {
+            sources.add(name, text, Source::Environment(name.clone()), Layer::Environment);
+        }
         for variable in JAVA_OPTIONS {
             let options = environment.iter().filter(|(name, _)| name == variable);
             // Of two options for one property, Java takes the last.
             for option in options.flat_map(|(_, text)| text.split_whitespace()).rev() {
+                // Files of variables keep the quotes that a shell would remove.
+                let option = option.replace(['"', '\''], "");
                 let property = option.strip_prefix("-D").or_else(|| option.strip_prefix("--"));
                 let property = property.and_then(|property| property.split_once('='));
                 if let Some((name, text)) = property.filter(|(name, _)| names::is_of_server(name)) {
                     sources.add(name, text, Source::Environment(variable.to_owned()), Layer::Environment);
                 }
             }
-        }
-        for (name, text) in &environment {
-            sources.add(name, text, Source::Environment(name.clone()), Layer::Environment);
         }
         sources
     }
@@ -221,7 +231,9 @@ impl Sources {
 
     /// Finds the value that wins, and warns of other values whose authors may believe that they count.
     fn find(&mut self, key: &'static Key) -> Result<Setting> {
-        let mut found = self.candidates(key).into_iter();
+        let mut found = self.candidates(key);
+        let is_own_key_first = key.name == TOKEN_KEY && prefer_own_name(&mut found);
+        let mut found = found.into_iter();
         let Some((layer, setting)) = found.next() else {
             return Ok(Setting { key, source: Source::Default, text: Secret(key.default.to_owned()), name: key.name });
         };
@@ -230,7 +242,8 @@ impl Sources {
         for (other_layer, other) in found {
             let Some(other) = other.ok().filter(|other| other.text != setting.text) else { continue };
             let loses_logins = switches_off && value::boolean(&other.text.0) == Ok(true);
-            if loses_logins || other_layer == layer || (other_layer == Layer::Gap && layer == Layer::File) {
+            let is_close = other_layer == layer || (other_layer == Layer::Gap && layer == Layer::File);
+            if loses_logins || is_close || (is_own_key_first && other_layer < layer) {
                 let (ignored, counts) = (&other.source, &setting.source);
                 let text = format!("{} ({ignored}) is ignored, because {} ({counts}) wins", other.name, setting.name);
                 self.warnings.push(text);
@@ -240,10 +253,10 @@ impl Sources {
     }
 
     /// Returns the values under all names of a property, the one that wins first.
-    fn candidates(&self, key: &'static Key) -> Vec<(Layer, Result<Setting>)> {
+    fn candidates(&mut self, key: &'static Key) -> Vec<(Layer, Result<Setting>)> {
         let setting =
             |name, given: &Given, text| Setting { key, source: given.source.clone(), text: Secret(text), name };
-        let mut found = Vec::new();
+        let (mut found, mut skipped) = (Vec::new(), Vec::new());
         for name in names::of(key.name) {
             for given in self.named(name) {
                 match self.text_of(given) {
@@ -253,7 +266,13 @@ impl Sources {
                     Ok(text) => found.push((given.layer, Ok(setting(name, given, text)))),
                     Err(fault) => {
                         let fault = if key.is_secret { "a reference in the value can't be replaced" } else { &fault };
-                        found.push((given.layer, Err(setting(name, given, given.text.clone()).error(fault))));
+                        let error = setting(name, given, given.text.clone()).error(fault);
+                        // Files of Nacos' image refer to variables that a node without logins has never needed.
+                        if name == key.name {
+                            found.push((given.layer, Err(error)));
+                        } else {
+                            skipped.push(error);
+                        }
                     }
                 }
             }
@@ -265,6 +284,10 @@ impl Sources {
                 let layer = if variable.wins_over_file { Layer::Environment } else { Layer::Gap };
                 found.push((layer, Ok(setting(key.name, given, text))));
             }
+        }
+        for error in skipped {
+            self.warnings.push(format!("{}, so the line is ignored", error.message()));
+            self.skipped.insert(key.name, error);
         }
         found.sort_by_key(|(layer, _)| *layer);
         found
@@ -283,10 +306,9 @@ impl Sources {
         self.settings.iter().find(|setting| setting.key.name == name).map_or(&Source::Default, |found| &found.source)
     }
 
-    /// Whether a property was set under a name of Nacos 2.x, 3.x or the container image, and not under its own.
+    /// Whether a property that has been read was set under [another name](Setting::has_other_name).
     pub(super) fn has_other_name(&self, name: &str) -> bool {
-        let is_image = |found: &Setting| matches!(&found.source, Source::Environment(set) if VARIABLES.iter().any(|variable| variable.name == set));
-        self.settings.iter().any(|found| found.key.name == name && (found.name != name || is_image(found)))
+        self.settings.iter().any(|found| found.key.name == name && found.has_other_name())
     }
 
     /// Creates the error message for a value that is valid by itself, but doesn't fit the other settings. `allowed`
@@ -322,6 +344,24 @@ impl Sources {
             || keys().find(|key| canonical(key.name) == canonical(name) && !self.has(name)).map(|key| key.default);
         default.or_else(own_default).ok_or_else(|| format!("${{{}}} is not set anywhere", value::shown(name)))
     }
+}
+
+/// Whether this is the variable with a URL that Kubernetes sets for each Service. For a Service called `nacos-server`,
+/// its name is `NACOS_SERVER_PORT`.
+fn is_service_link(name: &str, text: &str) -> bool {
+    name.starts_with("NACOS_") && ["tcp://", "udp://", "sctp://"].iter().any(|scheme| text.starts_with(scheme))
+}
+
+/// Puts the key for tokens that has the name of Nacos 1.4 first, if it is a good one, and returns whether it is. Earlier
+/// releases only read this name, and an upgrade must not lock out the clients that hold their tokens.
+fn prefer_own_name(found: &mut [(Layer, Result<Setting>)]) -> bool {
+    let own = found.iter().position(|(_, setting)| !setting.as_ref().is_ok_and(Setting::has_other_name));
+    let Some(up_to_own) = own.and_then(|own| found.get_mut(..=own)) else { return false };
+    let is_good = matches!(up_to_own.last(), Some((_, Ok(setting))) if token_key::is_good(&setting.text.0));
+    if is_good {
+        up_to_own.rotate_right(1);
+    }
+    is_good
 }
 
 /// Returns the canonical names that a value refers to.

@@ -31,6 +31,11 @@ pub(super) fn is_public(key: &[u8]) -> bool {
     PUBLIC.iter().any(|public| decode(public).is_some_and(|public| public == key))
 }
 
+/// Whether a text is a valid key that not everybody knows.
+pub(super) fn is_good(text: &str) -> bool {
+    parse(text).is_ok_and(|key| !is_public(&key))
+}
+
 /// Returns what makes a key weaker than it looks.
 pub(super) fn weakness(text: &str, key: &[u8]) -> Option<&'static str> {
     if text.contains(TUTORIAL) || key.starts_with(TUTORIAL.as_bytes()) {

@@ -95,6 +95,50 @@ fn a_node_keeps_its_own_key_unless_the_first_name_replaces_it() {
 }
 
 #[test]
+fn a_good_key_under_the_first_name_stays_in_use() {
+    let (own, other) = (format!("{ON}{OLD_KEY}={}\n", STANDARD.encode([7; 32])), STANDARD.encode([8; 32]));
+    let option = format!("-D{OLD_KEY}={other}");
+    for (line, variables) in [
+        (format!("{KEY}={other}"), vec![]),
+        (format!("{KEY}={PUBLIC_KEY}"), vec![]),
+        (format!("{KEY}=short"), vec![]),
+        (format!("{KEY}=${{NACOS_AUTH_TOKEN}}"), vec![]),
+        (String::new(), vec![("NACOS_CORE_AUTH_PLUGIN_NACOS_TOKEN_SECRET_KEY", &*other)]),
+        (String::new(), vec![("JAVA_OPT", &*option)]),
+    ] {
+        let config = load(&format!("{own}{line}"), &variables).unwrap();
+        assert_warns(&config, &["is ignored"]);
+        assert_eq!(config.auth.token_key.unwrap().0, [7; 32], "{line} {variables:?}");
+    }
+}
+
+#[test]
+fn what_is_left_of_nacos_in_the_environment_does_not_stop_a_start() {
+    for name in ["NACOS_PORT", "NACOS_SERVER_PORT", "NACOS_APPLICATION_PORT", "NACOS_SERVER_MAIN_PORT"] {
+        let config = load("", &[(name, "tcp://10.0.0.1:80")]).unwrap();
+        assert_eq!((config.port, config.warnings.len(), config.unused.len()), (8848, 0, 0), "{name}");
+    }
+    let public = [("NACOS_AUTH_IDENTITY_KEY", "serverIdentity"), ("NACOS_AUTH_IDENTITY_VALUE", "security")];
+    for variables in [&public[..], &public[..1]] {
+        let config = load(ON, variables).unwrap();
+        assert_warns(&config, &["are ignored"]);
+        assert_eq!(config.auth.identity, None);
+    }
+    let unset = format!("{KEY}=${{NACOS_AUTH_TOKEN}}");
+    assert_warns(&load(&unset, &[]).unwrap(), &["the line is ignored"]);
+    assert!(load(&format!("{ON}{unset}"), &[]).unwrap_err().contains("can't be replaced"), "this node needs a key");
+    assert_eq!(load("", &[("JAVA_OPT", "-Dserver.port=1"), ("SERVER_PORT", "2")]).unwrap().port, 2);
+}
+
+#[test]
+fn options_for_java_never_leave_logins_off_silently() {
+    for options in ["\"-Dnacos.core.auth.enabled=true -Xmx1g\"", "-Dnacos.core.auth.enabled='true'"] {
+        assert!(load("", &[("JAVA_OPT", options)]).unwrap().auth.enabled, "{options}");
+        assert_warns(&load("", &[("JAVA_TOOL_OPTIONS", options)]).unwrap(), &["JAVA_TOOL_OPTIONS is ignored"]);
+    }
+}
+
+#[test]
 fn public_secrets_never_pass_silently() {
     let public = format!(
         "{KEY}={PUBLIC_KEY}\nnacos.core.auth.server.identity.key=serverIdentity\n\
