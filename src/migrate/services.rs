@@ -52,6 +52,8 @@ struct Service {
     settings: Value,
     clusters: Vec<Value>,
     instances: Vec<Value>,
+    /// The clusters whose instances Nacos doesn't show, each with the reason.
+    refusals: Vec<(String, String)>,
 }
 
 /// Copies the services of all namespaces. Ephemeral instances get the time `began_us`, so that everything that their
@@ -81,6 +83,10 @@ pub(super) fn copy(
             Ok(service) => {
                 if (service.instances.len() as u64) < summary.instance_count {
                     harvest.remark(MISCOUNTED, &name_of(&key));
+                }
+                for (cluster, why) in &service.refusals {
+                    let name = format!("the instances of {cluster} in {}", name_of(&key));
+                    harvest.leave_out(RowKind::Clusters, &name, why);
                 }
                 add_settings(harvest, &key, &service);
                 add_instances(harvest, &key, &service.instances, &clients, version);
@@ -125,14 +131,17 @@ fn read(source: &Source<'_>, summary: &Summary) -> Result<Found<Service>> {
             Value::Object(by_name) => by_name.values().cloned().collect(),
             list => list.as_array().cloned().unwrap_or_default(),
         };
-        let mut instances = Vec::new();
+        let (mut instances, mut refusals) = (Vec::new(), Vec::new());
         for cluster in &clusters {
             let target = format!("{hosts}?{query}&clusterName={}", encoded(cluster_name(cluster)));
-            // A cluster goes with its last instance. If others are missing, the count of the service shows it.
-            let listed = source.find_list(&target, LARGE_PAGE, |host| host)?.shown().unwrap_or_default();
-            instances.extend(listed.into_iter().map(|(host, _)| host));
+            match source.find_list(&target, LARGE_PAGE, |host| host)? {
+                Found::Here(listed) => instances.extend(listed.into_iter().map(|(host, _)| host)),
+                // A cluster goes with its last instance. If others are missing, the count of the service shows it.
+                Found::Gone => {}
+                Found::Refused(why) => refusals.push((cluster_name(cluster).to_owned(), why)),
+            }
         }
-        Ok(Service { settings: shown.get("service").unwrap_or(&shown).clone(), clusters, instances })
+        Ok(Service { settings: shown.get("service").unwrap_or(&shown).clone(), clusters, instances, refusals })
     })
 }
 

@@ -150,6 +150,14 @@ impl Folder {
         }
     }
 
+    /// Removes the whole log, so that the folder counts as new. The caller must hold its lock.
+    pub(super) fn clear(&self) -> io::Result<()> {
+        fs::remove_file(self.tail())?;
+        fs::remove_file(self.dir.join(CURRENT))?;
+        self.generations().map_err(io::Error::other)?.into_iter().try_for_each(|first| self.remove(first))?;
+        sync_dir(&self.dir)
+    }
+
     /// Renames a damaged folder of the log, so that people can examine it later. Returns the new path.
     pub(super) fn move_aside(&self, first: u64, wall_now_ms: u64) -> io::Result<PathBuf> {
         let aside = free_name(&self.dir, &format!("{ASIDE}{}-{}", utc(wall_now_ms), Self::name(first)));

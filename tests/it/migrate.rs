@@ -317,3 +317,27 @@ fn only_a_real_run_writes_and_only_into_a_vacant_folder() {
     let (code, printed) = migrate(&source.url, home.path(), &flags);
     assert!(code == 3 && printed.contains("has data already") && source.state().requests.is_empty(), "{printed}");
 }
+
+#[test]
+fn a_failure_of_the_last_write_leaves_no_data() {
+    let source = StandIn::start(Data::plain(Version::V2));
+    let mut server = Server::start(&[]);
+    server.term();
+    // The copy is written twice. Only the second time replaces the file `CURRENT`, which this folder prevents.
+    let obstacle = server.home().join("data/CURRENT.new");
+    std::fs::create_dir(&obstacle).unwrap();
+    let (code, printed) = migrate(&source.url, &server.home(), &ROOT);
+    assert!(code == 3 && printed.contains("CURRENT"), "{printed}");
+    std::fs::remove_dir(obstacle).unwrap();
+    let (code, printed) = migrate(&source.url, &server.home(), &ROOT);
+    assert_eq!(code, 0, "{printed}");
+}
+
+#[test]
+fn instances_that_nacos_refuses_to_show_are_left_out() {
+    let (source, home) = (StandIn::start(Data::plain(Version::V2)), tempfile::tempdir().unwrap());
+    source.state().hook =
+        Box::new(|target, _| target.contains("clusterName=west").then(|| Mishap::Answer((400, "illegal".into()))));
+    let (code, printed) = migrate(&source.url, home.path(), &["--username", "root", "--dry-run"]);
+    assert!(code == 1 && printed.contains("the instances of west in public/G@@orders: Nacos refuses"), "{printed}");
+}

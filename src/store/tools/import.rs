@@ -18,6 +18,7 @@ use crate::model::kind::RowKind;
 use crate::model::settings::{Setting, SettingKey};
 use crate::model::weight::is_weight;
 use crate::model::{Row, RowKey};
+use crate::store::folder::Folder;
 use crate::store::{KEY_FILE, LEDGER_FOLDER, Store, check_size, format1, replace_file};
 
 /// Longest line in bytes that an import accepts. A row has at most 64 KiB, and its JSON can be up to six times as long.
@@ -76,7 +77,7 @@ pub fn import(job: &Job<'_>, from: Option<&Path>, merge: bool) -> Result<Importe
             Some(read_export(&mut saved::lines(io::stdin().lock()).map_err(unreadable)?, &mut incoming)?)
         }
     };
-    let (store, rows, report) = opened.map_or_else(|| open(job), Ok)?;
+    let (mut store, rows, report) = opened.map_or_else(|| open(job), Ok)?;
     let is_empty = rows.0.is_empty();
     let kinds = incoming.rows.counts();
     check_member(job, &rows, &incoming.rows)?;
@@ -93,22 +94,27 @@ pub fn import(job: &Job<'_>, from: Option<&Path>, merge: bool) -> Result<Importe
         None => false,
     };
     let last_alive_ms = report.last_alive_ms.filter(|_| !is_empty).or(alive_ms).unwrap_or_else(wall_now_ms);
-    let all = write(store, rows, incoming.rows, last_alive_ms)?;
+    let all = write(job, &mut store, rows, incoming.rows)?;
+    store.close(all, last_alive_ms)?;
     let from_nacos = from.is_some_and(Path::is_dir);
     let from = from.map_or_else(|| PathBuf::from("standard input"), Path::to_owned);
     Ok(Imported { from, kinds, rows: all, from_nacos, kept_own_key })
 }
 
-/// Adds `new` to the `rows` of `store` as one batch, and closes the store. Returns the number of all its rows.
-fn write(mut store: Store, mut rows: Rows, new: Rows, last_alive_ms: u64) -> Result<u64> {
+/// Adds `new` to the `rows` of `store` as one batch. Returns the number of all its rows. If a store had no rows, it has
+/// none after an error either, so that the command can be repeated.
+fn write(job: &Job<'_>, store: &mut Store, mut rows: Rows, new: Rows) -> Result<u64> {
+    let was_empty = rows.0.is_empty();
     store.start_generation(&mut std::iter::empty())?;
     store.append(new.0.values())?;
     rows.0.extend(new.0);
     let all = rows.len();
     // Write all rows once more in small batches. If one batch is damaged later, only few rows are lost.
-    store.rewrite(&mut rows.0.into_values())?;
-    store.close(all, last_alive_ms)?;
-    Ok(all)
+    let Err(error) = store.rewrite(&mut rows.0.into_values()) else { return Ok(all) };
+    if was_empty && Folder::at(&job.dir).clear().is_ok() {
+        return Err(error);
+    }
+    Err(Error::Storage(format!("all rows are stored, but not compacted: {}", error.message())))
 }
 
 /// Fails if the folder of `job` has data, or if a node runs on it. This changes nothing.
@@ -134,14 +140,15 @@ fn occupied(job: &Job<'_>) -> Error {
 /// Writes `rows` into the vacant folder of `job`, all or none. They must have passed [`check_row`].
 pub(crate) fn fill(job: &Job<'_>, rows: Vec<Row>) -> Result<()> {
     check_vacant(job)?;
-    let (store, stored, report) = open(job)?;
+    let (mut store, stored, report) = open(job)?;
     check_sound(report.damage.as_slice())?;
     if !stored.0.is_empty() {
         return Err(occupied(job));
     }
     (job.progress)("writing rows", 0, None);
     let new = Rows(rows.into_iter().map(|row| (row.key(), row)).collect());
-    write(store, stored, new, wall_now_ms()).map(drop)
+    let all = write(job, &mut store, stored, new)?;
+    store.close(all, wall_now_ms())
 }
 
 /// Stores the `key` of the tokens from an export, unless the folder has data and a key of its own, which its clients
