@@ -1,4 +1,6 @@
 //! Reads from the files below `/proc` how much processor time, memory and other resources this process uses.
+//!
+//! The library procfs refuses a whole file if one line is missing. Here only that figure is lost.
 
 use std::fs;
 use std::str::FromStr;

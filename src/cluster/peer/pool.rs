@@ -2,6 +2,9 @@
 //!
 //! The number of connections is limited. When the host name of the member gets a new IP address, connections to the old
 //! address are no longer used.
+//!
+//! The pool of the library hyper-util doesn't fit. It can't limit the open connections, close the idle ones to a member
+//! that hangs or has moved, or force a new connection for a second attempt.
 
 use std::io;
 use std::sync::Arc;

@@ -46,8 +46,8 @@ impl Server {
 
     /// Parses the value of a `flag` like [`Server::parse`], and also returns whether it asks for TLS.
     pub(super) fn parse_flag(flag: &str, text: &str, allow_remote: bool) -> Result<(Self, bool)> {
-        // The text is not repeated if it may contain a password.
-        let shown = if text.contains('@') { flag.to_owned() } else { format!("{flag} {text}") };
+        // The text is not repeated if it may contain a password or a token.
+        let shown = if text.contains(['@', '?']) { flag.to_owned() } else { format!("{flag} {text}") };
         let invalid = |why: &str| Error::Input(format!("{shown}: {why}"));
         let url = if text.contains("://") { text.to_owned() } else { format!("http://{text}") };
         let url: Uri = url.parse().map_err(|_| invalid("must be http://HOST:PORT/CONTEXT"))?;
