@@ -8,6 +8,7 @@ use clap::error::ErrorKind;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use nacre::config::flags::{
     BenchFlags, ConfigDrillFlags, ConfigLoadFlags, DrillFlags, LoadFlags, MigrateFlags, UserCommand, UserFlags,
+    WatchFlags,
 };
 use nacre::config::{self, Config, Flags, Source, StoreCommand, StoreFlags};
 use nacre::error::{Error, Result, one_line};
@@ -108,6 +109,7 @@ Examples:
   nacre drill --server http://127.0.0.1:8848 --start 'bash nacos/bin/startup.sh -m standalone' --kill TERM --down 2s
   nacre drill --server http://127.0.0.1:8848 --start 'bash nacos/bin/startup.sh -m standalone' --grpc
   nacre drill --server http://127.0.0.1:8848 --start 'nacre serve --home /srv/nacre' --configurations 100
+  nacre drill --server http://127.0.0.1:8848 --start 'nacre serve' --pid 4711 --watch --probe http://127.0.0.1:8080/
 
 The drill starts a server, kills it and starts it again. Meanwhile its clients beat like the Java client 1.4.2, \
 register again when the server doesn't know them any more, and receive pushes. At the end the server is stopped \
@@ -120,11 +122,17 @@ With --configurations, the clients publish, read and listen to configurations na
 which are removed at the end. The server must never lose an acknowledged text, answer that a configuration doesn't \
 exist, or go back to an older text.
 
+With --watch, the drill registers nothing and watches your own applications. It shows for each service how long its \
+list was short, which instances never came back, and which lost an operator's change. A server that ran before the \
+drill is left running.
+
+Reports hide the passwords and keys in --start, --stop and --probe.
+
 Exit codes:
-  0  all results are within the limits (--max-missing, --max-reregistrations, --max-gap-ms, --max-lost-pushes)
+  0  all results are within the limits (--max-missing and the other flags --max-*)
   1  a limit was exceeded, the lists did not become complete again, or a configuration was lost or wrong
   2  the flags are wrong; one line on standard error says what
-  3  the drill could not be run, for example because the server doesn't start";
+  3  the drill could not be run, for example because the server doesn't start or there is nothing to watch";
 
 const BENCH_EPILOGUE: &str = "\
 Examples:
@@ -177,6 +185,8 @@ enum Command {
         flags: Box<DrillFlags>,
         #[command(flatten)]
         configurations: ConfigDrillFlags,
+        #[command(flatten)]
+        watch: WatchFlags,
     },
     /// Measure how fast each durability mode is on this machine
     #[command(after_help = BENCH_EPILOGUE)]
@@ -217,7 +227,10 @@ fn main() -> ExitCode {
         Command::Serve(flags) => serve(*flags),
         Command::Migrate(flags) => migrate(&flags),
         Command::Load { flags, configurations } => exit_code(nacre::tools::load::run_with(&flags, &configurations)),
-        Command::Drill { flags, configurations } => exit_code(nacre::tools::drill::run_with(&flags, &configurations)),
+        Command::Drill { flags, watch, .. } if watch.watch => exit_code(nacre::tools::drill::watch(&flags, &watch)),
+        Command::Drill { flags, configurations, .. } => {
+            exit_code(nacre::tools::drill::run_with(&flags, &configurations))
+        }
         Command::Bench(flags) => exit_code(nacre::tools::bench::run(&flags)),
         Command::Init { home } => match config::write_template(home, config::environment()) {
             Ok(path) => print(|out| writeln!(out, "wrote {}", path.display())),
@@ -239,7 +252,11 @@ fn parse() -> Result<Cli, clap::Error> {
     if let Some(load) = given.subcommand_matches("load") {
         LoadFlags::check_given(load).map_err(|error| clap::Error::raw(ErrorKind::ArgumentConflict, error))?;
     }
-    Cli::from_arg_matches(&given)
+    let mut cli = Cli::from_arg_matches(&given)?;
+    if let (Some(Command::Drill { watch, .. }), Some(drill)) = (&mut cli.command, given.subcommand_matches("drill")) {
+        watch.narrow(drill);
+    }
+    Ok(cli)
 }
 
 /// Returns the exit code of the subcommands that work with a server, such as `nacre load`.

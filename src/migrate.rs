@@ -21,7 +21,6 @@ mod configurations;
 mod report;
 mod services;
 mod settings;
-mod source;
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -29,9 +28,9 @@ use crate::config::Config;
 use crate::config::flags::MigrateFlags;
 use crate::error::Result;
 use crate::store::tools::{self, Job, Owner};
+use crate::tools::source::{self, Source};
 use report::Harvest;
 pub use report::Report;
-use source::Source;
 
 /// Copies the server that `flags` name into the data folder of `config`. `progress` is that of [`Job`].
 ///

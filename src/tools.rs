@@ -15,6 +15,7 @@
 //! | [`fleet`] | the services and instances that a tool registers |
 //! | [`fleet_connection`] | sends requests about these services and instances over gRPC |
 //! | `configurations` | publishes, reads and listens to configurations, and checks their texts |
+//! | `reader`, `source` | read all that a server has, in the way of its version |
 //! | [`workload`] | which requests a connection sends, and in which order |
 //! | [`generator`] | sends a workload over many connections |
 //! | [`stats`] | latencies, rates and errors |
@@ -33,6 +34,7 @@ pub mod load;
 pub mod naming_client;
 pub(crate) mod reader;
 pub mod report;
+pub(crate) mod source;
 pub mod stats;
 pub mod workload;
 
@@ -66,6 +68,8 @@ struct RunInfo {
     server: String,
     /// The version that the server reports; `None` if it reports none.
     server_version: Option<String>,
+    /// `nacre` if the server is nacre, whose `server_version` is that of the Nacos that it imitates.
+    server_product: Option<&'static str>,
     /// The local time at which the run began, in the format of RFC 3339, such as `2026-01-31T12:00:00+01:00`.
     began: String,
     /// Number of processor cores of this machine.
@@ -91,13 +95,26 @@ impl RunInfo {
                 break;
             }
         }
-        Ok(Self { tool, version: env!("CARGO_PKG_VERSION"), server, server_version, began: now(), cores: cores() })
+        let claims_nacos_1 = server_version.as_ref().is_some_and(|version| version.starts_with("1."));
+        let server_product = (claims_nacos_1 && has_route_of_nacos_3(&mut connection).await).then_some("nacre");
+        let version = env!("CARGO_PKG_VERSION");
+        Ok(Self { tool, version, server, server_version, server_product, began: now(), cores: cores() })
     }
 
-    /// Returns the URL of the server, followed by its version if that is known: `http://127.0.0.1:8848/nacos (1.4.2)`.
+    /// Returns the URL of the server, followed by `(nacre)` or by the version of another server if that is known:
+    /// `http://127.0.0.1:8848/nacos (2.5.1)`.
     fn server_name(&self) -> String {
-        self.server_version.as_ref().map_or(self.server.clone(), |version| format!("{} ({version})", self.server))
+        let name = self.server_product.or(self.server_version.as_deref());
+        name.map_or(self.server.clone(), |name| format!("{} ({name})", self.server))
     }
+}
+
+/// Returns whether the server has a route that came with Nacos 3. Only nacre has it and reports a version of Nacos 1.
+/// The route needs no login and can't be switched off, unlike the console and `/actuator/info`.
+async fn has_route_of_nacos_3(connection: &mut Connection) -> bool {
+    let Ok(answer) = connection.send(&Request::get("/v3/admin/core/state/liveness")).await else { return false };
+    let body = serde_json::from_slice::<serde_json::Value>(answer.body).unwrap_or_default();
+    answer.status == 200 && body.get("code").is_some_and(|code| code == 0)
 }
 
 /// Returns the local time in the format of RFC 3339, such as `2026-01-31T12:00:00+01:00`.

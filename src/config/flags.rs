@@ -13,7 +13,7 @@ mod user;
 use std::path::PathBuf;
 
 pub use bench::{BenchFlags, Mode, Part};
-pub use drill::{ConfigDrillFlags, DrillFlags};
+pub use drill::{ConfigDrillFlags, DrillFlags, WatchFlags};
 pub use load::{ConfigLoadFlags, LoadFlags, Scenario};
 pub use migrate::MigrateFlags;
 pub use store::{DataFlags, StoreCommand, StoreFlags};

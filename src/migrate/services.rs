@@ -1,9 +1,7 @@
 //! Copies services with their clusters and instances.
 //!
-//! The instances come from the catalog, because the lists for clients hide disabled instances and may call unhealthy
-//! ones healthy. An ephemeral instance is stored as if its client had registered it with nacre just before a restart.
-//! So it waits for the next heartbeat or for the return of its connected client, whose registration then changes
-//! nothing.
+//! An ephemeral instance is stored as if its client had registered it with nacre just before a restart. So it waits for
+//! the next heartbeat or for the return of its connected client, whose registration then changes nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -12,47 +10,23 @@ use serde_json::{Value, json};
 
 use super::clients::{self, Clients, Holder};
 use super::report::Harvest;
-use super::source::{Found, Generation, LARGE_PAGE, Listed, Source, member, text};
+use super::source::catalog::{self, Service, cluster_name};
+use super::source::{Source, member, text};
 use crate::error::Result;
 use crate::model::address::{canonical, with_port};
 use crate::model::fact::{Stamp, Version};
 use crate::model::kind::RowKind;
 use crate::model::overrides::Entry;
 use crate::model::parts::Parts;
-use crate::model::{
-    ClusterKey, ClusterSettings, GROUP_SEPARATOR, Instance, InstanceKey, Row, ServiceKey, ServiceSettings,
-};
+use crate::model::{ClusterKey, ClusterSettings, Instance, InstanceKey, Row, ServiceKey, ServiceSettings};
 use crate::registry::{check_cluster_name, check_storable_name};
 use crate::store::tools::{nacos_cluster, nacos_instance, nacos_service};
-use crate::tools::client::encoded;
 
 const DISABLED: &str = "These ephemeral instances are disabled. If an operator did that, do it again after their \
                         clients have registered with nacre";
 const UNKNOWN_SELECTOR: &str = "These services have a selector that nacre doesn't know, and get none";
 const RESTLESS: &str = "The instances of these services kept changing during the copy";
 const MISCOUNTED: &str = "Nacos counts more instances in these services than it shows";
-
-/// A service as the list of its namespace shows it.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-struct Summary {
-    namespace: String,
-    group: String,
-    name: String,
-    instance_count: u64,
-}
-
-impl Summary {
-    fn key(&self) -> ServiceKey {
-        ServiceKey::new(&self.namespace, &[&*self.group, &self.name].join(GROUP_SEPARATOR))
-    }
-}
-
-/// What Nacos shows of a service.
-struct Service {
-    settings: Value,
-    clusters: Vec<Value>,
-    instances: Vec<Value>,
-}
 
 /// Copies the services of all namespaces. Ephemeral instances get the time `began_us`, so that everything that their
 /// clients do from now on counts as later.
@@ -63,15 +37,9 @@ pub(super) fn copy(
     harvest: &mut Harvest,
 ) -> Result<()> {
     let clients = clients::read(source, harvest)?;
-    let mut namespaces = &(created | &clients.namespaces) | &harvest.namespaces_in_use();
-    if source.generation != Generation::Three {
-        let names = source.get("/v1/ns/service/names")?;
-        let by_namespace = member(&names, &["services", "META-INF/services"]).as_object();
-        namespaces.extend(by_namespace.into_iter().flat_map(|map| map.keys().cloned()));
-    }
-    // Nacos would take the empty id for that of the public namespace.
-    namespaces.remove("");
-    let settled = source.settle("reading services", || list(source, &namespaces), |one| read(source, one))?;
+    let namespaces = catalog::namespaces(source, &(created | &clients.namespaces) | &harvest.namespaces_in_use())?;
+    let settled =
+        source.settle("reading services", || catalog::list(source, &namespaces), |one| catalog::read(source, one))?;
     settled.restless.iter().for_each(|summary| harvest.remark(RESTLESS, &name_of(&summary.key())));
     let version = Version::new(Stamp { time_us: began_us, node: 0 });
     for (summary, found) in settled.items {
@@ -96,48 +64,6 @@ pub(super) fn copy(
 
 fn name_of(service: &ServiceKey) -> String {
     format!("{}/{}", service.namespace, service.name)
-}
-
-fn list(source: &Source<'_>, namespaces: &BTreeSet<String>) -> Result<Vec<Listed<Summary>>> {
-    let (route, mut all) = (source.either("/v1/ns/catalog/services", "/v3/admin/ns/service/list"), Vec::new());
-    for namespace in namespaces {
-        all.extend(source.list(&format!("{route}?namespaceId={}", encoded(namespace)), LARGE_PAGE, |item| {
-            let [group, name] = ["groupName", "name"].map(|name| text(&item, name).to_owned());
-            let instance_count = member(&item, &["ipCount"]).as_u64().unwrap_or_default();
-            Summary { namespace: namespace.clone(), group, name, instance_count }
-        })?);
-    }
-    Ok(all)
-}
-
-fn read(source: &Source<'_>, summary: &Summary) -> Result<Found<Service>> {
-    let [namespace, group, name] = [&summary.namespace, &summary.group, &summary.name].map(|part| encoded(part));
-    let query = source.either(
-        format!("namespaceId={namespace}&serviceName={}", encoded(&summary.key().name)),
-        format!("namespaceId={namespace}&groupName={group}&serviceName={name}"),
-    );
-    let [details, hosts] = source.either(
-        ["/v1/ns/catalog/service", "/v1/ns/catalog/instances"],
-        ["/v3/admin/ns/service", "/v3/admin/ns/instance/list"],
-    );
-    source.find(&format!("{details}?{query}"))?.try_map(|shown| {
-        let clusters: Vec<Value> = match member(&shown, &["clusters", "clusterMap"]) {
-            Value::Object(by_name) => by_name.values().cloned().collect(),
-            list => list.as_array().cloned().unwrap_or_default(),
-        };
-        let mut instances = Vec::new();
-        for cluster in &clusters {
-            let target = format!("{hosts}?{query}&clusterName={}", encoded(cluster_name(cluster)));
-            // A cluster goes with its last instance. If others are missing, the count of the service shows it.
-            let listed = source.find_list(&target, LARGE_PAGE, |host| host)?.shown().unwrap_or_default();
-            instances.extend(listed.into_iter().map(|(host, _)| host));
-        }
-        Ok(Service { settings: shown.get("service").unwrap_or(&shown).clone(), clusters, instances })
-    })
-}
-
-fn cluster_name(cluster: &Value) -> &str {
-    member(cluster, &["name", "clusterName"]).as_str().unwrap_or_default()
 }
 
 fn is_ephemeral(host: &Value) -> bool {

@@ -16,17 +16,20 @@
 //! event log, and the results of each round are calculated from that log.
 //!
 //! With `--configurations`, the clients use configurations instead of instances, see the module `configurations`.
+//! With `--watch`, the clients are the user's own applications, see the module `watch`.
 
 mod changes;
 mod client;
 mod configurations;
 mod events;
 mod figures;
+mod outline;
 mod process;
 mod report;
 mod round;
 mod subscriber;
 mod timeline;
+mod watch;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -38,7 +41,7 @@ use self::timeline::Timeline;
 use super::client::Session;
 use super::report::Progress;
 use super::{RunInfo, Verdict, allow_connections, signal};
-use crate::config::flags::{ConfigDrillFlags, DrillFlags};
+use crate::config::flags::{ConfigDrillFlags, DrillFlags, WatchFlags};
 use crate::error::{Error, Result};
 
 /// Runs `nacre drill`, which restarts a server and measures what its clients notice.
@@ -51,7 +54,10 @@ pub fn run(flags: &DrillFlags) -> Result<Verdict> {
 
 /// Does the same as [`run`], and also takes the flags of the drill for configurations.
 pub fn run_with(flags: &DrillFlags, configurations: &ConfigDrillFlags) -> Result<Verdict> {
-    check(flags, configurations)?;
+    check_spans(flags)?;
+    if configurations.configurations.is_none() && flags.services > flags.clients {
+        return Err(Error::Input("--services must not be more than --clients".into()));
+    }
     let earlier = flags.with.iter().map(|path| Timeline::read(path)).collect::<Result<Vec<_>>>()?.concat();
     let session = Session::from_flags(&flags.target)?;
     allow_connections(flags.clients);
@@ -66,6 +72,15 @@ pub fn run_with(flags: &DrillFlags, configurations: &ConfigDrillFlags) -> Result
     let (info, rounds) = rounds.map_err(|error| with_log(error, &mut server))?;
     let figures = DrillFigures::new(info, flags, rounds);
     figures.report(&earlier).publish(&figures, flags.target.json.as_deref(), flags.html.as_deref())
+}
+
+/// Runs `nacre drill --watch`, which restarts a server and measures what that does to the user's own applications.
+///
+/// # Errors
+/// The same as [`run`]. It is also an error if there is nothing to watch, or if a probe fails before the restart.
+pub fn watch(flags: &DrillFlags, watch: &WatchFlags) -> Result<Verdict> {
+    check_spans(flags)?;
+    watch::run(flags, watch)
 }
 
 /// Runs `work`, but fails at once when the user interrupts the drill.
@@ -84,7 +99,7 @@ fn with_log(error: Error, server: &mut ServerProcess) -> Error {
     Error::Unavailable(format!("{error} (the output of the server is in {})", server.keep_log().display()))
 }
 
-fn check(flags: &DrillFlags, configurations: &ConfigDrillFlags) -> Result<()> {
+fn check_spans(flags: &DrillFlags) -> Result<()> {
     for (name, value, min) in [
         ("beat-interval", flags.beat_interval, Duration::from_millis(100)),
         ("poll", flags.poll, Duration::from_millis(20)),
@@ -93,9 +108,6 @@ fn check(flags: &DrillFlags, configurations: &ConfigDrillFlags) -> Result<()> {
         if value < min {
             return Err(Error::Input(format!("--{name} must be at least {min:?}")));
         }
-    }
-    if configurations.configurations.is_none() && flags.services > flags.clients {
-        return Err(Error::Input("--services must not be more than --clients".into()));
     }
     Ok(())
 }

@@ -1,4 +1,5 @@
-//! Reads from a server for `nacre migrate`. Apart from the login, it only sends GET requests.
+//! Reads from a server for `nacre migrate` and `nacre drill --watch`. Apart from the login, it only sends GET
+//! requests.
 //!
 //! Its methods block, and several threads may call them at once. It keeps the login token itself, because it has to
 //! try the login routes of several versions, and to log in again when a token is refused.
@@ -12,11 +13,9 @@ use serde_json::Value;
 use tokio::runtime::Runtime;
 
 use super::client::{Connection, Fault, Request, Session, encoded};
-use crate::config::flags::{MigrateFlags, TargetFlags};
+use crate::config::flags::TargetFlags;
 use crate::error::{Error, Result};
 
-/// The longest time for one request. A search through all configurations may take long on a large database.
-const TIMEOUT: Duration = Duration::from_secs(60);
 /// The login routes in the order in which they are tried. Nacos 3 may lack the first one.
 const LOGINS: [&str; 2] = ["/v1/auth/users/login", "/v3/auth/user/login"];
 /// A message repeats at most this many characters of an answer.
@@ -79,20 +78,23 @@ pub(crate) struct Reader {
     user: Option<(String, String)>,
     /// The header with the token of the last login, or an empty text.
     authorization: Mutex<String>,
+    /// The longest time for one request.
+    timeout: Duration,
     runtime: Runtime,
 }
 
 impl Reader {
-    /// Prepares the reading of the server that `flags` name. With `at_root`, the server has no context path.
-    pub(crate) fn new(flags: &MigrateFlags, at_root: bool) -> Result<Self> {
-        let target = TargetFlags { server: flags.from.clone(), allow_remote: true, ..TargetFlags::default() };
-        let mut session = Session::for_flag("--from", &target)?;
+    /// Prepares the reading of the server that `flags` name. Its URL comes from `flag`. With `at_root`, the server has
+    /// no context path.
+    pub(crate) fn new(flag: &str, flags: &TargetFlags, at_root: bool, timeout: Duration) -> Result<Self> {
+        // The session is anonymous as long as nobody calls its `log_in`.
+        let mut session = Session::for_flag(flag, flags)?;
         if let Some(session) = Arc::get_mut(&mut session).filter(|_| at_root) {
             session.server.context.clear();
         }
         let (idle, authorization, user) =
             (Mutex::default(), Mutex::default(), flags.username.clone().zip(flags.password.clone()));
-        Ok(Self { idle, session, user, authorization, runtime: super::runtime(1)? })
+        Ok(Self { idle, session, user, authorization, timeout, runtime: super::runtime(1)? })
     }
 
     /// Returns the host, the port and the context path of the server.
@@ -115,6 +117,9 @@ impl Reader {
             if reply.is_missing() {
                 continue;
             }
+            if reply.status == 503 {
+                return Err(Error::Unavailable(failed(&reply)));
+            }
             if !reply.is_ok() {
                 return Err(Error::Denied(failed(&format_args!("check --username and the password ({reply})"))));
             }
@@ -136,7 +141,7 @@ impl Reader {
 
     fn send(&self, request: &Request, headers: &str) -> Result<Reply, Fault> {
         let idle = self.idle.lock().pop();
-        let mut connection = idle.unwrap_or_else(|| Connection::new(&self.session, TIMEOUT));
+        let mut connection = idle.unwrap_or_else(|| Connection::new(&self.session, self.timeout));
         let answer = self.runtime.block_on(connection.long_poll(request, headers, Duration::ZERO));
         let reply = answer.map(|answer| Reply { status: answer.status, body: answer.body.to_vec() });
         let mut idle = self.idle.lock();

@@ -9,6 +9,7 @@
 pub mod chart;
 mod page;
 mod progress;
+pub(super) mod secrets;
 mod table;
 
 use std::io::{self, Write as _};

@@ -1,6 +1,7 @@
 //! `nacre load` and `nacre drill` as processes, against a real node.
 
 mod configurations;
+mod watch;
 
 use std::path::Path;
 use std::process::{Command, Output};

@@ -3,6 +3,9 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use clap::ArgMatches;
+use clap::parser::ValueSource;
+
 use super::span::span;
 use super::target::TargetFlags;
 
@@ -107,4 +110,46 @@ pub struct ConfigDrillFlags {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=10_000))]
     #[arg(conflicts_with_all = ["services", "beat_interval", "max_missing", "max_reregistrations", "max_lost_pushes", "with"])]
     pub configurations: Option<u32>,
+}
+
+/// The flags of `nacre drill` that only the drill with the user's own applications has.
+#[derive(Debug, Clone, Default, PartialEq, Eq, clap::Args)]
+#[command(next_help_heading = "Drill with your own applications")]
+#[non_exhaustive]
+pub struct WatchFlags {
+    /// Simulate no clients, but watch the instances that are registered: all of them, unless --namespace or --group is
+    /// given. They must not change for the time --warm before the stop. Its default is then 2s, or 10s if the drill
+    /// starts the server, and that of --settle is 30s
+    #[arg(long, conflicts_with_all = ["configurations", "clients", "services", "beat_interval", "grpc", "seed", "with"])]
+    #[arg(conflicts_with_all = ["max_reregistrations", "max_lost_pushes"])]
+    pub watch: bool,
+    /// Call this URL of an application as often as --poll says. A call fails unless it gets a status 2xx within 5s.
+    /// Repeat the flag to add more URLs. Those of other machines need --allow-remote
+    #[arg(long, value_name = "URL", requires = "watch")]
+    pub probe: Vec<String>,
+    /// Fail when more calls of one --probe than this fail in a round
+    #[arg(long, value_name = "N", default_value_t = 0, requires = "probe")]
+    pub max_failed_calls: u32,
+    /// Fail when more instances than this have another weight, enabled state or metadata after a restart
+    #[arg(long, value_name = "N", default_value_t = 0, requires = "watch")]
+    pub max_changed: u32,
+    /// The only namespace to watch.
+    #[arg(skip)]
+    pub only_namespace: Option<String>,
+    /// The only group to watch.
+    #[arg(skip)]
+    pub only_group: Option<String>,
+}
+
+impl WatchFlags {
+    /// Narrows the drill to `--namespace` and `--group` if the user has given them. Their defaults narrow nothing.
+    pub fn narrow(&mut self, given: &ArgMatches) {
+        let value = |flag: &str| {
+            given
+                .get_one::<String>(flag)
+                .filter(|_| given.value_source(flag) == Some(ValueSource::CommandLine))
+                .cloned()
+        };
+        (self.only_namespace, self.only_group) = (value("namespace"), value("group"));
+    }
 }

@@ -15,12 +15,15 @@ use tempfile::TempPath;
 
 use crate::config::flags::DrillFlags;
 use crate::error::{Error, Result};
+use crate::tools::report::Progress;
+use crate::tools::report::secrets::without_secrets;
 
 /// Time between two checks whether a process has ended.
 const CHECK_INTERVAL: Duration = Duration::from_millis(2);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The server that `nacre drill` tests. Dropping this value kills all processes that `nacre drill` has started.
+/// The server that `nacre drill` tests. Dropping this value kills all processes that `nacre drill` has started, unless
+/// [`ServerProcess::release`] was called.
 pub(super) struct ServerProcess {
     start: String,
     /// The command that stops the server. If it is `None`, the server gets the signal `signal` instead.
@@ -31,6 +34,8 @@ pub(super) struct ServerProcess {
     pid_file: Option<PathBuf>,
     /// The shell that runs the start command. Its id is also the id of the process group.
     shell: Option<Child>,
+    /// Whether the server ran before the drill.
+    pub(super) was_running: bool,
     leave_running: bool,
     address: SocketAddr,
     /// The file that receives the output of the server, and of the commands that start and stop it.
@@ -61,6 +66,7 @@ impl ServerProcess {
             pid: flags.pid,
             pid_file: flags.pid_file.clone(),
             shell: None,
+            was_running: flags.running || flags.pid.is_some() || flags.pid_file.is_some(),
             leave_running: flags.leave_running,
             address,
             log,
@@ -83,6 +89,30 @@ impl ServerProcess {
         TcpStream::connect_timeout(&self.address, CONNECT_TIMEOUT).is_ok()
     }
 
+    /// Starts the server at `url` for the first time, unless the user has said that it runs already.
+    pub(super) fn start_unless_running(&mut self, url: &str, progress: &Progress) -> Result<()> {
+        if self.was_running {
+            return Ok(());
+        }
+        if self.listens() {
+            let text = format!("something listens at {url} already: stop it, or use --pid, --pid-file or --running");
+            return Err(Error::Input(text));
+        }
+        progress.show("starting the server");
+        self.start()
+    }
+
+    /// Returns whether the drill has run the start command and not stopped that server since.
+    pub(super) fn is_started(&self) -> bool {
+        self.shell.is_some()
+    }
+
+    /// Lets the server run on after the drill. Returns the file to which it writes.
+    pub(super) fn release(&mut self) -> PathBuf {
+        self.shell = None;
+        self.keep_log()
+    }
+
     /// Runs the start command.
     pub(super) fn start(&mut self) -> Result<()> {
         // Forget the process that the user named with `--pid`, because it has been stopped. From now on, the server to
@@ -93,7 +123,8 @@ impl ServerProcess {
     }
 
     fn spawn(&self, command: &str) -> Result<Child> {
-        let fault = |error: std::io::Error| Error::Setup(format!("sh -c {command:?} can't be run: {error}"));
+        let fault =
+            |error: std::io::Error| Error::Setup(format!("`{}` can't be run: {error}", without_secrets(command)));
         let (stdout, stderr) = (self.log.try_clone().map_err(fault)?, self.log.try_clone().map_err(fault)?);
         let mut shell = Command::new("sh");
         shell.arg("-c").arg(command).stdin(Stdio::null()).stdout(stdout).stderr(stderr).process_group(0);
@@ -120,6 +151,7 @@ impl ServerProcess {
             (None, None) => return Err(Error::Input("use --pid, --pid-file or --stop to stop the server".into())),
         };
         let mut stopping = self.spawn(&command)?;
+        let command = without_secrets(&command);
         loop {
             let stopped = stopping.try_wait().map_err(|error| Error::Setup(format!("{command}: {error}")))?;
             let shell_ended = self.shell.as_mut().is_none_or(|shell| shell.try_wait().is_ok_and(|end| end.is_some()));
@@ -157,8 +189,7 @@ impl ServerProcess {
     /// Stops the server at the end of the test, unless the user wants to keep it running.
     pub(super) async fn finish(&mut self, patience: Duration) -> Result<()> {
         if self.leave_running {
-            self.shell = None;
-            self.keep_log();
+            self.release();
             return Ok(());
         }
         "TERM".clone_into(&mut self.signal);

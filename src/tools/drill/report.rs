@@ -6,6 +6,7 @@ use serde::Serialize;
 
 use super::events::{Event, Survey, surveys};
 use super::figures::{Figures, Moments};
+use super::outline::Outline;
 use super::round::Round;
 use super::timeline::Timeline;
 use crate::config::flags::DrillFlags;
@@ -43,20 +44,12 @@ const GRPC_NOTES: &[&str] = &[
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub(super) struct DrillFigures {
     #[serde(flatten)]
-    info: RunInfo,
-    /// The name of the server in reports.
-    label: String,
-    /// The command that started the server.
-    start: String,
-    /// The command or the signal that stopped the server.
-    stop: String,
+    outline: Outline,
     /// Whether the clients used gRPC instead of HTTP.
     grpc: bool,
     clients: u32,
     services: u32,
     beat_interval_ms: u64,
-    poll_ms: u64,
-    down_ms: u64,
     seed: u64,
     good: bool,
     /// The reasons why the server failed the test, as sentences for the report.
@@ -73,24 +66,19 @@ impl DrillFigures {
                 exceeded_limits(flags, round).into_iter().map(move |reason| format!("Round {number}: {reason}."))
             })
             .collect();
-        let ms = |time: Duration| time.as_millis() as u64;
-        let label = flags.label.clone().unwrap_or_else(|| info.server_name());
+        let outline = Outline::new(info, flags);
+        let label = &outline.label;
         let timelines = rounds.iter().enumerate().map(|(index, round)| {
             let name = if rounds.len() == 1 { label.clone() } else { format!("{label}, round {}", index + 1) };
             Timeline::new(name, flags.clients, round)
         });
         Self {
             timelines: timelines.collect(),
-            label,
-            info,
-            start: flags.start.clone(),
-            stop: stop_name(flags),
+            outline,
             grpc: flags.target.grpc,
             clients: flags.clients,
             services: flags.services,
-            beat_interval_ms: ms(flags.beat_interval),
-            poll_ms: ms(flags.poll),
-            down_ms: ms(flags.down),
+            beat_interval_ms: flags.beat_interval.as_millis() as u64,
             seed: flags.seed,
             good: reasons.is_empty(),
             reasons,
@@ -111,13 +99,12 @@ impl DrillFigures {
             "{} in {} services, {sign_of_life}; all lists are read every {} ms",
             grouped(self.clients.into()),
             self.services,
-            self.poll_ms
+            self.outline.poll_ms
         );
-        let restart = format!("stopped by `{}`, down for {} ms, started by `{}`", self.stop, self.down_ms, self.start);
         Report {
-            title: format!("Restart drill: {}", self.label),
+            title: format!("Restart drill: {}", self.outline.label),
             overview: overview(&[&self.timelines, earlier].concat()),
-            facts: vec![("server", self.info.server_name()), ("clients", clients), ("restart", restart)],
+            facts: self.outline.facts("clients", clients),
             sections: vec![Section {
                 heading: "What clients and consumers noticed".into(),
                 charts: self
@@ -133,11 +120,6 @@ impl DrillFigures {
             remarks: self.reasons.clone(),
         }
     }
-}
-
-/// Returns the command or the signal that stops the server.
-pub(super) fn stop_name(flags: &DrillFlags) -> String {
-    flags.stop.clone().unwrap_or_else(|| format!("SIG{}", flags.kill.to_uppercase()))
 }
 
 /// Draws a chart with one row for each restart of a server. The row shows how many instances were missing in the

@@ -329,15 +329,7 @@ pub(super) async fn start_server(
     server: &mut ServerProcess,
     progress: &Progress,
 ) -> Result<()> {
-    if !flags.running && flags.pid.is_none() && flags.pid_file.is_none() {
-        if server.listens() {
-            let url = session.url();
-            let text = format!("something listens at {url} already: stop it, or use --pid, --pid-file or --running");
-            return Err(Error::Input(text));
-        }
-        progress.show("starting the server");
-        server.start()?;
-    }
+    server.start_unless_running(&session.url(), progress)?;
     wait_for_answer(session, server, flags.patience).await?;
     session.log_in().await
 }

@@ -8,7 +8,7 @@ use super::observations::{Answers, Survey};
 use crate::config::flags::DrillFlags;
 use crate::error::{Error, Result};
 use crate::tools::configurations::TextVerification;
-use crate::tools::drill::report::stop_name;
+use crate::tools::drill::outline::Outline;
 use crate::tools::report::chart::{Chart, Series, time_chart};
 use crate::tools::report::{Report, Section, Table, figure, grouped};
 use crate::tools::{RunInfo, Verdict};
@@ -166,20 +166,12 @@ fn ms_between(earlier: Instant, later: Instant) -> u64 {
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub(in crate::tools::drill) struct DrillFigures {
     #[serde(flatten)]
-    info: RunInfo,
-    /// The name of the server in reports.
-    label: String,
-    /// The command that started the server.
-    start: String,
-    /// The command or the signal that stopped the server.
-    stop: String,
+    outline: Outline,
     /// Whether the clients used gRPC instead of HTTP.
     grpc: bool,
     /// Number of listeners.
     clients: u32,
     configurations: u32,
-    poll_ms: u64,
-    down_ms: u64,
     seed: u64,
     good: bool,
     /// The reasons why the server failed the test, as sentences for the report.
@@ -196,15 +188,10 @@ impl DrillFigures {
             reasons.extend(round.reasons(flags).iter().map(|reason| format!("Round {number}: {reason}")));
         }
         Self {
-            label: flags.label.clone().unwrap_or_else(|| info.server_name()),
-            info,
-            start: flags.start.clone(),
-            stop: stop_name(flags),
+            outline: Outline::new(info, flags),
             grpc: flags.target.grpc,
             clients: flags.clients,
             configurations: count,
-            poll_ms: flags.poll.as_millis() as u64,
-            down_ms: flags.down.as_millis() as u64,
             seed: flags.seed,
             good: reasons.is_empty(),
             reasons,
@@ -240,13 +227,16 @@ impl DrillFigures {
             grouped(self.clients.into()),
             grouped(self.configurations.min(self.clients).into()),
             if self.grpc { "gRPC" } else { "HTTP" },
-            self.poll_ms
+            self.outline.poll_ms
         );
-        let restart = format!("stopped by `{}`, down for {} ms, started by `{}`", self.stop, self.down_ms, self.start);
         Report {
-            title: format!("Restart drill with {} configurations: {}", grouped(self.configurations.into()), self.label),
+            title: format!(
+                "Restart drill with {} configurations: {}",
+                grouped(self.configurations.into()),
+                self.outline.label
+            ),
             overview: Default::default(),
-            facts: vec![("server", self.info.server_name()), ("clients", clients), ("restart", restart)],
+            facts: self.outline.facts("clients", clients),
             sections: vec![Section {
                 heading: "What readers and listeners noticed".into(),
                 charts,

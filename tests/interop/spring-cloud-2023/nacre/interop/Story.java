@@ -7,8 +7,8 @@ import org.springframework.boot.logging.LoggingSystem;
 
 /**
  * Two providers and a consumer, which are all Spring applications. The registry is killed and started again. Then both
- * providers are redeployed. One of them stops, and finally the others. The consumer also takes values from
- * configurations.
+ * providers are redeployed, and {@code nacre drill} restarts the registry with and without storage. One provider stops,
+ * and finally the others. The consumer also takes values from configurations.
  */
 final class Story {
     /** If a client has not registered its instance again 15 s after a restart, the server removes the instance. */
@@ -19,6 +19,7 @@ final class Story {
     private final SpringApplications applications;
     private final SpringConfigs configs;
     private final Restart restart;
+    private final Drills drills;
 
     private Story(Checks checks, int port, File work) throws IOException {
         this.checks = checks;
@@ -26,6 +27,7 @@ final class Story {
         applications = new SpringApplications(checks, port, port, work);
         configs = new SpringConfigs(checks, port, applications);
         restart = new Restart(checks, new ServerProcess(), applications.greeters, applications.callers);
+        drills = new Drills(port, work, applications);
     }
 
     /** The arguments are the server's port and a folder. */
@@ -55,8 +57,14 @@ final class Story {
         applications.findProviders("_after_restart");
         configs.afterRestart();
 
-        new Deploy(checks, new Operator(port, "greeter"), applications.greeters, applications.calls, applications::replace)
+        Operator operator = new Operator(port, "greeter");
+        new Deploy(checks, operator, applications.greeters, applications.calls, applications::replace)
+                .restartedBy(watchMs -> checks.check("drill_is_good_with_storage", () -> drills.withStorage(watchMs)))
                 .perform("one", applications.addressOne, "two", applications.addressTwo);
+        checks.check("drill_is_bad_without_storage_and_names_the_service", () -> {
+            operator.setEnabled(Operator.Api.V1, applications.addressTwo, false);
+            drills.withoutStorage(applications.addressTwo);
+        });
 
         applications.providerTwoEnds();
         applications.consumerEnds();

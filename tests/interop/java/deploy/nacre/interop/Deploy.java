@@ -32,11 +32,17 @@ final class Deploy {
         void replace(String name, String key, String value) throws Exception;
     }
 
+    /** Kills the registry, starts it again, and returns when it has served for {@code watchMs}. */
+    interface Restarter {
+        void restart(long watchMs) throws Exception;
+    }
+
     private final Checks checks;
     private final Operator operator;
     private final Lists lists;
     private final Calls calls;
     private final Replacement replacement;
+    private Restarter restarter = this::restart;
 
     Deploy(Checks checks, Operator operator, Lists lists, Calls calls, Replacement replacement) {
         this.checks = checks;
@@ -44,6 +50,20 @@ final class Deploy {
         this.lists = lists;
         this.calls = calls;
         this.replacement = replacement;
+    }
+
+    /** Leaves the restart of the registry to {@code other}. */
+    Deploy restartedBy(Restarter other) {
+        restarter = other;
+        return this;
+    }
+
+    private void restart(long watchMs) throws Exception {
+        ServerProcess server = new ServerProcess();
+        server.kill();
+        server.start();
+        eventually(LIMIT_MS, () -> lists.ask().status == 200 ? null : "the registry serves no list");
+        Thread.sleep(watchMs);
     }
 
     /** Both providers must be in service, and the first must be the older one. */
@@ -106,12 +126,8 @@ final class Deploy {
         private void staysDrainedOverAKill() {
             check("stays_drained_when_the_registry_is_killed", () -> {
                 long fromMs = Clock.nowMs();
-                ServerProcess server = new ServerProcess();
-                server.kill();
-                server.start();
-                eventually(LIMIT_MS, () -> lists.ask().status == 200 ? null : "the registry serves no list");
                 // The return of a client changes no list, so there is no condition to wait for.
-                Thread.sleep(RETURN_MS);
+                restarter.restart(RETURN_MS);
                 Set<String> called = calls.called(fromMs, Clock.nowMs());
                 that(called.equals(other), "called were " + called);
             });

@@ -23,6 +23,11 @@ final class ServerProcess {
         ask("@start");
     }
 
+    /** Returns a shell command by which another program makes this request. */
+    static String command(String request) {
+        return "echo " + request + " >$INTEROP_ASK; read -r done <$INTEROP_ANSWER";
+    }
+
     private void ask(String what) throws IOException {
         System.out.println(what);
         System.out.flush();

@@ -4,6 +4,8 @@
 //! items as the server has announced. [`Source::settle`] reads the details of each item, gets the list again, and
 //! repeats this for the items that have changed.
 
+pub(crate) mod catalog;
+
 use std::collections::{BTreeMap, HashSet};
 use std::fmt;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -12,7 +14,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::config::flags::MigrateFlags;
+use crate::config::flags::{MigrateFlags, TargetFlags};
 use crate::error::{Error, Result};
 use crate::model::configuration::{Text, TextId};
 use crate::tools::client::Fault;
@@ -20,27 +22,48 @@ use crate::tools::reader::{Reader, Reply};
 
 /// The number of requests in flight. It is small, because the server also has to serve its clients.
 const THREADS: usize = 4;
-/// The pauses in ms before a failed request is sent again.
-const PAUSES_MS: [u64; 3] = [0, 200, 800];
 /// How often a list is begun until it is complete.
 const LIST_TRIES: usize = 8;
 /// How often the details of changed items are read.
 const ROUNDS: usize = 4;
 /// The size of a page of short items. Most lists fit into one page, which is then free of gaps and repetitions.
-pub(super) const LARGE_PAGE: usize = 10_000;
+pub(crate) const LARGE_PAGE: usize = 10_000;
 /// The code by which Nacos 3 says that a service doesn't exist. It comes with the status of a bad request.
 const NO_SUCH_SERVICE: u64 = 21_008;
 
+/// How a command reads a server, and which words its errors use.
+struct Manner {
+    /// The flag that names the server.
+    flag: &'static str,
+    /// The longest time for one request.
+    timeout: Duration,
+    /// The pauses in ms before a failed request is sent again.
+    pauses_ms: &'static [u64],
+    /// The beginning of the message about a failed request.
+    consequence: &'static str,
+}
+
+/// `nacre migrate` is patient. A search through all configurations may take long on a large database.
+const COPYING: Manner = Manner {
+    flag: "--from",
+    timeout: Duration::from_secs(60),
+    pauses_ms: &[0, 200, 800],
+    consequence: "nothing was copied, because ",
+};
+/// `nacre drill` measures when the server fails. It only repeats a request because an idle connection may be closed.
+const WATCHING: Manner =
+    Manner { flag: "--server", timeout: Duration::from_secs(10), pauses_ms: &[0], consequence: "" };
+
 /// The generation of a server, which decides about its routes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Generation {
+pub(crate) enum Generation {
     One,
     Two,
     Three,
 }
 
 /// The answer to a request for one thing.
-pub(super) enum Found<T> {
+pub(crate) enum Found<T> {
     Here(T),
     /// The thing doesn't exist, or not any more.
     Gone,
@@ -50,7 +73,7 @@ pub(super) enum Found<T> {
 
 impl<T> Found<T> {
     /// Lets `read` go on with the thing, if it is there.
-    pub(super) fn try_map<U>(self, read: impl FnOnce(T) -> Result<U>) -> Result<Found<U>> {
+    pub(crate) fn try_map<U>(self, read: impl FnOnce(T) -> Result<U>) -> Result<Found<U>> {
         Ok(match self {
             Found::Here(thing) => Found::Here(read(thing)?),
             Found::Gone => Found::Gone,
@@ -59,7 +82,7 @@ impl<T> Found<T> {
     }
 
     /// Returns the thing, or the reason why it can't be copied.
-    pub(super) fn shown(self) -> Result<T, String> {
+    pub(crate) fn shown(self) -> Result<T, String> {
         match self {
             Found::Here(thing) => Ok(thing),
             Found::Gone => Err("Nacos lists it, but doesn't find it".into()),
@@ -69,28 +92,46 @@ impl<T> Found<T> {
 }
 
 /// An item of a list, with the checksum of all that the list says about it.
-pub(super) type Listed<T> = (T, TextId);
+pub(crate) type Listed<T> = (T, TextId);
 
 /// The details of all items of a list.
-pub(super) struct Settled<K, V> {
-    pub(super) items: BTreeMap<K, Found<V>>,
+pub(crate) struct Settled<K, V> {
+    pub(crate) items: BTreeMap<K, Found<V>>,
     /// The items that were still changing in the last round. They are as they were then.
-    pub(super) restless: Vec<K>,
+    pub(crate) restless: Vec<K>,
 }
 
 /// A Nacos server that is being read.
-pub(super) struct Source<'a> {
-    pub(super) reader: Reader,
-    pub(super) version: String,
-    pub(super) generation: Generation,
+pub(crate) struct Source<'a> {
+    pub(crate) reader: Reader,
+    pub(crate) version: String,
+    pub(crate) generation: Generation,
+    manner: Manner,
     progress: &'a (dyn Fn(&str, u64, Option<u64>) + Sync),
 }
 
 impl<'a> Source<'a> {
+    /// Opens the server that `nacre migrate` copies.
+    pub(crate) fn open(flags: &MigrateFlags, progress: &'a (dyn Fn(&str, u64, Option<u64>) + Sync)) -> Result<Self> {
+        let (server, username, password) = (flags.from.clone(), flags.username.clone(), flags.password.clone());
+        let target = TargetFlags { server, username, password, allow_remote: true, ..TargetFlags::default() };
+        Self::connect(&target, COPYING, progress)
+    }
+
+    /// Opens the server that `nacre drill` watches.
+    pub(super) fn watch(target: &TargetFlags) -> Result<Self> {
+        Self::connect(target, WATCHING, &|_, _, _| {})
+    }
+
     /// Finds out the version of the server and logs in. A server that has nothing at the context path may have none.
-    pub(super) fn open(flags: &MigrateFlags, progress: &'a (dyn Fn(&str, u64, Option<u64>) + Sync)) -> Result<Self> {
+    fn connect(
+        target: &TargetFlags,
+        manner: Manner,
+        progress: &'a (dyn Fn(&str, u64, Option<u64>) + Sync),
+    ) -> Result<Self> {
         progress("connecting", 0, None);
-        let readers = [Reader::new(flags, false)?, Reader::new(flags, true)?];
+        let reader = |at_root| Reader::new(manner.flag, target, at_root, manner.timeout);
+        let readers = [reader(false)?, reader(true)?];
         let (place, mut first_answer) = (readers[0].place(), None);
         for reader in readers {
             for route in ["/v1/console/server/state", "/v3/admin/core/state"] {
@@ -101,23 +142,24 @@ impl<'a> Source<'a> {
                     continue;
                 };
                 reader.log_in()?;
-                return Ok(Self { reader, version, generation, progress });
+                return Ok(Self { reader, version, generation, manner, progress });
             }
         }
         Err(Error::Unavailable(format!(
-            "there is no Nacos at {place} ({}); --from needs the port and the context path that clients use",
-            first_answer.unwrap_or_default()
+            "there is no Nacos at {place} ({}); {} needs the port and the context path that clients use",
+            first_answer.unwrap_or_default(),
+            manner.flag
         )))
     }
 
     /// Chooses between the word that Nacos 1.4 and 2.x use and that of 3.x.
-    pub(super) fn either<T>(&self, before_3: T, since_3: T) -> T {
+    pub(crate) fn either<T>(&self, before_3: T, since_3: T) -> T {
         if self.generation == Generation::Three { since_3 } else { before_3 }
     }
 
     /// Returns the error for a request whose answer is of no use.
-    pub(super) fn failure(&self, target: &str, why: &dyn fmt::Display) -> Error {
-        Error::Unavailable(format!("nothing was copied, because GET {}{target} failed: {why}", self.reader.place()))
+    pub(crate) fn failure(&self, target: &str, why: &dyn fmt::Display) -> Error {
+        Error::Unavailable(format!("{}GET {}{target} failed: {why}", self.manner.consequence, self.reader.place()))
     }
 
     fn denial(&self, target: &str, reply: &Reply) -> Error {
@@ -129,8 +171,8 @@ impl<'a> Source<'a> {
     }
 
     /// Sends a request until it gets a clear answer. An answer that is too large gives [`Error::Limit`].
-    pub(super) fn find(&self, target: &str) -> Result<Found<Value>> {
-        let (mut pauses, mut has_new_token) = (PAUSES_MS.into_iter(), false);
+    pub(crate) fn find(&self, target: &str) -> Result<Found<Value>> {
+        let (mut pauses, mut has_new_token) = (self.manner.pauses_ms.iter().copied(), false);
         loop {
             let why = match self.reader.get(target) {
                 Ok(reply) if reply.is_denied() && has_new_token => return Err(self.denial(target, &reply)),
@@ -154,7 +196,7 @@ impl<'a> Source<'a> {
     }
 
     /// Reads something that the server must have.
-    pub(super) fn get(&self, target: &str) -> Result<Value> {
+    pub(crate) fn get(&self, target: &str) -> Result<Value> {
         match self.find(target)? {
             Found::Here(value) => Ok(value),
             Found::Gone => Err(self.failure(target, &"the server doesn't have this route")),
@@ -163,23 +205,23 @@ impl<'a> Source<'a> {
     }
 
     /// Reads a list that has no pages.
-    pub(super) fn array(&self, target: &str) -> Result<Vec<Value>> {
+    pub(crate) fn array(&self, target: &str) -> Result<Vec<Value>> {
         let Value::Array(items) = self.get(target)? else { return Err(self.failure(target, &"this is no list")) };
         Ok(items)
     }
 
     /// Reads something that the copy can do without. The request is sent only once.
-    pub(super) fn glance(&self, target: &str) -> Option<Value> {
+    pub(crate) fn glance(&self, target: &str) -> Option<Value> {
         interpret(&self.reader.get(target).ok()?).ok()?.shown().ok()
     }
 
     /// Reads all pages of a list that the server must have. `keep` takes from each item what the caller needs.
-    pub(super) fn list<T>(&self, target: &str, size: usize, keep: impl Fn(Value) -> T) -> Result<Vec<Listed<T>>> {
+    pub(crate) fn list<T>(&self, target: &str, size: usize, keep: impl Fn(Value) -> T) -> Result<Vec<Listed<T>>> {
         self.find_list(target, size, keep)?.shown().map_err(|why| self.failure(target, &why))
     }
 
     /// Reads all pages of a list, beginning with pages of `size` items.
-    pub(super) fn find_list<T>(
+    pub(crate) fn find_list<T>(
         &self,
         target: &str,
         mut size: usize,
@@ -231,7 +273,7 @@ impl<'a> Source<'a> {
 
     /// Calls `read` for all `items` on several threads, and shows the progress of this `step`. The results are in the
     /// order of the items. The first error ends the work.
-    pub(super) fn each<I: Sync, O: Send>(
+    pub(crate) fn each<I: Sync, O: Send>(
         &self,
         step: &str,
         items: &[I],
@@ -259,7 +301,7 @@ impl<'a> Source<'a> {
     }
 
     /// Reads the details of all items that `list` returns, until the list shows no further change.
-    pub(super) fn settle<K: Ord + Clone + Sync, V: Send>(
+    pub(crate) fn settle<K: Ord + Clone + Sync, V: Send>(
         &self,
         step: &str,
         list: impl Fn() -> Result<Vec<Listed<K>>>,
@@ -285,13 +327,13 @@ impl<'a> Source<'a> {
 }
 
 /// Returns the text in the member `name` of `object`, or an empty one.
-pub(super) fn text<'v>(object: &'v Value, name: &str) -> &'v str {
+pub(crate) fn text<'v>(object: &'v Value, name: &str) -> &'v str {
     object.get(name).and_then(Value::as_str).unwrap_or_default()
 }
 
 /// Returns the first of these members that `object` has with another value than `null`. The versions of Nacos have
 /// different names for many things.
-pub(super) fn member<'v>(object: &'v Value, names: &[&str]) -> &'v Value {
+pub(crate) fn member<'v>(object: &'v Value, names: &[&str]) -> &'v Value {
     names.iter().filter_map(|name| object.get(name)).find(|value| !value.is_null()).unwrap_or(&Value::Null)
 }
 

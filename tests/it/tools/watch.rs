@@ -1,0 +1,195 @@
+//! `nacre drill --watch` against a real node, whose applications are simulated by the test.
+
+use std::fs;
+use std::net::SocketAddr;
+use std::process::{Command, Stdio};
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::thread;
+use std::time::Duration;
+
+use serde_json::{Value, json};
+
+use super::{shown, tool};
+use crate::client::Client;
+use crate::server::{Server, free_port};
+use crate::wait::wait_until;
+
+const SECRET: &str = "a-Long-1-Password";
+const INSTANCE: &str = "/nacos/v1/ns/instance";
+/// Nobody has created this namespace.
+const ORDERS: &str = "namespaceId=shop&serviceName=EU@@orders&ip=127.0.0.1&port=1";
+const STOCK: &str = "serviceName=stock&ip=127.0.0.1&port=2";
+const READINESS: &str = "/nacos/v1/console/health/readiness";
+
+/// An application that beats, and registers when the server doesn't know it. It ends when this value is dropped.
+struct Application {
+    _alive: mpsc::Sender<()>,
+}
+
+impl Application {
+    fn start(server: SocketAddr, instance: &'static str) -> Self {
+        let (alive, ended) = mpsc::channel();
+        thread::spawn(move || {
+            let mut client = Client::new(server);
+            while ended.recv_timeout(Duration::from_millis(50)) == Err(RecvTimeoutError::Timeout) {
+                let beat = client.send("PUT", &format!("{INSTANCE}/beat?{instance}"), &[], None);
+                if beat.is_ok_and(|answer| answer.text().contains("20404")) {
+                    // After a failure, the next beat leads here again.
+                    let _ = client.send("POST", &format!("{INSTANCE}?{instance}"), &[], None);
+                }
+            }
+        });
+        Self { _alive: alive }
+    }
+}
+
+/// A node that drills restart. Dropping it kills the process that a drill has left running.
+struct Target(Server);
+
+impl Target {
+    /// Returns the flags of a drill that starts the node again in this durability mode.
+    fn flags(&self, durability: &str, more: &str) -> Vec<String> {
+        let (program, home, address) = (env!("CARGO_BIN_EXE_nacre"), self.0.home(), self.0.address());
+        let start = format!(
+            "cd '{}' && echo $$ >pid && DB_PASSWORD={SECRET} NACRE_GRPC_PORT=off exec '{program}' serve --home . \
+             --bind 127.0.0.1 --port {} --durability {durability}",
+            home.display(),
+            address.port()
+        );
+        let flags = format!("drill --watch --server {address} --json - --poll 20ms --warm 200ms --settle 200ms {more}");
+        flags.split_whitespace().chain(["--start", &start]).map(str::to_owned).collect()
+    }
+
+    /// Runs a drill. Returns its exit code, its JSON report and all that it has printed.
+    fn drill(&self, durability: &str, more: &str) -> (Option<i32>, Value, String) {
+        let output = tool(&self.flags(durability, more).iter().map(String::as_str).collect::<Vec<_>>());
+        assert!(!shown(&output).contains(SECRET), "{}", shown(&output));
+        (output.status.code(), serde_json::from_slice(&output.stdout).unwrap_or_default(), shown(&output))
+    }
+
+    /// Returns the id of the process that a drill has started last.
+    fn pid(&self) -> Option<String> {
+        Some(fs::read_to_string(self.0.home().join("pid")).ok()?.trim().to_owned())
+    }
+
+    /// Repeats a request about an instance until it succeeds.
+    fn send(&self, method: &str, query: &str) {
+        wait_until(Duration::from_secs(20), query, || {
+            let answer = self.0.client().send(method, &format!("{INSTANCE}?{query}"), &[], None);
+            let answer = answer.map_err(|error| error.to_string())?;
+            if answer.status == 200 { Ok(()) } else { Err(answer.text()) }
+        });
+    }
+
+    fn answers(&self) -> bool {
+        self.0.client().get(READINESS).is_ok()
+    }
+}
+
+impl Drop for Target {
+    fn drop(&mut self) {
+        if let Some(pid) = self.pid().filter(|_| self.answers()) {
+            Command::new("sh").args(["-c", &format!("kill -s KILL {pid}")]).status().expect("a shell");
+        }
+    }
+}
+
+#[test]
+fn a_watching_drill_finds_lost_instances_lost_changes_and_failed_calls() {
+    let (target, other) = (Target(Server::start(&[])), Server::start(&["--durability", "off"]));
+    let _applications = [ORDERS, STOCK].map(|instance| Application::start(target.0.address(), instance));
+    let metadata = format!("%7B%22zone%22:%22%3Cb%3E%22,%22apiKey%22:%22{SECRET}%22%7D");
+    target.send("PUT", &format!("{ORDERS}&weight=3&enabled=false&metadata={metadata}"));
+    target.send("GET", STOCK);
+    // No application would register this instance again.
+    target.send("POST", "serviceName=stock&ip=127.0.0.1&port=3&metadata=preserved.heart.beat.timeout=600000,preserved.ip.delete.timeout=600000");
+
+    let steady = format!("--probe http://{}{READINESS}?token={SECRET}", other.address());
+    let (code, report, printed) = target.drill("synced", &format!("--pid {} --rounds 2 {steady}", target.0.pid()));
+    assert_eq!((code, &report["server_product"]), (Some(0), &json!("nacre")), "{printed}");
+    assert!(printed.contains("3 instances in 2 services") && printed.contains("/nacos (nacre)"), "{printed}");
+    assert!(printed.contains("DB_PASSWORD=*** ") && !printed.contains("(1.4.8)"), "{printed}");
+    let round = &report["rounds"][1];
+    assert!(round["max_missing"] == 0 && round["no_answer_ms"].as_u64() > Some(0), "{printed}");
+    assert!(round["probes"][0]["calls"].as_u64() > Some(0) && round["probes"][0]["failed"] == 0, "{printed}");
+    assert!(target.answers(), "a server that ran before the drill must be left running");
+
+    let page = target.0.home().join("report.html");
+    let flags = format!(
+        "--pid {} --patience 3s --down 200ms --html {} {steady} --probe http://{}{READINESS}",
+        target.pid().unwrap(),
+        page.display(),
+        target.0.address()
+    );
+    let (code, report, printed) = target.drill("off", &flags);
+    let round = &report["rounds"][0];
+    let (stock, orders) = (&round["services"][0], &round["services"][1]);
+    assert_eq!((code, &stock["never_back"]), (Some(1), &json!(["127.0.0.1:3"])), "{printed}");
+    assert!(stock["short_ms"].as_u64() > Some(0) && stock["lost_changes"] == json!([]), "{printed}");
+    let lost = orders["lost_changes"].as_array().unwrap().iter();
+    let lost: Vec<_> = lost.map(|change| json!([change["field"], change["before"], change["after"]])).collect();
+    let expected = json!([
+        ["enabled", "false", "true"],
+        ["metadata apiKey", "***", null],
+        ["metadata zone", "<b>", null],
+        ["weight", "3.0", "1.0"]
+    ]);
+    assert_eq!((json!(lost), &orders["never_back"]), (expected, &json!([])), "{printed}");
+    assert!(round["probes"][0]["failed"] == 0 && round["probes"][1]["failed"].as_u64() > Some(0), "{printed}");
+    let page = fs::read_to_string(page).unwrap();
+    for text in ["never came back: 1 of stock", "change: 1 of EU@@orders in shop", "readiness failed: "] {
+        assert!(printed.contains(text) && page.contains(text), "{text}: {printed}");
+    }
+    assert!(page.contains("<td>&lt;b&gt;</td>") && !page.contains(SECRET) && !page.contains("NaN"), "{page}");
+}
+
+#[test]
+fn a_watching_drill_waits_for_applications_and_stops_the_server_that_it_has_started() {
+    let target = Target(Server::stopped(&[], |_| {}));
+    let _applications = [ORDERS, STOCK].map(|instance| Application::start(target.0.address(), instance));
+    let (code, report, printed) = target.drill("written", "--namespace shop --group EU");
+    let services = report["rounds"][0]["services"].as_array().unwrap_or_else(|| panic!("{printed}"));
+    assert_eq!((code, services.len(), &services[0]["service"]), (Some(0), 1, &json!("orders")), "{printed}");
+    assert!(!target.answers());
+}
+
+#[test]
+fn a_watching_drill_restarts_nothing_if_it_cannot_judge_the_restart() {
+    let mut target = Target(Server::start(&["--durability", "off"]));
+    let pid = format!("--pid {}", target.0.pid());
+    let refuses = |flags: &str, code: i32, said: &str| {
+        let (found, _, printed) = target.drill("off", flags);
+        assert!(found == Some(code) && printed.contains(said) && printed.lines().count() == 1, "{flags}: {printed}");
+    };
+    refuses(&pid, 3, "nothing to watch, because no instance is registered in any namespace");
+    target.send("POST", STOCK);
+    let (url, nobody) = (format!("http://{}", target.0.address()), format!("http://127.0.0.1:{}", free_port()));
+    for (flags, code, said) in [
+        ("--group EU".to_owned(), 3, "nothing to watch, because no instance is registered in group EU"),
+        (format!("--probe {url}/absent"), 3, "/absent fails already: status 404"),
+        (format!("--probe {nobody}"), 3, "fails already: connection refused"),
+        (format!("--probe http://me:{SECRET}@127.0.0.1/"), 2, "without a login"),
+        ("--probe 127.0.0.1:80".to_owned(), 2, "must be http"),
+        ("--probe http://127.0.0.1:99999/".to_owned(), 2, "must be http"),
+        ("--clients 5".to_owned(), 2, "--clients"),
+    ] {
+        refuses(&format!("{pid} {flags}"), code, said);
+    }
+    refuses("", 2, "listens");
+    refuses(&format!("--running --stop TOKEN={SECRET};false"), 3, "can't be stopped by `TOKEN=***");
+    assert!(target.0.ended().is_none() && target.pid().is_none());
+}
+
+#[test]
+fn an_interrupted_drill_starts_the_server_of_the_user_again() {
+    let mut target = Target(Server::start(&["--durability", "written"]));
+    target.send("POST", STOCK);
+    let mut drill = Command::new(env!("CARGO_BIN_EXE_nacre"));
+    drill.args(target.flags("written", &format!("--pid {} --down 10m", target.0.pid())));
+    let drill = drill.env("TMPDIR", target.0.home()).stderr(Stdio::piped()).spawn().unwrap();
+    target.0.wait_end(Duration::from_secs(20));
+    Command::new("sh").args(["-c", &format!("kill -s TERM {}", drill.id())]).status().unwrap();
+    let output = drill.wait_with_output().unwrap();
+    assert!(output.status.code() == Some(3) && shown(&output).contains("interrupted"), "{}", shown(&output));
+    target.send("GET", STOCK);
+}
