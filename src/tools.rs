@@ -96,7 +96,7 @@ impl RunInfo {
             }
         }
         let claims_nacos_1 = server_version.as_ref().is_some_and(|version| version.starts_with("1."));
-        let server_product = (claims_nacos_1 && has_route_of_nacos_3(&mut connection).await).then_some("nacre");
+        let server_product = (claims_nacos_1 && is_nacre(&mut connection).await).then_some("nacre");
         let version = env!("CARGO_PKG_VERSION");
         Ok(Self { tool, version, server, server_version, server_product, began: now(), cores: cores() })
     }
@@ -109,12 +109,17 @@ impl RunInfo {
     }
 }
 
-/// Returns whether the server has a route that came with Nacos 3. Only nacre has it and reports a version of Nacos 1.
-/// The route needs no login and can't be switched off, unlike the console and `/actuator/info`.
-async fn has_route_of_nacos_3(connection: &mut Connection) -> bool {
-    let Ok(answer) = connection.send(&Request::get("/v3/admin/core/state/liveness")).await else { return false };
-    let body = serde_json::from_slice::<serde_json::Value>(answer.body).unwrap_or_default();
-    answer.status == 200 && body.get("code").is_some_and(|code| code == 0)
+/// Returns whether a server that reports a version of Nacos 1 is nacre.
+async fn is_nacre(connection: &mut Connection) -> bool {
+    // The first route came with Nacos 3. It needs no login and can't be switched off. The first release of nacre lacks
+    // it, but has its name on its front page.
+    for (path, mark) in [("/v3/admin/core/state/liveness", r#""code":0"#), ("/", "nacre</title>")] {
+        let answer = connection.send(&Request::get(path)).await;
+        if answer.is_ok_and(|answer| answer.status == 200 && String::from_utf8_lossy(answer.body).contains(mark)) {
+            return true;
+        }
+    }
+    false
 }
 
 /// Returns the local time in the format of RFC 3339, such as `2026-01-31T12:00:00+01:00`.

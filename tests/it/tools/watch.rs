@@ -102,7 +102,8 @@ fn a_watching_drill_finds_lost_instances_lost_changes_and_failed_calls() {
     target.send("PUT", &format!("{ORDERS}&weight=3&enabled=false&metadata={metadata}"));
     target.send("GET", STOCK);
     // No application would register this instance again.
-    target.send("POST", "serviceName=stock&ip=127.0.0.1&port=3&metadata=preserved.heart.beat.timeout=600000,preserved.ip.delete.timeout=600000");
+    let long_life = "preserved.heart.beat.timeout=600000,preserved.ip.delete.timeout=600000";
+    target.send("POST", &format!("serviceName=stock&ip=127.0.0.1&port=3&metadata={long_life}"));
 
     let steady = format!("--probe http://{}{READINESS}?token={SECRET}", other.address());
     let (code, report, printed) = target.drill("synced", &format!("--pid {} --rounds 2 {steady}", target.0.pid()));
@@ -137,7 +138,7 @@ fn a_watching_drill_finds_lost_instances_lost_changes_and_failed_calls() {
     assert_eq!((json!(lost), &orders["never_back"]), (expected, &json!([])), "{printed}");
     assert!(round["probes"][0]["failed"] == 0 && round["probes"][1]["failed"].as_u64() > Some(0), "{printed}");
     let page = fs::read_to_string(page).unwrap();
-    for text in ["never came back: 1 of stock", "change: 1 of EU@@orders in shop", "readiness failed: "] {
+    for text in ["never came back: 1 of stock", "change: 1 of EU@@orders in namespace shop", "readiness failed: "] {
         assert!(printed.contains(text) && page.contains(text), "{text}: {printed}");
     }
     assert!(page.contains("<td>&lt;b&gt;</td>") && !page.contains(SECRET) && !page.contains("NaN"), "{page}");

@@ -139,7 +139,7 @@ fn reasons(round: &Round, flags: &DrillFlags, watch: &WatchFlags) -> Vec<String>
     }
     for probe in round.probes.iter().filter(|probe| probe.failed > watch.max_failed_calls as usize) {
         let (failed, limit) = (counted(probe.failed, "call"), watch.max_failed_calls);
-        reasons.push(format!("{failed} of {} failed: {}; the limit is {limit}", probe.url, faults(probe)));
+        reasons.push(format!("{failed} to {} failed: {}; the limit is {limit}", probe.url, faults(probe)));
     }
     reasons
 }
@@ -164,7 +164,7 @@ fn worst_first(round: &Round) -> Vec<&ServiceFigures> {
 fn service_lane(service: &ServiceFigures) -> Lane {
     let mut verdict = match service.max_missing {
         0 => "no instance was missing".to_owned(),
-        most => format!("up to {most} of {} missing for {}", service.instances, span(service.short_ms)),
+        most => format!("short for {}, at worst {most} of {} missing", span(service.short_ms), service.instances),
     };
     for (count, what) in [(service.never_back.len(), "never came back"), (service.changed(), "lost a change")] {
         if count > 0 {

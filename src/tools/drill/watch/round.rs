@@ -151,8 +151,8 @@ impl ServiceFigures {
         match (namespace.as_str(), group.as_str()) {
             ("public", "DEFAULT_GROUP") => service.clone(),
             ("public", _) => format!("{group}{GROUP_SEPARATOR}{service}"),
-            (_, "DEFAULT_GROUP") => format!("{service} in {namespace}"),
-            _ => format!("{group}{GROUP_SEPARATOR}{service} in {namespace}"),
+            (_, "DEFAULT_GROUP") => format!("{service} in namespace {namespace}"),
+            _ => format!("{group}{GROUP_SEPARATOR}{service} in namespace {namespace}"),
         }
     }
 

@@ -12,7 +12,8 @@ import java.nio.file.Files;
  * An operator has drained one provider before each drill. The reports go to the folder INTEROP_REPORTS, if it is set.
  */
 final class Drills {
-    private static final String GREETER = SpringApplications.GROUP + "@@greeter in " + SpringApplications.NAMESPACE;
+    private static final String GREETER =
+            SpringApplications.GROUP + "@@greeter in namespace " + SpringApplications.NAMESPACE;
 
     private final int port;
     private final File folder;
