@@ -78,7 +78,8 @@ impl WatchFigures {
             if let Some(gap) = round.gap_ms {
                 let (away, gap) = (span(round.no_answer_ms), span(gap));
                 remarks.push(format!(
-                    "In round {number}, the server didn't answer for {away}. All lists were complete {gap} after the stop."
+                    "In round {number}, the server didn't answer for {away}. All lists were complete {gap} after the \
+                     stop."
                 ));
             }
         }

@@ -33,7 +33,7 @@ final class Drills {
         that(round.path("probes").path(0).path("calls").asInt() > 0, round.toString());
     }
 
-    /** Restarts the registry with --durability off, so that it forgets that the provider at {@code address} is drained. */
+    /** Restarts the registry with --durability off. It forgets that the provider at {@code address} is drained. */
     void withoutStorage(String address) throws Exception {
         JsonNode report = drill("bad", " --durability off", 500, 1);
         that(report.path("reasons").toString().contains("lost an operator's change: 1 of " + GREETER), report.toString());
