@@ -35,7 +35,7 @@ const HANDSHAKE: u8 = 22;
 /// The request line of a health probe must be within this many bytes at the beginning of the first packet.
 const MAX_PROBE_BYTES: usize = 512;
 /// The pieces of a write are joined if they have at most this many bytes together.
-const JOINED_BYTES: usize = 4096;
+const JOINED_BYTES: usize = 1024;
 /// The answer to an HTTP request without TLS, if TLS is required.
 const HTTP_REFUSAL: &str = "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\n\
     This port only accepts https (nacre.tls.required).\n";

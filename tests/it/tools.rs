@@ -2,6 +2,7 @@
 
 mod configurations;
 mod grpc_load;
+mod watch;
 
 use std::path::Path;
 use std::process::{Command, Output};
