@@ -92,14 +92,16 @@ impl Calls {
             alarm.task.register(cx.waker());
             for _ in 0..MAX_ROUNDS {
                 let due = alarm.state.swap(RUNNING, Ordering::AcqRel);
-                if due & CONNECTION != 0
+                // Calls come first, because a client that never stops sending uses up the task's budget in Tokio. Its
+                // calls would then stand still, and keep their turns in queues that all clients share.
+                if due & CALL != 0 {
+                    running.extend(alarm.new.lock().drain(..));
+                    while let Poll::Ready(Some(())) = running.poll_next_unpin(&mut Context::from_waker(&of_calls)) {}
+                }
+                if (due | alarm.state.fetch_and(!CONNECTION, Ordering::AcqRel)) & CONNECTION != 0
                     && connection.as_mut().poll(&mut Context::from_waker(&of_connection)).is_ready()
                 {
                     return Poll::Ready(());
-                }
-                if (due | alarm.state.fetch_and(!CALL, Ordering::AcqRel)) & CALL != 0 {
-                    running.extend(alarm.new.lock().drain(..));
-                    while let Poll::Ready(Some(())) = running.poll_next_unpin(&mut Context::from_waker(&of_calls)) {}
                 }
                 if alarm.state.compare_exchange(RUNNING, 0, Ordering::AcqRel, Ordering::Acquire).is_ok() {
                     return Poll::Pending;
@@ -117,6 +119,7 @@ mod tests {
     use std::future::pending;
 
     use tokio::sync::oneshot;
+    use tokio::task::coop::consume_budget;
     use tokio::task::yield_now;
 
     use super::*;
@@ -144,6 +147,22 @@ mod tests {
         }));
         tokio::spawn(async move { end.send(()) });
         calls.run(pin!(async { assert_eq!(ended.await, Ok(())) })).await;
+    }
+
+    #[tokio::test]
+    async fn a_busy_connection_lets_its_calls_run() {
+        let (calls, (answer, mut answered)) = (Calls::default(), oneshot::channel());
+        let connection = async {
+            calls.execute(async move {
+                consume_budget().await;
+                answer.send(()).unwrap();
+            });
+            for _ in 0..1_000 {
+                consume_budget().await;
+            }
+            assert_eq!(answered.try_recv(), Ok(()));
+        };
+        calls.run(pin!(connection)).await;
     }
 
     #[tokio::test]
