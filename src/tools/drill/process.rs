@@ -173,6 +173,18 @@ impl ServerProcess {
         Ok(())
     }
 
+    /// Waits up to `time` for the end of the server, and returns whether it is gone.
+    pub(super) fn ends_within(&self, time: Duration) -> bool {
+        let (deadline, id) = (Instant::now() + time, self.id().ok().flatten());
+        while id.is_some_and(is_running) || self.listens() {
+            if Instant::now() >= deadline {
+                return false;
+            }
+            std::thread::sleep(25 * CHECK_INTERVAL);
+        }
+        true
+    }
+
     /// Returns the id of the process to stop, which comes from the pid file or from `--pid`. If `nacre drill` has
     /// started the server itself, returns the negative id of its process group. The command `kill` uses negative
     /// numbers for groups.

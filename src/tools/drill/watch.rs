@@ -51,6 +51,8 @@ const ARRIVAL: Duration = Duration::from_secs(10);
 /// The default of `--settle`. A server may list an instance at first and give it up when its client stays away. This
 /// takes 15 to 20 s for most clients.
 const SETTLE: Duration = Duration::from_secs(30);
+/// A stop that has failed may still end the server. The drill waits for this at most so long.
+const LATE_END: Duration = Duration::from_secs(10);
 
 pub(super) fn run(flags: &DrillFlags, watch: &WatchFlags) -> Result<Verdict> {
     let session = Session::from_flags(&flags.target)?;
@@ -185,7 +187,13 @@ impl Drill<'_> {
     /// Stops and starts the server. Returns whether all lists became complete in time and stayed so.
     fn restart(&mut self, name: &str, history: &Mutex<History>) -> Result<bool> {
         self.progress.show(format!("{name}: stopping the server"));
-        self.runtime.block_on(self.server.stop(self.flags.patience))?;
+        if let Err(error) = self.runtime.block_on(self.server.stop(self.flags.patience)) {
+            if self.server.was_running && self.server.ends_within(self.flags.patience.min(LATE_END)) {
+                self.server.start()?;
+                return Err(Error::Setup(format!("{error}; it has ended all the same, and was started again")));
+            }
+            return Err(error);
+        }
         history.lock().server_is_gone();
         // The applications need their server, so it is also started after an interruption.
         let waited = self.pause(self.flags.down);

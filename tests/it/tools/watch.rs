@@ -177,8 +177,18 @@ fn a_watching_drill_restarts_nothing_if_it_cannot_judge_the_restart() {
         refuses(&format!("{pid} {flags}"), code, said);
     }
     refuses("", 2, "listens");
-    refuses(&format!("--running --stop TOKEN={SECRET};false"), 3, "can't be stopped by `TOKEN=***");
+    refuses(&format!("--running --patience 1s --stop TOKEN={SECRET};false"), 3, "can't be stopped by `TOKEN=***");
     assert!(target.0.ended().is_none() && target.pid().is_none());
+}
+
+#[test]
+fn a_server_that_a_failing_command_has_stopped_is_started_again() {
+    let target = Target(Server::start(&["--durability", "written"]));
+    target.send("POST", STOCK);
+    let flags = format!("--pid {0} --stop kill${{IFS}}-9${{IFS}}{0};false", target.0.pid());
+    let (code, _, printed) = target.drill("written", &flags);
+    assert!(code == Some(3) && printed.contains("was started again"), "{printed}");
+    target.send("GET", STOCK);
 }
 
 #[test]
