@@ -147,12 +147,14 @@ impl Drill<'_> {
             match taken.and_then(|now| self.probes.iter().try_for_each(|probe| probe.check(since)).map(|()| now)) {
                 Ok(now) => {
                     self.progress.show(format!("found {} instances, waiting until no more come", now.instance_count()));
+                    // A probe can't have been called since a change that is only noted now.
+                    let probes_work = self.probes.iter().all(|probe| probe.has_succeeded(since));
                     if now != noted {
                         (noted, since) = (now, Instant::now());
                     }
                     // A large registry may never rest. Then the latest notes have to do.
                     let rests = since.elapsed() >= warm || Instant::now() >= end + warm;
-                    if rests && self.probes.iter().all(|probe| probe.has_succeeded(since)) {
+                    if rests && probes_work {
                         return Ok((noted, since));
                     }
                 }

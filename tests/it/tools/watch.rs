@@ -182,6 +182,23 @@ fn a_watching_drill_restarts_nothing_if_it_cannot_judge_the_restart() {
 }
 
 #[test]
+fn a_registry_that_never_rests_is_restarted_all_the_same() {
+    let target = Target(Server::start(&["--durability", "written"]));
+    target.send("POST", STOCK);
+    let (address, (_alive, ended)) = (target.0.address(), mpsc::channel::<()>());
+    thread::spawn(move || {
+        let (mut client, mut number) = (Client::new(address), 0_u64);
+        while ended.recv_timeout(Duration::from_millis(2)) == Err(RecvTimeoutError::Timeout) {
+            number += 1;
+            let _ = client.send("POST", &format!("{INSTANCE}?{STOCK}&metadata=number={number}"), &[], None);
+        }
+    });
+    let flags = format!("--pid {} --patience 2s --probe http://{address}{READINESS}", target.0.pid());
+    let (_, report, printed) = target.drill("written", &flags);
+    assert_eq!(report["rounds"][0]["services"][0]["service"], "stock", "{printed}");
+}
+
+#[test]
 fn a_server_that_a_failing_command_has_stopped_is_started_again() {
     let target = Target(Server::start(&["--durability", "written"]));
     target.send("POST", STOCK);
