@@ -51,6 +51,8 @@ const ARRIVAL: Duration = Duration::from_secs(10);
 /// The default of `--settle`. A server may list an instance at first and give it up when its client stays away. This
 /// takes 15 to 20 s for most clients.
 const SETTLE: Duration = Duration::from_secs(30);
+/// A stop that has failed may still end the server. The drill waits for this at most so long.
+const LATE_END: Duration = Duration::from_secs(10);
 
 pub(super) fn run(flags: &DrillFlags, watch: &WatchFlags) -> Result<Verdict> {
     let session = Session::from_flags(&flags.target)?;
@@ -145,12 +147,14 @@ impl Drill<'_> {
             match taken.and_then(|now| self.probes.iter().try_for_each(|probe| probe.check(since)).map(|()| now)) {
                 Ok(now) => {
                     self.progress.show(format!("found {} instances, waiting until no more come", now.instance_count()));
+                    // A probe can't have been called since a change that is only noted now.
+                    let probes_work = self.probes.iter().all(|probe| probe.has_succeeded(since));
                     if now != noted {
                         (noted, since) = (now, Instant::now());
                     }
                     // A large registry may never rest. Then the latest notes have to do.
                     let rests = since.elapsed() >= warm || Instant::now() >= end + warm;
-                    if rests && self.probes.iter().all(|probe| probe.has_succeeded(since)) {
+                    if rests && probes_work {
                         return Ok((noted, since));
                     }
                 }
@@ -185,7 +189,13 @@ impl Drill<'_> {
     /// Stops and starts the server. Returns whether all lists became complete in time and stayed so.
     fn restart(&mut self, name: &str, history: &Mutex<History>) -> Result<bool> {
         self.progress.show(format!("{name}: stopping the server"));
-        self.runtime.block_on(self.server.stop(self.flags.patience))?;
+        if let Err(error) = self.runtime.block_on(self.server.stop(self.flags.patience)) {
+            if self.server.was_running && self.server.ends_within(self.flags.patience.min(LATE_END)) {
+                self.server.start()?;
+                return Err(Error::Setup(format!("{error}; it has ended all the same, and was started again")));
+            }
+            return Err(error);
+        }
         history.lock().server_is_gone();
         // The applications need their server, so it is also started after an interruption.
         let waited = self.pause(self.flags.down);
