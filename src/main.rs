@@ -130,7 +130,7 @@ With --watch, the drill registers nothing and watches your own applications. It 
 list was short, which instances never came back, and which lost an operator's change. A server that ran before the \
 drill is left running.
 
-Reports hide the passwords and keys in --start, --stop and --probe.
+Reports hide the passwords and keys in --start, --stop and --probe that a name or a URL shows to be one.
 
 Exit codes:
   0  all results are within the limits (--max-missing and the other flags --max-*)
