@@ -14,4 +14,4 @@ pub(crate) fn return_ms(version: &str) -> u32 {
 }
 
 /// The number of the node in an instance that `nacre migrate` has copied. Its client was connected to no member.
-pub(crate) const NO_NODE: u32 = 0;
+pub(crate) const NO_NODE: u32 = u32::MAX;
