@@ -142,7 +142,6 @@ struct Waiter {
     since: Instant,
 }
 
-#[allow(clippy::large_enum_variant, reason = "all but the last one are requests")]
 enum Message {
     /// The request is in a box, because the queue takes the memory for all its places at the start.
     Request(Box<Request>),

@@ -2,6 +2,7 @@
 //! client's rights. Then it calls the function for the type of the request.
 
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -16,6 +17,7 @@ use crate::api::admit::{Admitted, Credentials, Denial, Need, check_status};
 use crate::auth::Area;
 use crate::auth::access::{Access, Action, LOGGED_IN, Names, READ, READ_GROUP, Target, WRITE};
 use crate::error::{self, Error};
+use crate::model::client::ClientId;
 use crate::net::budget::Charge;
 use crate::wire::grpc::head::Head;
 use crate::wire::grpc::{self as messages, Request, done, failure, success};
@@ -232,7 +234,8 @@ impl Grpc {
         let allows = |action| check_status(&self.app, &self.app.registry.settings().switches(), action);
         allows(Action::Read).or_else(|_| allows(Action::Write)).map_err(Denial::Closed)?;
         let peer = client.conn.peer();
-        let id = format!("{}_{}_{}", client.since_ms, peer.ip().to_canonical(), peer.port());
+        let address = SocketAddr::new(peer.ip().to_canonical(), peer.port());
+        let id = ClientId::Connection { address, since_ms: client.since_ms }.to_string();
         let fields = BTreeMap::from([
             ("connectionId", serde_json::Value::from(id)),
             ("supportAbilityNegotiation", serde_json::Value::from(true)),

@@ -30,8 +30,12 @@ pub(super) fn answer(data: &[u8]) -> Result<Step> {
 
 /// Returns the refusal of a request in which one of the parameters `required` is blank.
 fn lacks(call: &Call<'_>, required: &[&str]) -> Option<Step> {
-    let name = required.iter().find(|name| call.params.given(name).is_none())?;
-    Some(Step::Answer(Reply::failure(Failure::MissingParameter, &format!("the parameter '{name}' is missing"))))
+    required.iter().find(|name| call.params.given(name).is_none()).map(|name| missing_parameter(name))
+}
+
+/// Returns the refusal of a request that lacks the parameter `name`.
+fn missing_parameter(name: &str) -> Step {
+    Step::Answer(Reply::failure(Failure::MissingParameter, &format!("the parameter '{name}' is missing")))
 }
 
 /// Answers a request by `handler`, which may be a handler of the 1.x API. If it returns a command, the answer is `ok`

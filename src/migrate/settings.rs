@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde_json::Value;
 
 use super::report::Harvest;
-use super::source::{Generation, LARGE_PAGE, Source, text};
+use super::source::{Generation, LARGE_PAGE, Source, catalog, text};
 use crate::error::Result;
 use crate::model::command::Switch;
 use crate::model::kind::RowKind;
@@ -78,7 +78,7 @@ pub(super) fn copy_switches(source: &Source<'_>, harvest: &mut Harvest) -> Resul
 
 /// Copies the namespaces that somebody has created. Returns their ids and that of the public one.
 pub(super) fn copy_namespaces(source: &Source<'_>, harvest: &mut Harvest) -> Result<BTreeSet<String>> {
-    let listed = source.array(source.either("/v1/console/namespaces", "/v3/admin/core/namespace/list"))?;
+    let listed = catalog::created_namespaces(source)?;
     let mut ids = BTreeSet::from([DEFAULT_NAMESPACE.to_owned()]);
     for (namespace, created) in listed.iter().zip(1..) {
         let id = text(namespace, "namespace");

@@ -88,10 +88,8 @@ impl Reader {
     /// no context path.
     pub(crate) fn new(flag: &str, flags: &TargetFlags, at_root: bool, timeout: Duration) -> Result<Self> {
         // The session is anonymous as long as nobody calls its `log_in`.
-        let mut session = Session::for_flag(flag, flags)?;
-        if let Some(session) = Arc::get_mut(&mut session).filter(|_| at_root) {
-            session.server.context.clear();
-        }
+        let session = Session::for_flag(flag, flags)?;
+        let session = if at_root { session.without_context() } else { session };
         let (idle, authorization, user) =
             (Mutex::default(), Mutex::default(), flags.username.clone().zip(flags.password.clone()));
         Ok(Self { idle, session, user, authorization, timeout, runtime: super::runtime(1)? })

@@ -67,7 +67,7 @@ pub(in crate::http) fn previous(call: &Call<'_>) -> Result<Step> {
 /// without their texts.
 pub(in crate::http) fn of_namespace(call: &Call<'_>, api: Api) -> Result<Step> {
     let Some(tenant) = call.params.get("namespaceId") else {
-        return Ok(Step::Answer(Reply::failure(Failure::MissingParameter, "the parameter 'namespaceId' is missing")));
+        return Ok(super::missing_parameter("namespaceId"));
     };
     let query = Query { tenant: tenant.to_owned(), ..Query::default() };
     cs::search::slowly(call, move |app, admitted| {

@@ -2,13 +2,13 @@
 //! (`spec/config-service-2x.md` 6 and 7). A member first catches up with its cluster, so a script can read at one
 //! member what it has just changed at another.
 
-use super::{answer, lacks};
+use super::{answer, lacks, missing_parameter};
 use crate::api::{self, namespaces};
 use crate::error::Result;
 use crate::http::call::{Call, Step, Then};
 use crate::http::cs::search::slowly;
 use crate::http::cs::wait;
-use crate::http::reply::{Failure, Reply};
+use crate::http::reply::Reply;
 use crate::model::DEFAULT_NAMESPACE;
 use crate::model::command::{Command, LabelChange, LabelText, Outcome};
 use crate::wire::configuration::Api;
@@ -20,7 +20,7 @@ const NAME: &str = "namespaceName";
 /// Answers a request by `handler`, if it has the parameter `namespaceId`. The ID is `None` if it is blank.
 fn with_id(call: &Call<'_>, handler: impl FnOnce(Option<&str>) -> Result<Step>) -> Result<Step> {
     if call.params.raw(ID).is_none() {
-        return Ok(Step::Answer(Reply::failure(Failure::MissingParameter, "the parameter 'namespaceId' is missing")));
+        return Ok(missing_parameter(ID));
     }
     handler(call.params.given(ID))
 }

@@ -69,6 +69,12 @@ impl Session {
         Ok(Self::new(server, tls, credentials.map(form)))
     }
 
+    /// Returns a session with the same server, whose request paths don't begin with the context path.
+    pub(in crate::tools) fn without_context(&self) -> Arc<Self> {
+        let server = Server { context: String::new(), ..self.server.clone() };
+        Self::new(server, self.tls.clone(), self.credentials.clone())
+    }
+
     fn new(server: Server, tls: Option<Tls>, credentials: Option<String>) -> Arc<Self> {
         let headers = headers(&server);
         Arc::new(Self { server, tls, credentials, headers, token: Mutex::default() })

@@ -36,6 +36,11 @@ pub(crate) struct Service {
     pub(crate) refusals: Vec<(String, String)>,
 }
 
+/// Lists the public namespace and all that somebody has created.
+pub(crate) fn created_namespaces(source: &Source<'_>) -> Result<Vec<Value>> {
+    source.array(source.either("/v1/console/namespaces", "/v3/admin/core/namespace/list"))
+}
+
 /// Adds to the known `namespaces` those that have services although nobody has created them. Nacos 3 doesn't name them.
 pub(crate) fn namespaces(source: &Source<'_>, mut namespaces: BTreeSet<String>) -> Result<BTreeSet<String>> {
     if source.generation != Generation::Three {

@@ -96,7 +96,7 @@ impl Inventory {
 /// Returns the ids of all namespaces that may have services, whether somebody has created them or not.
 fn all_namespaces(source: &Source<'_>) -> Result<BTreeSet<String>> {
     let mut ids = BTreeSet::from([DEFAULT_NAMESPACE.to_owned()]);
-    let created = source.array(source.either("/v1/console/namespaces", "/v3/admin/core/namespace/list"))?;
+    let created = catalog::created_namespaces(source)?;
     ids.extend(created.iter().map(|namespace| text(namespace, "namespace").to_owned()));
     if source.generation == Generation::Three {
         // In Nacos 3, only the registrations of the clients lead to the namespaces that nobody has created.

@@ -49,10 +49,7 @@ impl Probe {
             return Err(invalid());
         }
         let target = TargetFlags { server: format!("{scheme}://{host}:{port}"), allow_remote, ..Default::default() };
-        let mut session = Session::for_flag("--probe", &target)?;
-        if let Some(session) = Arc::get_mut(&mut session) {
-            session.server.context.clear();
-        }
+        let session = Session::for_flag("--probe", &target)?.without_context();
         let query = url.query().map_or(String::new(), |query| format!("?{query}"));
         let request = Request::get(format!("{}{query}", url.path()));
         Ok(Arc::new(Self { name, session, request, calls: Mutex::default() }))
