@@ -188,7 +188,7 @@ impl Push {
         self.update_count(&state);
         drop(state);
         if is_first {
-            // The sender has been pausing for longer than a subscription may wait to be stored.
+            // Without subscriptions the sender sleeps for a second, which is too long to wait for storing this one.
             self.0.wake.notify_one();
         }
         if !subscribed && !self.0.warned.swap(true, Ordering::Relaxed) {

@@ -107,7 +107,7 @@ pub(crate) fn key_of_any_kind(app: &App, key: InstanceKey) -> InstanceKey {
     if exists(app, &key) { key } else { InstanceKey { ephemeral: !key.ephemeral, ..key } }
 }
 
-/// Selects all instances of a service, of both kinds.
+/// Selects all instances of a service, whether they are ephemeral or persistent.
 pub(crate) fn whole_service(app: &App, _: &Admitted, key: &ServiceKey) -> Scope {
     match app.registry.find_service(key).filter(|service| service.has_persistent()) {
         None => Scope::All(true),

@@ -29,7 +29,7 @@ const STALL_MS: u64 = 2_000;
 /// How often this node looks for lists that it has to send to subscribers. Only lists that can't be sent at once have
 /// to wait for this.
 const NOTIFY_TICK: Duration = Duration::from_millis(50);
-/// The same while no list waits. A list that begins to wait meanwhile is due later than this.
+/// Replaces [`NOTIFY_TICK`] while no list waits. It is shorter than any wait of a list, so it delays none.
 const IDLE_NOTIFY_TICK: Duration = Duration::from_millis(400);
 /// A client that has sent nothing for this many ms loses its connection.
 const CLOSE_AFTER_MS: u64 = 13_000;

@@ -40,7 +40,7 @@ pub const IN_FLIGHT: usize = 512;
 /// Maximum number of threads that resolve host names. They only start if an instance is registered with a host name
 /// instead of an IP address.
 const LOOKUP_THREADS: usize = 16;
-/// While there is nothing to check, the thread looks for new instances this seldom, in ms.
+/// The time between two looks for new instances while there is nothing to check, in ms.
 const IDLE_TICK_MS: u64 = 500;
 
 /// Handle for the thread that runs the health checks.

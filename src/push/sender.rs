@@ -32,7 +32,7 @@ use crate::wire::push as shape;
 /// Interval of the regular work: sending changes that had to wait, repeating datagrams that were not acknowledged, and
 /// removing expired subscriptions.
 const TICK: Duration = Duration::from_millis(50);
-/// The same while there is no subscription.
+/// Replaces [`TICK`] while there is no subscription.
 const IDLE_TICK: Duration = Duration::from_secs(1);
 /// Maximum number of datagrams that this node sends before it reads the acknowledgements that have arrived. Otherwise
 /// too many of them would pile up in the socket.

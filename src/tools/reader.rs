@@ -1,8 +1,8 @@
 //! Reads from a server for `nacre migrate` and `nacre drill --watch`. Apart from the login, it only sends GET
 //! requests.
 //!
-//! Its methods block, and several threads may call them at once. It keeps the login token itself, because it has to
-//! try the login routes of several versions, and to log in again when a token is refused.
+//! The methods of a [`Reader`] block, and several threads may call them at once. A reader doesn't use the login of
+//! [`Session`], because it has to try the login routes of several versions, and to log in again when a token is refused.
 
 use std::fmt;
 use std::sync::Arc;

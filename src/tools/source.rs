@@ -22,7 +22,7 @@ use crate::tools::reader::{Reader, Reply};
 
 /// The number of requests in flight. It is small, because the server also has to serve its clients.
 const THREADS: usize = 4;
-/// How often a list is begun until it is complete.
+/// How often a list is read from its first page before the command gives up on getting it complete.
 const LIST_TRIES: usize = 8;
 /// How often the details of changed items are read.
 const ROUNDS: usize = 4;
@@ -331,8 +331,8 @@ pub(crate) fn text<'v>(object: &'v Value, name: &str) -> &'v str {
     object.get(name).and_then(Value::as_str).unwrap_or_default()
 }
 
-/// Returns the first of these members that `object` has with another value than `null`. The versions of Nacos have
-/// different names for many things.
+/// Returns the value of a JSON field that has different names in different versions of Nacos. The first of the `names`
+/// whose value is not `null` counts.
 pub(crate) fn member<'v>(object: &'v Value, names: &[&str]) -> &'v Value {
     names.iter().filter_map(|name| object.get(name)).find(|value| !value.is_null()).unwrap_or(&Value::Null)
 }
@@ -350,7 +350,7 @@ fn version_in(reply: &Reply) -> Option<(String, Generation)> {
     Some((version.to_owned(), generation))
 }
 
-/// Takes the content out of an answer and its envelope. The error describes a failure that may pass.
+/// Takes the content out of an answer and its envelope. An error means that another attempt may succeed.
 fn interpret(reply: &Reply) -> Result<Found<Value>, String> {
     let json = reply.json();
     let code = json.as_ref().and_then(|json| json.get("code")?.as_u64());

@@ -38,7 +38,7 @@ struct Citation {
     items: Vec<String>,
 }
 
-/// Finds the citations in the text of a file. The pages themselves cite each other without the folder.
+/// Finds the citations in the text of a file. Within `src/guide/spec`, they lack the prefix `spec/`.
 fn citations(content: &str, is_page: bool) -> Vec<Citation> {
     let joined = BREAK.replace_all(content, " ");
     let ordered = REVERSED.replace_all(&joined, "${name} ${sections}, rule ${rule};");

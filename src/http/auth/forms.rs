@@ -1,4 +1,4 @@
-//! Has the differences between the requests about accounts below `/v1/auth` and below `/v3/auth`. One handler serves
+//! Handles the differences between requests about accounts below `/v1/auth` and below `/v3/auth`. One handler serves
 //! both, and the route of a request says which form it has.
 
 use serde::Serialize;

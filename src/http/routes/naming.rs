@@ -137,7 +137,7 @@ fn clients() -> Vec<Route> {
     ]
 }
 
-/// `read` is what a caller needs to see them.
+/// Returns the routes for switches and metrics. `read` is the right that a caller needs to see them.
 fn switches_and_metrics(read: Access) -> Vec<Route> {
     vec![
         get("/switches", v2::operator::switches, read),

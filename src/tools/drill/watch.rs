@@ -51,7 +51,7 @@ const ARRIVAL: Duration = Duration::from_secs(10);
 /// The default of `--settle`. A server may list an instance at first and give it up when its client stays away. This
 /// takes 15 to 20 s for most clients.
 const SETTLE: Duration = Duration::from_secs(30);
-/// A stop that has failed may still end the server. The drill waits for this at most so long.
+/// How long the drill waits for the server to end after `--stop` has reported a failure, because it may end anyway.
 const LATE_END: Duration = Duration::from_secs(10);
 
 pub(super) fn run(flags: &DrillFlags, watch: &WatchFlags) -> Result<Verdict> {

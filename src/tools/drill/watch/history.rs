@@ -1,4 +1,4 @@
-//! Reads the catalog again and again during a restart, and records how it differs from the notes.
+//! Polls the instances of the server during a restart, and records how they differ from those before the restart.
 
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};

@@ -1,4 +1,6 @@
-//! Notes which instances a server has, and finds out later how its catalog differs from these notes.
+//! Records which instances a server has before a restart, and finds out later which are missing or changed.
+//!
+//! The comments of the drill call this record the *notes*, and all services and instances of the server its *catalog*.
 
 use std::collections::{BTreeMap, BTreeSet};
 
