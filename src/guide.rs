@@ -6,11 +6,17 @@
 //! have to lead to modules instead. These targets are in `links.md`. They come first, and in Markdown the first target of
 //! a name counts.
 
-/// Installing nacre as a program, a Debian package or a container, and upgrading it.
+/// Installing nacre as a program, a Debian package or a container, and configuring it.
 ///
 #[doc = include_str!("guide/links.md")]
 #[doc = include_str!("guide/installing.md")]
 pub mod installing {}
+
+/// Upgrading from each release, going back, and the format levels.
+///
+#[doc = include_str!("guide/links.md")]
+#[doc = include_str!("guide/upgrading.md")]
+pub mod upgrading {}
 
 /// Running a node: durability, logins, backups, full disks, logs, metrics and limits.
 ///
