@@ -18,11 +18,53 @@ pub mod installing {}
 #[doc = include_str!("guide/upgrading.md")]
 pub mod upgrading {}
 
-/// Running a node: durability, logins, backups, full disks, logs, metrics and limits.
+/// Running a node: its ports, stopping and restarting it, and where the other topics are.
 ///
 #[doc = include_str!("guide/links.md")]
 #[doc = include_str!("guide/operating.md")]
 pub mod operating {}
+
+/// The durability modes, and what a node does with a full or damaged disk.
+///
+#[doc = include_str!("guide/links.md")]
+#[doc = include_str!("guide/storage.md")]
+pub mod storage {}
+
+/// Making a backup, and restoring a node or a cluster from it.
+///
+#[doc = include_str!("guide/links.md")]
+#[doc = include_str!("guide/backup.md")]
+pub mod backup {}
+
+/// Users, roles and permissions, and resetting a lost password.
+///
+#[doc = include_str!("guide/links.md")]
+#[doc = include_str!("guide/logins.md")]
+pub mod logins {}
+
+/// Encrypting the connections of clients with TLS.
+///
+#[doc = include_str!("guide/links.md")]
+#[doc = include_str!("guide/encryption.md")]
+pub mod encryption {}
+
+/// Logs, metrics, and the pages that show connected clients.
+///
+#[doc = include_str!("guide/links.md")]
+#[doc = include_str!("guide/monitoring.md")]
+pub mod monitoring {}
+
+/// Draining instances, the overrides of operators, and health checks.
+///
+#[doc = include_str!("guide/links.md")]
+#[doc = include_str!("guide/instances.md")]
+pub mod instances {}
+
+/// The limits on connections, sizes and memory.
+///
+#[doc = include_str!("guide/links.md")]
+#[doc = include_str!("guide/limits.md")]
+pub mod limits {}
 
 /// Publishing texts that applications read and listen to.
 ///

@@ -30,7 +30,7 @@ impl Site {
     }
 }
 
-/// These are the steps of the operating guide.
+/// These are the steps of the guide on logins (`src/guide/logins.md`).
 #[test]
 fn logins_are_switched_on_under_a_running_client() {
     let mut site = Site::without_login("");
