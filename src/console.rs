@@ -52,10 +52,10 @@ use crate::error::{Error, Result};
 use crate::http::actuator::origin;
 use crate::http::auth::session;
 use crate::http::call::{Call, Step};
-use crate::http::console::NACOS_VERSION;
 use crate::http::reply::Reply;
 use crate::model::DEFAULT_NAMESPACE;
 use crate::model::member::State;
+use crate::model::{format, release};
 use view::View;
 use widgets::{
     ACCESS, CLIENTS, CLUSTER, CONFIGURATIONS, FIND, NAMESPACES, OVERVIEW, RESTART, SERVICES, SUN, SWITCHES, Severity,
@@ -293,7 +293,9 @@ fn side(view: &View) -> Markup {
                 }
             }
             footer {
-                "nacre " (env!("CARGO_PKG_VERSION")) br; (words.api_of) " " (NACOS_VERSION) br;
+                "nacre " (release::VERSION) br;
+                (words.commit) " " (release::COMMIT) br;
+                (words.format_level) " " (format::KNOWN) br;
                 button.plain type="button" data-opens="keys" { (words.shortcuts) " " kbd { "?" } }
             }
         }

@@ -12,6 +12,7 @@ use nacre::config::flags::{
 };
 use nacre::config::{self, Config, Flags, Source, StoreCommand, StoreFlags};
 use nacre::error::{Error, Result, one_line};
+use nacre::model::release;
 use nacre::node;
 use nacre::store::tools::{self, Job, Owner};
 use nacre::telemetry::progress::Bar;
@@ -160,7 +161,8 @@ Exit codes:
 
 /// A service registry and configuration service for Nacos clients that does not forget its instances
 #[derive(Debug, Parser)]
-#[command(name = "nacre", version, after_help = EPILOGUE, args_conflicts_with_subcommands = true)]
+#[command(name = "nacre", version, long_version = release::description())]
+#[command(after_help = EPILOGUE, args_conflicts_with_subcommands = true)]
 struct Cli {
     #[command(subcommand)]
     command: Option<Command>,

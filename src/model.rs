@@ -23,6 +23,7 @@ pub mod lifetime;
 pub mod member;
 pub(crate) mod overrides;
 pub mod parts;
+pub mod release;
 pub mod restart;
 pub(crate) mod return_time;
 pub mod settings;

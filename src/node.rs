@@ -58,6 +58,7 @@ use crate::health::{self, AskPeers, Health, Inbox, IsOwner};
 use crate::http::actuator::MetricsServer;
 use crate::http::router::Router;
 use crate::model::clock::{AWAKE_START_MS, AwakeClock};
+use crate::model::release;
 use crate::net::conn::Conn;
 use crate::net::server::{Limits, Server};
 use crate::push::Push;
@@ -311,6 +312,7 @@ async fn serve_metrics(listener: TcpListener, alone: MetricsServer) {
 
 fn announce(listener: &TcpListener, app: &App, config: &Config) {
     let address = listener.local_addr().map(|address| address.to_string()).unwrap_or_default();
+    tracing::info!("this is nacre {}", release::description());
     tracing::info!(
         address,
         context = app.context,

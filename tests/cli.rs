@@ -72,9 +72,9 @@ fn completions_and_the_manual_page_know_the_flags() {
 }
 
 #[test]
-fn version_prints_the_version_of_the_package() {
+fn the_short_flag_for_the_version_prints_only_that_of_the_package() {
     let home = home_with("");
-    let output = nacre(home.path(), &["--version"], &[]);
+    let output = nacre(home.path(), &["-V"], &[]);
     assert_eq!((output.status.code(), stdout(&output)), (Some(0), concat!("nacre ", env!("CARGO_PKG_VERSION"), "\n")));
 }
 

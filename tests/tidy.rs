@@ -100,6 +100,7 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
     ),
     ("migrate", &["config", "wire", "registry", "store::tools", "tools"]),
     ("main", &["config", "migrate", "node", "telemetry", "tools", "store::tools"]),
+    ("build", &[]),
     ("guide", &[]),
     ("lib", &[]),
 ];

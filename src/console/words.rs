@@ -30,7 +30,8 @@ words! {
     show: "Show" / "查看";
     standalone: "standalone" / "单机";
     servers_up: "{} of {} servers" / "{} / {} 节点";
-    api_of: "API of Nacos" / "兼容 Nacos";
+    commit: "commit" / "提交";
+    format_level: "format level" / "格式级别";
     shortcuts: "Shortcuts" / "快捷键";
     keys_off: "Turn these keys off" / "停用快捷键";
     close: "Close" / "关闭";

@@ -49,4 +49,5 @@ mod systemd;
 mod tls;
 mod tools;
 mod upgrade;
+mod version;
 mod wait;

@@ -26,7 +26,7 @@ async fn without_a_login_each_page_is_the_login_form_and_reveals_nothing() {
             assert!(heard.head.contains("frame-ancestors 'none'"), "{}", heard.head);
         }
     }
-    for secret in [env!("CARGO_PKG_VERSION"), "data-started", "1.4.8", "nav"] {
+    for secret in [env!("CARGO_PKG_VERSION"), crate::model::release::COMMIT, "data-started", "1.4.8", "nav"] {
         assert!(!first.text().contains(secret), "{secret}");
     }
     let chinese = send(BROWSER, to, "GET /nacos/\nAccept-Language: zh-CN", b"").await;

@@ -5,7 +5,9 @@ use crate::cluster::Cluster;
 use crate::cluster::figures::Calls;
 use crate::health::checks::params::CheckType;
 use crate::http::console::NACOS_VERSION;
+use crate::model::format;
 use crate::model::member::State;
+use crate::model::release::{COMMIT, VERSION};
 use crate::telemetry::page::Page;
 use crate::wire::member::state_word;
 
@@ -13,10 +15,10 @@ use crate::wire::member::state_word;
 const MICROS: f64 = 1e6;
 
 pub(super) fn show(metrics: &NodeMetrics, page: &mut Page) {
-    let version = env!("CARGO_PKG_VERSION");
-    let build: &[(&str, &str)] = &[("version", version), ("nacos", NACOS_VERSION)];
-    page.gauge("nacre_build_info", "Version of nacre, and the release of Nacos whose API it implements.")
-        .put(build, 1.0);
+    let level = format::KNOWN.to_string();
+    let build = [("version", VERSION), ("nacos", NACOS_VERSION), ("commit", COMMIT), ("format_level", &level)];
+    page.gauge("nacre_build_info", "The release of nacre, and the version of Nacos that it reports to clients.")
+        .put(&build, 1.0);
     let is_fit = metrics.console.unfit.read().is_none() && metrics.commit.status().failure().is_none();
     page.gauge("nacre_fit", "1 while the node is fit to serve clients, otherwise 0.").put(&[], flag(is_fit));
     store(metrics, page);

@@ -1,0 +1,60 @@
+//! The build script. It finds out from which commit the program is built, for `model::release`.
+//!
+//! The variable `SOURCE_COMMIT` names the commit where git can't, as in the build of an image. Without both, the commit
+//! is `unknown`.
+
+#![allow(clippy::print_stdout, reason = "cargo reads the instructions of a build script from standard output")]
+
+use std::env;
+use std::path::Path;
+use std::process::Command;
+
+/// The program is made of these files. If they differ from the commit, its name gets the suffix `-modified`.
+const SOURCES: [&str; 3] = ["src", "Cargo.toml", "Cargo.lock"];
+/// The number of hexadecimal digits that are shown of a commit.
+const DIGITS: usize = 7;
+
+fn main() -> Result<(), String> {
+    println!("cargo::rerun-if-env-changed=SOURCE_COMMIT");
+    for path in SOURCES {
+        println!("cargo::rerun-if-changed={path}");
+    }
+    let commit = match env::var("SOURCE_COMMIT") {
+        Ok(given) if !given.is_empty() => {
+            shorten(&given).ok_or(format!("SOURCE_COMMIT={given} is not the hash of a commit"))?.to_owned()
+        }
+        _ => checked_out().unwrap_or_else(|| "unknown".to_owned()),
+    };
+    // `cargo run` also passes this variable to the node, which would take a name with `NACRE_` for a setting.
+    println!("cargo::rustc-env=BUILT_FROM_COMMIT={commit}");
+    Ok(())
+}
+
+fn shorten(hash: &str) -> Option<&str> {
+    hash.get(..DIGITS).filter(|_| hash.bytes().all(|byte| byte.is_ascii_hexdigit()))
+}
+
+/// Returns the commit that git has checked out, and has cargo run this script again when it changes.
+fn checked_out() -> Option<String> {
+    // Sources that were unpacked inside of another repository must not take the commit of that one.
+    if !Path::new(".git").exists() {
+        return None;
+    }
+    // A checkout changes `HEAD`, and a commit the branch and the reflog. Cargo would always run the script again if one
+    // of the watched files were missing.
+    let branch = git(&["symbolic-ref", "--quiet", "HEAD"]);
+    for name in ["HEAD", "logs/HEAD"].into_iter().chain(branch.as_deref()) {
+        if let Some(path) = git(&["rev-parse", "--git-path", name]).filter(|path| Path::new(path).exists()) {
+            println!("cargo::rerun-if-changed={path}");
+        }
+    }
+    let hash = git(&["rev-parse", "HEAD"])?;
+    let changes = git(&[&["--no-optional-locks", "status", "--porcelain", "--"], &SOURCES[..]].concat())?;
+    Some(format!("{}{}", shorten(&hash)?, if changes.is_empty() { "" } else { "-modified" }))
+}
+
+/// Returns the output of a command of git, or `None` if git is missing or fails.
+fn git(arguments: &[&str]) -> Option<String> {
+    let output = Command::new("git").args(arguments).output().ok().filter(|output| output.status.success())?;
+    Some(String::from_utf8_lossy(&output.stdout).trim().to_owned())
+}

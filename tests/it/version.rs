@@ -1,0 +1,78 @@
+//! Tests that the program names its release, and that the build script finds the right commit.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use regex::Regex;
+
+use crate::logs::wait_for_line;
+use crate::metrics::{OPENED, Page};
+use crate::population::report_skipped;
+use crate::server::Server;
+
+/// Runs a command that must succeed, and returns its output.
+fn run(command: &mut Command) -> String {
+    let output = command.output().expect("the program starts");
+    assert!(output.status.success(), "{command:?}: {output:?}");
+    String::from_utf8(output.stdout).expect("text")
+}
+
+#[test]
+fn the_flag_the_log_the_console_and_a_metric_name_the_same_release() {
+    let line = run(Command::new(env!("CARGO_BIN_EXE_nacre")).arg("--version"));
+    let form = Regex::new(r"^nacre (\S+) \(commit ([0-9a-f]{7}(?:-modified)?|unknown), format level (\d+)\)\n$");
+    let (_, [version, commit, level]) = form.unwrap().captures(&line).expect(&line).extract();
+    assert_eq!(version, env!("CARGO_PKG_VERSION"));
+
+    let server = Server::configured(&[], OPENED);
+    let get = |path: &str| server.client().get(path).expect("an answer").text();
+    wait_for_line(&server, "nacos", &[line.trim()]);
+    let labels = format!(r#"version="{version}",nacos="1.4.8",commit="{commit}",format_level="{level}""#);
+    assert_eq!(Page::of(&server).get(&format!("nacre_build_info{{{labels}}}")), 1.0);
+    let page = get("/nacos/");
+    assert!(page.contains(&format!("nacre {version}<br>commit {commit}<br>format level {level}<br>")), "{page}");
+    assert!(!page.contains("1.4.8"), "{page}");
+
+    // Clients choose their behaviour by this version.
+    assert!(get("/nacos/v1/console/server/state").contains(r#""version":"1.4.8""#));
+}
+
+#[test]
+fn the_build_script_names_a_commit_only_if_the_sources_come_from_it() {
+    if Command::new("git").arg("--version").output().is_err() {
+        return report_skipped("git is missing");
+    }
+    let folder = tempfile::tempdir().expect("a folder");
+    let (script, outer) = (folder.path().join("script"), folder.path().join("outer"));
+    let source = concat!(env!("CARGO_MANIFEST_DIR"), "/src/build.rs");
+    run(Command::new("rustc").args(["--edition=2024", source, "-o"]).arg(&script));
+    let build = |folder: &Path, variables: &[(&str, &str)]| {
+        let mut command = Command::new(&script);
+        command.current_dir(folder).env_remove("SOURCE_COMMIT").envs(variables.iter().copied());
+        let output = command.output().expect("the script starts");
+        let text = String::from_utf8_lossy(&output.stdout);
+        text.split_once("BUILT_FROM_COMMIT=").map(|(_, commit)| commit.trim().to_owned())
+    };
+    let git = |line: &str| {
+        let settings = "-c user.name=test -c user.email=test@example.com -c commit.gpgsign=false";
+        run(Command::new("git").current_dir(&outer).args(settings.split(' ')).args(line.split(' ')))
+    };
+    let inner = outer.join("unpacked");
+    fs::create_dir_all(&inner).unwrap();
+    fs::write(outer.join("Cargo.toml"), "first").unwrap();
+    assert_eq!(build(&outer, &[]).unwrap(), "unknown");
+
+    for line in ["init", "add Cargo.toml", "commit -m first"] {
+        git(line);
+    }
+    let commit = &git("rev-parse HEAD")[..7];
+    assert_eq!(build(&outer, &[]).unwrap(), commit);
+    assert_eq!(build(&inner, &[]).unwrap(), "unknown", "the commit of another repository");
+    assert_eq!(build(&outer, &[("PATH", "/missing")]).unwrap(), "unknown");
+    assert_eq!(build(&inner, &[("SOURCE_COMMIT", "0123456789abcdef")]).unwrap(), "0123456");
+    assert_eq!(build(&inner, &[("SOURCE_COMMIT", "the main branch")]), None);
+
+    fs::write(outer.join("Cargo.toml"), "second").unwrap();
+    assert_eq!(build(&outer, &[]).unwrap(), format!("{commit}-modified"));
+}
