@@ -1,6 +1,6 @@
 # Builds an image of nacre. Run this in the root folder of the repository:
 #
-#   docker build --tag nacre --file conf/Dockerfile .
+#   docker build --tag nacre --build-arg SOURCE_COMMIT="$(git rev-parse HEAD)" --file conf/Dockerfile .
 #
 # The node keeps everything in the volume /var/lib/nacre: its data in data/, and its configuration in conf/. Properties can
 # also be set by environment variables.
@@ -8,11 +8,16 @@
 FROM rust:1.95-bookworm AS build
 WORKDIR /src
 COPY . .
+# The build has no git history, so only this argument lets the program name its commit.
+ARG SOURCE_COMMIT
 RUN --mount=type=cache,target=/usr/local/cargo/registry \
     --mount=type=cache,target=/src/target \
     cargo build --profile dist --locked && cp target/dist/nacre /usr/local/bin/
 
 FROM debian:bookworm-slim
+# Compose files for Nacos check the health of the container with curl. The commands of nacre that call a server over HTTPS
+# need the certificates of the authorities.
+RUN apt-get update && apt-get install --yes --no-install-recommends ca-certificates curl && rm -rf /var/lib/apt/lists/*
 RUN useradd --uid 8848 --no-create-home --home-dir /var/lib/nacre --shell /usr/sbin/nologin nacre \
     && install --directory --owner=nacre --group=nacre /var/lib/nacre
 COPY --from=build /usr/local/bin/nacre /usr/local/bin/

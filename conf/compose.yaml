@@ -18,15 +18,7 @@ x-node: &node
     # NACRE_STORE_DURABILITY.
     NACOS_MEMBER_LIST: nacre-1:8848,nacre-2:8848,nacre-3:8848
   healthcheck:
-    # The image has no curl, but bash can send a request.
-    test:
-      - CMD
-      - bash
-      - -c
-      - |
-        exec 3<>/dev/tcp/127.0.0.1/8848
-        printf 'GET /nacos/v1/console/health/readiness HTTP/1.0\r\n\r\n' >&3
-        read -r -t 5 _ status _ <&3 && [ "$$status" = 200 ]
+    test: [CMD, curl, --fail, --silent, --max-time, "5", "http://127.0.0.1:8848/nacos/v1/console/health/readiness"]
     interval: 5s
 
 services:
