@@ -14,6 +14,8 @@ from urllib.parse import urlencode
 
 LIMIT_S = 60
 GRPC_OFFSET = 1000
+# Tests run side by side, and a port looks free while its node is down. So each port is handed out only once.
+PORTS = iter(random.sample(range(18_000, 18_000 + GRPC_OFFSET), GRPC_OFFSET))
 AGENT = "Nacos-Java-Client:v1.4.8"
 
 
@@ -47,7 +49,7 @@ def target(path, **parameters):
 def free_ports(count):
     """Returns ports below those that the system gives to connections, so none is taken while its node is down."""
     found = []
-    for port in random.sample(range(18_000, 18_000 + GRPC_OFFSET), 100):
+    for port in PORTS:
         with socket.socket() as for_http, socket.socket() as for_grpc, contextlib.suppress(OSError):
             for_http.bind(("127.0.0.1", port))
             for_grpc.bind(("127.0.0.1", port + GRPC_OFFSET))

@@ -4,6 +4,8 @@ If the variable UPGRADE_PROGRAMS names a folder, the programs `nacre-COMMIT` in 
 """
 
 import os
+import re
+import shutil
 import subprocess
 import tempfile
 import threading
@@ -13,7 +15,9 @@ from typing import NamedTuple
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
 TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
-CACHE = TARGET / "upgrade"
+# A release never changes, so all clones of the repository share its program.
+CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "nacre-tests")
+PROFILES = re.compile(r"^\[profile\.dev\b.*?(?=^\[|\Z)", re.MULTILINE | re.DOTALL)
 BUILDING = threading.Lock()
 
 
@@ -66,9 +70,14 @@ def build(commit, name):
         replace(lock, 'name = "nacre"', f'name = "{name}"')
         # The dependencies of an example have the same features as those of tests, so `cargo test` has built them.
         replace(manifest, '[[bin]]\nname = "nacre"', f'[[example]]\nname = "{name}"')
+        # They also need the same profile.
+        profiles = "".join(PROFILES.findall((ROOT / "Cargo.toml").read_text()))
+        manifest.write_text(PROFILES.sub("", manifest.read_text()) + profiles.replace(".nacre]", f".{name}]"))
         command = ["cargo", "build", "--locked", "--example", name, "--target-dir", TARGET]
-        subprocess.run(command, cwd=source, env={**os.environ, "CARGO_INCREMENTAL": "0"}, check=True)
-    (TARGET / "debug/examples" / name).rename(CACHE / name)
+        variables = {**os.environ, "CARGO_INCREMENTAL": "0", "SOURCE_COMMIT": commit}
+        subprocess.run(command, cwd=source, env=variables, check=True)
+        # The cache may be on another file system, and must never have a part of a program.
+        Path(shutil.move(TARGET / "debug/examples" / name, source)).rename(CACHE / name)
 
 
 def replace(file, old, new):

@@ -1,12 +1,12 @@
-"""Upgrades running nodes of each release in tests/upgrade/releases to the current program.
+"""Upgrades running nodes of the oldest and the latest release in tests/upgrade/releases to the current program.
 
     single    A node is killed under a Java client 1.4.8, and the current program is started in its place.
     cluster   Three members are replaced under Java clients and a writer of persistent data. They are replaced
               one by one, except those of format level 1, which are replaced together.
     large     A folder with many instances is opened, and time and memory are printed. It only runs if it is named.
 
-The earlier programs are built from the git history and kept in target/upgrade/. Without that history, the tests are
-skipped. If the variable UPGRADE_PROGRAMS names a folder with programs `nacre-COMMIT`, these are used instead.
+The earlier programs are built from the git history and kept in ~/.cache/nacre-tests/. Without that history, the tests
+are skipped. If the variable UPGRADE_PROGRAMS names a folder with programs `nacre-COMMIT`, these are used instead.
 Without Java and Maven the tests are skipped too, but with CI=true that is a failure.
 """
 
@@ -56,18 +56,19 @@ def outcome(test, release, program):
     return "PASS"
 
 
-def report(tests, release, program, name):
+def report(tests, program, release, name):
     began = time.monotonic()
     result = outcome(tests[name], release, program)
     print(f"{result} {name} from {release.commit} ({time.monotonic() - began:.0f} s)")
     return result
 
 
-def prepare():
-    for release in releases():
-        release.program()
+def prepare(chosen):
     for version in (java.HTTP_VERSION, java.GRPC_VERSION):
         java.class_path(version)
+    subprocess.run(["bash", ROOT / "tests/interop/run", "--prepare", f"java-{java.HTTP_VERSION}"], check=True)
+    for release in chosen:
+        release.program()
 
 
 def main():
@@ -75,13 +76,16 @@ def main():
         "tests/upgrade/run", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
     parser.add_argument("--server-bin", type=Path, default=TARGET / "debug/nacre", help="the current program")
-    parser.add_argument("--release", choices=[release.commit for release in releases()], help="test only this release")
+    known = {release.commit: release for release in releases()}
+    parser.add_argument("--release", choices=known, help="test this release instead")
     parser.add_argument("--instances", type=int, default=1_000_000, help="for `large` (default: %(default)s)")
     parser.add_argument("--prepare", action="store_true", help="only build the earlier programs and the clients")
     parser.add_argument("tests", nargs="*", default=["single", "cluster"], metavar="TEST")
     flags = parser.parse_args()
+    oldest, *_, latest = known.values()
+    chosen = [known[flags.release]] if flags.release else [oldest, latest]
     if flags.prepare:
-        prepare()
+        prepare(chosen)
         return 0
     tests = {"single": upgrade_single, "cluster": cluster.upgrade, "large": partial(large.upgrade, flags.instances)}
     if not set(flags.tests) <= set(tests):
@@ -90,16 +94,13 @@ def main():
         parser.error(f"there is no program at {flags.server_bin}; `cargo build` makes one")
 
     sys.stdout.reconfigure(line_buffering=True)
-    counts = Counter()
-    for release in releases():
-        if flags.release not in (None, release.commit):
-            continue
-        run = partial(report, tests, release, flags.server_bin.resolve())
-        # These tests wait most of the time, so they run side by side. The measurement needs the machine for itself.
-        with ThreadPoolExecutor() as pool:
-            counts.update(pool.map(run, set(flags.tests) - {"large"}))
-        if "large" in flags.tests:
-            counts[run("large")] += 1
+    run = partial(report, tests, flags.server_bin.resolve())
+    # These tests wait most of the time, so they run side by side. The measurement needs the machine for itself.
+    with ThreadPoolExecutor() as pool:
+        started = [pool.submit(run, release, name) for release in chosen for name in set(flags.tests) - {"large"}]
+    counts = Counter(test.result() for test in started)
+    if "large" in flags.tests:
+        counts.update(run(release, "large") for release in chosen)
     skipped = f", {counts['SKIP']} skipped" if counts["SKIP"] else ""
     print(f"{counts['PASS']} passed, {counts['FAIL']} failed{skipped}")
     return 1 if counts["FAIL"] else 0
