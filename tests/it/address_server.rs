@@ -85,7 +85,7 @@ fn three_nodes_find_each_other_through_an_address_server() {
     source.set(500, "");
     assert!(trio.servers[2].term().success());
     trio.start_again(&[2]);
-    assert!(trio.servers[2].whole_log().contains("starts with the last known list of members"));
+    trio.servers[2].wait_for_output("starts with the last known list of members");
     // The address server removes one member. After that it gives only invalid answers, which must not change anything.
     let two: Vec<String> = addresses[..2].iter().map(SocketAddr::to_string).collect();
     source.set(200, &two.join("\n"));

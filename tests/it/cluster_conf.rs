@@ -58,7 +58,7 @@ fn wait_for_members(server: &Server, wanted: &[&str]) {
 fn a_changed_member_list_takes_effect_at_once_and_an_invalid_one_is_ignored() {
     let mut server = server(&[], "# us\r\nSELF # me\r\n127.0.0.1:1,127.0.0.1:2\r\n");
     assert_eq!(nodes(&server), ["127.0.0.1:1", "127.0.0.1:2", "SELF"]);
-    assert!(server.whole_log().contains("Nacos started successfully in cluster mode"));
+    server.wait_for_output("Nacos started successfully in cluster mode");
     let mut all = ["127.0.0.1:1".to_owned(), "127.0.0.1:2".to_owned(), server.address().to_string()];
     all.sort();
     wait_for_log(&server, &format!("[serverlist] updated to : [{}]", all.join(", ")), 1);
@@ -73,7 +73,7 @@ fn a_changed_member_list_takes_effect_at_once_and_an_invalid_one_is_ignored() {
     let stays = "the members are unchanged";
     write(&server, "SELF\n127.0.0.1:5\n127.0.0.1:x\n");
     wait_for_log(&server, stays, 1);
-    assert!(server.whole_log().contains("cluster.conf line 3: 127.0.0.1:x must be host:port"), "{}", server.log());
+    server.wait_for_output("cluster.conf line 3: 127.0.0.1:x must be host:port");
     write(&server, "");
     wait_for_log(&server, stays, 2);
     assert_eq!(nodes(&server), ["127.0.0.1:4", "SELF"]);
@@ -147,7 +147,7 @@ fn members_from_flags_take_precedence_over_the_file() {
 #[test]
 fn a_standalone_node_ignores_a_new_member_list_and_logs_this() {
     let mut server = server(&[], "SELF");
-    assert!(server.whole_log().contains("Nacos started successfully in stand alone mode"));
+    server.wait_for_output("Nacos started successfully in stand alone mode");
     write(&server, "SELF\n127.0.0.1:1");
     wait_for_log(&server, "conf/cluster.conf now names 127.0.0.1:1, but this node was started alone", 1);
     assert_eq!(nodes(&server), ["SELF"]);

@@ -209,7 +209,7 @@ fn round(title: &str, base: &SavedData, rng: &mut Rng, tally: &mut Tally) {
     tally.reported += 1;
     tally.missing_instances += missing;
     tally.stale_instances += stale;
-    assert!(server.whole_log().contains("the store was damaged"), "{title}: the log does not say so");
+    server.wait_for_output("the store was damaged");
     if missing + stale > 0 {
         let kept = report["moved_aside"].as_str().unwrap_or_else(|| panic!("{title}: nothing was kept: {report}"));
         assert!(Path::new(kept).join("db").exists(), "{title}: {kept} does not exist");

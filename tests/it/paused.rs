@@ -98,7 +98,7 @@ fn scenario() -> Result<Option<Duration>, Duration> {
     assert_eq!(seen.len() as u64, LIVING + 1, "right after the pause: {seen:?}");
     let missed = send_beats(&mut client, resumed, WATCH, false)?;
     assert!(server.ended().is_none(), "{}", server.log());
-    assert!(server.log().contains("the process was paused"), "{}", server.log());
+    server.wait_for_output("the process was paused");
     Ok(missed)
 }
 

@@ -151,7 +151,7 @@ fn after_a_long_downtime_instances_are_unhealthy_until_their_next_beat() {
     let answer = client.send("PUT", &target, &[], None).expect("an answer");
     assert!(is_beat_ok(&answer), "{}", answer.text());
     assert_eq!(health(&mut client), [(1, true), (2, false), (3, true), (4, false)], "one client has sent a beat");
-    assert!(server.log().contains("unhealthy_until_beat=2"), "{}", server.log());
+    server.wait_for_output("unhealthy_until_beat=2");
 }
 
 /// Clients could not send beats during the downtime, so it must not count as silence. Persistent instances are checked

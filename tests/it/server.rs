@@ -14,6 +14,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::client::Client;
+use crate::wait::wait_until;
 
 const START_TIMEOUT: Duration = Duration::from_secs(20);
 const STOP_TIMEOUT: Duration = Duration::from_secs(20);
@@ -255,6 +256,12 @@ impl Server {
     /// The whole output of the process, including that of earlier runs.
     pub(crate) fn whole_log(&self) -> String {
         String::from_utf8_lossy(&fs::read(self.log_path()).unwrap_or_default()).into_owned()
+    }
+
+    /// Waits until the output contains a text. A thread of its own writes the log, so a line may come after the answer
+    /// that it belongs to.
+    pub(crate) fn wait_for_output(&self, text: &str) {
+        wait_until(START_TIMEOUT, text, || if self.whole_log().contains(text) { Ok(()) } else { Err(self.log()) });
     }
 
     /// The end of [`whole_log`](Self::whole_log).

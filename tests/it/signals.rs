@@ -32,10 +32,7 @@ fn reload(server: &Server, times: usize) -> String {
 
 /// Waits until the log says that the node is stopping.
 fn wait_for_stop(server: &Server) {
-    wait_until(TIMEOUT, "SIGTERM is handled", || match server.whole_log().contains("SIGTERM: stopping") {
-        true => Ok(()),
-        false => Err(server.log()),
-    });
+    server.wait_for_output("SIGTERM: stopping");
 }
 
 /// Sends a request whose body is not complete yet.
@@ -167,7 +164,8 @@ fn sighup_puts_live_properties_into_effect() {
     assert_eq!(status(&mut server.client(), "GET", &long, &[]), 431);
     thread::sleep(Duration::from_millis(2_000));
     assert!(client.get(LIST).is_err(), "an idle connection is closed earlier now");
-    assert!(server.log().contains("DEBUG") && server.log().contains("over its time limit"), "{}", server.log());
+    server.wait_for_output("over its time limit");
+    assert!(server.log().contains("DEBUG"), "{}", server.log());
     assert_eq!(status(&mut server.client(), "GET", LIST, &[]), 200);
     // The next SIGHUP mentions the setting that still waits for a restart, but no other one, because nothing else has
     // changed.

@@ -2,7 +2,7 @@
 //! them.
 
 use std::fs;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -10,6 +10,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use super::{PROPERTIES, Site, json, refusal};
 use crate::logs::{ACCESS, log_files};
 use crate::server::Server;
+use crate::wait::wait_until;
 
 const LIST: &str = "/v1/ns/instance/list?serviceName=s";
 const USERS: &str = "/v1/auth/users?pageNo=1&pageSize=9";
@@ -32,7 +33,7 @@ fn cve_2021_29441_the_agent_of_a_server_gives_no_access() {
             assert_eq!(refusal(&answer).as_deref(), Some("unknown user!"), "{agent} {target}");
         }
     }
-    assert!(site.server.log().contains("userAgentAuthWhite=true has no effect"));
+    site.server.wait_for_output("userAgentAuthWhite=true has no effect");
 }
 
 #[test]
@@ -235,6 +236,7 @@ fn issue_15682_an_unknown_user_looks_like_a_wrong_password() {
 #[test]
 fn there_is_no_default_password() {
     let mut server = Server::start(&["--auth"]);
+    server.wait_for_output("user nacos, password ");
     let log = server.whole_log();
     let (_, rest) = log.split_once("user nacos, password ").expect("the password is shown");
     let password = rest.split(' ').next().expect("a word").to_owned();
@@ -251,10 +253,13 @@ fn there_is_no_default_password() {
 fn every_start_warns_about_the_default_password_of_nacos() {
     let mut site = Site::start();
     let warned = |site: &Site| site.server.whole_log().matches("the default password of Nacos").count();
-    assert_eq!(warned(&site), 1);
     site.server.term();
+    assert_eq!(warned(&site), 1);
     site.server.restart();
-    assert_eq!(warned(&site), 2);
+    wait_until(Duration::from_secs(20), "a second warning", || match warned(&site) {
+        2 => Ok(()),
+        times => Err(format!("there are {times}")),
+    });
     site.admin("PUT", "/v1/auth/users?username=nacos&newPassword=a+much+better+one");
     site.server.term();
     site.server.restart();

@@ -61,7 +61,7 @@ fn logins_are_switched_on_under_a_running_client() {
     site.server.restart();
     assert_eq!(json(&site.login("shop", "secret"))["tokenTtl"], 10);
     site.server.term();
-    assert!(site.server.whole_log().contains("this node has users, but logins are off"));
+    site.server.wait_for_output("this node has users, but logins are off");
 }
 
 #[test]

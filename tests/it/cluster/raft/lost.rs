@@ -124,5 +124,5 @@ fn an_operator_can_let_the_last_of_three_nodes_continue_alone() {
             ips => Err(format!("{server} lists {ips:?}")),
         });
     }
-    assert!(trio.servers[2].whole_log().contains("let another member go on alone while this node was away"));
+    trio.servers[2].wait_for_output("let another member go on alone while this node was away");
 }

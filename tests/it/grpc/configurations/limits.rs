@@ -10,13 +10,15 @@ const MAX_TEXT_BYTES: usize = 8 << 20;
 #[tokio::test]
 async fn a_text_may_have_eight_mebibytes() {
     let node = Node::start();
-    let (address, mut client) = (node.server.address(), Client::connect_lively(node.port).await);
+    let address = node.server.address();
     // In a form, most of these bytes take three.
     let text = "{:}a".repeat(MAX_TEXT_BYTES / 4);
     publish(address, "a", &text);
     let refusal = try_publish(address, "a", &format!("{text}b"), &[]).unwrap();
     assert!(refusal.status == 400 && refusal.text().contains("a text may have 8388608"), "{}", refusal.status);
     assert!(read(address, "a").text() == text);
+    // The requests above block this thread, so an earlier client could give no sign of life meanwhile.
+    let mut client = Client::connect_lively(node.port).await;
     assert!(client.succeed("ConfigQueryRequest", key("a")).await["content"] == text);
 }
 
