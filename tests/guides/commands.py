@@ -31,7 +31,7 @@ import urllib.request
 
 import container
 
-TIMEOUT_S = 60
+TIMEOUT_S = 180
 BLOCK = re.compile(
     r"^(?:<!-- (?P<marker>[^\n]*) -->\n)?```sh\n(?P<text>.*?)^```\n(?:\n?```text\n(?P<output>.*?)^```\n)?", re.M | re.S
 )
@@ -40,10 +40,10 @@ PROGRAMS = {
     # The tests have already built nacre.
     "cargo": """case "$1" in
   run) while [ $# -gt 0 ] && [ "$1" != -- ]; do shift; done; shift || true; exec nacre "$@" ;;
-  build) ;;
-  deb) mkdir -p target/dist && strip -o target/dist/nacre "$(readlink -f target/release/nacre)" &&
-    CARGO_TARGET_DIR=$PWD/target exec "$REAL_CARGO" deb --no-build --offline "${@:2}" ;;
-  metadata) exec "$REAL_CARGO" "$@" ;;
+  zigbuild) [ "$2" = --help ] || { built=target/$(uname -m)-unknown-linux-gnu/dist &&
+    mkdir -p "$built" && strip -o "$built/nacre" "$(readlink -f target/release/nacre)"; } ;;
+  deb) exec "$REAL_CARGO" deb --fast "${@:2}" ;;
+  metadata | tree) exec "$REAL_CARGO" "$@" ;;
   *) echo "the test doesn't know: cargo $*" >&2; exit 1 ;;
 esac""",
     # A reader sees an error in the answer. The test only sees the exit code.
@@ -137,7 +137,8 @@ def working_copy(binary):
     for name, text in PROGRAMS.items():
         (programs / name).write_text(f"#!/bin/bash\n{text}\n")
         (programs / name).chmod(0o755)
-    return folder, {**os.environ, "REAL_CARGO": shutil.which("cargo"), "PATH": f"{programs}:{os.environ['PATH']}"}
+    variables = {"REAL_CARGO": shutil.which("cargo"), "CARGO_TARGET_DIR": str(folder / "target"), "CARGO_NET_OFFLINE": "true"}
+    return folder, {**os.environ, **variables, "PATH": f"{programs}:{os.environ['PATH']}"}
 
 
 def end_all():
@@ -175,7 +176,7 @@ def main(document, binary, result, debian):
                 if marker.startswith("not run: "):
                     print(f"{place}: {marker}", flush=True)
                     continue
-                if not debian and (marker == "systemd" or block["text"].startswith("cargo deb ")):
+                if not debian and (marker == "systemd" or re.search("conf/release|target/download", block["text"])):
                     print(f"{place}: skipped", flush=True)
                     skipped += 1
                     continue
