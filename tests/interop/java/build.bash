@@ -17,8 +17,9 @@ java_needs() {
 
 # java_build DIR SOURCES [MAVEN_OPTION...]: SOURCES has pom.xml and the packages; DIR gets classpath and classes.
 java_build() {
-    local dir=$1 sources=$2 wanted
+    local dir=$1 sources=$2 wanted lock
     shift 2
+    exec {lock}>"$dir/build.lock" && flock "$lock"
     wanted=$(cat "$sources/pom.xml" && echo "$@")
     if [ "$(cat "$dir/classpath.of" 2>/dev/null)" != "$wanted" ]; then
         # Two Maven processes can't share a local repository at the same time.
@@ -26,7 +27,11 @@ java_build() {
             org.apache.maven.plugins:maven-dependency-plugin:3.8.1:build-classpath || return
         echo "$wanted" >"$dir/classpath.of"
     fi
+    find "$java_folder/kit" "${java_shared[@]/#/$java_folder/}" "$sources" -name '*.java' | sort >"$dir/sources"
+    # Current classes stay as they are, because another story may be using them.
+    wanted=$(xargs -d '\n' cksum "$dir/classpath" <"$dir/sources" && "$javac" -version 2>&1)
+    [ "$(cat "$dir/classes/made.of" 2>/dev/null)" != "$wanted" ] || return 0
     rm -rf "$dir/classes"
-    find "$java_folder/kit" "${java_shared[@]/#/$java_folder/}" "$sources" -name '*.java' >"$dir/sources"
-    "$javac" -nowarn --release "$java_release" -Xlint:-options -encoding UTF-8 -d "$dir/classes" -cp "$(cat "$dir/classpath")" "@$dir/sources"
+    "$javac" -nowarn --release "$java_release" -Xlint:-options -encoding UTF-8 -d "$dir/classes" -cp "$(cat "$dir/classpath")" "@$dir/sources" &&
+        echo "$wanted" >"$dir/classes/made.of"
 }
