@@ -28,7 +28,7 @@ fn the_flag_the_log_the_console_and_a_metric_name_the_same_release() {
     let server = Server::configured(&[], OPENED);
     let get = |path: &str| server.client().get(path).expect("an answer").text();
     wait_for_line(&server, "nacos", &[line.trim()]);
-    let labels = format!(r#"version="{version}",nacos="1.4.8",commit="{commit}",format_level="{level}""#);
+    let labels = format!(r#"commit="{commit}",format_level="{level}",nacos="1.4.8",version="{version}""#);
     assert_eq!(Page::of(&server).get(&format!("nacre_build_info{{{labels}}}")), 1.0);
     let page = get("/nacos/");
     assert!(page.contains(&format!("nacre {version}<br>commit {commit}<br>format level {level}<br>")), "{page}");

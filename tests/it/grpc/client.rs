@@ -130,10 +130,7 @@ fn path(text: &'static str) -> PathAndQuery {
 impl Client {
     /// Opens a TCP connection without saying anything.
     pub(crate) async fn open(port: u16) -> Self {
-        let socket = TcpStream::connect(("127.0.0.1", port)).await.expect("the port for gRPC is open");
-        // Otherwise the body of each request waits 40 ms for the acknowledgement of its headers.
-        socket.set_nodelay(true).expect("an open socket");
-        Self::over(socket, port).await
+        Self::over(TcpStream::connect(("127.0.0.1", port)).await.expect("the port for gRPC is open"), port).await
     }
 
     /// Uses this connection to a node.
@@ -161,7 +158,10 @@ impl Client {
     /// Connects, and sends a sign of life every second as real clients do. So the node keeps the connection however
     /// long a test takes.
     pub(crate) async fn connect_lively(port: u16) -> Self {
-        let client = Self::connect(port).await;
+        let socket = TcpStream::connect(("127.0.0.1", port)).await.expect("the port for gRPC is open");
+        socket.set_nodelay(true).expect("an open socket");
+        let mut client = Self::over(socket, port).await;
+        client.introduce("Nacos-Java-Client:v2.5.1").await;
         let stream = client.to_server.as_ref().expect("a stream").downgrade();
         tokio::spawn(async move {
             while stream.upgrade().is_some_and(|to| to.send(payload("ClientDetectionResponse", &json!({}))).is_ok()) {
