@@ -18,7 +18,8 @@ x-node: &node
     # NACRE_STORE_DURABILITY.
     NACOS_MEMBER_LIST: nacre-1:8848,nacre-2:8848,nacre-3:8848
   healthcheck:
-    test: [CMD, curl, --fail, --silent, --max-time, "5", "http://127.0.0.1:8848/nacos/v1/console/health/readiness"]
+    # Docker may pass the variable http_proxy into the container.
+    test: curl --fail --silent --noproxy '*' --max-time 5 http://127.0.0.1:8848/nacos/v1/console/health/readiness
     interval: 5s
 
 services:

@@ -10,7 +10,7 @@ use std::path::Path;
 use std::process::Command;
 
 /// The program is made of these files. If they differ from the commit, its name gets the suffix `-modified`.
-const SOURCES: [&str; 3] = ["src", "Cargo.toml", "Cargo.lock"];
+const SOURCES: [&str; 4] = ["src", "conf/application.properties", "Cargo.toml", "Cargo.lock"];
 /// The number of hexadecimal digits that are shown of a commit.
 const DIGITS: usize = 7;
 
