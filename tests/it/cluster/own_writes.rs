@@ -13,8 +13,8 @@ use crate::wait::wait_until;
 
 const ROUNDS: usize = 20;
 
-/// Starts three nodes and waits until they recognize each other as nacre nodes and have a leader. Before that, the
-/// nodes don't trust each other's answers.
+/// Starts three nodes and waits until they recognize each other as nacre nodes and have caught up with a leader. Before
+/// that, the nodes don't trust each other's answers, and an owner may refuse a forwarded request.
 pub(super) fn ready() -> Trio {
     let trio = Trio::start("");
     wait_until(Duration::from_secs(20), "all know each other", || {
@@ -30,6 +30,9 @@ pub(super) fn ready() -> Trio {
         Ok(())
     });
     leader(&trio, &[0, 1, 2]);
+    for server in &trio.servers {
+        server.wait_for_output("this node has caught up with its Raft group");
+    }
     trio
 }
 
