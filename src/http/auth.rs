@@ -1,4 +1,4 @@
-//! Finds the token or the password in an HTTP request, lets [`api::admit`] decide about the request, and turns a denial
+//! Finds the token or the password in an HTTP request, lets `api::admit` decide about the request, and turns a denial
 //! into an answer (`spec/auth.md` 3). The modules below this one handle logins and accounts.
 
 pub mod access;

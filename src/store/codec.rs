@@ -2,7 +2,7 @@
 //! file that uses bincode.
 //!
 //! The format of a row follows from the types in [`crate::model`], because serde derives it. These types may only
-//! grow by new variants at the end (see [`format`](mod@format)). The test `golden_bytes` fails after any other change.
+//! grow by new variants at the end (see `model::format`). The test `golden_bytes` fails after any other change.
 
 use bincode::Options;
 use serde::Serialize;

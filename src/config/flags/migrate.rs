@@ -9,6 +9,7 @@ pub struct MigrateFlags {
     /// URL of the Nacos server, such as http://nacos.example:8848; add the context path if it is not /nacos. With
     /// https://, the variable SSL_CERT_FILE can name the certificates to trust
     #[arg(long, value_name = "URL")]
+    #[allow(rustdoc::bare_urls, reason = "this comment is the text of --help")]
     pub from: String,
     /// Administrator of the Nacos server to log in as
     #[arg(long, value_name = "NAME", requires = "password")]
