@@ -42,8 +42,8 @@ use std::time::Instant;
 use tracing::{Event, Subscriber};
 use tracing_appender::non_blocking::WorkerGuard;
 use tracing_subscriber::Layer;
-use tracing_subscriber::filter::filter_fn;
 use tracing_subscriber::fmt::format::{Writer, debug_fn};
+use tracing_subscriber::fmt::writer::MakeWriterExt as _;
 use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields, MakeWriter};
 use tracing_subscriber::prelude::*;
 use tracing_subscriber::registry::LookupSpan;
@@ -148,8 +148,10 @@ where
 {
     let (filter, levels) = Levels::new(filter)?;
     let has_files = files.is_some();
-    let console = layer(style, console)
-        .with_filter(filter_fn(move |metadata| !(has_files && category::is_for_files(metadata.target()))));
+    // The writer leaves out the lines, and not a filter of the layer. Such a filter keeps its verdict in the thread, and
+    // can apply it to the next line.
+    let console = console.with_filter(move |metadata| !(has_files && category::is_for_files(metadata.target())));
+    let console = layer(style, console);
     let files = files.map(|queue| match style.format {
         LogFormat::Json => layer(style, FileLines(queue)),
         LogFormat::Text => {
@@ -158,8 +160,6 @@ where
         }
     });
     let registry = tracing_subscriber::registry().with(filter).with(LimitLayer(limiter.clone()));
-    // The console comes last, because it has a filter. In front of a layer without a filter, it would make the program
-    // ask all layers about each line of a library, even about those that no filter lets through.
     Ok((Box::new(registry.with(files).with(console)), levels))
 }
 

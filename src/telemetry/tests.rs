@@ -237,6 +237,18 @@ fn a_repeated_line_is_logged_some_times_and_then_counted() {
 }
 
 #[test]
+fn a_dropped_line_for_the_files_takes_no_line_from_the_console() {
+    let limiter = Arc::new(Limiter::new(Box::new(|| 0)));
+    let (console, _) = filed(LogFormat::Text, &limiter, || {
+        for _ in 0..1_000 {
+            tracing::info!(target: "nacre::event", "one of many");
+        }
+        tracing::info!("the next line");
+    });
+    assert!(console.contains("the next line") && !console.contains("one of many"), "{console}");
+}
+
+#[test]
 fn ten_minutes_of_errors_are_at_most_5_mb() {
     let now = Arc::new(AtomicU64::new(0));
     let clock = now.clone();
