@@ -9,14 +9,16 @@ use serde_json::Value;
 use super::raft::leader;
 use super::trio::{Trio, owned_by};
 use crate::client::Client;
+use crate::metrics::{OPENED, Page};
+use crate::server::Server;
 use crate::wait::wait_until;
 
 const ROUNDS: usize = 20;
 
-/// Starts three nodes and waits until they recognize each other as nacre nodes and have caught up with a leader. Before
-/// that, the nodes don't trust each other's answers, and an owner may refuse a forwarded request.
+/// Starts three nodes and waits until they recognize each other as nacre nodes, have caught up with a leader and forward
+/// requests to each other. Before that, a node may handle a request itself, and the owner learns of it only later.
 pub(super) fn ready() -> Trio {
-    let trio = Trio::start("");
+    let trio = Trio::start(OPENED);
     wait_until(Duration::from_secs(20), "all know each other", || {
         for server in trio.addresses() {
             let answer = Client::new(server).get("/nacos/v1/core/cluster/nodes").map_err(|fault| fault.to_string())?;
@@ -32,8 +34,24 @@ pub(super) fn ready() -> Trio {
     leader(&trio, &[0, 1, 2]);
     for server in &trio.servers {
         server.wait_for_output("this node has caught up with its Raft group");
+        for owner in (0..3).filter(|owner| trio.addresses()[*owner] != server.address()) {
+            wait_until_forwarded(server, owner);
+        }
     }
     trio
+}
+
+/// Waits until a node forwards requests to the node with the number `owner`. It doesn't as long as the last report of
+/// that node says that it is starting.
+fn wait_until_forwarded(server: &Server, owner: usize) {
+    let forwarded = || Page::of(server).get(r#"nacre_cluster_calls_total{kind="forward"}"#);
+    let (before, service) = (forwarded(), owned_by(owner, 3, "missing"));
+    // The service doesn't exist, so this request changes nothing.
+    let target = format!("/nacos/v1/ns/health/instance?serviceName={service}&ip=10.0.0.1&port=80&healthy=true");
+    wait_until(Duration::from_secs(20), "a request is forwarded", || {
+        let (_, _, text) = ask(&mut server.client(), "PUT", &target);
+        if forwarded() > before { Ok(()) } else { Err(text) }
+    });
 }
 
 fn ask(client: &mut Client, method: &str, target: &str) -> (u16, String, String) {
