@@ -23,6 +23,8 @@ async fn a_new_group_keeps_the_data_of_a_single_node() {
         until("the data of the second", || server.ports() == expected).await;
     }
     servers[0].group.run(register(301)).await.unwrap();
+    // The answer only needs a majority.
+    until("the new instance on all", || servers.iter().all(|server| server.ports().len() == 301)).await;
     // The data must also be in the stores after a restart.
     stop_all(servers, &net).await;
     for number in 1..=3 {
