@@ -1,14 +1,14 @@
-//! Measures the disk space of a store after many changes of the same instances.
+//! Measures how much of its disk a node takes in the long run.
 //!
 //! ```text
-//! cargo bench --bench disk -- [--updates 10000000] [--instances 100000]
+//! cargo bench --bench disk -- [--only store|one|three] [--updates 10000000] [--instances 100000]
+//!                             [--disk-mib 1024] [--texts-mib 4096]
 //! ```
 //!
-//! The benchmark changes instances in batches of 512, in the durability mode `written`. Successive changes belong to
-//! services far apart, because the rows of neighbouring services are similar and would compress too well.
+//! The part `store` changes the same instances again and again. The parts `one` and `three` run that many real nodes on
+//! small disks, which only root can mount. The program fails if a part misses its goal.
 //!
-//! `cargo test` runs this program without `--bench`. Then it only checks with few instances that a compaction keeps the
-//! store small.
+//! `cargo test` runs this program without `--bench`. Then all parts are small.
 
 #![allow(
     clippy::unwrap_used,
@@ -18,44 +18,33 @@
     reason = "a program whose output is its purpose; what goes wrong ends it"
 )]
 
+#[allow(dead_code, reason = "tests use more of it")]
+#[path = "../tests/it/client.rs"]
+mod client;
+#[path = "disk/instances.rs"]
+mod instances;
+#[path = "disk/load.rs"]
+mod load;
+#[path = "disk/long_run.rs"]
+mod long_run;
 #[allow(dead_code, reason = "shared with rooms.rs")]
 #[path = "rooms/population.rs"]
 mod population;
+#[allow(dead_code, reason = "shared with cluster.rs")]
+#[path = "cluster/servers.rs"]
+mod servers;
 
 use std::process::ExitCode;
-use std::sync::atomic::Ordering;
-use std::time::{Duration, Instant};
 
-use nacre::model::Row;
-use nacre::registry::{Registry, RowCursor};
-use nacre::store::{COMPACT_MIN_BYTES, Durability, Options, Store};
-use nacre::tools::bench::machine::disk_bytes;
-use population::{folder, instance, now_ms, open_with, rows};
+use nacre::store::COMPACT_MIN_BYTES;
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-const BATCH: usize = 512;
-/// After row `n`, the benchmark changes row `n + STRIDE`, and so on in a circle. The stride is a prime number, so that
-/// every row gets its turn.
-const STRIDE: usize = 7_919;
-/// The benchmark passes if the store takes at most this many times the size of its live rows. A row is live until it is
-/// replaced or removed.
-const GOAL: f64 = 8.0;
-/// The store checks at least this often whether it has grown too large and needs a compaction.
-const SIZE_CHECK_INTERVAL: Duration = Duration::from_millis(1_200);
-/// Longest time to wait for the end of a compaction, which rewrites the store without outdated rows.
-const PATIENCE: Duration = Duration::from_secs(60);
+type Result<T> = std::result::Result<T, String>;
 
-/// How much work the benchmark does.
-struct Size {
-    updates: usize,
-    instances: usize,
-    /// The store compacts itself (rewrites its files without outdated rows) only when it is larger than this.
-    compact_min_bytes: u64,
-    /// The benchmark fails when the store has compacted itself fewer times than this.
-    min_compactions: u64,
-}
+const MIB: usize = 1 << 20;
+const PARTS: [&str; 3] = ["store", "one", "three"];
 
 fn main() -> ExitCode {
     let args: Vec<String> = std::env::args().skip(1).collect();
@@ -63,104 +52,39 @@ fn main() -> ExitCode {
     if args.iter().any(|arg| arg == "--list") {
         return ExitCode::SUCCESS;
     }
-    let number = |name: &str, default| {
-        let at = args.iter().position(|arg| arg == name);
-        at.map_or(Some(default), |at| args.get(at + 1)?.parse().ok().filter(|number| *number > 0))
-    };
-    let size = if args.iter().any(|arg| arg == "--bench") {
-        let sizes = number("--updates", 10_000_000).zip(number("--instances", 100_000));
-        let Some((updates, instances)) = sizes else {
-            eprintln!("disk: --updates and --instances need a number above 0");
-            return ExitCode::FAILURE;
-        };
-        Size { updates, instances, compact_min_bytes: COMPACT_MIN_BYTES, min_compactions: 0 }
-    } else {
-        Size { updates: 60_000, instances: 500, compact_min_bytes: 1 << 20, min_compactions: 1 }
-    };
-    if measure(&size) { ExitCode::SUCCESS } else { ExitCode::FAILURE }
-}
-
-/// Runs the benchmark and prints its results. Returns whether the store stayed small and has compacted itself often
-/// enough.
-fn measure(size: &Size) -> bool {
-    let folder = folder();
-    let options = Options {
-        durability: Durability::Written,
-        compact_min_bytes: size.compact_min_bytes,
-        ..Options::new(folder.path())
-    };
-    let (mut store, _) = open_with(options);
-    let registry = Registry::default();
-    let known = rows(size.instances, 0);
-    let write = |store: &mut Store, rows: Vec<Row>| {
-        store.append(&rows).unwrap();
-        rows.into_iter().for_each(|row| drop(registry.apply(row, 1, false)));
-    };
-    known.chunks(BATCH).for_each(|rows| write(&mut store, rows.to_vec()));
-    let (began, mut largest, mut last_progress) = (Instant::now(), 0, Instant::now());
-    let (mut done, mut compaction) = (0, None);
-    while done < size.updates {
-        let count = BATCH.min(size.updates - done);
-        let batch: Vec<Row> = (done..done + count)
-            .map(|nth| match &known[nth * STRIDE % known.len()] {
-                Row::Instance(key, _) => Row::Instance(key.clone(), Some(instance(1 + nth / known.len()))),
-                other => other.clone(),
-            })
-            .collect();
-        write(&mut store, batch);
-        maintain(&mut store, &registry, &mut compaction);
-        done += count;
-        if last_progress.elapsed() > Duration::from_secs(1) {
-            last_progress = Instant::now();
-            largest = largest.max(disk_bytes(folder.path()));
-            eprint!("\rdisk: {done} of {} updates, {} MB  ", size.updates, largest / 1_000_000);
+    match run(&args) {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(why) => {
+            eprintln!("disk: {why}");
+            ExitCode::FAILURE
         }
     }
-    let took = began.elapsed();
-    let stats = store.stats();
-    let (row_bytes, rows) = (stats.row_bytes.load(Ordering::Relaxed), registry.row_count() as u64);
-    let live = row_bytes * rows;
-    // If the store is too large, its compaction begins at the next check of the size and may take a while.
-    let (next_check, end) = (Instant::now() + SIZE_CHECK_INTERVAL, Instant::now() + PATIENCE);
-    let is_large = || {
-        let file_bytes = stats.file_bytes.load(Ordering::Relaxed);
-        file_bytes > size.compact_min_bytes && file_bytes as f64 > GOAL * live as f64
-    };
-    while Instant::now() < next_check || (is_large() && Instant::now() < end) {
-        maintain(&mut store, &registry, &mut compaction);
-        std::thread::sleep(Duration::from_millis(5));
-    }
-    let compactions = stats.compactions.load(Ordering::Relaxed);
-    store.close(rows, now_ms()).unwrap();
-    let on_disk = disk_bytes(folder.path());
-    let ratio = on_disk as f64 / live as f64;
-    // A store below `compact_min_bytes` is never compacted, so the few rows of a test may take more space.
-    let good = (ratio <= GOAL || on_disk <= 2 * size.compact_min_bytes) && compactions >= size.min_compactions;
-    println!(
-        "\ndisk: {} updates of {} instances in {:.1} s: {:.1} MB on disk (at most {:.1} meanwhile), {:.1} MB of live rows, a factor of \
-         {ratio:.2} (the goal of {GOAL} is {}), {compactions} compactions",
-        size.updates,
-        size.instances,
-        took.as_secs_f64(),
-        on_disk as f64 / 1e6,
-        largest as f64 / 1e6,
-        live as f64 / 1e6,
-        if good { "reached" } else { "missed" },
-    );
-    good
 }
 
-/// Does the maintenance work that the store needs between two batches. In nacre, the thread that writes to the store
-/// does this.
-fn maintain(store: &mut Store, registry: &Registry, compaction: &mut Option<RowCursor>) {
-    let rows = || registry.row_count() as u64;
-    store.tick(now_ms(), rows).unwrap();
-    if compaction.is_none() && store.is_compaction_due(rows) {
-        *compaction = Some(RowCursor::start(registry));
+fn run(args: &[String]) -> Result<()> {
+    let is_full = args.iter().any(|arg| arg == "--bench");
+    let value = |name: &str| args.iter().position(|arg| arg == name).map(|at| args.get(at + 1).map_or("", |text| text));
+    let number = |name: &str, full: usize, small: usize| match value(name) {
+        None => Ok(if is_full { full } else { small }),
+        Some(text) => text.parse().ok().filter(|number| *number > 0).ok_or(format!("{name} needs a number above 0")),
+    };
+    let only = value("--only");
+    if only.is_some_and(|part| !PARTS.contains(&part)) {
+        return Err(format!("--only needs one of {PARTS:?}"));
     }
-    if let Some(place) = compaction
-        && store.compact(&mut place.rows(registry)).unwrap()
-    {
-        *compaction = None;
+    let store = instances::Size {
+        updates: number("--updates", 10_000_000, 60_000)?,
+        instances: number("--instances", 100_000, 500)?,
+        compact_min_bytes: if is_full { COMPACT_MIN_BYTES } else { 1 << 20 },
+        min_compactions: u64::from(!is_full),
+    };
+    let (disk_bytes, text_bytes) = (number("--disk-mib", 1024, 48)? * MIB, number("--texts-mib", 4096, 64)? * MIB);
+    for part in PARTS.into_iter().filter(|part| only.is_none_or(|only| only == *part)) {
+        let nodes = if part == "one" { 1 } else { 3 };
+        match part {
+            "store" => instances::measure(&store).then_some(()).ok_or("the store is too large")?,
+            _ => long_run::measure(&long_run::Size { nodes, disk_bytes, text_bytes, is_full })?,
+        }
     }
+    Ok(())
 }

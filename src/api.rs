@@ -26,6 +26,7 @@ pub(crate) mod names;
 pub(crate) mod namespaces;
 pub(crate) mod naming;
 pub mod records;
+pub(crate) mod room;
 pub(crate) mod selection;
 pub(crate) mod subscriptions;
 pub(crate) mod survey;
@@ -42,6 +43,7 @@ use crate::model::fact::Stamp;
 /// Carries out the command of a request. `stamp` is given if the request got its time earlier or on another node.
 pub(crate) async fn change(app: &App, admitted: &Admitted, command: Command, stamp: Option<Stamp>) -> Result<Outcome> {
     names::check(app, &command)?;
+    room::check_growth(app, &command)?;
     let fallback = naming::without_majority(app, &command);
     match (app.run_by(command, stamp, admitted.user()).await, fallback) {
         (Err(Error::Undecided(_)), Some(own)) => app.run_by(own, stamp, admitted.user()).await,
@@ -58,5 +60,6 @@ pub(crate) fn enqueue(
     stamp: Stamp,
 ) -> Result<impl Future<Output = Result<Outcome>> + Send + use<>> {
     names::check(app, &command)?;
+    room::check_growth(app, &command)?;
     app.commit.by(admitted.user()).enqueue(command, stamp)
 }

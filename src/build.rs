@@ -1,6 +1,6 @@
 //! The build script. It finds out from which commit the program is built, for `model::release`.
 //!
-//! The variable `SOURCE_COMMIT` names the commit where git can't, as in the build of an image. Without both, the commit
+//! The variable `SOURCE_COMMIT` names the commit where git can't, as in the build of an image. With neither, the commit
 //! is `unknown`.
 
 #![allow(clippy::print_stdout, reason = "cargo reads the instructions of a build script from standard output")]
@@ -40,8 +40,8 @@ fn checked_out() -> Option<String> {
     if !Path::new(".git").exists() {
         return None;
     }
-    // A checkout changes `HEAD`, and a commit the branch and the reflog. Cargo would always run the script again if one
-    // of the watched files were missing.
+    // A checkout changes `HEAD`, and a commit changes the branch and the reflog. Cargo would always run the script again
+    // if one of the watched files were missing.
     let branch = git(&["symbolic-ref", "--quiet", "HEAD"]);
     for name in ["HEAD", "logs/HEAD"].into_iter().chain(branch.as_deref()) {
         if let Some(path) = git(&["rev-parse", "--git-path", name]).filter(|path| Path::new(path).exists()) {

@@ -35,6 +35,7 @@ mod status;
 #[cfg(test)]
 mod tests;
 mod time;
+mod upkeep;
 
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, TrySendError, sync_channel};
 use std::sync::{Arc, OnceLock};
@@ -44,29 +45,20 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use tokio::sync::oneshot;
 
 use crate::error::{Error, Result};
-use crate::model::Row;
 use crate::model::clock::AwakeClock;
 use crate::model::command::{Command, Outcome};
 use crate::model::fact::Stamp;
 use crate::registry::{Change, Registry, RowCursor};
 /// Counters of reads and writes on disk.
 pub use crate::store::StoreStats;
+pub(crate) use crate::store::room;
 use crate::store::{self, Progress, RestoreReport, Store};
 pub(crate) use author::{Author, Observer};
 use batch::{Batch, Effects, Stored};
 use resolve::Visible;
+use room::Room;
 pub use status::Status;
 pub use time::ClusterTime;
-
-/// Interval at which the committer (the thread that carries out all changes) checks the store on disk. For example, it
-/// replaces a store that has failed.
-const HOUSEKEEPING: Duration = Duration::from_millis(100);
-/// A compaction copies all current rows to a new store on disk. It copies only some rows at a time, so that other
-/// writes don't have to wait. This is the pause before the next rows.
-const COMPACTION_PAUSE: Duration = Duration::from_millis(10);
-/// If the store on disk has failed, the node tries to write all data to a new store. These are the shortest and the
-/// longest pause between two attempts.
-const RETRY_PAUSE: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(2));
 
 /// Before the committer (the thread that carries out all changes) writes commands to disk, it yields to other threads
 /// up to this many times. The other threads can then add more commands to the same write.
@@ -159,6 +151,7 @@ pub struct Commit {
     status: Arc<Status>,
     interceptor: Arc<OnceLock<Interceptor>>,
     time: Arc<ClusterTime>,
+    room: Arc<Room>,
     author: Author,
 }
 
@@ -269,6 +262,11 @@ impl Commit {
         &self.status
     }
 
+    /// Returns what the committer knows about the room on the disk.
+    pub(crate) fn room(&self) -> &Arc<Room> {
+        &self.room
+    }
+
     /// Stops the thread that carries out all changes, after it has carried out the commands in the queue. The thread
     /// also closes the store on disk.
     pub fn stop(&self) {
@@ -296,6 +294,12 @@ pub fn check(registry: &Registry, command: &Command) -> Result<()> {
     // The last argument is the current time. Only commands with data from other nodes need it, and they are never
     // checked here.
     resolve::resolve(Visible::everything(registry), command, Stamp::default(), 0).map(drop)
+}
+
+/// Whether `command` would add to the instances and services in the store if it were carried out now.
+pub(crate) fn would_grow(registry: &Registry, command: &Command) -> bool {
+    let resolved = resolve::resolve(Visible::everything(registry), command, Stamp::default(), 0);
+    resolved.is_ok_and(|resolved| resolved.steps.iter().any(|step| step.grows(registry)))
 }
 
 fn stopping() -> Error {
@@ -343,7 +347,7 @@ pub(crate) fn start_observed(
     let time = Arc::new(time);
     let (queue, requests) = sync_channel(options.queue_len);
     let status = Arc::new(Status::default());
-    let stats = store.stats();
+    let (stats, room) = (store.stats(), store.room().clone());
     let mut committer = Committer {
         registry,
         store,
@@ -362,7 +366,7 @@ pub(crate) fn start_observed(
     }
     let thread = std::thread::Builder::new().name("commit".into()).spawn(move || committer.run());
     let thread = thread.map_err(|e| Error::Setup(format!("can't start the committer thread: {e}")))?;
-    let commit = Commit { queue, status, interceptor: Arc::default(), time, author: None };
+    let commit = Commit { queue, status, interceptor: Arc::default(), time, room, author: None };
     Ok(Started { commit, thread, restored, stats })
 }
 
@@ -401,6 +405,7 @@ impl Committer {
     fn run(mut self) -> Result<()> {
         let _alarm = Alarm(self.status.clone());
         let mut next_housekeeping = Instant::now();
+        self.look_after_store(next_housekeeping);
         loop {
             let first = match self.held.take() {
                 Some(message) => Ok(message),
@@ -417,9 +422,9 @@ impl Committer {
             }
             self.status.count_turn();
             let now = Instant::now();
-            if now >= next_housekeeping {
-                next_housekeeping = now + self.pause();
+            if now >= next_housekeeping || self.store.has_grown() {
                 self.look_after_store(now);
+                next_housekeeping = now + self.pause();
             }
         }
         if let Some((_, pause)) = self.retry {
@@ -430,12 +435,6 @@ impl Committer {
         let wall_ms = wall_now_ms();
         self.store.note_ahead(self.time.ahead_ms(wall_ms));
         self.store.close(self.registry.row_count() as u64, wall_ms)
-    }
-
-    /// Returns the interval at which `look_after_store` is called. During a compaction, each call copies some rows to
-    /// the new store, so the interval is shorter.
-    fn pause(&self) -> Duration {
-        if self.compaction.is_some() { COMPACTION_PAUSE } else { HOUSEKEEPING }
     }
 
     /// Lets other threads run as long as they add commands to the queue.
@@ -524,72 +523,6 @@ impl Committer {
     fn refusal(&self) -> Error {
         let reason = self.status.failure().unwrap_or_else(|| "unknown reason".into());
         Error::Storage(format!("the store takes no writes: {reason}"))
-    }
-
-    fn note_failure(&mut self, reason: &str) {
-        tracing::error!(reason, "the store has failed and takes no writes until it is replaced");
-        self.status.set_failure(Some(reason));
-        self.status.count_failure();
-        self.compaction = None;
-        self.retry = Some((Instant::now() + RETRY_PAUSE.0, RETRY_PAUSE.0));
-    }
-
-    fn look_after_store(&mut self, now: Instant) {
-        // `tick` also records on disk that the node is still running. So call it even while the store takes no other
-        // writes.
-        let rows = || self.registry.row_count() as u64;
-        let wall_ms = wall_now_ms();
-        self.store.note_ahead(self.time.ahead_ms(wall_ms));
-        let ticked = self.store.tick(wall_ms, rows);
-        let done = match self.retry {
-            Some((at, pause)) if now >= at => return self.mend(pause),
-            Some(_) => return,
-            None => ticked.and_then(|()| self.compact()),
-        };
-        if let Err(error) = done {
-            self.note_failure(error.message());
-        }
-    }
-
-    /// Replaces a broken store: writes the whole registry to a new one. No data are lost, because the registry has
-    /// everything in memory.
-    fn mend(&mut self, pause: Duration) {
-        // Writing a large registry takes long. Count each row as progress, because otherwise this thread would seem to
-        // hang.
-        let mut rows = self.registry.rows().inspect(|_| self.status.count_turn());
-        match self.store.start_generation(&mut rows) {
-            Ok(_) => {
-                tracing::warn!(
-                    instances = self.registry.instance_count(),
-                    "a new store has been written; writes work again"
-                );
-                self.status.set_failure(None);
-                self.retry = None;
-            }
-            Err(error) => {
-                tracing::warn!(%error, "the failed store could not be replaced yet");
-                self.status.set_failure(Some(error.message()));
-                let pause = (pause * 2).min(RETRY_PAUSE.1);
-                self.retry = Some((Instant::now() + pause, pause));
-            }
-        }
-    }
-
-    /// Compaction copies all current rows to a new store, because the old one contains many outdated rows. This method
-    /// copies some more rows if a compaction is running. Otherwise it begins one if it is due.
-    fn compact(&mut self) -> Result<()> {
-        let registry = self.registry.clone();
-        if self.store.weigh(move |each: &mut dyn FnMut(Row)| registry.rows().for_each(each)) {
-            return Ok(());
-        }
-        if self.compaction.is_none() && self.store.is_compaction_due(|| self.registry.row_count() as u64) {
-            self.compaction = Some(RowCursor::start(&self.registry));
-        }
-        let Some(place) = &mut self.compaction else { return Ok(()) };
-        if self.store.compact(&mut place.rows(&self.registry))? {
-            self.compaction = None;
-        }
-        Ok(())
     }
 }
 

@@ -42,6 +42,7 @@ mod log;
 mod membership;
 mod message;
 mod network;
+mod options;
 mod outcomes;
 mod propose;
 mod scope;
@@ -58,7 +59,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
-use openraft::{RaftMetrics, ServerState, SnapshotPolicy};
+use openraft::{RaftMetrics, ServerState};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, RwLock, Semaphore, mpsc};
 use tokio::time::Instant;
@@ -68,8 +69,8 @@ use crate::commit::wall_now_ms;
 use crate::error::{Error, Result};
 use crate::model::command::Command;
 use crate::registry::Registry;
-use crate::store::Durability;
 use crate::store::ledger::{self, Ledger};
+use crate::store::room::Room;
 pub use alone::go_on_alone;
 use async_ledger::AsyncLedger;
 use authors::Authors;
@@ -79,6 +80,8 @@ pub use message::GROUP;
 use message::{Envelope, Request, Response};
 use network::Network;
 pub use network::Transport;
+pub use options::Options;
+use options::raft_config;
 pub use propose::Proposals;
 use state_machine::StateMachine;
 pub use state_machine::{Apply, Applying};
@@ -89,10 +92,6 @@ pub const FOLDER: &str = crate::store::LEDGER_FOLDER;
 /// Maximum size in bytes of a message between members of the Raft group. A message contains up to about 1 MiB of log
 /// entries in Base64, or one part of a snapshot.
 pub const MAX_MESSAGE_BYTES: usize = 8 * 1024 * 1024;
-/// Size in bytes of the parts in which a snapshot is sent.
-const CHUNK_BYTES: u64 = 128 * 1024;
-/// Maximum number of log entries in one message.
-const SENT_ENTRIES: u64 = 256;
 /// Maximum number of commands from clients of this node that wait for Raft at the same time. Further commands are
 /// refused.
 const WAITING: usize = 4_096;
@@ -103,57 +102,6 @@ const STEP_ASIDE_LIMIT: Duration = Duration::from_secs(2);
 const CLOSE_LIMIT: Duration = Duration::from_secs(10);
 /// Error message for clients that have to wait until the Raft group has a leader. Nacos uses the same text.
 const NO_LEADER: &str = "Could not find leader!";
-
-/// Settings of the Raft group.
-#[derive(Debug, Clone)]
-pub struct Options {
-    /// Folder of the Raft log. This is [`FOLDER`] inside the data folder.
-    pub dir: PathBuf,
-    /// Whether a new entry of the Raft log must be synced to disk before it is confirmed. The store with the services
-    /// and instances has the same setting.
-    pub durability: Durability,
-    /// Whether the store was damaged when the node started. Rows that this node had already applied may then be
-    /// missing, so they are restored from the latest snapshot.
-    pub rows_may_be_missing: bool,
-    /// Interval in ms at which the leader sends heartbeats.
-    pub heartbeat_ms: u64,
-    /// Shortest and longest time in ms without a leader after which a node starts an election. The actual time is
-    /// random.
-    pub election_ms: (u64, u64),
-    /// Time limit in ms for sending one part of a snapshot, and for installing each 64 MiB of it.
-    pub snapshot_timeout_ms: u64,
-    /// Time limit in ms for a command. It includes the time without a leader.
-    pub write_timeout_ms: u64,
-    /// After this number of log entries, a new snapshot of the replicated data is made.
-    pub snapshot_entries: u64,
-    /// When the commands in the Raft log reach this total size in bytes, a new snapshot of the replicated data is made.
-    /// A snapshot above this size is never replaced before the later log entries have a third of its size.
-    pub snapshot_bytes: usize,
-    /// After this time in ms, a new snapshot of the replicated data is made, provided that there are new log entries.
-    pub snapshot_interval_ms: u64,
-    /// Interval in ms at which the leader compares the voters of the Raft group with the list of cluster members.
-    pub membership_check_ms: u64,
-}
-
-impl Options {
-    /// Creates the default settings for a Raft log in the folder `dir`. With them, a failed leader is replaced within
-    /// about two seconds.
-    pub fn new(dir: impl Into<PathBuf>) -> Self {
-        Self {
-            dir: dir.into(),
-            durability: Durability::default(),
-            rows_may_be_missing: false,
-            heartbeat_ms: 200,
-            election_ms: (500, 1_000),
-            snapshot_timeout_ms: 30_000,
-            write_timeout_ms: 5_000,
-            snapshot_entries: 5_000,
-            snapshot_bytes: 4 * 1024 * 1024,
-            snapshot_interval_ms: 1_800_000,
-            membership_check_ms: 500,
-        }
-    }
-}
 
 /// State of the Raft group as this node sees it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -256,6 +204,18 @@ impl Consensus {
         members: Arc<Members>,
         transport: Arc<dyn Transport>,
     ) -> Result<Option<Self>> {
+        Self::start_in(Arc::default(), options, apply, registry, members, transport).await
+    }
+
+    /// Like [`start`](Self::start), but the log and the snapshots share the `room` on the disk with the store.
+    pub(crate) async fn start_in(
+        room: Arc<Room>,
+        options: Options,
+        apply: Arc<dyn Apply>,
+        registry: Arc<Registry>,
+        members: Arc<Members>,
+        transport: Arc<dyn Transport>,
+    ) -> Result<Option<Self>> {
         if members.is_alone() && !options.dir.exists() {
             return Ok(None);
         }
@@ -265,11 +225,12 @@ impl Consensus {
         };
         let ledger = tokio::task::spawn_blocking(opening).await;
         let ledger = ledger.map_err(|fault| Error::Setup(format!("can't open the Raft log: {fault}")))??;
-        Self::start_on(ledger, options, apply, registry, members, transport).await
+        Self::start_on(ledger, room, options, apply, registry, members, transport).await
     }
 
     async fn start_on(
         ledger: Ledger,
+        room: Arc<Room>,
         options: Options,
         apply: Arc<dyn Apply>,
         registry: Arc<Registry>,
@@ -279,7 +240,7 @@ impl Consensus {
         if members.is_alone() && Log::holds_nothing(ledger.content())? {
             return Ok(None);
         }
-        let ledger = AsyncLedger::new(ledger);
+        let ledger = AsyncLedger::new(ledger, room);
         let id = group::identity(&ledger).await?;
         let network = Network::new(transport, members.clone(), id, Duration::from_millis(options.heartbeat_ms));
         let config = Arc::new(raft_config(&options)?);
@@ -369,6 +330,11 @@ impl Consensus {
         self.inner.leaderless_since.lock().is_none()
     }
 
+    /// Returns why this node can't write its Raft log at present.
+    pub(crate) fn log_failure(&self) -> Option<Arc<str>> {
+        self.inner.base.ledger.failure()
+    }
+
     /// Returns whether the group has a leader, or has lost it so recently that a command waits for the next one.
     pub(crate) fn takes_commands(&self) -> bool {
         !self.inner.has_no_leader_for_long()
@@ -443,6 +409,10 @@ impl Consensus {
             Request::Outcomes(index) => Response::Outcomes(inner.base.outcomes.at(index)),
             // openraft stands still, and its queue of messages has no limit.
             _ if inner.condition.log_hangs.load(Ordering::Relaxed) => Response::Closed,
+            // The leader sends the entries again. Heartbeats go on meanwhile.
+            Request::Append(request) if !request.entries.is_empty() && inner.base.ledger.room().is_overrun() => {
+                Response::Closed
+            }
             Request::Vote(_) if inner.is_copy(&envelope.from, envelope.id).await => Response::AnotherGroup,
             Request::Append(request) if group::contradicts(&request, &raft) => {
                 inner.condition.has_diverged.store(true, Ordering::Relaxed);
@@ -550,28 +520,6 @@ impl Running {
         let panicked = metrics.has_changed().is_err() || self.machine.strong_count() == 0;
         failed.or_else(|| panicked.then(|| "it has panicked".to_owned()))
     }
-}
-
-fn raft_config(options: &Options) -> Result<openraft::Config> {
-    let config = openraft::Config {
-        cluster_name: GROUP.to_owned(),
-        heartbeat_interval: options.heartbeat_ms,
-        election_timeout_min: options.election_ms.0,
-        election_timeout_max: options.election_ms.1,
-        install_snapshot_timeout: options.snapshot_timeout_ms.saturating_mul(network::SNAPSHOT_PERIODS.into()),
-        max_payload_entries: SENT_ENTRIES,
-        // `snapshot::schedule` starts the snapshots.
-        snapshot_policy: SnapshotPolicy::Never,
-        // If a member lacks more log entries than this, the leader sends it a snapshot instead of the entries. The
-        // limit must be greater than the number of entries between two snapshots.
-        replication_lag_threshold: options.snapshot_entries * 2,
-        snapshot_max_chunk_size: CHUNK_BYTES,
-        max_in_snapshot_log_to_keep: options.snapshot_entries / 5,
-        // The module `election` allows an election when this node can win it.
-        enable_elect: false,
-        ..openraft::Config::default()
-    };
-    config.validate().map_err(|fault| Error::Setup(format!("invalid time settings for Raft: {fault}")))
 }
 
 impl Inner {

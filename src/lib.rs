@@ -111,7 +111,8 @@
 //! - An older change never replaces a later one. No instance is removed merely because another node doesn't mention it.
 //! - Data of every earlier release are read. Data of a later one stop the start and stay untouched (`model::format`).
 //! - A node never says that a configuration is missing unless it is sure (`api::configurations`).
-//! - Damaged data are always reported and never deleted.
+//! - The disk always has room for the next compaction (`store::room`).
+//! - Damaged data are always reported, and kept while there is room for them.
 //!
 //! The test `tests/tidy.rs` checks which module may import which, and limits the size of files and functions.
 //!

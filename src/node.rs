@@ -44,7 +44,7 @@ use crate::api::SwitchLookup;
 use crate::api::live::LiveSettings;
 use crate::api::records::Console;
 use crate::api::records::events::Events;
-use crate::api::{Actuator, Collect, configurations, fitness, subscriptions};
+use crate::api::{Actuator, Collect, configurations, fitness, room, subscriptions};
 use crate::cluster::driver::{Driver, PendingChanges};
 use crate::cluster::members::Members;
 use crate::cluster::ownership;
@@ -331,6 +331,8 @@ fn announce(listener: &TcpListener, app: &App, config: &Config) {
     accounts::warn_if_unused(app);
     if app.console.store_settings.durability == config::Durability::Off {
         tracing::warn!("the durability is off, so configurations are not kept when this node stops");
+    } else {
+        room::warn_if_small(app, &config.data_dir);
     }
     if app.auth.has_logins() {
         return;

@@ -271,9 +271,13 @@ impl Registry {
     /// Number of entries that must be on disk: instances (also those that were removed lately), settings and
     /// subscriptions.
     pub fn row_count(&self) -> usize {
+        self.other_row_count() + self.configurations.row_count()
+    }
+
+    /// Returns the number of rows that don't belong to configurations.
+    pub(crate) fn other_row_count(&self) -> usize {
         let of_services = self.settings_rows.load(Ordering::Relaxed) + self.instance_count();
-        let others = self.subscriptions.count() + self.unlisted.len() + self.configurations.row_count();
-        self.settings.keys().len() + of_services + others
+        self.settings.keys().len() + of_services + self.subscriptions.count() + self.unlisted.len()
     }
 
     /// Returns the data that are equal on all members of a cluster, because Raft replicates them: settings,

@@ -14,21 +14,20 @@
 //! The file `tail` holds the number of the last batch that was acknowledged. If the end of the log gets lost, the next
 //! start notices that this batch is missing.
 //!
-//! Later rows replace earlier ones with the same key, so the log grows while the registry doesn't. The log is therefore
-//! *compacted* when it has become several times larger than the rows that are still valid. The committer (the thread
-//! that applies all changes) copies the rows of the registry to the end of the log, a few in each turn. Then the store
-//! removes everything before the copy.
+//! Later rows replace earlier ones with the same key, so the log grows while the registry doesn't. It is therefore
+//! rewritten from time to time (`compaction`), and the disk always keeps the room for that (`room`).
 //!
 //! [`Store`] belongs to the committer's thread, and its methods block on the disk. Three rules always hold:
 //!
 //! - A write is acknowledged only when it is as durable as the configured [`Durability`] promises.
 //! - After a failed write nobody knows what is on disk. The store then refuses writes until [`Store::start_generation`]
 //!   has begun a new file.
-//! - Damage is reported and the damaged files are kept. Only the rows of damaged batches are lost.
+//! - Damage is reported, and the damaged files are kept while there is room. Only the rows of damaged batches are lost.
 //!
 //! `spec/reliability.md`, sections 0 and 3, has the measurements behind these rules.
 
 pub mod codec;
+mod compaction;
 mod engine;
 mod folder;
 mod format1;
@@ -42,6 +41,7 @@ mod reader;
 mod record;
 mod replay;
 mod report;
+pub(crate) mod room;
 mod tail;
 #[cfg(test)]
 mod tests;
@@ -53,15 +53,15 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::mpsc::sync_channel;
-use std::thread::JoinHandle;
 use std::time::Instant;
 
 use crate::error::{Error, Result};
 use crate::model::Row;
-use log::{Generation, Log};
+use compaction::Compactor;
+use log::Log;
 use pending::Pending;
 use replay::Replay;
-use weighing::{AllRows, Weighing};
+use room::Room;
 
 pub use crate::model::restart::RestoreReport;
 pub use codec::check_size;
@@ -86,24 +86,13 @@ const CHECK_INTERVAL_MS: u64 = 1_000;
 /// A compaction copies all valid rows to a new file, in batches of about this many bytes. If a part of that file is
 /// damaged later, whole batches are lost. So small batches keep the loss small.
 const COPY_BATCH_BYTES: usize = 6_000;
-/// A compaction copies all valid rows to a new file, this many bytes at a time. Each step takes a few milliseconds, and
-/// the node handles other writes between the steps.
-const COPY_TURN_BYTES: usize = 256 << 10;
-/// A compaction rewrites the log without its outdated rows. If one has failed or freed little space, the store waits
-/// this many milliseconds before the next one.
-const COMPACTION_PAUSE_MS: u64 = 60_000;
-/// The log is stored in folders, which are called generations, and each start of the node adds one. If there are more
-/// than this, the log is compacted into a single one, even if it is small.
-const MAX_GENERATIONS: usize = 8;
-/// A compaction copies all valid rows to a new file before it removes the old ones. So it begins only when the free
-/// disk space is more than this many times the size of these rows.
-const COPY_SPACE_FACTOR: u64 = 3;
 
 /// An open store. It writes rows to the data folder, and the next start of the node restores them.
 #[derive(Debug)]
 pub struct Store {
     options: Options,
     stats: Arc<StoreStats>,
+    room: Arc<Room>,
     /// `None` with [`Durability::Off`], which stores nothing.
     disk: Option<Disk>,
 }
@@ -115,12 +104,7 @@ struct Disk {
     pending: Pending,
     /// Number and size of all rows in the log, including outdated ones that later rows have replaced.
     totals: RowTotals,
-    weighing: Weighing,
-    compaction: Option<Compaction>,
-    /// When the store last checked whether its log contains too many outdated rows, in Unix milliseconds.
-    compaction_checked_ms: u64,
-    /// Number of milliseconds from `compaction_checked_ms` until the store checks the log for outdated rows again.
-    compaction_pause_ms: u64,
+    compactor: Compactor,
     last_sync_ms: u64,
     last_check_ms: u64,
     wall_now_ms: u64,
@@ -143,16 +127,6 @@ impl RowTotals {
     fn row_bytes(self) -> u64 {
         self.bytes / self.rows.max(1)
     }
-}
-
-/// A running compaction. It copies all valid rows to a new folder of the log. This folder then replaces the older ones,
-/// which also contain outdated rows.
-#[derive(Debug)]
-enum Compaction {
-    /// Some rows have been copied, and more follow. The value is the number and size of the copied rows.
-    Copying(RowTotals),
-    /// All rows have been copied. A thread now reads the copy back from the disk to verify it.
-    Verifying(Generation, JoinHandle<Result<(), String>>, RowTotals),
 }
 
 /// How safely a batch (rows that are written together) must be stored before the write returns.
@@ -195,7 +169,7 @@ impl Store {
         let stats = Arc::new(StoreStats::default());
         if options.durability == Durability::Off {
             let report = RestoreReport { created: true, ..RestoreReport::default() };
-            return Ok((Self { options, stats, disk: None }, report));
+            return Ok((Self { options, stats, room: Arc::default(), disk: None }, report));
         }
         let started = Instant::now();
         let old_damage = upgrade::run(&options.dir, progress)?;
@@ -241,15 +215,12 @@ impl Store {
             log,
             pending: Pending::default(),
             totals,
-            weighing: Weighing::default(),
-            compaction: None,
-            compaction_checked_ms: 0,
-            compaction_pause_ms: 0,
+            compactor: Compactor::default(),
             last_sync_ms: wall_now_ms,
             last_check_ms: 0,
             wall_now_ms,
         };
-        Ok((Self { options, stats, disk: Some(disk) }, report))
+        Ok((Self { options, stats, room: Arc::default(), disk: Some(disk) }, report))
     }
 
     /// Begins a new generation of the log, which is a new folder with an empty database. The store then accepts writes.
@@ -263,7 +234,7 @@ impl Store {
     /// [`Error::Storage`] when the disk still can't be written. Stored and waiting rows are kept for the next attempt.
     pub fn start_generation(&mut self, rows: &mut dyn Iterator<Item = Row>) -> Result<Option<PathBuf>> {
         let Some(disk) = &mut self.disk else { return Ok(None) };
-        disk.compaction = None;
+        disk.compactor.interrupt();
         let is_recovery = !disk.log.is_writable() && self.stats.failures.load(Relaxed) > 0;
         let started = disk
             .log
@@ -357,51 +328,11 @@ impl Store {
                 disk.log.sync_tail();
             }
             self.stats.file_bytes.store(disk.log.size().0, Relaxed);
-            self.stats.row_bytes.store(disk.row_bytes(), Relaxed);
+            if self.room.survey().is_none() {
+                self.stats.row_bytes.store(disk.totals.row_bytes(), Relaxed);
+            }
         }
         done.map_err(|reason| {
-            StoreStats::add(&self.stats.failures, 1);
-            Error::Storage(reason)
-        })
-    }
-
-    /// Keeps the estimated size of the valid rows up to date. Returns true while they are being measured, and
-    /// [`is_compaction_due`](Self::is_compaction_due) should wait for that.
-    pub(crate) fn weigh(&mut self, rows: impl AllRows) -> bool {
-        let file_bytes = self.stats.file_bytes.load(Relaxed);
-        let matters = |disk: &&mut Disk| disk.compaction.is_none() && file_bytes > self.options.compact_min_bytes / 2;
-        self.disk.as_mut().filter(matters).is_some_and(|disk| disk.weighing.advance(file_bytes, rows))
-    }
-
-    /// Whether the log should be rewritten, because it consists mostly of outdated rows or of too many files. `rows`
-    /// returns the number of valid rows. If the answer is true, call [`compact`](Self::compact) with all valid rows.
-    pub fn is_compaction_due(&mut self, rows: impl Fn() -> u64) -> bool {
-        let Some(disk) = &mut self.disk else { return false };
-        if disk.compaction.is_some()
-            || !disk.log.is_writable()
-            || !has_passed(disk.compaction_checked_ms, disk.compaction_pause_ms, disk.wall_now_ms)
-        {
-            return false;
-        }
-        (disk.compaction_checked_ms, disk.compaction_pause_ms) = (disk.wall_now_ms, CHECK_INTERVAL_MS);
-        let (file_bytes, generations) = disk.log.size();
-        let live_bytes = rows().saturating_mul(disk.row_bytes());
-        let Options { compact_min_bytes, compact_factor, .. } = self.options;
-        let is_large = file_bytes > compact_min_bytes && file_bytes > live_bytes.saturating_mul(compact_factor);
-        let needed_bytes = live_bytes.saturating_mul(COPY_SPACE_FACTOR);
-        (is_large || generations > MAX_GENERATIONS) && disk.log.free_bytes().is_ok_and(|free| free > needed_bytes)
-    }
-
-    /// Performs one step of a compaction: copies the next rows from `rows` to a new file. `rows` are all valid rows of
-    /// the node. Returns true when the last one has been copied. Another thread then verifies the copy, and a later
-    /// [`tick`](Self::tick) removes the older files.
-    ///
-    /// # Errors
-    /// [`Error::Storage`] when the write fails. The compaction is given up, and the older files remain in use.
-    pub fn compact(&mut self, rows: &mut dyn Iterator<Item = Row>) -> Result<bool> {
-        let Some(disk) = &mut self.disk else { return Ok(true) };
-        disk.compact(rows, &self.stats).map_err(|reason| {
-            disk.compaction = None;
             StoreStats::add(&self.stats.failures, 1);
             Error::Storage(reason)
         })
@@ -423,18 +354,24 @@ impl Store {
     pub fn stats(&self) -> Arc<StoreStats> {
         self.stats.clone()
     }
+
+    pub(crate) fn room(&self) -> &Arc<Room> {
+        &self.room
+    }
 }
 
 impl Disk {
-    /// Returns the best estimate for the average size of a valid row.
-    fn row_bytes(&self) -> u64 {
-        self.weighing.valid.unwrap_or(self.totals).row_bytes()
-    }
-
     fn add_pending<'r>(&mut self, rows: impl IntoIterator<Item = &'r Row>) -> Result<()> {
-        let (rows_before, bytes_before) = (self.pending.rows(), self.pending.byte_count());
-        self.pending.push(rows.into_iter().inspect(|row| self.log.raise_level(row.level())))?;
-        self.totals.add(self.pending.rows() - rows_before, self.pending.byte_count() - bytes_before);
+        let (rows_before, bytes_before, mut of_configurations) = (self.pending.rows(), self.pending.byte_count(), 0);
+        self.pending.push(rows.into_iter().inspect(|row| {
+            self.log.raise_level(row.level());
+            if matches!(row, Row::Configuration(..)) {
+                of_configurations += codec::size(row);
+            }
+        }))?;
+        let bytes = self.pending.byte_count() - bytes_before;
+        self.totals.add(self.pending.rows() - rows_before, bytes);
+        self.compactor.weighing.appended += bytes.saturating_sub(of_configurations) as u64;
         Ok(())
     }
 
@@ -477,7 +414,8 @@ impl Disk {
         if has_passed(self.last_check_ms, CHECK_INTERVAL_MS, self.wall_now_ms) {
             self.log.check_in_place()?;
         }
-        self.finish_compaction(stats)
+        self.finish_compaction(stats);
+        Ok(())
     }
 
     /// Fills the new folder of the log. Rows that still wait in memory are written first. If the older folders are
@@ -487,102 +425,17 @@ impl Disk {
         self.log.append(self.pending.batches())?;
         let mut moved_aside = Vec::new();
         if self.log.needs_copy() {
-            let mut copied = RowTotals::default();
-            while !self.copy_part(rows, &mut copied)? {}
+            let copied = self.copy_all(rows)?;
             self.log.record(true)?;
             let copy = self.log.written_generation();
             copy.verify()?;
             moved_aside = self.log.drop_older(copy.first(), self.wall_now_ms)?;
-            (self.totals, self.weighing) = (copied, Weighing::default());
+            self.totals = copied;
         } else {
             self.log.record(true)?;
         }
         self.pending.clear();
         Ok(moved_aside.into_iter().next())
-    }
-
-    /// Appends up to [`COPY_TURN_BYTES`] of `rows` to the log and adds their number and size to `copied`. Returns true
-    /// when no rows are left.
-    fn copy_part(&mut self, rows: &mut dyn Iterator<Item = Row>, copied: &mut RowTotals) -> Result<bool, String> {
-        let (mut batches, mut bytes, mut is_end) = (vec![Vec::new()], 0, true);
-        for row in rows {
-            let batch = match batches.last_mut().filter(|batch| batch.len() < COPY_BATCH_BYTES) {
-                Some(batch) => batch,
-                None => batches.push_mut(Vec::new()),
-            };
-            self.log.raise_level(row.level());
-            let before = batch.len();
-            codec::push(batch, &row).map_err(|error| error.message().to_owned())?;
-            let row_bytes = batch.len() - before;
-            copied.add(1, row_bytes);
-            bytes += row_bytes;
-            if bytes >= COPY_TURN_BYTES {
-                is_end = false;
-                break;
-            }
-        }
-        self.log.append(batches.iter().map(Vec::as_slice).filter(|batch| !batch.is_empty()))?;
-        Ok(is_end)
-    }
-
-    fn compact(&mut self, rows: &mut dyn Iterator<Item = Row>, stats: &StoreStats) -> Result<bool, String> {
-        let mut copied = match self.compaction.take() {
-            Some(Compaction::Copying(copied)) => {
-                // The next step appends a copy of some current rows to the log. Earlier changes may still wait in
-                // memory to be written. Write them first, so that no outdated row follows a newer one in the log.
-                self.write(WriteLevel::Flushed, stats)?;
-                copied
-            }
-            Some(verifying) => {
-                self.compaction = Some(verifying);
-                return Ok(true);
-            }
-            None => {
-                // Write and sync all earlier rows before the log continues in a new folder. Otherwise a power cut could
-                // leave a gap between the old folder and the new one.
-                self.write(WriteLevel::Synced, stats)?;
-                self.log.begin_generation()?;
-                RowTotals::default()
-            }
-        };
-        if !self.copy_part(rows, &mut copied)? {
-            self.log.flush()?;
-            self.compaction = Some(Compaction::Copying(copied));
-            return Ok(false);
-        }
-        self.write(WriteLevel::Synced, stats)?;
-        let copy = self.log.written_generation();
-        let unverified = copy.clone();
-        let thread =
-            std::thread::Builder::new().name("nacre-store-verify".to_owned()).spawn(move || unverified.verify());
-        let thread = thread.map_err(|error| format!("the thread that verifies a copy can't start: {error}"))?;
-        self.compaction = Some(Compaction::Verifying(copy, thread, copied));
-        Ok(true)
-    }
-
-    /// Completes a compaction: removes the older files after a background thread has verified the new one.
-    fn finish_compaction(&mut self, stats: &StoreStats) -> Result<(), String> {
-        let is_done = matches!(&self.compaction, Some(Compaction::Verifying(_, thread, _)) if thread.is_finished());
-        let Some(Compaction::Verifying(copy, thread, copied)) = self.compaction.take_if(|_| is_done) else {
-            return Ok(());
-        };
-        let bytes_before = self.log.size().0;
-        let verified = thread.join().unwrap_or_else(|_| Err("the verification of the copy panicked".to_owned()));
-        let done = verified.and_then(|()| self.log.drop_older(copy.first(), self.wall_now_ms));
-        if self.log.size().0 > bytes_before / 2 {
-            // The compaction, which has removed the outdated rows, freed little space. Another one right now would not
-            // help either.
-            self.compaction_pause_ms = COMPACTION_PAUSE_MS;
-            self.compaction_checked_ms = self.wall_now_ms;
-        }
-        if let Err(error) = done {
-            tracing::error!("the compaction has failed, and the older files remain in use: {error}");
-            return Ok(());
-        }
-        (self.totals, self.weighing) = (copied, Weighing::default());
-        StoreStats::add(&stats.compactions, 1);
-        tracing::info!(rows = copied.rows, file_bytes = self.log.size().0, "the store has been compacted");
-        Ok(())
     }
 }
 

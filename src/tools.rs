@@ -97,7 +97,7 @@ impl RunInfo {
         }
         let claims_nacos_1 = server_version.as_ref().is_some_and(|version| version.starts_with("1."));
         let server_product = (claims_nacos_1 && is_nacre(&mut connection).await).then_some("nacre");
-        let version = env!("CARGO_PKG_VERSION");
+        let version = crate::model::release::VERSION;
         Ok(Self { tool, version, server, server_version, server_product, began: now(), cores: cores() })
     }
 

@@ -150,6 +150,11 @@ impl App {
     /// If an operator has set the status to DOWN, the node still counts as ready. Otherwise an orchestrator would take
     /// the node out of service, and the operator could no longer reach it to change the status back.
     pub fn unready(&self) -> Option<String> {
+        self.own_unready().or_else(|| self.cluster_trouble())
+    }
+
+    /// Like [`unready`](Self::unready), but only for reasons that lie with this node.
+    pub(super) fn own_unready(&self) -> Option<String> {
         let (status, obstacle) = self.status_and_obstacle(&self.registry.settings().switches());
         let unfit = self.unfit().map(|unfit| unfit.trouble.to_string());
         unfit.or_else(|| obstacle.filter(|_| !status.allows(true)).map(str::to_owned))

@@ -55,6 +55,8 @@ pub(crate) struct Shared {
     promised_bytes: AtomicUsize,
     /// This is locked while history is removed, so that many publishers don't make room at once.
     pruning: Mutex<()>,
+    /// This is locked while a large publication is stored, so that only one at a time exceeds the quota.
+    storing: Mutex<()>,
     /// This is locked while an archive is imported.
     importing: Mutex<()>,
     unpacked: texts::Unpacked,
@@ -68,6 +70,7 @@ impl Shared {
             caught_up: Mutex::default(),
             promised_bytes: AtomicUsize::new(0),
             pruning: Mutex::default(),
+            storing: Mutex::default(),
             importing: Mutex::default(),
             unpacked: texts::Unpacked::default(),
             workers: WorkQueue::new(spare_threads(), MAX_WAITING, "too many large texts at once, try again later"),

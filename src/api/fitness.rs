@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use super::App;
 use crate::cluster::links::{Link, Pulse};
+use crate::consensus::Consensus;
 use judge::{Judge, Signs};
 pub(crate) use judge::{Trouble, Unfit};
 
@@ -38,7 +39,7 @@ impl App {
     /// Returns why the member at `address` is not ready, as far as this node knows.
     pub(crate) fn trouble_of(&self, address: &str) -> Option<String> {
         if self.members.own().address() == address {
-            return self.unready();
+            return self.own_unready();
         }
         self.cluster.as_ref()?.peers().links.get(address)?.pulse()?.trouble.clone()
     }
@@ -46,7 +47,24 @@ impl App {
     /// Like [`unready`](Self::unready), but an unfit member counts as ready if it knows of no better one.
     pub(crate) fn unready_as_last_resort(&self) -> Option<String> {
         let is_needed = |unfit: Unfit| !unfit.has_better && unfit.trouble != Trouble::Starting;
-        self.unready().filter(|_| self.obstacle().is_some() || !self.unfit().is_some_and(is_needed))
+        self.own_unready().filter(|_| self.obstacle().is_some() || !self.unfit().is_some_and(is_needed))
+    }
+
+    /// Returns why the cluster can't store agreed data, if the disks of other members are the cause. This member stays
+    /// fit, because it is the best that clients have.
+    pub(super) fn cluster_trouble(&self) -> Option<String> {
+        let (links, others) = (&self.cluster.as_ref()?.peers().links, self.members.others());
+        let (mut able, mut failed) = (1, Vec::new());
+        for address in others.iter().map(|member| member.address()) {
+            match links.get(&address) {
+                Some(Link::Answers(pulse)) if pulse.cannot_store => failed.push(address),
+                Some(Link::Answers(_) | Link::Older) => able += 1,
+                _ => able += usize::from(links.detour(&address).is_some()),
+            }
+        }
+        (!failed.is_empty() && able * 2 <= others.len() + 1).then(|| {
+            format!("the cluster can't store agreed data, because writes fail on the disks of {}", failed.join(", "))
+        })
     }
 }
 
@@ -56,7 +74,17 @@ pub(crate) fn pulse(app: &App) -> Pulse {
     // The log of a member that has a group of its own says nothing about the others.
     let group = group.filter(|group| group.voters.len() * 2 > app.members.all().len());
     let reaches = app.cluster.as_ref().map(|cluster| cluster.peers().links.reached()).unwrap_or_default();
-    Pulse { trouble: app.unready(), applied: group.and_then(|group| group.applied), reaches }
+    Pulse {
+        trouble: app.own_unready(),
+        applied: group.and_then(|group| group.applied),
+        reaches,
+        disk: app.commit.room().limits(),
+        cannot_store: app.commit.status().failure().is_some() || log_failure(app).is_some(),
+    }
+}
+
+fn log_failure(app: &App) -> Option<Arc<str>> {
+    app.consensus.as_ref().and_then(Consensus::log_failure)
 }
 
 /// Begins to judge this member. Call this before the node answers its first request.
@@ -90,6 +118,7 @@ fn signs(app: &App) -> Signs {
     Signs {
         own: app.members.own().address(),
         failure: app.commit.status().failure(),
+        log_failure: log_failure(app),
         turns: app.commit.status().turns(),
         applied: app.consensus.as_ref().map(|group| group.applied_index().unwrap_or_default()),
         links: app.members.others().iter().map(|member| link(member.address())).collect(),

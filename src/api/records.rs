@@ -10,6 +10,7 @@ use tokio::sync::Semaphore;
 
 use super::configurations;
 use super::fitness::Unfit;
+use super::room::GivenWay;
 use super::survey::MAX_SURVEYS;
 use super::survey::clients::Connections;
 use crate::commit::StoreStats;
@@ -41,6 +42,7 @@ pub struct Console {
     pub(super) survey_turns: Arc<Semaphore>,
     /// The latest verdict on this member. `None` while it is fit.
     pub(crate) unfit: RwLock<Option<Unfit>>,
+    pub(crate) given_way: GivenWay,
 }
 
 impl Console {
@@ -62,6 +64,7 @@ impl Console {
             connections,
             survey_turns,
             unfit: RwLock::default(),
+            given_way: GivenWay::default(),
         }
     }
 }

@@ -9,6 +9,8 @@ use std::collections::BTreeMap;
 use parking_lot::RwLock;
 use serde::{Deserialize, Serialize};
 
+use crate::commit::room::DiskLimits;
+
 /// What a member says about itself. Later releases may add fields.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -19,6 +21,10 @@ pub(crate) struct Pulse {
     pub(crate) applied: Option<u64>,
     /// The peers that answer it directly.
     pub(crate) reaches: Vec<String>,
+    /// What its disk can carry.
+    pub(crate) disk: Option<DiskLimits>,
+    /// Whether writes to its store or its Raft log fail.
+    pub(crate) cannot_store: bool,
 }
 
 /// The result of the latest question to a peer.
@@ -45,28 +51,47 @@ impl Link {
 
 /// The links to the peers that have been asked, by address.
 #[derive(Default)]
-pub(crate) struct Links(RwLock<BTreeMap<String, Link>>);
+pub(crate) struct Links {
+    links: RwLock<BTreeMap<String, Link>>,
+    /// What each disk can carry. A member that is away will need the data too, so its last report still counts.
+    disks: RwLock<BTreeMap<String, DiskLimits>>,
+}
 
 impl Links {
     pub(crate) fn get(&self, address: &str) -> Option<Link> {
-        self.0.read().get(address).cloned()
+        self.links.read().get(address).cloned()
     }
 
     /// Records the state of a link. `None` forgets a member that has left.
     pub(crate) fn set(&self, address: &str, link: Option<Link>) {
-        let mut links = self.0.write();
+        if let None | Some(Link::Answers(_) | Link::Older) = link {
+            let mut disks = self.disks.write();
+            disks.remove(address);
+            disks.extend(link.as_ref().and_then(|link| Some((address.to_owned(), link.pulse()?.disk?))));
+        }
+        let mut links = self.links.write();
         links.remove(address);
         links.extend(link.map(|link| (address.to_owned(), link)));
     }
 
+    /// Returns what the smallest disk among the peers can carry, and passes the address of that peer to `name`.
+    pub(crate) fn least_disk<T>(&self, name: impl Fn(&str) -> T) -> Option<(DiskLimits, T)> {
+        self.disks.read().iter().min_by_key(|(_, limits)| **limits).map(|(address, limits)| (*limits, name(address)))
+    }
+
     /// Returns the peers that answer with a pulse.
     pub(crate) fn reached(&self) -> Vec<String> {
-        self.0.read().iter().filter(|(_, link)| link.pulse().is_some()).map(|(address, _)| address.clone()).collect()
+        self.links
+            .read()
+            .iter()
+            .filter(|(_, link)| link.pulse().is_some())
+            .map(|(address, _)| address.clone())
+            .collect()
     }
 
     /// Returns the member through which messages to `to` have to go, or `None` for the direct way.
     pub(crate) fn detour(&self, to: &str) -> Option<String> {
-        let links = self.0.read();
+        let links = self.links.read();
         links.get(to).filter(|link| matches!(link, Link::Silent | Link::Absent))?;
         let reaches = |link: &Link| link.pulse().is_some_and(|pulse| pulse.reaches.iter().any(|one| one == to));
         links.iter().find(|(_, link)| reaches(link)).map(|(address, _)| address.clone())
@@ -74,7 +99,7 @@ impl Links {
 
     /// Whether the requests of clients should be kept away from a peer, because it is unfit or behind a detour.
     pub(crate) fn is_to_avoid(&self, to: &str) -> bool {
-        let is_unfit = self.0.read().get(to).and_then(Link::pulse).is_some_and(|pulse| pulse.trouble.is_some());
+        let is_unfit = self.links.read().get(to).and_then(Link::pulse).is_some_and(|pulse| pulse.trouble.is_some());
         is_unfit || self.detour(to).is_some()
     }
 }

@@ -27,9 +27,12 @@ use crate::model::command::{Command, Outcome, Patch};
 use crate::model::fact::Stamp;
 use crate::model::settings::Switches;
 use crate::model::{Instance, InstanceKey, Row, ServiceKey};
-use crate::registry::{Lookup, Service, Slot};
-use crate::store::check_size;
+use crate::registry::{Lookup, Registry, Service, Slot};
+use crate::store::{check_size, codec};
 pub(super) use visible::Visible;
+
+/// An instance may grow by this many bytes even on a full disk, so that operators can still change its weight.
+const GROWTH_BYTES: usize = 64;
 
 /// One step of a command that is being carried out.
 pub(super) enum Step {
@@ -122,6 +125,18 @@ impl Step {
             found: Lookup { service: Some(service), slot: Some(slot) },
             source: Source::Peer { heard_ms: 0 },
         })
+    }
+
+    /// Whether the step stores a new or a clearly larger instance, or the settings of a service or cluster.
+    pub(super) fn grows(&self, registry: &Registry) -> bool {
+        match self {
+            Step::Row { row: row @ Row::Instance(key, Some(new)), .. } if new.is_listed() => {
+                let old = registry.find(key).map(|slot| Row::Instance(key.clone(), Some(slot.instance())));
+                old.is_none_or(|old| codec::size(row) > codec::size(&old) + GROWTH_BYTES)
+            }
+            Step::Row { row, .. } => matches!(row, Row::Service(_, Some(_)) | Row::Cluster(_, Some(_))),
+            _ => false,
+        }
     }
 
     fn put(key: InstanceKey, instance: Instance, found: Lookup, renew: bool) -> Self {

@@ -364,7 +364,8 @@ fn a_refused_registration_leaves_no_service_that_could_not_be_stored() {
 fn a_full_queue_refuses_at_once() {
     let (queue, requests) = sync_channel(1);
     let time = Arc::new(ClusterTime::new(0, 0, 0));
-    let commit = Commit { queue, status: Arc::default(), interceptor: Arc::default(), time, author: None };
+    let commit =
+        Commit { room: Arc::default(), queue, status: Arc::default(), interceptor: Arc::default(), time, author: None };
     let beat = || Command::TurnHealthy(key("g@@s", "1.1.1.1"));
     commit.post(beat()).unwrap();
     assert!(matches!(commit.post(beat()), Err(Error::Limit(_))));
@@ -473,7 +474,7 @@ fn a_store_that_is_mended_row_by_row_is_not_stuck() {
         retry: None,
         compaction: None,
     };
-    committer.mend(RETRY_PAUSE.0);
+    committer.mend(upkeep::RETRY_PAUSE.0);
     assert!(committer.status.turns() >= 500, "{}", committer.status.turns());
     committer.store.close(500, 1).unwrap();
 }

@@ -13,6 +13,7 @@ use super::snapshot::Snapshots;
 use super::types::{Fault, write_fault};
 use crate::model::format::{self, Level};
 use crate::store::ledger::{Content, Ledger, LedgerUpdate};
+use crate::store::room::{self, Room};
 
 /// Shortest and longest pause between two attempts to write the Raft log to a new file after a failure.
 const HEAL_BACKOFF: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(2));
@@ -23,14 +24,24 @@ const HEAL_BACKOFF: (Duration, Duration) = (Duration::from_millis(200), Duration
 pub(super) struct AsyncLedger {
     ledger: Arc<Mutex<Option<Ledger>>>,
     snapshots: Arc<Snapshots>,
+    /// Why the log can't be written at present.
+    failure: Arc<Mutex<Option<Arc<str>>>>,
     is_on_disk: bool,
 }
 
 impl AsyncLedger {
-    pub(super) fn new(ledger: Ledger) -> Self {
+    pub(super) fn new(ledger: Ledger, room: Arc<Room>) -> Self {
         let is_on_disk = ledger.is_on_disk();
-        let snapshots = Arc::new(Snapshots::new(ledger.snapshots().clone()));
-        Self { ledger: Arc::new(Mutex::new(Some(ledger))), snapshots, is_on_disk }
+        let snapshots = Arc::new(Snapshots::new(ledger.snapshots().clone(), room));
+        Self { ledger: Arc::new(Mutex::new(Some(ledger))), snapshots, failure: Arc::default(), is_on_disk }
+    }
+
+    pub(super) fn failure(&self) -> Option<Arc<str>> {
+        self.failure.lock().clone()
+    }
+
+    pub(super) fn room(&self) -> &Room {
+        &self.snapshots.room
     }
 
     pub(super) fn is_on_disk(&self) -> bool {
@@ -57,6 +68,8 @@ impl AsyncLedger {
             ledger.write(writing)
         };
         let Err(reason) = self.with(write).await? else { return Ok(()) };
+        let reason = room::with_advice(&reason);
+        *self.failure.lock() = Some(reason.as_str().into());
         tracing::error!(reason, "can't write the Raft log; this node takes no part in its group until that works");
         let mut pause = HEAL_BACKOFF.0;
         loop {
@@ -67,6 +80,7 @@ impl AsyncLedger {
             }
             pause = (pause * 2).min(HEAL_BACKOFF.1);
         }
+        *self.failure.lock() = None;
         tracing::warn!("the Raft log can be written again");
         Ok(())
     }

@@ -97,6 +97,7 @@ impl LoggedCommand {
             Self::DeleteService(_) | Self::CleanService(_) | Self::UpdateCluster(..) => format::BASE,
             Self::Switch(_) | Self::AllSwitches(_) | Self::Label(_) | Self::Account(_) => format::BASE,
             Self::DeleteServiceAsOf(..) => format::LAYERS,
+            Self::Configuration(ConfigurationChange::Trim(_)) => format::TRIM,
             Self::Configuration(_) => format::CONFIGURATIONS,
         }
     }

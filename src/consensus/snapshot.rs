@@ -22,6 +22,7 @@ use parking_lot::Mutex;
 use super::log::json;
 use super::types::{Config, Fault, Id, Position, read_fault, write_fault};
 use crate::store::ledger::snapshot::{Body, Sink, SnapshotStore};
+use crate::store::room::Room;
 pub(super) use stream::Stream;
 
 pub(super) type Meta = openraft::SnapshotMeta<Id, openraft::BasicNode>;
@@ -47,15 +48,14 @@ pub(super) struct Snapshots {
     store: SnapshotStore,
     /// The snapshot stays open, because openraft asks for it again and again while a member is unreachable.
     latest: Mutex<Option<Kept>>,
-    /// This is locked while a snapshot is written, because one may arrive while another one is being made.
-    writing: tokio::sync::Mutex<()>,
+    pub(super) room: Arc<Room>,
     /// The running state machine, once it has begun to receive a snapshot.
     receiver: Mutex<Option<Weak<()>>>,
 }
 
 impl Snapshots {
-    pub(super) fn new(store: SnapshotStore) -> Self {
-        Self { store, latest: Mutex::default(), writing: tokio::sync::Mutex::default(), receiver: Mutex::default() }
+    pub(super) fn new(store: SnapshotStore, room: Arc<Room>) -> Self {
+        Self { store, latest: Mutex::default(), room, receiver: Mutex::default() }
     }
 
     /// Runs `work` on a thread that may block, if the snapshots are on disk.
@@ -73,6 +73,7 @@ impl Snapshots {
             Some((head, body)) => Some(Kept { meta: serde_json::from_slice(&head).map_err(read_fault)?, body }),
             None => None,
         };
+        kept.iter().for_each(|kept| kept.body.count_in(&self.room));
         self.latest.lock().clone_from(&kept);
         *self.receiver.lock() = None;
         Ok(kept)
@@ -95,7 +96,8 @@ impl Snapshots {
         meta: Meta,
         fill: impl FnOnce(&mut Sink<'_>) -> io::Result<()> + Send + 'static,
     ) -> Result<Kept, Fault> {
-        let _writing = self.writing.lock().await;
+        // The turn also keeps a snapshot that arrives from being written together with one that is being made.
+        let _turn = self.room.turn().await;
         if let Some(later) = self.latest().filter(|kept| kept.meta.last_log_id > meta.last_log_id) {
             return Ok(later);
         }
@@ -103,6 +105,7 @@ impl Snapshots {
         // Even without a disk, encoding many rows takes long enough to delay Raft's heartbeats.
         let saved = tokio::task::spawn_blocking(move || store.save(&head, fill)).await.map_err(write_fault)?;
         let body = saved.map_err(|error| write_fault(format!("the snapshot can't be written: {error}")))?;
+        body.count_in(&self.room);
         let kept = Kept { meta, body };
         let previous = self.latest.lock().replace(kept.clone());
         // Closing the replaced file frees its space, which waits for the disk.
@@ -114,7 +117,9 @@ impl Snapshots {
     pub(super) async fn receive(&self, machine: &Arc<()>) -> Result<Stream, Fault> {
         *self.receiver.lock() = Some(Arc::downgrade(machine));
         let store = self.store.clone();
-        self.run(move || store.scratch()).await?.map(Stream::new).map_err(write_fault)
+        let body = self.run(move || store.scratch()).await?.map_err(write_fault)?;
+        body.count_in(&self.room);
+        Ok(Stream::new(body))
     }
 
     /// Waits until the log entries up to `upto` may be deleted. openraft asks for that as soon as a snapshot has

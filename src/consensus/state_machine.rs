@@ -207,6 +207,7 @@ impl StateMachine {
 
     async fn install(&mut self, Kept { meta, body }: Kept) -> Result<(), Fault> {
         let (snapshots, registry) = (self.ledger.snapshots(), self.registry.clone());
+        let _turn = snapshots.room.turn_to_install().await;
         let before = snapshots.run(move || registry.agreed_rows()).await?;
         tracing::info!(before = before.len(), bytes = body.size(), upto = ?meta.last_log_id, "installing a snapshot of the persistent data");
         let is_repeated = self.registry.settings().agreed().as_deref() == Some(INSTALLING);

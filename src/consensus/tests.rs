@@ -25,6 +25,7 @@ use crate::model::clock::AwakeClock;
 use crate::model::command::Outcome;
 use crate::model::member::Member;
 use crate::model::{Instance, InstanceKey, ServiceKey};
+use crate::store::Durability;
 use crate::store::Options as StoreOptions;
 
 /// Maximum time that any step of a test may take.

@@ -187,6 +187,12 @@ words! {
     rows: "Rows" / "行数";
     of_size: "of {}" / "共 {}";
     file: "Files" / "文件";
+    capacity: "Disk" / "磁盘";
+    taken: "{} taken" / "已用 {}";
+    quota_in_force: "Quota in force" / "生效的配额";
+    limited_by_disk: "limited by a disk" / "受磁盘限制";
+    given_way: "Given way" / "已让出";
+    given_way_counts: "{} entries of the history, {} publications, {} registrations, {} of damaged files" / "{} 条历史记录，{} 次发布，{} 次注册，{} 损坏文件";
     compacted_at: "compacted at {}" / "达到 {} 时压缩";
     batching: "Batching" / "批量写入";
     rows_per_batch: "{} rows per batch" / "每批 {} 行";

@@ -26,8 +26,10 @@ pub(crate) const WIDE_NAMES: Level = LAYERS;
 pub(crate) const OUTCOMES: Level = LAYERS;
 /// The level that has configurations.
 pub(crate) const CONFIGURATIONS: Level = 4;
+/// The level whose Raft log can name the entries of the history that give way.
+pub(crate) const TRIM: Level = 5;
 /// The highest level that this program knows.
-pub(crate) const KNOWN: Level = CONFIGURATIONS;
+pub(crate) const KNOWN: Level = TRIM;
 
 /// Whether data of this level can be decoded with the types of this program. Level 1 has a reader of its own.
 pub(crate) fn is_readable(level: Level) -> bool {

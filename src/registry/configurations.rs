@@ -3,6 +3,7 @@
 //! Rows may arrive in any order. A text is *complete* when all its pieces are there, which is only in question after
 //! damage to the store. The table also counts its bytes, because there is a quota for them.
 
+mod pruning;
 mod removed;
 mod texts;
 
@@ -59,6 +60,13 @@ pub(crate) struct Usage {
     pub(crate) bytes: usize,
     /// The part of `bytes` that would be free without any history.
     pub(crate) history_bytes: usize,
+}
+
+impl Usage {
+    /// Returns the bytes that remain without any history.
+    pub(crate) fn text_bytes(self) -> usize {
+        self.bytes - self.history_bytes
+    }
 }
 
 fn weight(key: &Key, content: &Content) -> usize {
@@ -198,43 +206,6 @@ impl Configurations {
             }
         }
         added.saturating_sub(freed)
-    }
-
-    /// Returns the number up to which history has to go so that about `bytes` become free, or `None` without history.
-    pub(crate) fn number_to_free(&self, bytes: usize) -> Option<u64> {
-        let tables = self.0.read();
-        let (mut freed, mut last) = (0, None);
-        for (number, key) in &tables.by_age {
-            let revision = tables.entries.get(key)?.revision(*number)?;
-            freed += weight(key, &revision.content) + tables.texts.bytes_of_history(&revision.content.text.id);
-            last = Some(*number);
-            if freed >= bytes {
-                break;
-            }
-        }
-        last
-    }
-
-    /// Returns the number of the oldest entry of all histories.
-    pub(crate) fn oldest_number(&self) -> Option<u64> {
-        self.0.read().by_age.first().map(|(number, _)| *number)
-    }
-
-    /// Returns the rows that go with the oldest `limit` entries up to the number `up_to`: these entries, and then the
-    /// pieces of their texts and of `unused` that nothing else points at.
-    pub(crate) fn pruned(&self, up_to: u64, limit: usize, unused: &[TextId]) -> Vec<RecordKey> {
-        let tables = self.0.read();
-        let mut lost_pointers: BTreeMap<TextId, u32> = unused.iter().map(|id| (*id, 0)).collect();
-        let mut keys = Vec::new();
-        for (number, key) in tables.by_age.iter().take_while(|(number, _)| *number <= up_to).take(limit) {
-            let Some(revision) = tables.entries.get(key).and_then(|entry| entry.revision(*number)) else { continue };
-            *lost_pointers.entry(revision.content.text.id).or_default() += 1;
-            keys.push(RecordKey::History(key.clone(), *number));
-        }
-        for (id, _) in lost_pointers.into_iter().filter(|(id, lost)| tables.texts.pointers(id) == *lost) {
-            keys.extend(tables.texts.pieces(&id).map(|(index, _)| RecordKey::Piece(id, *index)));
-        }
-        keys
     }
 
     pub(super) fn row_count(&self) -> usize {

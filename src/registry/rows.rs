@@ -61,11 +61,23 @@ pub struct RowCursor {
     slots: Option<(Arc<Service>, IntoIter<Arc<Slot>>)>,
 }
 
+impl Registry {
+    /// Returns all rows that don't belong to configurations.
+    pub(crate) fn other_rows(&self) -> impl Iterator<Item = Row> {
+        let mut cursor = RowCursor::of_tables(self, |table| *table != Table::Configurations);
+        std::iter::from_fn(move || cursor.next(self))
+    }
+}
+
 impl RowCursor {
     /// Returns a cursor that has not read any entry of `registry` yet.
     pub fn start(registry: &Registry) -> Self {
+        Self::of_tables(registry, |_| true)
+    }
+
+    fn of_tables(registry: &Registry, is_wanted: impl Fn(&Table) -> bool) -> Self {
         let mut cursor = Self::default();
-        for table in Table::holding(|_| true) {
+        for table in Table::holding(|_| true).into_iter().filter(is_wanted) {
             match table {
                 Table::Settings => cursor.settings = registry.settings.keys().into_iter(),
                 Table::Services => {

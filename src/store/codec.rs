@@ -47,8 +47,8 @@ pub fn check_size(row: &Row) -> Result<()> {
     Err(Error::Limit(format!("a row of {bytes} bytes is more than the {MAX_ROW_BYTES} that can be stored")))
 }
 
-/// Returns how many bytes [`push`] appends for `row`.
-pub(super) fn size(row: &Row) -> usize {
+/// Returns how many bytes `row` takes in a batch.
+pub(crate) fn size(row: &Row) -> usize {
     HEAD_BYTES + format().serialized_size(row).unwrap_or_default() as usize
 }
 

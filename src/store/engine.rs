@@ -12,6 +12,8 @@
 //!   [`MAX_UNSYNCED_BYTES`].
 //! - sled overwrites data that it can't understand when it opens a file. The engine therefore always starts with an
 //!   empty folder, and older files are read by [`super::reader`].
+//! - sled writes a page anew when it splits it, which leaves half of its file outdated. The engine therefore creates
+//!   each key with an empty value [`KEYS_AHEAD`] records early. Pages are then split while they are small.
 //! - Any call into sled may panic, and dropping the database may also block for ever. Panics are caught, and the drop
 //!   runs on a thread of its own.
 
@@ -34,13 +36,12 @@ const CACHE_BYTES: u64 = 1 << 20;
 /// and overwrites its old place after at least 1 MiB of further writes. By then, a sync has brought the moved page to
 /// the disk. So a power cut can't destroy both copies.
 const MAX_UNSYNCED_BYTES: usize = 512 << 10;
+/// sled splits a page with 17 keys and leaves 9 in it. It only writes that page anew after a tenth change.
+const KEYS_AHEAD: u64 = 32;
 /// Longest time that sled may take to open a database of format 1, or to read its next value.
 const READ_PATIENCE: Duration = Duration::from_secs(120);
 /// The names of sled's own threads begin with one of these texts. If such a thread panics, nacre logs that as an error.
 const BACKGROUND_THREADS: [&str; 2] = ["log flusher", "sled-io-"];
-
-/// The pairs of a key and a value that are written to sled.
-pub(super) type Records = Vec<([u8; 10], Vec<u8>)>;
 
 /// An open sled database. Its errors are plain texts, because the caller reacts to all of them in the same way: it
 /// continues in a new database.
@@ -50,6 +51,8 @@ pub(super) struct Engine {
     db: Option<sled::Db>,
     file: File,
     path: PathBuf,
+    /// The key of the next record. Keys only count, because a record itself says where it belongs.
+    next_key: Cell<u64>,
     /// Number of bytes written since the last sync.
     unsynced_bytes: Cell<usize>,
     has_failed_sync: Cell<bool>,
@@ -78,6 +81,7 @@ impl Engine {
         // Leave the interval of sled's periodic flush at its default, because that flush also frees outdated pages.
         let config = sled::Config::new().path(dir).cache_capacity(CACHE_BYTES);
         let db = flatten(catch_panic(|| config.open()))?;
+        flatten(catch_panic(|| (0..KEYS_AHEAD).try_for_each(|key| db.insert(key.to_be_bytes(), &[]).map(drop))))?;
         let path = dir.join(DB_FILE);
         let file = File::open(&path).map_err(unable)?;
         file.sync_all().and_then(|()| sync_dir(dir)).map_err(unable)?;
@@ -86,6 +90,7 @@ impl Engine {
             db: Some(db),
             file,
             path,
+            next_key: Cell::new(0),
             unsynced_bytes: Cell::new(0),
             has_failed_sync: Cell::new(false),
             #[cfg(test)]
@@ -100,15 +105,19 @@ impl Engine {
     /// Adds `records` to sled's buffer one by one. sled could also add them as an atomic batch, but that needs an
     /// additional write, which wakes all of sled's threads. Atomicity isn't needed here, because nacre recognizes
     /// incomplete batches when it reads the file.
-    pub(super) fn insert(&self, records: Records) -> Result<(), String> {
+    pub(super) fn insert(&self, records: Vec<Vec<u8>>) -> Result<(), String> {
         #[cfg(test)]
         if self.faults.write.get() {
             return Err("write failed as asked".to_owned());
         }
         let db = self.db()?;
-        for (key, value) in records {
-            self.unsynced_bytes.update(|bytes| bytes + value.len());
-            flatten(catch_panic(|| db.insert(key, value).map(drop)))?;
+        for record in records {
+            let key = self.next_key.replace(self.next_key.get() + 1);
+            self.unsynced_bytes.update(|bytes| bytes + record.len());
+            flatten(catch_panic(|| {
+                db.insert((key + KEYS_AHEAD).to_be_bytes(), &[])?;
+                db.insert(key.to_be_bytes(), record).map(drop)
+            }))?;
             if self.unsynced_bytes.get() >= MAX_UNSYNCED_BYTES {
                 self.flush()?;
                 self.sync()?;

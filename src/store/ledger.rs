@@ -2,9 +2,9 @@
 //! Together they are called the ledger. This file only stores bytes, and the module `consensus` knows what they mean.
 //!
 //! The ledger uses a log in a folder of its own, so damage to the other data of the node doesn't affect
-//! it. Everything except the snapshot is also kept in memory, which keeps recovery simple: at every start and after
-//! every failed write, the whole content is written to a new file and the older files are removed. A ledger that has
-//! grown large just continues in a new file, and removes the older ones when Raft has deleted all their entries.
+//! it. Everything except the snapshot is also kept in memory, which keeps recovery simple: after a failed write, the
+//! whole content is written to a new file and the older files are removed. A ledger that grows continues in a new file
+//! every few MiB, and removes an older one when Raft has deleted all its entries.
 //!
 //! When any part of a ledger is damaged, the whole ledger is renamed and replaced by an empty one. The node then joins
 //! the Raft group as a new member with a new ID. With its old ID it could vote twice in the same election, because the
@@ -12,7 +12,7 @@
 
 pub(crate) mod snapshot;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::fs;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -26,8 +26,10 @@ use crate::error::{Error, Result};
 use crate::model::format::Level;
 use snapshot::{SNAPSHOT, SnapshotStore};
 
-/// The ledger continues in a new file when its files have more than this many bytes.
-const ROLL_BYTES: u64 = if cfg!(test) { 1 << 20 } else { 64 << 20 };
+/// The ledger continues in a new file when the newest one has this many bytes, and a quarter of what the others have.
+const ROLL_BYTES: u64 = if cfg!(test) { 1 << 20 } else { 4 << 20 };
+/// About how many bytes a batch takes in a file beside its content.
+const BATCH_BYTES: usize = 200;
 /// Largest size in bytes that an update of the stored Raft data can have. A larger size can only come from damaged
 /// data.
 const MAX_BYTES: usize = 1 << 30;
@@ -87,8 +89,19 @@ struct Disk {
     /// all data. The older files are removed only after that. So if the copy is interrupted, the older files and these
     /// updates together still contain everything.
     unwritten: Vec<Vec<u8>>,
-    /// If there are older files, all entries that only they contain have an index below this one.
-    older_end: Option<u64>,
+    /// The files to which nothing is written any more, the oldest first.
+    older: VecDeque<OlderFile>,
+    /// The size of the updates in the newest file.
+    newest_bytes: u64,
+}
+
+#[derive(Debug)]
+struct OlderFile {
+    /// All entries that only this file and those before it contain have an index below this one.
+    end: u64,
+    /// The number of the first batch after this file.
+    next_batch: u64,
+    bytes: u64,
 }
 
 impl Ledger {
@@ -116,9 +129,15 @@ impl Ledger {
             tracing::error!(moved_aside = ?aside, "{} was damaged: {damage}", dir.display());
             (log, content, _) = read(dir)?;
         }
-        let disk = Disk { log, is_synced: durability == Durability::Synced, unwritten: Vec::new(), older_end: None };
-        let mut ledger = Self { content, snapshots: SnapshotStore::Folder(dir.to_owned()), disk: Some(disk) };
-        if let Err(reason) = ledger.rewrite() {
+        snapshot::remove_unfinished(dir);
+        let (is_synced, newest_bytes) = (durability == Durability::Synced, log.size().0);
+        let mut disk = Disk { log, is_synced, unwritten: Vec::new(), older: VecDeque::new(), newest_bytes };
+        // The disk keeps no room for the copy of a long log, so that is only made if it frees more than it takes.
+        let bytes: u64 = content.entries.values().map(|entry| entry.len() as u64).sum();
+        let is_long = bytes > ROLL_BYTES.max(newest_bytes / 2);
+        let opened = if is_long { disk.roll(&content) } else { disk.rewrite(&content) };
+        let ledger = Self { content, snapshots: SnapshotStore::Folder(dir.to_owned()), disk: Some(disk) };
+        if let Err(reason) = opened {
             tracing::error!("{} can't be written: {reason}", dir.display());
         }
         Ok(ledger)
@@ -144,7 +163,7 @@ impl Ledger {
     /// succeeded.
     pub fn write(&mut self, update: LedgerUpdate) -> Result<(), String> {
         let has_records = !update.records.is_empty();
-        let removes = update.remove.is_some();
+        let removed = update.remove;
         let records = update.records.into_iter().map(|(name, record)| (name.to_owned(), record)).collect();
         let stored: Stored = (update.remove, update.put, records);
         let bytes = codec::encode(&stored).map_err(|error| error.message().to_owned());
@@ -155,16 +174,13 @@ impl Ledger {
             disk.unwritten.push(bytes);
             return Err(reason);
         }
-        if removes { disk.free_space(&self.content) } else { Ok(()) }
+        disk.free_space(&self.content, removed)
     }
 
     /// Copies all Raft data of this node to a new file and removes the older files. The new file has no outdated
     /// entries. After a failed write, no further update can be stored until this function has succeeded.
     pub fn rewrite(&mut self) -> Result<(), String> {
-        let Some(disk) = &mut self.disk else { return Ok(()) };
-        disk.older_end = None;
-        disk.log.begin_generation()?;
-        disk.copy(&self.content).inspect_err(|_| disk.log.abandon_generation())
+        self.disk.as_mut().map_or(Ok(()), |disk| disk.rewrite(&self.content))
     }
 
     /// Whether the Raft data of this node are stored on disk and not only in memory.
@@ -290,24 +306,47 @@ fn encode(stored: Stored) -> Result<Vec<u8>, String> {
 }
 
 impl Disk {
-    /// Removes the older files once nothing in them is needed, and begins a new file after a large one.
-    fn free_space(&mut self, content: &Content) -> Result<(), String> {
-        if self.older_end.is_some_and(|end| content.entries.range(..end).next().is_none()) {
-            self.log.record(true)?;
-            self.log.drop_older(self.log.written_generation().first(), 0)?;
-            self.older_end = None;
+    /// Removes the older files in which nothing is needed any more, and begins a new file after a large one. The latest
+    /// update has `removed` this range of entries.
+    fn free_space(&mut self, content: &Content, removed: Option<(u64, u64)>) -> Result<(), String> {
+        if let Some((from, to)) = removed {
+            // Later entries with these indexes go to newer files.
+            self.older.iter_mut().filter(|file| file.end <= to).for_each(|file| file.end = file.end.min(from));
+            let unneeded = self.older.iter().take_while(|file| content.entries.range(..file.end).next().is_none());
+            if let Some((last, file)) = unneeded.enumerate().last() {
+                self.log.record(true)?;
+                self.log.drop_older(file.next_batch, 0)?;
+                self.older.drain(..=last);
+            }
         }
-        if self.older_end.is_none() && self.log.size().0 > ROLL_BYTES {
+        if self.newest_bytes > ROLL_BYTES.max(self.older.iter().map(|file| file.bytes).sum::<u64>() / 4) {
             self.log.record(true)?;
-            self.log.begin_generation()?;
-            self.write(&content.encoded_records()?, true)?;
-            self.older_end = Some(content.entries.last_key_value().map_or(0, |(index, _)| index + 1));
+            self.roll(content)?;
         }
+        Ok(())
+    }
+
+    /// Continues in a new file, which begins with all records.
+    fn roll(&mut self, content: &Content) -> Result<(), String> {
+        self.log.begin_generation()?;
+        let (next_batch, bytes) = (self.log.written_generation().first(), std::mem::take(&mut self.newest_bytes));
+        self.write(&content.encoded_records()?, true)?;
+        let end = content.entries.last_key_value().map_or(0, |(index, _)| index + 1);
+        self.older.push_back(OlderFile { end, next_batch, bytes });
+        Ok(())
+    }
+
+    fn rewrite(&mut self, content: &Content) -> Result<(), String> {
+        self.log.begin_generation()?;
+        self.copy(content).inspect_err(|_| self.log.abandon_generation())?;
+        self.older.clear();
+        self.newest_bytes = self.log.written_generation().file_bytes();
         Ok(())
     }
 
     fn write(&mut self, bytes: &[u8], has_records: bool) -> Result<(), String> {
         self.log.append([bytes])?;
+        self.newest_bytes += (bytes.len() + BATCH_BYTES) as u64;
         // Records are synced in every mode, because a member that forgets its vote could vote twice in one election.
         self.log.record(self.is_synced || has_records)?;
         if has_records {
@@ -388,6 +427,22 @@ mod tests {
         assert!(bytes < 6_000_000 && files <= 2, "{bytes} bytes in {files} files");
         drop(ledger);
         assert!(*self::ledger(dir.path()).content() == content);
+    }
+
+    #[test]
+    fn a_long_log_is_not_copied_at_a_start_and_a_new_log_frees_it() {
+        let dir = tempfile::tempdir().unwrap();
+        let entry = |index| LedgerUpdate { put: vec![(index, vec![1; 200_000].into())], ..LedgerUpdate::default() };
+        let mut first = ledger(dir.path());
+        (1_000..1_020).for_each(|index| first.write(entry(index)).unwrap());
+        let oldest = file(dir.path());
+        drop(first);
+        let mut again = ledger(dir.path());
+        assert!(oldest.exists() && numbers(&again).len() == 20);
+        again.write(LedgerUpdate { remove: Some((0, u64::MAX)), ..entry(1) }).unwrap();
+        assert!(!oldest.exists());
+        drop(again);
+        assert_eq!(numbers(&ledger(dir.path())), [1]);
     }
 
     #[test]

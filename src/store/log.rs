@@ -46,6 +46,10 @@ const MAX_DESCRIBED: usize = 5;
 /// This empty file shows that the log has held configurations, even if damage has taken every record that says so.
 const CONFIGURATIONS_MARK: &str = "has-configurations";
 
+/// While a compaction is unfinished, this file holds the number of its first batch. It only saves work: the data are
+/// complete with any number, and without the file.
+const COPY_MARK: &str = "compacting";
+
 /// The condition of the log's older files, to which nothing is written any more.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum OlderGenerations {
@@ -230,7 +234,7 @@ impl Log {
             self.lock = Lock::take(self.folder.path()).map_err(|error| error.message().to_owned())?;
             self.tail = None;
         }
-        let free = self.free_bytes()?;
+        let free = free_bytes(self.folder.path())?;
         if free < MIN_FREE_BYTES {
             return Err(format!("no space left on the device: {free} bytes are free"));
         }
@@ -456,10 +460,38 @@ impl Log {
         }
     }
 
-    /// Returns a handle for the newest folder of the log. With this handle, another thread can check that the data in
-    /// the folder can be read back from the disk. Data that are written after this call aren't checked.
-    pub(super) fn written_generation(&self) -> Generation {
-        Generation { source: self.folder.source(self.first), last: self.last }
+    /// Returns a handle for the newest generation. Batches that are written after this call don't belong to it.
+    pub(super) fn written_generation(&self) -> Generations {
+        self.generations_from(self.first)
+    }
+
+    /// Returns a handle for the generation that begins with the batch `first`, and for all later ones.
+    pub(super) fn generations_from(&self, first: u64) -> Generations {
+        let mut sources = self.folder.sources().unwrap_or_default();
+        sources.retain(|source| source.first >= first);
+        Generations { sources, first, last: self.last }
+    }
+
+    /// Begins the generation of a compaction, and returns the number of its first batch.
+    pub(super) fn begin_copy(&mut self) -> Result<u64, String> {
+        self.begin_generation()?;
+        if let Err(error) = std::fs::write(self.folder.path().join(COPY_MARK), format!("{}\n", self.first)) {
+            tracing::warn!(%error, "the file {COPY_MARK} can't be written");
+        }
+        Ok(self.first)
+    }
+
+    /// Returns the generations of a compaction that is running or was interrupted.
+    pub(super) fn unfinished_copy(&self) -> Option<Generations> {
+        let first: u64 = std::fs::read_to_string(self.folder.path().join(COPY_MARK)).ok()?.trim().parse().ok()?;
+        let follows = matches!(self.folder.current(), Current::Names(current) if current < first);
+        (follows && self.folder.generation(first).exists()).then(|| self.generations_from(first))
+    }
+
+    /// Lets the next compaction begin anew.
+    pub(super) fn forget_copy(&self) {
+        // The file is usually missing. If it can't be removed, a later compaction checks its generations again.
+        let _ = std::fs::remove_file(self.folder.path().join(COPY_MARK));
     }
 
     /// Makes the log begin with batch `first` and removes all older folders, because the newest one has a copy of all
@@ -474,6 +506,7 @@ impl Log {
         // notices it.
         self.sync_tail();
         self.folder.set_current(first).map_err(|error| format!("CURRENT can't be written: {error}"))?;
+        self.forget_copy();
         let mut aside = Vec::new();
         for older in self.folder.generations().unwrap_or_default().into_iter().filter(|older| *older < first) {
             let gone = match self.older {
@@ -504,35 +537,46 @@ impl Log {
     pub(super) fn size(&self) -> (u64, usize) {
         (self.folder.file_bytes(), self.folder.generations().map_or(0, |generations| generations.len()))
     }
-
-    /// Returns the free space on the disk in bytes.
-    pub(super) fn free_bytes(&self) -> Result<u64, String> {
-        let found = rustix::fs::statvfs(self.folder.path());
-        let found = found.map_err(|error| format!("the free space can't be determined: {error}"))?;
-        Ok(found.f_bavail.saturating_mul(found.f_frsize))
-    }
 }
 
-/// A handle with which any thread can verify one folder of the log. It covers the batches that had been written when
-/// the handle was created.
+/// Returns the free space on the disk of `dir` in bytes.
+pub(super) fn free_bytes(dir: &Path) -> Result<u64, String> {
+    let found = rustix::fs::statvfs(dir).map_err(|error| format!("the free space can't be determined: {error}"))?;
+    Ok(found.f_bavail.saturating_mul(found.f_frsize))
+}
+
+/// A handle with which any thread can read the last generations of a log. It covers the batches that had been written
+/// when the handle was created.
 #[derive(Debug, Clone)]
-pub(super) struct Generation {
-    source: Source,
+pub(super) struct Generations {
+    sources: Vec<Source>,
+    first: u64,
     last: u64,
 }
 
-impl Generation {
-    /// Returns the number of the first batch in this folder of the log.
+impl Generations {
+    /// Returns the number of the first batch.
     pub(super) fn first(&self) -> u64 {
-        self.source.first
+        self.first
     }
 
-    /// Reads all batches in this part of the log back from the disk, and checks that none is missing or damaged.
+    pub(super) fn file_bytes(&self) -> u64 {
+        self.sources.iter().map(|source| std::fs::metadata(&source.path).map_or(0, |file| file.len())).sum()
+    }
+
+    /// Reads all batches back from the disk, and checks that none is missing or damaged.
     pub(super) fn verify(&self) -> Result<(), String> {
+        self.read(&mut |_, _| Ok(()))
+    }
+
+    /// Passes all batches to `on_batch`, perhaps several times. Fails if one is missing or damaged.
+    pub(super) fn read(&self, on_batch: &mut OnBatch<'_>) -> Result<(), String> {
         let mut lost = Vec::new();
         for _ in 0..READ_TRIES {
-            let mut reader = Reader::scan(std::slice::from_ref(&self.source), 0).map_err(|why| format!("{why:?}"))?;
-            lost = reader.read((self.source.first, self.last), &mut |_, _| Ok(())).lost;
+            let mut reader = Reader::scan(&self.sources, 0).map_err(|why| format!("{why:?}"))?;
+            // A later batch may still be refused, so it doesn't count.
+            let mut covered = |batch, bytes: &[u8]| if batch <= self.last { on_batch(batch, bytes) } else { Ok(()) };
+            lost = reader.read((self.first, self.last), &mut covered).lost;
             if lost.is_empty() {
                 return Ok(());
             }

@@ -14,7 +14,7 @@ use foldhash::quality::RandomState;
 
 use super::codec;
 use super::folder::Folder;
-use super::log;
+use super::log::{self, Generations};
 use crate::error::Result;
 
 /// For each key, the number of the last batch that contains a row with this key. This takes 24 bytes per key, whatever
@@ -34,6 +34,18 @@ impl Newest {
         let mut newest = Self::default();
         log::read(folder, &mut |batch, bytes| newest.note(batch, bytes))?;
         Ok(newest)
+    }
+
+    /// Reads the keys in some generations of a log. Fails if a batch is lost.
+    pub(super) fn of(generations: &Generations) -> Result<Self, String> {
+        let mut newest = Self::default();
+        generations.read(&mut |batch, bytes| newest.note(batch, bytes))?;
+        Ok(newest)
+    }
+
+    /// Whether there is a row with the same key as the encoded `row`.
+    pub(super) fn has(&self, row: &[u8]) -> bool {
+        codec::split(row).flatten().any(|row| self.batches.contains_key(&self.hash(row.key)))
     }
 
     fn note(&mut self, batch: u64, bytes: &[u8]) -> Result<(), String> {

@@ -20,9 +20,10 @@ pub(super) const HEAD_BYTES: usize = 18;
 /// Largest size of a whole record in bytes. sled keeps up to 18 values on a page, and a page must stay below 128 KiB.
 pub(super) const MAX_BYTES: usize = 7_000;
 
-/// The usual number of content bytes in a record. sled keeps several thousand values in memory whatever the size of its
-/// cache, so larger ones are only used for a batch that would have too many parts.
-const CONTENT_BYTES: usize = 1_200;
+/// The usual number of content bytes in a record. Smaller records waste more of the file. Larger ones take more memory,
+/// because sled keeps about two thousand values whatever the size of its cache. They are only used for a batch that
+/// would have too many parts.
+const CONTENT_BYTES: usize = 3_200;
 const CRC_BYTES: usize = 4;
 const MAX_CONTENT_BYTES: usize = MAX_BYTES - HEAD_BYTES - CRC_BYTES;
 
@@ -69,9 +70,9 @@ pub(super) fn decode(bytes: &[u8]) -> Option<(Header, &[u8])> {
     (crc32fast::hash(body) == u32::from_be_bytes(*crc)).then(|| (head, body.get(HEAD_BYTES..).unwrap_or_default()))
 }
 
-/// Splits the batch `bytes` into parts of up to 7,000 bytes, and returns them as pairs of a key and a value for sled.
+/// Splits the batch `bytes` into parts of up to 7,000 bytes, and returns their records.
 /// Returns `None` for a batch above 457 MB, which would need too many parts.
-pub(super) fn encode(level: Level, batch: u64, bytes: &[u8]) -> Option<Vec<([u8; 10], Vec<u8>)>> {
+pub(super) fn encode(level: Level, batch: u64, bytes: &[u8]) -> Option<Vec<Vec<u8>>> {
     let part_bytes = bytes.len().div_ceil(u16::MAX.into()).clamp(CONTENT_BYTES, MAX_CONTENT_BYTES);
     let parts = u16::try_from(bytes.len().div_ceil(part_bytes).max(1)).ok()?;
     let mut rest = bytes;
@@ -87,18 +88,10 @@ pub(super) fn encode(level: Level, batch: u64, bytes: &[u8]) -> Option<Vec<([u8;
         value.extend_from_slice(content);
         let crc = crc32fast::hash(&value);
         value.extend(crc.to_be_bytes());
-        records.push((key(batch, part), value));
+        records.push(value);
         rest = after;
     }
     Some(records)
-}
-
-/// Builds the key under which sled stores one part of a batch. Keys are sorted by batch number first and by part
-/// second.
-fn key(batch: u64, part: u16) -> [u8; 10] {
-    let [b1, b2, b3, b4, b5, b6, b7, b8] = batch.to_be_bytes();
-    let [p1, p2] = part.to_be_bytes();
-    [b1, b2, b3, b4, b5, b6, b7, b8, p1, p2]
 }
 
 #[cfg(test)]
@@ -111,8 +104,8 @@ mod tests {
             let bytes: Vec<u8> = (0..size).map(|at| at as u8).collect();
             let records = encode(2, 7, &bytes).unwrap();
             let mut whole = Vec::new();
-            for (at, (key, value)) in records.iter().enumerate() {
-                assert!(value.len() <= MAX_BYTES && key.starts_with(&7_u64.to_be_bytes()));
+            for (at, value) in records.iter().enumerate() {
+                assert!(value.len() <= MAX_BYTES);
                 let (head, content) = decode(value).unwrap();
                 let parts = (head.batch, usize::from(head.part), usize::from(head.parts));
                 assert_eq!(parts, (7, at, records.len()));
@@ -126,7 +119,7 @@ mod tests {
 
     #[test]
     fn a_changed_bit_anywhere_is_seen() {
-        let (_, value) = encode(2, 7, b"some content").unwrap().remove(0);
+        let value = encode(2, 7, b"some content").unwrap().remove(0);
         for bit in 0..value.len() * 8 {
             let mut changed = value.clone();
             changed[bit / 8] ^= 1 << (bit % 8);

@@ -183,7 +183,7 @@ impl Bench {
     fn measure(&self) -> Result<Figures> {
         let mut figures = Figures {
             tool: "nacre bench",
-            version: env!("CARGO_PKG_VERSION"),
+            version: crate::model::release::VERSION,
             began: super::now(),
             machine: machine::description(),
             cores: cores(),

@@ -16,7 +16,6 @@ use crate::metrics::{OPENED, Page};
 use crate::population::{Place, Shape, beat, is_beat_ok, list_target, listed, place, register, shape, skip};
 use crate::server::Server;
 
-const SIZE: &str = "size=16m";
 const SERVICES: u64 = 4;
 /// Number of instances that are registered before the disk is full.
 const BEFORE: u64 = 400;
@@ -29,9 +28,13 @@ pub(crate) struct SmallDisk(TempDir);
 
 impl SmallDisk {
     pub(crate) fn mount() -> Result<Self, String> {
+        Self::of_mib(16)
+    }
+
+    pub(crate) fn of_mib(mib: usize) -> Result<Self, String> {
         let folder = tempfile::tempdir().map_err(|error| error.to_string())?;
         let mut command = Command::new("mount");
-        command.args(["-t", "tmpfs", "-o", SIZE, "nacre-test"]).arg(folder.path());
+        command.args(["-t", "tmpfs", "-o", &format!("size={mib}m"), "nacre-test"]).arg(folder.path());
         let output = command.output().map_err(|error| format!("mount: {error}"))?;
         if !output.status.success() {
             return Err(String::from_utf8_lossy(&output.stderr).trim().to_owned());
@@ -152,6 +155,7 @@ fn a_full_disk_refuses_writes_until_there_is_space() {
         let probe = readiness(&mut client);
         assert_eq!(probe.status, 500, "{}", probe.text());
         assert!(probe.text().contains("the store takes no writes"), "{}", probe.text());
+        assert!(text.contains("--scratch"), "the way out is missing: {text}");
         // Everything else keeps working, even after the store has tried several times to repair itself.
         let until = Instant::now() + Duration::from_millis(1_500);
         while Instant::now() < until {

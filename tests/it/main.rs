@@ -38,6 +38,7 @@ mod push;
 mod released;
 mod replay;
 mod restart;
+mod room;
 mod second;
 mod server;
 mod services;

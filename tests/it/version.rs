@@ -10,13 +10,7 @@ use crate::logs::wait_for_line;
 use crate::metrics::{OPENED, Page};
 use crate::population::report_skipped;
 use crate::server::Server;
-
-/// Runs a command that must succeed, and returns its output.
-fn run(command: &mut Command) -> String {
-    let output = command.output().expect("the program starts");
-    assert!(output.status.success(), "{command:?}: {output:?}");
-    String::from_utf8(output.stdout).expect("text")
-}
+use crate::upgrade::run;
 
 #[test]
 fn the_flag_the_log_the_console_and_a_metric_name_the_same_release() {

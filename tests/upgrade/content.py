@@ -5,6 +5,7 @@ have and miss it. Nothing here changes by itself: ephemeral instances have very 
 switched off in the end.
 """
 
+import json
 from functools import partial
 
 import overrides
@@ -31,6 +32,7 @@ CONNECTED = "connected"
 CONFIG_GROUP = "ODD_GROUP"
 SMALL, LARGE, CHANGED, WITH_BETA, REMOVED = "配置.yaml", "large.txt", "changed:1.0", "beta.json", "removed"
 # This text needs several pieces, but little room in an archive.
+BUSY = "busy.txt"
 LARGE_TEXT = "".join(f"key-{line % 7} = a value that repeats itself\r\n" for line in range(4000))
 
 CHECKERS = {
@@ -199,6 +201,16 @@ def change_configurations(node, namespace):
     beta = target("cs/configs", **config_key(namespace, WITH_BETA), content='{"for": "some"}', type="json")
     node.send("POST", beta, betaIps="127.0.0.1,127.0.0.2")
     node.call("DELETE", "cs/configs", **config_key(namespace, REMOVED))
+
+
+def exceed_quota(node):
+    """Publishes one key until its history has given way. Returns the request that shows what is left."""
+    for version in range(40):
+        publish(node, LATE, BUSY, str(version), schema="x" * 10_000)
+    question = target("cs/history", **config_key(LATE, BUSY), search="accurate", pageNo=1, pageSize=100)
+    left = json.loads(node.send("GET", question))["totalCount"]
+    that(10 <= left < 40, f"the busy key has {left} entries")
+    return question
 
 
 def change_switches(node):

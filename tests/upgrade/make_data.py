@@ -43,6 +43,7 @@ nacos.core.auth.enabled=true
 nacos.core.auth.default.token.expire.seconds={10 * 365 * 24 * 3600}
 nacos.naming.empty-service.auto-clean=false
 nacos.config.retention.days=36500
+nacre.configurations.quota-bytes=256KB
 """
 # A single node generates the key of its tokens, but members must share one.
 SHARED_KEY = base64.b64encode(b"This key only signs tokens in tests of upgrades.").decode()
@@ -53,7 +54,7 @@ nacos.core.auth.server.identity.value=members-of-the-upgrade-test
 """
 # Subscriptions are stored, and ephemeral instances are replicated, some time after the answer.
 SETTLE_S = 3
-UNRELEASED = Release("unreleased", 4)
+UNRELEASED = Release("unreleased", 5)
 
 
 def log_in(nodes):
@@ -110,10 +111,11 @@ def fill(release, program, nodes, stack):
         content.create_configurations(first, LATE)
         for namespace in NAMESPACES:
             content.change_configurations(first, namespace)
+    trimmed = [content.exceed_quota(first)] if release.level >= 5 else []
     time.sleep(SETTLE_S)
     subscribers = record(first, content.questions_about_subscribers())
     that(all(answer["count"] == 2 for answer in subscribers.values()), f"subscribers are missing: {subscribers}")
-    answers = record(first, content.questions())
+    answers = record(first, [*content.questions(), *trimmed])
     if release.has_configurations():
         answers.update(record(first, content.questions_about_configurations(first)))
     answers.update(record(first, [content.write_last(first)]))

@@ -1,22 +1,28 @@
 //! Removes history that is too old or doesn't fit into the quota, and pieces that a failed publication has left.
 //!
-//! This node only chooses up to which entry the history goes. That is a part of the command, so members with different
+//! This node chooses which entries of the history go. That is a part of the command, so members with different
 //! settings or clocks still remove the same rows.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use tokio::time::sleep;
 
 use super::{catch_up, shared};
 use crate::api::App;
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::model::command::Command;
 use crate::model::configuration::{ConfigurationChange, TextId};
+use crate::model::format;
 
-/// The pause between two looks. Pieces go when they have had no pointer at two looks in a row.
-const PAUSE: Duration = Duration::from_secs(60);
+/// The pause between two checks of the quota, which falls when the room on a disk does.
+const PAUSE: Duration = Duration::from_secs(1);
+/// The number of these checks between two looks. Pieces go when they have had no pointer at two looks in a row.
+const CHECKS: usize = 60;
+/// The largest number of entries of the history that one command names.
+const MAX_TRIMMED: usize = 1_000;
 /// How often a starting member checks whether it has caught up.
 const START_PAUSE: Duration = Duration::from_millis(250);
 /// When the quota is reached, history goes until the quota divided by this number is free.
@@ -35,8 +41,23 @@ pub(crate) async fn run(app: Arc<App>) {
         if let Err(error) = look(&app, &mut suspects).await {
             tracing::warn!(%error, "old history of configurations can't be removed now");
         }
-        sleep(PAUSE).await;
+        for _ in 0..CHECKS {
+            sleep(PAUSE).await;
+            if is_above(&app, app.quota().bytes) && leads(&app) && catch_up(&app).await {
+                make_room(&app).await;
+            }
+        }
     }
+}
+
+fn leads(app: &App) -> bool {
+    app.consensus.as_ref().is_none_or(|group| group.state().is_some_and(|state| state.is_leader))
+}
+
+/// Whether the configurations take more than `limit` bytes, and there is history to remove.
+fn is_above(app: &App, limit: usize) -> bool {
+    let usage = app.registry.configurations().usage();
+    usage.bytes > limit && usage.revisions > 0
 }
 
 /// `suspects` are the texts that had no pointer at the previous look.
@@ -51,44 +72,71 @@ async fn look(app: &App, suspects: &mut BTreeSet<TextId>) -> Result<()> {
     let unused: BTreeSet<TextId> = table.unused_texts().into_iter().collect();
     let twice: BTreeSet<TextId> = unused.intersection(suspects).copied().collect();
     *suspects = unused;
-    let leads = app.consensus.as_ref().is_none_or(|group| group.state().is_some_and(|state| state.is_leader));
-    if !leads || !table.is_used() || !catch_up(app).await {
+    if !leads(app) || !table.is_used() || !catch_up(app).await {
         return Ok(());
     }
     forget(app, twice).await;
     let kept_us = shared(app).settings.history_days * DAY_US;
-    up_to(app, app.commit.time().stamp().time_us.saturating_sub(kept_us)).await?;
-    make_room(app).await
+    up_to(app, app.commit.time().stamp().time_us.saturating_sub(kept_us)).await
 }
 
-/// Removes the oldest history if the quota is exceeded.
-pub(super) async fn make_room(app: &App) -> Result<()> {
-    let (table, quota) = (app.registry.configurations(), shared(app).settings.quota_bytes);
-    let excess = |limit| table.usage().bytes.checked_sub(limit).filter(|excess| *excess > 0);
-    if excess(quota).is_none() {
+/// Removes history if the quota is exceeded. After a failure, a later check does that.
+pub(super) async fn make_room(app: &App) {
+    if let Err(error) = trim(app).await {
+        tracing::debug!(%error, "the history exceeds the quota for now");
+    }
+}
+
+async fn trim(app: &App) -> Result<()> {
+    let (table, quota) = (app.registry.configurations(), app.quota().bytes);
+    if !is_above(app, quota) {
         return Ok(());
     }
     let _turn = shared(app).pruning.lock().await;
-    while let Some(number) = excess(quota - quota / SHARE_TO_FREE).and_then(|bytes| table.number_to_free(bytes)) {
-        if !up_to(app, number).await? {
+    let goal = quota - quota / SHARE_TO_FREE;
+    // Another publisher may have made room meanwhile.
+    let mut limit = quota;
+    while is_above(app, limit) {
+        let (bytes, before) = (table.usage().bytes.saturating_sub(goal), table.usage().revisions);
+        let removed = if app.members.require_level(format::TRIM).is_ok() {
+            where_most_is(app, bytes).await?
+        } else {
+            up_to(app, table.number_to_free(bytes).unwrap_or_default()).await?;
+            before.saturating_sub(table.usage().revisions)
+        };
+        if removed == 0 {
             break;
         }
+        app.console.given_way.history_entries.fetch_add(removed as u64, Relaxed);
+        tracing::info!(entries = removed, quota, "history of configurations has given way to the quota");
+        limit = goal + quota / SHARE_TO_FREE / 2;
     }
     Ok(())
 }
 
-/// Removes all entries of the history up to this number. Returns `false` if this node doesn't see them go, which
-/// happens while its disk hangs.
-async fn up_to(app: &App, number: u64) -> Result<bool> {
+/// Frees about `bytes` where there is most history. Returns the number of entries that this node has seen go.
+async fn where_most_is(app: &App, bytes: usize) -> Result<usize> {
+    let registry = app.registry.clone();
+    let chosen = tokio::task::spawn_blocking(move || registry.configurations().to_trim(bytes)).await;
+    let chosen = chosen.map_err(|_| Error::Unavailable("the node is stopping".into()))?;
+    for entries in chosen.chunks(MAX_TRIMMED) {
+        app.run(Command::Configuration(ConfigurationChange::Trim(entries.to_vec()))).await?;
+    }
+    Ok(chosen.iter().filter(|(key, number)| app.registry.configurations().revision(key, *number).is_none()).count())
+}
+
+/// Removes all entries of the history up to this number. It gives up if this node doesn't see them go, which happens
+/// while its disk hangs.
+async fn up_to(app: &App, number: u64) -> Result<()> {
     let table = app.registry.configurations();
     while let Some(oldest) = table.oldest_number().filter(|oldest| *oldest <= number) {
         let before = table.usage().revisions;
         app.run(Command::Configuration(ConfigurationChange::Prune { up_to: number, unused: Vec::new() })).await?;
         if table.oldest_number() == Some(oldest) && table.usage().revisions >= before {
-            return Ok(false);
+            break;
         }
     }
-    Ok(true)
+    Ok(())
 }
 
 /// Removes those of these texts that nothing points at. After a failure, a later look does that.

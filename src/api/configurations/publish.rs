@@ -11,8 +11,11 @@ use std::collections::{BTreeSet, HashSet};
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use tokio::time::Instant;
+
 use super::texts::SMALL_BYTES;
 use super::{catch_up, prune, require, revision, search, shared};
+use crate::api::room::{self, Quota};
 use crate::api::{self, Admitted, App};
 use crate::auth::access::{ADMIN, Action, Names};
 use crate::error::{Error, Refusal, Result};
@@ -211,11 +214,13 @@ async fn commit(
         drafts.iter().map(|one| one.content.text).filter(|text| table.is_complete(text)).map(|text| text.id).collect();
     let new: Vec<NumberedPiece> = pieces.iter().filter(|(id, ..)| !complete.contains(id)).cloned().collect();
     let replaces = matches!(condition, Condition::Overwrite | Condition::Md5(_));
-    let _promise = Promise::make(app, table.growth(&drafts, &new, replaces))?;
-    let mut outcome = send(app, by, &drafts, &new, &condition).await;
+    let _turn = if store_size(&new) > PIECES_BYTES { Some(shared(app).storing.lock().await) } else { None };
+    let promise = Promise::make(app, table.growth(&drafts, &new, replaces), store_size(&new))?;
+    let sender = Sender { app, by, grows: promise.bytes > 0, patient_until: Instant::now() + room::SHORT_WAIT };
+    let mut outcome = sender.send(&drafts, &new, &condition).await;
     if outcome.as_ref().is_err_and(|error| Refusal::of(error) == Some(Refusal::MissingPiece)) && !pieces.is_empty() {
         // A text that was there has been pruned meanwhile.
-        outcome = send(app, by, &drafts, &pieces, &condition).await;
+        outcome = sender.send(&drafts, &pieces, &condition).await;
     }
     let is_refused = outcome.as_ref().map_or_else(Error::is_refusal, |outcome| *outcome != Outcome::Done);
     if is_refused && store_size(&new) > PIECES_BYTES {
@@ -223,9 +228,7 @@ async fn commit(
     }
     let taken = if let Outcome::Taken(keys) = outcome? { keys } else { Vec::new() };
     // The history gives way afterwards, because a refused publication must change nothing.
-    if let Err(error) = prune::make_room(app).await {
-        tracing::debug!(%error, "the history exceeds the quota for now");
-    }
+    prune::make_room(app).await;
     Ok(taken)
 }
 
@@ -243,26 +246,40 @@ fn check_drafts(drafts: &[Draft]) -> Result<()> {
     }
 }
 
-/// Stores the pieces, and publishes the drafts together with the last of them.
-async fn send(
-    app: &App,
-    by: &Publisher,
-    drafts: &[Draft],
-    pieces: &[NumberedPiece],
-    condition: &Condition,
-) -> Result<Outcome> {
-    let (mut waiting, mut bytes) = (Vec::new(), 0);
-    for piece in pieces {
-        let size = store_size(std::slice::from_ref(piece));
-        if bytes + size > PIECES_BYTES {
-            by.run(app, ConfigurationChange::Store(std::mem::take(&mut waiting))).await?;
-            bytes = 0;
+/// Sends the commands of one publication.
+struct Sender<'a> {
+    app: &'a App,
+    by: &'a Publisher,
+    grows: bool,
+    patient_until: Instant,
+}
+
+impl Sender<'_> {
+    /// Stores the pieces, and publishes the drafts together with the last of them.
+    async fn send(&self, drafts: &[Draft], pieces: &[NumberedPiece], condition: &Condition) -> Result<Outcome> {
+        let (Self { app, by, .. }, mut waiting, mut bytes) = (self, Vec::new(), 0);
+        for piece in pieces {
+            let size = store_size(std::slice::from_ref(piece));
+            if bytes + size > PIECES_BYTES {
+                self.wait_for_room().await?;
+                by.run(app, ConfigurationChange::Store(std::mem::take(&mut waiting))).await?;
+                bytes = 0;
+            }
+            waiting.push(piece.clone());
+            bytes += size;
         }
-        waiting.push(piece.clone());
-        bytes += size;
+        self.wait_for_room().await?;
+        let (drafts, condition) = (drafts.to_vec(), condition.clone());
+        by.run(app, ConfigurationChange::Publish { pieces: waiting, drafts, condition, by: by.signature(app) }).await
     }
-    let (drafts, condition) = (drafts.to_vec(), condition.clone());
-    by.run(app, ConfigurationChange::Publish { pieces: waiting, drafts, condition, by: by.signature(app) }).await
+
+    async fn wait_for_room(&self) -> Result<()> {
+        // If the disk can't carry the pieces beside the history, the history has to give way beforehand.
+        if self.app.registry.configurations().usage().bytes > self.app.quota().peak_bytes {
+            prune::make_room(self.app).await;
+        }
+        room::wait_for_room(self.app, self.patient_until, self.grows).await
+    }
 }
 
 /// Returns the size of pieces in a command, in bytes.
@@ -277,19 +294,28 @@ struct Promise<'a> {
 }
 
 impl<'a> Promise<'a> {
-    /// Fails if `bytes` more don't fit into the quota even without any history.
-    fn make(app: &'a App, bytes: usize) -> Result<Self> {
-        let (all, quota) = (&shared(app).promised_bytes, shared(app).settings.quota_bytes);
+    /// Fails if `bytes` more don't fit into the quota even without any history, or if the disk can't carry the
+    /// `new_bytes` of the publication beside the texts that it replaces.
+    fn make(app: &'a App, bytes: usize, new_bytes: usize) -> Result<Self> {
+        let (all, Quota { bytes: quota, peak_bytes, limited_by }) = (&shared(app).promised_bytes, app.quota());
         let (others, promise) = (all.fetch_add(bytes, Ordering::SeqCst), Self { all, bytes });
-        let usage = app.registry.configurations().usage();
-        let taken = usage.bytes - usage.history_bytes + others;
-        if bytes == 0 || taken + bytes <= quota {
+        let taken = app.registry.configurations().usage().text_bytes() + others;
+        let why = if bytes > 0 && taken + bytes > quota {
+            let remedy = match limited_by {
+                Some(whose) => format!("make the disk of {whose} larger"),
+                None => "raise nacre.configurations.quota-bytes".to_owned(),
+            };
+            format!(
+                "the quota for configurations is full: {taken} of {quota} bytes are taken, and this change needs \
+                 {bytes}; remove configurations or {remedy}"
+            )
+        } else if new_bytes > MAX_TEXT_BYTES * 9 / 8 && taken + new_bytes > peak_bytes {
+            format!("the disk can't carry {new_bytes} bytes of new texts beside the old ones; publish them in parts")
+        } else {
             return Ok(promise);
-        }
-        Err(Error::Input(format!(
-            "the quota for configurations is full: {taken} of {quota} bytes are taken, and this change needs {bytes}; \
-             remove configurations or raise nacre.configurations.quota-bytes"
-        )))
+        };
+        app.console.given_way.publications.fetch_add(1, Ordering::Relaxed);
+        Err(Error::Input(why))
     }
 }
 

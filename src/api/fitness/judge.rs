@@ -21,6 +21,7 @@ const RELAPSE_MS: u64 = 20_000;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Trouble {
     Store(Arc<str>),
+    RaftLog(Arc<str>),
     Stalled,
     Behind,
     Refused,
@@ -33,6 +34,7 @@ impl fmt::Display for Trouble {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Store(reason) => return write!(f, "the store takes no writes: {reason}"),
+            Self::RaftLog(reason) => return write!(f, "the Raft log can't be written: {reason}"),
             Self::Stalled => "changes make no progress; the disk may hang",
             Self::Behind => "this member is behind the others in the Raft log",
             Self::Refused => "the other members refuse this one; check their member lists, DNS and the server identity",
@@ -55,7 +57,9 @@ pub(crate) struct Unfit {
 pub(super) struct Signs {
     /// The address of this member.
     pub(super) own: String,
+    /// Why the store can't be written, and why the Raft log can't.
     pub(super) failure: Option<Arc<str>>,
+    pub(super) log_failure: Option<Arc<str>>,
     /// A counter that grows while the committer works.
     pub(super) turns: u64,
     /// The last applied entry of the Raft log. `None` without Raft.
@@ -154,6 +158,8 @@ impl Judge {
 
         if let Some(reason) = &signs.failure {
             Some(Trouble::Store(reason.clone()))
+        } else if let Some(reason) = &signs.log_failure {
+            Some(Trouble::RaftLog(reason.clone()))
         } else if now_ms >= self.turns.1 + PATIENCE_MS {
             Some(Trouble::Stalled)
         } else if now_ms >= self.in_touch_ms.unwrap_or_default() + PATIENCE_MS {
@@ -174,7 +180,8 @@ mod tests {
     use crate::cluster::links::Pulse;
 
     fn peer(trouble: Option<&str>, applied: u64, reaches: &str) -> Link {
-        Link::Answers(Pulse { trouble: trouble.map(Into::into), applied: Some(applied), reaches: vec![reaches.into()] })
+        let (trouble, reaches) = (trouble.map(Into::into), vec![reaches.into()]);
+        Link::Answers(Pulse { trouble, applied: Some(applied), reaches, ..Pulse::default() })
     }
 
     fn refuses(is_ready: bool) -> Link {
@@ -186,7 +193,14 @@ mod tests {
         let mut judge = Judge::default();
         let look = |second| {
             let links = vec![Some(peer(None, second + 2, "me")); 2];
-            let mut signs = Signs { own: "me".into(), failure: None, turns: second, applied: Some(second), links };
+            let mut signs = Signs {
+                own: "me".into(),
+                failure: None,
+                log_failure: None,
+                turns: second,
+                applied: Some(second),
+                links,
+            };
             change(second, &mut signs);
             judge.look(&signs, second * 1_000)
         };

@@ -28,10 +28,14 @@ pub(super) fn resolve(table: &Configurations, change: &ConfigurationChange) -> R
         ConfigurationChange::StopBeta(key) => drop_record(table, RecordKey::Beta(key.clone())),
         ConfigurationChange::EndDoubt => drop_record(table, RecordKey::Doubt),
         ConfigurationChange::Prune { up_to, unused } => {
-            let keys = table.pruned(*up_to, PRUNED_AT_ONCE, unused);
-            Resolved::rows(keys.into_iter().map(|key| Row::Configuration(key, None)).collect())
+            removals(table.pruned(&table.oldest(*up_to, PRUNED_AT_ONCE), unused))
         }
+        ConfigurationChange::Trim(entries) => removals(table.pruned(entries, &[])),
     }
+}
+
+fn removals(keys: Vec<RecordKey>) -> Result<Resolved> {
+    Resolved::rows(keys.into_iter().map(|key| Row::Configuration(key, None)).collect())
 }
 
 /// Removes one record, if it exists.

@@ -2,7 +2,7 @@
 //!
 //! A snapshot writes all data, so it has to wait until the log has grown by a fixed share of the previous snapshot.
 //! The bytes written for snapshots then grow with the changes, and not with the data. The share can't be large, because
-//! the log is kept in memory.
+//! the log is kept in memory. On a small disk, the allowance of the log can ask for a snapshot earlier (`store::room`).
 
 use std::sync::Weak;
 use std::sync::atomic::Ordering;
@@ -11,11 +11,17 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::consensus::{Inner, Options};
+use crate::store::room::Bound;
 
 /// A snapshot is at most this many times as large as the log entries that justify the next one.
 const SNAPSHOT_FACTOR: u64 = 3;
 /// An entry counts with this many bytes in addition to its commands, for its position and its place in memory.
 const ENTRY_BYTES: usize = 200;
+
+/// A snapshot is due when the entries after the previous one take this many percent of the log's allowance.
+const DUE_PERCENT: u64 = 40;
+/// The entries that stay after a snapshot have at most this part of the log's allowance.
+const KEPT_PART: u64 = 16;
 
 /// The index of a log entry, and the size of its commands in bytes.
 type Size = (u64, usize);
@@ -28,7 +34,11 @@ pub(in crate::consensus) async fn limit_log(inner: Weak<Inner>, pause: Duration)
         let Some(inner) = inner.upgrade().filter(|inner| !inner.stopped.load(Ordering::Acquire)) else { return };
         let (options, metrics) = (&inner.options, inner.metrics().await);
         let is_late = snapshot_at.elapsed() >= Duration::from_millis(options.snapshot_interval_ms);
-        let state = Some((metrics.last_applied, metrics.snapshot, is_late));
+        let (room, survey) = (inner.base.ledger.room(), inner.base.ledger.room().survey());
+        let is_possible = !room.is_copying() && survey.is_none_or(|survey| survey.can_make_snapshot());
+        let is_outdated = survey.is_some_and(|survey| survey.is_snapshot_outdated());
+        let allowance = survey.map_or(u64::MAX, |survey| survey.log_allowance(Bound::Data));
+        let state = Some((metrics.last_applied, metrics.snapshot, metrics.purged, [is_late, is_possible, is_outdated]));
         if std::mem::replace(&mut checked, state) == state {
             continue;
         }
@@ -38,16 +48,23 @@ pub(in crate::consensus) async fn limit_log(inner: Weak<Inner>, pause: Duration)
         sizes.retain(|(index, _)| metrics.last_applied.is_some_and(|applied| *index <= applied.index));
         let contained = sizes.partition_point(|(index, _)| upto.is_some_and(|upto| *index <= upto.index));
         let (old, new) = sizes.split_at(contained);
+        room.log_bytes.store(on_disk(&sizes), Ordering::Relaxed);
         // The triggers only fail when Raft has stopped, which is reported elsewhere.
         let raft = inner.raft().await;
-        if let Some(index) = last_to_delete(options, old) {
+        if let Some(index) = last_to_delete(old, (options.snapshot_bytes as u64).min(allowance / KEPT_PART)) {
             let _ = raft.trigger().purge_log(index).await;
         }
-        if is_due(options, new, snapshot_bytes, is_late) {
+        let is_needed = !new.is_empty() && (is_outdated || on_disk(new) >= allowance / 100 * DUE_PERCENT);
+        if is_possible && (is_needed || is_due(options, new, snapshot_bytes, is_late)) {
             snapshot_at = Instant::now();
             let _ = raft.trigger().snapshot().await;
         }
     }
+}
+
+/// Returns about how many bytes entries take in the files of the log, where their commands are in Base64.
+fn on_disk(entries: &[Size]) -> u64 {
+    entries.iter().map(|(_, bytes)| (bytes + bytes / 2 + 2 * ENTRY_BYTES) as u64).sum()
 }
 
 /// Whether the entries `new`, which follow a snapshot of `snapshot_bytes`, justify another one.
@@ -59,12 +76,12 @@ fn is_due(options: &Options, new: &[Size], snapshot_bytes: u64, is_late: bool) -
 }
 
 /// Returns the last entry to delete among those that the snapshot contains. The newest ones stay, so that a member that
-/// is a little behind needs no snapshot. openraft limits their number, and this function limits their size.
-fn last_to_delete(options: &Options, old: &[Size]) -> Option<u64> {
+/// is a little behind needs no snapshot. openraft limits their number, and `limit` is for their bytes.
+fn last_to_delete(old: &[Size], limit: u64) -> Option<u64> {
     let mut kept_bytes = 0;
     for (index, bytes) in old.iter().rev() {
-        kept_bytes += bytes;
-        if kept_bytes > options.snapshot_bytes {
+        kept_bytes += *bytes as u64;
+        if kept_bytes > limit {
             return Some(*index);
         }
     }
@@ -103,7 +120,7 @@ mod tests {
     #[test]
     fn only_the_newest_entries_of_a_snapshot_stay() {
         let old: Vec<Size> = (1..=10).map(|index| (index, MIB)).collect();
-        assert_eq!(last_to_delete(&Options::new(""), &old), Some(6));
-        assert_eq!(last_to_delete(&Options::new(""), &old[6..]), None);
+        assert_eq!(last_to_delete(&old, 4 << 20), Some(6));
+        assert_eq!(last_to_delete(&old[6..], 4 << 20), None);
     }
 }

@@ -259,7 +259,9 @@ impl World {
         let mut group = None;
         if !members.is_alone() || !Log::holds_nothing(disk.ledger.as_ref().unwrap().content()).unwrap() {
             let (ledger, registry) = (disk.ledger.take().unwrap(), disk.registry.clone());
-            group = Consensus::start_on(ledger, options, apply, registry, members.clone(), wire).await.unwrap();
+            group = Consensus::start_on(ledger, Arc::default(), options, apply, registry, members.clone(), wire)
+                .await
+                .unwrap();
         }
         if let Some(group) = &group {
             self.wires.nodes.lock().insert(address, group.clone());

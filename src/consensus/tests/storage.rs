@@ -31,7 +31,7 @@ pub(super) fn base(registry: Arc<Registry>, commit: &Commit, ledger: Ledger) -> 
         authors: Default::default(),
         apply: Arc::new(commit.clone()),
         registry,
-        ledger: AsyncLedger::new(ledger),
+        ledger: AsyncLedger::new(ledger, Arc::default()),
         network,
         config,
         dir: "".into(),
@@ -106,7 +106,7 @@ async fn a_write_waits_until_the_disk_works_again() {
     let dir = tempfile::tempdir().unwrap();
     let mut ledger = Ledger::open(dir.path(), Durability::Synced, 0).unwrap();
     ledger.break_disk();
-    let ledger = AsyncLedger::new(ledger);
+    let ledger = AsyncLedger::new(ledger, Arc::default());
     let put = |number: u64| LedgerUpdate { put: vec![(number, [7].into())], ..LedgerUpdate::default() };
     let since = Instant::now();
     ledger.write(put(1)).await.unwrap();

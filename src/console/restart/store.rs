@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use maud::{Markup, html};
 
+use crate::commit::room::Survey;
 use crate::config::Durability;
 use crate::console::chart::{Window, scale_end, tall};
 use crate::console::view::View;
@@ -40,15 +41,16 @@ fn facts(view: &View) -> Markup {
     let load = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
     let rows = view.app.registry.row_count() as u64;
     let live_bytes = rows * load(&stats.row_bytes);
-    // When the files of the store are larger than both of these sizes, the store compacts them: it writes its current
-    // data to new files and deletes the old ones.
+    let survey = view.app.commit.room().survey();
     let limit = settings.compact_min_bytes.max(live_bytes.saturating_mul(settings.compact_factor));
+    let limit = survey.map_or(limit, |survey| limit.min(survey.compacted_at()));
     let batches = stats.batches.spread();
     html! {
         dl.facts {
             dt { (words.acknowledged) } dd { (acknowledged(words, settings.durability, settings.interval_ms)) }
             dt { (words.rows) } dd { (number(rows)) " " small { (fill(words.of_size, &[&size(live_bytes)])) } }
             dt { (words.file) } dd { (size(load(&stats.file_bytes))) " " small { (fill(words.compacted_at, &[&size(limit)])) } }
+            @if let Some(survey) = survey { (room(view, &survey)) }
             @if batches.count() > 0 {
                 dt { (words.batching) } dd { (fill(words.rows_per_batch, &[&decimal(batches.sum as f64 / batches.count() as f64)])) }
             }
@@ -56,6 +58,25 @@ fn facts(view: &View) -> Markup {
             dt { (words.failures) } dd { (number(load(&stats.failures))) }
             dt { (words.compactions) } dd { (number(load(&stats.compactions))) }
         }
+    }
+}
+
+/// Draws the facts about the room on the disk.
+fn room(view: &View, survey: &Survey) -> Markup {
+    let (words, app, quota) = (view.words, &view.app, view.app.quota());
+    let given_way = &view.console().given_way;
+    let [entries, publications, registrations] =
+        [&given_way.history_entries, &given_way.publications, &given_way.registrations]
+            .map(|counter| number(counter.load(Ordering::Relaxed)));
+    let damaged = size(app.commit.room().removed_bytes.load(Ordering::Relaxed));
+    let taken = size(app.registry.configurations().usage().bytes as u64);
+    html! {
+        dt { (words.capacity) } dd #capacity { (size(survey.capacity())) " " small { (fill(words.taken, &[&size(survey.used + survey.kept)])) } }
+        dt { (words.quota_in_force) } dd #quota {
+            (size(quota.bytes as u64)) " " small { (fill(words.taken, &[&taken])) }
+            @if quota.limited_by.is_some() { " " (badge(Severity::Warn, words.limited_by_disk)) }
+        }
+        dt { (words.given_way) } dd #given-way { (fill(words.given_way_counts, &[&entries, &publications, &registrations, &damaged])) }
     }
 }
 

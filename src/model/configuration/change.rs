@@ -35,6 +35,8 @@ pub enum ConfigurationChange {
     },
     /// Lets missing configurations count as missing again, after a store was damaged.
     EndDoubt,
+    /// Removes these entries of the history, and the texts that nothing points at afterwards. No entry occurs twice.
+    Trim(Vec<(Key, u64)>),
 }
 
 /// A configuration that is to be published.

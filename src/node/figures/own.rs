@@ -1,6 +1,7 @@
 //! Writes the metrics that only nacre has. Their names begin with `nacre_`.
 
 use super::{NodeMetrics, count_instances, flag, load};
+use crate::api::room::Quota;
 use crate::cluster::Cluster;
 use crate::cluster::figures::Calls;
 use crate::health::checks::params::CheckType;
@@ -22,6 +23,7 @@ pub(super) fn show(metrics: &NodeMetrics, page: &mut Page) {
     let is_fit = metrics.console.unfit.read().is_none() && metrics.commit.status().failure().is_none();
     page.gauge("nacre_fit", "1 while the node is fit to serve clients, otherwise 0.").put(&[], flag(is_fit));
     store(metrics, page);
+    disk(metrics, page);
     restore(metrics, page);
     commit(metrics, page);
     http(metrics, page);
@@ -61,17 +63,38 @@ fn store(metrics: &NodeMetrics, page: &mut Page) {
         .count(&[], load(&stats.rebuilds));
 }
 
+fn disk(metrics: &NodeMetrics, page: &mut Page) {
+    let (room, given_way) = (metrics.commit.room(), &metrics.console.given_way);
+    let survey = room.survey().unwrap_or_default();
+    page.gauge("nacre_disk_capacity_bytes", "The node's own files plus the free space.").count(&[], survey.capacity());
+    page.gauge("nacre_disk_used_bytes", "The node's own files: its data, and damaged files that it keeps.")
+        .count(&[("kind", "data")], survey.used)
+        .count(&[("kind", "damaged")], survey.kept);
+    page.gauge("nacre_disk_needed_bytes", "The capacity that the live data need without any history.")
+        .count(&[], survey.capacity_for(survey.live.texts + survey.live.others));
+    page.counter("nacre_disk_removed_damaged_bytes_total", "Kept damaged files that were removed for lack of room.")
+        .count(&[], load(&room.removed_bytes));
+    page.counter("nacre_disk_given_way_total", "What was removed or refused because of the quota or the disk.")
+        .count(&[("what", "history_entries")], load(&given_way.history_entries))
+        .count(&[("what", "publications")], load(&given_way.publications))
+        .count(&[("what", "registrations")], load(&given_way.registrations));
+}
+
 fn configurations(metrics: &NodeMetrics, page: &mut Page) {
     let (table, listeners) = (metrics.registry.configurations(), metrics.push.listeners());
-    let (usage, quota) = (table.usage(), metrics.console.configurations.settings.quota_bytes);
+    let (usage, setting) = (table.usage(), metrics.console.configurations.settings.quota_bytes);
+    let quota = Quota::new(setting, metrics.commit.room(), metrics.cluster.as_deref()).bytes;
     page.gauge("nacre_configurations", "Current texts, beta texts and entries of the history.")
         .count(&[("kind", "current")], usage.current as u64)
         .count(&[("kind", "beta")], usage.betas as u64)
         .count(&[("kind", "history")], usage.revisions as u64);
     page.gauge("nacre_configuration_bytes", "Size of the configurations as stored. Only history goes by itself.")
-        .count(&[("kind", "current")], (usage.bytes - usage.history_bytes) as u64)
+        .count(&[("kind", "current")], usage.text_bytes() as u64)
         .count(&[("kind", "history")], usage.history_bytes as u64);
-    page.gauge("nacre_configuration_quota_bytes", "The quota for all configurations.").count(&[], quota as u64);
+    page.gauge("nacre_configuration_quota_bytes", "The quota for all configurations that is in force.")
+        .count(&[], quota as u64);
+    page.gauge("nacre_configuration_quota_setting_bytes", "The quota that is in force if the disks are large enough.")
+        .count(&[], setting as u64);
     page.gauge("nacre_configuration_doubt", "1 while the node may lack configurations after damage, otherwise 0.")
         .put(&[], flag(table.doubt_us().is_some()));
     page.gauge("nacre_configuration_listeners", "Pairs of a listening client and a configuration.")

@@ -11,7 +11,7 @@
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write};
 use std::os::unix::fs::FileExt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -21,8 +21,9 @@ use crate::model::format::{self, Level};
 use crate::model::{MAX_ROW_BYTES, Row};
 use crate::store::codec;
 use crate::store::folder::{replace_file, sync_dir};
+use crate::store::room::Room;
 
-pub(super) const SNAPSHOT: &str = "snapshot";
+pub(in crate::store) const SNAPSHOT: &str = "snapshot";
 /// Version of the format of the snapshot file.
 const VERSION: u8 = 1;
 /// The head begins after the version and its own length.
@@ -38,6 +39,12 @@ const MAX_REST: Duration = Duration::from_millis(5);
 /// Returns the pause after a piece of a snapshot that `took` this long. It leaves disk and processor to registrations.
 pub(crate) fn rest_after(took: Duration) -> Duration {
     (took * 2).min(MAX_REST)
+}
+
+/// Removes the part of a snapshot that a killed node has left in `dir`.
+pub(super) fn remove_unfinished(dir: &Path) {
+    // The file is usually missing, and the next snapshot replaces it in any case.
+    let _ = fs::remove_file(dir.join(SNAPSHOT).with_extension("new"));
 }
 
 /// Takes the next bytes of a body that is being stored.
@@ -160,6 +167,13 @@ impl Body {
     /// Returns the size in bytes.
     pub(crate) fn size(&self) -> u64 {
         self.size
+    }
+
+    /// Lets `room` count the file of this body, also while it has no name.
+    pub(crate) fn count_in(&self, room: &Room) {
+        if let Medium::File(file) = &self.medium {
+            room.watch(file);
+        }
     }
 
     pub(crate) fn is_on_disk(&self) -> bool {

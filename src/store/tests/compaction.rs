@@ -1,6 +1,8 @@
 //! Tests of compactions, which rewrite the log without outdated rows. Rows may change while a compaction runs.
 
 use super::*;
+use crate::store::compaction::MAX_GENERATIONS;
+use crate::store::room::{Live, on_disk};
 
 /// Runs a whole compaction, which rewrites the log without outdated rows. `content` are the rows that the node holds in
 /// memory, and `change` is called after each step.
@@ -61,6 +63,53 @@ fn a_compaction_can_be_killed_at_any_moment_while_rows_change() {
         drop(store);
         let again = open(dir.path());
         assert!(again.content == content && again.report.damage.is_none());
+    }
+}
+
+/// The disk only has room for one copy, however often the node is killed.
+#[test]
+fn an_interrupted_compaction_is_continued() {
+    let mut dir = tempfile::tempdir().unwrap();
+    let mut store = open(dir.path()).store;
+    let large = |port, weight| instance(&"a".repeat(1_000), port, weight);
+    let rows: Vec<Row> = (0..8_000).map(|port| large(port, 1.0)).collect();
+    rows.chunks(500).for_each(|batch| store.append(batch).unwrap());
+    let (mut content, whole) = (content_of(&rows), log_of(&store).size().0);
+    for round in 1..=3 {
+        let some = content.clone();
+        let mut some = some.values().take(2_000 * round as usize).cloned().peekable();
+        while some.peek().is_some() {
+            // The endless rest keeps the compaction from finishing.
+            assert!(!store.compact(&mut some.by_ref().chain(std::iter::repeat(large(0, 1.0)))).unwrap());
+        }
+        let changes = [large(round, 2.0), large(7_000 + round, 2.0), large(10 + round, 0.0).removal()];
+        store.append(&changes).unwrap();
+        apply(&mut content, &changes);
+        dir = image(dir.path());
+        store = open(dir.path()).store;
+        assert!(store.is_compaction_due(|| content.len() as u64));
+    }
+    compact(&mut store, &mut content, |_, _| ());
+    assert!(log_of(&store).size().0 < whole * 5 / 2, "{:?} of {whole}", log_of(&store).size());
+    conclude(&mut store, NOW_MS);
+    assert!(!dir.path().join("store-000001").exists() && !dir.path().join("compacting").exists());
+    drop(store);
+    let again = open(dir.path());
+    assert!(again.content == content && again.report.damage.is_none());
+}
+
+/// The room on the disk is planned with this size.
+#[test]
+fn a_copy_is_little_larger_than_its_rows() {
+    for name_bytes in [1, 6_400, 48_000] {
+        let dir = tempfile::tempdir().unwrap();
+        let mut store = open(dir.path()).store;
+        let row = |port| instance(&"a".repeat(name_bytes), port, 1.0);
+        let row_bytes = codec::size(&row(300));
+        let count = (12 << 20) / row_bytes;
+        store.rewrite(&mut (300..).take(count).map(row)).unwrap();
+        let (file_bytes, bytes) = (log_of(&store).size().0, (count * row_bytes) as u64);
+        assert!((bytes..on_disk(bytes)).contains(&file_bytes), "{file_bytes} for {bytes} in rows of {row_bytes}");
     }
 }
 
@@ -164,7 +213,7 @@ fn a_compaction_that_helped_is_followed_by_another_as_soon_as_it_is_needed() {
     let mut store = open_with(options).unwrap().store;
     let live = [instance("a", 1, 1.0)];
     for round in 0..3 {
-        let many: Vec<Row> = (0..10_000).map(|port| instance("a", port, 1.0)).collect();
+        let many: Vec<Row> = (0..20_000).map(|port| instance("a", port, 1.0)).collect();
         many.chunks(500).for_each(|batch| store.append(batch).unwrap());
         tick(&mut store, NOW_MS + round * 2_000);
         assert!(store.is_compaction_due(|| 1), "round {round}");
@@ -189,7 +238,7 @@ fn rows_that_change_often_do_not_hide_the_size_of_the_others() {
         valid.push(changes[0].clone());
         tick(&mut store, NOW_MS);
         let all = |rows: Vec<Row>| move |each: &mut dyn FnMut(Row)| rows.into_iter().for_each(each);
-        while store.weigh(all(valid.clone())) {
+        while !store.weigh(Live::default(), valid.len() as u64, all(valid.clone())) {
             std::thread::yield_now();
         }
         assert_eq!(store.is_compaction_due(|| valid.len() as u64), is_due, "{:?}", log_of(&store).size());

@@ -143,7 +143,7 @@ fn other_layouts_and_versions_are_refused_and_left_alone() {
         close(store);
         let path = dir.join("store-000001/db");
         let mut bytes = fs::read(&path).unwrap();
-        let (_, record) = record::encode(version, 2, b"something else").unwrap().remove(0);
+        let record = record::encode(version, 2, b"something else").unwrap().remove(0);
         // A damaged record must not hide the intact one behind it.
         bytes.extend(&record[..record.len() - 1]);
         bytes.extend(record);

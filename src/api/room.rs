@@ -1,0 +1,138 @@
+//! Keeps what clients store within the room on the disks (see `store::room`).
+//!
+//! All members store the agreed data, so the member with the least room decides about them. A member whose disk is too
+//! full for any compaction has no say: nothing that the others give up would help it.
+
+use std::path::Path;
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+
+use super::App;
+use crate::cluster::Cluster;
+use crate::commit;
+use crate::commit::room::{Bound, DiskLimits, Room, Survey, strain};
+use crate::config::OnFailure;
+use crate::error::{Error, Result};
+use crate::model::command::Command;
+
+/// How long a publication waits in all for copies that only keep the folder small.
+pub(super) const SHORT_WAIT: Duration = Duration::from_secs(2);
+/// How long each of its commands waits for copies that keep the disk from filling.
+const LONG_WAIT: Duration = Duration::from_secs(10);
+const PAUSE: Duration = Duration::from_millis(10);
+const MIB: u64 = 1 << 20;
+
+/// Counts what has given way since the start, at the request of this node.
+#[derive(Default)]
+pub(crate) struct GivenWay {
+    pub(crate) history_entries: AtomicU64,
+    /// Publications that were refused for lack of room.
+    pub(crate) publications: AtomicU64,
+    /// Changes of instances and services that were refused for lack of room.
+    pub(crate) registrations: AtomicU64,
+}
+
+/// The quota for configurations that is in force.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Quota {
+    pub(crate) bytes: usize,
+    /// The size that configurations may have for a moment, while old texts are being replaced.
+    pub(super) peak_bytes: usize,
+    /// Whose disk makes the quota smaller than its setting: "this node", or the address of a member.
+    pub(crate) limited_by: Option<String>,
+}
+
+impl Quota {
+    pub(crate) fn new(setting: usize, room: &Room, cluster: Option<&Cluster>) -> Self {
+        let Some((limits, whose)) = least_disk(room, cluster, str::to_owned) else {
+            return Self { bytes: setting, peak_bytes: usize::MAX, limited_by: None };
+        };
+        let left = |limit: u64| usize::try_from(limit.saturating_sub(room.live().others)).unwrap_or(usize::MAX);
+        let bytes = setting.min(left(limits.planned));
+        Self { bytes, peak_bytes: left(limits.most), limited_by: (bytes < setting).then_some(whose) }
+    }
+}
+
+fn least_disk<T>(room: &Room, cluster: Option<&Cluster>, name: impl Fn(&str) -> T) -> Option<(DiskLimits, T)> {
+    let of_peers = cluster.and_then(|cluster| cluster.peers().links.least_disk(&name));
+    room.limits()
+        .map(|limits| (limits, name("this node")))
+        .into_iter()
+        .chain(of_peers)
+        .min_by_key(|(limits, _)| *limits)
+}
+
+impl App {
+    pub(crate) fn quota(&self) -> Quota {
+        Quota::new(self.console.configurations.settings.quota_bytes, self.commit.room(), self.cluster.as_deref())
+    }
+}
+
+/// Warns if the disk of the data folder `dir` can't carry the quota.
+pub(crate) fn warn_if_small(app: &App, dir: &Path) {
+    let (survey, quota) = (Survey::of_files(dir), app.console.configurations.settings.quota_bytes as u64);
+    let (has, needs) = (survey.capacity(), survey.capacity_for(quota));
+    if has < needs {
+        tracing::warn!(
+            "the disk has {} MiB for this node, but a quota of {} MiB (nacre.configurations.quota-bytes) needs {} MiB; \
+             the node keeps less history, and fewer configurations fit",
+            has / MIB,
+            quota / MIB,
+            needs.div_ceil(MIB)
+        );
+    }
+}
+
+/// Fails if `command` adds instances or services although a compaction might then not fit any more. Texts can't crowd
+/// them out: they always have the room between the two limits.
+pub(super) fn check_growth(app: &App, command: &Command) -> Result<()> {
+    let (room, cluster) = (app.commit.room(), app.cluster.as_deref());
+    let live = room.live();
+    let is_over = |limits: DiskLimits| {
+        live.texts + live.others > limits.most && live.others > limits.most.saturating_sub(limits.planned)
+    };
+    if !least_disk(room, cluster, |_| ()).is_some_and(|(limits, ())| is_over(limits)) {
+        return Ok(());
+    }
+    // A member with a small disk can leave ephemeral instances to the others.
+    let is_agreed = app.consensus.as_ref().is_some_and(|group| group.is_agreed(command));
+    let full = least_disk(room, cluster.filter(|_| is_agreed), str::to_owned).filter(|(limits, _)| is_over(*limits));
+    let Some((limits, whose)) = full.filter(|_| refuses(app) && commit::would_grow(&app.registry, command)) else {
+        return Ok(());
+    };
+    app.console.given_way.registrations.fetch_add(1, Relaxed);
+    Err(Error::Storage(format!(
+        "the disk of {whose} has no space for more than {} bytes of data; remove some, or make the disk larger",
+        limits.most
+    )))
+}
+
+/// Whether changes are refused for lack of room. The operator may prefer to keep them in memory.
+fn refuses(app: &App) -> bool {
+    app.console.store_settings.on_failure == OnFailure::Refuse
+}
+
+/// Waits until the copies have caught up, so that the next command of a publication fits. The publication has waited
+/// long enough for a small folder at `patient_until`. It `grows` if it adds to the current texts.
+pub(super) async fn wait_for_room(app: &App, patient_until: Instant, grows: bool) -> Result<()> {
+    let (room, deadline) = (app.commit.room(), Instant::now() + LONG_WAIT);
+    let why = loop {
+        // After a failure, the committer gives the answer.
+        let Some(survey) = room.survey().filter(|_| app.commit.status().failure().is_none()) else { return Ok(()) };
+        let bound = if Instant::now() < patient_until { Bound::Data } else { Bound::Disk };
+        match room.limits() {
+            None if refuses(app) && (grows || survey.is_nearly_full()) => {
+                break commit::room::with_advice("there is no space left for a compaction");
+            }
+            None => return Ok(()),
+            Some(_) if room.strain(bound) < strain::WAIT => return Ok(()),
+            Some(_) if Instant::now() >= deadline => break "compactions can't keep up, try again later".to_owned(),
+            Some(_) => sleep(PAUSE).await,
+        }
+    };
+    app.console.given_way.publications.fetch_add(1, Relaxed);
+    Err(Error::Storage(format!("the store takes no publications: {why}")))
+}

@@ -1,0 +1,116 @@
+//! Looks after the store between two batches: compacts it, measures its room, and replaces it after a failure.
+
+use std::time::{Duration, Instant};
+
+use super::room::{self, Bound, Live, strain};
+use super::{Committer, wall_now_ms};
+use crate::error::Result;
+use crate::model::Row;
+use crate::registry::RowCursor;
+
+/// Interval at which the committer looks after the store.
+const HOUSEKEEPING: Duration = Duration::from_millis(100);
+/// The pause between two steps of a compaction, and the same while publications wait for its end.
+const COMPACTION_PAUSE: (Duration, Duration) = (Duration::from_millis(10), Duration::from_millis(1));
+/// If the store on disk has failed, the node tries to write all data to a new store. These are the shortest and the
+/// longest pause between two attempts.
+pub(super) const RETRY_PAUSE: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(2));
+
+impl Committer {
+    /// Returns the time until the next call of [`look_after_store`](Self::look_after_store).
+    pub(super) fn pause(&self) -> Duration {
+        match self.store.is_compacting() {
+            true if self.store.room().strain(Bound::Data) >= strain::WAIT => COMPACTION_PAUSE.1,
+            true => COMPACTION_PAUSE.0,
+            false => HOUSEKEEPING,
+        }
+    }
+
+    pub(super) fn note_failure(&mut self, reason: &str) {
+        let reason = room::with_advice(reason);
+        tracing::error!(reason, "the store has failed and takes no writes until it is replaced");
+        self.status.set_failure(Some(&reason));
+        self.status.count_failure();
+        self.compaction = None;
+        self.retry = Some((Instant::now() + RETRY_PAUSE.0, RETRY_PAUSE.0));
+    }
+
+    /// Does what is due. If further writes would take the room that a running compaction needs, it is finished first.
+    pub(super) fn look_after_store(&mut self, now: Instant) {
+        self.take_step(now);
+        while self.store.is_compacting()
+            && self.retry.is_none()
+            && self.store.room().survey().is_some_and(|survey| !survey.can_compact())
+        {
+            std::thread::sleep(COMPACTION_PAUSE.1);
+            self.status.count_turn();
+            self.take_step(Instant::now());
+        }
+    }
+
+    fn take_step(&mut self, now: Instant) {
+        // `tick` also records on disk that the node is still running. So call it even while the store takes no other
+        // writes.
+        let rows = || self.registry.row_count() as u64;
+        let wall_ms = wall_now_ms();
+        self.store.note_ahead(self.time.ahead_ms(wall_ms));
+        let ticked = self.store.tick(wall_ms, rows);
+        let is_compaction_due = self.measure();
+        let done = match self.retry {
+            Some((at, pause)) if now >= at => return self.mend(pause),
+            Some(_) => return,
+            None => ticked.and_then(|()| self.compact(is_compaction_due)),
+        };
+        if let Err(error) = done {
+            self.note_failure(error.message());
+        }
+    }
+
+    /// Replaces a broken store: writes the whole registry to a new one. No data are lost, because the registry has
+    /// everything in memory.
+    pub(super) fn mend(&mut self, pause: Duration) {
+        // Writing a large registry takes long. Count each row as progress, because otherwise this thread would seem to
+        // hang.
+        let mut rows = self.registry.rows().inspect(|_| self.status.count_turn());
+        match self.store.start_generation(&mut rows) {
+            Ok(_) => {
+                tracing::warn!(
+                    instances = self.registry.instance_count(),
+                    "a new store has been written; writes work again"
+                );
+                self.status.set_failure(None);
+                self.retry = None;
+            }
+            Err(error) => {
+                tracing::warn!(%error, "the failed store could not be replaced yet");
+                self.status.set_failure(Some(&room::with_advice(error.message())));
+                let pause = (pause * 2).min(RETRY_PAUSE.1);
+                self.retry = Some((Instant::now() + pause, pause));
+            }
+        }
+    }
+
+    /// Lets the store measure its room, if it is time for that. Returns whether a compaction should begin.
+    fn measure(&mut self) -> bool {
+        if !self.store.is_check_due() {
+            return false;
+        }
+        let (registry, usage) = (self.registry.clone(), self.registry.configurations().usage());
+        let (rows, others) = (registry.row_count() as u64, registry.other_row_count() as u64);
+        let live = Live { texts: usage.text_bytes() as u64, history: usage.history_bytes as u64, others: 0 };
+        let walk = move |each: &mut dyn FnMut(Row)| registry.other_rows().for_each(each);
+        self.store.weigh(live, others, walk) && self.store.is_compaction_due(|| rows)
+    }
+
+    /// Copies some more rows if a compaction is running or `is_due`.
+    fn compact(&mut self, is_due: bool) -> Result<()> {
+        if is_due {
+            self.compaction = Some(RowCursor::start(&self.registry));
+        }
+        let Some(place) = &mut self.compaction else { return Ok(()) };
+        if self.store.compact(&mut place.rows(&self.registry))? {
+            self.compaction = None;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,186 @@
+//! Keeps the room on the disk that the next compaction needs.
+//!
+//! A node rewrites its data from time to time: a compaction copies the live rows of the store, and a member copies its
+//! agreed rows into a snapshot. Each *copy* needs free space before it frees any. [`Room`] is what the store, Raft and
+//! the use cases know of that space. The committer measures the data folder in a [`Survey`], and all others read it.
+//!
+//! When room gets short, things give way in this order:
+//!
+//! 1. Outdated rows and Raft log entries. They have an allowance, and a copy begins when half of it is used.
+//! 2. The speed of publications, which wait while the copies are behind.
+//! 3. Damaged files that earlier starts have kept.
+//! 4. The history of configurations, and then their growth, because the quota follows [`DiskLimits::planned`].
+//! 5. The growth of instances and services, at [`DiskLimits::most`].
+//!
+//! Only one copy is made at a time, so both kinds use the same free space.
+
+mod files;
+mod survey;
+
+use std::collections::VecDeque;
+use std::fs::File;
+use std::path::Path;
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, Weak};
+
+use parking_lot::Mutex;
+use tokio::sync::OwnedMutexGuard;
+
+#[cfg(test)]
+pub(super) use survey::on_disk;
+pub(crate) use survey::{Bound, DiskLimits, Live, Survey, strain};
+
+/// The limits only fall when the disk has been smaller for this many ms, because what gives way can't be brought back.
+const STEADY_MS: u64 = 10_000;
+
+/// The right to make a copy.
+pub(crate) type CopyTurn = OwnedMutexGuard<()>;
+
+/// The room on the disk of one data folder. Without a survey, nothing is limited.
+#[derive(Debug, Default)]
+pub(crate) struct Room {
+    state: Mutex<State>,
+    turn: Arc<tokio::sync::Mutex<()>>,
+    /// This has a clone while a snapshot is being installed.
+    installing: Arc<()>,
+    /// Open files that may have no name, such as a replaced snapshot that is still being sent.
+    open_files: Mutex<Vec<Weak<File>>>,
+    /// About how many bytes the applied entries of the Raft log take on the disk.
+    pub(crate) log_bytes: AtomicU64,
+    /// The size of the damaged files that have given way since the start.
+    pub(crate) removed_bytes: AtomicU64,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    survey: Option<Survey>,
+    /// The limits of the recent surveys with their times in Unix ms, the oldest first.
+    recent: VecDeque<(u64, DiskLimits)>,
+    /// The highest of them. Every registration reads it.
+    limits: Option<DiskLimits>,
+    /// The size of the live data when no snapshot was last being installed.
+    settled: Live,
+}
+
+impl Room {
+    /// Returns the latest survey. There is none if nothing is stored.
+    pub(crate) fn survey(&self) -> Option<Survey> {
+        self.state.lock().survey
+    }
+
+    /// Returns how much live data the disk can carry. Returns `None` if giving something up would not help: nothing is
+    /// stored, or the disk is too full for a copy even without any history.
+    pub(crate) fn limits(&self) -> Option<DiskLimits> {
+        self.state.lock().limits
+    }
+
+    /// Returns the size of the live data that the limits apply to.
+    pub(crate) fn live(&self) -> Live {
+        self.state.lock().settled
+    }
+
+    /// Returns how much of their allowance the outdated rows or the Raft log take, in percent.
+    pub(crate) fn strain(&self, bound: Bound) -> u64 {
+        let log_bytes = self.log_bytes.load(Relaxed);
+        self.survey().map_or(0, |survey| survey.store_strain(bound).max(survey.log_strain(bound, log_bytes)))
+    }
+
+    /// Whether the next entries of the Raft log have to wait, because the running copy would otherwise not fit.
+    pub(crate) fn is_overrun(&self) -> bool {
+        self.strain(Bound::Disk) >= strain::STOP && self.is_copying()
+    }
+
+    pub(crate) fn is_copying(&self) -> bool {
+        self.turn.try_lock().is_err()
+    }
+
+    /// Waits until no other copy is being made.
+    pub(crate) async fn turn(&self) -> CopyTurn {
+        self.turn.clone().lock_owned().await
+    }
+
+    /// Waits for the turn to install a snapshot. Old and new rows are both live until its end, so they don't count
+    /// against the limits, and a compaction would need twice its room.
+    pub(crate) async fn turn_to_install(&self) -> (CopyTurn, Arc<()>) {
+        (self.turn().await, self.installing.clone())
+    }
+
+    pub(super) fn try_turn(&self) -> Option<CopyTurn> {
+        self.turn.clone().try_lock_owned().ok()
+    }
+
+    /// Counts `file` among the node's own for as long as it is open.
+    pub(super) fn watch(&self, file: &Arc<File>) {
+        self.open_files.lock().push(Arc::downgrade(file));
+    }
+
+    /// Measures the data folder `dir`, and removes kept damaged files if the disk can't carry them. `survey` has what
+    /// only the store knows.
+    pub(super) fn measure(&self, dir: &Path, mut survey: Survey, wall_now_ms: u64) -> Survey {
+        let open = {
+            let mut watched = self.open_files.lock();
+            watched.retain(|file| file.strong_count() > 0);
+            watched.iter().filter_map(Weak::upgrade).collect::<Vec<_>>()
+        };
+        files::measure(dir, &open, &mut survey);
+        let is_settled = Arc::strong_count(&self.installing) == 1;
+        if survey.kept > 0 && !survey.carries_kept() {
+            let bytes = files::remove_oldest_kept(dir);
+            self.removed_bytes.fetch_add(bytes, Relaxed);
+        }
+        let mut state = self.state.lock();
+        state.survey = Some(survey);
+        if is_settled {
+            state.settled = survey.live;
+        }
+        state.note(survey.limits(self.is_copying()), wall_now_ms);
+        survey
+    }
+}
+
+impl State {
+    fn note(&mut self, limits: Option<DiskLimits>, wall_now_ms: u64) {
+        self.recent.retain(|(at_ms, _)| at_ms.abs_diff(wall_now_ms) < STEADY_MS);
+        self.recent.extend(limits.map(|limits| (wall_now_ms, limits)));
+        self.limits = limits.and(self.recent.iter().map(|(_, limits)| *limits).max());
+    }
+}
+
+impl Survey {
+    /// Measures the files of the data folder `dir`, without knowing its live data.
+    pub(crate) fn of_files(dir: &Path) -> Self {
+        let mut survey = Self::default();
+        files::measure(dir, &[], &mut survey);
+        survey
+    }
+}
+
+/// Adds the way out to the reason of a failed write, if the disk is full.
+pub(crate) fn with_advice(reason: &str) -> String {
+    if !reason.to_lowercase().contains("no space left") {
+        return reason.to_owned();
+    }
+    format!("{reason}; free some space, or stop the node and run `nacre store compact DATA --scratch FOLDER`")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_limits_rise_at_once_and_fall_after_a_while() {
+        let mut state = State::default();
+        let steps = [(0, Some(5), Some(5)), (1, Some(9), Some(9)), (2, None, None), (3, Some(1), Some(9))];
+        for (at_ms, found, in_force) in steps.into_iter().chain([(1 + STEADY_MS, Some(2), Some(2))]) {
+            state.note(found.map(|bytes| DiskLimits { planned: bytes, most: bytes }), at_ms);
+            assert_eq!(state.limits.map(|limits| limits.planned), in_force, "at {at_ms} ms");
+        }
+    }
+
+    #[test]
+    fn only_a_full_disk_gets_the_advice() {
+        assert!(with_advice("IO error: No space left on device (os error 28)").contains("--scratch"));
+        assert_eq!(with_advice("sync failed"), "sync failed");
+    }
+}

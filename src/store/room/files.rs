@@ -1,0 +1,73 @@
+//! Measures what the files of a data folder take of their disk, and removes kept damaged files.
+//!
+//! Only files that the node can free count as its own. Anything else in the folder just leaves less free space.
+
+use std::fs::{self, File};
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use super::Survey;
+use crate::store::folder::Folder;
+use crate::store::ledger::snapshot::SNAPSHOT;
+use crate::store::{LEDGER_FOLDER, log};
+
+/// The unit in which the system reports the space of a file.
+const BLOCK_BYTES: u64 = 512;
+/// A Raft log that was given up has one of these texts in its name, see `ledger::move_aside`.
+const KEPT_LEDGERS: [&str; 2] = [".damaged-", ".without-rows-"];
+
+/// Fills in what the disk says about the data folder `dir`. Those of the `open` files that have no name count too.
+pub(super) fn measure(dir: &Path, open: &[Arc<File>], survey: &mut Survey) {
+    let (folder, ledger) = (Folder::at(dir), dir.join(LEDGER_FOLDER));
+    let store: u64 = folder.generations().unwrap_or_default().iter().map(|at| taken(&folder.generation(*at))).sum();
+    let unnamed = open.iter().filter_map(|file| file.metadata().ok()).filter(|file| file.nlink() == 0);
+    survey.used = store + taken(&ledger) + unnamed.map(|file| file.blocks() * BLOCK_BYTES).sum::<u64>();
+    // If the free space is unknown, nothing has to give way. Writes then show whether they fit.
+    survey.free = log::free_bytes(dir).unwrap_or(u64::MAX).min(1 << 50);
+    survey.kept = kept(dir).iter().map(|path| taken(path)).sum();
+    survey.is_member = ledger.exists();
+    survey.snapshot = fs::metadata(ledger.join(SNAPSHOT)).map_or(0, |file| file.len());
+}
+
+/// Returns the bytes that a file or a folder takes. Links are not followed.
+fn taken(path: &Path) -> u64 {
+    match fs::symlink_metadata(path) {
+        Ok(found) if found.is_dir() => entries(path).map(|inner| taken(&inner)).sum(),
+        Ok(found) => found.blocks() * BLOCK_BYTES,
+        Err(_) => 0,
+    }
+}
+
+fn entries(dir: &Path) -> impl Iterator<Item = PathBuf> + use<> {
+    fs::read_dir(dir).into_iter().flatten().filter_map(Result::ok).map(|entry| entry.path())
+}
+
+/// Returns the damaged generations and Raft logs that earlier starts have kept.
+fn kept(dir: &Path) -> Vec<PathBuf> {
+    let is_kept = |path: &PathBuf| {
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        KEPT_LEDGERS.iter().any(|mark| name.contains(mark))
+    };
+    let mut kept = Folder::at(dir).damaged_generations();
+    kept.extend(dir.join(LEDGER_FOLDER).parent().into_iter().flat_map(entries).filter(is_kept));
+    kept.retain(|path| fs::symlink_metadata(path).is_ok_and(|found| found.is_dir()));
+    kept
+}
+
+/// Removes the oldest of the kept folders that can be removed. Returns the bytes that it took.
+pub(super) fn remove_oldest_kept(dir: &Path) -> u64 {
+    let mut kept = kept(dir);
+    kept.sort_by_cached_key(|path| fs::metadata(path).and_then(|found| found.modified()).ok());
+    for path in kept {
+        let (bytes, shown) = (taken(&path), path.display());
+        match fs::remove_dir_all(&path) {
+            Ok(()) => {
+                tracing::warn!(bytes, "the damaged files in {shown} have been removed, because the disk is too small");
+                return bytes;
+            }
+            Err(error) => tracing::warn!(%error, "the disk is too small for {shown}, which can't be removed"),
+        }
+    }
+    0
+}

@@ -1,0 +1,174 @@
+//! Tests of what gives way on a small disk. `benches/disk.rs` has the long runs with kills.
+
+use std::fs;
+use std::net::Ipv4Addr;
+use std::time::Duration;
+
+use serde_json::Value;
+
+use crate::client::{Answer, form};
+use crate::cluster::trio::Trio;
+use crate::disk_full::SmallDisk;
+use crate::metrics::{OPENED, Page};
+use crate::population::skip;
+use crate::server::Server;
+use crate::wait::wait_until;
+
+const LIMIT: Duration = Duration::from_secs(30);
+const MIB: f64 = 1_048_576.0;
+const QUOTA: &str = "nacre_configuration_quota_bytes";
+
+fn small_disk(mib: usize, test: &str) -> Option<SmallDisk> {
+    SmallDisk::of_mib(mib).inspect_err(|why| skip(test, why)).ok()
+}
+
+fn put_on(server: &mut Server, disk: &SmallDisk) {
+    server.add_flag(&format!("--data-dir={}/data", disk.path().display()));
+}
+
+fn start_on(disk: &SmallDisk) -> Server {
+    let mut server = Server::stopped(&[], |_| {});
+    server.configure(OPENED);
+    put_on(&mut server, disk);
+    server.restart();
+    server
+}
+
+fn send(server: &Server, method: &str, path: &str, fields: &[(&str, &str)]) -> Answer {
+    let headers = [("Content-Type".to_owned(), "application/x-www-form-urlencoded".to_owned())];
+    let body = form(fields);
+    let (target, body) = if method == "POST" { (path.to_owned(), &*body) } else { (format!("{path}?{body}"), "") };
+    server.client().send(method, &format!("/nacos/v1{target}"), &headers, Some(body.as_bytes())).expect("an answer")
+}
+
+fn noise(bytes: usize) -> String {
+    std::iter::repeat_with(fastrand::alphanumeric).take(bytes).collect()
+}
+
+fn publish(server: &Server, name: &str, bytes: usize) -> Answer {
+    send(server, "POST", "/cs/configs", &[("group", "G"), ("dataId", name), ("content", &noise(bytes))])
+}
+
+fn entries(server: &Server, name: &str) -> u64 {
+    let history = send(server, "GET", "/cs/history", &[("search", "accurate"), ("group", "G"), ("dataId", name)]);
+    serde_json::from_slice::<Value>(&history.body).ok().and_then(|page| page["totalCount"].as_u64()).unwrap_or(0)
+}
+
+fn instance(server: &Server, method: &str, port: usize, bytes: usize) -> Answer {
+    let (port, metadata) = (port.to_string(), format!("a={}", "x".repeat(bytes)));
+    let place = [("serviceName", "s"), ("ephemeral", "false"), ("ip", "127.9.0.1"), ("port", &port)];
+    send(server, method, "/ns/instance", &[&place[..], &[("metadata", &*metadata)]].concat())
+}
+
+fn expect(is_right: bool, what: impl std::fmt::Debug) -> Result<(), String> {
+    if is_right { Ok(()) } else { Err(format!("{what:?}")) }
+}
+
+fn wait_for_metric(server: &Server, name: &str, is_right: impl Fn(f64) -> bool) {
+    wait_until(LIMIT, name, || {
+        let value = Page::of(server).get(name);
+        expect(is_right(value), value)
+    });
+}
+
+/// Publishes new keys until that is refused, and returns the refusal.
+fn fill_quota(server: &Server) -> String {
+    let mut answers = (0..200).map(|number| publish(server, &format!("text{number}"), 200_000));
+    let refusal = answers.find(|answer| answer.status != 200).expect("a refusal");
+    assert_eq!(refusal.status, 400, "{}", refusal.text());
+    refusal.text()
+}
+
+#[test]
+fn things_give_way_in_order_and_removals_make_room_again() {
+    let Some(disk) = small_disk(32, "the order of giving way") else { return };
+    let damaged = disk.path().join("data/damaged-20260101T000000Z-store-000001");
+    fs::create_dir_all(&damaged).unwrap();
+    fs::write(damaged.join("db"), vec![1; 8 << 20]).unwrap();
+    let mut server = start_on(&disk);
+    server.wait_for_output("nacre.configurations.quota-bytes) needs 868 MiB");
+    wait_for_metric(&server, QUOTA, |bytes| (7.5 * MIB..=8.0 * MIB).contains(&bytes));
+    assert!(damaged.exists() && Page::of(&server).get("nacre_disk_capacity_bytes") > 31.0 * MIB);
+
+    (0..3).for_each(|_| assert_eq!(publish(&server, "quiet", 100).status, 200));
+    (0..60).for_each(|_| assert_eq!(publish(&server, "busy", 200_000).text(), "true"));
+    assert!(entries(&server, "quiet") == 3 && (30..42).contains(&entries(&server, "busy")));
+    assert!(!damaged.exists());
+    assert!(fill_quota(&server).contains("make the disk of this node larger"));
+
+    let mut answers = (1..500).map(|port| (port, instance(&server, "POST", port, 20_000)));
+    let (port, refusal) = answers.find(|(_, answer)| answer.status != 200).expect("a refusal");
+    assert!(port > 30 && refusal.text().contains("no space for more than"), "{port}: {}", refusal.text());
+    for round in 0..1_500 {
+        assert_eq!(instance(&server, "POST", 1, 20_000 - round % 2).text(), "ok");
+    }
+    let page = Page::of(&server);
+    for what in ["history_entries", "publications", "registrations"] {
+        assert!(page.get(&format!("nacre_disk_given_way_total{{what=\"{what}\"}}")) > 0.0, "{what}");
+    }
+    assert_eq!(page.get("nacre_store_failures_total"), 0.0);
+
+    server.kill9();
+    server.restart();
+    (1..port).for_each(|port| assert_eq!(instance(&server, "DELETE", port, 1).text(), "ok"));
+    wait_until(LIMIT, "room for an instance", || expect(instance(&server, "POST", 1, 20_000).status == 200, "none"));
+}
+
+#[test]
+fn a_disk_that_others_fill_at_once_costs_no_history() {
+    let Some(disk) = small_disk(32, "a disk that others fill") else { return };
+    let server = start_on(&disk);
+    (0..10).for_each(|_| assert_eq!(publish(&server, "a", 200_000).status, 200));
+    disk.fill();
+    wait_for_metric(&server, QUOTA, |bytes| bytes == 256.0 * MIB);
+    let refusal = publish(&server, "a", 100);
+    assert!(refusal.status == 500 && refusal.text().contains("--scratch"), "{}", refusal.text());
+    disk.empty();
+    wait_until(LIMIT, "a publication", || expect(publish(&server, "a", 100).status == 200, "refused"));
+    assert_eq!(entries(&server, "a"), 11);
+}
+
+#[test]
+fn the_member_with_the_least_room_decides_also_while_it_is_away() {
+    let Some(disk) = small_disk(48, "the smallest disk of a cluster") else { return };
+    let mut trio = Trio::stopped(OPENED, |_, _| Ipv4Addr::LOCALHOST);
+    put_on(&mut trio.servers[2], &disk);
+    let mut trio = trio.started();
+    trio.servers.iter().for_each(|server| wait_for_metric(server, QUOTA, |bytes| bytes < 7.3 * MIB));
+    trio.kill9(&[2]);
+    let first = &trio.servers[0];
+    wait_until(LIMIT, "a leader", || expect(publish(first, "quiet", 100).status == 200, "none"));
+    (0..50).for_each(|_| assert_eq!(publish(first, "busy", 200_000).text(), "true"));
+    let kept = [entries(first, "quiet"), entries(first, "busy")];
+    assert!(kept[0] > 0 && kept[1] < 40, "{kept:?}");
+    trio.start_again(&[2]);
+    let seen = || ["quiet", "busy"].map(|name| entries(&trio.servers[2], name));
+    wait_until(LIMIT, "the same history", || expect(seen() == kept, seen()));
+    assert!(fill_quota(&trio.servers[1]).contains(&format!("the disk of {}", trio.addresses()[2])));
+}
+
+#[test]
+fn a_cluster_that_cannot_store_says_so_on_every_member() {
+    let [Some(one), Some(other)] = [(); 2].map(|()| small_disk(16, "two full members")) else { return };
+    let mut trio = Trio::stopped("", |_, _| Ipv4Addr::LOCALHOST);
+    put_on(&mut trio.servers[1], &one);
+    put_on(&mut trio.servers[2], &other);
+    let trio = trio.started();
+    let readiness = |number: usize, query| send(&trio.servers[number], "GET", "/console/health/readiness", query);
+    wait_until(LIMIT, "a leader", || expect(publish(&trio.servers[0], "a", 100).status == 200, "none"));
+    one.fill();
+    other.fill();
+    wait_until(LIMIT, "three members that say why", || {
+        publish(&trio.servers[0], "a", 100_000);
+        let texts = [0, 1, 2].map(|number| readiness(number, &[]).text());
+        let is_said =
+            texts[0].contains("can't store agreed data") && texts[1..].iter().all(|text| text.contains("space"));
+        expect(is_said, texts)
+    });
+    assert_eq!(readiness(0, &[("lastResort", "true")]).status, 200);
+    one.empty();
+    other.empty();
+    wait_until(LIMIT, "a working cluster", || {
+        expect(readiness(0, &[]).status == 200 && publish(&trio.servers[0], "a", 100).status == 200, "not yet")
+    });
+}
