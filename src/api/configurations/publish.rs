@@ -25,7 +25,7 @@ use crate::model::configuration::{
 use crate::wire::configuration::Original;
 
 /// The largest number of configurations that one request may change.
-pub(crate) const MAX_AT_ONCE: usize = 5_000;
+pub(crate) const MAX_AT_ONCE: usize = 10_000;
 /// The size of the pieces in one command, in bytes. Registrations and Raft's heartbeats wait for such a command.
 const PIECES_BYTES: usize = 128 << 10;
 /// The size of the names and details of one request, in bytes. With its pieces, they must fit into one Raft entry.
@@ -82,7 +82,7 @@ impl Publisher {
 }
 
 impl Publication {
-    fn check(&self) -> Result<()> {
+    pub(super) fn check(&self) -> Result<()> {
         if self.text.len() > MAX_TEXT_BYTES {
             let (key, bytes) = (&self.key, self.text.len());
             return Err(Error::Input(format!("{key} has {bytes} bytes, but a text may have {MAX_TEXT_BYTES}")));
@@ -229,7 +229,7 @@ async fn commit(
     Ok(taken)
 }
 
-fn check_drafts(drafts: &[Draft]) -> Result<()> {
+pub(super) fn check_drafts(drafts: &[Draft]) -> Result<()> {
     let bytes = |draft: &Draft| DRAFT_BYTES + draft.key.as_str().len() + details_bytes(&draft.content.details);
     if drafts.len() > MAX_AT_ONCE || drafts.iter().map(bytes).sum::<usize>() > MAX_DRAFTS_BYTES {
         return Err(Error::Input(format!(
