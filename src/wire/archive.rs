@@ -18,6 +18,7 @@ use zip::{CompressionMethod, ZipWriter};
 use crate::error::{Error, Result};
 use crate::model::configuration::{Content, Key, Kind, detail};
 use files::File;
+pub(crate) use files::MAX_UNPACKED_BYTES;
 use manifest::Item;
 
 const OLD_MANIFEST: &str = ".meta.yml";

@@ -1,16 +1,18 @@
 //! The use cases that import and export archives of configurations.
 
-use super::publish::{MAX_AT_ONCE, Publication, Publisher, publish};
+use std::collections::HashSet;
+
+use super::publish::{MAX_AT_ONCE, Publication, Publisher, check_drafts, publish};
 use super::search::Found;
 use super::shared;
 use super::texts::{self, Form};
 use crate::api::App;
 use crate::error::{Error, Result};
-use crate::model::configuration::{Condition, Key};
-use crate::wire::archive::{self, Archive, Packed};
+use crate::model::configuration::{Condition, Content, Draft, Key};
+use crate::wire::archive::{self, Archive, MAX_UNPACKED_BYTES, Packed};
 
-/// The size of all texts of one export in bytes. The archive is built in memory.
-const MAX_EXPORT_BYTES: usize = 128 << 20;
+/// A request that carries texts or an archive may be this many times as large as `nacre.http.max-body-bytes`.
+const BODY_FACTOR: usize = 3;
 
 /// What an import or a clone has found.
 #[derive(Default)]
@@ -33,8 +35,16 @@ pub(crate) async fn import(
 ) -> Result<Transfer> {
     // An unpacked archive takes much more memory than its request, so there is only one at a time.
     let _turn = shared(app).importing.lock().await;
-    let read = shared(app).workers.run(by.peer, move || archive::read(&bytes, MAX_AT_ONCE));
-    let Archive { configurations, mut unrecognized } = read.await??;
+    let namespace = namespace.to_owned();
+    let (publications, unrecognized) = shared(app).workers.run(by.peer, move || read(&namespace, &bytes)).await??;
+    let keys: Vec<Key> = publications.iter().map(|one| one.key.clone()).collect();
+    let taken = if keys.is_empty() { Vec::new() } else { publish(app, by, publications, condition).await? };
+    Ok(Transfer { keys, taken, unrecognized })
+}
+
+/// Returns what an archive would publish in `namespace`, and the names of the files that are no configurations.
+fn read(namespace: &str, bytes: &[u8]) -> Result<(Vec<Publication>, Vec<String>)> {
+    let Archive { configurations, mut unrecognized } = archive::read(bytes, MAX_AT_ONCE)?;
     let mut publications = Vec::new();
     for Packed { group, data_id, kind, details, text } in configurations {
         match Key::new(namespace, &group, &data_id) {
@@ -45,21 +55,93 @@ pub(crate) async fn import(
             Err(_) => unrecognized.push(format!("Item has an illegal name: {group}/{data_id}")),
         }
     }
-    let keys: Vec<Key> = publications.iter().map(|one| one.key.clone()).collect();
-    let taken = if keys.is_empty() { Vec::new() } else { publish(app, by, publications, condition).await? };
-    Ok(Transfer { keys, taken, unrecognized })
+    Ok((publications, unrecognized))
 }
 
 /// Returns an archive of configurations that a search has found. This is slow work.
+///
+/// # Errors
+/// [`Error::Input`] if an import would refuse the archive or leave out a part of it.
 pub(crate) fn export(app: &App, found: &[Found], is_newer_form: bool) -> Result<Vec<u8>> {
     let contents: Vec<_> = found.iter().map(|(key, configuration)| (key, &configuration.content)).collect();
-    if contents.iter().map(|(_, content)| content.text.size()).sum::<usize>() > MAX_EXPORT_BYTES {
-        return Err(Error::Input(format!("an export may have {MAX_EXPORT_BYTES} bytes of texts; export it in parts")));
-    }
     if let Some((key, _)) =
         contents.iter().find(|(_, content)| !app.registry.configurations().is_complete(&content.text))
     {
         return Err(Error::Input(format!("damage has left {key} incomplete; publish it again or remove it first")));
     }
-    archive::write(&contents, is_newer_form, |content| texts::unpack(app, &content.text, Form::Plain))
+    let max_bytes = BODY_FACTOR * app.live.max_body_bytes();
+    write(&contents, is_newer_form, max_bytes, |content| texts::unpack(app, &content.text, Form::Plain))
+}
+
+/// Writes an archive of at most `max_bytes` that an import takes whole.
+fn write(
+    contents: &[(&Key, &Content)],
+    is_newer_form: bool,
+    max_bytes: usize,
+    text: impl Fn(&Content) -> Result<Vec<u8>>,
+) -> Result<Vec<u8>> {
+    let in_parts = |why: &str| {
+        Error::Input(format!(
+            "this export could not be imported again: {why}. Export it in parts: choose them with the parameters group \
+             and dataId, which take patterns with *, or tick rows in the console. `nacre store export` saves everything"
+        ))
+    };
+    // The archive is built in memory, so the limits that need no archive come first.
+    let text_bytes: usize = contents.iter().map(|(_, content)| content.text.size()).sum();
+    if contents.len() > MAX_AT_ONCE || text_bytes > MAX_UNPACKED_BYTES {
+        let limits = format!("{MAX_AT_ONCE} configurations and {MAX_UNPACKED_BYTES} bytes of texts");
+        return Err(in_parts(&format!("an archive may have {limits}, not {} and {text_bytes}", contents.len())));
+    }
+    let bytes = archive::write(contents, is_newer_form, text)?;
+    if bytes.len() > max_bytes {
+        return Err(in_parts(&format!("an archive may have {max_bytes} bytes, not {}", bytes.len())));
+    }
+    try_import(contents, &bytes).map_err(|error| in_parts(error.message()))?;
+    Ok(bytes)
+}
+
+/// Takes the archive of `contents` through the checks of an import, so that no limit of the import is known twice.
+fn try_import(contents: &[(&Key, &Content)], bytes: &[u8]) -> Result<()> {
+    let Some((first, Content { text, .. })) = contents.first() else { return Ok(()) };
+    let mut drafts = Vec::new();
+    for publication in read(first.namespace(), bytes)?.0 {
+        publication.check().map_err(|error| Error::Input(format!("{}: {error}", publication.key)))?;
+        // The size of a draft doesn't depend on its text.
+        let Publication { key, kind, details, .. } = publication;
+        drafts.push(Draft { key, content: Content { text: *text, kind, details } });
+    }
+    check_drafts(&drafts)?;
+    let names: HashSet<_> = drafts.iter().map(|Draft { key, .. }| (key.group(), key.data_id())).collect();
+    match contents.iter().find(|(key, _)| !names.contains(&(key.group(), key.data_id()))) {
+        Some((key, _)) => Err(Error::Input(format!("an import would leave out {key}"))),
+        None => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::configuration::{Kind, MAX_TEXT_BYTES, Text, detail};
+
+    #[test]
+    fn an_export_that_an_import_would_not_take_whole_is_refused() {
+        let numbered = |count| (0..count).map(|number| format!("n{number}")).collect::<Vec<_>>();
+        let (long, large) = ("配".repeat(128), "a".repeat(MAX_TEXT_BYTES));
+        let cases = [
+            (numbered(MAX_AT_ONCE + 1), "a", "", usize::MAX, "may have 10000 configurations"),
+            (numbered(9), &large, "", usize::MAX, "67108864 bytes of texts"),
+            (numbered(9), "a", "", 500, "may have 500 bytes"),
+            (numbered(1_000), "a", &long, usize::MAX, "bytes of names and details"),
+            (numbered(1), "a", &"d".repeat(129), usize::MAX, "public/G/n0: too long"),
+            (vec!["a".into(), "Thumbs.db".into()], "a", "", usize::MAX, "leave out public/G/Thumbs.db"),
+        ];
+        for (names, text, detail, max_bytes, said) in cases {
+            let keys: Vec<_> = names.iter().map(|name| Key::new("", "G", name).unwrap()).collect();
+            let details = [(detail::APP, detail), (detail::DESCRIPTION, detail)].into_iter().collect();
+            let content = Content { text: Text::of(text.as_bytes()), kind: Kind::Text, details };
+            let contents: Vec<_> = keys.iter().map(|key| (key, &content)).collect();
+            let refusal = write(&contents, true, max_bytes, |_| Ok(text.into())).map(drop).unwrap_err();
+            assert!(refusal.message().contains(said) && refusal.message().contains("in parts"), "{refusal}");
+        }
+    }
 }

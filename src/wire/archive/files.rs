@@ -9,7 +9,7 @@ use crate::error::{Error, Result};
 use crate::model::configuration::MAX_TEXT_BYTES;
 
 /// The most bytes that all files of an archive may have together when they are unpacked.
-const MAX_UNPACKED_BYTES: usize = 64 << 20;
+pub(crate) const MAX_UNPACKED_BYTES: usize = 64 << 20;
 /// The length of the longest path in bytes. The names of a configuration are shorter.
 const MAX_PATH_BYTES: usize = 4096;
 /// The files and folders that Windows and macOS add, in lower case. macOS also adds files that begin with `._`.
