@@ -214,7 +214,8 @@ enum Command {
     Store {
         #[command(flatten)]
         flags: StoreFlags,
-        /// Folder for temporary copies of a store [default: the system's folder for temporary files]
+        /// Folder for temporary copies of a store [default: the system's folder for temporary files]. On a full disk,
+        /// compact needs this flag, with a folder on another disk
         #[arg(long, value_name = "DIR", global = true)]
         scratch: Option<PathBuf>,
     },
@@ -341,15 +342,13 @@ fn store(command: &StoreCommand, scratch: Option<&Path>) -> ExitCode {
     let bar = Bar::on_terminal();
     let job = Job { dir, progress: &|what, done, of| bar.show(what, done, of) };
     let owner = Owner::of(&job.dir);
-    let done = run_store(command, &job, file.as_deref()).and_then(|done| {
-        // These commands create files. If root has run them, the node could not read the files.
-        let writes = matches!(
-            command,
-            StoreCommand::Import { .. } | StoreCommand::Compact { .. } | StoreCommand::GoOnAlone { .. }
-        );
-        owner.filter(|_| writes).map_or(Ok(()), |owner| owner.take_files())?;
-        Ok(done)
-    });
+    let done = run_store(command, &job, file.as_deref(), scratch);
+    // These commands create files, also when they fail. If root has run them, the node could not read the files.
+    let writes =
+        matches!(command, StoreCommand::Import { .. } | StoreCommand::Compact { .. } | StoreCommand::GoOnAlone { .. });
+    let has_written = writes && !matches!(done, Err(Error::Setup(_)));
+    let taken = owner.filter(|_| has_written).map_or(Ok(()), |owner| owner.take_files());
+    let done = done.and_then(|done| taken.map(|()| done));
     bar.clear();
     match done {
         Ok((text, code)) => {
@@ -374,7 +373,12 @@ fn use_scratch(folder: &Path) -> io::Result<()> {
 }
 
 /// Runs a subcommand of `nacre store` on the store. Returns the text to print and the exit code.
-fn run_store(command: &StoreCommand, job: &Job<'_>, file: Option<&Path>) -> Result<(String, ExitCode)> {
+fn run_store(
+    command: &StoreCommand,
+    job: &Job<'_>,
+    file: Option<&Path>,
+    scratch: Option<&Path>,
+) -> Result<(String, ExitCode)> {
     let text = match command {
         StoreCommand::Inspect { json, .. } => {
             let found = tools::inspect(job)?;
@@ -388,7 +392,10 @@ fn run_store(command: &StoreCommand, job: &Job<'_>, file: Option<&Path>) -> Resu
         }
         StoreCommand::Export { despite_damage, .. } => tools::export(job, file, *despite_damage)?.to_string(),
         StoreCommand::Import { merge, .. } => tools::import(job, file, *merge)?.to_string(),
-        StoreCommand::Compact { .. } => tools::compact(job)?.to_string(),
+        StoreCommand::Compact { .. } => match scratch {
+            Some(scratch) => tools::compact_with_scratch(job, scratch)?.to_string(),
+            None => tools::compact(job)?.to_string(),
+        },
         StoreCommand::GoOnAlone { .. } => node::go_on_alone(&job.dir)?,
     };
     Ok((text, ExitCode::SUCCESS))

@@ -5,24 +5,28 @@
 //! damage that a start would report. They also work while a node is running on the data folder. In that case they read
 //! at least all data that were stored before the tool began.
 //!
-//! `import` and `compact` write to the store, and they fail while a node is running.
+//! `import` and `compact` write to the store, and they fail while a node is running. If the disk has no
+//! room for a compaction, [`compact_with_scratch`] borrows another one.
 
+mod behind;
 mod compact;
 mod export;
 mod import;
 mod inspect;
 mod kind;
 mod line;
+mod merge;
 mod nacos;
 mod owner;
 mod reading;
+mod rescue;
 mod saved;
 mod verify;
 
 use std::fmt;
 use std::path::PathBuf;
 
-pub use compact::{Compacted, compact};
+pub use compact::{Compacted, compact, compact_with_scratch};
 pub use export::{Exported, export, export_rows};
 pub use import::{Imported, import};
 pub(crate) use import::{check_row, check_vacant, fill};
@@ -30,6 +34,7 @@ pub use inspect::{Inspection, inspect};
 pub(crate) use nacos::{nacos_cluster, nacos_instance, nacos_service};
 pub use owner::Owner;
 pub(crate) use reading::has_user;
+pub(super) use rescue::check_not_interrupted;
 pub use verify::{Verdict, verify};
 
 /// The data folder on which a command such as `nacre store verify` works, and a callback that reports the progress.

@@ -1,17 +1,48 @@
 //! Tests of `nacre store` with the data of a real node.
 
+mod configurations;
+mod full_disk;
+
 use std::fs;
 use std::process::{Command, Output};
 use std::time::Duration;
 
 use serde_json::Value;
 
+use crate::client::{Answer, form};
 use crate::cluster::trio::Trio;
 use crate::server::Server;
 use crate::wait::wait_until;
 
 pub(crate) fn store(arguments: &[&str]) -> Output {
     Command::new(env!("CARGO_BIN_EXE_nacre")).arg("store").args(arguments).output().expect("the binary starts")
+}
+
+/// Runs a command that must succeed, and returns all that it has printed.
+fn said(arguments: &[&str]) -> String {
+    let output = store(arguments);
+    assert!(output.status.success(), "{arguments:?}: {output:?}");
+    String::from_utf8([output.stdout, output.stderr].concat()).expect("UTF-8")
+}
+
+fn path(server: &Server, name: &str) -> String {
+    server.home().join(name).to_str().expect("a plain path").to_owned()
+}
+
+/// Sends a request below `/nacos/v1`. A POST has the fields as its form.
+fn ask(server: &Server, method: &str, target: &str, fields: &[(&str, &str)]) -> Answer {
+    let headers = [("Content-Type".into(), "application/x-www-form-urlencoded".into())];
+    let body = form(fields);
+    let body = (method == "POST").then_some(body.as_bytes());
+    server.client().send(method, &format!("/nacos/v1/{target}"), &headers, body).expect("an answer")
+}
+
+fn publish(server: &Server, name: &str, text: &str) -> Answer {
+    ask(server, "POST", "cs/configs", &[("dataId", name), ("group", "G"), ("content", text)])
+}
+
+fn read(server: &Server, name: &str) -> String {
+    ask(server, "GET", &format!("cs/configs?group=G&dataId={name}"), &[]).text()
 }
 
 fn hosts(server: &Server, service: &str) -> Vec<Value> {
@@ -73,8 +104,6 @@ fn an_imported_backup_contains_the_same_instances() {
 #[test]
 fn a_member_refuses_a_merge_and_names_the_way_that_works() {
     let patience = Duration::from_secs(60);
-    let path = |server: &Server, name| server.home().join(name).to_str().expect("a plain path").to_owned();
-    let succeed = |arguments: &[&str]| assert!(store(arguments).status.success(), "{arguments:?}");
     let register = |server: &Server, port: u16| {
         let target = format!("/nacos/v1/ns/instance?serviceName=db&ip=127.9.0.1&port={port}&ephemeral=false");
         wait_until(patience, "a registration", || {
@@ -91,22 +120,23 @@ fn a_member_refuses_a_merge_and_names_the_way_that_works() {
     let (other, mut trio) = (Server::start(&[]), Trio::start(""));
     let [data, backup, current] = ["data", "backup", "current"].map(|name| path(&trio.servers[0], name));
     register(&other, 1);
-    succeed(&["export", &path(&other, "data"), &backup]);
+    assert!(!said(&["export", &path(&other, "data"), &backup]).contains("behind"));
     register(&trio.servers[0], 2);
     all_list(&trio, 1);
     for server in &mut trio.servers {
         server.term();
     }
     let refused = store(&["import", "--merge", &data, &backup]);
-    let said = String::from_utf8_lossy(&refused.stderr);
-    assert!(!refused.status.success() && said.contains("move all data folders away"), "{refused:?}");
+    let line = String::from_utf8_lossy(&refused.stderr);
+    assert!(!refused.status.success() && line.contains("move all data folders away"), "{refused:?}");
 
-    succeed(&["export", &data, &current]);
+    let is_noted = |text: String| text.contains("may be behind the others: it has the Raft log up to entry ");
+    assert!(is_noted(said(&["export", &data, &current])) && is_noted(said(&["verify", &current])));
     for server in &trio.servers {
         fs::remove_dir_all(path(server, "data")).expect("a removed folder");
     }
-    succeed(&["import", &data, &current]);
-    succeed(&["import", "--merge", &data, &backup]);
+    assert!(is_noted(said(&["import", &data, &current])));
+    said(&["import", "--merge", &data, &backup]);
     trio.start_again(&[0, 1, 2]);
     all_list(&trio, 2);
 }

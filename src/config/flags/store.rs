@@ -11,13 +11,15 @@ Examples:
   nacre store inspect data                     show what is in the store
   nacre store verify --home /srv/nacre         check everything that a start checks
   nacre store export data - | gzip > all.gz    make a backup; it includes password hashes
+  zcat all.gz | nacre store verify -           check the backup
   zcat all.gz | nacre store import new-data -  read the backup into an empty folder
   nacre store import new-data /srv/nacos/data/naming    take over the data of Nacos 1.x
   nacre store compact data                     remove what is no longer needed from the files
+  nacre store compact data --scratch /var/tmp  the same on a full disk, with the help of another one
   nacre store go-on-alone --home /srv/nacre    continue without the rest of the cluster
 
 Exit codes:
-  0  done; for verify: the store has no damage
+  0  done; for verify: the store or the backup has no damage
   1  the store is damaged or in use, or the command failed; one line says why
   2  wrong flags";
 
@@ -42,7 +44,8 @@ pub enum StoreCommand {
         #[arg(long)]
         json: bool,
     },
-    /// Check a store in the same way as a starting node does. Exit code 1 means damage. Changes nothing
+    /// Check a store in the same way as a starting node does. In place of the data folder, name a file from
+    /// `nacre store export`, or - for standard input, to check a backup. Exit code 1 means damage. Changes nothing
     Verify {
         /// The store to check.
         #[command(flatten)]
@@ -71,11 +74,13 @@ pub enum StoreCommand {
         data: DataFlags,
         /// File from `nacre store export`, or - for standard input, or the folder data/naming of a Nacos server
         file: Option<PathBuf>,
-        /// Import into a store that already has data. An imported entry replaces the stored entry with the same name
+        /// Import into a store that already has data. An imported entry replaces the stored entry with the same name.
+        /// A replaced text stays in the history
         #[arg(long)]
         merge: bool,
     },
-    /// Rewrite the files of the store without outdated data, so that they need less disk space
+    /// Rewrite the files of the store without outdated data, so that they need less disk space. If the disk is full,
+    /// add --scratch
     Compact {
         /// The store to rewrite.
         #[command(flatten)]

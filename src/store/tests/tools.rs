@@ -241,6 +241,24 @@ fn merging_replaces_and_keeps() {
 }
 
 #[test]
+fn a_merge_names_the_accounts_that_it_changes() {
+    let user = |name: &str, hash: &str| {
+        let user = Setting::User(User { password_hash: hash.into(), created: 1 });
+        Row::Setting(SettingKey::User(name.into()), Some(Arc::new(user)))
+    };
+    let role = Row::Setting(SettingKey::Role { role: "r".into(), user: "a".into() }, Some(Arc::new(Setting::Role(1))));
+    let [a, b] = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
+    filled(a.path(), &[user("b", "new"), user("c", "old")]);
+    filled(b.path(), &[user("a", "old"), user("b", "old"), user("c", "old"), role]);
+    let file = b.path().join("b.jsonl");
+    exported(b.path(), &file);
+    let said = tools::import(&job(a.path()), Some(&file), true).unwrap().to_string();
+    let changes = "roles\nbrought back the user a, with the password in the backup\n\
+                   replaced the user b, with the password in the backup\nbrought back the role r of a\n";
+    assert!(said.ends_with(changes), "{said}");
+}
+
+#[test]
 fn what_is_merged_into_a_member_of_a_cluster_is_nothing_agreed_on() {
     use crate::model::settings::{Setting, SettingKey};
     let at = |text: &str| Row::Setting(SettingKey::RaftPosition, Some(Arc::new(Setting::RaftPosition(text.into()))));
@@ -297,6 +315,7 @@ fn an_import_is_all_or_nothing() {
     for saved in [utf16, windows.into_bytes(), good.trim_end().into()] {
         let to = tempfile::tempdir().unwrap();
         fs::write(&file, saved).unwrap();
+        assert!(tools::verify(&job(&file)).unwrap().to_string().ends_with("file: sound, 3 rows\n"));
         tools::import(&job(to.path()), Some(&file), false).unwrap();
         assert_eq!(
             exported(to.path(), &to.path().join("file")).lines().skip(1).take(3).collect::<Vec<_>>(),
@@ -308,6 +327,8 @@ fn an_import_is_all_or_nothing() {
         fs::write(&file, text).unwrap();
         let error = tools::import(&job(to.path()), Some(&file), false).unwrap_err();
         assert!(matches!(error, Error::Input(_)) && error.message().starts_with(said), "{said}: {error}");
+        let verdict = tools::verify(&job(&file)).unwrap();
+        assert!(!verdict.is_sound() && verdict.to_string().contains(said), "{said}: {verdict}");
         let kept = filled(&to.path().join("other"), &[instance("t", 1, 1.0)]);
         assert!(tools::import(&job(&to.path().join("other")), Some(&file), true).is_err());
         let opened = open(&to.path().join("other"));

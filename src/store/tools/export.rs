@@ -11,10 +11,10 @@ use std::path::{Path, PathBuf};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::Job;
 use super::kind::Counts;
 use super::line::Line;
 use super::reading::{self, PROGRESS_EVERY, Rows, check_sound};
+use super::{Job, behind};
 use crate::error::{Error, Result};
 use crate::model::configuration::{Record, RecordKey};
 use crate::model::{Row, format};
@@ -37,6 +37,9 @@ struct Header<'a> {
     /// The content of the file with the generated key for tokens.
     #[serde(skip_serializing_if = "Option::is_none")]
     token_key: Option<&'a str>,
+    /// Why the export may lack changes that a cluster has acknowledged.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    behind: Option<&'a str>,
 }
 
 /// The fields that an import reads from the first line of an export. The other fields in that line are only for people.
@@ -48,6 +51,7 @@ pub(super) struct HeaderRead {
     pub(super) last_alive_ms: Option<u64>,
     pub(super) rows: u64,
     pub(super) token_key: Option<String>,
+    pub(super) behind: Option<String>,
 }
 
 /// The last line of an export.
@@ -68,6 +72,7 @@ pub struct Exported {
     left_out: Option<String>,
     /// Why the key of the tokens is not in the export, although there is one.
     missing_key: Option<Error>,
+    behind: Option<String>,
 }
 
 /// Exports all rows to the file `to`, or to standard output if `to` is `None`. The file appears only when it is
@@ -89,10 +94,12 @@ pub fn export(job: &Job<'_>, to: Option<&Path>, despite_damage: bool) -> Result<
     }
     // A user who may read the rows but not the key still gets a backup.
     let key = token_key(&job.dir);
+    let behind = behind::note(&job.dir, &reading);
     let export = Export {
         rows: &reading.rows,
         last_alive_ms: reading.found.checkpoint.map(|checkpoint| checkpoint.alive_ms),
         token_key: key.clone().unwrap_or_default(),
+        behind: behind.as_deref(),
         job,
     };
     let rows = match to {
@@ -103,7 +110,8 @@ pub fn export(job: &Job<'_>, to: Option<&Path>, despite_damage: bool) -> Result<
     };
     let to = to.map_or_else(|| PathBuf::from("standard output"), Path::to_owned);
     let damage = reading.found.damage;
-    Ok(Exported { rows, to, missing_key: key.err(), left_out: (!damage.is_empty()).then(|| damage.join("; ")) })
+    let left_out = (!damage.is_empty()).then(|| damage.join("; "));
+    Ok(Exported { rows, to, left_out, missing_key: key.err(), behind })
 }
 
 /// Returns the content of the file with the generated key for tokens, or `None` if `dir` has no such file.
@@ -124,7 +132,7 @@ pub(super) fn token_key(dir: &Path) -> Result<Option<String>> {
 pub fn export_rows(rows: Vec<Row>, path: &Path) -> Result<()> {
     let rows = Rows(rows.into_iter().map(|row| (row.key(), row)).collect());
     let job = Job { dir: PathBuf::new(), progress: &|_, _, _| {} };
-    Export { rows: &rows, last_alive_ms: None, token_key: None, job: &job }.write_file(path).map(drop)
+    Export { rows: &rows, last_alive_ms: None, token_key: None, behind: None, job: &job }.write_file(path).map(drop)
 }
 
 /// The data of an export that is about to be written.
@@ -132,6 +140,7 @@ struct Export<'a, 'j> {
     rows: &'a Rows,
     last_alive_ms: Option<u64>,
     token_key: Option<String>,
+    behind: Option<&'a str>,
     job: &'a Job<'j>,
 }
 
@@ -158,6 +167,7 @@ impl Export<'_, '_> {
             rows,
             kinds: &self.rows.counts(),
             token_key: self.token_key.as_deref(),
+            behind: self.behind,
         })?;
         for (done, row) in self.rows.0.values().enumerate() {
             let line = Line::of(row).ok_or_else(|| io::Error::other("a row can't be exported"))?;
@@ -193,6 +203,7 @@ impl<W: Write> ChecksumWriter<W> {
 impl fmt::Display for Exported {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "exported {} rows to {}", self.rows, self.to.display())?;
+        self.behind.iter().try_for_each(|note| writeln!(f, "{note}"))?;
         if let Some(error) = &self.missing_key {
             writeln!(f, "the export lacks the key of the tokens, so a restore locks running clients out: {error}")?;
         }

@@ -11,8 +11,8 @@ use super::export::{FORMAT, HeaderRead, Trailer, token_key};
 use super::kind::Counts;
 use super::line::Line;
 use super::reading::{self, PROGRESS_EVERY, Rows, check_sound, wall_now_ms};
-use super::{Job, nacos, saved};
-use crate::error::{Error, Result};
+use super::{Job, merge, nacos, saved};
+use crate::error::{Error, Result, one_line};
 use crate::model::configuration::RecordKey;
 use crate::model::kind::RowKind;
 use crate::model::settings::{Setting, SettingKey};
@@ -35,14 +35,18 @@ pub struct Imported {
     from_nacos: bool,
     /// True when the folder has another key for tokens than the export.
     kept_own_key: bool,
+    /// What a merge has replaced or brought back, one line each.
+    changes: Vec<String>,
+    /// Why the export may lack changes that its cluster had acknowledged.
+    behind: Option<String>,
 }
 
 /// Imports all rows from `from` into the data folder of `job`. `from` is either an export or the folder `data/naming`
 /// of a Nacos server; `None` stands for an export on standard input.
 ///
 /// The data folder must be empty unless `merge` is set. With `merge`, an imported row replaces the existing row with
-/// the same key. If the folder belongs to a member of a cluster, the import must not change any of the data that the
-/// members agree on through Raft.
+/// the same key, and a replaced text stays in the history. If the folder belongs to a member of a cluster, the import
+/// must not change any of the data that the members agree on through Raft.
 ///
 /// Every row is checked, and all rows are written as one batch. So either all of them are imported or none.
 ///
@@ -62,6 +66,37 @@ pub fn import(job: &Job<'_>, from: Option<&Path>, merge: bool) -> Result<Importe
         check_target(job, &rows, report.damage.as_slice(), merge)?;
         Some((store, rows, report))
     };
+    let (mut incoming, header) = read(job, from)?;
+    let (mut store, rows, report) = opened.map_or_else(|| open(job), Ok)?;
+    let is_empty = rows.0.is_empty();
+    let kinds = incoming.counts();
+    check_member(job, &rows, &incoming)?;
+    let now_us = wall_now_ms().saturating_add(report.ahead_ms).saturating_mul(1_000);
+    let changes = if is_empty { Vec::new() } else { merge::prepare(&rows, &mut incoming, now_us) };
+    let position = RowKey::Setting(SettingKey::RaftPosition);
+    if rows.0.contains_key(&position) {
+        // The imported position may belong to another Raft log. Without a valid position, a member takes the agreed
+        // data from its own log at its next start.
+        let merged = Row::Setting(SettingKey::RaftPosition, Some(Arc::new(Setting::RaftPosition("merged".into()))));
+        incoming.0.insert(position, merged);
+    }
+    let behind = header.as_ref().and_then(|header| header.behind.as_deref()).map(one_line);
+    let (alive_ms, key) = header.map_or((None, None), |header| (header.last_alive_ms, header.token_key));
+    let kept_own_key = match key {
+        Some(key) => !restore_key(&job.dir, &key, is_empty)?,
+        None => false,
+    };
+    let last_alive_ms = report.last_alive_ms.filter(|_| !is_empty).or(alive_ms).unwrap_or_else(wall_now_ms);
+    let all = write(job, &mut store, rows, incoming)?;
+    store.close(all, last_alive_ms)?;
+    let from_nacos = from.is_some_and(Path::is_dir);
+    let from = from.map_or_else(|| PathBuf::from("standard input"), Path::to_owned);
+    Ok(Imported { from, kinds, rows: all, from_nacos, kept_own_key, changes, behind })
+}
+
+/// Reads and checks the rows in `from`, which has the same meaning as for [`import`]. Also returns the first line of an
+/// export.
+pub(super) fn read(job: &Job<'_>, from: Option<&Path>) -> Result<(Rows, Option<HeaderRead>)> {
     let mut incoming = IncomingRows { rows: Rows::default(), job };
     let header = match from {
         Some(path) if path.is_dir() => {
@@ -77,28 +112,7 @@ pub fn import(job: &Job<'_>, from: Option<&Path>, merge: bool) -> Result<Importe
             Some(read_export(&mut saved::lines(io::stdin().lock()).map_err(unreadable)?, &mut incoming)?)
         }
     };
-    let (mut store, rows, report) = opened.map_or_else(|| open(job), Ok)?;
-    let is_empty = rows.0.is_empty();
-    let kinds = incoming.rows.counts();
-    check_member(job, &rows, &incoming.rows)?;
-    let position = RowKey::Setting(SettingKey::RaftPosition);
-    if rows.0.contains_key(&position) {
-        // The imported position may belong to another Raft log. Without a valid position, a member takes the agreed
-        // data from its own log at its next start.
-        let merged = Row::Setting(SettingKey::RaftPosition, Some(Arc::new(Setting::RaftPosition("merged".into()))));
-        incoming.rows.0.insert(position, merged);
-    }
-    let (alive_ms, key) = header.map_or((None, None), |header| (header.last_alive_ms, header.token_key));
-    let kept_own_key = match key {
-        Some(key) => !restore_key(&job.dir, &key, is_empty)?,
-        None => false,
-    };
-    let last_alive_ms = report.last_alive_ms.filter(|_| !is_empty).or(alive_ms).unwrap_or_else(wall_now_ms);
-    let all = write(job, &mut store, rows, incoming.rows)?;
-    store.close(all, last_alive_ms)?;
-    let from_nacos = from.is_some_and(Path::is_dir);
-    let from = from.map_or_else(|| PathBuf::from("standard input"), Path::to_owned);
-    Ok(Imported { from, kinds, rows: all, from_nacos, kept_own_key })
+    Ok((incoming.rows, header))
 }
 
 /// Adds `new` to the `rows` of `store` as one batch. Returns the number of all its rows. If a store had no rows, it has
@@ -300,6 +314,7 @@ impl fmt::Display for Imported {
         let came: u64 = self.kinds.values().sum();
         writeln!(f, "imported {came} rows from {}; the store now has {} rows", self.from.display(), self.rows)?;
         self.kinds.iter().try_for_each(|(kind, rows)| writeln!(f, "  {rows} {}", kind.name()))?;
+        self.changes.iter().chain(&self.behind).try_for_each(|line| writeln!(f, "{line}"))?;
         if self.kept_own_key {
             writeln!(f, "the folder keeps its own key, so tokens of the exported node are not valid here")?;
         }

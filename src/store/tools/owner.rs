@@ -23,16 +23,22 @@ pub struct Owner {
     dir: PathBuf,
     user: Uid,
     group: Gid,
+    /// Whether the folder itself stays with root, as a mounted volume does.
+    is_guest: bool,
 }
 
 impl Owner {
     /// Reads who owns the data folder `dir`. If the folder doesn't exist yet, the owner of the nearest folder above it
-    /// counts. Returns `None` if this process doesn't run as root, because then it can't give files to anybody else.
+    /// counts. If it belongs to root, the owner of its lock file counts, because that is who has run the node.
+    ///
+    /// Returns `None` if this process doesn't run as root, because then it can't give files to anybody else.
     pub fn of(dir: &Path) -> Option<Self> {
         let path = std::path::absolute(dir).ok()?;
         let found = path.ancestors().find_map(|folder| fs::metadata(folder).ok())?;
+        let lock = fs::symlink_metadata(dir.join("lock")).ok().filter(|lock| found.uid() == 0 && lock.uid() != 0);
+        let (is_guest, found) = (lock.is_some(), lock.unwrap_or(found));
         let (user, group) = (Uid::from_raw(found.uid()), Gid::from_raw(found.gid()));
-        rustix::process::geteuid().is_root().then(|| Self { dir: dir.to_owned(), user, group })
+        rustix::process::geteuid().is_root().then(|| Self { dir: dir.to_owned(), user, group, is_guest })
     }
 
     /// Gives this owner all files in the data folder that belong to somebody else.
@@ -41,7 +47,8 @@ impl Owner {
     /// [`Error::Setup`] when the owner of a file can't be changed.
     pub fn take_files(&self) -> Result<()> {
         let folder = open(&self.dir, OFlags::DIRECTORY | OFlags::CLOEXEC, Mode::empty());
-        folder.map_err(io::Error::from).and_then(|folder| self.take(&folder)).map_err(|error| {
+        let take = |folder| if self.is_guest { self.take_entries(&folder) } else { self.take(&folder) };
+        folder.map_err(io::Error::from).and_then(take).map_err(|error| {
             Error::Setup(format!("the files in {} can't get the owner of the folder: {error}", self.dir.display()))
         })
     }
@@ -50,6 +57,10 @@ impl Owner {
     /// example by a link to a file of root. So this method opens each file first, and only changes what it has opened.
     fn take(&self, folder: &OwnedFd) -> io::Result<()> {
         self.take_one(folder)?;
+        self.take_entries(folder)
+    }
+
+    fn take_entries(&self, folder: &OwnedFd) -> io::Result<()> {
         for entry in Dir::read_from(folder)? {
             let entry = entry?;
             let name = entry.file_name();

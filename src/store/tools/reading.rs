@@ -69,6 +69,7 @@ pub(super) fn read(job: &Job<'_>) -> Result<StoreContent> {
     if !job.dir.is_dir() {
         return Err(Error::Setup(format!("{dir} is not a folder")));
     }
+    super::check_not_interrupted(&job.dir)?;
     if upgrade::is_interrupted(&job.dir) {
         return Err(Error::Setup(format!(
             "the upgrade of {dir} is not finished; the next start of the node finishes it"

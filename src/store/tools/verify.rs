@@ -1,13 +1,13 @@
-//! Checks whether the data that a node has stored on disk are intact, and lists the damaged parts.
+//! Checks whether the data that a node has stored on disk or in a backup are intact, and lists the damaged parts.
 
 use std::fmt;
 use std::path::PathBuf;
 
 use serde::Serialize;
 
-use super::Job;
 use super::reading::{self, Rows};
-use crate::error::Result;
+use super::{Job, import};
+use crate::error::{Result, one_line};
 use crate::model::configuration::{Record, RecordKey, Text};
 use crate::model::{Row, RowKey};
 use crate::store::format1;
@@ -32,6 +32,9 @@ pub struct Verdict {
     places: Vec<Place>,
     /// True if `places` is incomplete, because it would be too long otherwise.
     more: bool,
+    /// Why a backup may lack changes that its cluster had acknowledged.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    behind: Option<String>,
 }
 
 #[derive(Debug, Clone, Serialize)]
@@ -59,9 +62,14 @@ impl Verdict {
 /// the files `CURRENT` and `tail` are valid. Nothing is changed, and a node may be running on the data folder. Damage
 /// is reported in the result and not as an error.
 ///
+/// If the path in `job` is a file, or `-` for standard input, this performs the checks of an import on that backup.
+///
 /// # Errors
 /// [`Error::Setup`](crate::error::Error::Setup) when there is no store or another version of nacre wrote it.
 pub fn verify(job: &Job<'_>) -> Result<Verdict> {
+    if job.dir.as_os_str() == "-" || job.dir.exists() && !job.dir.is_dir() {
+        return Ok(verify_backup(job));
+    }
     let reading = reading::read(job)?;
     if format1::is_in(&job.dir) {
         // The conversion also needs the Raft log. A running node may change it during one copy.
@@ -77,7 +85,19 @@ pub fn verify(job: &Job<'_>) -> Result<Verdict> {
         damage: found.damage,
         places: found.lost.iter().take(MAX_PLACES).map(Place::from).collect(),
         more: found.lost.len() > MAX_PLACES,
+        behind: None,
     })
+}
+
+fn verify_backup(job: &Job<'_>) -> Verdict {
+    let file = Some(&*job.dir).filter(|path| path.as_os_str() != "-");
+    let (rows, damage, header) = match import::read(job, file) {
+        Ok((rows, header)) => (rows.len(), broken_texts(&rows), header),
+        // An import takes all rows or none.
+        Err(error) => (0, vec![one_line(error.message())], None),
+    };
+    let behind = header.and_then(|header| header.behind).as_deref().map(one_line);
+    Verdict { dir: job.dir.clone(), sound: damage.is_empty(), rows, damage, places: Vec::new(), more: false, behind }
 }
 
 /// Describes the configurations whose texts lack a piece or don't have their checksums.
@@ -101,9 +121,10 @@ impl fmt::Display for Verdict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (dir, rows) = (self.dir.display(), self.rows);
         if self.sound {
-            return writeln!(f, "{dir}: sound, {rows} rows");
+            writeln!(f, "{dir}: sound, {rows} rows")?;
+        } else {
+            writeln!(f, "{dir}: damaged, {rows} rows can be restored")?;
         }
-        writeln!(f, "{dir}: damaged, {rows} rows can be restored")?;
-        self.damage.iter().try_for_each(|damage| writeln!(f, "  {damage}"))
+        self.damage.iter().chain(&self.behind).try_for_each(|line| writeln!(f, "  {line}"))
     }
 }

@@ -1,0 +1,136 @@
+//! Interrupts and disturbs the rescue of a member's folder.
+
+use std::os::unix::fs::chown;
+use std::process::Command;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use tempfile::TempDir;
+
+use super::*;
+use crate::model::Row;
+use crate::model::settings::{Setting, SettingKey};
+use crate::store::ledger::{Content, LedgerUpdate, Snapshot};
+use crate::store::tail::Checkpoint;
+use crate::store::tools::{compact, compact_with_scratch};
+
+fn job(dir: &Path) -> Job<'static> {
+    Job { dir: dir.to_owned(), progress: &|_, _, _| {} }
+}
+
+fn open(dir: &Path) -> Result<Store> {
+    Store::open(Options::new(dir), 0, &mut drop, &|_| {}).map(|(store, _)| store)
+}
+
+/// Returns a folder with `scratch` and `data`. Both logs in `data` have two generations and outdated content.
+fn member() -> TempDir {
+    let home = tempfile::tempdir().unwrap();
+    let data = home.path().join("data");
+    fs::create_dir(home.path().join("scratch")).unwrap();
+    for round in 0..2 {
+        let mut store = open(&data).unwrap();
+        store.start_generation(&mut std::iter::empty()).unwrap();
+        let key = |user: u64| SettingKey::Role { role: "r".into(), user: user.to_string().into() };
+        let rows: Vec<_> = (0..50).map(|user| Row::Setting(key(user), Some(Arc::new(Setting::Role(round))))).collect();
+        store.append(&rows).unwrap();
+        store.note_ahead(7);
+        store.tick(5_000, || 50).unwrap();
+        // The node goes on running, but can store nothing.
+        store.disk.as_mut().unwrap().log.fail();
+        store.tick(9_000, || 50).unwrap();
+    }
+    let mut ledger = Ledger::open(&data.join(LEDGER_FOLDER), Durability::Synced, 0).unwrap();
+    let put = (0..9).map(|index| (index, vec![1; 1_000].into())).collect();
+    ledger.write(LedgerUpdate { put, records: vec![("vote", [7].into())], remove: None }).unwrap();
+    ledger.write(LedgerUpdate { remove: Some((0, 5)), ..LedgerUpdate::default() }).unwrap();
+    ledger.save_snapshot(Snapshot { head: vec![1], body: vec![2; 100] }).unwrap();
+    drop(ledger);
+    logs(&data).for_each(|log| wait_until_closed(&Folder::at(&data.join(log))).unwrap());
+    home
+}
+
+/// Returns everything that a rescue must keep.
+fn content(data: &Path) -> (Vec<Row>, [u64; 3], Content, Vec<u8>) {
+    let (store, ledger) = (reading::read(&job(data)).unwrap(), data.join(LEDGER_FOLDER));
+    assert!(store.found.damage.is_empty(), "{:?}", store.found.damage);
+    assert!(log::read(&Folder::at(&ledger), &mut |_, _| Ok(())).unwrap().damage.is_empty());
+    let Checkpoint { alive_ms, complete_ms, ahead_ms, .. } = store.found.checkpoint.unwrap();
+    let (rows, snapshot) = (store.rows.0.into_values().collect(), fs::read(ledger.join("snapshot")).unwrap());
+    (rows, [alive_ms, complete_ms, ahead_ms], ledger::peek(&ledger).unwrap(), snapshot)
+}
+
+/// Rescues the data in `home`, and returns what a kill would have left at each step.
+fn images_of_a_rescue(home: &Path) -> Vec<TempDir> {
+    let images = Mutex::new(Vec::new());
+    let progress = |step: &str, done, _| {
+        if step != "writing rows" || done == 25 {
+            let image = tempfile::tempdir().unwrap();
+            // The engine may remove a temporary file meanwhile, so the exit code says nothing.
+            Command::new("cp").arg("-a").arg(home.join(".")).arg(image.path()).output().unwrap();
+            images.lock().push(image);
+        }
+    };
+    run(&Job { dir: home.join("data"), progress: &progress }, &home.join("scratch")).unwrap();
+    images.into_inner()
+}
+
+#[test]
+fn after_a_kill_at_any_step_no_node_starts_on_a_part_and_the_same_command_finishes() {
+    let home = member();
+    let expected = content(&home.path().join("data"));
+    assert_eq!((expected.0.len(), expected.1, expected.2.entries.len()), (50, [9_000, 5_000, 7], 4));
+    let mut marked = 0;
+    for (step, image) in images_of_a_rescue(home.path()).into_iter().chain([home]).enumerate() {
+        let [data, scratch] = ["data", "scratch"].map(|name| image.path().join(name));
+        if interrupted(&data).is_some() {
+            marked += 1;
+            for refusal in [open(&data).unwrap_err(), compact(&job(&data)).unwrap_err()] {
+                assert!(refusal.message().contains("Run `nacre store compact "), "step {step}: {refusal}");
+            }
+            // This is all that a release without rescues does.
+            assert!(matches!(log::read(&Folder::at(&data), &mut |_, _| Ok(())), Err(Error::Setup(_))), "step {step}");
+        } else {
+            assert!(content(&data) == expected, "step {step}");
+        }
+        compact_with_scratch(&job(&data), &scratch).unwrap();
+        assert!(content(&data) == expected, "step {step}");
+        assert_eq!(fs::read_dir(scratch).unwrap().count(), 0, "step {step}");
+    }
+    assert!(marked > 8, "{marked}");
+}
+
+#[test]
+fn nothing_is_removed_for_a_copy_that_is_foreign_or_damaged() {
+    let first_marked = |home: TempDir| {
+        let images = images_of_a_rescue(home.path());
+        images.into_iter().find(|image| interrupted(&image.path().join("data")).is_some()).unwrap()
+    };
+    let [own, other] = [member(), member()].map(first_marked);
+    let data = own.path().join("data");
+    let (name, bytes) = (format!("{COPY}{}", interrupted(&data).unwrap()), bytes_of(&data.join("store-000001")));
+    let refusal = compact_with_scratch(&job(&data), &other.path().join("scratch")).unwrap_err();
+    assert!(refusal.message().ends_with(&name), "{refusal}");
+    compact_with_scratch(&job(&other.path().join("data")), &other.path().join("scratch")).unwrap();
+
+    fs::write(own.path().join("scratch").join(name).join("data/store-000001/db"), "").unwrap();
+    let refusal = compact_with_scratch(&job(&data), &own.path().join("scratch")).unwrap_err();
+    assert!(refusal.message().contains("not whole"), "{refusal}");
+    assert!(bytes > 0 && bytes_of(&data.join("store-000001")) == bytes);
+}
+
+#[test]
+fn the_new_files_have_the_owner_and_the_mode_of_the_old_ones() {
+    let home = member();
+    let data = home.path().join("data");
+    fs::set_permissions(data.join("tail"), Permissions::from_mode(0o640)).unwrap();
+    // Only root can give a file away. The folder stays with root, like a mounted volume.
+    let _ = chown(data.join("lock"), Some(4711), Some(4712));
+    let owner = |path: &Path| fs::metadata(path).map(|found| (found.uid(), found.gid())).unwrap();
+    let (of_folder, of_node) = (owner(&data), owner(&data.join("lock")));
+    run(&job(&data), &home.path().join("scratch")).unwrap();
+    for (name, mode) in [("tail", 0o640), ("store-000001", 0o750), ("store-000001/db", 0o640)] {
+        let path = data.join(name);
+        assert_eq!((fs::metadata(&path).unwrap().mode() & 0o777, owner(&path)), (mode, of_node), "{name}");
+    }
+    assert_eq!(owner(&data), of_folder);
+}

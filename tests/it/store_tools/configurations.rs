@@ -1,0 +1,104 @@
+//! Configurations that were saved come back: from a backup that is merged, and from an archive.
+
+use std::io::{Cursor, Write};
+
+use zip::write::SimpleFileOptions;
+
+use super::*;
+use crate::client::Client;
+
+fn json(answer: &Answer) -> Value {
+    serde_json::from_slice(&answer.body).unwrap_or_else(|_| panic!("{}", answer.text()))
+}
+
+/// Returns the operation and the text of each entry in the history, the newest first.
+fn history(server: &Server, name: &str) -> Vec<String> {
+    let get = |more: &str| json(&ask(server, "GET", &format!("cs/history?group=G&dataId={name}&{more}"), &[]));
+    let entry = |item: &Value| {
+        let entry = get(&format!("nid={}", item["id"].as_str().expect("a number")));
+        ["opType", "content"].map(|field| entry[field].as_str().expect("a text").trim()).join(" ")
+    };
+    get("search=accurate")["pageItems"].as_array().expect("entries").iter().map(entry).collect()
+}
+
+fn publish_beta(server: &Server, name: &str, text: &str) {
+    let target = format!("/nacos/v1/cs/configs?group=G&dataId={name}&content={text}");
+    let answer = server.client().send("POST", &target, &[("betaIps".into(), "127.9.0.1".into())], None);
+    assert_eq!(answer.expect("an answer").text(), "true");
+}
+
+#[test]
+fn a_merge_keeps_replaced_texts_in_the_history_and_names_its_changes() {
+    let mut server = Server::start(&[]);
+    let [data, backup] = ["data", "backup"].map(|name| path(&server, name));
+    for name in ["changed", "removed", "same"] {
+        publish(&server, name, "old");
+    }
+    publish_beta(&server, "changed", "old-beta");
+    said(&["export", &data, &backup]);
+    publish(&server, "changed", "new");
+    publish_beta(&server, "changed", "new-beta");
+    publish(&server, "removed", "new");
+    assert_eq!(ask(&server, "DELETE", "cs/configs?group=G&dataId=removed", &[]).text(), "true");
+    assert!(server.term().success());
+
+    let merge = || {
+        let lines = said(&["import", "--merge", &data, &backup]);
+        lines.lines().skip(1).filter(|line| !line.starts_with(' ')).map(str::to_owned).collect::<Vec<_>>()
+    };
+    let changes = [
+        "replaced the configuration public/G/changed",
+        "brought back the configuration public/G/removed",
+        "replaced the beta text of public/G/changed",
+    ];
+    assert_eq!(merge(), changes);
+    assert_eq!(merge(), [""; 0]);
+    server.restart();
+    assert_eq!(["changed", "removed"].map(|name| read(&server, name)), ["old", "old"]);
+    assert_eq!(history(&server, "changed"), ["U new", "U new-beta", "U old", "I old"]);
+    assert_eq!(history(&server, "removed"), ["I old", "D new", "U old", "I old"]);
+    assert_eq!(history(&server, "same"), ["I old"]);
+}
+
+fn import(server: &Server, archive: &[u8]) -> Value {
+    let start = "--X\r\nContent-Disposition: form-data; name=\"file\"; filename=\"a.zip\"\r\n\r\n";
+    let headers = [("Content-Type".into(), "multipart/form-data; boundary=X".into())];
+    let body = [start.as_bytes(), archive, b"\r\n--X--\r\n"].concat();
+    let mut client = Client::with_timeout(server.address(), Duration::from_secs(60));
+    let answer = client.send("POST", "/nacos/v1/cs/configs?import=true&policy=OVERWRITE", &headers, Some(&body));
+    json(&answer.expect("an answer"))["data"]["succCount"].clone()
+}
+
+fn export(server: &Server, more: &str) -> Answer {
+    let mut client = Client::with_timeout(server.address(), Duration::from_secs(60));
+    client.get(&format!("/nacos/v1/cs/configs?exportV2=true&ids=&{more}")).expect("an answer")
+}
+
+#[test]
+fn an_export_of_6000_small_configurations_is_imported_again() {
+    let server = Server::start(&[]);
+    for part in [0..3_000, 3_000..6_000] {
+        let mut zip = zip::ZipWriter::new(Cursor::new(Vec::new()));
+        for number in part {
+            let options = SimpleFileOptions::default().compression_method(zip::CompressionMethod::Stored);
+            zip.start_file(format!("dubbo/shop.api.Service{number}:::provider:orders"), options).expect("a file");
+            zip.write_all(b"{}").expect("a text");
+        }
+        assert_eq!(import(&server, &zip.finish().expect("an archive").into_inner()), 3_000);
+    }
+    assert_eq!(import(&server, &export(&server, "").body), 6_000);
+}
+
+#[test]
+fn an_export_that_exceeds_a_request_is_refused_and_its_parts_are_imported() {
+    let server = Server::configured(&[], "nacre.http.max-body-bytes=1MB\n");
+    let mut random = fastrand::Rng::with_seed(1);
+    // Together, the four texts take a little more than 3 MiB in an archive, and the first three take much of that.
+    for (name, bytes) in [("a1", 1_300_000), ("a2", 1_300_000), ("a3", 1_300_000), ("b", 500_000)] {
+        let text: String = std::iter::repeat_with(|| random.alphanumeric()).take(bytes).collect();
+        assert_eq!(publish(&server, name, &text).text(), "true");
+    }
+    let refusal = export(&server, "");
+    assert!(refusal.status == 400 && refusal.text().contains("in parts"), "{}", refusal.status);
+    assert_eq!(import(&server, &export(&server, "dataId=a*").body), 3);
+}

@@ -1,0 +1,65 @@
+//! `nacre store compact --scratch` frees a disk that has no free byte.
+
+use std::net::Ipv4Addr;
+
+use super::*;
+use crate::disk_full::SmallDisk;
+use crate::population::skip;
+
+const PATIENCE: Duration = Duration::from_secs(60);
+
+fn publish_soon(server: &Server, name: &str, text: &str) {
+    wait_until(PATIENCE, "a publication", || {
+        let answer = publish(server, name, text);
+        if answer.status == 200 { Ok(()) } else { Err(answer.text()) }
+    });
+}
+
+/// Leaves megabytes of outdated rows in the store of `server`, whose data are on `small`, and then rescues it.
+fn fill_and_rescue(server: &mut Server, small: &SmallDisk) {
+    let (data, scratch) = (small.path().join("data"), path(server, ""));
+    let data = data.to_str().expect("a plain path");
+    publish_soon(server, "a", "before");
+    for round in 0..200 {
+        let metadata = format!("k={round}{}", "x".repeat(30_000));
+        let fields = [("serviceName", "s"), ("ip", "127.9.0.1"), ("port", "1"), ("metadata", &metadata)];
+        assert_eq!(ask(server, "POST", "ns/instance", &fields).text(), "ok");
+    }
+    server.kill9();
+    small.fill();
+    let refused = store(&["compact", data]);
+    assert!(String::from_utf8_lossy(&refused.stderr).contains("--scratch DIR"), "{refused:?}");
+    let refused = store(&["compact", data, "--scratch", small.path().to_str().expect("a plain path")]);
+    assert!(String::from_utf8_lossy(&refused.stderr).contains("is unchanged"), "{refused:?}");
+    said(&["compact", data, "--scratch", &scratch]);
+    server.restart();
+    assert!(server.restore_report()["damage"].is_null(), "{}", server.restore_report());
+    assert_eq!(read(server, "a"), "before");
+    publish_soon(server, "a", "after");
+}
+
+#[test]
+fn a_single_node_gets_out() {
+    let small = match SmallDisk::mount() {
+        Ok(small) => small,
+        Err(why) => return skip("the rescue of a full disk", &why),
+    };
+    let mut server = Server::start(&["--data-dir", small.path().join("data").to_str().expect("a plain path")]);
+    fill_and_rescue(&mut server, &small);
+}
+
+#[test]
+fn a_member_gets_out_and_keeps_its_raft_log() {
+    let small = match SmallDisk::mount() {
+        Ok(small) => small,
+        Err(why) => return skip("the rescue of a member's full disk", &why),
+    };
+    let mut trio = Trio::stopped("", |_, _| Ipv4Addr::LOCALHOST);
+    for flag in ["--data-dir", small.path().join("data").to_str().expect("a plain path")] {
+        trio.servers[0].add_flag(flag);
+    }
+    let mut trio = trio.started();
+    fill_and_rescue(&mut trio.servers[0], &small);
+    let groups = fs::read_dir(small.path().join("data/protocol/raft")).expect("a folder");
+    assert_eq!(groups.count(), 1, "the Raft log was moved aside, or the data were replaced");
+}
