@@ -49,6 +49,7 @@ pub(super) fn is_interrupted(dir: &Path) -> bool {
 /// [`Error::Setup`] when the folder is in use, the old files can't be read, or the new ones can't be written. Nothing
 /// is lost, and the call can be repeated.
 pub(crate) fn run(dir: &Path, progress: &dyn Fn(Progress)) -> Result<Vec<String>> {
+    super::tools::check_not_interrupted(dir)?;
     if !is_interrupted(dir) && !format1::is_in(dir) {
         warn_if_gone_back(dir);
         return Ok(Vec::new());
