@@ -1,7 +1,5 @@
 //! `nacre store compact --scratch` frees a disk that has no free byte.
 
-use std::net::Ipv4Addr;
-
 use super::*;
 use crate::disk_full::SmallDisk;
 use crate::population::skip;
@@ -15,7 +13,7 @@ fn publish_soon(server: &Server, name: &str, text: &str) {
     });
 }
 
-/// Leaves megabytes of outdated rows in the store of `server`, whose data are on `small`, and then rescues it.
+/// Leaves megabytes of outdated rows in the store of `server`, moves its data to `small`, and rescues them there.
 fn fill_and_rescue(server: &mut Server, small: &SmallDisk) {
     let (data, scratch) = (small.path().join("data"), path(server, ""));
     let data = data.to_str().expect("a plain path");
@@ -26,6 +24,9 @@ fn fill_and_rescue(server: &mut Server, small: &SmallDisk) {
         assert_eq!(ask(server, "POST", "ns/instance", &fields).text(), "ok");
     }
     server.kill9();
+    // A node that ran on the small disk would have compacted in time.
+    assert!(Command::new("mv").args([&path(server, "data"), data]).status().expect("mv starts").success());
+    server.add_flag(&format!("--data-dir={data}"));
     small.fill();
     let refused = store(&["compact", data]);
     assert!(String::from_utf8_lossy(&refused.stderr).contains("--scratch DIR"), "{refused:?}");
@@ -44,8 +45,7 @@ fn a_single_node_gets_out() {
         Ok(small) => small,
         Err(why) => return skip("the rescue of a full disk", &why),
     };
-    let mut server = Server::start(&["--data-dir", small.path().join("data").to_str().expect("a plain path")]);
-    fill_and_rescue(&mut server, &small);
+    fill_and_rescue(&mut Server::start(&[]), &small);
 }
 
 #[test]
@@ -54,11 +54,7 @@ fn a_member_gets_out_and_keeps_its_raft_log() {
         Ok(small) => small,
         Err(why) => return skip("the rescue of a member's full disk", &why),
     };
-    let mut trio = Trio::stopped("", |_, _| Ipv4Addr::LOCALHOST);
-    for flag in ["--data-dir", small.path().join("data").to_str().expect("a plain path")] {
-        trio.servers[0].add_flag(flag);
-    }
-    let mut trio = trio.started();
+    let mut trio = Trio::start("");
     fill_and_rescue(&mut trio.servers[0], &small);
     let groups = fs::read_dir(small.path().join("data/protocol/raft")).expect("a folder");
     assert_eq!(groups.count(), 1, "the Raft log was moved aside, or the data were replaced");
