@@ -1,0 +1,61 @@
+//! `nacre store compact --scratch` frees a disk that has no free byte.
+
+use super::*;
+use crate::disk_full::SmallDisk;
+use crate::population::skip;
+
+const PATIENCE: Duration = Duration::from_secs(60);
+
+fn publish_soon(server: &Server, name: &str, text: &str) {
+    wait_until(PATIENCE, "a publication", || {
+        let answer = publish(server, name, text);
+        if answer.status == 200 { Ok(()) } else { Err(answer.text()) }
+    });
+}
+
+/// Leaves megabytes of outdated rows in the store of `server`, moves its data to `small`, and rescues them there.
+fn fill_and_rescue(server: &mut Server, small: &SmallDisk) {
+    let (data, scratch) = (small.path().join("data"), path(server, ""));
+    let data = data.to_str().expect("a plain path");
+    publish_soon(server, "a", "before");
+    for round in 0..200 {
+        let metadata = format!("k={round}{}", "x".repeat(30_000));
+        let fields = [("serviceName", "s"), ("ip", "127.9.0.1"), ("port", "1"), ("metadata", &metadata)];
+        assert_eq!(ask(server, "POST", "ns/instance", &fields).text(), "ok");
+    }
+    server.kill9();
+    // A node that ran on the small disk would have compacted in time.
+    assert!(Command::new("mv").args([&path(server, "data"), data]).status().expect("mv starts").success());
+    server.add_flag(&format!("--data-dir={data}"));
+    small.fill();
+    let refused = store(&["compact", data]);
+    assert!(String::from_utf8_lossy(&refused.stderr).contains("--scratch DIR"), "{refused:?}");
+    let refused = store(&["compact", data, "--scratch", small.path().to_str().expect("a plain path")]);
+    assert!(String::from_utf8_lossy(&refused.stderr).contains("is unchanged"), "{refused:?}");
+    said(&["compact", data, "--scratch", &scratch]);
+    server.restart();
+    assert!(server.restore_report()["damage"].is_null(), "{}", server.restore_report());
+    assert_eq!(read(server, "a"), "before");
+    publish_soon(server, "a", "after");
+}
+
+#[test]
+fn a_single_node_gets_out() {
+    let small = match SmallDisk::mount() {
+        Ok(small) => small,
+        Err(why) => return skip("the rescue of a full disk", &why),
+    };
+    fill_and_rescue(&mut Server::start(&[]), &small);
+}
+
+#[test]
+fn a_member_gets_out_and_keeps_its_raft_log() {
+    let small = match SmallDisk::mount() {
+        Ok(small) => small,
+        Err(why) => return skip("the rescue of a member's full disk", &why),
+    };
+    let mut trio = Trio::start("");
+    fill_and_rescue(&mut trio.servers[0], &small);
+    let groups = fs::read_dir(small.path().join("data/protocol/raft")).expect("a folder");
+    assert_eq!(groups.count(), 1, "the Raft log was moved aside, or the data were replaced");
+}
