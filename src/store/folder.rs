@@ -11,12 +11,15 @@
 //!
 //! The log consists of the generation named in `CURRENT` and all later ones, ordered by number. Earlier generations are
 //! leftovers of a compaction.
+//!
+//! The files hold the texts of configurations and the hashes of passwords, so the folder is closed to other users.
 
 use std::ffi::OsString;
-use std::fs::{self, File};
+use std::fs::{self, File, Permissions};
 use std::io::{self, Write};
-use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
 
 use jiff::Timestamp;
 
@@ -30,6 +33,10 @@ const GENERATION: &str = "store-";
 const ASIDE: &str = "damaged-";
 /// Name of sled's data file. The log is stored in several folders, and each of them contains one such file.
 pub(super) const DB_FILE: &str = "db";
+/// The bits of a mode that give rights to users who are neither the owner nor in the group.
+const OTHERS: u32 = 0o007;
+/// The bit of a mode that marks a folder which all users share, such as `/tmp`.
+const STICKY: u32 = 0o1000;
 
 /// The content of the file `CURRENT`. It names the folder with which the log begins, such as `store-000058`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -44,19 +51,26 @@ pub(super) enum Current {
 #[derive(Debug, Clone)]
 pub(super) struct Folder {
     dir: PathBuf,
+    /// This is set once the log has said that the folder can't be closed.
+    warned: OnceLock<()>,
 }
 
 impl Folder {
     pub(super) fn at(dir: &Path) -> Self {
-        Self { dir: dir.to_owned() }
+        Self { dir: dir.to_owned(), warned: OnceLock::new() }
     }
 
-    /// Creates the folder for the stored data if it doesn't exist.
+    /// Creates the folder for the stored data if it doesn't exist, and closes it to other users.
     pub(super) fn create(&self) -> Result<()> {
         let unusable = |error| Error::Setup(format!("the data folder {} can't be used: {error}", self.dir.display()));
         let is_new = !self.dir.exists();
         fs::create_dir_all(&self.dir).map_err(unusable)?;
         fs::read_dir(&self.dir).map_err(unusable)?;
+        // A mounted volume often belongs to another user, and the node must run on it all the same.
+        if let Err(error) = close_to_others(&self.dir) {
+            let folder = self.dir.display();
+            self.warned.get_or_init(|| tracing::warn!(%folder, %error, "the data folder stays open to other users"));
+        }
         if is_new {
             // Sync the parent folders too, so that the new folder still exists after a power cut. Errors are ignored,
             // because this process may not be allowed to open all of them.
@@ -174,6 +188,19 @@ impl Folder {
         found.sort();
         found
     }
+}
+
+/// Takes all rights to `dir` from other users, who then can't reach any file in it. The group keeps its rights, because
+/// backups may depend on them.
+fn close_to_others(dir: &Path) -> io::Result<()> {
+    let mode = fs::metadata(dir)?.mode();
+    if mode & OTHERS == 0 {
+        return Ok(());
+    }
+    if mode & STICKY != 0 {
+        return Err(io::Error::other("other programs share it; give the data a folder of their own"));
+    }
+    fs::set_permissions(dir, Permissions::from_mode(mode & !OTHERS))
 }
 
 fn parse(name: &str) -> Option<u64> {

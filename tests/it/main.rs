@@ -22,6 +22,7 @@ mod configs;
 mod conformance;
 mod damage;
 mod disk_full;
+mod folders;
 mod fuzz;
 mod grpc;
 mod kill;
