@@ -4,11 +4,14 @@
 //! ([`Config::unused`](super::Config::unused)), so that the warnings stay few enough to be read. A warning is for a name
 //! from which its author expects something that nacre doesn't do, and for one that Nacos doesn't have either. An
 //! unknown name that begins with `nacre.` is an error.
+//!
+//! When an editor wraps a long secret, its rest reads like the name of a property. So a *stray* line, which doesn't look
+//! like a property, is only named by its number.
 
 use std::collections::HashSet;
 use std::path::Path;
 
-use super::keys::RETIRED;
+use super::keys::{RETIRED, keys};
 use super::names::{self, JAVA_OPTIONS, VARIABLES, canonical, nearest};
 use super::sources::{Source, Sources};
 use super::value;
@@ -32,6 +35,8 @@ const FOREIGN: &str = "db. spring. management. logging. server.tomcat. server.er
     nacos.istio. nacos.k8s. nacos.logs. nacos.metrics. nacos.naming. nacos.persistence. nacos.plugin. nacos.prefer \
     nacos.prometheus. nacos.remote. nacos.security.ignore. embeddedStorage useAddressServer MYSQL_SERVICE_ \
     MYSQL_DATABASE_NUM JVM_ PREFER_HOST_MODE PREFERRED_NETWORKS IGNORED_INTERFACES USE_ONLY_SITE_INTERFACES";
+/// Beginnings of other names that are usual in the file.
+const USUAL: &str = "nacos. nacre. server. tls. security. address.";
 /// Beginnings of the environment variables that are meant for a server like this one. All others are not reported.
 const MEANT_FOR_NACOS: &str = "NACOS_ SERVER_SSL_ SPRING_DATASOURCE_PLATFORM SPRING_SQL_INIT_ SPRING_SECURITY_ \
     MYSQL_SERVICE_ MYSQL_DATABASE_NUM EMBEDDED_STORAGE JVM_X JVM_MS JVM_MMS PREFER_HOST_MODE PREFERRED_NETWORKS \
@@ -136,9 +141,19 @@ struct Report {
 pub(super) fn report(sources: &mut Sources, file: &Path) -> Result<()> {
     let known: HashSet<String> = names::all().map(canonical).collect();
     let mut report = Report { referenced: sources.referenced_names(), ..Report::default() };
-    for (name, text, source) in sources.written() {
-        if !known.contains(&canonical(name)) {
-            report.add(name, &text, source)?;
+    let mut follows_secret = false;
+    for (written, text, source) in sources.written() {
+        let name = name_of(written, &text);
+        if let Source::File(_, line) = source {
+            let is_in_use = known.contains(&canonical(name)) || report.referenced.contains(&canonical(written));
+            if !is_in_use && is_stray(name, &text, follows_secret) {
+                report.stray_lines.push(*line);
+                continue;
+            }
+            follows_secret = names::is_secret(name);
+        }
+        if !known.contains(&canonical(written)) {
+            report.add(written, &text, source)?;
         }
     }
     let Report { stray_lines, warnings, unused, .. } = report;
@@ -153,10 +168,27 @@ pub(super) fn report(sources: &mut Sources, file: &Path) -> Result<()> {
     Ok(())
 }
 
+/// Returns the name in what was read as one. Without a proper `=`, the value has become a part of it. That value may be a
+/// secret, so it is cut off.
+fn name_of<'a>(written: &'a str, text: &str) -> &'a str {
+    let name = value::name_in(written);
+    let mut secrets = keys().filter(|key| key.is_secret && text.is_empty()).flat_map(|key| names::of(key.name));
+    secrets.find(|secret| name.starts_with(secret)).unwrap_or(name)
+}
+
+/// Whether a line with an unknown name may be the rest of a secret. A property shows at least two of three signs: its
+/// name begins as usual, it has a value, and it doesn't follow a secret.
+fn is_stray(name: &str, text: &str, follows_secret: bool) -> bool {
+    let mut beginnings = FOREIGN.split_whitespace().chain(USUAL.split_whitespace());
+    let is_usual = beginnings.any(|usual| name.get(..usual.len()).is_some_and(|own| own.eq_ignore_ascii_case(usual)));
+    // Base64 ends with `=`, which is no value.
+    let has_value = !text.trim_matches('=').is_empty();
+    [is_usual, has_value, !follows_secret].into_iter().filter(|sign| *sign).count() < 2
+}
+
 impl Report {
     fn add(&mut self, written: &str, text: &str, source: &Source) -> Result<()> {
-        // Without a proper `=`, the value has become a part of the name. It may be a secret, so it is cut off.
-        let name = value::shown(value::name_in(written));
+        let name = value::shown(name_of(written, text));
         let is_variable = matches!(source, Source::Environment(variable) if variable == written);
         if let Some((retired, reason)) = RETIRED.iter().find(|(retired, _)| canonical(retired) == canonical(written)) {
             // The files of Nacos' image switch the warm-up on, which asks for what nacre always does.

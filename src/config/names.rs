@@ -93,6 +93,12 @@ pub(super) fn canonical(name: &str) -> String {
     name.chars().filter(char::is_ascii_alphanumeric).map(|c| c.to_ascii_lowercase()).collect()
 }
 
+/// Whether a property with this name holds a secret. That includes those which only Nacos reads, such as `db.password`.
+pub(super) fn is_secret(name: &str) -> bool {
+    let name = canonical(name);
+    ["password", "secret", "identityvalue"].iter().any(|word| name.contains(word))
+}
+
 /// Finds the one of the `known` names that is most similar to `name`. Also returns the number of letters that differ.
 pub(super) fn nearest(name: &str, known: impl Iterator<Item = &'static str>) -> (&'static str, usize) {
     let name = canonical(name);

@@ -61,7 +61,15 @@ pub struct Setting {
 impl Setting {
     /// Returns the text of the value, or `(hidden)` if it is secret.
     pub fn value(&self) -> &str {
-        if self.key.is_secret && !self.text.0.is_empty() { "(hidden)" } else { &self.text.0 }
+        let is_secret = self.key.is_secret || self.has_swallowed_secret();
+        if is_secret && !self.text.0.is_empty() { "(hidden)" } else { &self.text.0 }
+    }
+
+    /// Whether the line of a secret has become a part of this value, for example because of a `\` at the end of the line
+    /// before it.
+    fn has_swallowed_secret(&self) -> bool {
+        let mut last_words = self.text.0.rsplit('=').skip(1).map(value::last_name_in);
+        matches!(self.source, Source::File(..)) && last_words.any(|name| name.contains('.') && names::is_secret(name))
     }
 
     /// Whether the property was set under a name of Nacos 2.x, 3.x or the container image, and not under its own.
@@ -220,6 +228,10 @@ impl Sources {
         let (Secret(text), source) = (&setting.text, &setting.source);
         if matches!(source, Source::File(..)) && text.contains(char::REPLACEMENT_CHARACTER) {
             return Err(Error::Setup(format!("{source}: not UTF-8; save the file as UTF-8 or use \\uXXXX")));
+        }
+        // Such a value would carry the secret into every message that names it, such as one about a path.
+        if !key.is_secret && setting.has_swallowed_secret() {
+            return Err(setting.error("the value runs on into a secret property, which needs a line of its own"));
         }
         let value = rule(text).map_err(|allowed| setting.error(&value::must_be(text, &allowed)))?;
         if let Some(doubt) = value::doubt(text) {

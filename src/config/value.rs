@@ -199,8 +199,16 @@ pub(super) fn must_be(text: &str, allowed: &str) -> String {
 
 /// Returns the name at the beginning of a line.
 pub(super) fn name_in(line: &str) -> &str {
-    let is_of_name = |c: char| c.is_ascii_alphanumeric() || "._-[]".contains(c);
     line.trim_start_matches(|c: char| !c.is_ascii_alphanumeric()).split(|c| !is_of_name(c)).next().unwrap_or_default()
+}
+
+/// Returns the name at the end of a text.
+pub(super) fn last_name_in(text: &str) -> &str {
+    text.trim_end().rsplit(|c| !is_of_name(c)).next().unwrap_or_default()
+}
+
+fn is_of_name(c: char) -> bool {
+    c.is_ascii_alphanumeric() || "._-[]".contains(c)
 }
 
 /// Returns the beginning of a text in a form that is safe to show on one line. For example, a line break becomes `\n`.

@@ -225,6 +225,28 @@ fn lines_without_effect_get_a_warning_if_somebody_relies_on_them() {
 }
 
 #[test]
+fn a_secret_on_a_wrapped_line_is_never_shown() {
+    let password = "nacre.auth.admin.password";
+    for (file, message) in [
+        (format!("{password}=open\nSesame_1.a"), "line 2: ignored"),
+        (format!("{password}=open\\ \nSesame_1=a\nSesame.2=b"), "line 2, 3: ignored"),
+        (format!("{password}=\nnacos.Sesame"), "line 2: ignored"),
+        (format!("{password}=\nnacre.Sesame"), "line 2: ignored"),
+        (format!("{KEY}=AAAA\ndbSesame=="), "line 2: ignored"),
+        ("#db.password=open\ntlsSesame_1".to_owned(), "line 2: ignored"),
+        (format!("{password}\\\nSesame"), "= must follow the name"),
+        (format!("server.port=1\\\n{password}=Sesame"), "needs a line of its own"),
+        ("nacre.data-dir=D:\\data\\\ndb.password.0 = Sesame".to_owned(), "needs a line of its own"),
+        (format!("server.port=${{none}} {KEY}=Sesame"), "is not set anywhere"),
+        (format!("{password}=open\\\n  Sesame\nnacos.core.auth.enable=true"), "nacos.core.auth.enable ("),
+    ] {
+        let output = nacre(home_with(&file).path(), &["--check-config"], &[]);
+        let said = stdout(&output).to_owned() + &String::from_utf8_lossy(&output.stderr);
+        assert!(said.contains(message) && !said.contains("Sesame"), "{file}\n{said}");
+    }
+}
+
+#[test]
 fn the_check_and_the_start_say_what_is_in_effect() {
     let home = home_with("nacos.core.auth.enable=true\ndb.num=1\nnacre.log.files=false\n");
     fs::write(home.path().join("conf/cluster.conf.txt"), "").unwrap();
