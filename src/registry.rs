@@ -194,7 +194,7 @@ impl Registry {
     pub(crate) fn has_connected(&self, key: &ServiceKey) -> bool {
         let is_connected = |known: &Instance| known.connected_client().is_some() || known.is_detached();
         self.find_service(key).is_some_and(|service| service.any(|slot| slot.with(is_connected)))
-            || self.unlisted.of(key).iter().any(|(_, known)| is_connected(known))
+            || self.unlisted.any(key, is_connected)
     }
 
     /// Finds an instance by its key, even if it was removed or expired lately.

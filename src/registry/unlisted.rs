@@ -6,7 +6,9 @@
 //! forgotten. See `spec/replication.md`.
 //!
 //! A node that runs alone only remembers the instances of connected clients. Their overrides outlast an expiry, and an
-//! update must not create them anew.
+//! update must not create them anew. For the latter, one ended instance of each service is enough, so the others go soon.
+//!
+//! The records have a limit in bytes. Beyond it, those with the least [`Need`] go first, and among them the oldest.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -16,15 +18,22 @@ use parking_lot::RwLock;
 
 use super::fitting_capacity;
 use crate::model::fact::Version;
-use crate::model::{Instance, InstanceKey, ServiceKey};
+use crate::model::overrides::Entry;
+use crate::model::parts::{self, Field, Value};
+use crate::model::{Instance, InstanceKey, Metadata, ServiceKey};
 
 /// How long removed and expired instances are remembered: a day. A member that was disconnected for longer may still
 /// have the removed instance and give it back. Then the instance expires within seconds, because its client sends no
 /// heartbeats.
 const KEEP_MS: u64 = 86_400_000;
-/// Removed and expired instances are normally remembered for a day. If there are more than this many, the oldest ones
-/// are forgotten earlier.
-const MAX_KEPT: usize = 200_000;
+/// How long a record with [`Need::Passing`] is remembered. No request is under way for that long.
+const PASSING_MS: u64 = 60_000;
+/// The memory for all records, in bytes. It holds about 50,000 removed instances.
+const MAX_BYTES: usize = 32 << 20;
+/// The memory of a record without its texts, in bytes.
+const RECORD_BYTES: usize = 576;
+/// The memory that a text takes beside its characters, in bytes.
+const TEXT_BYTES: usize = 24;
 
 /// The removed and expired instances that this node remembers.
 #[derive(Default)]
@@ -34,14 +43,40 @@ pub struct Unlisted {
     state: RwLock<State>,
 }
 
+/// What a record is still needed for, from the least to the most important.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Need {
+    /// It only stops an older request that is still under way.
+    Passing,
+    /// It keeps another member or an update from bringing the instance back.
+    Absence,
+    /// It holds the work of an operator, which the client must find when it returns.
+    Override,
+}
+
+struct Record {
+    instance: Arc<Instance>,
+    need: Need,
+    /// The time of the removal or expiry, in ms on the clock for heartbeats (`AwakeClock`).
+    since_ms: u64,
+}
+
 #[derive(Default)]
 struct State {
-    /// The removed and expired instances of each service. The number is the time of the removal or expiry, in ms on the
-    /// clock for heartbeats (`AwakeClock`).
-    services: HashMap<ServiceKey, HashMap<InstanceKey, (Arc<Instance>, u64)>>,
-    /// The time of removal or expiry and the key of each instance in `services`. The set is sorted by time, so the
-    /// oldest come first.
-    by_age: BTreeSet<(u64, InstanceKey)>,
+    services: HashMap<ServiceKey, OfService>,
+    /// The time and the key of each record, the oldest first. There is one queue for each [`Need`], in their order.
+    queues: [Queue; 3],
+    /// The sum of [`weight`] for all records.
+    bytes: usize,
+}
+
+type Queue = BTreeSet<(u64, InstanceKey)>;
+
+#[derive(Default)]
+struct OfService {
+    records: HashMap<InstanceKey, Record>,
+    /// On a node that runs alone, this is the instance that has ended last.
+    last_ended: Option<InstanceKey>,
 }
 
 impl Unlisted {
@@ -58,7 +93,7 @@ impl Unlisted {
 
     /// Number of removed and expired instances that are remembered.
     pub fn len(&self) -> usize {
-        self.state.read().by_age.len()
+        self.state.read().queues.iter().map(Queue::len).sum()
     }
 
     /// Whether no removed or expired instance is remembered.
@@ -68,8 +103,7 @@ impl Unlisted {
 
     /// Finds a removed or expired instance by its key.
     pub fn get(&self, key: &InstanceKey) -> Option<Arc<Instance>> {
-        let state = self.state.read();
-        state.services.get(&key.service)?.get(key).map(|(instance, _)| instance.clone())
+        self.state.read().get(key).cloned()
     }
 
     /// The keys of all services that have lost an instance, because it was removed or because it expired.
@@ -80,35 +114,48 @@ impl Unlisted {
     /// The instances of a service that were removed or that expired.
     pub fn of(&self, service: &ServiceKey) -> Vec<(InstanceKey, Arc<Instance>)> {
         let state = self.state.read();
-        let of_service = state.services.get(service).into_iter().flatten();
-        of_service.map(|(key, (instance, _))| (key.clone(), instance.clone())).collect()
+        state.of(service).map(|(key, record)| (key.clone(), record.instance.clone())).collect()
     }
 
-    /// Returns up to `max` removed or expired instances that can be forgotten at `now_ms`, the oldest first. Each comes
-    /// with its version. So the caller can check later that the instance hasn't changed in the meantime.
+    /// Whether `is_wanted` returns true for a removed or expired instance of the service.
+    pub(super) fn any(&self, service: &ServiceKey, is_wanted: impl Fn(&Instance) -> bool) -> bool {
+        self.state.read().of(service).any(|(_, record)| is_wanted(&record.instance))
+    }
+
+    /// Returns up to `max` removed or expired instances that can be forgotten at `now_ms`, because they are old or take
+    /// too much memory. Each comes with its version. So the caller can check later that the instance hasn't changed in
+    /// the meantime.
     pub fn overdue(&self, now_ms: u64, max: usize) -> Vec<(InstanceKey, Version)> {
         let state = self.state.read();
-        let surplus = state.by_age.len().saturating_sub(MAX_KEPT);
-        let is_over = |(number, (since_ms, _)): &(usize, &(u64, InstanceKey))| {
-            *number < surplus || now_ms.saturating_sub(*since_ms) > KEEP_MS
-        };
-        let overdue = state.by_age.iter().enumerate().take_while(is_over).take(max);
-        let with_version = |(_, (_, key)): (usize, &(u64, InstanceKey))| {
-            let (instance, _) = state.services.get(&key.service)?.get(key)?;
-            Some((key.clone(), instance.version))
-        };
-        overdue.filter_map(with_version).collect()
+        let (mut bytes, mut overdue) = (state.bytes, Vec::new());
+        for (queue, keep_ms) in state.queues.iter().zip([PASSING_MS, KEEP_MS, KEEP_MS]) {
+            for (since_ms, key) in queue {
+                if overdue.len() == max || (bytes <= MAX_BYTES && now_ms.saturating_sub(*since_ms) <= keep_ms) {
+                    break;
+                }
+                let Some(instance) = state.get(key) else { continue };
+                bytes -= weight(key, instance);
+                overdue.push((key.clone(), instance.version));
+            }
+        }
+        overdue
     }
 
     /// Remembers an instance that was removed or expired at `now_ms`.
     pub(super) fn put(&self, key: InstanceKey, instance: Arc<Instance>, now_ms: u64) {
         let mut state = self.state.write();
         state.remove(&key);
-        if !self.is_kept() && instance.connected_client().is_none() {
-            return;
-        }
-        state.by_age.insert((now_ms, key.clone()));
-        state.services.entry(key.service.clone()).or_default().insert(key, (instance, now_ms));
+        let need = match instance.state() {
+            None if !self.is_kept() => return,
+            Some(parts::State::Hidden) => Need::Override,
+            Some(parts::State::Registered) if !instance.overridden().is_empty() => Need::Override,
+            Some(parts::State::Ended) if !self.is_kept() => {
+                state.succeed_last_ended(&key);
+                Need::Absence
+            }
+            Some(parts::State::Registered | parts::State::Ended) | None => Need::Absence,
+        };
+        state.insert(key, Record { instance, need, since_ms: now_ms });
     }
 
     /// Forgets a removed or expired instance, because it is registered again or because enough time has passed.
@@ -119,33 +166,93 @@ impl Unlisted {
     /// Returns the keys of the instances for which `is_wanted` returns true.
     pub(crate) fn keys_where(&self, is_wanted: impl Fn(&Instance) -> bool) -> Vec<InstanceKey> {
         let state = self.state.read();
-        let wanted = state.services.values().flatten().filter(|(_, (instance, _))| is_wanted(instance));
-        wanted.map(|(key, _)| key.clone()).collect()
+        let records = state.services.values().flat_map(|of_service| &of_service.records);
+        records.filter(|(_, record)| is_wanted(&record.instance)).map(|(key, _)| key.clone()).collect()
     }
 
-    /// The keys of all removed and expired instances, the oldest first.
+    /// The keys of all removed and expired instances, in the order in which they would give way.
     pub(super) fn keys(&self) -> Vec<InstanceKey> {
-        self.state.read().by_age.iter().map(|(_, key)| key.clone()).collect()
+        self.state.read().queues.iter().flatten().map(|(_, key)| key.clone()).collect()
     }
 }
 
 impl State {
-    fn remove(&mut self, key: &InstanceKey) {
-        let Some(of_service) = self.services.get_mut(&key.service) else { return };
-        let Some((_, since_ms)) = of_service.remove(key) else { return };
-        of_service.shrink_to(fitting_capacity(of_service.len(), of_service.capacity()));
-        if of_service.is_empty() {
+    fn get(&self, key: &InstanceKey) -> Option<&Arc<Instance>> {
+        Some(&self.services.get(&key.service)?.records.get(key)?.instance)
+    }
+
+    fn of(&self, service: &ServiceKey) -> impl Iterator<Item = (&InstanceKey, &Record)> {
+        self.services.get(service).into_iter().flat_map(|of_service| &of_service.records)
+    }
+
+    fn queue(&mut self, need: Need) -> &mut Queue {
+        let [passing, absence, overrides] = &mut self.queues;
+        match need {
+            Need::Passing => passing,
+            Need::Absence => absence,
+            Need::Override => overrides,
+        }
+    }
+
+    /// Makes `key` the instance of its service that has ended last. The record of the previous one isn't needed then.
+    fn succeed_last_ended(&mut self, key: &InstanceKey) {
+        let previous = self.services.get_mut(&key.service).and_then(|of_service| of_service.last_ended.take());
+        if let Some(previous) = previous
+            && let Some(record) = self.remove(&previous)
+        {
+            self.insert(previous, Record { need: Need::Passing, ..record });
+        }
+        self.services.entry(key.service.clone()).or_default().last_ended = Some(key.clone());
+    }
+
+    fn insert(&mut self, key: InstanceKey, record: Record) {
+        self.bytes += weight(&key, &record.instance);
+        self.queue(record.need).insert((record.since_ms, key.clone()));
+        self.services.entry(key.service.clone()).or_default().records.insert(key, record);
+    }
+
+    fn remove(&mut self, key: &InstanceKey) -> Option<Record> {
+        let OfService { records, last_ended } = self.services.get_mut(&key.service)?;
+        let record = records.remove(key)?;
+        last_ended.take_if(|last| last == key);
+        records.shrink_to(fitting_capacity(records.len(), records.capacity()));
+        if records.is_empty() {
             self.services.remove(&key.service);
             self.services.shrink_to(fitting_capacity(self.services.len(), self.services.capacity()));
         }
-        self.by_age.remove(&(since_ms, key.clone()));
+        self.queue(record.need).remove(&(record.since_ms, key.clone()));
+        self.bytes -= weight(key, &record.instance);
+        Some(record)
     }
+}
+
+/// Estimates the memory of a record in bytes.
+fn weight(key: &InstanceKey, instance: &Instance) -> usize {
+    let text = |text: &str| TEXT_BYTES + text.len();
+    let optional = |one: &Option<Box<str>>| one.as_deref().map_or(0, text);
+    let pairs = |metadata: &Metadata| metadata.iter().map(|(key, value)| text(key) + text(value)).sum::<usize>();
+    let entry = |one: &Entry| size_of::<Entry>() + optional(&one.id) + optional(&one.app) + pairs(&one.metadata);
+    let names = key.service.namespace.len() + key.service.name.len() + key.cluster.len() + key.ip.len();
+    let registered = instance.connected_client().and_then(|client| client.registered.as_ref()?.metadata.as_ref());
+    let mut bytes = RECORD_BYTES + names + optional(&instance.id) + optional(&instance.app);
+    bytes += instance.metadata.iter().chain(registered).map(pairs).sum::<usize>();
+    if let Some(layers) = instance.layers() {
+        bytes += entry(&layers.first) + layers.further.iter().map(entry).sum::<usize>();
+        for whole @ (field, mark) in &layers.over.marks {
+            let name = if let Field::Key(name) = field { text(name) } else { 0 };
+            let value = if let Some(Value::Text(value)) = &mark.value { text(value) } else { 0 };
+            bytes += size_of_val(whole) + name + value;
+        }
+    }
+    bytes
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::model::fact::Stamp;
+    use crate::model::lifetime::ConnectedClient;
+    use crate::model::parts::Parts;
 
     fn key(ip: &str) -> InstanceKey {
         let service = ServiceKey::new("public", "g@@s");
@@ -154,6 +261,74 @@ mod tests {
 
     fn tombstone(time_us: u64) -> Arc<Instance> {
         Arc::new(Instance::tombstone(Version::new(Stamp { time_us, node: 1 })))
+    }
+
+    /// Returns the expired instance of a connected client.
+    fn expired(metadata_bytes: usize) -> Parts {
+        let metadata = Some([("text", &*"x".repeat(metadata_bytes))].into_iter().collect());
+        let client = ConnectedClient { node: 1, return_ms: 15_000, is_reachable: false, registered: None };
+        let parts = Parts::new(Entry::of(&Instance { metadata, ..Instance::default() }), client);
+        Parts { version: parts.version.flipped(), ..parts }
+    }
+
+    fn ended() -> Arc<Instance> {
+        Arc::new(expired(500).removed(parts::State::Ended).into_instance(true))
+    }
+
+    fn forget(unlisted: &Unlisted, now_ms: u64) {
+        unlisted.overdue(now_ms, usize::MAX).iter().for_each(|(key, _)| unlisted.remove(key));
+    }
+
+    #[test]
+    fn a_node_that_stands_alone_soon_keeps_only_the_last_ended_instance_of_a_service() {
+        let unlisted = Unlisted::default();
+        unlisted.put(key("returned"), ended(), 0);
+        unlisted.put(key("returned"), Arc::new(expired(1).into_instance(true)), 0);
+        ["a", "b", "c"].iter().for_each(|ip| unlisted.put(key(ip), ended(), 1));
+        assert_eq!(unlisted.overdue(1 + PASSING_MS, 9), []);
+        forget(&unlisted, 2 + PASSING_MS);
+        assert_eq!(unlisted.keys(), [key("returned"), key("c")]);
+        forget(&unlisted, 2 + KEEP_MS);
+        let state = unlisted.state.read();
+        assert_eq!((state.bytes, state.services.len()), (0, 0));
+    }
+
+    #[test]
+    fn steady_departures_take_no_more_memory_after_five_minutes() {
+        for (is_member, services, most) in [(false, 10, 12_210), (false, u64::MAX, 56_000), (true, 10, 56_000)] {
+            let (unlisted, ended) = (Unlisted::default(), ended());
+            unlisted.is_kept.store(is_member, Ordering::Relaxed);
+            let mut counts = Vec::new();
+            for second in 0..360 {
+                for number in second * 200..(second + 1) * 200 {
+                    let service = ServiceKey::new("public", &format!("g@@{:06}", number % services));
+                    unlisted.put(
+                        InstanceKey { service, ..key(&format!("{number:06}")) },
+                        ended.clone(),
+                        second * 1_000,
+                    );
+                }
+                forget(&unlisted, second * 1_000);
+                counts.push(unlisted.len());
+            }
+            assert!(counts[300] == counts[359] && counts[359] <= most, "{:?}", &counts[300..]);
+        }
+    }
+
+    #[test]
+    fn large_records_give_way_by_their_bytes_and_overrides_go_last() {
+        let unlisted = Unlisted::default();
+        let mut drained = expired(60_000);
+        drained.set([(Field::Enabled, Value::Flag(false))], Stamp { time_us: 1, node: 1 });
+        unlisted.put(key("drained"), Arc::new(drained.into_instance(true)), 0);
+        unlisted.put(key("hidden"), Arc::new(expired(1).removed(parts::State::Hidden).into_instance(true)), 0);
+        let large = Arc::new(expired(60_000).into_instance(true));
+        (1..=1_000).for_each(|number| unlisted.put(key(&number.to_string()), large.clone(), number));
+        assert_eq!(unlisted.overdue(1_000, 7).len(), 7);
+        forget(&unlisted, 1_000);
+        assert!((500..MAX_BYTES / 60_000).contains(&unlisted.len()), "{}", unlisted.len());
+        let is_kept = |ip| unlisted.get(&key(ip)).is_some();
+        assert_eq!(["drained", "hidden", "1", "1000"].map(is_kept), [true, true, false, true]);
     }
 
     #[test]
@@ -177,6 +352,6 @@ mod tests {
         assert_eq!(overdue.len(), 999, "the later removal counts");
         overdue.iter().for_each(|(key, _)| unlisted.remove(key));
         assert_eq!(unlisted.of(&key("0").service), [(key("0"), tombstone(2))]);
-        assert!(unlisted.state.read().services[&key("0").service].capacity() < 200);
+        assert!(unlisted.state.read().services[&key("0").service].records.capacity() < 200);
     }
 }
