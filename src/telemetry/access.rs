@@ -6,9 +6,12 @@
 //! client         time                         request                                 status bytes ms agent source
 //! ```
 //!
-//! Queries can contain passwords and tokens, so secret values are replaced by `***`. Writing a line must be cheap,
-//! because it happens for every request. Therefore each thread reuses one buffer for its lines, and formats the time
-//! only once a second.
+//! Queries can contain passwords, tokens and texts, so secret values are replaced by `***`. Scripts often forget to
+//! escape a `&` in such a value, whose rest then looks like further parameters. So those are hidden too, except for the
+//! ones that say what the request is about.
+//!
+//! Writing a line must be cheap, because it happens for every request. Therefore each thread reuses one buffer for its
+//! lines, and formats the time only once a second.
 
 use std::borrow::Cow;
 use std::cell::RefCell;
@@ -23,22 +26,26 @@ use tracing_appender::non_blocking::NonBlocking;
 
 use super::writer::ACCESS;
 
-/// Names of query parameters with secret values, in lower case. `content` is a configuration text that a client wants
-/// to publish, which often contains passwords.
+/// Names of query parameters with a token, which never contains a `&`.
+const TOKENS: &[&str] = &["accessToken", "access_token", "token"];
+/// Names of query parameters with a secret that may contain any character. `content` is the text of a configuration,
+/// which often contains passwords. A pattern to look for in texts is `content` in the console, `config_detail` up to
+/// Nacos 2.x, and `configDetail` in 3.x.
 const SECRETS: &[&str] = &[
-    "accesstoken",
-    "access_token",
-    "token",
     "password",
-    "newpassword",
-    "oldpassword",
+    "newPassword",
+    "oldPassword",
     "passwd",
     "pwd",
     "secret",
     "content",
     "config_detail",
-    "encrypteddatakey",
+    "configDetail",
+    "encryptedDataKey",
 ];
+/// Names of query parameters that say what a request is about. Only these are shown behind a secret.
+const SUBJECTS: [&str; 8] =
+    ["dataId", "group", "groupName", "tenant", "namespaceId", "serviceName", "clusterName", "username"];
 /// The query parameter with the settings of a health check, which can contain secrets.
 const CHECKER: &str = "healthchecker";
 /// The secret settings of a health check: the password of a MYSQL check, and the headers and the path of an HTTP check.
@@ -152,31 +159,61 @@ fn write_target(target: &str, line: &mut Vec<u8>) {
     let end = line.len() + MAX_TARGET_BYTES;
     let (path, query) = target.split_once('?').unwrap_or((target, ""));
     write_escaped(path.as_bytes(), MAX_TARGET_BYTES, line);
-    let mut separator = b'?';
+    let (mut separator, mut is_behind_secret, mut is_hiding) = (b'?', false, false);
+    // Only the first value of a parameter counts, so a repeated one is no subject.
+    let mut subjects = SUBJECTS.map(Some);
     for pair in query.split('&').filter(|pair| !pair.is_empty()) {
-        line.push(separator);
-        separator = b'&';
+        let (name, value) = pair.split_once('=').unwrap_or(("", ""));
+        let secrecy = Secrecy::of(name, value);
+        let is_subject = subjects.iter_mut().any(|subject| subject.take_if(|subject| *subject == name).is_some());
+        let is_rest = is_behind_secret && secrecy == Secrecy::None && !is_subject;
+        is_behind_secret |= secrecy == Secrecy::Text;
+        if std::mem::replace(&mut is_hiding, is_rest) && is_rest {
+            continue;
+        }
+        line.push(std::mem::replace(&mut separator, b'&'));
         let max_bytes = end.saturating_sub(line.len());
-        match pair.split_once('=') {
-            _ if max_bytes == 0 => return line.extend_from_slice(b"..."),
-            Some((name, value)) if is_secret(name, value) => {
-                write_escaped(name.as_bytes(), max_bytes, line);
-                line.extend_from_slice(b"=***");
-            }
-            _ => write_escaped(pair.as_bytes(), max_bytes, line),
+        if max_bytes == 0 {
+            return line.extend_from_slice(b"...");
+        } else if is_rest {
+            line.extend_from_slice(b"***");
+        } else if secrecy == Secrecy::None || value.is_empty() {
+            write_escaped(pair.as_bytes(), max_bytes, line);
+        } else {
+            write_escaped(name.as_bytes(), max_bytes, line);
+            line.extend_from_slice(b"=***");
         }
     }
 }
 
-/// Returns whether the value of a query parameter must not be logged.
-fn is_secret(name: &str, value: &str) -> bool {
-    let name = decoded(name);
-    if name.trim().eq_ignore_ascii_case(CHECKER) {
-        let value = decoded(value).to_ascii_lowercase();
-        // In JSON, a backslash can begin an escaped letter and so hide the name of a secret setting.
-        return CHECKER_SECRETS.iter().any(|secret| value.contains(secret)) || value.contains('\\');
+/// Says how much of a query must not be logged because of one parameter.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Secrecy {
+    None,
+    /// The value is secret.
+    Token,
+    /// The value is secret, and it may go on behind the next `&`.
+    Text,
+}
+
+impl Secrecy {
+    fn of(name: &str, value: &str) -> Self {
+        let name = decoded(name);
+        let is_among = |names: &[&str]| names.iter().any(|one| one.eq_ignore_ascii_case(name.trim()));
+        if is_among(TOKENS) {
+            Self::Token
+        } else if is_among(SECRETS) || (is_among(&[CHECKER]) && is_secret_checker(value)) {
+            Self::Text
+        } else {
+            Self::None
+        }
     }
-    !value.is_empty() && SECRETS.iter().any(|secret| secret.eq_ignore_ascii_case(name.trim()))
+}
+
+fn is_secret_checker(value: &str) -> bool {
+    let value = decoded(value).to_ascii_lowercase();
+    // In JSON, a backslash can begin an escaped letter and so hide the name of a secret setting.
+    CHECKER_SECRETS.iter().any(|secret| value.contains(secret)) || value.contains('\\')
 }
 
 /// Decodes a name or a value of a query, in which `%41` stands for `A` and `+` for a space.
@@ -246,7 +283,7 @@ mod tests {
         assert_eq!(shown_target("/a?x=1&PASSWORD=abc&newPassword=d"), "/a?x=1&PASSWORD=***&newPassword=***");
         assert_eq!(shown_target("/a?access%54oken=abc&+password=x"), "/a?access%54oken=***&+password=***");
         assert_eq!(shown_target("/a?token=a=b"), "/a?token=***");
-        assert_eq!(shown_target("/a?password=&tokens=1&token"), "/a?password=&tokens=1&token");
+        assert_eq!(shown_target("/a?tokens=1&token&password="), "/a?tokens=1&token&password=");
         let checker = "/c?healthChecker=%7B%22type%22:%22MYSQL%22,%22p%77d%22:%22geheim%22%7D";
         assert_eq!(shown_target(checker), "/c?healthChecker=***");
         assert_eq!(shown_target(r"/c?healthChecker={%22p\u0077d%22:%22geheim%22}"), "/c?healthChecker=***");
@@ -258,6 +295,20 @@ mod tests {
         }
         assert_eq!(shown_target("/a?dataId=x&content=geheim"), "/a?dataId=x&content=***");
         assert_eq!(shown_target("/c?healthChecker={'type':'TCP'}"), "/c?healthChecker={'type':'TCP'}");
+    }
+
+    #[test]
+    fn the_rest_of_a_secret_behind_an_unescaped_ampersand_is_hidden() {
+        for (sent, shown) in [
+            ("content=jdbc:h?a=1&key=geheim&geheim&dataId=x&group=G", "content=***&***&dataId=x&group=G"),
+            ("group=G&content=dubbo://h?a=1&group=geheim&pwd=geheim", "group=G&content=***&***&pwd=***"),
+            ("content=&geheim", "content=&***"),
+            ("configDetail=a&geheim&accessToken=a&geheim", "configDetail=***&***&accessToken=***&***"),
+            ("username=u&password=a&geheim", "username=u&password=***&***"),
+            ("healthChecker={%22path%22:%22/?a&geheim%22}&serviceName=s", "healthChecker=***&***&serviceName=s"),
+        ] {
+            assert_eq!(shown_target(&format!("/a?{sent}")), format!("/a?{shown}"));
+        }
     }
 
     #[test]
