@@ -53,7 +53,7 @@ const BULK_WAITING: usize = 16;
 /// How many pages of the web console may wait for a thread that builds them. Each client address has at most one page
 /// in the queue.
 const PAGES_WAITING: usize = 256;
-/// How many slow requests to the API may wait for a thread, for example requests for the metrics. Each client address
+/// How many slow requests to the API may wait for a thread, for example searches. Each client address
 /// has at most one of them in the queue.
 const SLOW_ANSWERS_WAITING: usize = 64;
 
@@ -73,8 +73,10 @@ pub struct Router {
     bulk: WorkQueue,
     /// Builds the pages of the web console.
     pages: WorkQueue,
-    /// Builds slow answers of the API, such as the metrics.
+    /// Builds slow answers of the API, such as exports.
     slow_answers: WorkQueue,
+    /// Collects the metrics.
+    metrics: WorkQueue,
 }
 
 impl Router {
@@ -88,7 +90,8 @@ impl Router {
         let bulk = queue(BULK_WAITING, "too many members at once, try again later");
         let pages = queue(PAGES_WAITING, "too many pages at once, try again later");
         let slow_answers = queue(SLOW_ANSWERS_WAITING, "too many slow requests at once, try again later");
-        Self { app, paths, holds: Holds::of(max_connections), bulk, pages, slow_answers }
+        let metrics = queue(SLOW_ANSWERS_WAITING, "too many requests for metrics at once, try again later");
+        Self { app, paths, holds: Holds::of(max_connections), bulk, pages, slow_answers, metrics }
     }
 
     /// Answers one request.
@@ -297,6 +300,9 @@ impl Router {
                 Step::Wait(wait) => step = wait.await,
                 Step::Bulk(work) => step = self.bulk.run(conn.peer().ip(), work).await.flatten(),
                 Step::Draw(work) => step = self.pages.run(conn.peer().ip(), work).await.flatten(),
+                Step::Blocking(work) if route.is_metrics => {
+                    step = self.metrics.run(conn.peer().ip(), work).await.flatten()
+                }
                 Step::Blocking(work) => step = self.slow_answers.run(conn.peer().ip(), work).await.flatten(),
             }
         };
@@ -330,11 +336,31 @@ impl Router {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::http::world::World;
+    use crate::http::world::{World, send};
+    use crate::net::server::{Limits, Server};
 
     /// Returns the size in bytes of the future that `answer` returns.
     fn size_of_future<F>(_answer: impl Fn(Request<Incoming>, Arc<Conn>) -> F) -> usize {
         size_of::<F>()
+    }
+
+    #[tokio::test]
+    async fn the_metrics_do_not_wait_for_an_export() {
+        let mut world = World::of_one();
+        Arc::get_mut(&mut world.app).unwrap().actuator.prometheus = true;
+        let router = Arc::new(Router::new(world.app.clone(), 100));
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let (address, serving) = (listener.local_addr().unwrap(), router.clone());
+        let answer = move |request, conn| serving.clone().answer(request, conn);
+        tokio::spawn(async move { Server::new(Limits::default()).run(listener, answer, std::future::pending()).await });
+        // This work stands for an export that only ends after the metrics have arrived.
+        let (end, ended) = std::sync::mpsc::channel::<()>();
+        let export = router.slow_answers.run(address.ip(), move || ended.recv_timeout(Duration::from_secs(60)));
+        let scrape = async {
+            let status = send("127.0.0.1", address, "GET /nacos/actuator/prometheus", b"").await.status;
+            (status, end.send(()))
+        };
+        assert_eq!(tokio::join!(biased; export, scrape), (Ok(Ok(())), (200, Ok(()))));
     }
 
     #[test]

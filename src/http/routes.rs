@@ -65,6 +65,8 @@ pub struct Route {
     pub(super) takes_text: bool,
     /// Whether the requests are long polls.
     pub(super) is_long_poll: bool,
+    /// Whether the answers are metrics, which must not wait for other slow work.
+    pub(super) is_metrics: bool,
     /// For a page of the web console, the function that turns a refusal into a page too.
     pub(crate) refusal_page: Option<RefusalPage>,
 }
@@ -106,6 +108,7 @@ impl Route {
             is_administration: None,
             takes_text: false,
             is_long_poll: false,
+            is_metrics: false,
             refusal_page: None,
         }
     }
@@ -133,6 +136,10 @@ impl Route {
 
     pub(crate) fn has_only_beats(&self) -> bool {
         self.heartbeats == Heartbeats::All
+    }
+
+    fn metrics(self) -> Self {
+        Self { is_metrics: true, ..self }
     }
 
     fn wrapped(self) -> Self {

@@ -80,7 +80,7 @@ pub(super) fn console_and_probes() -> Vec<Route> {
         get("/actuator", actuator::links, OPEN),
         get("/actuator/health", actuator::health, OPEN),
         get("/actuator/info", actuator::info, LOGGED_IN),
-        get("/actuator/prometheus", actuator::prometheus, LOGGED_IN),
+        get("/actuator/prometheus", actuator::prometheus, LOGGED_IN).metrics(),
         get(discovery::ROOT, discovery::show, READ_ALL).for_clients(),
     ]
 }

@@ -48,7 +48,7 @@ pub(super) fn naming() -> Vec<Route> {
         get("/v1/ns/catalog/instances", catalog::instances, READ),
         get("/v1/ns/catalog/services", catalog::services, READ_NAMESPACE),
         get("/v1/ns/catalog/rt/service", catalog::response_times, READ),
-        get("/v1/ns/operator/metrics", operator::metrics, OPEN),
+        get("/v1/ns/operator/metrics", operator::metrics, OPEN).metrics(),
         get("/v1/ns/operator/restore", operator::restore, LOGGED_IN),
         get("/v1/ns/operator/switches", operator::switches::show, OPEN),
         put("/v1/ns/operator/switches", operator::switches::change, WRITE_SWITCHES),
