@@ -8,6 +8,7 @@
 //! All functions are pure: they do no I/O, read no clock and keep no state.
 
 pub mod agent;
+pub(crate) mod answer;
 pub(crate) mod archive;
 pub(crate) mod batch;
 pub mod beat;

@@ -188,7 +188,7 @@ pub(crate) fn instances(
     form: ListForm,
     healthy_only: bool,
     clusters: &str,
-) -> DatedList {
+) -> Result<DatedList> {
     dated_list(app, service, form, healthy_only, clusters)
 }
 
@@ -200,24 +200,31 @@ pub(crate) fn now_ms(app: &App) -> u64 {
 /// Returns the instances of a service in the form of Nacos 2.x or 3.x. `clusters` are the names of the wanted clusters,
 /// separated by commas, or empty for all clusters. A service that doesn't exist has no instances.
 pub fn service_info(app: &App, service: &ServiceKey, form: ListForm, healthy_only: bool, clusters: &str) -> Bytes {
-    dated_list(app, service, form, healthy_only, clusters).joined()
+    let key = list_key(app, form, healthy_only, clusters);
+    match app.registry.find_service(service) {
+        Some(service) => push::list::list(&service, &key, || now_ms(app)),
+        None => unknown_service_info(&service.name, &key, now_ms(app)),
+    }
 }
 
-/// Returns the same list as [`service_info`] without copying it.
+/// Returns the same list as [`service_info`] without copying it. Fails if it is too large for an answer.
 pub(crate) fn dated_list(
     app: &App,
     service: &ServiceKey,
     form: ListForm,
     healthy_only: bool,
     clusters: &str,
-) -> DatedList {
-    let switches = app.registry.settings().switches();
-    let cache_ms = u64::try_from(switches.default_push_cache_millis).unwrap_or_default();
-    let key = ListKey { form, healthy_only, cache_ms, clusters };
+) -> Result<DatedList> {
+    let key = list_key(app, form, healthy_only, clusters);
     match app.registry.find_service(service) {
         Some(service) => push::list::dated(&service, &key, now_ms(app)),
-        None => DatedList::new(unknown_service_info(&service.name, &key, now_ms(app))),
+        None => Ok(DatedList::new(unknown_service_info(&service.name, &key, now_ms(app)))),
     }
+}
+
+fn list_key<'a>(app: &App, form: ListForm, healthy_only: bool, clusters: &'a str) -> ListKey<'a> {
+    let cache_ms = u64::try_from(app.registry.settings().switches().default_push_cache_millis).unwrap_or_default();
+    ListKey { form, healthy_only, cache_ms, clusters }
 }
 
 /// Returns the namespace `only`, or all namespaces. Namespaces without services are left out.

@@ -17,6 +17,7 @@ use crate::auth::access::Action;
 use crate::error::Result;
 use crate::model::configuration::{Key, Kind};
 use crate::push::listeners::{Listener, Watch};
+use crate::wire::answer::Envelope;
 use crate::wire::grpc::configuration::{self, Listened, Request};
 use crate::wire::grpc::done;
 
@@ -91,7 +92,8 @@ impl Grpc {
             (!is_tagged).then(|| note_read(""));
             return Ok(call.answer(configuration::failure(call.id, NOT_FOUND, "config data not exist", true)));
         };
-        let text = texts::load(&self.app, client.conn.peer().ip(), found.content.text, Form::Json).await?;
+        let form = Form::Json(Envelope::default());
+        let text = texts::load(&self.app, client.conn.peer().ip(), found.content.text, form).await?;
         let message = Message::with_text(call.answer_kind, configuration::before_text(call.id, &found), text)?;
         note_read(&found.content.text.md5.hex());
         Ok(message)

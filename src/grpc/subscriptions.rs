@@ -54,7 +54,7 @@ impl Grpc {
             return None;
         }
         let number = client.next_request();
-        let list = naming::dated_list(&self.app, &topic.service, ListForm::Grpc, false, &topic.clusters);
+        let list = naming::dated_list(&self.app, &topic.service, ListForm::Grpc, false, &topic.clusters).ok()?;
         let message = Message::with_list("NotifySubscriberRequest", notification(&number.to_string(), &[]), list);
         let message = message.checked(&topic.service.namespace, &topic.service.name).ok()?;
         self.app.push.streams().sent(&client.outbox, topic, number, self.app.clock.now_ms());

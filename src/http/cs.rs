@@ -22,7 +22,8 @@ use crate::api::{App, configurations};
 use crate::error::Result;
 use crate::model::address::ip_of;
 use crate::model::configuration::{Condition, Configuration, Key, Kind, detail};
-use crate::wire::{configuration, json, wrapped};
+use crate::wire::answer::{self, Envelope};
+use crate::wire::{configuration, wrapped};
 pub use listener::listen;
 
 const FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
@@ -105,14 +106,14 @@ fn read(call: &Call<'_>) -> Result<Step> {
         let text = texts::unpack(call.app, &found.content.text, Form::Plain)?;
         return Ok(Step::Answer(Reply::configuration(&found, text.into())));
     }
-    read_then(call, key, Form::Plain, Reply::no_config, Reply::configuration)
+    read_then(call, key, |_| Form::Plain, Reply::no_config, Reply::configuration)
 }
 
 /// Reads a configuration for a client, and answers with `missing` or with what `answer` makes of it and its text.
 pub(super) fn read_then(
     call: &Call<'_>,
     key: Key,
-    form: Form,
+    form: fn(&Configuration) -> Form,
     missing: fn() -> Reply,
     answer: fn(&Configuration, bytes::Bytes) -> Reply,
 ) -> Result<Step> {
@@ -120,7 +121,9 @@ pub(super) fn read_then(
     let is_tagged = call.params.given("tag").is_some();
     wait(call, |app, by| async move {
         Ok(Step::Answer(match configurations::read(&app, &by.admitted, &key, by.address).await? {
-            Some(found) if !is_tagged => answer(&found, texts::load(&app, by.peer, found.content.text, form).await?),
+            Some(found) if !is_tagged => {
+                answer(&found, texts::load(&app, by.peer, found.content.text, form(&found)).await?)
+            }
             Some(_) | None => missing(),
         }))
     })
@@ -132,23 +135,23 @@ fn show_details(call: &Call<'_>) -> Result<Step> {
         let Some(found) = configurations::current(&app, &by.admitted, &key).await? else { return Step::json("") };
         Ok(Step::Blocking(Box::new(move || {
             let text = texts::string(&app, &found.content.text)?;
-            private_json(json::to_vec(&configuration::details(&key, &found, text)))
+            private_json(answer::print(&configuration::details(&key, &found, text))?)
         })))
     })
 }
 
 /// Nacos 1.4 has this message in all answers about beta texts.
-fn about_beta(data: &[u8]) -> Result<Step> {
-    private_json(wrapped::object(200, Some("stop beta ok"), data))
+fn about_beta(data: &impl serde::Serialize) -> Result<Step> {
+    private_json(Envelope::wrapped(200, "stop beta ok").print(data)?)
 }
 
 fn show_beta(call: &Call<'_>) -> Result<Step> {
     let key = key(call)?;
     wait(call, |app, by| async move {
         configurations::catch_up(&app).await;
-        let Some(beta) = configurations::beta(&app, &by.admitted, &key)? else { return about_beta(b"null") };
+        let Some(beta) = configurations::beta(&app, &by.admitted, &key)? else { return about_beta(&()) };
         Ok(Step::Blocking(Box::new(move || {
-            about_beta(&json::to_vec(&configuration::beta(&key, &beta, texts::string(&app, &beta.content.text)?)))
+            about_beta(&configuration::beta(&key, &beta, texts::string(&app, &beta.content.text)?))
         })))
     })
 }
@@ -191,7 +194,7 @@ pub(super) fn remove(call: &Call<'_>) -> Result<Step> {
     if !has(call, "beta", "true") {
         return remove_then(call, key, Reply::json("true"));
     }
-    wait(call, |app, by| async move { publish::stop_beta(&app, &by, key).await.and_then(|()| about_beta(b"true")) })
+    wait(call, |app, by| async move { publish::stop_beta(&app, &by, key).await.and_then(|()| about_beta(&true)) })
 }
 
 /// Removes a configuration, and then sends `answer`.

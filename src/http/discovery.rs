@@ -11,10 +11,12 @@ use super::reply::Reply;
 use crate::error::{Error, Result};
 use crate::model::plain_name;
 use crate::registry::Registry;
-use crate::wire::{json, targets};
+use crate::wire::{answer, targets};
 
 /// The path at which Prometheus gets the list of instances. Requests for all paths below this one also go to [`show`].
 pub const ROOT: &str = "/prometheus";
+/// The size of the largest answer in bytes. This list has no pages, so it needs room for a million instances.
+const MAX_BYTES: usize = 4 * answer::MAX_BYTES;
 
 /// The instances that a request asks for.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -41,7 +43,7 @@ pub fn show(call: &Call<'_>) -> Result<Step> {
         return Err(Error::Input("the path and the parameter 'namespaceId' name different namespaces".into()));
     }
     let registry = call.app.registry.clone();
-    Ok(Step::Blocking(Box::new(move || Step::json(print(&registry, &scope)))))
+    Ok(Step::Blocking(Box::new(move || Step::json(print(&registry, &scope)?))))
 }
 
 impl Scope {
@@ -61,7 +63,7 @@ impl Scope {
 
 /// Returns the JSON array of all instances in `scope`. As in Nacos, this includes unhealthy and disabled ones. Each
 /// instance is printed at once, because a list of a million instances would need much memory.
-fn print(registry: &Registry, scope: &Scope) -> Vec<u8> {
+fn print(registry: &Registry, scope: &Scope) -> Result<Vec<u8>> {
     let in_namespace = |name: &str| scope.namespace.as_deref().is_none_or(|wanted| wanted == name);
     let in_service = |name: &str| scope.service.as_deref().is_none_or(|wanted| wanted == plain_name(name));
     let namespaces = registry.namespaces().into_iter().filter(|namespace| in_namespace(namespace.name()));
@@ -69,12 +71,16 @@ fn print(registry: &Registry, scope: &Scope) -> Vec<u8> {
     let services = services.filter(|service| in_service(&service.key().name));
     let slots = services.flat_map(|service| service.slots().into_iter().map(move |slot| (service.clone(), slot)));
     let mut out = b"[".to_vec();
-    json::separated(slots, &mut out, |(service, slot), out| {
+    for (at, (service, slot)) in slots.enumerate() {
+        if at > 0 {
+            out.push(b',');
+        }
         let (place, address) = ((service.key(), &**slot.cluster()), (slot.ip(), slot.port()));
-        targets::write_of(place, address, slot.instance().metadata.as_ref(), out);
-    });
+        targets::write_of(place, address, slot.instance().metadata.as_ref(), &mut out);
+        answer::check(out.len(), MAX_BYTES)?;
+    }
     out.push(b']');
-    out
+    Ok(out)
 }
 
 #[cfg(test)]

@@ -20,6 +20,7 @@ use serde::Serialize;
 use super::body::BodyError;
 use crate::error::Error;
 use crate::registry::DatedList;
+use crate::wire::answer::Envelope;
 use crate::wire::wrapped;
 
 /// The header that names the right that a refused caller lacks, such as `permission w for dev:*:*`.
@@ -253,6 +254,11 @@ impl Reply {
     /// Creates the answer to a successful request to the API of Nacos 2.x or 3.x. `data` must be JSON.
     pub fn success(data: &[u8]) -> Self {
         Self::success_of(&[data])
+    }
+
+    /// Like [`success`](Self::success), but prints the data itself. Fails if the answer would be too large.
+    pub(crate) fn printed(data: &impl Serialize) -> Result<Self, Error> {
+        Envelope::success().print(data).map(Self::json)
     }
 
     /// Like [`success`](Self::success), but the data come in several pieces.

@@ -23,6 +23,7 @@ use crate::auth::Area;
 use crate::error::Result;
 use crate::model::DEFAULT_CLUSTER;
 use crate::registry::ListForm;
+use crate::wire::answer::Envelope;
 use crate::wire::grpc::configuration::before_text_over_http;
 use crate::wire::wrapped;
 
@@ -62,9 +63,8 @@ pub fn list(call: &Call<'_>) -> Result<Step> {
 pub(super) fn configuration(call: &Call<'_>) -> Result<Step> {
     let missing = || Reply::json(wrapped::object(20_004, Some("resource not found"), b"null")).never_stored();
     v2::configuration::with_key(call, ("groupName", &[]), |key| {
-        cs::read_then(call, key, Form::Json, missing, |found, text| {
-            Reply::success_of(&[&before_text_over_http(found), &text, b"}"]).never_stored()
-        })
+        let form = |found: &_| Form::Json(Envelope::success().within(&before_text_over_http(found)));
+        cs::read_then(call, key, form, missing, |_, body| Reply::json(body).never_stored())
     })
 }
 

@@ -10,8 +10,10 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::commit::{Commit, wall_now_ms};
-use crate::model::Instance;
+use crate::error::Result;
+use crate::model::{Instance, ServiceKey};
 use crate::registry::{DatedList, ListForm, ListKey, Registry, Service, ServiceView, Slot};
+use crate::wire::answer::check_hosts;
 use crate::wire::checksum::checksum;
 use crate::wire::instance::Host;
 use crate::wire::list::ListShape;
@@ -47,17 +49,32 @@ pub(crate) fn with_further_entries(instances: Vec<Held>) -> Vec<Held> {
 /// Returns the list of instances of a service as JSON, built for the parameters in `key`. `now_ms` returns the current
 /// Unix time in ms. The list carries that time, or a later one if another list of the service already had it.
 pub fn list(service: &Service, key: &ListKey<'_>, now_ms: impl FnOnce() -> u64) -> Bytes {
-    dated(service, key, now_ms()).joined()
+    let now_ms = now_ms();
+    service.list_at(key, now_ms).unwrap_or_else(|| build_and_keep(service, &service.view(), key, now_ms)).joined()
 }
 
 /// Returns the same list as [`list`] without copying it. Its text is printed once for each state of the service.
-pub(crate) fn dated(service: &Service, key: &ListKey<'_>, now_ms: u64) -> DatedList {
+/// Fails if the list is too large for an answer.
+pub(crate) fn dated(service: &Service, key: &ListKey<'_>, now_ms: u64) -> Result<DatedList> {
     if let Some(known) = service.list_at(key, now_ms) {
-        return known;
+        return Ok(known);
     }
     let view = service.view();
-    let bytes = build(service, &view, key, "", now_ms);
-    service.keep_list(&view, key, &bytes);
+    check_size(service, &view, key)?;
+    Ok(build_and_keep(service, &view, key, now_ms))
+}
+
+/// Fails and logs a warning if the list that [`build`] would return is too large for an answer.
+pub(crate) fn check_size(service: &Service, view: &ServiceView, key: &ListKey<'_>) -> Result<()> {
+    let (all, ServiceKey { namespace, name }) = (with_further_entries(view.instances()), service.key());
+    check_hosts(0, name, chosen(&all, key.clusters).into_iter().map(host)).inspect_err(|_| {
+        tracing::warn!(namespace = &**namespace, name = &**name, "a list is too large and is not sent")
+    })
+}
+
+fn build_and_keep(service: &Service, view: &ServiceView, key: &ListKey<'_>, now_ms: u64) -> DatedList {
+    let bytes = build(service, view, key, "", now_ms);
+    service.keep_list(view, key, &bytes);
     DatedList::new(bytes)
 }
 

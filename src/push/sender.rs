@@ -198,7 +198,7 @@ impl Worker {
                     let clusters = &*target.key.clusters;
                     let form = ListForm::of_http(grouped_names);
                     let key = ListKey { form, healthy_only: false, cache_ms, clusters };
-                    Content::new(&self.list(service, &key, list_ms))
+                    Content::new(&self.list(service, &key, list_ms).ok()?)
                 });
                 content.as_mut().and_then(|content| content.datagram(target.number))
             });
@@ -214,10 +214,10 @@ impl Worker {
     }
 
     /// Returns the list of instances of a service. If the service doesn't exist, the list is empty.
-    fn list(&self, key: &ServiceKey, list_key: &ListKey<'_>, now_ms: u64) -> Bytes {
+    fn list(&self, key: &ServiceKey, list_key: &ListKey<'_>, now_ms: u64) -> Result<Bytes> {
         match self.registry.find_service(key) {
-            Some(service) => list::list(&service, list_key, || now_ms),
-            None => unknown_service(&key.name, list_key.clusters, list_key.cache_ms).into(),
+            Some(service) => Ok(list::dated(&service, list_key, now_ms)?.joined()),
+            None => Ok(unknown_service(&key.name, list_key.clusters, list_key.cache_ms).into()),
         }
     }
 

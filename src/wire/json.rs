@@ -38,10 +38,15 @@ impl Formatter for JacksonFormatter {
 
 /// Appends `value` as JSON.
 pub fn write<T: Serialize + ?Sized>(value: &T, out: &mut Vec<u8>) {
-    let printed = value.serialize(&mut serde_json::Serializer::with_formatter(out, JacksonFormatter));
+    let printed = write_to(value, out);
     // Writing to memory can't fail. The only other error would be a map whose keys are not texts, and this crate has no
     // such map.
     debug_assert!(printed.is_ok(), "{printed:?}");
+}
+
+/// Like [`write()`], for a target that can fail.
+pub(super) fn write_to<T: Serialize + ?Sized>(value: &T, out: impl io::Write) -> serde_json::Result<()> {
+    value.serialize(&mut serde_json::Serializer::with_formatter(out, JacksonFormatter))
 }
 
 /// Returns `value` as JSON.

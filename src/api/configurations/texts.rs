@@ -14,17 +14,17 @@ use super::shared;
 use crate::api::App;
 use crate::error::{Error, Result};
 use crate::model::configuration::{Text, TextId};
-use crate::wire::json;
+use crate::wire::answer::Envelope;
 
 /// A text of up to this many bytes is small. Packing or unpacking it takes less than a millisecond.
 pub(crate) const SMALL_BYTES: usize = 64 << 10;
 
 /// How a text stands in an answer.
-#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 pub(crate) enum Form {
     Plain,
-    /// As a JSON string with its quotes.
-    Json,
+    /// As a JSON string in an envelope. The readers share the whole answer, so that none of them needs a copy.
+    Json(Envelope),
 }
 
 /// The large texts that are being sent.
@@ -42,14 +42,14 @@ impl AsRef<[u8]> for Share {
 }
 
 impl Unpacked {
-    fn get(&self, text: &Text, form: Form) -> Option<Bytes> {
-        self.0.lock().get(&(text.id, form))?.upgrade().map(|bytes| Bytes::from_owner(Share(bytes)))
+    fn get(&self, place: &Place) -> Option<Bytes> {
+        self.0.lock().get(place)?.upgrade().map(|bytes| Bytes::from_owner(Share(bytes)))
     }
 
-    fn keep(&self, text: &Text, form: Form, bytes: Vec<u8>) -> Bytes {
+    fn keep(&self, place: Place, bytes: Vec<u8>) -> Bytes {
         let (bytes, mut all) = (Arc::new(bytes), self.0.lock());
         all.retain(|_, other| other.strong_count() > 0);
-        all.insert((text.id, form), Arc::downgrade(&bytes));
+        all.insert(place, Arc::downgrade(&bytes));
         Bytes::from_owner(Share(bytes))
     }
 }
@@ -67,7 +67,7 @@ pub(crate) fn string(app: &App, text: &Text) -> Result<String> {
 pub(crate) fn unpack(app: &App, text: &Text, form: Form) -> Result<Vec<u8>> {
     match form {
         Form::Plain => text.unpack(&app.registry.configurations().pieces(&text.id)).ok_or_else(incomplete),
-        Form::Json => Ok(json::to_vec(&string(app, text)?)),
+        Form::Json(envelope) => envelope.print(&string(app, text)?),
     }
 }
 
@@ -76,14 +76,15 @@ pub(crate) async fn load(app: &Arc<App>, peer: IpAddr, text: Text, form: Form) -
     if text.size() <= SMALL_BYTES {
         return unpack(app, &text, form).map(Bytes::from);
     }
-    if let Some(bytes) = shared(app).unpacked.get(&text, form) {
+    let place = (text.id, form.clone());
+    if let Some(bytes) = shared(app).unpacked.get(&place) {
         return Ok(bytes);
     }
     let node = Arc::clone(app);
     let work = move || {
         let unpacked = &shared(&node).unpacked;
         // Another reader may have had its turn meanwhile.
-        unpacked.get(&text, form).map_or_else(|| Ok(unpacked.keep(&text, form, unpack(&node, &text, form)?)), Ok)
+        unpacked.get(&place).map_or_else(|| Ok(unpacked.keep(place, unpack(&node, &text, form)?)), Ok)
     };
     shared(app).workers.run(peer, work).await?
 }

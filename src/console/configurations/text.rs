@@ -16,7 +16,7 @@ use crate::error::Result;
 use crate::http::call::{Call, Step};
 use crate::http::reply::Reply;
 use crate::model::configuration::{Content, Key, Signature, detail};
-use crate::wire::json;
+use crate::wire::answer::print;
 
 pub(super) const PATH: &str = "configuration-text";
 
@@ -77,7 +77,7 @@ pub(in crate::console) fn answer(call: &Call<'_>) -> Result<Step> {
         };
         Ok(Step::Draw(Box::new(move || {
             let body = found.map(|(content, by)| describe(&view, &content, &by)).transpose()?;
-            let reply = Reply::json(json::to_vec(&body));
+            let reply = Reply::json(print(&body)?);
             Ok(Step::Answer(reply.with_header((CACHE_CONTROL, HeaderValue::from_static("no-store")))))
         })))
     })))

@@ -14,8 +14,8 @@ use crate::http::call::{Call, Step, missing};
 use crate::http::paging::ListPage;
 use crate::http::reply::{Failure, Reply};
 use crate::model::configuration::{Key, Revision};
+use crate::wire::answer::print;
 use crate::wire::configuration::{Api, HistoryEntry, admin};
-use crate::wire::json;
 
 /// The usual and the largest number of entries on a page, as in Nacos.
 const PAGE_SIZE: i32 = 100;
@@ -45,11 +45,11 @@ fn long(call: &Call<'_>, name: &str) -> Result<u64> {
 }
 
 /// Answers with JSON. Where there is none, Nacos 1.4 sends an empty body.
-fn answer(api: Api, data: Option<Vec<u8>>) -> Result<Step> {
+fn answer(api: Api, data: Option<impl Serialize>) -> Result<Step> {
     let reply = match (api, data) {
-        (Api::V1, data) => Reply::json(data.unwrap_or_default()),
+        (Api::V1, data) => Reply::json(data.as_ref().map(print).transpose()?.unwrap_or_default()),
         (Api::V3, None) => Reply::failure(Failure::NotFound, "the history has no such entry"),
-        (Api::V2 | Api::V3, data) => Reply::success(data.as_deref().unwrap_or(b"null")),
+        (Api::V2 | Api::V3, data) => Reply::printed(&data)?,
     };
     Ok(Step::Answer(reply.never_stored()))
 }
@@ -72,9 +72,9 @@ fn entry<'a>(api: Api, key: &'a Key, number: u64, revision: &'a Revision, text: 
 }
 
 fn with_text(app: &App, api: Api, key: &Key, found: Option<(u64, &Revision)>) -> Result<Step> {
-    let Some((number, revision)) = found else { return answer(api, None) };
+    let Some((number, revision)) = found else { return answer(api, None::<()>) };
     let text = texts::string(app, &revision.content.text)?;
-    answer(api, Some(json::to_vec(&entry(api, key, number, revision, Some(text)))))
+    answer(api, Some(entry(api, key, number, revision, Some(text))))
 }
 
 /// Answers with a page of the history, the newest entry first.
@@ -85,7 +85,7 @@ pub(in crate::http) fn list(call: &Call<'_>, api: Api, key: Key) -> Result<Step>
         let history = configurations::history(app, admitted, &key)?;
         let page =
             ListPage::of(history.iter(), place).try_map(|(number, one)| Ok(entry(api, &key, *number, one, None)))?;
-        answer(api, Some(json::to_vec(&page)))
+        answer(api, Some(page))
     })
 }
 

@@ -9,10 +9,10 @@ use crate::api::{Admitted, App};
 use crate::error::{Error, Result};
 use crate::http::call::{Call, Step, missing};
 use crate::http::paging::ListPage;
+use crate::wire::answer;
 use crate::wire::configuration::{Api, Summary};
-use crate::wire::json;
 
-/// The size of all texts on one page in bytes.
+/// The size of all texts on one page in bytes, before they are encoded. They are all unpacked at once.
 const MAX_PAGE_BYTES: usize = 32 << 20;
 
 /// Returns the query that the parameters describe.
@@ -76,6 +76,6 @@ fn answer(call: &Call<'_>, api: Api) -> Result<Step> {
             let summary = Summary::of(api, key, one, texts::string(app, &one.content.text).ok());
             Ok(if api == Api::V1 && query.is_blurred { summary.untyped() } else { summary })
         })?;
-        private_json(json::to_vec(&page))
+        private_json(answer::print(&page)?)
     })
 }

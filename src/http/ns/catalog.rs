@@ -15,6 +15,7 @@ use crate::api::naming::last_beat_ms;
 use crate::error::{Error, Result};
 use crate::http::call::{Call, Step};
 use crate::push::list::{host, with_further_entries};
+use crate::wire::answer::check_hosts;
 use crate::wire::catalog::{self as shape, CheckTimes, ClusterPart, Listed};
 
 /// Handles `GET catalog/service`: answers with the settings of a service and of its clusters.
@@ -46,6 +47,7 @@ pub fn instances(call: &Call<'_>) -> Result<Step> {
     slots.sort_unstable_by(|a, b| (a.is_ephemeral(), a.ip(), a.port()).cmp(&(b.is_ephemeral(), b.ip(), b.port())));
     let all = with_further_entries(slots.iter().map(|slot| (slot.clone(), slot.instance())).collect());
     let held = all.get(cut(page_no.into(), page_size.into(), all.len())?).unwrap_or_default();
+    check_hosts(0, &named.name, held.iter().map(host))?;
     let listed =
         held.iter().map(|one| Listed { host: host(one), last_beat_ms: last_beat_ms(call.app, &service, &one.0) });
     Step::json(shape::instances(&named.name, listed, all.len()))

@@ -7,8 +7,8 @@ use crate::http::call::{Call, Step};
 use crate::http::cs::{self, history};
 use crate::http::reply::{Failure, Reply};
 use crate::model::configuration::{IllegalName, Key};
+use crate::wire::answer::Envelope;
 use crate::wire::configuration::{self, Api, admin};
-use crate::wire::json;
 
 /// Answers a request by `handler`, if it has the names of a configuration and the further parameters `required`.
 /// `group` is the name of the parameter with the group.
@@ -34,7 +34,13 @@ pub(in crate::http) fn with_key(
 pub(in crate::http) fn read(call: &Call<'_>) -> Result<Step> {
     let missing = || Reply::failure(Failure::NotFound, "config data not exist").never_stored();
     with_key(call, ("group", &[]), |key| {
-        cs::read_then(call, key, Form::Json, missing, |_, text| Reply::success(&text).never_stored())
+        cs::read_then(
+            call,
+            key,
+            |_| Form::Json(Envelope::success()),
+            missing,
+            |_, body| Reply::json(body).never_stored(),
+        )
     })
 }
 
@@ -72,10 +78,10 @@ pub(in crate::http) fn of_namespace(call: &Call<'_>, api: Api) -> Result<Step> {
     let query = Query { tenant: tenant.to_owned(), ..Query::default() };
     cs::search::slowly(call, move |app, admitted| {
         let found = search::search(app, admitted, &query)?;
-        super::answer(&if api == Api::V3 {
-            json::to_vec(&found.iter().map(|(key, one)| admin::Basic::of(key, one)).collect::<Vec<_>>())
+        Ok(Step::Answer(if api == Api::V3 {
+            Reply::printed(&found.iter().map(|(key, one)| admin::Basic::of(key, one)).collect::<Vec<_>>())?
         } else {
-            json::to_vec(&found.iter().map(|(key, one)| configuration::listed(key, one)).collect::<Vec<_>>())
-        })
+            Reply::printed(&found.iter().map(|(key, one)| configuration::listed(key, one)).collect::<Vec<_>>())?
+        }))
     })
 }

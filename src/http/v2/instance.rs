@@ -8,6 +8,7 @@ use crate::http::ns::{catalog, health, instance};
 use crate::http::reply::{Failure, Reply};
 use crate::push::list::{host, with_further_entries};
 use crate::registry::ListForm;
+use crate::wire::answer::check_hosts;
 use crate::wire::instance::Host;
 use crate::wire::v2::{self as shape, HostJson};
 
@@ -58,6 +59,7 @@ pub(in crate::http) fn catalog(call: &Call<'_>) -> Result<Step> {
         let mut all = with_further_entries(call.find(&named)?.map(|one| one.view().instances()).unwrap_or_default());
         all.retain(|(_, one)| healthy != Some(!one.healthy) && enabled != Some(!one.enabled));
         let page = all.get(catalog::cut(page_no.max(1).into(), page_size.into(), all.len())?).unwrap_or_default();
+        check_hosts(0, &named.name, page.iter().map(host))?;
         let page: Vec<_> = page.iter().map(|one| HostJson::of(host(one), &named.name)).collect();
         answer(&shape::catalog(&page, all.len()))
     })
@@ -80,7 +82,7 @@ pub(in crate::http) fn list_of(call: &Call<'_>, form: ListForm, usual_clusters: 
     let healthy_only = call.word("healthyOnly").unwrap_or(false);
     let clusters = call.params.optional("clusterName", usual_clusters);
     let service = call.service()?.key();
-    let list = naming::instances(call.app, &*call.admitted()?, &service, form, healthy_only, clusters);
+    let list = naming::instances(call.app, &*call.admitted()?, &service, form, healthy_only, clusters)?;
     Ok(Step::Answer(list.with_text(|pieces| Reply::success_of(&pieces))))
 }
 

@@ -13,7 +13,6 @@ use crate::http::reply::{Failure, Reply};
 use crate::http::v2::{self, configuration::with_key};
 use crate::model::configuration::Key;
 use crate::wire::configuration::{Api, admin};
-use crate::wire::json;
 
 const GROUP: &str = "groupName";
 
@@ -22,7 +21,7 @@ fn done() -> Reply {
 }
 
 fn private(data: &impl serde::Serialize) -> Result<Step> {
-    Ok(Step::Answer(Reply::success(&json::to_vec(data)).never_stored()))
+    Ok(Step::Answer(Reply::printed(data)?.never_stored()))
 }
 
 fn missing(text: &str) -> Result<Step> {

@@ -15,7 +15,7 @@ use crate::http::paging::{ListPage, indexes};
 use crate::http::reply::{Failure, Reply};
 use crate::http::v2::clients::with_survey;
 use crate::http::v2::instance::{ADDRESS, flag};
-use crate::http::v2::{self, answer, handle};
+use crate::http::v2::{self, handle};
 use crate::push::list::{chosen, host, with_further_entries};
 use crate::wire::v2::{Api, HostJson};
 use crate::wire::{clients, json};
@@ -39,7 +39,7 @@ pub(in crate::http) fn services(call: &Call<'_>) -> Result<Step> {
     let (count, page) = (selected.len(), selected.page(indexes(place)));
     if flag(call, "withInstances")? != Some(true) {
         let summaries = page.iter().map(|service| catalog::summary(service)).collect();
-        return Ok(Step::Answer(success(&ListPage::holding(summaries, count, place))));
+        return Ok(Step::Answer(Reply::printed(&ListPage::holding(summaries, count, place))?));
     }
     Ok(Step::Blocking(Box::new(move || {
         let views: Vec<_> = page.iter().map(|service| service.view()).collect();
@@ -48,7 +48,7 @@ pub(in crate::http) fn services(call: &Call<'_>) -> Result<Step> {
             let hosts = instances.iter().map(|one| HostJson::of(host(one), &service.key().name));
             v2::service::describe(Api::V3, service, view).with_hosts(hosts)
         });
-        Ok(Step::Answer(success(&ListPage::holding(details.collect(), count, place))))
+        Ok(Step::Answer(Reply::printed(&ListPage::holding(details.collect(), count, place))?))
     })))
 }
 
@@ -81,7 +81,7 @@ pub(in crate::http) fn instances(call: &Call<'_>) -> Result<Step> {
         let all = with_further_entries(found.view().instances());
         let shown = chosen(&all, call.params.optional("clusterName", "")).into_iter();
         let shown = shown.filter(|(_, instance)| instance.healthy || !healthy_only);
-        answer(&json::to_vec(&shown.map(|one| HostJson::of(host(one), &named.name)).collect::<Vec<_>>()))
+        Reply::printed(&shown.map(|one| HostJson::of(host(one), &named.name)).collect::<Vec<_>>()).map(Step::Answer)
     })
 }
 

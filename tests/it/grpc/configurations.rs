@@ -1,8 +1,10 @@
 //! Configurations over HTTP and gRPC: listeners, restarts, damage, limits and rights.
 
+mod answers;
 mod cluster;
 mod limits;
 mod rights;
+mod secrets;
 
 use std::fs;
 use std::net::SocketAddr;

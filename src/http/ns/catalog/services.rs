@@ -11,6 +11,7 @@ use crate::http::call::{Call, Step};
 use crate::http::ns::{argument, pattern::Pattern};
 use crate::push::list::host;
 use crate::registry::Service;
+use crate::wire::answer::check_hosts;
 use crate::wire::catalog::{self as shape, ServiceSummary};
 
 /// Answers with one page of the services of a namespace. By default the page shows the number of instances of each
@@ -22,7 +23,7 @@ pub fn services(call: &Call<'_>) -> Result<Step> {
     let mut services = matching(call)?;
     if with_instances {
         let page = services.page(cut(page_no.into(), page_size.into(), services.len()));
-        return Step::json(in_full(&page));
+        return Step::json(in_full(&page)?);
     }
     if instances_only {
         services = services.filter(|service| !service.is_empty());
@@ -83,7 +84,7 @@ pub(in crate::http) fn summary(service: &Service) -> ServiceSummary<'_> {
 }
 
 /// Returns a page in JSON that shows the instances of each service, grouped by cluster.
-fn in_full(page: &[Arc<Service>]) -> Vec<u8> {
+fn in_full(page: &[Arc<Service>]) -> Result<Vec<u8>> {
     let mut out = vec![b'['];
     for (at, service) in page.iter().enumerate() {
         if at > 0 {
@@ -91,6 +92,7 @@ fn in_full(page: &[Arc<Service>]) -> Vec<u8> {
         }
         let view = service.view();
         let held = view.instances();
+        check_hosts(out.len(), &service.key().name, held.iter().map(host))?;
         // The instances are sorted by cluster, so a binary search finds those of one cluster.
         let of = |name: &str| {
             let start = held.partition_point(|(slot, _)| **slot.cluster() < *name);
@@ -101,7 +103,7 @@ fn in_full(page: &[Arc<Service>]) -> Vec<u8> {
         shape::write_with_instances(service.key(), &view.settings.metadata, clusters, &mut out);
     }
     out.push(b']');
-    out
+    Ok(out)
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use crate::api::subscriptions::subscribe_udp;
 use crate::error::Result;
 use crate::http::call::{Call, RequestedService, Step};
 use crate::http::reply::Reply;
-use crate::push::list::{build, chosen};
+use crate::push::list::{build, check_size, chosen};
 use crate::push::pushable::is_pushable;
 use crate::push::{self, SubscribeRequest};
 use crate::registry::{ListForm, ListKey};
@@ -47,9 +47,11 @@ pub fn list_of(call: &Call<'_>, named: RequestedService<'_>) -> Result<Step> {
         return Step::json("{}");
     }
     if !env.is_empty() {
-        return Step::json(build(&service, &service.view(), &key, env, now_ms(call.app)));
+        let view = service.view();
+        check_size(&service, &view, &key)?;
+        return Step::json(build(&service, &view, &key, env, now_ms(call.app)));
     }
-    Ok(Step::Answer(Reply::list(push::list::dated(&service, &key, now_ms(call.app)))))
+    Ok(Step::Answer(Reply::list(push::list::dated(&service, &key, now_ms(call.app))?)))
 }
 
 /// Creates or renews the subscription of a client, which is then notified when the instances of the service change.
