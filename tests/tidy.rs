@@ -120,7 +120,7 @@ const CRATE_ROOMS: &[(&str, &[&str])] = &[
     ("url", &["health::checks::http"]),
     ("hdrhistogram", &["tools"]),
     ("httparse", &["tools::client"]),
-    ("rustix", &["store::log", "store::tools::owner", "store::tools::rescue", "node"]),
+    ("rustix", &["store::log", "store::tools::owner", "node"]),
     ("clap", &["main", "config::flags"]),
     ("clap_complete", &["main"]),
     ("clap_mangen", &["main"]),

@@ -67,7 +67,7 @@ pub fn info(call: &Call<'_>) -> Result<Step> {
     if !call.app.actuator.info {
         return Ok(Step::Answer(Reply::not_found(call.path)));
     }
-    let version = env!("CARGO_PKG_VERSION");
+    let version = crate::model::release::VERSION;
     let body = format!("{{\"build\":{{\"artifact\":\"nacre\",\"name\":\"nacre\",\"version\":\"{version}\"}}}}");
     Ok(Step::Answer(Reply::actuator(body)))
 }

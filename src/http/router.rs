@@ -36,6 +36,7 @@ use super::routes::{self, Route};
 use super::{auth, availability, cors, discovery};
 use crate::api::admit::{Admitted, FORBIDDEN, needed_right};
 use crate::api::answered::Counter;
+use crate::api::configurations::transfer::BODY_FACTOR;
 use crate::api::{self, App};
 use crate::auth::access::PEER;
 #[doc(hidden)]
@@ -59,7 +60,7 @@ const SLOW_ANSWERS_WAITING: usize = 64;
 
 /// The Java client repeats a refused long poll without any pause, so such a refusal waits for this long.
 const REFUSAL_PAUSE: Duration = Duration::from_millis(600);
-/// In a form, a byte of a text can take three, and the details of a configuration take up to this many bytes.
+/// In a form, the details of a configuration take up to this many bytes.
 const DETAILS_BYTES: usize = 256 << 10;
 
 /// Answers all HTTP requests to this node.
@@ -201,7 +202,7 @@ impl Router {
 
     fn body_limit(&self, route: &Route) -> usize {
         if route.takes_text {
-            return 3 * self.app.live.max_body_bytes() + DETAILS_BYTES;
+            return BODY_FACTOR * self.app.live.max_body_bytes() + DETAILS_BYTES;
         }
         let is_from_member = route.access == PEER && self.app.cluster.is_some();
         if is_from_member { self.app.live.max_peer_body_bytes() } else { self.app.live.max_body_bytes() }

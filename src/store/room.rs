@@ -27,7 +27,6 @@ use std::sync::{Arc, Weak};
 use parking_lot::Mutex;
 use tokio::sync::OwnedMutexGuard;
 
-#[cfg(test)]
 pub(super) use survey::on_disk;
 pub(crate) use survey::{Bound, DiskLimits, Live, Survey, strain};
 

@@ -43,7 +43,7 @@ pub(crate) async fn run(app: Arc<App>) {
         }
         for _ in 0..CHECKS {
             sleep(PAUSE).await;
-            if is_above(&app, app.quota().bytes) && leads(&app) && catch_up(&app).await {
+            if leads(&app) {
                 make_room(&app).await;
             }
         }
@@ -93,10 +93,9 @@ async fn trim(app: &App) -> Result<()> {
         return Ok(());
     }
     let _turn = shared(app).pruning.lock().await;
-    let goal = quota - quota / SHARE_TO_FREE;
-    // Another publisher may have made room meanwhile.
-    let mut limit = quota;
-    while is_above(app, limit) {
+    let (goal, mut limit) = (quota - quota / SHARE_TO_FREE, quota);
+    // Another publisher may have made room meanwhile. A member that is behind may count history that is gone already.
+    while is_above(app, limit) && catch_up(app).await && is_above(app, limit) {
         let (bytes, before) = (table.usage().bytes.saturating_sub(goal), table.usage().revisions);
         let removed = if app.members.require_level(format::TRIM).is_ok() {
             where_most_is(app, bytes).await?

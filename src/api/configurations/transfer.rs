@@ -11,8 +11,9 @@ use crate::error::{Error, Result};
 use crate::model::configuration::{Condition, Content, Draft, Key};
 use crate::wire::archive::{self, Archive, MAX_UNPACKED_BYTES, Packed};
 
-/// A request that carries texts or an archive may be this many times as large as `nacre.http.max-body-bytes`.
-const BODY_FACTOR: usize = 3;
+/// A request that carries texts or an archive may be this many times as large as `nacre.http.max-body-bytes`, because a
+/// byte can take three in a form.
+pub(crate) const BODY_FACTOR: usize = 3;
 
 /// What an import or a clone has found.
 #[derive(Default)]

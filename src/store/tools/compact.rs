@@ -8,11 +8,9 @@ use super::{Bytes, Job, reading, rescue};
 use crate::error::{Error, Result};
 use crate::store::folder::Folder;
 use crate::store::lock::Lock;
+use crate::store::room::on_disk;
 use crate::store::tail::{Checkpoint, Tail};
 use crate::store::{LEDGER_FOLDER, Options, RestoreReport, Store, codec, format1, log};
-
-/// The files of a new generation take at most this many times the size of its rows.
-const FILE_FACTOR: u64 = 3;
 
 /// The result of [`compact`]: how many rows there are, and the size of the files before and after.
 #[derive(Debug, Clone)]
@@ -65,9 +63,9 @@ fn has_room(job: &Job<'_>) -> Result<bool> {
     let content = reading::read(job)?;
     check_sound(&content.found.damage)?;
     let row_bytes: usize = content.rows.0.values().map(codec::size).sum();
-    let needed = FILE_FACTOR * row_bytes as u64 + Folder::at(&job.dir.join(LEDGER_FOLDER)).file_bytes();
+    let needed = on_disk(row_bytes as u64) + Folder::at(&job.dir.join(LEDGER_FOLDER)).file_bytes();
     // A folder of format 1 is converted in place, and keeps its old files.
-    Ok(format1::is_in(&job.dir) || rescue::free_bytes(&job.dir)? > needed + rescue::SPARE_BYTES)
+    Ok(format1::is_in(&job.dir) || log::free_bytes(&job.dir).map_err(Error::Setup)? > needed + rescue::SPARE_BYTES)
 }
 
 fn in_place(job: &Job<'_>) -> Result<Compacted> {

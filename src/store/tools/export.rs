@@ -161,7 +161,7 @@ impl Export<'_, '_> {
         out.line(&Header {
             nacre: "export",
             format: FORMAT,
-            version: env!("CARGO_PKG_VERSION"),
+            version: crate::model::release::VERSION,
             time: Timestamp::now().to_string(),
             last_alive_ms: self.last_alive_ms,
             rows,

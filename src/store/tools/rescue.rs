@@ -62,13 +62,6 @@ pub(crate) fn check_not_interrupted(dir: &Path) -> Result<()> {
     )))
 }
 
-/// Returns how many bytes a node can still write to the disk of `dir`.
-pub(super) fn free_bytes(dir: &Path) -> Result<u64> {
-    let found = rustix::fs::statvfs(dir);
-    let found = found.map_err(|error| Error::Setup(format!("the free space can't be determined: {error}")))?;
-    Ok(found.f_bavail.saturating_mul(found.f_frsize))
-}
-
 /// Rescues the data folder of `job`, or finishes an interrupted rescue.
 pub(super) fn run(job: &Job<'_>, scratch: &Path) -> Result<Compacted> {
     let _lock = Lock::take(&job.dir)?;
@@ -191,7 +184,7 @@ fn wait_until_closed(folder: &Folder) -> io::Result<()> {
 /// Fails unless the logs in `copy` fit into the place of those in `dir`.
 fn check_fit(dir: &Path, copy: &Path) -> io::Result<()> {
     let needed = log_bytes(copy, copy) + SPARE_BYTES;
-    let room = log_bytes(dir, copy) + free_bytes(dir).map_err(io::Error::other)?;
+    let room = log_bytes(dir, copy) + log::free_bytes(dir).map_err(io::Error::other)?;
     if needed <= room {
         return Ok(());
     }
