@@ -25,7 +25,7 @@ const PATIENCE: Duration = Duration::from_secs(60);
 pub(crate) struct Load {
     pub(crate) addresses: Vec<SocketAddr>,
     pub(crate) is_over: AtomicBool,
-    /// This is odd from a kill until the node serves again.
+    /// This is odd from a kill until the node has caught up.
     pub(crate) disturbances: AtomicUsize,
     pub(crate) published_bytes: AtomicUsize,
     pub(crate) registrations: AtomicUsize,

@@ -95,12 +95,15 @@ pub(crate) fn measure(size: &Size) -> Result<()> {
 fn show_log(home: &Path) {
     let log = fs::read_to_string(home.join("output")).unwrap_or_default();
     let lines: Vec<&str> = log.lines().collect();
-    eprintln!("{}:\n{}", home.display(), lines[lines.len().saturating_sub(40)..].join("\n"));
+    eprintln!("{}:\n{}", home.display(), lines[lines.len().saturating_sub(20)..].join("\n"));
 }
 
+/// A member that has just started says that it is ready while it still catches up.
 fn wait_until_ready(node: &Server) -> Result<()> {
     let (began, mut client) = (Instant::now(), Client::new(node.address));
-    while !client.get("/nacos/v1/console/health/readiness").is_ok_and(|answer| answer.status == 200) {
+    while metric(node, "nacre_raft_caught_up ") == Some(0)
+        || !client.get("/nacos/v1/console/health/readiness").is_ok_and(|answer| answer.status == 200)
+    {
         if began.elapsed() > Duration::from_secs(60) {
             return Err(format!("{} doesn't become ready", node.address));
         }
