@@ -18,7 +18,7 @@ const KEYS: usize = 4;
 const INSTANCES: (usize, usize) = (100, 5_000);
 const CHURN_PAUSE: Duration = Duration::from_millis(5);
 /// A request that fails for this long ends the run.
-const PATIENCE: Duration = Duration::from_secs(60);
+const PATIENCE: Duration = Duration::from_secs(180);
 
 /// What the threads of a run share.
 #[derive(Default)]

@@ -104,7 +104,7 @@ fn wait_until_ready(node: &Server) -> Result<()> {
     while metric(node, "nacre_raft_caught_up ") == Some(0)
         || !client.get("/nacos/v1/console/health/readiness").is_ok_and(|answer| answer.status == 200)
     {
-        if began.elapsed() > Duration::from_secs(60) {
+        if began.elapsed() > Duration::from_secs(180) {
             return Err(format!("{} doesn't become ready", node.address));
         }
         sleep(Duration::from_millis(20));

@@ -9,6 +9,7 @@
 mod judge;
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use super::App;
@@ -74,7 +75,12 @@ pub(crate) fn pulse(app: &App) -> Pulse {
     // The log of a member that has a group of its own says nothing about the others.
     let group = group.filter(|group| group.voters.len() * 2 > app.members.all().len());
     let reaches = app.cluster.as_ref().map(|cluster| cluster.peers().links.reached()).unwrap_or_default();
+    let is_behind = match app.unfit().map(|unfit| unfit.trouble) {
+        None => app.consensus.as_ref().is_some_and(|group| !group.has_caught_up()),
+        Some(trouble) => trouble == Trouble::Behind,
+    };
     Pulse {
+        is_catching_up: is_behind && group.is_some(),
         trouble: app.own_unready(),
         applied: group.and_then(|group| group.applied),
         reaches,
@@ -98,7 +104,10 @@ pub(crate) fn start(app: &Arc<App>) {
         // The looks are the clock, so a pause of the whole process counts against nothing.
         for looks in 1_u64.. {
             tokio::time::sleep(Duration::from_millis(LOOK_MS)).await;
-            let unfit = judge.look(&signs(&app), looks * LOOK_MS);
+            let signs = signs(&app);
+            let has_straggler = signs.links.iter().flatten().filter_map(Link::pulse).any(|pulse| pulse.is_catching_up);
+            app.commit.room().has_straggler.store(has_straggler, Relaxed);
+            let unfit = judge.look(&signs, looks * LOOK_MS);
             let before = std::mem::replace(&mut *app.console.unfit.write(), unfit.clone());
             let serious = |unfit: Option<Unfit>| Some(unfit?.trouble).filter(|trouble| *trouble != Trouble::Starting);
             match (serious(before), serious(unfit)) {

@@ -21,8 +21,10 @@ use crate::model::command::Command;
 /// How long a publication waits in all for copies that only keep the folder small.
 pub(super) const SHORT_WAIT: Duration = Duration::from_secs(2);
 /// How long each of its commands waits for copies that keep the disk from filling.
-const LONG_WAIT: Duration = Duration::from_secs(10);
+const LONG_WAIT: Duration = Duration::from_secs(30);
 const PAUSE: Duration = Duration::from_millis(10);
+/// The pause between the commands of a large publication while a member catches up.
+const STRAGGLER_PAUSE: Duration = Duration::from_millis(100);
 const MIB: u64 = 1 << 20;
 
 /// Counts what has given way since the start, at the request of this node.
@@ -113,6 +115,13 @@ pub(super) fn check_growth(app: &App, command: &Command) -> Result<()> {
 /// Whether changes are refused for lack of room. The operator may prefer to keep them in memory.
 fn refuses(app: &App) -> bool {
     app.console.store_settings.on_failure == OnFailure::Refuse
+}
+
+/// Lets a member that is catching up gain on a large publication.
+pub(super) async fn yield_to_stragglers(app: &App) {
+    if app.commit.room().has_straggler.load(Relaxed) {
+        sleep(STRAGGLER_PAUSE).await;
+    }
 }
 
 /// Waits until the copies have caught up, so that the next command of a publication fits. The publication has waited

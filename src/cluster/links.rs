@@ -25,6 +25,8 @@ pub(crate) struct Pulse {
     pub(crate) disk: Option<DiskLimits>,
     /// Whether writes to its store or its Raft log fail.
     pub(crate) cannot_store: bool,
+    /// Whether it is behind in the Raft log, but has a leader and a working disk.
+    pub(crate) is_catching_up: bool,
 }
 
 /// The result of the latest question to a peer.

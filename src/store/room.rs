@@ -20,8 +20,8 @@ mod survey;
 use std::collections::VecDeque;
 use std::fs::File;
 use std::path::Path;
-use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
@@ -47,6 +47,9 @@ pub(crate) struct Room {
     open_files: Mutex<Vec<Weak<File>>>,
     /// About how many bytes the applied entries of the Raft log take on the disk.
     pub(crate) log_bytes: AtomicU64,
+    /// Whether another member is catching up. It can only succeed if the log outlasts the snapshot that it installs, so
+    /// the leader keeps its log longer, and large publications slow down.
+    pub(crate) has_straggler: AtomicBool,
     /// The size of the damaged files that have given way since the start.
     pub(crate) removed_bytes: AtomicU64,
 }

@@ -261,6 +261,7 @@ impl Sender<'_> {
         for piece in pieces {
             let size = store_size(std::slice::from_ref(piece));
             if bytes + size > PIECES_BYTES {
+                room::yield_to_stragglers(app).await;
                 self.wait_for_room().await?;
                 by.run(app, ConfigurationChange::Store(std::mem::take(&mut waiting))).await?;
                 bytes = 0;

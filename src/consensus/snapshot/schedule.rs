@@ -20,6 +20,8 @@ const ENTRY_BYTES: usize = 200;
 
 /// A snapshot is due when the entries after the previous one take this many percent of the log's allowance.
 const DUE_PERCENT: u64 = 40;
+/// While a member catches up, the leader makes no snapshot before its log takes this many percent of the allowance.
+const PATIENT_PERCENT: u64 = 65;
 /// The entries that stay after a snapshot have at most this part of the log's allowance.
 const KEPT_PART: u64 = 16;
 
@@ -36,9 +38,15 @@ pub(in crate::consensus) async fn limit_log(inner: Weak<Inner>, pause: Duration)
         let is_late = snapshot_at.elapsed() >= Duration::from_millis(options.snapshot_interval_ms);
         let (room, survey) = (inner.base.ledger.room(), inner.base.ledger.room().survey());
         let is_possible = !room.is_copying() && survey.is_none_or(|survey| survey.can_make_snapshot());
+        let is_patient = room.has_straggler.load(Ordering::Relaxed) && metrics.current_leader == Some(metrics.id);
         let is_outdated = survey.is_some_and(|survey| survey.is_snapshot_outdated());
         let allowance = survey.map_or(u64::MAX, |survey| survey.log_allowance(Bound::Data));
-        let state = Some((metrics.last_applied, metrics.snapshot, metrics.purged, [is_late, is_possible, is_outdated]));
+        let state = Some((
+            metrics.last_applied,
+            metrics.snapshot,
+            metrics.purged,
+            [is_late, is_possible, is_patient, is_outdated],
+        ));
         if std::mem::replace(&mut checked, state) == state {
             continue;
         }
@@ -55,7 +63,8 @@ pub(in crate::consensus) async fn limit_log(inner: Weak<Inner>, pause: Duration)
             let _ = raft.trigger().purge_log(index).await;
         }
         let is_needed = !new.is_empty() && (is_outdated || on_disk(new) >= allowance / 100 * DUE_PERCENT);
-        if is_possible && (is_needed || is_due(options, new, snapshot_bytes, is_late)) {
+        let waits = is_patient && on_disk(&sizes) < allowance / 100 * PATIENT_PERCENT;
+        if is_possible && !waits && (is_needed || is_due(options, new, snapshot_bytes, is_late)) {
             snapshot_at = Instant::now();
             let _ = raft.trigger().snapshot().await;
         }
