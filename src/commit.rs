@@ -296,10 +296,10 @@ pub fn check(registry: &Registry, command: &Command) -> Result<()> {
     resolve::resolve(Visible::everything(registry), command, Stamp::default(), 0).map(drop)
 }
 
-/// Whether `command` would add to the instances and services in the store if it were carried out now.
-pub(crate) fn would_grow(registry: &Registry, command: &Command) -> bool {
+/// Returns the size of the new and the larger instances and services that `command` would store now, in bytes.
+pub(crate) fn growth(registry: &Registry, command: &Command) -> u64 {
     let resolved = resolve::resolve(Visible::everything(registry), command, Stamp::default(), 0);
-    resolved.is_ok_and(|resolved| resolved.steps.iter().any(|step| step.grows(registry)))
+    resolved.map_or(0, |resolved| resolved.steps.iter().map(|step| step.growth(registry) as u64).sum())
 }
 
 fn stopping() -> Error {

@@ -1,6 +1,6 @@
 //! Keeps what clients store within the room on the disks (see `store::room`).
 //!
-//! All members store the agreed data, so the member with the least room decides about them. A member whose disk is too
+//! All members store all data, so the member with the least room decides. A member whose disk is too
 //! full for any compaction has no say: nothing that the others give up would help it.
 
 use std::path::Path;
@@ -13,9 +13,10 @@ use tokio::time::{Instant, sleep};
 use super::App;
 use crate::cluster::Cluster;
 use crate::commit;
-use crate::commit::room::{Bound, DiskLimits, Room, Survey, strain};
+use crate::commit::room::{Bound, DiskLimits, NO_COMPACTION, Room, Survey, strain, with_advice};
 use crate::config::OnFailure;
 use crate::error::{Error, Result};
+use crate::model::MAX_ROW_BYTES;
 use crate::model::command::Command;
 
 /// How long a publication waits in all for copies that only keep the folder small.
@@ -93,18 +94,22 @@ pub(crate) fn warn_if_small(app: &App, dir: &Path) {
 pub(super) fn check_growth(app: &App, command: &Command) -> Result<()> {
     let (room, cluster) = (app.commit.room(), app.cluster.as_deref());
     let live = room.live();
-    let is_over = |limits: DiskLimits| {
-        live.texts + live.others > limits.most && live.others > limits.most.saturating_sub(limits.planned)
+    let is_over = |limits: DiskLimits, bytes: u64| {
+        let others = live.others.saturating_add(bytes);
+        others > limits.most.saturating_sub(live.texts).max(limits.most - limits.planned.min(limits.most))
     };
-    if !least_disk(room, cluster, |_| ()).is_some_and(|(limits, ())| is_over(limits)) {
+    // Only a batch can add much at once. Finding out how much takes as long as the command itself.
+    let at_most = match command {
+        Command::ChangeMetadata(..) => u64::MAX,
+        Command::Exchange { register, .. } => (register.len() * MAX_ROW_BYTES) as u64,
+        _ => 0,
+    };
+    if !least_disk(room, cluster, |_| ()).is_some_and(|(limits, ())| is_over(limits, at_most)) || !refuses(app) {
         return Ok(());
     }
-    // A member with a small disk can leave ephemeral instances to the others.
-    let is_agreed = app.consensus.as_ref().is_some_and(|group| group.is_agreed(command));
-    let full = least_disk(room, cluster.filter(|_| is_agreed), str::to_owned).filter(|(limits, _)| is_over(*limits));
-    let Some((limits, whose)) = full.filter(|_| refuses(app) && commit::would_grow(&app.registry, command)) else {
-        return Ok(());
-    };
+    let bytes = commit::growth(&app.registry, command);
+    let full = least_disk(room, cluster, str::to_owned).filter(|(limits, _)| bytes > 0 && is_over(*limits, bytes));
+    let Some((limits, whose)) = full else { return Ok(()) };
     app.console.given_way.registrations.fetch_add(1, Relaxed);
     Err(Error::Storage(format!(
         "the disk of {whose} has no space for more than {} bytes of data; remove some, or make the disk larger",
@@ -134,7 +139,7 @@ pub(super) async fn wait_for_room(app: &App, patient_until: Instant, grows: bool
         let bound = if Instant::now() < patient_until { Bound::Data } else { Bound::Disk };
         match room.limits() {
             None if refuses(app) && (grows || survey.is_nearly_full()) => {
-                break commit::room::with_advice("there is no space left for a compaction");
+                break with_advice(NO_COMPACTION);
             }
             None => return Ok(()),
             Some(_) if room.strain(bound) < strain::WAIT => return Ok(()),

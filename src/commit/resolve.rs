@@ -127,16 +127,16 @@ impl Step {
         })
     }
 
-    /// Whether the step stores a new or a clearly larger instance, or the settings of a service or cluster.
-    pub(super) fn grows(&self, registry: &Registry) -> bool {
-        match self {
-            Step::Row { row: row @ Row::Instance(key, Some(new)), .. } if new.is_listed() => {
-                let old = registry.find(key).map(|slot| Row::Instance(key.clone(), Some(slot.instance())));
-                old.is_none_or(|old| codec::size(row) > codec::size(&old) + GROWTH_BYTES)
-            }
-            Step::Row { row, .. } => matches!(row, Row::Service(_, Some(_)) | Row::Cluster(_, Some(_))),
-            _ => false,
-        }
+    /// Returns the size of the row if it is a new or a clearly larger instance, or the settings of a service or cluster.
+    pub(super) fn growth(&self, registry: &Registry) -> usize {
+        let Step::Row { row, .. } = self else { return 0 };
+        let grows = if let Row::Instance(key, Some(new)) = row {
+            let old = registry.find(key).map(|slot| Row::Instance(key.clone(), Some(slot.instance())));
+            new.is_listed() && old.is_none_or(|old| codec::size(row) > codec::size(&old) + GROWTH_BYTES)
+        } else {
+            matches!(row, Row::Service(_, Some(_)) | Row::Cluster(_, Some(_)))
+        };
+        if grows { codec::size(row) } else { 0 }
     }
 
     fn put(key: InstanceKey, instance: Instance, found: Lookup, renew: bool) -> Self {

@@ -15,6 +15,9 @@ const COMPACTION_PAUSE: (Duration, Duration) = (Duration::from_millis(10), Durat
 /// If the store on disk has failed, the node tries to write all data to a new store. These are the shortest and the
 /// longest pause between two attempts.
 pub(super) const RETRY_PAUSE: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(2));
+/// The records of departed instances may take this part of the live data that the disk can carry. It is less than the
+/// room that instances always have, so they never keep a new one out.
+const DEPARTED_PART: u64 = 10;
 
 impl Committer {
     /// Returns the time until the next call of [`look_after_store`](Self::look_after_store).
@@ -96,6 +99,9 @@ impl Committer {
             return false;
         }
         let (registry, usage) = (self.registry.clone(), self.registry.configurations().usage());
+        if let Some(limits) = self.store.room().limits() {
+            registry.unlisted().limit_disk(usize::try_from(limits.planned / DEPARTED_PART).unwrap_or(usize::MAX));
+        }
         let (rows, others) = (registry.row_count() as u64, registry.other_row_count() as u64);
         let live = Live { texts: usage.text_bytes() as u64, history: usage.history_bytes as u64, others: 0 };
         let walk = move |each: &mut dyn FnMut(Row)| registry.other_rows().for_each(each);

@@ -8,7 +8,7 @@
 //! A node that runs alone only remembers the instances of connected clients. Their overrides outlast an expiry, and an
 //! update must not create them anew. For the latter, one ended instance of each service is enough, so the others go soon.
 //!
-//! The records have a limit in bytes. Beyond it, those with the least [`Need`] go first, and among them the oldest.
+//! The records have limits in memory and on the disk. Beyond them, those with the least [`Need`] go first, and among them the oldest.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -32,6 +32,8 @@ const PASSING_MS: u64 = 60_000;
 const MAX_BYTES: usize = 32 << 20;
 /// The memory of a record without its texts, in bytes.
 const RECORD_BYTES: usize = 576;
+/// What a record takes on the disk beside its texts, in bytes.
+const ROW_BYTES: usize = 64;
 /// The memory that a text takes beside its characters, in bytes.
 const TEXT_BYTES: usize = 24;
 
@@ -68,6 +70,8 @@ struct State {
     queues: [Queue; 3],
     /// The sum of [`weight`] for all records.
     bytes: usize,
+    /// How many bytes the records may take on the disk, once that is known.
+    max_disk_bytes: Option<usize>,
 }
 
 type Queue = BTreeSet<(u64, InstanceKey)>;
@@ -117,6 +121,10 @@ impl Unlisted {
         state.of(service).map(|(key, record)| (key.clone(), record.instance.clone())).collect()
     }
 
+    pub(crate) fn limit_disk(&self, bytes: usize) {
+        self.state.write().max_disk_bytes = Some(bytes);
+    }
+
     /// Whether `is_wanted` returns true for a removed or expired instance of the service.
     pub(super) fn any(&self, service: &ServiceKey, is_wanted: impl Fn(&Instance) -> bool) -> bool {
         self.state.read().of(service).any(|(_, record)| is_wanted(&record.instance))
@@ -128,9 +136,14 @@ impl Unlisted {
     pub fn overdue(&self, now_ms: u64, max: usize) -> Vec<(InstanceKey, Version)> {
         let state = self.state.read();
         let (mut bytes, mut overdue) = (state.bytes, Vec::new());
+        let (count, max_disk_bytes) = (state.queues.iter().map(Queue::len).sum::<usize>(), state.max_disk_bytes);
+        let fits = |bytes: usize, count: usize| {
+            bytes <= MAX_BYTES && max_disk_bytes.is_none_or(|max| bytes - count * (RECORD_BYTES - ROW_BYTES) <= max)
+        };
         for (queue, keep_ms) in state.queues.iter().zip([PASSING_MS, KEEP_MS, KEEP_MS]) {
             for (since_ms, key) in queue {
-                if overdue.len() == max || (bytes <= MAX_BYTES && now_ms.saturating_sub(*since_ms) <= keep_ms) {
+                let stays = fits(bytes, count - overdue.len()) && now_ms.saturating_sub(*since_ms) <= keep_ms;
+                if overdue.len() == max || stays {
                     break;
                 }
                 let Some(instance) = state.get(key) else { continue };
@@ -329,6 +342,9 @@ mod tests {
         assert!((500..MAX_BYTES / 60_000).contains(&unlisted.len()), "{}", unlisted.len());
         let is_kept = |ip| unlisted.get(&key(ip)).is_some();
         assert_eq!(["drained", "hidden", "1", "1000"].map(is_kept), [true, true, false, true]);
+        unlisted.limit_disk(200_000);
+        forget(&unlisted, 1_000);
+        assert_eq!((unlisted.len(), is_kept("drained"), is_kept("1000")), (4, true, true));
     }
 
     #[test]

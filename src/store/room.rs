@@ -6,7 +6,8 @@
 //!
 //! When room gets short, things give way in this order:
 //!
-//! 1. Outdated rows and Raft log entries. They have an allowance, and a copy begins when half of it is used.
+//! 1. Outdated rows and Raft log entries. They have an allowance, and a copy begins when half of it is used. The records
+//!    of departed instances have one too.
 //! 2. The speed of publications, which wait while the copies are behind.
 //! 3. Damaged files that earlier starts have kept.
 //! 4. The history of configurations, and then their growth, because the quota follows [`DiskLimits::planned`].
@@ -32,6 +33,8 @@ pub(crate) use survey::{Bound, DiskLimits, Live, Survey, strain};
 
 /// The limits only fall when the disk has been smaller for this many ms, because what gives way can't be brought back.
 const STEADY_MS: u64 = 10_000;
+
+pub(crate) const NO_COMPACTION: &str = "there is no space left for a compaction";
 
 /// The right to make a copy.
 pub(crate) type CopyTurn = OwnedMutexGuard<()>;
@@ -63,6 +66,8 @@ struct State {
     limits: Option<DiskLimits>,
     /// The size of the live data when no snapshot was last being installed.
     settled: Live,
+    /// Since when the disk has been too small for the kept damaged files, in Unix ms.
+    crowded_ms: Option<u64>,
 }
 
 impl Room {
@@ -72,7 +77,7 @@ impl Room {
     }
 
     /// Returns how much live data the disk can carry. Returns `None` if giving something up would not help: nothing is
-    /// stored, or the disk is too full for a copy even without any history.
+    /// stored, or the disk is too full for a copy all the same.
     pub(crate) fn limits(&self) -> Option<DiskLimits> {
         self.state.lock().limits
     }
@@ -126,26 +131,35 @@ impl Room {
             watched.iter().filter_map(Weak::upgrade).collect::<Vec<_>>()
         };
         files::measure(dir, &open, &mut survey);
-        let is_settled = Arc::strong_count(&self.installing) == 1;
-        if survey.kept > 0 && !survey.carries_kept() {
-            let bytes = files::remove_oldest_kept(dir);
-            self.removed_bytes.fetch_add(bytes, Relaxed);
-        }
-        let mut state = self.state.lock();
+        let (limits, mut state) = (survey.limits(self.is_copying()), self.state.lock());
+        let is_news = limits.is_none() && (state.limits.is_some() || state.survey.is_none());
         state.survey = Some(survey);
-        if is_settled {
+        if Arc::strong_count(&self.installing) == 1 {
             state.settled = survey.live;
         }
-        state.note(survey.limits(self.is_copying()), wall_now_ms);
+        state.note(limits, wall_now_ms);
+        let is_crowded = survey.kept > 0 && limits.is_some() && !survey.carries_kept();
+        state.crowded_ms = is_crowded.then(|| state.crowded_ms.unwrap_or(wall_now_ms));
+        let must_remove = state.crowded_ms.is_some_and(|since_ms| since_ms.abs_diff(wall_now_ms) >= STEADY_MS);
+        drop(state);
+        if is_news {
+            tracing::warn!("{}", with_advice(NO_COMPACTION));
+        }
+        if must_remove {
+            self.removed_bytes.fetch_add(files::remove_oldest_kept(dir), Relaxed);
+        }
         survey
     }
 }
 
 impl State {
+    /// Time without limits doesn't count towards [`STEADY_MS`], because somebody may just be freeing the disk.
     fn note(&mut self, limits: Option<DiskLimits>, wall_now_ms: u64) {
+        let highest = |recent: &VecDeque<(u64, DiskLimits)>| recent.iter().map(|(_, limits)| *limits).max();
+        let counted = limits.or(highest(&self.recent)).unwrap_or(DiskLimits { planned: 1 << 50, most: 1 << 50 });
         self.recent.retain(|(at_ms, _)| at_ms.abs_diff(wall_now_ms) < STEADY_MS);
-        self.recent.extend(limits.map(|limits| (wall_now_ms, limits)));
-        self.limits = limits.and(self.recent.iter().map(|(_, limits)| *limits).max());
+        self.recent.push_back((wall_now_ms, counted));
+        self.limits = limits.and(highest(&self.recent));
     }
 }
 
@@ -173,8 +187,10 @@ mod tests {
     #[test]
     fn the_limits_rise_at_once_and_fall_after_a_while() {
         let mut state = State::default();
-        let steps = [(0, Some(5), Some(5)), (1, Some(9), Some(9)), (2, None, None), (3, Some(1), Some(9))];
-        for (at_ms, found, in_force) in steps.into_iter().chain([(1 + STEADY_MS, Some(2), Some(2))]) {
+        let (late, later) = (2 * STEADY_MS, 3 * STEADY_MS);
+        let steps = [(0, Some(5), Some(5)), (1, Some(9), Some(9)), (2, Some(1), Some(9)), (3, None, None)];
+        let more = [(late, None, None), (late + 1, Some(2), Some(9)), (later, Some(2), Some(2))];
+        for (at_ms, found, in_force) in steps.into_iter().chain(more) {
             state.note(found.map(|bytes| DiskLimits { planned: bytes, most: bytes }), at_ms);
             assert_eq!(state.limits.map(|limits| limits.planned), in_force, "at {at_ms} ms");
         }

@@ -37,7 +37,8 @@ fn start_on(disk: &SmallDisk) -> Server {
 fn send(server: &Server, method: &str, path: &str, fields: &[(&str, &str)]) -> Answer {
     let headers = [("Content-Type".to_owned(), "application/x-www-form-urlencoded".to_owned())];
     let body = form(fields);
-    let (target, body) = if method == "POST" { (path.to_owned(), &*body) } else { (format!("{path}?{body}"), "") };
+    let (target, body) =
+        if matches!(method, "POST" | "PUT") { (path.to_owned(), &*body) } else { (format!("{path}?{body}"), "") };
     server.client().send(method, &format!("/nacos/v1{target}"), &headers, Some(body.as_bytes())).expect("an answer")
 }
 
@@ -93,9 +94,14 @@ fn things_give_way_in_order_and_removals_make_room_again() {
     (0..3).for_each(|_| assert_eq!(publish(&server, "quiet", 100).status, 200));
     (0..60).for_each(|_| assert_eq!(publish(&server, "busy", 200_000).text(), "true"));
     assert!(entries(&server, "quiet") == 3 && (30..42).contains(&entries(&server, "busy")));
-    assert!(!damaged.exists());
+    wait_until(LIMIT, "the end of the damaged files", || expect(!damaged.exists(), &damaged));
     assert!(fill_quota(&server).contains("make the disk of this node larger"));
 
+    (600..700).for_each(|port| assert_eq!(instance(&server, "POST", port, 1).text(), "ok"));
+    let metadata = format!("b={}", "x".repeat(30_000));
+    let all = [("serviceName", "s"), ("consistencyType", "persist"), ("metadata", &metadata)];
+    let refusal = send(&server, "PUT", "/ns/instance/metadata/batch", &all);
+    assert!(refusal.text().contains("no space for more than"), "{}", refusal.text());
     let mut answers = (1..500).map(|port| (port, instance(&server, "POST", port, 20_000)));
     let (port, refusal) = answers.find(|(_, answer)| answer.status != 200).expect("a refusal");
     assert!(port > 30 && refusal.text().contains("no space for more than"), "{port}: {}", refusal.text());
@@ -120,7 +126,7 @@ fn a_disk_that_others_fill_at_once_costs_no_history() {
     let server = start_on(&disk);
     (0..10).for_each(|_| assert_eq!(publish(&server, "a", 200_000).status, 200));
     disk.fill();
-    wait_for_metric(&server, QUOTA, |bytes| bytes == 256.0 * MIB);
+    wait_for_metric(&server, "nacre_disk_too_full", |flag| flag == 1.0);
     let refusal = publish(&server, "a", 100);
     assert!(refusal.status == 500 && refusal.text().contains("--scratch"), "{}", refusal.text());
     disk.empty();

@@ -310,8 +310,10 @@ impl<'a> Promise<'a> {
                 "the quota for configurations is full: {taken} of {quota} bytes are taken, and this change needs \
                  {bytes}; remove configurations or {remedy}"
             )
-        } else if new_bytes > MAX_TEXT_BYTES * 9 / 8 && taken + new_bytes > peak_bytes {
-            format!("the disk can't carry {new_bytes} bytes of new texts beside the old ones; publish them in parts")
+        } else if new_bytes > PIECES_BYTES && taken + new_bytes > peak_bytes {
+            format!(
+                "the disk can't carry {new_bytes} bytes of new texts beside the old ones; publish less at once, or make it larger"
+            )
         } else {
             return Ok(promise);
         };

@@ -72,6 +72,8 @@ fn disk(metrics: &NodeMetrics, page: &mut Page) {
         .count(&[("kind", "damaged")], survey.kept);
     page.gauge("nacre_disk_needed_bytes", "The capacity that the live data need without any history.")
         .count(&[], survey.capacity_for(survey.live.texts + survey.live.others));
+    page.gauge("nacre_disk_too_full", "1 while the disk is too full for a compaction, otherwise 0.")
+        .put(&[], flag(room.survey().is_some() && room.limits().is_none()));
     page.counter("nacre_disk_removed_damaged_bytes_total", "Kept damaged files that were removed for lack of room.")
         .count(&[], load(&room.removed_bytes));
     page.counter("nacre_disk_given_way_total", "What was removed or refused because of the quota or the disk.")

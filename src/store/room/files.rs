@@ -22,7 +22,8 @@ pub(super) fn measure(dir: &Path, open: &[Arc<File>], survey: &mut Survey) {
     let (folder, ledger) = (Folder::at(dir), dir.join(LEDGER_FOLDER));
     let store: u64 = folder.generations().unwrap_or_default().iter().map(|at| taken(&folder.generation(*at))).sum();
     let unnamed = open.iter().filter_map(|file| file.metadata().ok()).filter(|file| file.nlink() == 0);
-    survey.used = store + taken(&ledger) + unnamed.map(|file| file.blocks() * BLOCK_BYTES).sum::<u64>();
+    survey.unnamed = unnamed.map(|file| file.blocks() * BLOCK_BYTES).sum();
+    survey.used = store + taken(&ledger) + survey.unnamed;
     // If the free space is unknown, nothing has to give way. Writes then show whether they fit.
     survey.free = log::free_bytes(dir).unwrap_or(u64::MAX).min(1 << 50);
     survey.kept = kept(dir).iter().map(|path| taken(path)).sum();

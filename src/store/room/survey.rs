@@ -75,6 +75,8 @@ pub(crate) struct Survey {
     pub(crate) used: u64,
     /// The damaged files that earlier starts have kept.
     pub(crate) kept: u64,
+    /// The part of `used` that belongs to snapshots on their way from or to another member.
+    pub(super) unnamed: u64,
     pub(super) free: u64,
     pub(super) is_member: bool,
     pub(super) snapshot: u64,
@@ -118,17 +120,13 @@ impl Survey {
         self.live.all() <= self.planned(self.used + self.free)
     }
 
-    /// Returns the limits, or `None` if no compaction would fit even without any history.
+    /// Returns the limits, or `None` if no compaction would fit even after the history has given way to them.
     pub(super) fn limits(&self, is_copying: bool) -> Option<DiskLimits> {
         let planned = self.planned(self.capacity());
-        let most = planned + planned / 8;
-        let spare = (self.free + self.kept + self.copy).saturating_sub(LEAST_BYTES);
-        if is_copying || on_disk(self.live.all()) <= spare {
-            return Some(DiskLimits { planned, most });
-        }
-        // Something else has taken the room, so the data have to shrink until their copy fits.
-        let fitting = spare / 5 * 4;
-        (self.live.texts + self.live.others < fitting).then(|| DiskLimits { planned: planned.min(fitting), most })
+        let remaining = self.live.all().min(planned).max(self.live.texts + self.live.others);
+        let spare = self.free + self.kept + self.copy + self.unnamed;
+        let fits = is_copying || on_disk(remaining) + LEAST_BYTES <= spare;
+        fits.then_some(DiskLimits { planned, most: planned + planned / 8 })
     }
 
     /// Returns how much of the unfinished compaction is done.
@@ -210,10 +208,10 @@ mod tests {
     }
 
     #[test]
-    fn history_only_gives_way_to_other_files_if_that_lets_a_compaction_fit() {
-        let planned =
-            |store| survey(1024 * MIB, false, 250 * MIB, store * MIB).limits(false).map(|one| one.planned / MIB);
-        assert_eq!([500, 922, 1_022].map(planned), [Some(308), Some(80), None]);
+    fn history_only_gives_way_if_that_lets_a_compaction_fit() {
+        let planned = |(capacity, store)| survey(capacity * MIB, false, 250 * MIB, store * MIB).limits(false);
+        let cases = [(1024, 500), (1024, 900), (700, 400), (410, 400)].map(planned);
+        assert_eq!(cases.map(|limits| limits.map(|limits| limits.planned / MIB)), [Some(308), None, Some(200), None]);
     }
 
     #[test]
