@@ -20,6 +20,7 @@ pub(crate) mod answered;
 pub mod app;
 pub(crate) mod clients;
 pub(crate) mod configurations;
+pub(crate) mod current;
 pub(crate) mod fitness;
 pub mod live;
 pub(crate) mod names;

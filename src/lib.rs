@@ -110,7 +110,7 @@
 //!   another node within reach receives its beats or is connected to its client.
 //! - An older change never replaces a later one. No instance is removed merely because another node doesn't mention it.
 //! - Data of every earlier release are read. Data of a later one stop the start and stay untouched (`model::format`).
-//! - A node never says that a configuration is missing unless it is sure (`api::configurations`).
+//! - Only a current node tells a listener of a change, or says that agreed data don't exist (`api::current`).
 //! - The disk always has room for the next compaction (`store::room`).
 //! - Damaged data are always reported, and kept while there is room for them.
 //!

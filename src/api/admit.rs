@@ -7,6 +7,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use super::App;
+use super::current::Standing;
 use crate::auth::access::{Access, Action, Names, Refusal, Target};
 use crate::auth::token::TokenError;
 use crate::auth::{Area, Login};
@@ -17,9 +18,10 @@ use crate::model::status::ServerStatus;
 /// The words of Nacos for a caller who lacks a right.
 pub(crate) const FORBIDDEN: &str = "authorization failed!";
 
-/// The proof that a request has been admitted. It also knows the caller, and the area that the request is for.
+/// The proof that a request has been admitted. It also knows the caller, the area that the request is for, and
+/// whether the node is current for it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Admitted(Who, Area);
+pub struct Admitted(Who, Area, Standing);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Who {
@@ -43,8 +45,22 @@ impl Admitted {
     /// Makes `user` the caller of a request that a member has admitted and forwarded. Only a member is believed.
     pub(crate) fn on_behalf_of(self, app: &App, user: Option<&str>) -> Self {
         let user = user.filter(|_| self.is_member());
-        let area = self.1;
-        user.map_or(self, |user| Self(Who::User(Arc::new(Login::of(app.registry.settings(), user))), area))
+        let Self(_, area, standing) = self;
+        user.map_or(self, |user| Self(Who::User(Arc::new(Login::of(app.registry.settings(), user))), area, standing))
+    }
+
+    /// Adds the standing that the node had before it admitted the request.
+    pub(crate) fn with_standing(self, standing: Standing) -> Self {
+        Self(self.0, self.1, standing)
+    }
+
+    pub(crate) fn standing(&self) -> Standing {
+        self.2
+    }
+
+    /// Fails unless the node is current. Only then may it say that something agreed doesn't exist.
+    pub(crate) fn require_current(&self) -> Result<(), Error> {
+        if self.2 == Standing::Current { Ok(()) } else { Err(self.2.refusal()) }
     }
 
     pub(crate) fn is_member(&self) -> bool {
@@ -124,6 +140,11 @@ pub(crate) enum Denial {
 }
 
 impl Denial {
+    /// Whether a change of users or rights that this member doesn't have yet could lift the denial.
+    pub(crate) fn depends_on_accounts(&self) -> bool {
+        matches!(self, Self::Token(_) | Self::Rights(Refusal::Forbidden(_)))
+    }
+
     /// Returns the text for the caller. Clients recognize those of Nacos, and log in again.
     pub(crate) fn message(&self) -> String {
         match self {
@@ -171,7 +192,8 @@ pub(crate) fn admit<'r>(
     names: impl FnOnce(Target) -> Names<'r>,
 ) -> Result<Admitted, Denial> {
     let log = |user: &str, needed: &str| tracing::info!(user, needed, "a user lacks the rights for a request");
-    decide(app, need, credentials, names, log).map(|who| Admitted(who, need.area))
+    let standing = if app.consensus.is_none() { Standing::Current } else { Standing::Unsure };
+    decide(app, need, credentials, names, log).map(|who| Admitted(who, need.area, standing))
 }
 
 /// Whether such a request would be admitted. Nothing is logged, because nobody has sent it.

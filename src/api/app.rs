@@ -15,6 +15,7 @@ use crate::commit::Commit;
 use crate::config::Lookup;
 use crate::consensus::Consensus;
 use crate::error::Result;
+use crate::model::account::ADMIN_ROLE;
 use crate::model::clock::AwakeClock;
 use crate::model::command::{Command, Outcome};
 use crate::model::fact::Stamp;
@@ -150,7 +151,15 @@ impl App {
     /// If an operator has set the status to DOWN, the node still counts as ready. Otherwise an orchestrator would take
     /// the node out of service, and the operator could no longer reach it to change the status back.
     pub fn unready(&self) -> Option<String> {
-        self.own_unready().or_else(|| self.cluster_trouble())
+        self.own_unready().or_else(|| self.cluster_trouble()).or_else(|| self.missing_admin())
+    }
+
+    /// In a new cluster with logins, nobody can do anything before the leader has created the first administrator.
+    pub(super) fn missing_admin(&self) -> Option<String> {
+        let is_missing = self.consensus.is_some()
+            && self.auth.has_logins()
+            && !self.registry.settings().roles().iter().any(|(role, _)| **role == *ADMIN_ROLE);
+        is_missing.then(|| "the cluster has no administrator yet".to_owned())
     }
 
     /// Like [`unready`](Self::unready), but only for reasons that lie with this node.

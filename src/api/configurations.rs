@@ -6,8 +6,8 @@
 //! Clients delete their local copy of a configuration when they hear "not found", and they tell their application of
 //! every text that differs from theirs. So a node says either only if it is *sure*:
 //!
-//! - A member of a cluster first catches up with the leader. If that fails, it serves the texts that it has, and
-//!   answers "unavailable" for the others.
+//! - A member of a cluster must be current (see `current`). One that knows of no current member serves the texts that it
+//!   has, so that applications can start. Everything else is "unavailable".
 //! - A node whose store was damaged *doubts* every key that has not changed since. The doubt is a row, so it stays with
 //!   the data in backups and when the node founds a cluster. It ends when a snapshot of the cluster replaces these
 //!   data, or when an operator says so.
@@ -23,12 +23,10 @@ pub(crate) mod transfer;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
-use std::time::Duration;
 
 use tokio::sync::Mutex;
-use tokio::time::{Instant, sleep, timeout};
 
-use super::fitness::Trouble;
+use super::current::Standing;
 use super::{Admitted, App};
 use crate::auth::access::{Access, Action, Names};
 use crate::config::ConfigurationSettings;
@@ -36,21 +34,12 @@ use crate::error::{Error, Result};
 use crate::model::configuration::{Configuration, Key, Revision};
 use crate::net::work_queue::{WorkQueue, spare_threads};
 
-/// How long a member waits for the leader before it serves what it has.
-const CATCH_UP: Duration = Duration::from_millis(700);
-/// How long a member waits for a new leader before it gives up on a missing key. Clients wait for 3 s.
-const ELECTION: Duration = Duration::from_millis(1_800);
-const ELECTION_PAUSE: Duration = Duration::from_millis(50);
 /// How many client addresses may wait for a thread that packs or unpacks their large texts.
 const MAX_WAITING: usize = 4096;
-
-const NO_MAJORITY: &str = "it can't reach a majority of the members";
 
 /// What the use cases of configurations share.
 pub(crate) struct Shared {
     pub(crate) settings: ConfigurationSettings,
-    /// When the latest attempt to catch up with the leader began, and whether it succeeded.
-    caught_up: Mutex<Option<(Instant, bool)>>,
     /// The bytes that publications under way will add.
     promised_bytes: AtomicUsize,
     /// This is locked while history is removed, so that many publishers don't make room at once.
@@ -67,7 +56,6 @@ impl Shared {
     pub(super) fn new(settings: ConfigurationSettings) -> Self {
         Self {
             settings,
-            caught_up: Mutex::default(),
             promised_bytes: AtomicUsize::new(0),
             pruning: Mutex::default(),
             storing: Mutex::default(),
@@ -92,90 +80,54 @@ pub(crate) fn require(app: &App, admitted: &Admitted, action: Action, key: &Key)
     Ok(admitted.require(app, Access::Configuration(action), || Names::of_configuration(key))?)
 }
 
-/// Fails if clients should ask another node, because the configurations of this one may be far behind.
-fn check_serving(app: &App) -> Result<()> {
-    let Some(group) = &app.consensus else { return Ok(()) };
-    // A member whose store has failed still follows the log in memory.
-    let trouble = app.sends_away().filter(|trouble| !matches!(trouble, Trouble::Store(_)));
-    // Until it has caught up, a member only serves its own intact store, and only while nobody offers it a later state.
-    let report = &app.console.restart.report;
-    let is_intact = || !report.created && report.damage.is_none() && app.registry.configurations().doubt_us().is_none();
-    let is_behind = !group.has_caught_up() && (group.obstacle().is_some() || group.has_leader() || !is_intact());
-    let reason = match trouble {
-        Some(trouble) => trouble.to_string(),
-        None if is_behind => "it has not caught up with the cluster".to_owned(),
-        None => return Ok(()),
+/// Fails unless this node is current, or may give a stale answer from its own store.
+fn check_serving(app: &App, admitted: &Admitted) -> Result<()> {
+    let has_own_data = || {
+        let (report, table) = (&app.console.restart.report, app.registry.configurations());
+        let is_intact = !report.created && report.damage.is_none() && table.doubt_us().is_none();
+        app.consensus.as_ref().is_none_or(|group| group.has_caught_up() || is_intact && group.obstacle().is_none())
     };
-    Err(Error::Unavailable(format!("this node serves no configurations at present: {reason}")))
+    if admitted.standing() == Standing::Unsure && has_own_data() { Ok(()) } else { admitted.require_current() }
 }
 
 /// Fails unless the caller may read a key, and this node serves configurations.
 fn check_readable(app: &App, admitted: &Admitted, key: &Key) -> Result<()> {
     require(app, admitted, Action::Read, key)?;
-    check_serving(app)
-}
-
-/// Waits until this node has every change that was acknowledged before the call. Returns `false` if that fails.
-/// Callers that arrive together share one question to the leader.
-pub(crate) async fn catch_up(app: &App) -> bool {
-    let Some(group) = &app.consensus else { return true };
-    let asked = Instant::now();
-    let attempt = async {
-        let mut latest = shared(app).caught_up.lock().await;
-        if let Some((_, has_succeeded)) = latest.filter(|(began, _)| *began > asked) {
-            return has_succeeded;
-        }
-        let began = Instant::now();
-        latest.insert((began, group.catch_up(CATCH_UP).await)).1
-    };
-    timeout(CATCH_UP, attempt).await.unwrap_or(false)
+    check_serving(app, admitted)
 }
 
 /// Looks for something that belongs to `key`. Returns `None` only if this node is sure that there is no such thing.
-async fn find<T>(app: &App, admitted: &Admitted, key: &Key, look: impl Fn() -> Option<T>) -> Result<Option<T>> {
+fn find<T>(app: &App, admitted: &Admitted, key: &Key, look: impl Fn() -> Option<T>) -> Result<Option<T>> {
     check_readable(app, admitted, key)?;
-    let deadline = Instant::now() + ELECTION;
-    loop {
-        let is_current = catch_up(app).await;
-        match look() {
-            Some(found) => return Ok(Some(found)),
-            None if is_current => break,
-            None if Instant::now() < deadline && app.consensus.as_ref().is_some_and(|group| group.takes_commands()) => {
-                sleep(ELECTION_PAUSE).await;
-            }
-            None => return Err(unsure(NO_MAJORITY)),
-        }
+    if let Some(found) = look() {
+        return Ok(Some(found));
     }
+    admitted.require_current()?;
     if app.registry.configurations().doubts(key) {
-        return Err(unsure("a store was damaged; publish the text again, or end the doubt with DELETE /v1/cs/doubt"));
+        return Err(Error::Unavailable(
+            "this node can't be sure about the configuration, because a store was damaged; publish the text again, or \
+             end the doubt with DELETE /v1/cs/doubt"
+                .into(),
+        ));
     }
     Ok(None)
 }
 
-fn unsure(why: &str) -> Error {
-    Error::Unavailable(format!("this node can't be sure about the configuration, because {why}"))
-}
-
 /// Returns what the client at `address` reads under a key.
-pub(crate) async fn read(
-    app: &App,
-    admitted: &Admitted,
-    key: &Key,
-    address: IpAddr,
-) -> Result<Option<Arc<Configuration>>> {
-    find(app, admitted, key, || app.registry.configurations().visible(key, address)).await
+pub(crate) fn read(app: &App, admitted: &Admitted, key: &Key, address: IpAddr) -> Result<Option<Arc<Configuration>>> {
+    find(app, admitted, key, || app.registry.configurations().visible(key, address))
 }
 
-/// Returns the same as [`read`] if that wouldn't wait, fail or find nothing.
+/// Returns the same as [`read`] if the node is current, and that wouldn't fail or find nothing.
 #[inline]
 pub(crate) fn read_at_once(app: &App, admitted: &Admitted, key: &Key, address: IpAddr) -> Option<Arc<Configuration>> {
-    let is_at_once = app.consensus.is_none() && may(app, admitted, Action::Read, key);
+    let is_at_once = admitted.standing() == Standing::Current && may(app, admitted, Action::Read, key);
     is_at_once.then(|| app.registry.configurations().visible(key, address))?
 }
 
 /// Returns the current text of a key, whatever beta text it has.
-pub(crate) async fn current(app: &App, admitted: &Admitted, key: &Key) -> Result<Option<Arc<Configuration>>> {
-    find(app, admitted, key, || app.registry.configurations().current(key)).await
+pub(crate) fn current(app: &App, admitted: &Admitted, key: &Key) -> Result<Option<Arc<Configuration>>> {
+    find(app, admitted, key, || app.registry.configurations().current(key))
 }
 
 /// Returns the beta text of a key, as far as this node knows.
@@ -200,6 +152,7 @@ pub(crate) fn revision(app: &App, admitted: &Admitted, key: &Key, number: u64) -
         None if app.registry.configurations().has_number(number) => {
             Err(Error::Denied("Please check dataId and group.".into()))
         }
+        None => admitted.require_current().map(|()| None),
         found => Ok(found),
     }
 }

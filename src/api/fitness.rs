@@ -48,7 +48,8 @@ impl App {
     /// Like [`unready`](Self::unready), but an unfit member counts as ready if it knows of no better one.
     pub(crate) fn unready_as_last_resort(&self) -> Option<String> {
         let is_needed = |unfit: Unfit| !unfit.has_better && unfit.trouble != Trouble::Starting;
-        self.own_unready().filter(|_| self.obstacle().is_some() || !self.unfit().is_some_and(is_needed))
+        let own = self.own_unready().filter(|_| self.obstacle().is_some() || !self.unfit().is_some_and(is_needed));
+        own.or_else(|| self.missing_admin())
     }
 
     /// Returns why the cluster can't store agreed data, if the disks of other members are the cause. This member stays

@@ -9,6 +9,7 @@ use parking_lot::RwLock;
 use tokio::sync::Semaphore;
 
 use super::configurations;
+use super::current::Rounds;
 use super::fitness::Unfit;
 use super::room::GivenWay;
 use super::survey::MAX_SURVEYS;
@@ -43,6 +44,7 @@ pub struct Console {
     /// The latest verdict on this member. `None` while it is fit.
     pub(crate) unfit: RwLock<Option<Unfit>>,
     pub(crate) given_way: GivenWay,
+    pub(super) rounds: Arc<Rounds>,
 }
 
 impl Console {
@@ -65,6 +67,7 @@ impl Console {
             survey_turns,
             unfit: RwLock::default(),
             given_way: GivenWay::default(),
+            rounds: Arc::default(),
         }
     }
 }

@@ -81,6 +81,11 @@ impl Links {
         self.disks.read().iter().min_by_key(|(_, limits)| **limits).map(|(address, limits)| (*limits, name(address)))
     }
 
+    /// Whether a peer says that it is in touch with the leader of the Raft group.
+    pub(crate) fn has_led_peer(&self) -> bool {
+        self.links.read().values().filter_map(Link::pulse).any(|pulse| pulse.applied.is_some())
+    }
+
     /// Returns the peers that answer with a pulse.
     pub(crate) fn reached(&self) -> Vec<String> {
         self.links

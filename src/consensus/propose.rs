@@ -238,6 +238,11 @@ impl Consensus {
         }
     }
 
+    /// Whether [`catch_up`](Self::catch_up) has a chance: the disk works, and there is a leader or will soon be one.
+    pub(crate) fn may_catch_up(&self) -> bool {
+        self.takes_commands() && !self.inner.condition.is_stuck()
+    }
+
     /// Waits until this node has applied everything that was committed before this call. Returns `false` if that takes
     /// longer than `limit`.
     pub async fn catch_up(&self, limit: Duration) -> bool {

@@ -16,7 +16,7 @@ use crate::api::configurations::{may, read};
 use crate::auth::access::Action;
 use crate::error::Result;
 use crate::model::configuration::{Key, Kind};
-use crate::push::listeners::{Listener, Watch};
+use crate::push::listeners::Listener;
 use crate::wire::answer::Envelope;
 use crate::wire::grpc::configuration::{self, Listened, Request};
 use crate::wire::grpc::done;
@@ -76,7 +76,7 @@ impl Grpc {
     pub(super) async fn answer_configuration(&self, kind: &str, call: Call<'_>) -> Result<Message, Refusal> {
         Ok(match kind {
             QUERY => self.query_text(call).await?,
-            LISTEN => self.listen(call).await?,
+            LISTEN => self.listen(call)?,
             PUBLISH => self.publish(call).await?,
             _ => self.remove_text(call).await?,
         })
@@ -84,7 +84,7 @@ impl Grpc {
 
     async fn query_text(&self, call: Call<'_>) -> Result<Message> {
         let (key, client) = (call.key()?, call.client);
-        let found = read(&self.app, &call.admitted, &key, client.address()).await?;
+        let found = read(&self.app, &call.admitted, &key, client.address())?;
         let note_read = |md5: &str| client.listener().inspect(|listener| listener.note_read(&key, md5));
         // No text can be published for a tag, so there is none to read.
         let is_tagged = !call.request.tag.trim().is_empty();
@@ -92,21 +92,25 @@ impl Grpc {
             (!is_tagged).then(|| note_read(""));
             return Ok(call.answer(configuration::failure(call.id, NOT_FOUND, "config data not exist", true)));
         };
+        let md5 = found.content.text.md5.hex();
+        client
+            .listener()
+            .map_or(Ok(()), |listener| listen::check_no_way_back(&call.admitted, &listener, &key, &md5))?;
         let form = Form::Json(Envelope::default());
         let text = texts::load(&self.app, client.conn.peer().ip(), found.content.text, form).await?;
         let message = Message::with_text(call.answer_kind, configuration::before_text(call.id, &found), text)?;
-        note_read(&found.content.text.md5.hex());
+        note_read(&md5);
         Ok(message)
     }
 
-    async fn listen(&self, mut call: Call<'_>) -> Result<Message> {
+    fn listen(&self, mut call: Call<'_>) -> Result<Message> {
         let listened = call.request.config_listen_contexts.take().unwrap_or_default();
         listen::check_count(listened.len())?;
-        let held = |Listened { tenant, group, data_id, md5 }| Ok((Watch::new(&tenant, &group, &data_id)?, md5));
-        let held = listened.into_iter().map(held).collect::<Result<Vec<Held>>>()?;
+        let held = |Listened { tenant, group, data_id, md5 }| Some((listen::watch(&tenant, &group, &data_id)?, md5));
+        let held: Vec<Held> = listened.into_iter().filter_map(held).collect();
         let mut changed = Vec::new();
         if call.request.listens() {
-            changed = listen::listen(&self.app, &call.admitted, &self.listener_of(&call), &held).await?;
+            changed = listen::listen(&self.app, &call.admitted, &self.listener_of(&call), &held)?;
         } else if let Some(listener) = call.client.listener() {
             listener.remove(held.iter().map(|(watch, _)| watch));
         }

@@ -14,6 +14,7 @@ use super::frames::Message;
 use super::payload::Payload;
 use crate::api;
 use crate::api::admit::{Admitted, Credentials, Denial, Need, check_status};
+use crate::api::current;
 use crate::auth::Area;
 use crate::auth::access::{Access, Action, LOGGED_IN, Names, READ, READ_GROUP, Target, WRITE};
 use crate::error::{self, Error};
@@ -200,7 +201,16 @@ impl Grpc {
     ) -> Result<Message, Refusal> {
         let (kind, request) = (payload.kind(), &head.request);
         let (answer_kind, access) = look_up(kind).ok_or_else(|| Refusal::unknown_type(kind))?;
-        let admitted = self.admit(access, payload, request)?;
+        let is_agreed = matches!(kind, QUERY | LISTEN | PUBLISH | REMOVE | "PersistentInstanceRequest");
+        let admitted = match self.admit(access, payload, request) {
+            decision if self.app.consensus.is_none() => decision?,
+            Ok(admitted) if !is_agreed => admitted,
+            Err(denial) if !denial.depends_on_accounts() => return Err(denial.into()),
+            Ok(_) | Err(_) => {
+                let standing = Box::pin(current::standing(&self.app)).await;
+                self.admit(access, payload, request)?.with_standing(standing)
+            }
+        };
         client.note_caller(&admitted);
         let decoded_bytes = head.decoded_bytes(introduction.app.as_deref().unwrap_or_default())?;
         if matches!(kind, QUERY | LISTEN | PUBLISH | REMOVE) {

@@ -22,6 +22,7 @@ use super::cors::{self, ACCESS_TOKEN};
 use super::params::Params;
 use super::reply::Reply;
 use crate::api::admit::{Admitted, Credentials, Denial, Need};
+use crate::api::current;
 use crate::api::{self, App, accounts};
 use crate::auth::access::{Access, Refusal};
 use crate::auth::lockout::Source;
@@ -37,7 +38,7 @@ const BEARER: &[u8] = b"Bearer ";
 /// follows in Base64.
 const BASIC: &[u8] = b"Basic ";
 
-/// Has a request admitted without waiting. After a denial, call [`after_denial`].
+/// Has a request admitted without waiting. After a denial, call [`admit_slowly`].
 #[inline]
 pub(super) fn admit(call: &Call<'_>, access: Access) -> Result<Admitted, Denial> {
     admit_with(call, access, || credentials(call, access))
@@ -68,9 +69,23 @@ fn credentials<'c>(call: &'c Call<'_>, access: Access) -> Credentials<'c> {
     if is_member { Credentials::Member } else { token_of(call).map_or(Credentials::None, Credentials::Token) }
 }
 
+/// Decides about a request that has to wait, after a `first` decision. A member catches up and decides again if the
+/// request is about agreed data, or if its user may be new.
+pub(super) async fn admit_slowly(call: &Call<'_>, first: Result<Admitted, Denial>) -> Result<Admitted, Reply> {
+    let may_be_new = |denial: &Denial| denial.depends_on_accounts() || password_of(call).is_some();
+    let catches_up = call.app.consensus.is_some() && (call.route.is_agreed || first.as_ref().is_err_and(may_be_new));
+    let standing = if catches_up { Some(current::standing(call.app).await) } else { None };
+    let admitted = match if catches_up { admit(call, call.route.access) } else { first } {
+        Ok(admitted) => admitted,
+        Err(denial) => after_denial(call, call.route.access, denial).await?,
+    };
+    let standing = standing.unwrap_or(admitted.standing());
+    Ok(admitted.with_standing(standing))
+}
+
 /// Gives a request without a token a second chance with its password, which can take 50 ms. Otherwise returns the
 /// answer for `denial`.
-pub(super) async fn after_denial(call: &Call<'_>, access: Access, denial: Denial) -> Result<Admitted, Reply> {
+async fn after_denial(call: &Call<'_>, access: Access, denial: Denial) -> Result<Admitted, Reply> {
     let decision = match password_of(call).filter(|_| denial == Denial::NoLogin) {
         Some((user, password)) => {
             match accounts::check_password(call.app, &call.app.auth.attempt(call, &user, &password)).await {

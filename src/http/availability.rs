@@ -4,7 +4,7 @@
 
 use std::net::IpAddr;
 
-use hyper::header::{CONNECTION, HeaderValue};
+use hyper::header::{CONNECTION, HeaderName, HeaderValue};
 use hyper::http::request::Parts;
 use hyper::{Method, Uri};
 
@@ -14,8 +14,10 @@ use super::reply::Reply;
 use super::routes::{Route, is_at_or_below};
 use crate::api::App;
 use crate::api::admit::{Closed, check_status};
+use crate::api::current::Standing;
 use crate::api::fitness::Trouble;
 use crate::auth::access::{Action, WRITE_SWITCHES};
+use crate::error::Error;
 use crate::model::settings::Switches;
 
 /// The paths of the naming API in Nacos 1.x, 2.x and 3.x. All paths below them belong to it too.
@@ -87,6 +89,15 @@ pub(super) fn send_away(call: &Call<'_>, trouble: &Trouble) -> Option<Reply> {
         call.route.path.ends_with("/instance/list") && call.is_from_sdk() && !matches!(trouble, Trouble::Store(_));
     let close = (CONNECTION, HeaderValue::from_static("close"));
     is_meant.then(|| Reply::closed("DOWN", Some(&trouble.to_string())).with_header(close))
+}
+
+/// Marks the answer of a member that is not current. Such a member must not tell a program that something doesn't exist.
+pub(super) fn mark_stale(route: &Route, result: Result<Reply, Error>) -> Result<Reply, Error> {
+    let finds_nothing = result.as_ref().map_or_else(|error| matches!(error, Error::Refused(_)), Reply::finds_nothing);
+    if finds_nothing && route.reads_agreed() {
+        return Err(Standing::Unsure.refusal());
+    }
+    Ok(result?.with_header((HeaderName::from_static("nacre-stale"), HeaderValue::from_static("true"))))
 }
 
 #[cfg(test)]

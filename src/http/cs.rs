@@ -120,7 +120,7 @@ pub(super) fn read_then(
     // No text can be published for a tag, so there is none to read.
     let is_tagged = call.params.given("tag").is_some();
     wait(call, |app, by| async move {
-        Ok(Step::Answer(match configurations::read(&app, &by.admitted, &key, by.address).await? {
+        Ok(Step::Answer(match configurations::read(&app, &by.admitted, &key, by.address)? {
             Some(found) if !is_tagged => {
                 answer(&found, texts::load(&app, by.peer, found.content.text, form(&found)).await?)
             }
@@ -132,7 +132,7 @@ pub(super) fn read_then(
 fn show_details(call: &Call<'_>) -> Result<Step> {
     let key = key(call)?;
     wait(call, |app, by| async move {
-        let Some(found) = configurations::current(&app, &by.admitted, &key).await? else { return Step::json("") };
+        let Some(found) = configurations::current(&app, &by.admitted, &key)? else { return Step::json("") };
         Ok(Step::Blocking(Box::new(move || {
             let text = texts::string(&app, &found.content.text)?;
             private_json(answer::print(&configuration::details(&key, &found, text))?)
@@ -148,8 +148,9 @@ fn about_beta(data: &impl serde::Serialize) -> Result<Step> {
 fn show_beta(call: &Call<'_>) -> Result<Step> {
     let key = key(call)?;
     wait(call, |app, by| async move {
-        configurations::catch_up(&app).await;
-        let Some(beta) = configurations::beta(&app, &by.admitted, &key)? else { return about_beta(&()) };
+        let Some(beta) = configurations::beta(&app, &by.admitted, &key)? else {
+            return by.admitted.require_current().and_then(|()| about_beta(&()));
+        };
         Ok(Step::Blocking(Box::new(move || {
             about_beta(&configuration::beta(&key, &beta, texts::string(&app, &beta.content.text)?))
         })))
@@ -171,6 +172,7 @@ pub fn publish(call: &Call<'_>) -> Result<Step> {
 /// Publishes the text of a request, and then sends `answer`.
 pub(super) fn publish_then(call: &Call<'_>, key: Key, answer: Reply) -> Result<Step> {
     publish::refuse_tag(call.params.raw("tag"))?;
+    call.params.check_text()?;
     let named = detail::PUBLISHED.into_iter().filter_map(|name| Some((name, call.params.raw(name)?)));
     // Nacos 2.x has this second name for the tags. It only reads the header `betaIps`, but a publication with the
     // parameter is not meant for everybody either.

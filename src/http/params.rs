@@ -28,6 +28,9 @@ pub(super) const UNCOUNTED_BYTES: usize = 2048;
 /// The largest number of values that a handler keeps of the parameters. More don't fit into its command.
 const MAX_KEPT_VALUES: usize = 100_000;
 
+/// The parameter with the text of a configuration, which has to come back byte for byte.
+const TEXT: &str = "content";
+
 type Pairs<'a> = Vec<(Cow<'a, str>, Cow<'a, str>)>;
 
 /// The parameters of one request. If a parameter is sent more than once, its first value counts, and the query comes
@@ -35,6 +38,8 @@ type Pairs<'a> = Vec<(Cow<'a, str>, Cow<'a, str>)>;
 #[derive(Debug, Default)]
 pub struct Params<'a> {
     pairs: Pairs<'a>,
+    /// Whether the parameter [`TEXT`] had bytes that are no text in its charset.
+    has_garbled_text: bool,
 }
 
 /// The format in which a request body contains parameters.
@@ -73,7 +78,10 @@ impl<'a> Params<'a> {
     /// Creates parameters from pairs of names and values. They are needed to check the rights for a gRPC request in the
     /// same way as for an HTTP request.
     pub fn of_pairs<const N: usize>(pairs: [(&'a str, &'a str); N]) -> Self {
-        Self { pairs: pairs.into_iter().map(|(name, value)| (name.into(), value.into())).collect() }
+        Self {
+            pairs: pairs.into_iter().map(|(name, value)| (name.into(), value.into())).collect(),
+            has_garbled_text: false,
+        }
     }
 
     /// Reads the parameters in the query of a URL.
@@ -98,16 +106,15 @@ impl<'a> Params<'a> {
         content_type: Option<&HeaderValue>,
         body: &'a [u8],
     ) -> Result<Self> {
-        let mut pairs = Vec::with_capacity(USUAL_PARAMS);
-        form::urlencoded(query.unwrap_or_default().as_bytes(), Charset::Utf8, &mut pairs);
+        let mut params = Self { pairs: Vec::with_capacity(USUAL_PARAMS), has_garbled_text: false };
+        form::urlencoded(query.unwrap_or_default().as_bytes(), Charset::Utf8, &mut params);
         if !body.is_empty() {
             match BodyParams::of(method, content_type) {
                 BodyParams::None => {}
-                BodyParams::Form => form::urlencoded(body, Charset::of_content_type(content_type), &mut pairs),
-                BodyParams::Multipart => form::multipart(body, content_type, &mut pairs)?,
+                BodyParams::Form => form::urlencoded(body, Charset::of_content_type(content_type), &mut params),
+                BodyParams::Multipart => form::multipart(body, content_type, &mut params)?,
             }
         }
-        let mut params = Self { pairs };
         params.reread();
         Ok(params)
     }
@@ -119,11 +126,23 @@ impl<'a> Params<'a> {
             None | Some(Charset::Utf8) => return,
             Some(charset) => charset,
         };
-        for (_, value) in &mut self.pairs {
+        for (name, value) in &mut self.pairs {
             if !value.is_ascii() {
+                self.has_garbled_text |= name == TEXT && !charset.is_valid(value.as_bytes());
                 *value = Cow::Owned(charset.text(value.as_bytes()).into_owned());
             }
         }
+    }
+
+    /// Fails if the text of a configuration has lost bytes when it was decoded.
+    pub(super) fn check_text(&self) -> Result<()> {
+        if self.has_garbled_text {
+            return Err(Error::Input(format!(
+                "{TEXT} has bytes that are no text in its encoding, as in a file with GBK or UTF-16; convert it to UTF-8, \
+                 or name the charset in the header Content-Type"
+            )));
+        }
+        Ok(())
     }
 
     /// Returns the value of a parameter, or `None` when the parameter is missing. Blanks at the ends of the value are

@@ -37,6 +37,7 @@ use super::{auth, availability, cors, discovery};
 use crate::api::admit::{Admitted, FORBIDDEN, needed_right};
 use crate::api::answered::Counter;
 use crate::api::configurations::transfer::BODY_FACTOR;
+use crate::api::current::Standing;
 use crate::api::{self, App};
 use crate::auth::access::PEER;
 #[doc(hidden)]
@@ -195,7 +196,11 @@ impl Router {
         // Writing to the store can take a while. The body is no longer needed for that, so its memory is freed now.
         drop(body);
         match step {
-            Ok(Step::Answer(reply)) if origin.forwarded.is_none() && !route.is_long_poll => reply,
+            Ok(Step::Answer(reply))
+                if origin.forwarded.is_none() && !route.is_long_poll && !is_stale(route, &admitted) =>
+            {
+                reply
+            }
             step => Box::pin(self.finish(step, conn, admitted, origin, route, head)).await,
         }
     }
@@ -226,13 +231,16 @@ impl Router {
         let (app, path, peer, caller) = (&self.app, uri.path(), conn.peer().ip(), Caller::Anybody);
         let mut call = Call { app, route, method, path, headers, params, body, switches, peer, caller };
         let decision = match auth::admit(&call, route.access) {
-            Err(denial) => Box::pin(auth::after_denial(&call, route.access, denial)).await,
-            Ok(pass) => Ok(pass),
+            Ok(pass) if !route.is_agreed || app.consensus.is_none() => Ok(pass),
+            first => Box::pin(auth::admit_slowly(&call, first)).await,
         };
         match (decision, route.refusal_page) {
             (Ok(pass), _) => call.caller = Caller::Admitted(admitted.insert(pass).clone()),
             (Err(refusal), Some(page)) => return page(&call, refusal),
             (Err(refusal), None) => return Ok(Step::Answer(refusal)),
+        }
+        if route.reads_agreed() && admitted.as_ref().is_some_and(|pass| pass.standing() == Standing::Behind) {
+            return Err(Standing::Behind.refusal());
         }
         if let Some(reply) = app.sends_away().and_then(|trouble| availability::send_away(&call, &trouble)) {
             return Ok(Step::Answer(reply));
@@ -256,7 +264,11 @@ impl Router {
         head: &Parts,
     ) -> Reply {
         let mut changed = Vec::new();
-        let result = self.take_steps(step, conn, admitted, &origin, (route, head), &mut changed).await;
+        let is_stale = is_stale(route, &admitted);
+        let mut result = self.take_steps(step, conn, admitted, &origin, (route, head), &mut changed).await;
+        if is_stale {
+            result = availability::mark_stale(route, result);
+        }
         let reply = match (result, &origin.forwarded) {
             (Ok(reply), _) => reply,
             // This node has not changed anything. It refuses the request, and the node that has forwarded the request
@@ -332,6 +344,13 @@ impl Router {
             (outcome, Then::Made) => Reply::json(if outcome == Outcome::Exists { "false" } else { "true" }),
         })
     }
+}
+
+/// Whether the answer comes from the own store of a member that is not current.
+fn is_stale(route: &Route, admitted: &Option<Admitted>) -> bool {
+    route.is_agreed
+        && admitted.as_ref().is_some_and(|pass| pass.standing() != Standing::Current)
+        && route.method == Method::GET
 }
 
 #[cfg(test)]

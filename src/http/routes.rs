@@ -67,6 +67,8 @@ pub struct Route {
     pub(super) is_long_poll: bool,
     /// Whether the answers are metrics, which must not wait for other slow work.
     pub(super) is_metrics: bool,
+    /// Whether a member catches up before it admits a request, because the request is about agreed data.
+    pub(super) is_agreed: bool,
     /// For a page of the web console, the function that turns a refusal into a page too.
     pub(crate) refusal_page: Option<RefusalPage>,
 }
@@ -109,6 +111,7 @@ impl Route {
             takes_text: false,
             is_long_poll: false,
             is_metrics: false,
+            is_agreed: false,
             refusal_page: None,
         }
     }
@@ -131,11 +134,21 @@ impl Route {
     }
 
     pub(crate) fn page(self, refusal_page: RefusalPage) -> Self {
-        Self { area: Area::Console, refusal_page: Some(refusal_page), ..self }
+        Self { area: Area::Console, refusal_page: Some(refusal_page), ..self.agreed() }
     }
 
     pub(crate) fn has_only_beats(&self) -> bool {
         self.heartbeats == Heartbeats::All
+    }
+
+    fn agreed(self) -> Self {
+        Self { is_agreed: true, ..self }
+    }
+
+    /// Whether a request reads agreed data for a program. A member that is behind refuses it. It still shows the pages
+    /// of the console, because operators need those most when something is wrong.
+    pub(super) fn reads_agreed(&self) -> bool {
+        self.is_agreed && self.method == Method::GET && self.refusal_page.is_none()
     }
 
     fn metrics(self) -> Self {
@@ -152,6 +165,10 @@ pub(crate) fn table() -> Vec<Route> {
     let mut routes =
         [naming(), newer_naming(), configurations(), members(), accounts(), newer_namespaces(), console_and_probes()]
             .concat();
+    for route in &mut routes {
+        let is_below = |paths: &str| paths.split_whitespace().any(|path| is_at_or_below(&route.path, path));
+        route.is_agreed = is_below(AGREED) && !is_below(NOT_AGREED);
+    }
     for (path, alias) in ALIASES {
         let below: Vec<Route> = routes.iter().filter(|route| is_at_or_below(&route.path, path)).cloned().collect();
         routes.extend(below.into_iter().map(|route| {
@@ -161,6 +178,15 @@ pub(crate) fn table() -> Vec<Route> {
     }
     routes
 }
+
+/// The paths at and below which requests are about agreed data, and those among them where they are not. Instances are
+/// missing here, because their lists and beats never wait.
+const AGREED: &str = "/v1/cs /v2/cs /v3/client/cs /v3/admin/cs /login /v1/auth /v3/auth /v1/console/namespaces \
+    /v2/console/namespace /v3/admin/core/namespace /v1/ns/service /v2/ns/service /v3/admin/ns/service /v1/ns/cluster \
+    /v3/admin/ns/cluster /v1/ns/catalog/service /v1/ns/operator/switches /v2/ns/operator/switches /v2/ns/ops/switches \
+    /v3/admin/ns/ops/switches";
+const NOT_AGREED: &str = "/v1/cs/health /v1/ns/service/list /v1/ns/service/names /v1/ns/service/subscribers \
+    /v1/ns/service/checksum /v1/ns/service/status /v2/ns/service/list /v3/admin/ns/service/subscribers";
 
 /// Paths that have a second name in Nacos. The second name also works for all paths below them. For example,
 /// `/v1/ns/instance/list` is the same as `/v1/ns/api/list`.
@@ -216,6 +242,15 @@ mod tests {
             assert!(seen.insert((method, path)), "{method} {path} stands twice");
             assert!(path.starts_with('/') && (!path.ends_with('/') || *path == "/"), "{path}");
         }
+    }
+
+    #[test]
+    fn every_path_of_agreed_data_exists_and_no_beat_waits() {
+        for path in AGREED.split_whitespace().chain(NOT_AGREED.split_whitespace()) {
+            assert!(ROUTES.iter().any(|route| is_at_or_below(&route.path, path)), "{path}");
+        }
+        let may_wait = |route: &Route| route.heartbeats == Heartbeats::None && !route.path.ends_with("/instance/list");
+        assert!(ROUTES.iter().filter(|route| route.is_agreed).all(may_wait));
     }
 
     #[test]

@@ -58,6 +58,8 @@ fn protocol(limits: &Limits) -> http1::Builder {
     let mut protocol = http1::Builder::new();
     // A client may close its sending side after the request. With this option it still gets its answer.
     protocol.half_close(true).max_buf_size(head_bytes).max_header_size(head_bytes);
+    // The Java clients up to 1.4.1 only find a header such as `Config-Type` in this spelling.
+    protocol.title_case_headers(true);
     protocol
 }
 

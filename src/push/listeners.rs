@@ -29,6 +29,11 @@ const WATCH_BYTES: usize = 200;
 /// A notification is repeated if its client hasn't answered for this many ms, but at most this often.
 const REPEAT_AFTER_MS: u64 = 5_000;
 const MAX_REPEATS: u8 = 10;
+/// This many notifications may wait for their answers. Each answer is a small frame, and the library of HTTP/2 closes a
+/// connection on which more than about 500 of those are unread.
+const MAX_UNDER_WAY: usize = 128;
+/// Some clients never answer, so a notification only counts as under way for this many ms.
+const UNDER_WAY_MS: u64 = 1_000;
 
 /// A key as one client spells it.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -96,6 +101,8 @@ struct State {
     due: BTreeSet<Watch>,
     /// The latest notification for each key that the client has not answered.
     unanswered: BTreeMap<Watch, Sent>,
+    /// The times of the recent notifications that the client has not answered, by their numbers.
+    under_way: BTreeMap<u64, u64>,
     waker: Option<Waker>,
 }
 
@@ -168,7 +175,11 @@ impl Listeners {
 impl State {
     fn make_due(&mut self, watch: Watch) {
         self.due.insert(watch);
-        self.waker.take().into_iter().for_each(Waker::wake);
+        self.wake();
+    }
+
+    fn wake(&mut self) {
+        self.waker.take_if(|_| !self.due.is_empty()).into_iter().for_each(Waker::wake);
     }
 }
 
@@ -230,10 +241,17 @@ impl Listener {
         }
     }
 
-    /// Takes the next key that has changed.
+    /// Whether the client listens to `key`, and has another text than that with this MD5.
+    pub(crate) fn holds_other(&self, key: &Key, md5: &str) -> bool {
+        let state = self.shared.state.lock();
+        Watch::spellings(key).iter().filter_map(|watch| state.md5s.get(watch)).any(|held| **held != *md5)
+    }
+
+    /// Takes the next key that has changed, unless too many notifications are under way.
     pub(crate) fn poll_due(&self, cx: &Context<'_>) -> Poll<Watch> {
         let mut state = self.shared.state.lock();
-        state.due.pop_first().map_or_else(
+        let next = if state.under_way.len() < MAX_UNDER_WAY { state.due.pop_first() } else { None };
+        next.map_or_else(
             || {
                 state.waker = Some(cx.waker().clone());
                 Poll::Pending
@@ -253,6 +271,7 @@ impl Listener {
     /// Notes that the request with this number tells the client of a change.
     pub(crate) fn sent(&self, watch: Watch, request: u64, now_ms: u64) {
         let mut state = self.shared.state.lock();
+        state.under_way.insert(request, now_ms);
         let repeats = state.unanswered.get(&watch).map_or(0, |earlier| earlier.repeats + 1);
         if repeats < MAX_REPEATS && state.md5s.contains_key(&watch) {
             state.unanswered.insert(watch, Sent { request, time_ms: now_ms, repeats });
@@ -262,7 +281,10 @@ impl Listener {
     }
 
     pub(crate) fn acknowledged(&self, request: u64) {
-        self.shared.state.lock().unanswered.retain(|_, sent| sent.request != request);
+        let mut state = self.shared.state.lock();
+        state.unanswered.retain(|_, sent| sent.request != request);
+        state.under_way.remove(&request);
+        state.wake();
     }
 
     /// Makes the keys due again whose notifications the client has not answered in time.
@@ -270,7 +292,9 @@ impl Listener {
         let mut state = self.shared.state.lock();
         let late = state.unanswered.iter().filter(|(_, sent)| now_ms >= sent.time_ms + REPEAT_AFTER_MS);
         let late: Vec<Watch> = late.map(|(watch, _)| watch.clone()).collect();
-        late.into_iter().for_each(|watch| state.make_due(watch));
+        state.due.extend(late);
+        state.under_way.retain(|_, time_ms| now_ms < *time_ms + UNDER_WAY_MS);
+        state.wake();
     }
 }
 
@@ -330,6 +354,23 @@ mod tests {
         one.acknowledged(8);
         one.repeat_unanswered(9 * REPEAT_AFTER_MS);
         assert_eq!(take(&one), None);
+    }
+
+    #[test]
+    fn only_some_notifications_wait_for_their_answers_at_a_time() {
+        let all = Arc::default();
+        let one = listener(&all);
+        let many: Vec<_> = (0..1_000).map(|number| watch("", &number.to_string())).collect();
+        one.add(&many).unwrap();
+        all.note(&many.iter().map(|(watch, _)| Change::Configuration(watch.key.clone())).collect::<Vec<_>>());
+        let mut requests = 0..;
+        let mut send =
+            || std::iter::from_fn(|| take(&one)).map(|due| one.sent(due, requests.next().unwrap(), 0)).count();
+        assert_eq!(send(), MAX_UNDER_WAY);
+        one.acknowledged(3);
+        assert_eq!(send(), 1);
+        one.repeat_unanswered(UNDER_WAY_MS);
+        assert_eq!(send(), MAX_UNDER_WAY);
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Tests of `nacre store` with the data of a real node.
 
-mod configurations;
+pub(crate) mod configurations;
 mod full_disk;
 
 use std::fs;

@@ -1,16 +1,18 @@
 //! The use cases of clients that listen to configurations, and of operators who want to know who does.
 //!
-//! A listener names its keys first and compares afterwards, so it misses no change.
+//! A listener names its keys first and compares afterwards, so it misses no change. Only a current member tells of a
+//! difference, because any other may have the older text.
 
 use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
-use super::{NO_MAJORITY, catch_up, check_serving, require, unsure};
+use super::{check_serving, require};
+use crate::api::current::{self, Standing};
 use crate::api::survey::{self, Question, Replies};
 use crate::api::{Admitted, App};
 use crate::auth::access::Action;
-use crate::error::Result;
+use crate::error::{Error, Result, one_line};
 use crate::model::configuration::Key;
 use crate::push::listeners::{Identity, Listener, MAX_KEYS, Watch, too_many_keys};
 
@@ -33,18 +35,19 @@ pub(crate) fn check_count(keys: usize) -> Result<()> {
 }
 
 /// Adds keys to a listener, and returns those under which the client has to read another text.
-pub(crate) async fn listen(app: &App, admitted: &Admitted, listener: &Listener, held: &[Held]) -> Result<Vec<Watch>> {
+pub(crate) fn listen(app: &App, admitted: &Admitted, listener: &Listener, held: &[Held]) -> Result<Vec<Watch>> {
     held.iter().try_for_each(|(watch, _)| require(app, admitted, Action::Read, &watch.key))?;
-    check_serving(app)?;
+    check_serving(app, admitted)?;
     listener.add(held)?;
-    outdated(app, listener, held.iter().collect()).await
+    outdated(app, listener, admitted.standing(), held.iter())
 }
 
 /// Waits until the client has to read another text under some of the keys that it `held`, and returns these.
 pub(crate) async fn wait(app: &App, admitted: &Admitted, listener: &Listener, held: &[Held]) -> Result<Vec<Watch>> {
     loop {
         let due = listener.due().await;
-        let changed = outdated(app, listener, held.iter().filter(|(watch, _)| due.contains(watch)).collect()).await?;
+        let standing = current::standing(app).await;
+        let changed = outdated(app, listener, standing, held.iter().filter(|(watch, _)| due.contains(watch)))?;
         changed.iter().try_for_each(|watch| require(app, admitted, Action::Read, &watch.key))?;
         if !changed.is_empty() {
             return Ok(changed);
@@ -53,30 +56,37 @@ pub(crate) async fn wait(app: &App, admitted: &Admitted, listener: &Listener, he
 }
 
 /// Returns the keys under which this node has another text than the client, unless the client's may be the later one.
-async fn outdated(app: &App, listener: &Listener, mut held: Vec<&Held>) -> Result<Vec<Watch>> {
+fn outdated<'h>(
+    app: &App,
+    listener: &Listener,
+    standing: Standing,
+    held: impl Iterator<Item = &'h Held>,
+) -> Result<Vec<Watch>> {
     let table = app.registry.configurations();
-    let differs = |(watch, md5): &&Held| match table.visible(&watch.key, listener.identity().address) {
+    let is_outdated = |(watch, md5): &&Held| match table.visible(&watch.key, listener.identity().address) {
         // The client couldn't read an incomplete text, and would ask again without a pause.
-        Some(found) => !found.content.text.md5.is(md5) && table.is_complete(&found.content.text),
-        None => !md5.is_empty(),
+        Some(found) if found.content.text.md5.is(md5) || !table.is_complete(&found.content.text) => false,
+        // After damage, only the history shows that the client's text is an earlier one.
+        Some(_) => !table.doubts(&watch.key) || md5.is_empty() || table.has_had(&watch.key, md5),
+        None => !md5.is_empty() && !table.doubts(&watch.key),
     };
-    held.retain(differs);
-    if held.is_empty() {
-        return Ok(Vec::new());
-    }
-    let is_current = catch_up(app).await;
-    held.retain(differs);
-    // A member that has been away may have missed a rollback, so its history proves nothing.
-    let has_followed = app.consensus.as_ref().is_none_or(|group| group.has_caught_up());
-    let is_outdated = |(watch, md5): &&Held| {
-        let is_earlier = || has_followed && (md5.is_empty() || table.has_had(&watch.key, md5));
-        // The client is going to read, and an unsure node would refuse that if it has no text.
-        let has_text = || table.visible(&watch.key, listener.identity().address).is_some();
-        is_current && !table.doubts(&watch.key) || is_earlier() && has_text()
-    };
-    let outdated: Vec<Watch> = held.iter().copied().filter(is_outdated).map(|(watch, _)| watch.clone()).collect();
+    let outdated: Vec<Watch> = held.filter(is_outdated).map(|(watch, _)| watch.clone()).collect();
     // After an error the client asks again, maybe another member.
-    if outdated.is_empty() && !held.is_empty() && !is_current { Err(unsure(NO_MAJORITY)) } else { Ok(outdated) }
+    if outdated.is_empty() || standing == Standing::Current { Ok(outdated) } else { Err(standing.refusal()) }
+}
+
+/// Fails if the stale text with this `md5` could lead a listener back from the one that it has.
+pub(crate) fn check_no_way_back(admitted: &Admitted, listener: &Listener, key: &Key, md5: &str) -> Result<()> {
+    if listener.holds_other(key, md5) { admitted.require_current() } else { Ok(()) }
+}
+
+/// Returns the key that a client listens to, or `None` if no configuration can have this name. Libraries check no names
+/// when they listen, and all other keys of the application come in the same request.
+pub(crate) fn watch(tenant: &str, group: &str, data_id: &str) -> Option<Watch> {
+    let log = |error: &Error| {
+        tracing::info!(reason = one_line(error.message()), "a client listens to a name that can't exist")
+    };
+    Watch::new(tenant, group, data_id).inspect_err(log).ok()
 }
 
 /// One client that listens to one key.

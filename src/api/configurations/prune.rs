@@ -10,8 +10,9 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 
-use super::{catch_up, shared};
+use super::shared;
 use crate::api::App;
+use crate::api::current::is_current;
 use crate::error::{Error, Result};
 use crate::model::command::Command;
 use crate::model::configuration::{ConfigurationChange, TextId};
@@ -72,7 +73,7 @@ async fn look(app: &App, suspects: &mut BTreeSet<TextId>) -> Result<()> {
     let unused: BTreeSet<TextId> = table.unused_texts().into_iter().collect();
     let twice: BTreeSet<TextId> = unused.intersection(suspects).copied().collect();
     *suspects = unused;
-    if !leads(app) || !table.is_used() || !catch_up(app).await {
+    if !leads(app) || !table.is_used() || !is_current(app).await {
         return Ok(());
     }
     forget(app, twice).await;
@@ -95,7 +96,7 @@ async fn trim(app: &App) -> Result<()> {
     let _turn = shared(app).pruning.lock().await;
     let (goal, mut limit) = (quota - quota / SHARE_TO_FREE, quota);
     // Another publisher may have made room meanwhile. A member that is behind may count history that is gone already.
-    while is_above(app, limit) && catch_up(app).await && is_above(app, limit) {
+    while is_above(app, limit) && is_current(app).await && is_above(app, limit) {
         let (bytes, before) = (table.usage().bytes.saturating_sub(goal), table.usage().revisions);
         let removed = if app.members.require_level(format::TRIM).is_ok() {
             where_most_is(app, bytes).await?

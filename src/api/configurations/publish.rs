@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use tokio::time::Instant;
 
 use super::texts::SMALL_BYTES;
-use super::{catch_up, prune, require, revision, search, shared};
+use super::{prune, require, revision, search, shared};
 use crate::api::room::{self, Quota};
 use crate::api::{self, Admitted, App};
 use crate::auth::access::{ADMIN, Action, Names};
@@ -169,7 +169,6 @@ fn pack(publications: Vec<Publication>) -> (Vec<Draft>, Vec<NumberedPiece>) {
 /// Publishes the content that an entry of the history has.
 pub(crate) async fn roll_back(app: &App, by: &Publisher, key: Key, number: u64, condition: Condition) -> Result<()> {
     require(app, &by.admitted, Action::Write, &key)?;
-    catch_up(app).await;
     let revision = revision(app, &by.admitted, &key, number)?;
     let revision = revision.ok_or_else(|| Error::Input(format!("the history of {key} has no entry {number}")))?;
     commit(app, by, vec![copy_of(key, &revision.content)], Vec::new(), condition).await.map(drop)
@@ -177,6 +176,7 @@ pub(crate) async fn roll_back(app: &App, by: &Publisher, key: Key, number: u64, 
 
 /// Returns the copies of configurations in `namespace`. Unknown numbers are left out. This is slow work.
 pub(crate) fn copies(app: &App, admitted: &Admitted, namespace: &str, originals: &[Original]) -> Result<Vec<Draft>> {
+    admitted.require_current()?;
     let found = search::by_ids(app, admitted, Action::Read, originals.iter().map(|original| original.id))?;
     let mut drafts = Vec::new();
     for Original { id, group, data_id } in originals {
@@ -210,6 +210,11 @@ async fn commit(
 ) -> Result<Vec<Key>> {
     check_drafts(&drafts)?;
     let table = app.registry.configurations();
+    // Most readers cut such blanks off. A key that an earlier release has stored with them may still be updated.
+    if let Some(Draft { key, .. }) = drafts.iter().find(|one| one.key.has_blanks() && table.current(&one.key).is_none())
+    {
+        return Err(Error::Input(format!("dataId and group may not begin or end with a blank: '{key}'")));
+    }
     let complete: HashSet<_> =
         drafts.iter().map(|one| one.content.text).filter(|text| table.is_complete(text)).map(|text| text.id).collect();
     let new: Vec<NumberedPiece> = pieces.iter().filter(|(id, ..)| !complete.contains(id)).cloned().collect();

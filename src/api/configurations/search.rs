@@ -50,7 +50,7 @@ pub(crate) fn search(app: &App, admitted: &Admitted, query: &Query) -> Result<Ve
     if !reads_all && !admitted.user().is_some_and(looks_into) {
         admitted.require(app, read, all)?;
     }
-    check_serving(app)?;
+    check_serving(app, admitted)?;
     let (group, data_id) = (pattern(&query.group, query.is_blurred)?, pattern(&query.data_id, query.is_blurred)?);
     let text = pattern(&query.text, true)?;
     let fits = |pattern: &Option<Regex>, name: &str| pattern.as_ref().is_none_or(|one| one.is_match(name.as_bytes()));
@@ -109,7 +109,7 @@ pub(crate) fn by_ids(
     if ids.len() > MAX_AT_ONCE {
         return Err(Error::Input(format!("one request may name {MAX_AT_ONCE} configurations")));
     }
-    check_serving(app)?;
+    check_serving(app, admitted)?;
     let (ids, mut found): (HashSet<u64>, _) = (ids.collect(), BTreeMap::new());
     for (key, configuration) in app.registry.configurations().list(None) {
         let id = key.id();

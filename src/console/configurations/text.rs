@@ -64,7 +64,6 @@ pub(in crate::console) fn answer(call: &Call<'_>) -> Result<Step> {
     let view = View::of(call, PATH);
     Ok(Step::Wait(Box::pin(async move {
         let app = Arc::clone(&view.app);
-        configurations::catch_up(&app).await;
         let found = match version {
             Version::Current => {
                 browse::current(&app, &admitted, &key)?.map(|one| (one.content.clone(), one.modified.clone()))

@@ -44,7 +44,7 @@ pub fn listen(call: &Call<'_>) -> Result<Step> {
     let names = [header(call, APPLICATION).unwrap_or_default(), call.agent_text()];
     let listener = listen::open(call.app, call.peer, address(call), names);
     wait(call, |app, by| async move {
-        let changed = listen::listen(&app, &by.admitted, &listener, &held).await?;
+        let changed = listen::listen(&app, &by.admitted, &listener, &held)?;
         Ok(match asked {
             None => Step::Answer(in_header(&changed)),
             Some(time) if may_wait && changed.is_empty() => {
@@ -62,12 +62,10 @@ fn held(call: &Call<'_>) -> Result<Vec<Held>> {
     // Nacos decodes the list a second time, and some clients rely on that.
     let list = percent_decode_str(list.ok_or_else(malformed_listener)?).decode_utf8_lossy();
     let mut held = Vec::new();
-    for entry in configuration::listened(&list) {
+    for (before, entry) in configuration::listened(&list).enumerate() {
         let [tenant, group, data_id, md5] = entry?;
-        let watch =
-            Watch::new(tenant, group.trim(), data_id.trim()).map_err(|error| Error::Input(error.message().into()))?;
-        held.push((watch, md5.to_owned()));
-        listen::check_count(held.len())?;
+        listen::check_count(before + 1)?;
+        held.extend(listen::watch(tenant, group.trim(), data_id.trim()).map(|watch| (watch, md5.to_owned())));
     }
     Ok(held)
 }

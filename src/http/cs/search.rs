@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use super::{has, number, private_json, wait};
+use super::{has, number, private_json};
 use crate::api::configurations::search::{self, Found, Query};
-use crate::api::configurations::{catch_up, texts};
+use crate::api::configurations::texts;
 use crate::api::{Admitted, App};
 use crate::error::{Error, Result};
 use crate::http::call::{Call, Step, missing};
@@ -36,15 +36,13 @@ pub(in crate::http) fn query_named(call: &Call<'_>, names: [&str; 5], is_blurred
     }
 }
 
-/// Runs `work` on a thread for slow work, after this node has caught up with its cluster.
+/// Runs `work` on a thread for slow work.
 pub(in crate::http) fn slowly(
     call: &Call<'_>,
     work: impl FnOnce(&Arc<App>, &Admitted) -> Result<Step> + Send + 'static,
 ) -> Result<Step> {
-    wait(call, |app, by| async move {
-        catch_up(&app).await;
-        Ok(Step::Blocking(Box::new(move || work(&app, &by.admitted))))
-    })
+    let (app, admitted) = (Arc::clone(call.app), call.admitted()?.into_owned());
+    Ok(Step::Blocking(Box::new(move || work(&app, &admitted))))
 }
 
 /// Handles `GET /v1/cs/configs` with the parameter `search`.

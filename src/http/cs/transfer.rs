@@ -74,6 +74,10 @@ fn policy(call: &Call<'_>) -> Result<Condition> {
     }
 }
 
+fn no_namespace(call: &Call<'_>) -> Result<Step> {
+    call.admitted()?.require_current().and_then(|()| refuse(NO_NAMESPACE))
+}
+
 /// Returns the namespace in the parameter `name`, or `None` if nothing may be copied there. As in Nacos, somebody
 /// must have created it.
 fn target(call: &Call<'_>, name: &str) -> Option<String> {
@@ -91,7 +95,7 @@ pub(super) fn import(call: &Call<'_>) -> Result<Step> {
     let Some(archive) = params::uploaded_file(call.body, call.headers.get(CONTENT_TYPE), "file")? else {
         return Step::json(wrapped::object(NO_DATA.0, Some(NO_DATA.1), b"{}"));
     };
-    let Some(namespace) = target(call, "namespace") else { return refuse(NO_NAMESPACE) };
+    let Some(namespace) = target(call, "namespace") else { return no_namespace(call) };
     wait(call, |app, by| async move {
         report(&transfer::import(&app, &by, &namespace, archive, condition.clone()).await?, &condition, IMPORTED)
     })
@@ -105,7 +109,7 @@ pub(super) fn clone(call: &Call<'_>) -> Result<Step> {
     if originals.is_empty() {
         return refuse(NOTHING_CHOSEN);
     }
-    let Some(namespace) = target(call, "tenant") else { return refuse(NO_NAMESPACE) };
+    let Some(namespace) = target(call, "tenant") else { return no_namespace(call) };
     slowly(call, move |app, admitted| {
         let (app, copies) = (app.clone(), publish::copies(app, admitted, &namespace, &originals)?);
         let keys: Vec<Key> = copies.iter().map(|copy| copy.key.clone()).collect();

@@ -53,6 +53,15 @@ impl Charset {
         }
     }
 
+    /// Whether `bytes` are a text in this charset.
+    pub(super) fn is_valid(self, bytes: &[u8]) -> bool {
+        match self {
+            Charset::Utf8 => str::from_utf8(bytes).is_ok(),
+            Charset::Latin1 => true,
+            Charset::Other(encoding) => !encoding.decode_without_bom_handling(bytes).1,
+        }
+    }
+
     /// Decodes `bytes` to text like [`text`](Self::text), but doesn't copy them if they are valid UTF-8.
     pub(super) fn owned_text(self, bytes: Vec<u8>) -> String {
         match self {

@@ -8,11 +8,11 @@ use std::task::{Context, Poll, Waker};
 use bytes::Bytes;
 use http_body_util::{BodyDataStream, Full};
 use hyper::Method;
-use hyper::header::HeaderValue;
+use hyper::header::{CONTENT_TYPE, HeaderValue};
 use multer::{Constraints, Multipart, SizeLimit};
 
 use super::charset::Charset;
-use super::{BodyParams, MAX_PARAMS, Pairs};
+use super::{BodyParams, MAX_PARAMS, Params, TEXT};
 use crate::error::{Error, Result};
 use crate::http::percent::unescape;
 
@@ -57,11 +57,18 @@ impl<'a> Source<'a> {
         }
         Some(Cow::Owned(self.charset.owned_text(unescape(bytes, true)?)))
     }
+
+    /// Whether a value has lost bytes when it became the text `decoded`.
+    fn is_garbled(&self, raw: Raw, decoded: &str) -> bool {
+        let bytes = || unescape(self.bytes.get(raw.from..raw.to)?, true);
+        decoded.contains(char::REPLACEMENT_CHARACTER) && bytes().is_some_and(|bytes| !self.charset.is_valid(&bytes))
+    }
 }
 
-/// Parses a URL-encoded text and adds its names and values to `pairs`, up to [`MAX_PARAMS`]. Parameters without a name
+/// Parses a URL-encoded text and adds its names and values to `params`, up to [`MAX_PARAMS`]. Parameters without a name
 /// or with an invalid percent escape are left out.
-pub(super) fn urlencoded<'a>(text: &'a [u8], charset: Charset, pairs: &mut Pairs<'a>) {
+pub(super) fn urlencoded<'a>(text: &'a [u8], charset: Charset, params: &mut Params<'a>) {
+    let Params { pairs, has_garbled_text } = params;
     let source = Source::new(text, charset);
     let mut at = 0;
     while at < text.len() && pairs.len() < MAX_PARAMS {
@@ -70,8 +77,9 @@ pub(super) fn urlencoded<'a>(text: &'a [u8], charset: Charset, pairs: &mut Pairs
         if name.is_empty() {
             continue;
         }
-        if let (Some(name), Some(value)) = (source.decode(name), source.decode(value)) {
-            pairs.push((name, value));
+        if let (Some(name), Some(decoded)) = (source.decode(name), source.decode(value)) {
+            *has_garbled_text |= name == TEXT && source.is_garbled(value, &decoded);
+            pairs.push((name, decoded));
         }
     }
 }
@@ -104,8 +112,9 @@ fn next_pair(text: &[u8], from: usize) -> (Raw, Raw, usize) {
     }
 }
 
-/// Parses a multipart body and adds its text fields to `pairs`, up to [`MAX_PARAMS`]. Uploaded files are left out.
-pub(super) fn multipart(body: &[u8], content_type: Option<&HeaderValue>, pairs: &mut Pairs<'_>) -> Result<()> {
+/// Parses a multipart body and adds its text fields to `params`, up to [`MAX_PARAMS`]. Uploaded files are left out.
+pub(super) fn multipart(body: &[u8], content_type: Option<&HeaderValue>, params: &mut Params<'_>) -> Result<()> {
+    let Params { pairs, has_garbled_text } = params;
     let mut parts = parts(Bytes::copy_from_slice(body), content_type)?;
     at_once(async {
         while let Some(field) = parts.next_field().await? {
@@ -114,7 +123,10 @@ pub(super) fn multipart(body: &[u8], content_type: Option<&HeaderValue>, pairs: 
             }
             let name = field.name().filter(|name| !name.is_empty()).map(str::to_owned);
             if let (Some(name), None) = (name, field.file_name()) {
-                pairs.push((Cow::Owned(name), Cow::Owned(field.text().await?)));
+                let charset = Charset::of_content_type(field.headers().get(CONTENT_TYPE));
+                let bytes = field.bytes().await?;
+                *has_garbled_text |= name == TEXT && !charset.is_valid(&bytes);
+                pairs.push((Cow::Owned(name), Cow::Owned(charset.owned_text(bytes.into()))));
             }
         }
         Ok(())

@@ -75,6 +75,11 @@ impl Reply {
         self.with_header((CACHE_CONTROL, NEVER_STORED))
     }
 
+    /// Whether the status is one with which the APIs say that something doesn't exist.
+    pub(crate) fn finds_nothing(&self) -> bool {
+        matches!(self.status, StatusCode::BAD_REQUEST | StatusCode::NOT_FOUND | StatusCode::INTERNAL_SERVER_ERROR)
+    }
+
     pub(crate) fn is_client_error(&self) -> bool {
         self.status.is_client_error()
     }

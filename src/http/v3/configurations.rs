@@ -32,7 +32,7 @@ fn missing(text: &str) -> Result<Step> {
 pub(in crate::http) fn show(call: &Call<'_>) -> Result<Step> {
     with_key(call, (GROUP, &[]), |key| {
         cs::wait(call, |app, by| async move {
-            let Some(found) = configurations::current(&app, &by.admitted, &key).await? else {
+            let Some(found) = configurations::current(&app, &by.admitted, &key)? else {
                 return missing("the configuration doesn't exist");
             };
             Ok(Step::Blocking(Box::new(move || {

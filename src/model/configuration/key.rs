@@ -62,6 +62,11 @@ impl Key {
         Self::new(self.namespace(), self.group(), self.data_id()).is_ok_and(|made| made == *self)
     }
 
+    /// Whether the group or the data id begins or ends with a blank.
+    pub(crate) fn has_blanks(&self) -> bool {
+        self.0.contains(' ')
+    }
+
     pub(crate) fn as_str(&self) -> &str {
         &self.0
     }

@@ -3,6 +3,7 @@
 mod answers;
 mod cluster;
 mod limits;
+mod odd;
 mod rights;
 mod secrets;
 

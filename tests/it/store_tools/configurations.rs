@@ -60,7 +60,7 @@ fn a_merge_keeps_replaced_texts_in_the_history_and_names_its_changes() {
     assert_eq!(history(&server, "same"), ["I old"]);
 }
 
-fn import(server: &Server, archive: &[u8]) -> Value {
+pub(crate) fn import(server: &Server, archive: &[u8]) -> Value {
     let start = "--X\r\nContent-Disposition: form-data; name=\"file\"; filename=\"a.zip\"\r\n\r\n";
     let headers = [("Content-Type".into(), "multipart/form-data; boundary=X".into())];
     let body = [start.as_bytes(), archive, b"\r\n--X--\r\n"].concat();

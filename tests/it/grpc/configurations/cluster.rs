@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use super::*;
 use crate::cluster::trio::Trio;
+use crate::disk_full::SmallDisk;
 use crate::grpc::cluster::Cluster;
 
 /// Publishes as soon as the members have told each other their format levels.
@@ -141,6 +142,96 @@ fn a_member_that_has_missed_a_rollback_causes_no_event() {
     trio.servers[0].restart_without_peers();
     wait_until(PATIENCE, "a text", || (read(addresses[0], "a").status == 200).then_some(()).ok_or_else(String::new));
     assert_eq!(compare(addresses[0], "a", &md5("good")).status, 503);
+}
+
+/// The member has followed the group up to the bad text, and has seen the good one before.
+#[tokio::test]
+async fn a_member_without_a_majority_marks_its_answers_and_leads_nobody_back() {
+    let mut cluster = Cluster::start_with(&[]);
+    let address = cluster.trio.addresses()[0];
+    publish_first(address, "a", "good");
+    publish(address, "a", "bad");
+    assert_eq!(read(address, "a").header("Nacre-Stale"), None);
+    cluster.trio.kill9(&[1, 2]);
+    wait_until(PATIENCE, "a stale text", || {
+        let answer = read(address, "a");
+        assert!(answer.status == 503 || answer.header("Nacre-Stale") == Some("true"), "{}", answer.text());
+        (answer.text() == "bad").then_some(()).ok_or_else(|| answer.text())
+    });
+    for (held, status) in [(md5("good"), 503), (String::new(), 503), (md5("bad"), 200)] {
+        assert_eq!(compare(address, "a", &held).status, status, "{held}");
+    }
+    assert_eq!(ask(address, "GET", "/v1/console/namespaces").header("Nacre-Stale"), Some("true"));
+    for missing in ["/v1/ns/service?serviceName=a", "/v1/cs/configs?dataId=a&group=G&beta=true"] {
+        assert_eq!(ask(address, "GET", missing).status, 503, "{missing}");
+    }
+    let mut client = Client::connect_lively(cluster.port(0)).await;
+    assert_eq!(client.succeed("ConfigQueryRequest", key("a")).await["content"], "bad");
+    client.fail("ConfigBatchListenRequest", listening("", "a", &md5("good"))).await;
+    client.fail("ConfigQueryRequest", key("a")).await;
+}
+
+#[test]
+fn a_member_with_a_full_disk_serves_no_old_text() {
+    let disk = match SmallDisk::mount() {
+        Ok(disk) => disk,
+        Err(why) => return crate::population::skip("the texts of a full member", &why),
+    };
+    let mut trio = Trio::stopped("", |_, _| std::net::Ipv4Addr::LOCALHOST);
+    trio.servers[2].add_flag(&format!("--data-dir={}/data", disk.path().display()));
+    let trio = trio.started();
+    let [other, _, full] = trio.addresses();
+    publish_first(other, "a", "old");
+    disk.fill();
+    for seed in 0..3 {
+        publish_first(other, "filler", &noise(seed, 100_000));
+    }
+    publish_first(other, "a", "new");
+    for _ in 0..2 {
+        let (text, changes) = (read(full, "a"), compare(full, "a", &md5("old")));
+        assert!(text.status == 503 && changes.status == 503, "{} {}", text.text(), changes.text());
+    }
+    disk.empty();
+    wait_until(PATIENCE, "the new text", || (read(full, "a").text() == "new").then_some(()).ok_or_else(String::new));
+}
+
+#[test]
+fn the_next_request_sees_the_last_one_on_any_member() {
+    let key = "nacos.core.auth.default.token.secret.key=VGhpcyBrZXkgb25seSBzaWducyB0b2tlbnMgaW4gb25lIHRlc3Qu";
+    let identity =
+        "nacos.core.auth.server.identity.key=test\nnacos.core.auth.server.identity.value=members-of-one-test";
+    let trio = Trio::stopped(
+        &format!("nacos.core.auth.enabled=true\nnacre.auth.admin.password=correct-horse\n{key}\n{identity}\n"),
+        |_, _| std::net::Ipv4Addr::LOCALHOST,
+    );
+    let mut servers = trio.servers;
+    servers.iter_mut().for_each(|server| server.spawn());
+    for server in &servers {
+        wait_until(PATIENCE, "readiness", || {
+            let answer = server.client().get("/nacos/v1/console/health/readiness").map_err(|why| why.to_string())?;
+            (answer.status == 200).then_some(()).ok_or_else(|| answer.text())
+        });
+    }
+    let mut members = servers.iter().map(|server| server.address()).cycle();
+    let mut next = |method: &str, target: String| {
+        let answer = ask(members.next().unwrap(), method, &target);
+        assert_eq!(answer.status, 200, "{target}: {}", answer.text());
+        answer.text()
+    };
+    let token_in =
+        |text: String| serde_json::from_str::<Value>(&text).unwrap()["accessToken"].as_str().unwrap().to_owned();
+    let token = token_in(next("POST", "/v1/auth/login?username=nacos&password=correct-horse".into()));
+    for round in 0..10 {
+        next("POST", format!("/v1/console/namespaces?customNamespaceId=n{round}&namespaceName=n&accessToken={token}"));
+        assert!(next("GET", format!("/v1/console/namespaces?accessToken={token}")).contains(&format!("\"n{round}\"")));
+        next("POST", format!("/v1/ns/service?serviceName=s{round}&accessToken={token}"));
+        next("GET", format!("/v1/ns/service?serviceName=s{round}&accessToken={token}"));
+        next("POST", format!("/v1/auth/users?username=u{round}&password=correct-horse&accessToken={token}"));
+        let own = token_in(next("POST", format!("/v1/auth/login?username=u{round}&password=correct-horse")));
+        next("POST", format!("/v1/auth/roles?username=u{round}&role=r{round}&accessToken={token}"));
+        next("POST", format!("/v1/auth/permissions?role=r{round}&resource=n{round}:*:*&action=r&accessToken={token}"));
+        next("GET", format!("/v1/ns/instance/list?serviceName=s&namespaceId=n{round}&accessToken={own}"));
+    }
 }
 
 #[test]

@@ -1,0 +1,86 @@
+//! Odd names, odd bytes, old clients and very many keys.
+
+use std::collections::BTreeSet;
+use std::io::{Cursor, Read, Write};
+use std::net::TcpStream;
+
+use super::*;
+
+#[tokio::test]
+async fn a_name_that_cannot_exist_keeps_no_listener_from_its_other_keys() {
+    let node = Node::start();
+    let (address, mut client) = (node.server.address(), Client::connect_lively(node.port).await);
+    let keys = ["odd::*.condition-router", "a"].map(|name| json!({"dataId": name, "group": "G", "md5": ""}));
+    client.succeed("ConfigBatchListenRequest", json!({"listen": true, "configListenContexts": keys})).await;
+    publish(address, "a", "1");
+    assert_eq!(notified(&mut client).await, ["", "a"]);
+    assert_eq!(compare(address, "odd,name\u{2}G\u{2}\u{1}a", "").text(), "a%02G%01\n");
+}
+
+#[test]
+fn what_could_not_be_read_again_is_refused() {
+    let node = Node::start();
+    let address = node.server.address();
+    let send = |content_type: &str, body: &[u8]| {
+        let headers = [("Content-Type".to_owned(), content_type.to_owned())];
+        let target = format!("{CONFIGS}?dataId=a&group=G");
+        client::Client::new(address).send("POST", &target, &headers, Some(body)).unwrap()
+    };
+    let form = "application/x-www-form-urlencoded";
+    let part = b"--X\r\nContent-Disposition: form-data; name=\"content\"\r\n\r\n\xd6\xd0\r\n--X--\r\n";
+    let garbled: [(&str, &[u8]); 4] = [
+        (form, b"content=%D6%D0"),
+        (form, b"content=\xff\xfea\0"),
+        (form, b"encoding=GBK&content=%E4%B8%AD"),
+        ("multipart/form-data; boundary=X", part),
+    ];
+    for (content_type, body) in garbled {
+        let refusal = send(content_type, body);
+        assert!(refusal.status == 400 && refusal.text().contains("UTF-8"), "{body:?}: {}", refusal.text());
+    }
+    assert_eq!(try_publish(address, " a", "1", &[]).unwrap().status, 400);
+    assert_eq!(read(address, "a").status, 404);
+    for (charset, body, text) in [("GBK", "content=%D6%D0", "中"), ("UTF-8", "content=%EF%BF%BD", "\u{fffd}")] {
+        assert_eq!(send(&format!("{form};charset={charset}"), body.as_bytes()).text(), "true");
+        assert_eq!(read(address, "a").text(), text);
+    }
+}
+
+#[test]
+fn the_type_has_the_header_that_old_java_clients_look_for() {
+    let node = Node::start();
+    publish(node.server.address(), "a", "1");
+    let (mut socket, mut answer) = (TcpStream::connect(node.server.address()).unwrap(), String::new());
+    write!(socket, "GET {CONFIGS}?dataId=a&group=G HTTP/1.0\r\n\r\n").unwrap();
+    socket.read_to_string(&mut answer).unwrap();
+    assert!(answer.contains("\r\nConfig-Type: text\r\n"), "{answer}");
+}
+
+/// The client answers all notifications that it has while the node stands still.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_client_keeps_its_connection_when_thousands_of_keys_change() {
+    const KEYS: usize = 3_000;
+    let node = Node::start();
+    let mut client = Client::connect_lively(node.port).await;
+    let keys: Vec<_> = (0..KEYS).map(|name| json!({"dataId": name.to_string(), "group": "G", "md5": ""})).collect();
+    client.succeed("ConfigBatchListenRequest", json!({"listen": true, "configListenContexts": keys})).await;
+    let mut zip = zip::ZipWriter::new(Cursor::new(Vec::new()));
+    for name in 0..KEYS {
+        let stored = zip::write::SimpleFileOptions::default().compression_method(zip::CompressionMethod::Stored);
+        zip.start_file(format!("G/{name}"), stored).unwrap();
+        zip.write_all(b"1").unwrap();
+    }
+    let imported = crate::store_tools::configurations::import(&node.server, zip.finish().unwrap().get_ref());
+    assert_eq!(imported, KEYS);
+    let mut heard = BTreeSet::from([notified(&mut client).await[1].to_string()]);
+    tokio::time::sleep(Duration::from_millis(500)).await;
+    node.server.signal("STOP");
+    while let Some((_, content)) = client.next_within(Duration::from_millis(500)).await {
+        heard.extend(content.get("dataId").map(Value::to_string));
+    }
+    node.server.signal("CONT");
+    while heard.len() < KEYS {
+        heard.insert(notified(&mut client).await[1].to_string());
+    }
+    assert_eq!(client.succeed("ConfigQueryRequest", key("0")).await["content"], "1");
+}
