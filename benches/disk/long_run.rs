@@ -135,7 +135,8 @@ fn watch(
                 next_metrics = Instant::now() + Duration::from_millis(200);
             }
             let copy = COPY_MARKS.iter().position(|mark| home.join(mark).exists());
-            let is_due = |kind: &usize| number % 4 == 0 && published >= next_kill && quarter.kills[*kind] < KILLS;
+            let is_due =
+                |kind: &usize| number.is_multiple_of(4) && published >= next_kill && quarter.kills[*kind] < KILLS;
             if let Some(kind) = copy.filter(|kind| is_due(kind) && random.u8(..4) == 0) {
                 load.disturbances.fetch_add(1, Relaxed);
                 node.kill();

@@ -200,7 +200,7 @@ impl Heard {
 
     /// Returns the value of the header `Set-Cookie`, which contains a cookie and its attributes.
     pub(crate) fn set_cookie(&self) -> Option<&str> {
-        self.head.lines().find_map(|line| line.strip_prefix("set-cookie: "))
+        self.head.lines().find_map(|line| line.strip_prefix("Set-Cookie: "))
     }
 
     /// Returns the request header by which a browser sends this cookie back, together with an unrelated cookie.

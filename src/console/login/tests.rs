@@ -20,7 +20,7 @@ async fn without_a_login_each_page_is_the_login_form_and_reveals_nothing() {
             let heard = send(BROWSER, to, &format!("GET {page}\n{cookie}"), b"").await;
             assert!(is_login_form(&heard), "{page} {cookie}: {}", heard.text());
             assert_eq!(heard.text(), first.text(), "the form differs between pages");
-            for header in ["x-frame-options: DENY", "x-content-type-options: nosniff", "cache-control: no-store"] {
+            for header in ["X-Frame-Options: DENY", "X-Content-Type-Options: nosniff", "Cache-Control: no-store"] {
                 assert!(heard.head.contains(header), "{page}: {}", heard.head);
             }
             assert!(heard.head.contains("frame-ancestors 'none'"), "{}", heard.head);
@@ -135,7 +135,7 @@ async fn a_slash_too_many_or_too_few_leads_to_the_page_before_a_login_is_asked_f
     ] {
         let heard = send(BROWSER, to, &format!("GET {path}"), b"").await;
         assert!(
-            heard.status == 302 && heard.head.contains(&format!("location: {place}\r\n")),
+            heard.status == 302 && heard.head.contains(&format!("Location: {place}\r\n")),
             "{path}: {}",
             heard.head
         );

@@ -104,7 +104,7 @@ async fn nobody_sees_services_without_a_right_on_them() {
     let to = world.serve().await;
     let bearer = async |user: &str| {
         let heard = log_in("127.0.0.1", to, user, "pw").await;
-        let token = heard.head.lines().find_map(|line| line.strip_prefix("authorization: ")).unwrap().to_owned();
+        let token = heard.head.lines().find_map(|line| line.strip_prefix("Authorization: ")).unwrap().to_owned();
         format!("Authorization: {token}")
     };
     let (admin, reader) = (bearer("nacos").await, bearer("reader").await);

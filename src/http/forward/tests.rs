@@ -148,7 +148,7 @@ async fn a_beat_is_passed_on_as_the_reference_does() {
     assert_eq!(body, "");
     assert_eq!(status(&answer), "200");
     assert_eq!(body_of(&answer), "{\"clientBeatInterval\":5000,\"code\":10200,\"lightBeatEnabled\":true}");
-    assert!(answer.contains("content-type: application/json;charset=UTF-8\r\n"), "{answer}");
+    assert!(answer.contains("Content-Type: application/json;charset=UTF-8\r\n"), "{answer}");
 }
 
 #[tokio::test]
@@ -171,7 +171,7 @@ async fn errors_of_the_owner_come_back_as_they_are() {
     ] {
         let answer = world.send("POST", &target, "").await;
         assert_eq!((status(&answer), body_of(&answer)), (code, body));
-        assert!(answer.contains("content-type: application/json;charset=UTF-8\r\n"), "{answer}");
+        assert!(answer.contains("Content-Type: application/json;charset=UTF-8\r\n"), "{answer}");
     }
     assert_eq!(world.members().state(&fake.address), Some(State::Down), "that is how members begin; nothing was noted");
 }
@@ -183,7 +183,7 @@ async fn what_is_its_own_or_not_for_owners_is_answered_here() {
     let (own, foreign) = (world.service(OWN), world.service(&fake.address));
     let answer = world.register(&own).await;
     assert_eq!((status(&answer), body_of(&answer), world.has(&own)), ("200", "ok", true));
-    assert!(answer.contains("content-type: text/plain;charset=UTF-8\r\n"), "{answer}");
+    assert!(answer.contains("Content-Type: text/plain;charset=UTF-8\r\n"), "{answer}");
     let target = format!("/v1/ns/instance/list?serviceName={foreign}");
     assert_eq!(status(&world.send("GET", &target, "").await), "200");
     let target = format!("/v1/ns/service?serviceName={foreign}");
@@ -417,7 +417,7 @@ async fn an_owner_of_this_kind_hears_who_asks_and_its_words_are_kept() {
         assert!(answer.to_lowercase().contains("content-type: application/json;charset=utf-8\r\n"), "{answer}");
         world.meet_nacre(&fake.address);
         let answer = world.ask(&ask).await;
-        assert!(answer.contains(&format!("content-type: {kept}\r\n")), "{answer}");
+        assert!(answer.contains(&format!("Content-Type: {kept}\r\n")), "{answer}");
         let (_, headers, _) = parts(&fake.asked()[1]);
         let agents: Vec<_> = headers.iter().filter(|header| header.starts_with("nacre-client-agent")).collect();
         assert_eq!(agents, ["nacre-client-agent: Nacos-Java-Client:v1.4.8"]);

@@ -328,7 +328,7 @@ async fn bodies_over_the_limit() {
     let running = start(limits()).await;
     let answer = running.exchange(b"PUT /a HTTP/1.1\r\nContent-Length: 100001\r\n\r\n").await;
     assert_eq!((status(&answer), body_of(&answer)), ("HTTP/1.1 413", "request body is larger than 100000 bytes"));
-    assert!(answer.contains("connection: close\r\n"), "{answer}");
+    assert!(answer.contains("Connection: close\r\n"), "{answer}");
     // The client sends the whole body before it reads the answer. It has to get the answer all the same.
     let mut announced = b"PUT /a HTTP/1.1\r\nContent-Length: 4000000\r\n\r\n".to_vec();
     announced.resize(4_000_000, b'x');
@@ -465,7 +465,7 @@ async fn stopping_finishes_requests_in_flight() {
     go.notify_one();
     let answer = to_end(&mut busy).await;
     assert_eq!((status(&answer), body_of(&answer)), ("HTTP/1.1 200", "GET /wait "));
-    assert!(answer.contains("connection: close\r\n"), "{answer}");
+    assert!(answer.contains("Connection: close\r\n"), "{answer}");
     assert_eq!(stopping.await.unwrap(), 0);
 }
 

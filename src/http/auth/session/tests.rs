@@ -78,7 +78,7 @@ async fn wrong_passwords_are_refused_and_locked_out_as_in_the_api() {
         assert_eq!((heard.status, &*heard.text(), heard.set_cookie()), (403, "unknown user!", None));
     }
     let heard = log_in(to, "secret", "").await;
-    assert!(heard.status == 429 && heard.head.contains("\r\nretry-after: "), "{}", heard.head);
+    assert!(heard.status == 429 && heard.head.contains("\r\nRetry-After: "), "{}", heard.head);
 }
 
 #[tokio::test]

@@ -57,7 +57,7 @@ impl Owner {
 /// Splits the body of an owner's response into the answer for the client and the facts (the changed instances) after
 /// it.
 fn parted(heard: &Heard) -> (String, Facts) {
-    let length = heard.head.lines().find_map(|line| line.strip_prefix("nacre-facts: ")).unwrap();
+    let length = heard.head.lines().find_map(|line| line.strip_prefix("Nacre-Facts: ")).unwrap();
     let (answer, letter) = heard.body.split_at(heard.body.len() - length.parse::<usize>().unwrap());
     let facts = encoding::decode(&ClusterTime::new(9, 0, 0), letter).unwrap();
     (String::from_utf8(answer.to_vec()).unwrap(), facts)
