@@ -19,7 +19,8 @@
 
 use std::any::Any;
 use std::cell::Cell;
-use std::fs::{self, File};
+use std::fs::{DirBuilder, File};
+use std::os::unix::fs::DirBuilderExt;
 use std::panic::{self, AssertUnwindSafe};
 use std::path::{Path, PathBuf};
 use std::sync::Once;
@@ -74,10 +75,11 @@ impl Engine {
     pub(super) fn create(dir: &Path) -> Result<Self, String> {
         let unable = |error: std::io::Error| format!("{} can't be created: {error}", dir.display());
         #[cfg(test)]
-        if let Ok(why) = fs::read_to_string(dir.with_file_name("refuse-new")) {
+        if let Ok(why) = std::fs::read_to_string(dir.with_file_name("refuse-new")) {
             return Err(why);
         }
-        fs::create_dir(dir).map_err(unable)?;
+        // The data folder itself may have to stay open to other users.
+        DirBuilder::new().mode(0o770).create(dir).map_err(unable)?;
         // Leave the interval of sled's periodic flush at its default, because that flush also frees outdated pages.
         let config = sled::Config::new().path(dir).cache_capacity(CACHE_BYTES);
         let db = flatten(catch_panic(|| config.open()))?;

@@ -23,6 +23,9 @@ fn a_start_closes_the_data_folder_to_other_users_but_not_to_its_group() {
         server.restart();
         assert!(server.term().success(), "{}", server.log());
         assert_eq!((mode(&data), server.whole_log().matches("stays open to other users").count()), (after, warnings));
+        let newest =
+            fs::read_dir(&data).unwrap().flatten().map(|entry| entry.path()).filter(|path| path.is_dir()).max();
+        assert_eq!(mode(&newest.unwrap()) & 0o007, 0);
     }
 }
 
