@@ -22,7 +22,8 @@ const LARGEST_TEXT: usize = 8 * MIB;
 const COPY_MARKS: [&str; 2] = ["data/compacting", "data/protocol/raft/naming_persistent_service/snapshot.new"];
 /// A quarter and the encore each have at most this many kills of each kind.
 const KILLS: usize = 6;
-/// The peaks of the last quarter may exceed those of the second by this factor, because they depend on chance.
+/// The peaks of the last quarter may exceed those of the second by this factor, because they depend on chance. Above all,
+/// the allocator keeps freed memory for a second, which is a third of the resident memory under this load.
 const TOLERANCE: f64 = 1.1;
 
 pub(crate) struct Size {

@@ -89,8 +89,8 @@ pub(crate) fn warn_if_small(app: &App, dir: &Path) {
     }
 }
 
-/// Fails if `command` adds instances or services although a compaction might then not fit any more. Texts can't crowd
-/// them out: they always have the room between the two limits.
+/// Fails if `command` adds so much to instances or services that a compaction might no longer fit. The room between
+/// [`DiskLimits::planned`] and [`DiskLimits::most`] is reserved for them, however large the configurations are.
 pub(super) fn check_growth(app: &App, command: &Command) -> Result<()> {
     let (room, cluster) = (app.commit.room(), app.cluster.as_deref());
     let live = room.live();

@@ -176,8 +176,8 @@ fn name_of<'a>(written: &'a str, text: &str) -> &'a str {
     secrets.find(|secret| name.starts_with(secret)).unwrap_or(name)
 }
 
-/// Whether a line with an unknown name may be the rest of a secret. A property shows at least two of three signs: its
-/// name begins as usual, it has a value, and it doesn't follow a secret.
+/// Whether a line with an unknown name may be the wrapped rest of a secret, which no log may show. A line only counts as
+/// a property if two of these are true: its name has a usual prefix, it has a value, and the line before it is no secret.
 fn is_stray(name: &str, text: &str, follows_secret: bool) -> bool {
     let mut beginnings = FOREIGN.split_whitespace().chain(USUAL.split_whitespace());
     let is_usual = beginnings.any(|usual| name.get(..usual.len()).is_some_and(|own| own.eq_ignore_ascii_case(usual)));

@@ -28,7 +28,7 @@ use super::reader::Source;
 use crate::error::{Error, Result};
 pub(crate) use crate::model::account::KEY_FILE;
 
-const CURRENT: &str = "CURRENT";
+pub(super) const CURRENT: &str = "CURRENT";
 const CURRENT_NEW: &str = "CURRENT.new";
 const GENERATION: &str = "store-";
 const ASIDE: &str = "damaged-";
@@ -259,4 +259,13 @@ pub(super) fn utc(wall_ms: u64) -> String {
         .ok()
         .and_then(|ms| Timestamp::from_millisecond(ms).ok())
         .map_or_else(|| wall_ms.to_string(), |at| at.strftime("%Y%m%dT%H%M%SZ").to_string())
+}
+
+/// Adds up the `size` of a file, or of all files below a folder. Links are not followed, and a missing file counts 0.
+pub(super) fn sum_of_files(path: &Path, size: fn(&fs::Metadata) -> u64) -> u64 {
+    let Ok(found) = fs::symlink_metadata(path) else { return 0 };
+    if !found.is_dir() {
+        return size(&found);
+    }
+    fs::read_dir(path).into_iter().flatten().flatten().map(|entry| sum_of_files(&entry.path(), size)).sum()
 }

@@ -126,8 +126,7 @@ pub(super) fn read(dir: &Path, scratch: &Path, on_row: &mut OnRow<'_>) -> Result
 }
 
 fn unreadable(dir: &Path, why: &str) -> Error {
-    // sled passes some errors of the system on as text only.
-    let advice = if why.contains("No space left") || why.contains("quota exceeded") {
+    let advice = if super::room::is_lack_of_space(why) {
         "Free some space and try again"
     } else {
         "If they are damaged, start the release that wrote them once, which saves what it can"

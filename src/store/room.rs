@@ -33,6 +33,8 @@ pub(crate) use survey::{Bound, DiskLimits, Live, Survey, strain};
 
 /// The limits only fall when the disk has been smaller for this many ms, because what gives way can't be brought back.
 const STEADY_MS: u64 = 10_000;
+/// This many bytes stand for "no limit". Sums and percentages of them still fit into 64 bits.
+const UNLIMITED: u64 = 1 << 50;
 
 pub(crate) const NO_COMPACTION: &str = "there is no space left for a compaction";
 
@@ -156,7 +158,7 @@ impl State {
     /// Time without limits doesn't count towards [`STEADY_MS`], because somebody may just be freeing the disk.
     fn note(&mut self, limits: Option<DiskLimits>, wall_now_ms: u64) {
         let highest = |recent: &VecDeque<(u64, DiskLimits)>| recent.iter().map(|(_, limits)| *limits).max();
-        let counted = limits.or(highest(&self.recent)).unwrap_or(DiskLimits { planned: 1 << 50, most: 1 << 50 });
+        let counted = limits.or(highest(&self.recent)).unwrap_or(DiskLimits { planned: UNLIMITED, most: UNLIMITED });
         self.recent.retain(|(at_ms, _)| at_ms.abs_diff(wall_now_ms) < STEADY_MS);
         self.recent.push_back((wall_now_ms, counted));
         self.limits = limits.and(highest(&self.recent));
@@ -172,9 +174,16 @@ impl Survey {
     }
 }
 
+/// Whether a write has failed because the disk is full, or the quota of the file system is used up. sled passes some
+/// errors of the system on as text only.
+pub(super) fn is_lack_of_space(reason: &str) -> bool {
+    let reason = reason.to_lowercase();
+    reason.contains("no space left") || reason.contains("quota exceeded")
+}
+
 /// Adds the way out to the reason of a failed write, if the disk is full.
 pub(crate) fn with_advice(reason: &str) -> String {
-    if !reason.to_lowercase().contains("no space left") {
+    if !is_lack_of_space(reason) {
         return reason.to_owned();
     }
     format!("{reason}; free some space, or stop the node and run `nacre store compact DATA --scratch FOLDER`")
@@ -199,6 +208,7 @@ mod tests {
     #[test]
     fn only_a_full_disk_gets_the_advice() {
         assert!(with_advice("IO error: No space left on device (os error 28)").contains("--scratch"));
+        assert!(with_advice("Disk quota exceeded (os error 122)").contains("--scratch"));
         assert_eq!(with_advice("sync failed"), "sync failed");
     }
 }

@@ -1,4 +1,4 @@
-//! Chooses the entries of the history that go, and the pieces that go with them.
+//! Chooses which entries of the history are removed, and finds the pieces of texts that only they have needed.
 //!
 //! History gives way where there is most of it: in the namespace with the most bytes of history, and there at the key
 //! with the most. A key loses its oldest entry first, and keeps its last ten while any other key has more.

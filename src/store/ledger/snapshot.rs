@@ -42,7 +42,7 @@ pub(crate) fn rest_after(took: Duration) -> Duration {
 }
 
 /// Removes the part of a snapshot that a killed node has left in `dir`.
-pub(super) fn remove_unfinished(dir: &Path) {
+pub(in crate::store) fn remove_unfinished(dir: &Path) {
     // The file is usually missing, and the next snapshot replaces it in any case.
     let _ = fs::remove_file(dir.join(SNAPSHOT).with_extension("new"));
 }

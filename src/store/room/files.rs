@@ -7,8 +7,8 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::Survey;
-use crate::store::folder::Folder;
+use super::{Survey, UNLIMITED};
+use crate::store::folder::{Folder, sum_of_files};
 use crate::store::ledger::snapshot::SNAPSHOT;
 use crate::store::{LEDGER_FOLDER, log};
 
@@ -25,19 +25,15 @@ pub(super) fn measure(dir: &Path, open: &[Arc<File>], survey: &mut Survey) {
     survey.unnamed = unnamed.map(|file| file.blocks() * BLOCK_BYTES).sum();
     survey.used = store + taken(&ledger) + survey.unnamed;
     // If the free space is unknown, nothing has to give way. Writes then show whether they fit.
-    survey.free = log::free_bytes(dir).unwrap_or(u64::MAX).min(1 << 50);
+    survey.free = log::free_bytes(dir).unwrap_or(u64::MAX).min(UNLIMITED);
     survey.kept = kept(dir).iter().map(|path| taken(path)).sum();
     survey.is_member = ledger.exists();
     survey.snapshot = fs::metadata(ledger.join(SNAPSHOT)).map_or(0, |file| file.len());
 }
 
-/// Returns the bytes that a file or a folder takes. Links are not followed.
+/// Returns the bytes that a file or a folder takes on the disk.
 fn taken(path: &Path) -> u64 {
-    match fs::symlink_metadata(path) {
-        Ok(found) if found.is_dir() => entries(path).map(|inner| taken(&inner)).sum(),
-        Ok(found) => found.blocks() * BLOCK_BYTES,
-        Err(_) => 0,
-    }
+    sum_of_files(path, |file| file.blocks() * BLOCK_BYTES)
 }
 
 fn entries(dir: &Path) -> impl Iterator<Item = PathBuf> + use<> {

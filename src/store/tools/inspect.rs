@@ -113,11 +113,7 @@ fn service_of(key: &RowKey) -> Option<&ServiceKey> {
 
 /// Returns the size of a file, or of all files in a folder. A missing file has size 0.
 pub(super) fn bytes_of(path: &Path) -> u64 {
-    let Ok(found) = fs::symlink_metadata(path) else { return 0 };
-    if !found.is_dir() {
-        return found.len();
-    }
-    fs::read_dir(path).into_iter().flatten().filter_map(Result::ok).map(|entry| bytes_of(&entry.path())).sum()
+    crate::store::folder::sum_of_files(path, fs::Metadata::len)
 }
 
 impl fmt::Display for Inspection {

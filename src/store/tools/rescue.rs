@@ -26,7 +26,7 @@ use super::inspect::bytes_of;
 use super::reading::{self, check_sound};
 use super::{Bytes, Job, Owner};
 use crate::error::{Error, Result};
-use crate::store::folder::{Current, Folder, sync_dir};
+use crate::store::folder::{CURRENT, Current, Folder, sync_dir};
 use crate::store::ledger::{self, Ledger};
 use crate::store::lock::Lock;
 use crate::store::reader::Reader;
@@ -38,7 +38,6 @@ const COPY: &str = "nacre-compact-";
 const UNUSED: &str = "new";
 /// The folder inside a copy that is laid out like a data folder.
 const DATA: &str = "data";
-const CURRENT: &str = "CURRENT";
 /// The ids of rescues begin with this number, which no batch reaches.
 const FIRST_ID: u64 = 1 << 63;
 /// A node needs this many free bytes to begin new generations of its logs.
@@ -181,7 +180,7 @@ fn wait_until_closed(folder: &Folder) -> io::Result<()> {
     Ok(())
 }
 
-/// Fails unless the logs in `copy` fit into the place of those in `dir`.
+/// Fails unless the disk of `dir` has room for the compacted logs in `copy`, once its old logs are removed.
 fn check_fit(dir: &Path, copy: &Path) -> io::Result<()> {
     let needed = log_bytes(copy, copy) + SPARE_BYTES;
     let room = log_bytes(dir, copy) + log::free_bytes(dir).map_err(io::Error::other)?;
@@ -208,8 +207,7 @@ fn finish(job: &Job<'_>, copy: &Path, id: u64) -> io::Result<u64> {
             folder.remove(first)?;
         }
     }
-    // A killed member may have left the beginning of a snapshot.
-    let _ = fs::remove_file(dir.join(LEDGER_FOLDER).join("snapshot.new"));
+    ledger::snapshot::remove_unfinished(&dir.join(LEDGER_FOLDER));
     for log in logs(copy) {
         let (from, to) = (Folder::at(&copy.join(log)), Folder::at(&dir.join(log)));
         copy_log(job, &from, &to, &if log.is_empty() { marker.clone() } else { to.path().join(CURRENT) })?;
