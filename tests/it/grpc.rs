@@ -2,7 +2,7 @@
 
 pub(crate) mod client;
 mod cluster;
-mod configurations;
+pub(crate) mod configurations;
 mod faults;
 mod floods;
 mod large;

@@ -1,21 +1,25 @@
 //! Mixes faults at random in a cluster of three processes that serves HTTP and gRPC clients.
 //!
 //! A *round* starts a new cluster and plays a few *episodes*, which its seed determines. In an episode, faults overlap
-//! while the clients make changes. Then the faults and the changes end, and the cluster has to settle. Three things are
+//! while the clients make changes. Then the faults and the changes end, and the cluster has to settle. Four things are
 //! checked:
 //!
 //! 1. No acknowledged change is lost.
 //! 2. No member that says it is ready has a wrong list for more than 30 s while a fit majority exists.
-//! 3. All members and subscribers agree within 15 s after the faults have ended.
+//! 3. All members, subscribers and listeners agree within 15 s after the faults have ended.
+//! 4. The writes of configurations and the reads without `Nacre-Stale` are linearizable, and no listener goes back.
 //!
 //! By default, one short round has each kind of fault once. It shares the machine with other tests, so it allows
 //! [`PATIENCE`] instead of both times. With `NACRE_CHAOS_SECONDS`, long rounds with the exact limits begin until that
-//! time is over, also after a finding. `NACRE_CHAOS_SEED` is the seed of the first round.
+//! time is over, also after a finding. `NACRE_CHAOS_SEED` is the seed of the first round, and `NACRE_CHAOS_PROGRAM` names
+//! another program than that of this build.
 
 mod faults;
 mod grpc;
+mod history;
 mod http;
 mod record;
+mod texts;
 
 use std::panic::catch_unwind;
 use std::thread;
@@ -24,6 +28,7 @@ use std::time::{Duration, Instant};
 use fastrand::Rng;
 
 use self::faults::{Episode, Machines};
+use self::history::Kind;
 use self::record::{Record, record};
 use super::lan;
 use crate::population::{say, setting, skip};
@@ -70,6 +75,7 @@ fn round(seed: u64, is_long: bool) {
     let members = machines.lan.trio.addresses();
     let mut clients = http::start(members, max_wrong, &mut rng);
     clients.extend(grpc::start(members, &mut rng));
+    clients.extend(texts::start(members, &mut rng));
     for episode in &episodes {
         machines.play(episode);
         let took = settle(if episode.faults().is_empty() { PATIENCE } else { max_settling });
@@ -83,6 +89,13 @@ fn round(seed: u64, is_long: bool) {
         if is_long && server.whole_log().contains("panicked at") {
             record().find("a member has panicked", &[server.address().to_string()]);
         }
+    }
+    let texts = record().texts.clone();
+    texts.check().iter().for_each(|(finding, operations)| record().find(finding, operations));
+    let (counts, stale_reads) = (texts.counts(), texts.stale_reads);
+    say(&format!("chaos test: seed {seed}: configurations: {counts:?}, and {stale_reads} stale reads"));
+    if ![Kind::Write, Kind::Read, Kind::Taken].iter().all(|kind| counts.contains_key(kind)) {
+        record().find("the clients of configurations have done too little", &[]);
     }
     let report = record().report();
     if let Some(report) = report {

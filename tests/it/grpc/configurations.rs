@@ -25,7 +25,7 @@ use crate::wait::wait_until;
 const CONFIGS: &str = "/nacos/v1/cs/configs";
 const PATIENCE: Duration = Duration::from_secs(30);
 
-fn md5(text: &str) -> String {
+pub(crate) fn md5(text: &str) -> String {
     Md5::digest(text).iter().map(|byte| format!("{byte:02x}")).collect()
 }
 

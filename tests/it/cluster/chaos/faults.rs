@@ -171,6 +171,7 @@ impl Machines {
             let server = &mut machines.lan.trio.servers[number];
             server.add_flag(&format!("--data-dir={}", data.display()));
             server.set_variable("NACRE_GRPC_PORT", &grpc::port(server.address()).to_string());
+            std::env::var("NACRE_CHAOS_PROGRAM").iter().for_each(|program| server.set_program(program));
         }
         machines.lan.trio.start_again(&[0, 1, 2]);
         machines

@@ -47,12 +47,12 @@ pub(super) fn start(members: [SocketAddr; 3], rng: &mut Rng) -> Vec<JoinHandle<(
     threads
 }
 
-async fn request(client: &mut Client, kind: &str, content: Value) -> Option<Value> {
+pub(super) async fn request(client: &mut Client, kind: &str, content: Value) -> Option<Value> {
     let (_, answer) = timeout(REQUEST_TIMEOUT, client.try_request(kind, content)).await.ok()?.ok()?;
     (answer["resultCode"] == 200).then_some(answer)
 }
 
-async fn connect(member: SocketAddr) -> Option<Client> {
+pub(super) async fn connect(member: SocketAddr) -> Option<Client> {
     let socket = TcpStream::connect((member.ip(), port(member))).await.ok()?;
     socket.set_nodelay(true).ok()?;
     let mut client = Client::try_over(socket, port(member)).await?;

@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 
 use super::faults::Fault;
+use super::history::History;
 use crate::cluster::trio::owned_by;
 
 /// The service with the persistent instances.
@@ -83,6 +84,7 @@ pub(super) struct Record {
     pub(super) allows_changes: bool,
     pub(super) subscribers: BTreeMap<usize, View>,
     pub(super) acknowledged: usize,
+    pub(super) texts: History,
     members: [Member; 3],
     turns: usize,
     /// Whether an instance has to be listed or has to be missing.
@@ -171,9 +173,10 @@ impl Record {
         }
     }
 
-    /// Forgets the lists of the members, so that only later answers count.
+    /// Forgets the lists of the members and the texts that were read, so that only later answers count.
     pub(super) fn forget_lists(&mut self) {
         self.members.iter_mut().for_each(|member| member.view = None);
+        self.texts.forget_reads();
     }
 
     fn has_fit_majority(&self) -> bool {
@@ -195,7 +198,7 @@ impl Record {
         self.members.iter().filter_map(|member| member.view.as_ref())
     }
 
-    /// Describes where members and subscribers differ from each other or from what was acknowledged.
+    /// Describes where members, subscribers and listeners differ from each other or from what was acknowledged.
     pub(super) fn disagreements(&self) -> Vec<String> {
         if let Some(number) = self.members.iter().position(|member| member.view.is_none()) {
             return vec![format!("member {number} gives no lists")];
@@ -203,7 +206,7 @@ impl Record {
         let views: Vec<_> = self.member_views().chain(self.subscribers.values()).collect();
         let differs =
             |key: &&Key| views.iter().any(|view| self.is_wrong(view, key) || view.get(*key) != views[0].get(*key));
-        self.histories.keys().filter(differs).map(|key| self.describe(key)).collect()
+        self.histories.keys().filter(differs).map(|key| self.describe(key)).chain(self.texts.disagreements()).collect()
     }
 
     /// Describes the acknowledged changes that no member has.
