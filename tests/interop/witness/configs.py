@@ -1,12 +1,13 @@
 """The story of configuration clients, which shares its server and its kill with another story:
 
-    python3 -B tests/interop/witness/configs.py [--cas] [--only-updates] PORT PROGRAM... --beside STORY...
+    python3 -B tests/interop/witness/configs.py [--cas] [--changes] [--only-updates] PORT PROGRAM... --beside STORY...
 
 The clients read, publish, remove and listen, in a named namespace and in the default one. Then STORY runs, and its
 lines are passed on. When it has had the server killed and started again, the texts must still be there, and the
 listeners must hear of later changes and of nothing else.
 
     --cas            The client has compare-and-set.
+    --changes        The client can tell a listener which properties of a text have changed.
     --only-updates   The client tells its listeners neither of a creation nor of a removal.
 
 PROGRAM contains the real clients, and gets the port and a group as its last arguments. It reads one command a line: a
@@ -18,6 +19,7 @@ has no namespace in its settings.
     interop cas {"dataId": "a", "text": "c", "md5": "92e.."}   returns false if the MD5 is not that of the present text
     interop remove {"dataId": "a"}
     interop listen {"dataId": "a"}
+    interop changes {"dataId": "a"}                            listens too, and gets the changed properties as its TEXT
 
 It prints `{"result": ...}` or `{"error": "..."}` for each command, and `{"notified": [NAMESPACE, DATA_ID, TEXT]}`
 for each call of a listener. It ends when its input ends.
@@ -45,6 +47,7 @@ GROUP = "INTEROP_GROUP"
 # The clients listen to the first three. Clients keep a copy of what they have read, so they read LARGE only after the
 # restart, when it can only come from the server.
 CHANGING, CREATED, ABSENT, PLAIN, LARGE = "changing.yaml", "created.json", "absent", "plain:1.0", "large.txt"
+TYPED = "typed"
 
 REQUEST_LIMIT_S = 30
 # A long poll ends after 29.5 s, and clients over gRPC compare their texts once a minute or less often. So only a
@@ -120,6 +123,8 @@ class Story:
         await self.step("config_change_reaches_the_listener", self.change, CHANGING, 2)
         await self.step("config_is_created_under_a_listener", self.create)
         await self.step("config_change_of_the_new_text_reaches_the_listener", self.change, CREATED, 2)
+        if self.flags.changes:
+            await self.step("config_event_names_the_changed_properties", self.change_property)
 
     async def after_restart(self):
         await self.step("config_is_there_at_the_first_answer_after_restart", self.first_answer)
@@ -143,6 +148,8 @@ class Story:
         # Some clients only add keys to their long poll when it ends. So the first key is the one that changes first.
         for data_id in (CHANGING, CREATED, ABSENT):
             await self.succeed(namespace, "listen", data_id)
+        if self.flags.changes:
+            await self.succeed(namespace, "changes", TYPED)
 
     async def publish_and_read(self, namespace):
         for version in (1, 2):
@@ -177,6 +184,12 @@ class Story:
             await self.change(namespace, CHANGING, "2.1")
         else:
             await self.hears(namespace, CREATED, text(namespace, 1), TOLD_LIMIT_S)
+
+    async def change_property(self, namespace: str) -> None:
+        """The client chooses its parser by the type in the answer. Up to 1.4.1, that header must be spelled exactly."""
+        for content, changed in (("a=1\nb=1", {"a": "1", "b": "1"}), ("a=1\nb=2", {"b": "2"})):
+            await self.operator_publishes(namespace, TYPED, content, type="properties")
+            await self.hears(namespace, TYPED, changed, TOLD_LIMIT_S)
 
     async def first_answer(self, namespace):
         end = time.monotonic() + REQUEST_LIMIT_S
@@ -241,8 +254,9 @@ class Story:
         got = await asyncio.to_thread(self.request, namespace, data_id)
         that(got == wanted, f"the server has {short(got)} for {data_id}, not {short(wanted)}")
 
-    async def operator_publishes(self, namespace, data_id, content):
-        answer = await asyncio.to_thread(self.request, namespace, data_id, urlencode({"content": content}).encode())
+    async def operator_publishes(self, namespace, data_id, content, **more):
+        form = urlencode({"content": content, **more}).encode()
+        answer = await asyncio.to_thread(self.request, namespace, data_id, form)
         that(answer == "true", f"the publication of {data_id} is answered {answer}")
 
     def request(self, namespace, data_id, form=None):
@@ -268,6 +282,7 @@ def main():
         os.execvp(beside[0], beside)
     parser = argparse.ArgumentParser()
     parser.add_argument("--cas", action="store_true")
+    parser.add_argument("--changes", action="store_true")
     parser.add_argument("--only-updates", action="store_true")
     parser.add_argument("port", type=int)
     parser.add_argument("program", nargs=argparse.REMAINDER)

@@ -1,10 +1,12 @@
 package nacre.interop;
 
 import com.alibaba.nacos.api.PropertyKeyConst;
+import com.alibaba.nacos.api.config.ConfigChangeEvent;
 import com.alibaba.nacos.api.config.ConfigFactory;
 import com.alibaba.nacos.api.config.ConfigService;
 import com.alibaba.nacos.api.config.listener.AbstractListener;
 import com.alibaba.nacos.api.exception.NacosException;
+import com.alibaba.nacos.client.config.listener.impl.AbstractConfigChangeListener;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import java.io.BufferedReader;
@@ -64,6 +66,16 @@ final class ConfigClients {
                         .invoke(client, dataId, group, text, argument.path("md5").asText());
             case "remove":
                 return client.removeConfig(dataId, group);
+            case "changes":
+                client.addListener(dataId, group, new AbstractConfigChangeListener() {
+                    @Override
+                    public void receiveConfigChange(ConfigChangeEvent event) {
+                        Map<String, String> values = new HashMap<>();
+                        event.getChangeItems().forEach(item -> values.put(item.getKey(), item.getNewValue()));
+                        print("notified", Arrays.asList(namespace, dataId, values));
+                    }
+                });
+                return true;
             default:
                 client.addListener(dataId, group, new AbstractListener() {
                     @Override
