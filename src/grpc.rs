@@ -60,8 +60,12 @@ use calls::Calls;
 use client::Client;
 use keeper::Keeper;
 
-/// How many bytes a client may send on a connection before this node has read them.
+/// How many bytes a client may send in one call before this node has read them.
 const WINDOW_BYTES: u32 = 256 << 10;
+/// The same for a whole connection. The library h2 counts each unread frame as at least 256 bytes, and closes the
+/// connection if that padding exceeds half of this size. A client may fill a call's window with answers of about 100 bytes
+/// to thousands of pushes while the node stalls. This size allows that for frames down to 52 bytes.
+const CONNECTION_WINDOW_BYTES: u32 = 8 * WINDOW_BYTES;
 /// How many requests of a client this node answers at the same time. Further ones wait in the client. Each answer can
 /// be a long list, which takes memory until the client has read it.
 const MAX_REQUESTS: u32 = 32;
@@ -143,7 +147,7 @@ impl Grpc {
 
 fn protocol(calls: Calls) -> http2::Builder<Calls> {
     let mut protocol = http2::Builder::new(calls);
-    protocol.initial_stream_window_size(WINDOW_BYTES).initial_connection_window_size(WINDOW_BYTES);
+    protocol.initial_stream_window_size(WINDOW_BYTES).initial_connection_window_size(CONNECTION_WINDOW_BYTES);
     protocol.max_concurrent_streams(MAX_REQUESTS).max_send_buf_size(SEND_BYTES);
     // gRPC has no use for the date, and each new one would stay in the connection's table of headers.
     protocol.auto_date_header(false);

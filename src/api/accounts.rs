@@ -105,7 +105,7 @@ pub(crate) fn set_password(app: &App, admitted: &Admitted, user: &str, password:
         return Err(Error::Denied("only an admin may set the password of another user".into()));
     }
     check_text("newPassword", password, MAX_PASSWORD_CHARS)?;
-    if settings.user(user).is_none() {
+    if !admitted.vouch(settings.user(user).is_some())? {
         return Err(Error::Input(format!("user {user} not exist!")));
     }
     let (user, password) = (user.into(), password.to_owned());

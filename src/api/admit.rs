@@ -63,6 +63,11 @@ impl Admitted {
         if self.2 == Standing::Current { Ok(()) } else { Err(self.2.refusal()) }
     }
 
+    /// Passes on whether something agreed `exists`. Fails instead of saying no, unless the node is current.
+    pub(crate) fn vouch(&self, exists: bool) -> Result<bool, Error> {
+        if exists { Ok(true) } else { self.require_current().map(|()| false) }
+    }
+
     pub(crate) fn is_member(&self) -> bool {
         self.0 == Who::Member
     }
@@ -142,7 +147,8 @@ pub(crate) enum Denial {
 impl Denial {
     /// Whether a change of users or rights that this member doesn't have yet could lift the denial.
     pub(crate) fn depends_on_accounts(&self) -> bool {
-        matches!(self, Self::Token(_) | Self::Rights(Refusal::Forbidden(_)))
+        // A token also counts as expired if it was issued for another password.
+        matches!(self, Self::Token(TokenError::Expired) | Self::Rights(Refusal::Forbidden(_)))
     }
 
     /// Returns the text for the caller. Clients recognize those of Nacos, and log in again.

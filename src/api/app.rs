@@ -154,7 +154,7 @@ impl App {
         self.own_unready().or_else(|| self.cluster_trouble()).or_else(|| self.missing_admin())
     }
 
-    /// In a new cluster with logins, nobody can do anything before the leader has created the first administrator.
+    /// In a new cluster with logins, nobody can do anything before the first administrator exists.
     pub(super) fn missing_admin(&self) -> Option<String> {
         let is_missing = self.consensus.is_some()
             && self.auth.has_logins()

@@ -75,9 +75,15 @@ pub(crate) fn may(app: &App, admitted: &Admitted, action: Action, key: &Key) -> 
     admitted.would_have(app, Access::Configuration(action), || Names::of_configuration(key))
 }
 
-/// Fails unless the caller has the right for `action` on a key.
+/// Fails unless the caller has the right for `action` on a key. Only a current node knows that a right is missing.
 pub(crate) fn require(app: &App, admitted: &Admitted, action: Action, key: &Key) -> Result<()> {
-    Ok(admitted.require(app, Access::Configuration(action), || Names::of_configuration(key))?)
+    let Err(denial) = admitted.require(app, Access::Configuration(action), || Names::of_configuration(key)) else {
+        return Ok(());
+    };
+    if denial.depends_on_accounts() {
+        admitted.require_current()?;
+    }
+    Err(denial.into())
 }
 
 /// Fails unless this node is current, or may give a stale answer from its own store.

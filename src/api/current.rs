@@ -6,24 +6,26 @@
 //! are current too. The result travels with the [`Admitted`](super::Admitted).
 //!
 //! Requests that arrive together share one *round*. A round runs on a task of its own, so a request that gives up
-//! doesn't cancel it for the others.
+//! doesn't cancel it for the others. Any round that began after a request had arrived counts for it. So a request isn't
+//! tied to a leader that has fallen silent, and a slow answer still helps.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep, timeout, timeout_at};
+use tokio::time::{Instant, timeout, timeout_at};
 
 use super::App;
 use crate::consensus::Consensus;
 use crate::error::Error;
 
 /// How long a request waits, which is enough for an election. Clients wait for 3 s.
-const PATIENCE: Duration = Duration::from_millis(1_800);
-/// The pause after a failed round. A round also waits at most this long for the previous one, because the leader may
-/// be far away.
-const PAUSE: Duration = Duration::from_millis(50);
+const PATIENCE: Duration = Duration::from_secs(2);
+/// A request that still waits after this time asks for another round.
+const AGAIN: Duration = Duration::from_millis(100);
+/// A round waits at most this long for the previous one, because the leader may be far away.
+const OVERLAP: Duration = Duration::from_millis(50);
 
 /// What a node knows about its agreed data at the arrival of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -47,43 +49,56 @@ impl Standing {
     }
 }
 
-/// The questions of this member to the leader.
+/// The questions of this member to the leader. Rounds are numbered from 1, in the order in which they begin to ask.
 #[derive(Default)]
 pub(crate) struct Rounds {
-    /// The round that has not asked yet. Its value becomes true if it succeeds.
-    next: Mutex<Option<watch::Receiver<bool>>>,
+    last_begun: AtomicU64,
+    last_succeeded: watch::Sender<u64>,
+    /// Whether a round exists that has not begun yet.
+    is_planned: AtomicBool,
     asking: tokio::sync::Mutex<()>,
 }
 
 impl Rounds {
-    /// Returns whether a round that begins after this call succeeds.
-    async fn join(self: &Arc<Self>, group: &Consensus) -> bool {
-        let begin = || {
-            let ((sender, receiver), rounds, group) = (watch::channel(false), self.clone(), group.clone());
-            tokio::spawn(async move {
-                let _turn = timeout(PAUSE, rounds.asking.lock()).await;
-                rounds.next.lock().take();
-                sender.send_replace(group.catch_up(PATIENCE).await);
-            });
-            receiver
-        };
-        let mut round = self.next.lock().get_or_insert_with(begin).clone();
-        round.wait_for(|has_succeeded| *has_succeeded).await.is_ok()
+    /// Makes sure that a round begins after this call.
+    fn plan(self: &Arc<Self>, group: &Consensus) {
+        if self.is_planned.swap(true, SeqCst) {
+            return;
+        }
+        let (rounds, group) = (self.clone(), group.clone());
+        tokio::spawn(async move {
+            let _turn = timeout(OVERLAP, rounds.asking.lock()).await;
+            rounds.is_planned.store(false, SeqCst);
+            let number = rounds.last_begun.fetch_add(1, SeqCst) + 1;
+            if group.catch_up(PATIENCE).await {
+                rounds.last_succeeded.send_modify(|last| *last = number.max(*last));
+            }
+        });
     }
 }
 
 /// Waits briefly until this node is current, and returns what it is then.
 pub(crate) async fn standing(app: &App) -> Standing {
     let Some(group) = &app.consensus else { return Standing::Current };
-    let deadline = Instant::now() + PATIENCE;
+    let (rounds, deadline) = (&app.console.rounds, Instant::now() + PATIENCE);
+    let (too_early, mut succeeded) = (rounds.last_begun.load(SeqCst), rounds.last_succeeded.subscribe());
     while group.may_catch_up() && Instant::now() < deadline {
-        if timeout_at(deadline, app.console.rounds.join(group)).await == Ok(true) {
+        rounds.plan(group);
+        let until = deadline.min(Instant::now() + AGAIN);
+        if let Ok(Ok(_)) = timeout_at(until, succeeded.wait_for(|number| *number > too_early)).await {
             return Standing::Current;
         }
-        sleep(PAUSE).await;
     }
     let is_led_elsewhere = app.cluster.as_ref().is_some_and(|cluster| cluster.peers().links.has_led_peer());
-    if group.has_leader() || is_led_elsewhere { Standing::Behind } else { Standing::Unsure }
+    if is_led(app) || is_led_elsewhere { Standing::Behind } else { Standing::Unsure }
+}
+
+/// Whether this member hears a leader that could confirm it. A leader without a majority still sends heartbeats, but its
+/// pulse says that its group doesn't work.
+pub(super) fn is_led(app: &App) -> bool {
+    let Some(group) = app.consensus.as_ref().filter(|group| group.has_leader()) else { return false };
+    let link = || app.cluster.as_ref()?.peers().links.get(&group.state()?.leader?);
+    link().is_none_or(|link| link.pulse().is_none_or(|pulse| pulse.applied.is_some()))
 }
 
 pub(crate) async fn is_current(app: &App) -> bool {

@@ -82,6 +82,7 @@ pub(crate) fn pulse(app: &App) -> Pulse {
     };
     Pulse {
         is_catching_up: is_behind && group.is_some(),
+        is_unled: !super::current::is_led(app),
         trouble: app.own_unready(),
         applied: group.and_then(|group| group.applied),
         reaches,

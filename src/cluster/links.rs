@@ -27,6 +27,8 @@ pub(crate) struct Pulse {
     pub(crate) cannot_store: bool,
     /// Whether it is behind in the Raft log, but has a leader and a working disk.
     pub(crate) is_catching_up: bool,
+    /// Whether it hears no leader that has a majority.
+    pub(crate) is_unled: bool,
 }
 
 /// The result of the latest question to a peer.
@@ -81,9 +83,9 @@ impl Links {
         self.disks.read().iter().min_by_key(|(_, limits)| **limits).map(|(address, limits)| (*limits, name(address)))
     }
 
-    /// Whether a peer says that it is in touch with the leader of the Raft group.
+    /// Whether a peer says that it is in touch with a working leader of the Raft group.
     pub(crate) fn has_led_peer(&self) -> bool {
-        self.links.read().values().filter_map(Link::pulse).any(|pulse| pulse.applied.is_some())
+        self.links.read().values().filter_map(Link::pulse).any(|pulse| pulse.applied.is_some() && !pulse.is_unled)
     }
 
     /// Returns the peers that answer with a pulse.

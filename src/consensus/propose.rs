@@ -113,10 +113,14 @@ impl Consensus {
             tokio::time::sleep(SETTLE).await;
         }
         let deadline = Instant::now() + Duration::from_millis(inner.options.write_timeout_ms);
-        if commit::check(&inner.base.registry, &command).is_err() {
-            // The command seems to be invalid, but this node may have outdated data. So get the latest data and check
-            // again.
-            self.catch_up(CATCH_UP).await;
+        if let Err(refusal) = commit::check(&inner.base.registry, &command) {
+            // The command may only seem invalid because this node has outdated data.
+            if !self.catch_up(CATCH_UP).await {
+                return Err(Error::Unavailable(format!(
+                    "this node can't catch up with the cluster; by its own data, the answer would be: {}",
+                    refusal.message()
+                )));
+            }
             commit::check(&inner.base.registry, &command)?;
         }
         let command = EncodedCommand::of(&command)?;

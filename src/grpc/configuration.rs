@@ -44,6 +44,8 @@ pub(super) struct Call<'a> {
     pub(super) admitted: Admitted,
     /// The type that the answer must have.
     pub(super) answer_kind: &'static str,
+    /// Whether the client says that it reads because it was told of a change.
+    pub(super) was_notified: bool,
 }
 
 impl Call<'_> {
@@ -93,9 +95,7 @@ impl Grpc {
             return Ok(call.answer(configuration::failure(call.id, NOT_FOUND, "config data not exist", true)));
         };
         let md5 = found.content.text.md5.hex();
-        client
-            .listener()
-            .map_or(Ok(()), |listener| listen::check_no_way_back(&call.admitted, &listener, &key, &md5))?;
+        listen::check_no_way_back(&call.admitted, client.listener().as_deref(), call.was_notified, (&key, &md5))?;
         let form = Form::Json(Envelope::default());
         let text = texts::load(&self.app, client.conn.peer().ip(), found.content.text, form).await?;
         let message = Message::with_text(call.answer_kind, configuration::before_text(call.id, &found), text)?;

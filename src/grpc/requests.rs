@@ -14,7 +14,7 @@ use super::frames::Message;
 use super::payload::Payload;
 use crate::api;
 use crate::api::admit::{Admitted, Credentials, Denial, Need, check_status};
-use crate::api::current;
+use crate::api::current::{self, Standing};
 use crate::auth::Area;
 use crate::auth::access::{Access, Action, LOGGED_IN, Names, READ, READ_GROUP, Target, WRITE};
 use crate::error::{self, Error};
@@ -201,14 +201,20 @@ impl Grpc {
     ) -> Result<Message, Refusal> {
         let (kind, request) = (payload.kind(), &head.request);
         let (answer_kind, access) = look_up(kind).ok_or_else(|| Refusal::unknown_type(kind))?;
-        let is_agreed = matches!(kind, QUERY | LISTEN | PUBLISH | REMOVE | "PersistentInstanceRequest");
+        let is_agreed =
+            matches!(kind, QUERY | LISTEN | PUBLISH | REMOVE | "PersistentInstanceRequest" | "ServiceListRequest");
         let admitted = match self.admit(access, payload, request) {
             decision if self.app.consensus.is_none() => decision?,
             Ok(admitted) if !is_agreed => admitted,
             Err(denial) if !denial.depends_on_accounts() => return Err(denial.into()),
             Ok(_) | Err(_) => {
                 let standing = Box::pin(current::standing(&self.app)).await;
-                self.admit(access, payload, request)?.with_standing(standing)
+                match self.admit(access, payload, request) {
+                    Err(denial) if denial.depends_on_accounts() && standing != Standing::Current => {
+                        return Err(standing.refusal().into());
+                    }
+                    decision => decision?.with_standing(standing),
+                }
             }
         };
         client.note_caller(&admitted);
@@ -216,7 +222,8 @@ impl Grpc {
         if matches!(kind, QUERY | LISTEN | PUBLISH | REMOVE) {
             let read = messages::configuration::Request::read;
             let (whole, _memory) = self.decode_request(client, payload, decoded_bytes, read).await?;
-            let call = configuration::Call { client, id: &request.request_id, request: whole, admitted, answer_kind };
+            let (id, was_notified) = (&request.request_id, payload.header("notify") == Some("true"));
+            let call = configuration::Call { client, id, request: whole, admitted, answer_kind, was_notified };
             return Box::pin(self.answer_configuration(kind, call)).await;
         }
         let _turn = if kind == "BatchInstanceRequest" { Some(client.batch_turn.lock().await) } else { None };

@@ -22,7 +22,7 @@ use super::cors::{self, ACCESS_TOKEN};
 use super::params::Params;
 use super::reply::Reply;
 use crate::api::admit::{Admitted, Credentials, Denial, Need};
-use crate::api::current;
+use crate::api::current::{self, Standing};
 use crate::api::{self, App, accounts};
 use crate::auth::access::{Access, Refusal};
 use crate::auth::lockout::Source;
@@ -70,43 +70,61 @@ fn credentials<'c>(call: &'c Call<'_>, access: Access) -> Credentials<'c> {
 }
 
 /// Decides about a request that has to wait, after a `first` decision. A member catches up and decides again if the
-/// request is about agreed data, or if its user may be new.
+/// request is about agreed data, or if it may lack the caller's account or rights. If it can't catch up, it can't deny.
 pub(super) async fn admit_slowly(call: &Call<'_>, first: Result<Admitted, Denial>) -> Result<Admitted, Reply> {
-    let may_be_new = |denial: &Denial| denial.depends_on_accounts() || password_of(call).is_some();
-    let catches_up = call.app.consensus.is_some() && (call.route.is_agreed || first.as_ref().is_err_and(may_be_new));
-    let standing = if catches_up { Some(current::standing(call.app).await) } else { None };
-    let admitted = match if catches_up { admit(call, call.route.access) } else { first } {
-        Ok(admitted) => admitted,
-        Err(denial) => after_denial(call, call.route.access, denial).await?,
-    };
-    let standing = standing.unwrap_or(admitted.standing());
-    Ok(admitted.with_standing(standing))
+    let (access, is_member) = (call.route.access, call.app.consensus.is_some());
+    let may_be_new =
+        |denial: &Denial| denial.depends_on_accounts() || *denial == Denial::NoLogin && password_of(call).is_some();
+    let stored_hash = || password_of(call).and_then(|(user, _)| accounts::stored_hash(call.app, &user));
+    // Each wrong password counts towards a lock-out, so it is only tried once against the same hash.
+    let mut wrong_for = None;
+    if !is_member || !call.route.is_agreed {
+        let hash = stored_hash();
+        match try_password(call, access, first).await? {
+            Err(denial) if is_member && may_be_new(&denial) => wrong_for = (denial == Denial::NoLogin).then_some(hash),
+            decision => return decision.map_err(|denial| refusal(call, &denial)),
+        }
+    }
+    let standing = current::standing(call.app).await;
+    let again = admit(call, access);
+    match if wrong_for == Some(stored_hash()) { again } else { try_password(call, access, again).await? } {
+        Ok(admitted) => Ok(admitted.with_standing(standing)),
+        // A page offers the login form instead.
+        Err(denial) if may_be_new(&denial) && standing != Standing::Current && call.route.refusal_page.is_none() => {
+            Err(Reply::error(&standing.refusal()))
+        }
+        Err(denial) => Err(refusal(call, &denial)),
+    }
 }
 
-/// Gives a request without a token a second chance with its password, which can take 50 ms. Otherwise returns the
-/// answer for `denial`.
-async fn after_denial(call: &Call<'_>, access: Access, denial: Denial) -> Result<Admitted, Reply> {
-    let decision = match password_of(call).filter(|_| denial == Denial::NoLogin) {
-        Some((user, password)) => {
-            match accounts::check_password(call.app, &call.app.auth.attempt(call, &user, &password)).await {
-                Ok(Verdict::Right) => {
-                    let login = Login::of(call.app.registry.settings(), &user);
-                    admit_with(call, access, || Credentials::Login(login)).map_err(|denial| refusal(call, &denial))
-                }
-                Ok(Verdict::Wrong) => Err(refusal(call, &denial)),
-                Ok(Verdict::Wait(wait_s)) => Err(Reply::locked_out(wait_s)),
-                Err(error) => Err(Reply::error(&error)),
-            }
-        }
-        None => Err(refusal(call, &denial)),
+/// Gives a request without a token a second chance with its password, which can take 50 ms. Returns the new decision, or
+/// the answer if the password can't be checked now.
+async fn try_password(
+    call: &Call<'_>,
+    access: Access,
+    decision: Result<Admitted, Denial>,
+) -> Result<Result<Admitted, Denial>, Reply> {
+    let Some((user, password)) = password_of(call).filter(|_| decision == Err(Denial::NoLogin)) else {
+        return Ok(decision);
     };
-    decision.inspect_err(|_| {
-        tracing::info!(peer = %call.peer, method = %call.method, path = call.path, "a request was refused");
-    })
+    match accounts::check_password(call.app, &call.app.auth.attempt(call, &user, &password)).await {
+        Ok(Verdict::Right) => {
+            let login = Login::of(call.app.registry.settings(), &user);
+            Ok(admit_with(call, access, || Credentials::Login(login)))
+        }
+        Ok(Verdict::Wrong) => Ok(decision),
+        Ok(Verdict::Wait(wait_s)) => Err(logged(call, Reply::locked_out(wait_s))),
+        Err(error) => Err(logged(call, Reply::error(&error))),
+    }
+}
+
+fn logged(call: &Call<'_>, refusal: Reply) -> Reply {
+    tracing::info!(peer = %call.peer, method = %call.method, path = call.path, "a request was refused");
+    refusal
 }
 
 fn refusal(call: &Call<'_>, denial: &Denial) -> Reply {
-    let reply = Reply::forbidden(&denial.message(), call.path);
+    let reply = logged(call, Reply::forbidden(&denial.message(), call.path));
     match denial {
         Denial::Rights(Refusal::Forbidden(needed)) => reply.naming_needed_right(needed),
         _ => reply,
@@ -117,10 +135,8 @@ impl Auth {
     /// Finds out which user or node sends a request. Refuses the request if that caller lacks the rights `access`.
     pub async fn admit(&self, call: &Call<'_>, access: Access) -> Result<Caller, Reply> {
         self.refuse_stranger(call.app, access, call.path, call.headers, call.peer).map_or(Ok(()), Err)?;
-        let admitted = match admit(call, access) {
-            Ok(admitted) => admitted,
-            Err(denial) => after_denial(call, access, denial).await?,
-        };
+        let admitted =
+            try_password(call, access, admit(call, access)).await?.map_err(|denial| refusal(call, &denial))?;
         let other = if admitted.is_member() { Caller::Peer } else { Caller::Anybody };
         Ok(admitted.user().cloned().map_or(other, Caller::User))
     }

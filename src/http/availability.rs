@@ -91,13 +91,22 @@ pub(super) fn send_away(call: &Call<'_>, trouble: &Trouble) -> Option<Reply> {
     is_meant.then(|| Reply::closed("DOWN", Some(&trouble.to_string())).with_header(close))
 }
 
-/// Marks the answer of a member that is not current. Such a member must not tell a program that something doesn't exist.
+/// Marks the answer of a member that is not current to a read.
 pub(super) fn mark_stale(route: &Route, result: Result<Reply, Error>) -> Result<Reply, Error> {
-    let finds_nothing = result.as_ref().map_or_else(|error| matches!(error, Error::Refused(_)), Reply::finds_nothing);
-    if finds_nothing && route.reads_agreed() {
-        return Err(Standing::Unsure.refusal());
-    }
-    Ok(result?.with_header((HeaderName::from_static("nacre-stale"), HeaderValue::from_static("true"))))
+    let reply = if route.reads_agreed() { deny_nothing(Standing::Unsure, result) } else { result }?;
+    Ok(reply.with_header((HeaderName::from_static("nacre-stale"), HeaderValue::from_static("true"))))
+}
+
+/// Turns a refusal of a member that is not current into "unavailable", because it may say that something doesn't exist.
+/// Nacos refuses malformed requests with the same statuses, so the reason stays in the text.
+pub(super) fn deny_nothing(standing: Standing, result: Result<Reply, Error>) -> Result<Reply, Error> {
+    let reason = match &result {
+        Err(Error::Refused(reason)) => Some(reason.into()),
+        Err(_) => None,
+        Ok(reply) => reply.refusal_text(),
+    };
+    let Some(reason) = reason else { return result };
+    Err(Error::Unavailable(format!("{}; by its own data, the answer would be: {reason}", standing.refusal().message())))
 }
 
 #[cfg(test)]

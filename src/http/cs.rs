@@ -172,7 +172,6 @@ pub fn publish(call: &Call<'_>) -> Result<Step> {
 /// Publishes the text of a request, and then sends `answer`.
 pub(super) fn publish_then(call: &Call<'_>, key: Key, answer: Reply) -> Result<Step> {
     publish::refuse_tag(call.params.raw("tag"))?;
-    call.params.check_text()?;
     let named = detail::PUBLISHED.into_iter().filter_map(|name| Some((name, call.params.raw(name)?)));
     // Nacos 2.x has this second name for the tags. It only reads the header `betaIps`, but a publication with the
     // parameter is not meant for everybody either.

@@ -38,8 +38,8 @@ type Pairs<'a> = Vec<(Cow<'a, str>, Cow<'a, str>)>;
 #[derive(Debug, Default)]
 pub struct Params<'a> {
     pairs: Pairs<'a>,
-    /// Whether the parameter [`TEXT`] had bytes that are no text in its charset.
-    has_garbled_text: bool,
+    /// The index of a parameter that had bytes which are no text in its charset.
+    garbled: Option<usize>,
 }
 
 /// The format in which a request body contains parameters.
@@ -78,10 +78,7 @@ impl<'a> Params<'a> {
     /// Creates parameters from pairs of names and values. They are needed to check the rights for a gRPC request in the
     /// same way as for an HTTP request.
     pub fn of_pairs<const N: usize>(pairs: [(&'a str, &'a str); N]) -> Self {
-        Self {
-            pairs: pairs.into_iter().map(|(name, value)| (name.into(), value.into())).collect(),
-            has_garbled_text: false,
-        }
+        Self { pairs: pairs.into_iter().map(|(name, value)| (name.into(), value.into())).collect(), garbled: None }
     }
 
     /// Reads the parameters in the query of a URL.
@@ -106,43 +103,54 @@ impl<'a> Params<'a> {
         content_type: Option<&HeaderValue>,
         body: &'a [u8],
     ) -> Result<Self> {
-        let mut params = Self { pairs: Vec::with_capacity(USUAL_PARAMS), has_garbled_text: false };
+        let mut params = Self { pairs: Vec::with_capacity(USUAL_PARAMS), garbled: None };
         form::urlencoded(query.unwrap_or_default().as_bytes(), Charset::Utf8, &mut params);
+        let (in_query, mut charset) = (params.pairs.len(), Charset::Utf8);
         if !body.is_empty() {
             match BodyParams::of(method, content_type) {
                 BodyParams::None => {}
-                BodyParams::Form => form::urlencoded(body, Charset::of_content_type(content_type), &mut params),
+                BodyParams::Form => {
+                    charset = Charset::of_content_type(content_type);
+                    form::urlencoded(body, charset, &mut params);
+                }
                 BodyParams::Multipart => form::multipart(body, content_type, &mut params)?,
             }
         }
-        params.reread();
+        params.reread(if charset == Charset::Utf8 { params.pairs.len() } else { in_query });
         Ok(params)
     }
 
-    /// Applies the parameter `encoding`, by which a request names the charset of its other parameters. The values were
-    /// read as UTF-8 before, so their bytes are now decoded again in that charset.
-    fn reread(&mut self) {
+    #[inline]
+    fn push(&mut self, name: Cow<'a, str>, value: Cow<'a, str>, is_garbled: bool) {
+        if is_garbled {
+            self.garbled = Some(self.pairs.len());
+        }
+        self.pairs.push((name, value));
+    }
+
+    /// Applies the parameter `encoding`, by which a request names the charset of its other parameters. The first `count`
+    /// values were read as UTF-8 before, so their bytes are now decoded again in that charset. The text of a configuration
+    /// is left alone.
+    fn reread(&mut self, count: usize) {
         let charset = match self.get("encoding").and_then(Charset::by_label) {
             None | Some(Charset::Utf8) => return,
             Some(charset) => charset,
         };
-        for (name, value) in &mut self.pairs {
-            if !value.is_ascii() {
-                self.has_garbled_text |= name == TEXT && !charset.is_valid(value.as_bytes());
-                *value = Cow::Owned(charset.text(value.as_bytes()).into_owned());
+        for (index, (name, value)) in self.pairs.iter_mut().enumerate().take(count) {
+            if !value.is_ascii() && name != TEXT {
+                let (text, is_garbled) = charset.decode(value.as_bytes().to_vec());
+                (*value, self.garbled) = (text.into(), self.garbled.or(is_garbled.then_some(index)));
             }
         }
     }
 
-    /// Fails if the text of a configuration has lost bytes when it was decoded.
-    pub(super) fn check_text(&self) -> Result<()> {
-        if self.has_garbled_text {
-            return Err(Error::Input(format!(
-                "{TEXT} has bytes that are no text in its encoding, as in a file with GBK or UTF-16; convert it to UTF-8, \
-                 or name the charset in the header Content-Type"
-            )));
-        }
-        Ok(())
+    /// Fails if a value has lost bytes when it was decoded.
+    pub(super) fn check_encoding(&self) -> Result<()> {
+        let Some((name, _)) = self.garbled.and_then(|index| self.pairs.get(index)) else { return Ok(()) };
+        Err(Error::Input(format!(
+            "{name:.64} has bytes that are no text in its encoding, as in a file with GBK or UTF-16; convert it to UTF-8, \
+             or name the charset in the header Content-Type"
+        )))
     }
 
     /// Returns the value of a parameter, or `None` when the parameter is missing. Blanks at the ends of the value are

@@ -39,7 +39,7 @@ use crate::api::answered::Counter;
 use crate::api::configurations::transfer::BODY_FACTOR;
 use crate::api::current::Standing;
 use crate::api::{self, App};
-use crate::auth::access::PEER;
+use crate::auth::access::{Access, PEER};
 #[doc(hidden)]
 pub use crate::console::routes::traffic;
 use crate::error::{Error, Result};
@@ -232,6 +232,7 @@ impl Router {
         let mut call = Call { app, route, method, path, headers, params, body, switches, peer, caller };
         let decision = match auth::admit(&call, route.access) {
             Ok(pass) if !route.is_agreed || app.consensus.is_none() => Ok(pass),
+            Ok(pass) if is_ephemeral(&mut call, &pass) => Ok(pass.with_standing(Standing::Current)),
             first => Box::pin(auth::admit_slowly(&call, first)).await,
         };
         match (decision, route.refusal_page) {
@@ -248,7 +249,7 @@ impl Router {
         if let Some(reply) = forward::ask_owner(&call, origin).await {
             return Ok(Step::Answer(reply));
         }
-        (route.handler)(&call)
+        if route.is_agreed && route.method != Method::GET { change_agreed(&call) } else { (route.handler)(&call) }
     }
 
     /// Carries out `step` and the steps that follow from it, and returns the answer. For example, a step may store a
@@ -343,6 +344,30 @@ impl Router {
             (_, Then::Confirm(_)) => Reply::success(b"\"ok\""),
             (outcome, Then::Made) => Reply::json(if outcome == Outcome::Exists { "false" } else { "true" }),
         })
+    }
+}
+
+/// Whether a request of a route for agreed data only concerns an ephemeral instance, so that it needn't wait.
+fn is_ephemeral(call: &mut Call<'_>, admitted: &Admitted) -> bool {
+    let Some(test) = call.route.is_ephemeral else { return false };
+    call.caller = Caller::Admitted(admitted.clone());
+    test(call)
+}
+
+/// Calls the handler of a request that may change agreed data. Handlers look up what they change, and a member that is not
+/// current may not have it yet.
+fn change_agreed(call: &Call<'_>) -> Result<Step> {
+    let Call { route, params, .. } = call;
+    // Polls and logins store nothing, and what an earlier release has stored garbled must stay removable.
+    if !route.is_long_poll && route.access != Access::Open && route.method != Method::DELETE {
+        params.check_encoding()?;
+    }
+    let standing = call.admitted()?.standing();
+    match (route.handler)(call) {
+        step if standing == Standing::Current || route.is_always_answered => step,
+        Ok(Step::Answer(reply)) => availability::deny_nothing(standing, Ok(reply)).map(Step::Answer),
+        Err(error) => availability::deny_nothing(standing, Err(error)).map(Step::Answer),
+        step => step,
     }
 }
 

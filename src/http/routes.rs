@@ -69,6 +69,11 @@ pub struct Route {
     pub(super) is_metrics: bool,
     /// Whether a member catches up before it admits a request, because the request is about agreed data.
     pub(super) is_agreed: bool,
+    /// Says which requests of such a route are not about agreed data after all.
+    pub(super) is_ephemeral: Option<fn(&Call<'_>) -> bool>,
+    /// Whether a member answers even if it can't catch up. Operators need the console most when something is wrong, and
+    /// applications find ephemeral services in lists of services.
+    pub(super) is_always_answered: bool,
     /// For a page of the web console, the function that turns a refusal into a page too.
     pub(crate) refusal_page: Option<RefusalPage>,
 }
@@ -112,6 +117,8 @@ impl Route {
             is_long_poll: false,
             is_metrics: false,
             is_agreed: false,
+            is_ephemeral: None,
+            is_always_answered: false,
             refusal_page: None,
         }
     }
@@ -134,21 +141,24 @@ impl Route {
     }
 
     pub(crate) fn page(self, refusal_page: RefusalPage) -> Self {
-        Self { area: Area::Console, refusal_page: Some(refusal_page), ..self.agreed() }
+        Self { area: Area::Console, refusal_page: Some(refusal_page), ..self.agreed_if_possible() }
     }
 
     pub(crate) fn has_only_beats(&self) -> bool {
         self.heartbeats == Heartbeats::All
     }
 
-    fn agreed(self) -> Self {
-        Self { is_agreed: true, ..self }
+    fn agreed_if_possible(self) -> Self {
+        Self { is_agreed: true, is_always_answered: true, ..self }
     }
 
-    /// Whether a request reads agreed data for a program. A member that is behind refuses it. It still shows the pages
-    /// of the console, because operators need those most when something is wrong.
+    fn agreed_unless_ephemeral(self) -> Self {
+        Self { is_agreed: true, is_ephemeral: Some(super::ns::instance::is_about_ephemeral), ..self }
+    }
+
+    /// Whether a member that is behind refuses the requests, because they read agreed data.
     pub(super) fn reads_agreed(&self) -> bool {
-        self.is_agreed && self.method == Method::GET && self.refusal_page.is_none()
+        self.is_agreed && self.method == Method::GET && !self.is_always_answered
     }
 
     fn metrics(self) -> Self {
@@ -167,7 +177,7 @@ pub(crate) fn table() -> Vec<Route> {
             .concat();
     for route in &mut routes {
         let is_below = |paths: &str| paths.split_whitespace().any(|path| is_at_or_below(&route.path, path));
-        route.is_agreed = is_below(AGREED) && !is_below(NOT_AGREED);
+        route.is_agreed |= is_below(AGREED) && !is_below(NOT_AGREED);
     }
     for (path, alias) in ALIASES {
         let below: Vec<Route> = routes.iter().filter(|route| is_at_or_below(&route.path, path)).cloned().collect();
@@ -179,8 +189,8 @@ pub(crate) fn table() -> Vec<Route> {
     routes
 }
 
-/// The paths at and below which requests are about agreed data, and those among them where they are not. Instances are
-/// missing here, because their lists and beats never wait.
+/// The paths at and below which all requests are about agreed data, and the exceptions among them. Instances are missing
+/// here, because their lists and beats never wait.
 const AGREED: &str = "/v1/cs /v2/cs /v3/client/cs /v3/admin/cs /login /v1/auth /v3/auth /v1/console/namespaces \
     /v2/console/namespace /v3/admin/core/namespace /v1/ns/service /v2/ns/service /v3/admin/ns/service /v1/ns/cluster \
     /v3/admin/ns/cluster /v1/ns/catalog/service /v1/ns/operator/switches /v2/ns/operator/switches /v2/ns/ops/switches \

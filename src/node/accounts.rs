@@ -23,9 +23,10 @@ use crate::store::{KEY_FILE, replace_file};
 const KEY_BYTES: usize = 32;
 /// A password with fewer characters than this causes a warning.
 const GOOD_PASSWORD_CHARS: usize = 12;
-/// In a cluster, only one member creates the first administrator. Each member checks at this interval whether it should
-/// do so.
+/// The members of a cluster check at this interval whether they should create the first administrator.
 const ADMIN_PAUSE: Duration = Duration::from_millis(500);
+/// A follower leaves that to the leader for this many checks.
+const LEADER_CHECKS: u32 = 8;
 /// The default password of Nacos, which attackers try first.
 const KNOWN_PASSWORD: &str = "nacos";
 
@@ -130,23 +131,30 @@ pub(super) async fn ensure_admin(config: &Config, app: &App) -> Result<()> {
             None => generate_password()?,
         };
         let hash = password::hash(&password)?;
-        let made = app.run(Command::Account(AccountChange::FirstAdmin { user: ADMIN_USER.into(), hash })).await;
+        let change = AccountChange::FirstAdmin { user: ADMIN_USER.into(), hash: hash.clone() };
+        let made = app.run(Command::Account(change)).await;
         made.map_err(|error| Error::Setup(format!("the user {ADMIN_USER} can't be created: {error}")))?;
-        tracing::info!("first start with authentication: created the user {ADMIN_USER}");
+        if settings.user(ADMIN_USER).is_some_and(|user| user.password_hash != hash.0) {
+            tracing::warn!("another member has created the user {ADMIN_USER} first, so its password counts");
+        } else {
+            tracing::info!("first start with authentication: created the user {ADMIN_USER}");
+        }
     }
     new_password::apply(config, app).await;
     warn_about_weak_password(given, settings.user(ADMIN_USER).map(|user| user.password_hash));
     Ok(())
 }
 
-/// Creates the first administrator of a cluster. All members share the same users, so only the Raft leader creates the
-/// administrator. The other members wait until the administrator exists.
+/// Creates the first administrator of a cluster. All members share the same users, so the Raft leader does it. But while
+/// logins are switched on member by member, the leader may not have them yet. So a follower only waits for a while.
 pub(super) async fn ensure_admin_of_group(config: Config, app: Arc<App>) {
     let Some(group) = app.consensus.as_ref().filter(|_| config.has_logins()) else { return };
+    let mut checks_with_leader = 0;
     loop {
+        checks_with_leader = if group.has_caught_up() && group.has_leader() { checks_with_leader + 1 } else { 0 };
         let leads = group.state().is_some_and(|state| state.is_leader);
         let has_admin = app.registry.settings().roles().iter().any(|(role, _)| **role == *ADMIN_ROLE);
-        if group.has_caught_up() && (leads || has_admin) {
+        if group.has_caught_up() && (leads || has_admin || checks_with_leader > LEADER_CHECKS) {
             match ensure_admin(&config, &app).await {
                 Ok(()) => return,
                 Err(error) => tracing::warn!(%error, "the first administrator can't be created yet; trying again"),

@@ -29,11 +29,6 @@ const WATCH_BYTES: usize = 200;
 /// A notification is repeated if its client hasn't answered for this many ms, but at most this often.
 const REPEAT_AFTER_MS: u64 = 5_000;
 const MAX_REPEATS: u8 = 10;
-/// This many notifications may wait for their answers. Each answer is a small frame, and the library of HTTP/2 closes a
-/// connection on which more than about 500 of those are unread.
-const MAX_UNDER_WAY: usize = 128;
-/// Some clients never answer, so a notification only counts as under way for this many ms.
-const UNDER_WAY_MS: u64 = 1_000;
 
 /// A key as one client spells it.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -101,8 +96,8 @@ struct State {
     due: BTreeSet<Watch>,
     /// The latest notification for each key that the client has not answered.
     unanswered: BTreeMap<Watch, Sent>,
-    /// The times of the recent notifications that the client has not answered, by their numbers.
-    under_way: BTreeMap<u64, u64>,
+    /// The keys of these notifications by their numbers, so that thousands of answers need no search.
+    requests: BTreeMap<u64, Watch>,
     waker: Option<Waker>,
 }
 
@@ -247,11 +242,10 @@ impl Listener {
         Watch::spellings(key).iter().filter_map(|watch| state.md5s.get(watch)).any(|held| **held != *md5)
     }
 
-    /// Takes the next key that has changed, unless too many notifications are under way.
+    /// Takes the next key that has changed.
     pub(crate) fn poll_due(&self, cx: &Context<'_>) -> Poll<Watch> {
         let mut state = self.shared.state.lock();
-        let next = if state.under_way.len() < MAX_UNDER_WAY { state.due.pop_first() } else { None };
-        next.map_or_else(
+        state.due.pop_first().map_or_else(
             || {
                 state.waker = Some(cx.waker().clone());
                 Poll::Pending
@@ -271,7 +265,7 @@ impl Listener {
     /// Notes that the request with this number tells the client of a change.
     pub(crate) fn sent(&self, watch: Watch, request: u64, now_ms: u64) {
         let mut state = self.shared.state.lock();
-        state.under_way.insert(request, now_ms);
+        state.requests.insert(request, watch.clone());
         let repeats = state.unanswered.get(&watch).map_or(0, |earlier| earlier.repeats + 1);
         if repeats < MAX_REPEATS && state.md5s.contains_key(&watch) {
             state.unanswered.insert(watch, Sent { request, time_ms: now_ms, repeats });
@@ -282,9 +276,11 @@ impl Listener {
 
     pub(crate) fn acknowledged(&self, request: u64) {
         let mut state = self.shared.state.lock();
-        state.unanswered.retain(|_, sent| sent.request != request);
-        state.under_way.remove(&request);
-        state.wake();
+        if let Some(watch) = state.requests.remove(&request)
+            && is_latest(&state.unanswered, &watch, request)
+        {
+            state.unanswered.remove(&watch);
+        }
     }
 
     /// Makes the keys due again whose notifications the client has not answered in time.
@@ -293,9 +289,14 @@ impl Listener {
         let late = state.unanswered.iter().filter(|(_, sent)| now_ms >= sent.time_ms + REPEAT_AFTER_MS);
         let late: Vec<Watch> = late.map(|(watch, _)| watch.clone()).collect();
         state.due.extend(late);
-        state.under_way.retain(|_, time_ms| now_ms < *time_ms + UNDER_WAY_MS);
+        let State { requests, unanswered, .. } = &mut *state;
+        requests.retain(|request, watch| is_latest(unanswered, watch, *request));
         state.wake();
     }
+}
+
+fn is_latest(unanswered: &BTreeMap<Watch, Sent>, watch: &Watch, request: u64) -> bool {
+    unanswered.get(watch).is_some_and(|sent| sent.request == request)
 }
 
 impl Drop for Listener {
@@ -354,23 +355,6 @@ mod tests {
         one.acknowledged(8);
         one.repeat_unanswered(9 * REPEAT_AFTER_MS);
         assert_eq!(take(&one), None);
-    }
-
-    #[test]
-    fn only_some_notifications_wait_for_their_answers_at_a_time() {
-        let all = Arc::default();
-        let one = listener(&all);
-        let many: Vec<_> = (0..1_000).map(|number| watch("", &number.to_string())).collect();
-        one.add(&many).unwrap();
-        all.note(&many.iter().map(|(watch, _)| Change::Configuration(watch.key.clone())).collect::<Vec<_>>());
-        let mut requests = 0..;
-        let mut send =
-            || std::iter::from_fn(|| take(&one)).map(|due| one.sent(due, requests.next().unwrap(), 0)).count();
-        assert_eq!(send(), MAX_UNDER_WAY);
-        one.acknowledged(3);
-        assert_eq!(send(), 1);
-        one.repeat_unanswered(UNDER_WAY_MS);
-        assert_eq!(send(), MAX_UNDER_WAY);
     }
 
     #[test]

@@ -75,9 +75,16 @@ fn outdated<'h>(
     if outdated.is_empty() || standing == Standing::Current { Ok(outdated) } else { Err(standing.refusal()) }
 }
 
-/// Fails if the stale text with this `md5` could lead a listener back from the one that it has.
-pub(crate) fn check_no_way_back(admitted: &Admitted, listener: &Listener, key: &Key, md5: &str) -> Result<()> {
-    if listener.holds_other(key, md5) { admitted.require_current() } else { Ok(()) }
+/// Fails if the stale text with this `md5` could lead a listener back from the one that it has. A client that
+/// `was_notified` of a change may have heard of it from another member, so that this one doesn't know its text.
+pub(crate) fn check_no_way_back(
+    admitted: &Admitted,
+    listener: Option<&Listener>,
+    was_notified: bool,
+    (key, md5): (&Key, &str),
+) -> Result<()> {
+    let may_hold_other = was_notified || listener.is_some_and(|listener| listener.holds_other(key, md5));
+    if may_hold_other { admitted.require_current() } else { Ok(()) }
 }
 
 /// Returns the key that a client listens to, or `None` if no configuration can have this name. Libraries check no names

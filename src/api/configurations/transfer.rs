@@ -47,8 +47,14 @@ pub(crate) async fn import(
 fn read(namespace: &str, bytes: &[u8]) -> Result<(Vec<Publication>, Vec<String>)> {
     let Archive { configurations, mut unrecognized } = archive::read(bytes, MAX_AT_ONCE)?;
     let mut publications = Vec::new();
+    let named: HashSet<_> = configurations.iter().map(|one| (one.group.clone(), one.data_id.clone())).collect();
     for Packed { group, data_id, kind, details, text } in configurations {
-        match Key::new(namespace, &group, &data_id) {
+        // Earlier releases have stored names with blanks at their ends, which readers cut off.
+        let trimmed = (group.trim().to_owned(), data_id.trim().to_owned());
+        match Key::new(namespace, &trimmed.0, &trimmed.1) {
+            Ok(_) if (&group, &data_id) != (&trimmed.0, &trimmed.1) && named.contains(&trimmed) => {
+                unrecognized.push(format!("Item differs from another only by blanks: {group}/{data_id}"));
+            }
             Ok(key) if !text.trim().is_empty() => {
                 publications.push(Publication { key, text, kind, details: details.into_iter().collect() });
             }
@@ -113,7 +119,7 @@ fn try_import(contents: &[(&Key, &Content)], bytes: &[u8]) -> Result<()> {
     }
     check_drafts(&drafts)?;
     let names: HashSet<_> = drafts.iter().map(|Draft { key, .. }| (key.group(), key.data_id())).collect();
-    match contents.iter().find(|(key, _)| !names.contains(&(key.group(), key.data_id()))) {
+    match contents.iter().find(|(key, _)| !names.contains(&(key.group().trim(), key.data_id().trim()))) {
         Some((key, _)) => Err(Error::Input(format!("an import would leave out {key}"))),
         None => Ok(()),
     }

@@ -7,6 +7,7 @@ use serde::Serialize;
 use crate::api::App;
 use crate::api::accounts::{self, Issued};
 use crate::api::admit::Denial;
+use crate::api::current::Standing;
 use crate::auth::password::{Attempt, Verdict};
 use crate::error::{Error, Result};
 use crate::http::call::{Call, Step};
@@ -30,6 +31,10 @@ pub fn login(call: &Call<'_>) -> Result<Step> {
     if accounts::gets_stand_in(call.app, &attempt) {
         return token_answer(call.app, &attempt).map(Step::Answer);
     }
+    // The client asks another member. The console has a login of its own, because operators need this member's pages.
+    if call.admitted()?.standing() == Standing::Behind {
+        return Err(Standing::Behind.refusal());
+    }
     check_login(call, attempt, token_answer)
 }
 
@@ -45,14 +50,15 @@ pub(super) fn check_login(
     attempt: Attempt,
     succeed: impl FnOnce(&App, &Attempt) -> Result<Reply> + Send + 'static,
 ) -> Result<Step> {
-    let app = Arc::clone(call.app);
+    let (app, currency) = (Arc::clone(call.app), call.admitted()?.require_current());
     Ok(Step::Wait(Box::pin(async move {
         let user = &attempt.user;
         match accounts::check_password(&app, &attempt).await? {
             Verdict::Right => Ok(Step::Answer(succeed(&app, &attempt)?)),
             Verdict::Wrong => {
                 tracing::info!(user, "a login failed: the password is wrong or the user doesn't exist");
-                Err(Denial::NoLogin.into())
+                // A member that is not current may lack the user or the new password.
+                currency.and(Err(Denial::NoLogin.into()))
             }
             Verdict::Wait(wait_s) => {
                 tracing::info!(user, wait_s, "a login was refused after too many wrong passwords");

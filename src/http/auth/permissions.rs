@@ -32,7 +32,7 @@ pub fn list(call: &Call<'_>) -> Result<Step> {
 pub(in crate::http) fn exists(call: &Call<'_>) -> Result<Step> {
     let (role, resource, action) = permission(call)?;
     let is_same = |pattern: &str, actions: &str| *pattern == *resource && (*actions == *action || actions == "rw");
-    forms::data(call, &call.app.registry.settings().any_permission(&role, is_same))
+    forms::data(call, &call.admitted()?.vouch(call.app.registry.settings().any_permission(&role, is_same))?)
 }
 
 /// Handles `POST permissions`: adds a permission to a role. At least one user must have this role.

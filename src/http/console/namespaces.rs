@@ -36,7 +36,7 @@ pub fn show(call: &Call<'_>) -> Result<Step> {
         },
         (false, true) => {
             let id = call.present("customNamespaceId")?;
-            answer_bool(namespaces::exists(call.app, id))
+            answer_bool(call.admitted()?.vouch(namespaces::exists(call.app, id))?)
         }
         (false, false) => {
             let labels = settings.namespaces();

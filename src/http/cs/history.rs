@@ -104,6 +104,7 @@ pub(in crate::http) fn previous(call: &Call<'_>, api: Api, key: Key) -> Result<S
     slowly(call, move |app, admitted| {
         let history = configurations::history(app, admitted, &key)?;
         let newest = history.first().filter(|_| key.id() == id);
+        admitted.vouch(newest.is_some())?;
         with_text(app, api, &key, newest.map(|(number, revision)| (*number, &**revision)))
     })
 }

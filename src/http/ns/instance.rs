@@ -207,6 +207,11 @@ pub(in crate::http) fn named_instance<'c>(call: &'c Call<'_>) -> Result<(Request
     Ok((named, slot))
 }
 
+/// Whether a request is about an ephemeral instance. One that this node doesn't have could be a persistent one.
+pub(in crate::http) fn is_about_ephemeral(call: &Call<'_>) -> bool {
+    named_instance(call).map_or_else(|_| call.boolean("ephemeral", false) == Ok(true), |(_, slot)| slot.is_ephemeral())
+}
+
 /// Finds the instance at an address in any spelling. A heartbeat in the registered spelling takes a single look-up.
 fn find(call: &Call<'_>, service: &Service, cluster: &str, ip: &str, port: i32) -> Option<Arc<Slot>> {
     let at = |ip: &str| service.find_either(cluster, ip, port);

@@ -1,8 +1,6 @@
 //! Decodes the parameters of a request to text, in the charset that the client has used. The content type of a form or
 //! the parameter `encoding` names the charset.
 
-use std::borrow::Cow;
-
 use encoding_rs::Encoding;
 use hyper::header::HeaderValue;
 
@@ -13,6 +11,8 @@ pub(super) enum Charset {
     /// ISO-8859-1 as Java defines it, where the bytes 80 to 9F are control characters. Browsers use the same name for
     /// windows-1252, so the crate `encoding_rs` can't be used for it.
     Latin1,
+    /// Browsers take this name for windows-1252 too, in which any bytes are a text.
+    Ascii,
     Other(&'static Encoding),
 }
 
@@ -24,6 +24,9 @@ impl Charset {
         }
         if ["iso-8859-1", "iso8859-1", "iso8859_1", "latin1"].iter().any(|known| label.eq_ignore_ascii_case(known)) {
             return Some(Charset::Latin1);
+        }
+        if ["us-ascii", "ascii"].iter().any(|known| label.eq_ignore_ascii_case(known)) {
+            return Some(Charset::Ascii);
         }
         Encoding::for_label_no_replacement(label.as_bytes()).map(|encoding| match encoding == encoding_rs::UTF_8 {
             true => Charset::Utf8,
@@ -44,31 +47,23 @@ impl Charset {
             .unwrap_or(Charset::Utf8)
     }
 
-    /// Decodes `bytes` to text. Bytes that are invalid in this charset become U+FFFD.
-    pub(super) fn text(self, bytes: &[u8]) -> Cow<'_, str> {
+    /// Decodes `bytes` to text, and says whether some of them were invalid in this charset. Those become U+FFFD.
+    pub(super) fn decode(self, bytes: Vec<u8>) -> (String, bool) {
         match self {
-            Charset::Utf8 => String::from_utf8_lossy(bytes),
-            Charset::Latin1 => encoding_rs::mem::decode_latin1(bytes),
-            Charset::Other(encoding) => encoding.decode_without_bom_handling(bytes).0,
-        }
-    }
-
-    /// Whether `bytes` are a text in this charset.
-    pub(super) fn is_valid(self, bytes: &[u8]) -> bool {
-        match self {
-            Charset::Utf8 => str::from_utf8(bytes).is_ok(),
-            Charset::Latin1 => true,
-            Charset::Other(encoding) => !encoding.decode_without_bom_handling(bytes).1,
-        }
-    }
-
-    /// Decodes `bytes` to text like [`text`](Self::text), but doesn't copy them if they are valid UTF-8.
-    pub(super) fn owned_text(self, bytes: Vec<u8>) -> String {
-        match self {
-            Charset::Utf8 => {
-                String::from_utf8(bytes).unwrap_or_else(|fault| String::from_utf8_lossy(fault.as_bytes()).into_owned())
+            Charset::Utf8 => match String::from_utf8(bytes) {
+                Ok(text) => (text, false),
+                Err(fault) => (String::from_utf8_lossy(fault.as_bytes()).into_owned(), true),
+            },
+            Charset::Latin1 => (encoding_rs::mem::decode_latin1(&bytes).into_owned(), false),
+            Charset::Ascii => {
+                let character =
+                    |byte: &u8| if byte.is_ascii() { char::from(*byte) } else { char::REPLACEMENT_CHARACTER };
+                (bytes.iter().map(character).collect(), !bytes.is_ascii())
             }
-            _ => self.text(&bytes).into_owned(),
+            Charset::Other(encoding) => {
+                let (text, is_garbled) = encoding.decode_without_bom_handling(&bytes);
+                (text.into_owned(), is_garbled)
+            }
         }
     }
 }

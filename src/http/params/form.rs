@@ -12,7 +12,7 @@ use hyper::header::{CONTENT_TYPE, HeaderValue};
 use multer::{Constraints, Multipart, SizeLimit};
 
 use super::charset::Charset;
-use super::{BodyParams, MAX_PARAMS, Params, TEXT};
+use super::{BodyParams, MAX_PARAMS, Params};
 use crate::error::{Error, Result};
 use crate::http::percent::unescape;
 
@@ -46,40 +46,30 @@ impl<'a> Source<'a> {
         Self { bytes, charset, text }
     }
 
-    fn decode(&self, raw: Raw) -> Option<Cow<'a, str>> {
+    /// Returns a name or value, and whether it had bytes that are invalid in the charset.
+    fn decode(&self, raw: Raw) -> Option<(Cow<'a, str>, bool)> {
         let plain = self.text.filter(|_| !raw.coded).and_then(|text| text.get(raw.from..raw.to));
         if let Some(plain) = plain {
-            return Some(Cow::Borrowed(plain));
+            return Some((Cow::Borrowed(plain), false));
         }
-        let bytes = self.bytes.get(raw.from..raw.to)?;
-        if !raw.coded {
-            return Some(self.charset.text(bytes));
-        }
-        Some(Cow::Owned(self.charset.owned_text(unescape(bytes, true)?)))
-    }
-
-    /// Whether a value has lost bytes when it became the text `decoded`.
-    fn is_garbled(&self, raw: Raw, decoded: &str) -> bool {
-        let bytes = || unescape(self.bytes.get(raw.from..raw.to)?, true);
-        decoded.contains(char::REPLACEMENT_CHARACTER) && bytes().is_some_and(|bytes| !self.charset.is_valid(&bytes))
+        let (text, is_garbled) = self.charset.decode(unescape(self.bytes.get(raw.from..raw.to)?, true)?);
+        Some((Cow::Owned(text), is_garbled))
     }
 }
 
 /// Parses a URL-encoded text and adds its names and values to `params`, up to [`MAX_PARAMS`]. Parameters without a name
 /// or with an invalid percent escape are left out.
 pub(super) fn urlencoded<'a>(text: &'a [u8], charset: Charset, params: &mut Params<'a>) {
-    let Params { pairs, has_garbled_text } = params;
     let source = Source::new(text, charset);
     let mut at = 0;
-    while at < text.len() && pairs.len() < MAX_PARAMS {
+    while at < text.len() && params.pairs.len() < MAX_PARAMS {
         let (name, value, after) = next_pair(text, at);
         at = after;
         if name.is_empty() {
             continue;
         }
-        if let (Some(name), Some(decoded)) = (source.decode(name), source.decode(value)) {
-            *has_garbled_text |= name == TEXT && source.is_garbled(value, &decoded);
-            pairs.push((name, decoded));
+        if let (Some((name, _)), Some((value, is_garbled))) = (source.decode(name), source.decode(value)) {
+            params.push(name, value, is_garbled);
         }
     }
 }
@@ -114,19 +104,17 @@ fn next_pair(text: &[u8], from: usize) -> (Raw, Raw, usize) {
 
 /// Parses a multipart body and adds its text fields to `params`, up to [`MAX_PARAMS`]. Uploaded files are left out.
 pub(super) fn multipart(body: &[u8], content_type: Option<&HeaderValue>, params: &mut Params<'_>) -> Result<()> {
-    let Params { pairs, has_garbled_text } = params;
     let mut parts = parts(Bytes::copy_from_slice(body), content_type)?;
     at_once(async {
         while let Some(field) = parts.next_field().await? {
-            if pairs.len() >= MAX_PARAMS {
+            if params.pairs.len() >= MAX_PARAMS {
                 break;
             }
             let name = field.name().filter(|name| !name.is_empty()).map(str::to_owned);
             if let (Some(name), None) = (name, field.file_name()) {
                 let charset = Charset::of_content_type(field.headers().get(CONTENT_TYPE));
-                let bytes = field.bytes().await?;
-                *has_garbled_text |= name == TEXT && !charset.is_valid(&bytes);
-                pairs.push((Cow::Owned(name), Cow::Owned(charset.owned_text(bytes.into()))));
+                let (value, is_garbled) = charset.decode(field.bytes().await?.into());
+                params.push(name.into(), value.into(), is_garbled);
             }
         }
         Ok(())

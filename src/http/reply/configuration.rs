@@ -75,9 +75,10 @@ impl Reply {
         self.with_header((CACHE_CONTROL, NEVER_STORED))
     }
 
-    /// Whether the status is one with which the APIs say that something doesn't exist.
-    pub(crate) fn finds_nothing(&self) -> bool {
-        matches!(self.status, StatusCode::BAD_REQUEST | StatusCode::NOT_FOUND | StatusCode::INTERNAL_SERVER_ERROR)
+    /// Returns the body, if the status is one with which the APIs say that something doesn't exist.
+    pub(crate) fn refusal_text(&self) -> Option<std::borrow::Cow<'_, str>> {
+        let refusals = [StatusCode::BAD_REQUEST, StatusCode::NOT_FOUND, StatusCode::INTERNAL_SERVER_ERROR];
+        refusals.contains(&self.status).then(|| String::from_utf8_lossy(&self.body))
     }
 
     pub(crate) fn is_client_error(&self) -> bool {

@@ -15,7 +15,7 @@ pub(super) fn naming() -> Vec<Route> {
         delete("/v1/ns/instance", instance::deregister, WRITE).for_clients().by_owner_if_ephemeral(find_service),
         put("/v1/ns/instance", instance::replace, WRITE).for_clients().by_owner_if_ephemeral(find_service),
         patch("/v1/ns/instance", instance::patch, WRITE).for_clients().by_owner(find_service),
-        get("/v1/ns/instance", instance::detail, READ).for_clients(),
+        get("/v1/ns/instance", instance::detail, READ).for_clients().agreed_unless_ephemeral(),
         get("/v1/ns/instance/list", instance::list, READ).for_clients(),
         put("/v1/ns/instance/beat", instance::beat, WRITE)
             .for_clients()
@@ -38,7 +38,7 @@ pub(super) fn naming() -> Vec<Route> {
         delete("/v1/ns/service", service::delete, WRITE),
         put("/v1/ns/service", service::update, WRITE),
         get("/v1/ns/service", service::detail, READ),
-        get("/v1/ns/service/list", service::list, READ_GROUP).for_clients(),
+        get("/v1/ns/service/list", service::list, READ_GROUP).for_clients().agreed_if_possible(),
         get("/v1/ns/service/names", service::names, READ_ALL),
         get("/v1/ns/service/subscribers", service::subscribers, READ_NAMESPACE),
         put("/v1/ns/service/checksum", service::checksum, PEER),
@@ -46,7 +46,7 @@ pub(super) fn naming() -> Vec<Route> {
         put("/v1/ns/cluster", cluster::update, WRITE),
         get("/v1/ns/catalog/service", catalog::service, READ),
         get("/v1/ns/catalog/instances", catalog::instances, READ),
-        get("/v1/ns/catalog/services", catalog::services, READ_NAMESPACE),
+        get("/v1/ns/catalog/services", catalog::services, READ_NAMESPACE).agreed_if_possible(),
         get("/v1/ns/catalog/rt/service", catalog::response_times, READ),
         get("/v1/ns/operator/metrics", operator::metrics, OPEN).metrics(),
         get("/v1/ns/operator/restore", operator::restore, LOGGED_IN),
@@ -72,7 +72,7 @@ pub(super) fn newer_naming() -> Vec<Route> {
         put("/v2/ns/instance/metadata/batch", v2::metadata::merge, WRITE).by_owner(find_service),
         delete("/v2/ns/instance/metadata/batch", v2::metadata::remove, WRITE).by_owner(find_service),
         get("/v2/ns/catalog/instances", v2::instance::catalog, READ),
-        get("/v2/ns/instance", v2::instance::detail, READ).for_clients(),
+        get("/v2/ns/instance", v2::instance::detail, READ).for_clients().agreed_unless_ephemeral(),
         get("/v2/ns/instance/list", v2::instance::list, READ).for_clients(),
         put("/v2/ns/instance/beat", instance::beat, WRITE)
             .for_clients()
@@ -84,7 +84,7 @@ pub(super) fn newer_naming() -> Vec<Route> {
         delete("/v2/ns/service", v2::service::delete, WRITE),
         put("/v2/ns/service", v2::service::update, WRITE),
         get("/v2/ns/service", v2::service::detail, READ),
-        get("/v2/ns/service/list", v2::service::list, READ_GROUP).for_clients(),
+        get("/v2/ns/service/list", v2::service::list, READ_GROUP).for_clients().agreed_if_possible(),
         post("/v3/client/ns/instance", v3::register, WRITE)
             .for_clients()
             .by_owner_if_ephemeral(find_service)
@@ -118,7 +118,7 @@ fn administration_of_3x() -> Vec<Route> {
         delete("/v3/admin/ns/instance", v2::instance::deregister, WRITE).by_owner_if_ephemeral(find_service),
         put("/v3/admin/ns/instance", v3::naming::update_instance, WRITE).by_owner(find_service),
         put("/v3/admin/ns/instance/partial", v3::naming::update_instance, WRITE).by_owner(find_service),
-        get("/v3/admin/ns/instance", v3::naming::instance, READ),
+        get("/v3/admin/ns/instance", v3::naming::instance, READ).agreed_unless_ephemeral(),
         get("/v3/admin/ns/instance/list", v3::naming::instances, READ),
         put("/v3/admin/ns/instance/metadata/batch", v2::metadata::merge, WRITE).by_owner(find_service),
         delete("/v3/admin/ns/instance/metadata/batch", v2::metadata::remove, WRITE).by_owner(find_service),

@@ -66,7 +66,9 @@ pub(in crate::http) fn show(call: &Call<'_>, api: Api) -> Result<Step> {
 pub(in crate::http) fn count(call: &Call<'_>) -> Result<Step> {
     with_id(call, |id| {
         let id = id.unwrap_or(DEFAULT_NAMESPACE).to_owned();
-        slowly(call, move |app, _| answer(if namespaces::exists(app, &id) { b"1" } else { b"0" }))
+        slowly(call, move |app, admitted| {
+            answer(if admitted.vouch(namespaces::exists(app, &id))? { b"1" } else { b"0" })
+        })
     })
 }
 

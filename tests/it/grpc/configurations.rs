@@ -1,6 +1,7 @@
 //! Configurations over HTTP and gRPC: listeners, restarts, damage, limits and rights.
 
 mod answers;
+mod behind;
 mod cluster;
 mod limits;
 mod odd;

@@ -8,15 +8,23 @@ use crate::cluster::trio::Trio;
 use crate::disk_full::SmallDisk;
 use crate::grpc::cluster::Cluster;
 
+/// The properties of a cluster with logins.
+pub(super) const LOGINS: &str = "nacos.core.auth.enabled=true
+nacre.auth.admin.password=correct-horse
+nacos.core.auth.default.token.secret.key=VGhpcyBrZXkgb25seSBzaWducyB0b2tlbnMgaW4gb25lIHRlc3Qu
+nacos.core.auth.server.identity.key=test
+nacos.core.auth.server.identity.value=members-of-one-test
+";
+
 /// Publishes as soon as the members have told each other their format levels.
-fn publish_first(server: SocketAddr, name: &str, text: &str) {
+pub(super) fn publish_first(server: SocketAddr, name: &str, text: &str) {
     wait_until(PATIENCE, "the first publication", || {
         let answer = try_publish(server, name, text, &[]).map_err(|error| error.to_string())?.text();
         if answer == "true" { Ok(()) } else { Err(answer) }
     });
 }
 
-fn leader(trio: &Trio) -> usize {
+pub(super) fn leader(trio: &Trio) -> usize {
     let mut found = None;
     wait_until(PATIENCE, "a leader", || {
         let leads = |server| ask(server, "GET", "/actuator/prometheus").text().contains("\nnacre_raft_is_leader 1\n");
@@ -162,13 +170,24 @@ async fn a_member_without_a_majority_marks_its_answers_and_leads_nobody_back() {
         assert_eq!(compare(address, "a", &held).status, status, "{held}");
     }
     assert_eq!(ask(address, "GET", "/v1/console/namespaces").header("Nacre-Stale"), Some("true"));
-    for missing in ["/v1/ns/service?serviceName=a", "/v1/cs/configs?dataId=a&group=G&beta=true"] {
+    assert!(ask(address, "GET", "/v1/cs/configs?dataId=a").text().contains("'group'"));
+    for missing in [
+        "/v1/ns/service?serviceName=a",
+        "/v1/cs/configs?dataId=a&group=G&beta=true",
+        "/v1/console/namespaces?checkNamespaceIdExist=true&customNamespaceId=n",
+        "/v3/admin/core/namespace/check?namespaceId=n",
+    ] {
         assert_eq!(ask(address, "GET", missing).status, 503, "{missing}");
     }
     let mut client = Client::connect_lively(cluster.port(0)).await;
     assert_eq!(client.succeed("ConfigQueryRequest", key("a")).await["content"], "bad");
     client.fail("ConfigBatchListenRequest", listening("", "a", &md5("good"))).await;
     client.fail("ConfigQueryRequest", key("a")).await;
+
+    // Another member has told this client of a change, and has failed before the client could read the text.
+    let mut moved = Client::connect_lively(cluster.port(0)).await;
+    moved.add_header("notify", "true");
+    moved.fail("ConfigQueryRequest", key("a")).await;
 }
 
 #[test]
@@ -197,13 +216,7 @@ fn a_member_with_a_full_disk_serves_no_old_text() {
 
 #[test]
 fn the_next_request_sees_the_last_one_on_any_member() {
-    let key = "nacos.core.auth.default.token.secret.key=VGhpcyBrZXkgb25seSBzaWducyB0b2tlbnMgaW4gb25lIHRlc3Qu";
-    let identity =
-        "nacos.core.auth.server.identity.key=test\nnacos.core.auth.server.identity.value=members-of-one-test";
-    let trio = Trio::stopped(
-        &format!("nacos.core.auth.enabled=true\nnacre.auth.admin.password=correct-horse\n{key}\n{identity}\n"),
-        |_, _| std::net::Ipv4Addr::LOCALHOST,
-    );
+    let trio = Trio::stopped(LOGINS, |_, _| std::net::Ipv4Addr::LOCALHOST);
     let mut servers = trio.servers;
     servers.iter_mut().for_each(|server| server.spawn());
     for server in &servers {

@@ -5,6 +5,18 @@ use std::io::{Cursor, Read, Write};
 use std::net::TcpStream;
 
 use super::*;
+use crate::store_tools::configurations::import;
+
+/// Returns an archive with these names and texts in the group `G`.
+fn archive(files: impl IntoIterator<Item = (String, &'static str)>) -> Vec<u8> {
+    let mut zip = zip::ZipWriter::new(Cursor::new(Vec::new()));
+    for (name, text) in files {
+        let stored = zip::write::SimpleFileOptions::default().compression_method(zip::CompressionMethod::Stored);
+        zip.start_file(format!("G/{name}"), stored).unwrap();
+        zip.write_all(text.as_bytes()).unwrap();
+    }
+    zip.finish().unwrap().into_inner()
+}
 
 #[tokio::test]
 async fn a_name_that_cannot_exist_keeps_no_listener_from_its_other_keys() {
@@ -28,10 +40,11 @@ fn what_could_not_be_read_again_is_refused() {
     };
     let form = "application/x-www-form-urlencoded";
     let part = b"--X\r\nContent-Disposition: form-data; name=\"content\"\r\n\r\n\xd6\xd0\r\n--X--\r\n";
-    let garbled: [(&str, &[u8]); 4] = [
+    let garbled: [(&str, &[u8]); 5] = [
         (form, b"content=%D6%D0"),
         (form, b"content=\xff\xfea\0"),
-        (form, b"encoding=GBK&content=%E4%B8%AD"),
+        (form, b"content=1&desc=%D6%D0"),
+        ("application/x-www-form-urlencoded;charset=US-ASCII", b"content=%D6%D0"),
         ("multipart/form-data; boundary=X", part),
     ];
     for (content_type, body) in garbled {
@@ -40,10 +53,24 @@ fn what_could_not_be_read_again_is_refused() {
     }
     assert_eq!(try_publish(address, " a", "1", &[]).unwrap().status, 400);
     assert_eq!(read(address, "a").status, 404);
-    for (charset, body, text) in [("GBK", "content=%D6%D0", "中"), ("UTF-8", "content=%EF%BF%BD", "\u{fffd}")] {
+    assert_eq!(ask(address, "POST", "/v1/console/namespaces?customNamespaceId=n&namespaceName=%D6%D0").status, 400);
+    for (charset, body, text) in [
+        ("GBK", "content=%D6%D0", "中"),
+        ("GBK", "encoding=GBK&content=%D6%D0%CE%C4&desc=%D6%D0", "中文"),
+        ("UTF-8", "encoding=GBK&content=%E4%B8%AD", "中"),
+        ("UTF-8", "content=%EF%BF%BD", "\u{fffd}"),
+    ] {
         assert_eq!(send(&format!("{form};charset={charset}"), body.as_bytes()).text(), "true");
         assert_eq!(read(address, "a").text(), text);
     }
+}
+
+#[test]
+fn an_import_cuts_off_the_blanks_that_an_earlier_release_has_exported() {
+    let node = Node::start();
+    let archive = archive([("a ", "1"), ("b ", "2"), ("b", "3")].map(|(name, text)| (name.to_owned(), text)));
+    assert_eq!(import(&node.server, &archive), 2);
+    assert_eq!(["a", "b"].map(|name| read(node.server.address(), name).text()), ["1", "3"]);
 }
 
 #[test]
@@ -64,19 +91,14 @@ async fn a_client_keeps_its_connection_when_thousands_of_keys_change() {
     let mut client = Client::connect_lively(node.port).await;
     let keys: Vec<_> = (0..KEYS).map(|name| json!({"dataId": name.to_string(), "group": "G", "md5": ""})).collect();
     client.succeed("ConfigBatchListenRequest", json!({"listen": true, "configListenContexts": keys})).await;
-    let mut zip = zip::ZipWriter::new(Cursor::new(Vec::new()));
-    for name in 0..KEYS {
-        let stored = zip::write::SimpleFileOptions::default().compression_method(zip::CompressionMethod::Stored);
-        zip.start_file(format!("G/{name}"), stored).unwrap();
-        zip.write_all(b"1").unwrap();
-    }
-    let imported = crate::store_tools::configurations::import(&node.server, zip.finish().unwrap().get_ref());
-    assert_eq!(imported, KEYS);
+    assert_eq!(import(&node.server, &archive((0..KEYS).map(|name| (name.to_string(), "1")))), KEYS);
     let mut heard = BTreeSet::from([notified(&mut client).await[1].to_string()]);
     tokio::time::sleep(Duration::from_millis(500)).await;
     node.server.signal("STOP");
     while let Some((_, content)) = client.next_within(Duration::from_millis(500)).await {
         heard.extend(content.get("dataId").map(Value::to_string));
+        // Real clients send each answer in a frame of its own.
+        thread::sleep(Duration::from_micros(300));
     }
     node.server.signal("CONT");
     while heard.len() < KEYS {

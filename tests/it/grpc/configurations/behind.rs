@@ -1,0 +1,118 @@
+//! What members answer while they are not current, and how soon they are current again.
+
+use std::net::Ipv4Addr;
+
+use super::cluster::{LOGINS, leader, publish_first};
+use super::*;
+use crate::cluster::trio::Trio;
+use crate::disk_full::SmallDisk;
+use crate::population::skip;
+
+const METRICS: &str = "management.endpoints.web.exposure.include=*\n";
+const ADMIN: &str = "username=nacos&password=correct-horse";
+
+/// Starts a cluster whose members have small disks.
+fn on_small_disks(properties: &str) -> Result<([SmallDisk; 3], Trio), String> {
+    let disks = [SmallDisk::mount()?, SmallDisk::mount()?, SmallDisk::mount()?];
+    let mut trio = Trio::stopped(properties, |_, _| Ipv4Addr::LOCALHOST);
+    for (server, disk) in trio.servers.iter_mut().zip(&disks) {
+        server.add_flag(&format!("--data-dir={}/data", disk.path().display()));
+        server.spawn();
+    }
+    trio.servers.iter_mut().for_each(|server| server.wait_ready().unwrap());
+    Ok((disks, trio))
+}
+
+/// Fills a disk, and publishes at another member until the member of that disk has fallen behind.
+fn leave_behind(disk: &SmallDisk, full: SocketAddr, other: SocketAddr, login: &str) {
+    let (target, mut seed) = (format!("/v1/cs/configs?dataId=filler&group=G&{login}"), 0);
+    wait_until(PATIENCE, "a member that is behind", || {
+        disk.fill();
+        seed += 1;
+        post(other, &format!("/nacos{target}"), &[("content", &noise(seed, 100_000))], &[]).unwrap();
+        let answer = ask(full, "GET", &target);
+        (answer.status == 503).then_some(()).ok_or(answer.status.to_string())
+    });
+}
+
+#[test]
+fn a_member_that_is_behind_denies_nothing() {
+    let (disks, trio) = match on_small_disks(LOGINS) {
+        Ok(started) => started,
+        Err(why) => return skip("the denials of a full member", &why),
+    };
+    let [other, _, full] = trio.addresses();
+    let log_in = |login: &str| {
+        let answer: Value =
+            serde_json::from_slice(&ask(other, "POST", &format!("/v1/auth/login?{login}")).body).unwrap();
+        format!("accessToken={}", answer["accessToken"].as_str().unwrap())
+    };
+    let admin = log_in(ADMIN);
+    let succeed = |server: SocketAddr, method: &str, target: &str| {
+        wait_until(PATIENCE, target, || {
+            let answer = ask(server, method, &format!("{target}&{admin}"));
+            (answer.status == 200).then_some(()).ok_or_else(|| answer.text())
+        });
+    };
+    let ephemeral = "/v1/ns/instance?serviceName=e&ip=127.9.0.1&port=1";
+    succeed(full, "POST", &format!("{ephemeral}&metadata=preserved.ip.delete.timeout=900000"));
+    leave_behind(&disks[2], full, other, &admin);
+    let (persistent, new_user) = ("instance?serviceName=s&ip=127.9.0.1&port=1", "username=new&password=correct-horse");
+    succeed(other, "POST", "/v1/ns/service?serviceName=s");
+    succeed(other, "POST", &format!("/v1/ns/{persistent}&ephemeral=false"));
+    succeed(other, "POST", &format!("/v1/auth/users?{new_user}"));
+    succeed(other, "POST", "/v1/auth/roles?username=new&role=r");
+    succeed(other, "POST", "/v1/auth/permissions?role=r&resource=*:*:*&action=r");
+    let list = "/v1/ns/instance/list?serviceName=e";
+    let unavailable = [
+        ("POST", format!("/v1/auth/login?{new_user}")),
+        ("POST", format!("/v1/auth/login?{ADMIN}")),
+        ("GET", format!("{list}&{new_user}")),
+        ("GET", format!("{list}&{}", log_in(new_user))),
+        ("GET", format!("/v1/ns/{persistent}&{admin}")),
+        ("GET", format!("/v2/ns/{persistent}&{admin}")),
+        ("GET", format!("/v3/admin/ns/{persistent}&{admin}")),
+        ("PUT", format!("/v1/ns/service?serviceName=s&protectThreshold=0.5&{admin}")),
+        ("PUT", format!("/v1/auth/users?username=new&newPassword=another-horse&{admin}")),
+        ("POST", format!("/v1/auth/roles?username=new&role=another&{admin}")),
+    ];
+    for (method, target) in unavailable {
+        let answer = ask(full, method, &target);
+        assert_eq!(answer.status, 503, "{target}: {}", answer.text());
+    }
+    succeed(full, "GET", ephemeral);
+    assert_eq!(ask(full, "GET", &format!("{list}&{ADMIN}")).status, 200);
+    assert_eq!(ask(full, "GET", list).status, 403);
+    let services = ask(full, "GET", &format!("/v1/ns/service/list?pageNo=1&pageSize=9&{admin}"));
+    assert_eq!((services.status, services.header("Nacre-Stale")), (200, Some("true")));
+}
+
+/// The full member still hears the leader, but the leader has no majority that could confirm it.
+#[test]
+fn applications_can_start_while_one_follower_is_full_and_the_other_is_down() {
+    let (disks, mut trio) = match on_small_disks(METRICS) {
+        Ok(started) => started,
+        Err(why) => return skip("a full and a dead follower", &why),
+    };
+    let (addresses, leader) = (trio.addresses(), leader(&trio));
+    let (full, dead) = ((leader + 1) % 3, (leader + 2) % 3);
+    publish_first(addresses[full], "a", "1");
+    leave_behind(&disks[full], addresses[full], addresses[leader], "");
+    trio.kill9(&[dead]);
+    wait_until(PATIENCE, "the text", || {
+        let answer = read(addresses[leader], "a");
+        (answer.text() == "1").then_some(()).ok_or_else(|| answer.text())
+    });
+}
+
+#[test]
+fn logins_can_be_switched_on_member_by_member() {
+    let mut trio = Trio::start(&[METRICS, &LOGINS.replace("enabled=true", "enabled=false")].concat());
+    let follower = (leader(&trio) + 1) % 3;
+    trio.kill9(&[follower]);
+    let server = &mut trio.servers[follower];
+    server.configure(LOGINS);
+    server.spawn();
+    server.wait_ready().unwrap();
+    assert_eq!(ask(server.address(), "POST", &format!("/v1/auth/login?{ADMIN}")).status, 200);
+}
