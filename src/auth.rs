@@ -242,7 +242,7 @@ impl Auth {
             // clients expect the refusal that the check of rights gives.
             (Some(named), None) => claims.password.is_some() || named.is_empty(),
         };
-        if is_void { Err(TokenError::Expired) } else { Ok((claims, login)) }
+        if is_void { Err(TokenError::OtherPassword) } else { Ok((claims, login)) }
     }
 }
 

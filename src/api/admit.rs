@@ -147,8 +147,7 @@ pub(crate) enum Denial {
 impl Denial {
     /// Whether a change of users or rights that this member doesn't have yet could lift the denial.
     pub(crate) fn depends_on_accounts(&self) -> bool {
-        // A token also counts as expired if it was issued for another password.
-        matches!(self, Self::Token(TokenError::Expired) | Self::Rights(Refusal::Forbidden(_)))
+        matches!(self, Self::Token(TokenError::OtherPassword) | Self::Rights(Refusal::Forbidden(_)))
     }
 
     /// Returns the text for the caller. Clients recognize those of Nacos, and log in again.
@@ -252,7 +251,7 @@ fn identify(app: &App, credentials: Credentials<'_>) -> Result<Who, Denial> {
         Credentials::Member => return Ok(Who::Member),
         Credentials::Token(token) => app.auth.login_of(settings, &token).map_err(Denial::Token)?,
         Credentials::Login(login) if login.is_current(settings) => Arc::new(login),
-        Credentials::Login(_) => return Err(Denial::Token(TokenError::Expired)),
+        Credentials::Login(_) => return Err(Denial::Token(TokenError::OtherPassword)),
     };
     Ok(Who::User(login))
 }

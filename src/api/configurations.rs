@@ -121,12 +121,17 @@ fn find<T>(app: &App, admitted: &Admitted, key: &Key, look: impl Fn() -> Option<
 
 /// Returns what the client at `address` reads under a key.
 pub(crate) fn read(app: &App, admitted: &Admitted, key: &Key, address: IpAddr) -> Result<Option<Arc<Configuration>>> {
-    find(app, admitted, key, || app.registry.configurations().visible(key, address))
+    find(app, admitted, key, || app.registry.configurations().visible(key, || address))
 }
 
 /// Returns the same as [`read`] if the node is current, and that wouldn't fail or find nothing.
 #[inline]
-pub(crate) fn read_at_once(app: &App, admitted: &Admitted, key: &Key, address: IpAddr) -> Option<Arc<Configuration>> {
+pub(crate) fn read_at_once(
+    app: &App,
+    admitted: &Admitted,
+    key: &Key,
+    address: impl FnOnce() -> IpAddr,
+) -> Option<Arc<Configuration>> {
     let is_at_once = admitted.standing() == Standing::Current && may(app, admitted, Action::Read, key);
     is_at_once.then(|| app.registry.configurations().visible(key, address))?
 }

@@ -94,11 +94,11 @@ pub(crate) async fn standing(app: &App) -> Standing {
 }
 
 /// Whether this member hears a leader that could confirm it. A leader without a majority still sends heartbeats, but its
-/// pulse says that its group doesn't work.
+/// pulse says that it is unled.
 pub(super) fn is_led(app: &App) -> bool {
     let Some(group) = app.consensus.as_ref().filter(|group| group.has_leader()) else { return false };
     let link = || app.cluster.as_ref()?.peers().links.get(&group.state()?.leader?);
-    link().is_none_or(|link| link.pulse().is_none_or(|pulse| pulse.applied.is_some()))
+    link().is_none_or(|link| link.pulse().is_none_or(|pulse| !pulse.is_unled))
 }
 
 pub(crate) async fn is_current(app: &App) -> bool {

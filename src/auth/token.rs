@@ -45,6 +45,8 @@ pub enum TokenError {
     Expired,
     /// The text is not a token, or its signature is wrong.
     Invalid,
+    /// The token was issued for another password than the one that its user has on this node.
+    OtherPassword,
 }
 
 /// Issues and verifies tokens. All of them are signed with the same secret key.
@@ -59,7 +61,7 @@ pub struct Tokens {
 impl std::fmt::Display for TokenError {
     /// Writes the error message of Nacos.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(if *self == TokenError::Expired { "token expired!" } else { "token invalid!" })
+        f.write_str(if *self == TokenError::Invalid { "token invalid!" } else { "token expired!" })
     }
 }
 

@@ -27,7 +27,7 @@ pub(crate) struct Pulse {
     pub(crate) cannot_store: bool,
     /// Whether it is behind in the Raft log, but has a leader and a working disk.
     pub(crate) is_catching_up: bool,
-    /// Whether it hears no leader that has a majority.
+    /// Whether it neither is nor hears a leader with a majority.
     pub(crate) is_unled: bool,
 }
 

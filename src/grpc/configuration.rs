@@ -13,6 +13,7 @@ use crate::api::configurations::listen::{self, Held};
 use crate::api::configurations::publish::{self, Publication, Publisher};
 use crate::api::configurations::texts::{self, Form};
 use crate::api::configurations::{may, read};
+use crate::api::current::Standing;
 use crate::auth::access::Action;
 use crate::error::Result;
 use crate::model::configuration::{Key, Kind};
@@ -44,8 +45,7 @@ pub(super) struct Call<'a> {
     pub(super) admitted: Admitted,
     /// The type that the answer must have.
     pub(super) answer_kind: &'static str,
-    /// Whether the client says that it reads because it was told of a change.
-    pub(super) was_notified: bool,
+    pub(super) payload: &'a Payload,
 }
 
 impl Call<'_> {
@@ -95,7 +95,10 @@ impl Grpc {
             return Ok(call.answer(configuration::failure(call.id, NOT_FOUND, "config data not exist", true)));
         };
         let md5 = found.content.text.md5.hex();
-        listen::check_no_way_back(&call.admitted, client.listener().as_deref(), call.was_notified, (&key, &md5))?;
+        if call.admitted.standing() != Standing::Current {
+            let was_notified = call.payload.header("notify") == Some("true");
+            listen::check_no_way_back(&call.admitted, client.listener().as_deref(), was_notified, (&key, &md5))?;
+        }
         let form = Form::Json(Envelope::default());
         let text = texts::load(&self.app, client.conn.peer().ip(), found.content.text, form).await?;
         let message = Message::with_text(call.answer_kind, configuration::before_text(call.id, &found), text)?;

@@ -222,8 +222,8 @@ impl Grpc {
         if matches!(kind, QUERY | LISTEN | PUBLISH | REMOVE) {
             let read = messages::configuration::Request::read;
             let (whole, _memory) = self.decode_request(client, payload, decoded_bytes, read).await?;
-            let (id, was_notified) = (&request.request_id, payload.header("notify") == Some("true"));
-            let call = configuration::Call { client, id, request: whole, admitted, answer_kind, was_notified };
+            let id = &request.request_id;
+            let call = configuration::Call { client, id, request: whole, admitted, answer_kind, payload };
             return Box::pin(self.answer_configuration(kind, call)).await;
         }
         let _turn = if kind == "BatchInstanceRequest" { Some(client.batch_turn.lock().await) } else { None };

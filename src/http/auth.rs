@@ -70,15 +70,19 @@ fn credentials<'c>(call: &'c Call<'_>, access: Access) -> Credentials<'c> {
 }
 
 /// Decides about a request that has to wait, after a `first` decision. A member catches up and decides again if the
-/// request is about agreed data, or if it may lack the caller's account or rights. If it can't catch up, it can't deny.
-pub(super) async fn admit_slowly(call: &Call<'_>, first: Result<Admitted, Denial>) -> Result<Admitted, Reply> {
+/// request `is_agreed`, or if it may lack the caller's account or rights. If it can't catch up, it can't deny.
+pub(super) async fn admit_slowly(
+    call: &Call<'_>,
+    first: Result<Admitted, Denial>,
+    is_agreed: bool,
+) -> Result<Admitted, Reply> {
     let (access, is_member) = (call.route.access, call.app.consensus.is_some());
     let may_be_new =
         |denial: &Denial| denial.depends_on_accounts() || *denial == Denial::NoLogin && password_of(call).is_some();
     let stored_hash = || password_of(call).and_then(|(user, _)| accounts::stored_hash(call.app, &user));
     // Each wrong password counts towards a lock-out, so it is only tried once against the same hash.
     let mut wrong_for = None;
-    if !is_member || !call.route.is_agreed {
+    if !is_agreed {
         let hash = stored_hash();
         match try_password(call, access, first).await? {
             Err(denial) if is_member && may_be_new(&denial) => wrong_for = (denial == Denial::NoLogin).then_some(hash),

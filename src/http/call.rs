@@ -189,7 +189,7 @@ impl<'a> Call<'a> {
     /// Returns the type and version of the client software, such as the Java client 1.4.2 (`spec/instance-api.md` 1.4).
     pub fn agent(&self) -> Agent {
         // If another node has forwarded the request, this header contains the `User-Agent` of the client.
-        if let Some(agent) = self.headers.get(CLIENT_AGENT) {
+        if let Some(agent) = self.app.cluster.as_ref().and_then(|_| self.headers.get(CLIENT_AGENT)) {
             return Agent::parse(agent.to_str().unwrap_or_default(), "");
         }
         Agent::parse(self.agent_text(), "")

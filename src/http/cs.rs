@@ -99,7 +99,7 @@ fn read(call: &Call<'_>) -> Result<Step> {
     let (data_id, group) = (call.present("dataId")?.trim(), call.present("group")?.trim());
     let key = Key::new(call.params.raw("tenant").unwrap_or_default(), group, data_id)?;
     let is_tagged = call.params.given("tag").is_some();
-    if let Some(found) = configurations::read_at_once(call.app, &*call.admitted()?, &key, address(call))
+    if let Some(found) = configurations::read_at_once(call.app, &*call.admitted()?, &key, || address(call))
         && found.content.text.size() <= SMALL_BYTES
         && !is_tagged
     {

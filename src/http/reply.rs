@@ -7,6 +7,7 @@ mod failure;
 pub use failure::Failure;
 
 use std::net::IpAddr;
+use std::sync::LazyLock;
 
 use bytes::Bytes;
 use http_body_util::Full;
@@ -35,6 +36,10 @@ const METRICS: HeaderValue = HeaderValue::from_static("text/plain;version=0.0.4;
 
 /// The content security policy of all answers except the pages of the web console. It is the same as in Nacos.
 const SCRIPTS: HeaderValue = HeaderValue::from_static("script-src 'self'");
+
+/// The standard headers of all answers but the texts of configurations.
+static STANDARD: LazyLock<HeaderMap> =
+    LazyLock::new(|| HeaderMap::from_iter([(CONTENT_TYPE, JSON), (CONTENT_SECURITY_POLICY, SCRIPTS)]));
 
 /// Headers for the pages of the web console. They forbid the browser to load anything from other websites, to show the
 /// page inside another one, and to store it.
@@ -71,6 +76,8 @@ pub enum File {
 pub struct Reply {
     status: StatusCode,
     content_type: Option<HeaderValue>,
+    /// The standard headers, of which the first is a content type. Copying a finished map costs much less than filling one.
+    standard: &'static HeaderMap,
     /// Additional headers of this answer. They replace standard headers with the same name, such as
     /// `Content-Security-Policy`.
     headers: Vec<(HeaderName, HeaderValue)>,
@@ -100,7 +107,7 @@ struct ResultBody<'a> {
 
 impl Reply {
     fn new(status: StatusCode, content_type: Option<HeaderValue>, body: impl Into<Bytes>) -> Self {
-        Self { status, content_type, headers: Vec::new(), body: body.into(), list: None }
+        Self { status, content_type, standard: &STANDARD, headers: Vec::new(), body: body.into(), list: None }
     }
 
     /// Creates the answer `ok`. Nacos clients compare the body with this word.
@@ -400,9 +407,12 @@ impl Reply {
         }
         *response.status_mut() = self.status;
         let headers = response.headers_mut();
-        headers.reserve(2 + self.headers.len());
-        headers.insert(CONTENT_SECURITY_POLICY, SCRIPTS);
-        headers.extend(content_type.map(|label| (CONTENT_TYPE, label)));
+        *headers = self.standard.clone();
+        match content_type {
+            Some(label) if headers.values().next() == Some(&label) => {}
+            Some(label) => drop(headers.insert(CONTENT_TYPE, label)),
+            None => drop(headers.remove(CONTENT_TYPE)),
+        }
         for (name, value) in self.headers {
             headers.insert(name, value);
         }

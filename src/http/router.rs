@@ -224,16 +224,22 @@ impl Router {
     ) -> Result<Step> {
         let Parts { method, headers, uri, .. } = head;
         let query = uri.query().or_else(|| head.extensions.get().map(|LongQuery(query)| &**query));
-        let params = Params::read(method, query, headers.get(CONTENT_TYPE), body)?;
+        let content_type = if body.is_empty() { None } else { headers.get(CONTENT_TYPE) };
+        let params = Params::read(method, query, content_type, body)?;
         if query.map_or(0, str::len) + body.len() > UNCOUNTED_BYTES {
             conn.keep_body(params.decoded_bytes());
         }
         let (app, path, peer, caller) = (&self.app, uri.path(), conn.peer().ip(), Caller::Anybody);
         let mut call = Call { app, route, method, path, headers, params, body, switches, peer, caller };
+        let is_agreed = route.is_agreed && app.consensus.is_some();
+        let is_exempt = is_agreed && route.is_ephemeral.is_some_and(|test| test(&call));
         let decision = match auth::admit(&call, route.access) {
-            Ok(pass) if !route.is_agreed || app.consensus.is_none() => Ok(pass),
-            Ok(pass) if is_ephemeral(&mut call, &pass) => Ok(pass.with_standing(Standing::Current)),
-            first => Box::pin(auth::admit_slowly(&call, first)).await,
+            Ok(pass) if !is_agreed => Ok(pass),
+            first => {
+                let decision = Box::pin(auth::admit_slowly(&call, first, is_agreed && !is_exempt)).await;
+                // Every member is as current as can be about ephemeral instances.
+                decision.map(|pass| if is_exempt { pass.with_standing(Standing::Current) } else { pass })
+            }
         };
         match (decision, route.refusal_page) {
             (Ok(pass), _) => call.caller = Caller::Admitted(admitted.insert(pass).clone()),
@@ -345,13 +351,6 @@ impl Router {
             (outcome, Then::Made) => Reply::json(if outcome == Outcome::Exists { "false" } else { "true" }),
         })
     }
-}
-
-/// Whether a request of a route for agreed data only concerns an ephemeral instance, so that it needn't wait.
-fn is_ephemeral(call: &mut Call<'_>, admitted: &Admitted) -> bool {
-    let Some(test) = call.route.is_ephemeral else { return false };
-    call.caller = Caller::Admitted(admitted.clone());
-    test(call)
 }
 
 /// Calls the handler of a request that may change agreed data. Handlers look up what they change, and a member that is not

@@ -189,8 +189,8 @@ pub(crate) fn table() -> Vec<Route> {
     routes
 }
 
-/// The paths at and below which all requests are about agreed data, and the exceptions among them. Instances are missing
-/// here, because their lists and beats never wait.
+/// The paths at and below which all requests are about agreed data, and those among them whose routes say so
+/// themselves, if at all. Instances are missing here, because their lists and beats never wait.
 const AGREED: &str = "/v1/cs /v2/cs /v3/client/cs /v3/admin/cs /login /v1/auth /v3/auth /v1/console/namespaces \
     /v2/console/namespace /v3/admin/core/namespace /v1/ns/service /v2/ns/service /v3/admin/ns/service /v1/ns/cluster \
     /v3/admin/ns/cluster /v1/ns/catalog/service /v1/ns/operator/switches /v2/ns/operator/switches /v2/ns/ops/switches \

@@ -25,8 +25,8 @@ const KEY_BYTES: usize = 32;
 const GOOD_PASSWORD_CHARS: usize = 12;
 /// The members of a cluster check at this interval whether they should create the first administrator.
 const ADMIN_PAUSE: Duration = Duration::from_millis(500);
-/// A follower leaves that to the leader for this many checks.
-const LEADER_CHECKS: u32 = 8;
+/// A follower waits this many checks for the leader, and as many for each member before it in the list.
+const TURN_CHECKS: usize = 4;
 /// The default password of Nacos, which attackers try first.
 const KNOWN_PASSWORD: &str = "nacos";
 
@@ -135,7 +135,9 @@ pub(super) async fn ensure_admin(config: &Config, app: &App) -> Result<()> {
         let made = app.run(Command::Account(change)).await;
         made.map_err(|error| Error::Setup(format!("the user {ADMIN_USER} can't be created: {error}")))?;
         if settings.user(ADMIN_USER).is_some_and(|user| user.password_hash != hash.0) {
-            tracing::warn!("another member has created the user {ADMIN_USER} first, so its password counts");
+            tracing::warn!(
+                "another member has created the user {ADMIN_USER} first; the password of this one is not valid"
+            );
         } else {
             tracing::info!("first start with authentication: created the user {ADMIN_USER}");
         }
@@ -149,12 +151,13 @@ pub(super) async fn ensure_admin(config: &Config, app: &App) -> Result<()> {
 /// logins are switched on member by member, the leader may not have them yet. So a follower only waits for a while.
 pub(super) async fn ensure_admin_of_group(config: Config, app: Arc<App>) {
     let Some(group) = app.consensus.as_ref().filter(|_| config.has_logins()) else { return };
-    let mut checks_with_leader = 0;
+    let (own, mut checks_with_leader) = (app.members.own().address(), 0);
+    let turns = 1 + app.members.others().iter().filter(|member| member.address() < own).count();
     loop {
         checks_with_leader = if group.has_caught_up() && group.has_leader() { checks_with_leader + 1 } else { 0 };
         let leads = group.state().is_some_and(|state| state.is_leader);
         let has_admin = app.registry.settings().roles().iter().any(|(role, _)| **role == *ADMIN_ROLE);
-        if group.has_caught_up() && (leads || has_admin || checks_with_leader > LEADER_CHECKS) {
+        if group.has_caught_up() && (leads || has_admin || checks_with_leader > turns * TURN_CHECKS) {
             match ensure_admin(&config, &app).await {
                 Ok(()) => return,
                 Err(error) => tracing::warn!(%error, "the first administrator can't be created yet; trying again"),

@@ -94,10 +94,10 @@ impl Configurations {
     }
 
     /// Returns what the client at `address` reads, which is the beta text if there is one for it.
-    pub(crate) fn visible(&self, key: &Key, address: IpAddr) -> Option<Arc<Configuration>> {
+    pub(crate) fn visible(&self, key: &Key, address: impl FnOnce() -> IpAddr) -> Option<Arc<Configuration>> {
         let tables = self.0.read();
         let entry = tables.entries.get(key)?;
-        entry.beta.as_ref().filter(|beta| beta.content.is_beta_for(address)).or(entry.current.as_ref()).cloned()
+        entry.beta.as_ref().filter(|beta| beta.content.is_beta_for(address())).or(entry.current.as_ref()).cloned()
     }
 
     /// Returns the current texts of one namespace or of all, in the order of their keys.

@@ -63,7 +63,7 @@ fn outdated<'h>(
     held: impl Iterator<Item = &'h Held>,
 ) -> Result<Vec<Watch>> {
     let table = app.registry.configurations();
-    let is_outdated = |(watch, md5): &&Held| match table.visible(&watch.key, listener.identity().address) {
+    let is_outdated = |(watch, md5): &&Held| match table.visible(&watch.key, || listener.identity().address) {
         // The client couldn't read an incomplete text, and would ask again without a pause.
         Some(found) if found.content.text.md5.is(md5) || !table.is_complete(&found.content.text) => false,
         // After damage, only the history shows that the client's text is an earlier one.
@@ -76,7 +76,7 @@ fn outdated<'h>(
 }
 
 /// Fails if the stale text with this `md5` could lead a listener back from the one that it has. A client that
-/// `was_notified` of a change may have heard of it from another member, so that this one doesn't know its text.
+/// `was_notified` of a change may have just come from another member. This node then doesn't know which text it has.
 pub(crate) fn check_no_way_back(
     admitted: &Admitted,
     listener: Option<&Listener>,
@@ -120,7 +120,7 @@ pub(crate) async fn ask_who_listens(app: &App, admitted: &Admitted, key: Key) ->
 pub(in crate::api) fn describe(app: &App, key: Option<&Key>, address: Option<IpAddr>) -> Vec<Listening> {
     app.push.listeners().describe(key, |key, identity, md5| {
         address.is_none_or(|address| address.to_canonical() == identity.address).then(|| {
-            let visible = app.registry.configurations().visible(key, identity.address);
+            let visible = app.registry.configurations().visible(key, || identity.address);
             Listening {
                 key: key.clone(),
                 address: identity.address,

@@ -47,12 +47,12 @@ pub(crate) async fn import(
 fn read(namespace: &str, bytes: &[u8]) -> Result<(Vec<Publication>, Vec<String>)> {
     let Archive { configurations, mut unrecognized } = archive::read(bytes, MAX_AT_ONCE)?;
     let mut publications = Vec::new();
-    let named: HashSet<_> = configurations.iter().map(|one| (one.group.clone(), one.data_id.clone())).collect();
+    let mut named: HashSet<_> = configurations.iter().map(|one| (one.group.clone(), one.data_id.clone())).collect();
     for Packed { group, data_id, kind, details, text } in configurations {
         // Earlier releases have stored names with blanks at their ends, which readers cut off.
         let trimmed = (group.trim().to_owned(), data_id.trim().to_owned());
         match Key::new(namespace, &trimmed.0, &trimmed.1) {
-            Ok(_) if (&group, &data_id) != (&trimmed.0, &trimmed.1) && named.contains(&trimmed) => {
+            Ok(_) if (&group, &data_id) != (&trimmed.0, &trimmed.1) && !named.insert(trimmed.clone()) => {
                 unrecognized.push(format!("Item differs from another only by blanks: {group}/{data_id}"));
             }
             Ok(key) if !text.trim().is_empty() => {
@@ -68,7 +68,7 @@ fn read(namespace: &str, bytes: &[u8]) -> Result<(Vec<Publication>, Vec<String>)
 /// Returns an archive of configurations that a search has found. This is slow work.
 ///
 /// # Errors
-/// [`Error::Input`] if an import would refuse the archive or leave out a part of it.
+/// [`Error::Input`] if an import would refuse the archive or leave out a text that clients can read.
 pub(crate) fn export(app: &App, found: &[Found], is_newer_form: bool) -> Result<Vec<u8>> {
     let contents: Vec<_> = found.iter().map(|(key, configuration)| (key, &configuration.content)).collect();
     if let Some((key, _)) =

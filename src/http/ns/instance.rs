@@ -209,7 +209,11 @@ pub(in crate::http) fn named_instance<'c>(call: &'c Call<'_>) -> Result<(Request
 
 /// Whether a request is about an ephemeral instance. One that this node doesn't have could be a persistent one.
 pub(in crate::http) fn is_about_ephemeral(call: &Call<'_>) -> bool {
-    named_instance(call).map_or_else(|_| call.boolean("ephemeral", false) == Ok(true), |(_, slot)| slot.is_ephemeral())
+    let slot = || {
+        let (service, cluster) = (call.service().ok()?, call.params.optional("clusterName", DEFAULT_CLUSTER));
+        find(call, &*service.find(&call.app.registry)?, cluster, call.ip().ok()?, call.integer("port").ok()?)
+    };
+    slot().map_or_else(|| call.boolean("ephemeral", false) == Ok(true), |slot| slot.is_ephemeral())
 }
 
 /// Finds the instance at an address in any spelling. A heartbeat in the registered spelling takes a single look-up.

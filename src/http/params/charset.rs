@@ -11,7 +11,7 @@ pub(super) enum Charset {
     /// ISO-8859-1 as Java defines it, where the bytes 80 to 9F are control characters. Browsers use the same name for
     /// windows-1252, so the crate `encoding_rs` can't be used for it.
     Latin1,
-    /// Browsers take this name for windows-1252 too, in which any bytes are a text.
+    /// Other bytes count as invalid. They are read as windows-1252 all the same, as browsers do.
     Ascii,
     Other(&'static Encoding),
 }
@@ -47,7 +47,8 @@ impl Charset {
             .unwrap_or(Charset::Utf8)
     }
 
-    /// Decodes `bytes` to text, and says whether some of them were invalid in this charset. Those become U+FFFD.
+    /// Decodes `bytes` to text, and says whether some of them were invalid in this charset. Most charsets make
+    /// U+FFFD of those.
     pub(super) fn decode(self, bytes: Vec<u8>) -> (String, bool) {
         match self {
             Charset::Utf8 => match String::from_utf8(bytes) {
@@ -55,11 +56,7 @@ impl Charset {
                 Err(fault) => (String::from_utf8_lossy(fault.as_bytes()).into_owned(), true),
             },
             Charset::Latin1 => (encoding_rs::mem::decode_latin1(&bytes).into_owned(), false),
-            Charset::Ascii => {
-                let character =
-                    |byte: &u8| if byte.is_ascii() { char::from(*byte) } else { char::REPLACEMENT_CHARACTER };
-                (bytes.iter().map(character).collect(), !bytes.is_ascii())
-            }
+            Charset::Ascii => (Charset::Other(encoding_rs::WINDOWS_1252).decode(bytes.clone()).0, !bytes.is_ascii()),
             Charset::Other(encoding) => {
                 let (text, is_garbled) = encoding.decode_without_bom_handling(&bytes);
                 (text.into_owned(), is_garbled)

@@ -80,21 +80,22 @@ fn next_pair(text: &[u8], from: usize) -> (Raw, Raw, usize) {
     let mut name = None;
     let mut coded = false;
     let mut start = from;
-    let mut to = text.len();
-    for (at, byte) in text.iter().enumerate().skip(from) {
-        match byte {
-            b'&' => {
-                to = at;
-                break;
+    let mut to = from;
+    // All bytes with a meaning are below the letters, so most bytes take one comparison.
+    while let Some(skipped) = text.get(to..).and_then(|rest| rest.iter().position(|byte| *byte <= b'=')) {
+        to += skipped;
+        match text.get(to) {
+            Some(b'&') => break,
+            Some(b'=') if name.is_none() => {
+                name = Some(Raw { from, to, coded: std::mem::take(&mut coded) });
+                start = to + 1;
             }
-            b'=' if name.is_none() => {
-                name = Some(Raw { from, to: at, coded: std::mem::take(&mut coded) });
-                start = at + 1;
-            }
-            b'%' | b'+' => coded = true,
+            Some(b'%' | b'+') => coded = true,
             _ => {}
         }
+        to += 1;
     }
+    let to = if text.get(to) == Some(&b'&') { to } else { text.len() };
     let last = Raw { from: start, to, coded };
     match name {
         Some(name) => (name, last, to + 1),

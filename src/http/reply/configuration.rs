@@ -1,12 +1,13 @@
 //! Builds the answers that carry the texts of configurations (`spec/config-service.md` 2).
 
+use std::sync::LazyLock;
 use std::time::{Duration, UNIX_EPOCH};
 
 use bytes::Bytes;
 use hyper::StatusCode;
 use hyper::header::{
-    CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_SECURITY_POLICY, EXPIRES, HeaderName, HeaderValue, LAST_MODIFIED,
-    PRAGMA, X_CONTENT_TYPE_OPTIONS,
+    CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_SECURITY_POLICY, CONTENT_TYPE, EXPIRES, HeaderMap, HeaderName,
+    HeaderValue, LAST_MODIFIED, PRAGMA, X_CONTENT_TYPE_OPTIONS,
 };
 
 use super::{FORWARDED, HTML, NOSNIFF, Reply, TEXT};
@@ -19,28 +20,47 @@ const SANDBOX: HeaderValue = HeaderValue::from_static("sandbox; default-src 'non
 /// The last second that the header `Last-Modified` can name, in Unix time.
 const LAST_SECOND: u64 = 253_402_300_799;
 
+const CONTENT_MD5: HeaderName = HeaderName::from_static("content-md5");
+
+fn content_type(kind: Kind) -> HeaderValue {
+    match kind {
+        Kind::Json => FORWARDED,
+        Kind::Xml => XML,
+        Kind::Html => HTML,
+        Kind::Text | Kind::Yaml | Kind::Properties | Kind::Toml => TEXT,
+    }
+}
+
+/// Returns the standard headers for the texts of a kind. The two empty ones keep the map from growing later.
+fn standard_headers(kind: Kind) -> &'static HeaderMap {
+    static OF_KINDS: LazyLock<[(Kind, HeaderMap); Kind::ALL.len()]> = LazyLock::new(|| {
+        Kind::ALL.map(|kind| {
+            let headers = [
+                (CONTENT_TYPE, content_type(kind)),
+                (CONTENT_SECURITY_POLICY, SANDBOX),
+                (X_CONTENT_TYPE_OPTIONS, NOSNIFF),
+                (CACHE_CONTROL, NEVER_STORED),
+                (PRAGMA, HeaderValue::from_static("no-cache")),
+                (EXPIRES, HeaderValue::from_static("Thu, 01 Jan 1970 00:00:00 GMT")),
+                (HeaderName::from_static("config-type"), HeaderValue::from_static(kind.name())),
+                (CONTENT_MD5, HeaderValue::from_static("")),
+                (LAST_MODIFIED, HeaderValue::from_static("")),
+            ];
+            (kind, HeaderMap::from_iter(headers))
+        })
+    });
+    let [first, ..] = &*OF_KINDS;
+    &OF_KINDS.iter().find(|(known, _)| *known == kind).unwrap_or(first).1
+}
+
 impl Reply {
     /// The text of a configuration with the headers that describe it.
     pub(crate) fn configuration(configuration: &Configuration, text: Bytes) -> Self {
         let content = &configuration.content;
-        let content_type = match content.kind {
-            Kind::Json => FORWARDED,
-            Kind::Xml => XML,
-            Kind::Html => HTML,
-            Kind::Text | Kind::Yaml | Kind::Properties | Kind::Toml => TEXT,
-        };
         let modified = UNIX_EPOCH + Duration::from_secs((configuration.modified.time_ms() / 1_000).min(LAST_SECOND));
-        let mut headers = Vec::with_capacity(8);
-        headers.extend([
-            (CONTENT_SECURITY_POLICY, SANDBOX),
-            (X_CONTENT_TYPE_OPTIONS, NOSNIFF),
-            (CACHE_CONTROL, NEVER_STORED),
-            (PRAGMA, const { HeaderValue::from_static("no-cache") }),
-            (EXPIRES, const { HeaderValue::from_static("Thu, 01 Jan 1970 00:00:00 GMT") }),
-            (const { HeaderName::from_static("config-type") }, HeaderValue::from_static(content.kind.name())),
-        ]);
+        let mut headers = Vec::with_capacity(4);
         let mut add = |name, value: String| headers.extend(HeaderValue::try_from(value).map(|value| (name, value)));
-        add(const { HeaderName::from_static("content-md5") }, content.text.md5.hex());
+        add(CONTENT_MD5, content.text.md5.hex());
         add(LAST_MODIFIED, httpdate::fmt_http_date(modified));
         if let Some(key) = content.detail(detail::ENCRYPTED_KEY) {
             add(HeaderName::from_static("encrypted-data-key"), key.to_owned());
@@ -48,7 +68,8 @@ impl Reply {
         if content.detail(detail::BETA_ADDRESSES).is_some() {
             add(HeaderName::from_static("isbeta"), "true".to_owned());
         }
-        Self { headers, ..Self::new(StatusCode::OK, Some(content_type), text) }
+        let standard = standard_headers(content.kind);
+        Self { standard, headers, ..Self::new(StatusCode::OK, Some(content_type(content.kind)), text) }
     }
 
     /// Tells a client that a configuration doesn't exist. It then deletes its local copy.

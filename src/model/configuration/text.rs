@@ -26,20 +26,19 @@ pub type TextId = Digest<32>;
 pub struct Digest<const N: usize>([u8; N]);
 
 impl<const N: usize> Digest<N> {
-    fn digits(&self) -> impl Iterator<Item = char> {
-        let halves = self.0.iter().flat_map(|byte| [byte >> 4, byte & 15]);
-        halves.map(|half| char::from(if half < 10 { b'0' + half } else { b'a' + half - 10 }))
+    fn digits(&self) -> [[u8; 2]; N] {
+        let digit = |half: u8| if half < 10 { b'0' + half } else { b'a' + half - 10 };
+        self.0.map(|byte| [digit(byte >> 4), digit(byte & 15)])
     }
 
     pub(crate) fn hex(&self) -> String {
-        let mut hex = String::with_capacity(2 * N);
-        hex.extend(self.digits());
-        hex
+        // The digits are ASCII, so this can't fail.
+        String::from_utf8(self.digits().as_flattened().to_vec()).unwrap_or_default()
     }
 
     /// Whether `hex` is this checksum. As in Nacos, upper-case digits don't match.
     pub(crate) fn is(&self, hex: &str) -> bool {
-        self.digits().eq(hex.chars())
+        self.digits().as_flattened() == hex.as_bytes()
     }
 }
 

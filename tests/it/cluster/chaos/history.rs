@@ -4,7 +4,7 @@
 //! if somebody reads its text, so the register counts such writes, and a read of an unexpected text uses one of them
 //! up. This allows the same histories as writes that never end, but the search stays short.
 //!
-//! A listener goes back if it takes a text that was not in effect at any time since it took its previous one. So the
+//! A listener goes back if it takes a text that was not in effect at any time since its previous read. So the
 //! taking of a text counts as a read that lasts for all that time.
 
 use std::collections::BTreeMap;
@@ -76,7 +76,7 @@ pub(super) fn now() -> i64 {
 #[derive(Clone, Default)]
 pub(super) struct History {
     operations: [Vec<Operation<Register>>; KEYS],
-    /// The text that a listener has under each key, and since when.
+    /// The text that a listener has under each key, and when it has last read it.
     listeners: BTreeMap<String, [(Text, i64); KEYS]>,
     last_read: [Option<Text>; KEYS],
     pub(super) stale_reads: usize,
@@ -103,8 +103,8 @@ impl History {
         let (held, since) = self.listeners[listener][key];
         if text != held {
             self.add(key, Kind::Taken, text, member, since);
-            self.listeners.get_mut(listener).expect("a known listener")[key] = (text, now());
         }
+        self.listeners.get_mut(listener).expect("a known listener")[key] = (text, now());
     }
 
     /// Forgets the last reads, so that only later ones count for [`disagreements`](Self::disagreements).
@@ -151,7 +151,9 @@ impl History {
 fn explain(mut operations: Vec<Operation<Register>>) -> Option<Vec<String>> {
     match check_operations_timeout(&operations, MAX_SEARCH) {
         CheckResult::Ok => return None,
-        CheckResult::Unknown => return Some(vec![format!("Porcupine has no verdict after {MAX_SEARCH:?}")]),
+        CheckResult::Unknown => {
+            return Some(vec![format!("or maybe not: Porcupine has given up after {MAX_SEARCH:?}")]);
+        }
         CheckResult::Illegal => operations.sort_by_key(|one| one.return_time),
     }
     let right = operations.partition_point(|last| {

@@ -93,7 +93,8 @@ impl Wanderer {
             404 => 0,
             _ => return None,
         };
-        Some((text, answer.header("Nacre-Stale").is_some()))
+        // Only a current member may say "not found", so no mark excuses that answer.
+        Some((text, text != 0 && answer.header("Nacre-Stale").is_some()))
     }
 
     fn wrote(&self, key: usize, text: Text, began: i64, is_acknowledged: bool) {

@@ -4,9 +4,10 @@ use std::net::Ipv4Addr;
 
 use super::cluster::{LOGINS, leader, publish_first};
 use super::*;
-use crate::cluster::trio::Trio;
+use crate::cluster::trio::{Trio, name_members, states};
 use crate::disk_full::SmallDisk;
 use crate::population::skip;
+use crate::server::free_port;
 
 const METRICS: &str = "management.endpoints.web.exposure.include=*\n";
 const ADMIN: &str = "username=nacos&password=correct-horse";
@@ -33,6 +34,11 @@ fn leave_behind(disk: &SmallDisk, full: SocketAddr, other: SocketAddr, login: &s
         let answer = ask(full, "GET", &target);
         (answer.status == 503).then_some(()).ok_or(answer.status.to_string())
     });
+}
+
+/// Returns a token of the administrator that has the right signature, but is too old.
+fn expired_token() -> String {
+    nacre::auth::token::Tokens::new(b"This key only signs tokens in one test.", 60).issue("nacos", None, 1).unwrap()
 }
 
 #[test]
@@ -82,9 +88,35 @@ fn a_member_that_is_behind_denies_nothing() {
     }
     succeed(full, "GET", ephemeral);
     assert_eq!(ask(full, "GET", &format!("{list}&{ADMIN}")).status, 200);
-    assert_eq!(ask(full, "GET", list).status, 403);
+    assert_eq!(ask(full, "GET", &format!("{ephemeral}&{ADMIN}")).status, 200);
+    for login in ["", "accessToken=forged", &format!("accessToken={}", expired_token())] {
+        assert_eq!(ask(full, "GET", &format!("{list}&{login}")).status, 403, "{login}");
+    }
     let services = ask(full, "GET", &format!("/v1/ns/service/list?pageNo=1&pageSize=9&{admin}"));
     assert_eq!((services.status, services.header("Nacre-Stale")), (200, Some("true")));
+}
+
+/// The pulses then carry no position in the Raft log, because the group is no majority of the list.
+#[test]
+fn a_full_member_serves_no_old_text_while_further_members_are_only_listed() {
+    let (disks, trio) = match on_small_disks(METRICS) {
+        Ok(started) => started,
+        Err(why) => return skip("a full member among listed ones", &why),
+    };
+    let (addresses, leader) = (trio.addresses(), leader(&trio));
+    let full = (leader + 1) % 3;
+    publish_first(addresses[full], "filler", "old");
+    let listed = [addresses, [(); 3].map(|()| (Ipv4Addr::LOCALHOST, free_port()).into())].concat();
+    trio.servers.iter().for_each(|server| name_members(server, &listed));
+    wait_until(PATIENCE, "six members", || {
+        let is_known = |address: &SocketAddr| states(*address).is_some_and(|all| all.len() == 6);
+        addresses.iter().all(is_known).then_some(()).ok_or_else(String::new)
+    });
+    leave_behind(&disks[full], addresses[full], addresses[leader], "");
+    for _ in 0..10 {
+        thread::sleep(Duration::from_millis(200));
+        assert_eq!(read(addresses[full], "filler").status, 503);
+    }
 }
 
 /// The full member still hears the leader, but the leader has no majority that could confirm it.

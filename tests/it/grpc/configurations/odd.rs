@@ -68,7 +68,8 @@ fn what_could_not_be_read_again_is_refused() {
 #[test]
 fn an_import_cuts_off_the_blanks_that_an_earlier_release_has_exported() {
     let node = Node::start();
-    let archive = archive([("a ", "1"), ("b ", "2"), ("b", "3")].map(|(name, text)| (name.to_owned(), text)));
+    let archive =
+        archive([("a ", "1"), (" a", "4"), ("b ", "2"), ("b", "3")].map(|(name, text)| (name.to_owned(), text)));
     assert_eq!(import(&node.server, &archive), 2);
     assert_eq!(["a", "b"].map(|name| read(node.server.address(), name).text()), ["1", "3"]);
 }
