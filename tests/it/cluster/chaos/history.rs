@@ -176,7 +176,7 @@ fn explain(mut operations: Vec<Operation<Register>>) -> Option<Vec<String>> {
 fn only_an_undecided_write_explains_an_old_text_and_only_once() {
     use Kind::{Read, Taken, Undecided, Write};
     let (reads, listener) = ("key 0: writes and reads are not linearizable", "key 0: a listener has gone back");
-    let cases: [(&[(Kind, Text)], &[&str]); 7] = [
+    let cases: [(&[_], &[&str]); 7] = [
         (&[(Write, 1), (Write, 2), (Read, 2), (Write, 1), (Read, 1)], &[]),
         (&[(Write, 1), (Write, 2), (Read, 1)], &[reads]),
         (&[(Undecided, 1), (Write, 2), (Read, 2), (Read, 1)], &[]),
