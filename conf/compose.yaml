@@ -5,8 +5,15 @@
 # Applications on this machine use the addresses 127.0.0.1:8841, 127.0.0.1:8842 and 127.0.0.1:8843. Clients of Nacos 2.x and
 # 3.x add 1000 to these ports, so each node has a second one. Anyone who can reach a port can change everything as long as
 # logins are off. So remove "127.0.0.1:" only if you trust the network.
+#
+# A new cluster can start with the configurations in a folder, a ZIP file or an SQL dump (`nacre --preload`). Name its absolute
+# path. All users must be able to read it, because the nodes don't run as root:
+#
+#   PRELOAD=$PWD/config.sql docker compose --file conf/compose.yaml up --detach --wait
 
 name: nacre
+
+x-preload: &preload ${PRELOAD:-/dev/null}:/preload:ro
 
 x-node: &node
   image: nacre
@@ -17,6 +24,7 @@ x-node: &node
     # Each node finds itself in this list by its host name. Other properties can be set here too, such as
     # NACRE_STORE_DURABILITY.
     NACOS_MEMBER_LIST: nacre-1:8848,nacre-2:8848,nacre-3:8848
+    NACRE_PRELOAD: ${PRELOAD:+/preload}
   healthcheck:
     # Docker may pass the variable http_proxy into the container.
     test: curl --fail --silent --noproxy '*' --max-time 5 http://127.0.0.1:8848/nacos/v1/console/health/readiness
@@ -27,17 +35,17 @@ services:
     <<: *node
     hostname: nacre-1
     ports: ["127.0.0.1:8841:8848", "127.0.0.1:9841:9848"]
-    volumes: ["data-1:/var/lib/nacre"]
+    volumes: ["data-1:/var/lib/nacre", *preload]
   nacre-2:
     <<: *node
     hostname: nacre-2
     ports: ["127.0.0.1:8842:8848", "127.0.0.1:9842:9848"]
-    volumes: ["data-2:/var/lib/nacre"]
+    volumes: ["data-2:/var/lib/nacre", *preload]
   nacre-3:
     <<: *node
     hostname: nacre-3
     ports: ["127.0.0.1:8843:8848", "127.0.0.1:9843:9848"]
-    volumes: ["data-3:/var/lib/nacre"]
+    volumes: ["data-3:/var/lib/nacre", *preload]
 
 volumes:
   data-1:

@@ -4,13 +4,13 @@
 //!  http or grpc: decode -> admit (does the node serve? who? allowed?) -> use case -> http or grpc: encode
 //! ```
 //!
-//! A *use case* is one thing that a caller can ask for, such as a registration. Each is one function in `naming`,
-//! `subscriptions`, `configurations`, `namespaces` or `accounts`. It takes an [`Admitted`], which only `admit` can
-//! make. A use case that changes something returns a command, and `change` carries it out. A command that has no rules
-//! beyond those of the committer needs no function of its own. Conditions on the state, such as "only if the service is
-//! empty", are part of the command.
+//! A *use case* is one thing that a caller can ask for, such as a registration. Each is one function in `instances`,
+//! `services`, `subscriptions`, `configurations`, `namespaces`, `accounts`, `members` or `journal`. It takes an [`Admitted`], which
+//! only `admit` can make. A use case that changes something returns a command, and `change` carries it out; a transport
+//! never makes or opens one. Conditions on the state, such as "only if the service is empty", are part of the command.
 //!
-//! `answered` counts and logs every request after its answer.
+//! `answered` counts and logs every request after its answer. `outages` and `notifications` are tasks that work with the
+//! journal.
 //!
 //! This module imports neither `http` nor `grpc`.
 
@@ -22,13 +22,20 @@ pub(crate) mod clients;
 pub(crate) mod configurations;
 pub(crate) mod current;
 pub(crate) mod fitness;
+#[doc(hidden)]
+pub mod instances;
+pub(crate) mod journal;
 pub mod live;
+pub(crate) mod members;
 pub(crate) mod names;
 pub(crate) mod namespaces;
-pub(crate) mod naming;
+pub(crate) mod notifications;
+pub(crate) mod outages;
 pub mod records;
 pub(crate) mod room;
 pub(crate) mod selection;
+pub(crate) mod services;
+pub(crate) mod state;
 pub(crate) mod subscriptions;
 pub(crate) mod survey;
 pub mod traffic;
@@ -38,17 +45,29 @@ pub(crate) use admit::admit;
 pub use app::{Actuator, App, Collect, SwitchLookup};
 
 use crate::error::{Error, Result};
+use crate::model::InstanceKey;
 use crate::model::command::{Command, Outcome};
 use crate::model::fact::Stamp;
 
 /// Carries out the command of a request. `stamp` is given if the request got its time earlier or on another node.
 pub(crate) async fn change(app: &App, admitted: &Admitted, command: Command, stamp: Option<Stamp>) -> Result<Outcome> {
+    configurations::preload::check_change(app, admitted, &command)?;
     names::check(app, &command)?;
     room::check_growth(app, &command)?;
-    let fallback = naming::without_majority(app, &command);
-    match (app.run_by(command, stamp, admitted.user()).await, fallback) {
-        (Err(Error::Undecided(_)), Some(own)) => app.run_by(own, stamp, admitted.user()).await,
+    let fallback = instances::without_majority(app, &command);
+    let withdrawn = if let Command::Withdraw(keys) = &command { keys.clone() } else { Vec::new() };
+    let outcome = match (app.run_by(command, stamp, admitted.author(app)).await, fallback) {
+        (Err(Error::Undecided(_)), Some(own)) => app.run_by(own, stamp, admitted.author(app)).await,
         (outcome, _) => outcome,
+    }?;
+    spread_farewell(app, &withdrawn, stamp).await.map(|()| outcome)
+}
+
+/// Fails if the majority of a cluster may not learn that a client has deregistered `keys`.
+async fn spread_farewell(app: &App, keys: &[InstanceKey], stamp: Option<Stamp>) -> Result<()> {
+    match &app.cluster {
+        Some(cluster) if !keys.is_empty() => Box::pin(cluster.spread_farewell(keys, stamp)).await,
+        Some(_) | None => Ok(()),
     }
 }
 
@@ -62,5 +81,5 @@ pub(crate) fn enqueue(
 ) -> Result<impl Future<Output = Result<Outcome>> + Send + use<>> {
     names::check(app, &command)?;
     room::check_growth(app, &command)?;
-    app.commit.by(admitted.user()).enqueue(command, stamp)
+    app.commit.by(admitted.author(app)).enqueue(command, stamp)
 }

@@ -8,6 +8,7 @@
 //! send this header.
 
 pub mod access;
+pub(crate) mod keyring;
 pub(crate) mod lockout;
 pub mod password;
 mod signature;
@@ -15,7 +16,7 @@ pub mod token;
 
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU8, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use base64::Engine;
@@ -28,6 +29,7 @@ use subtle::ConstantTimeEq;
 use crate::error::{Error, Result};
 use crate::net::work_queue::WorkQueue;
 use crate::registry::Settings;
+use keyring::{Keyring, Loan};
 use password::{Attempt, Passwords};
 use token::{Claims, TokenError, Tokens};
 
@@ -100,6 +102,8 @@ pub struct Auth {
     guarded: AtomicU8,
     policy: RwLock<Arc<Policy>>,
     pub(crate) passwords: Passwords,
+    /// Whether the default password of Nacos is refused, because this node is about to replace it.
+    pub(crate) bars_default_password: AtomicBool,
     /// Checks the passwords of clients that are not logged in. One thread is enough, because the node remembers a right
     /// password and doesn't check it again. The single thread also limits attackers to about 20 guesses a second in
     /// total, from however many addresses they come.
@@ -115,6 +119,7 @@ pub(crate) struct Policy {
     pub(crate) identity: Option<ServerIdentity>,
     pub(crate) check_peers: bool,
     pub(crate) tokens: Tokens,
+    pub(crate) keyring: Arc<Keyring>,
     /// Tokens that have been verified with this key, each with its expiry time in seconds since 1970. Verifying a token
     /// costs more than all the rest of a beat.
     verified: RwLock<HashMap<Box<str>, Verified>>,
@@ -123,19 +128,29 @@ pub(crate) struct Policy {
 type Verified = (u64, Arc<Login>);
 
 impl Policy {
-    fn new(options: Options) -> Result<Self> {
+    /// The keyring `before` stays unless the key has changed.
+    fn new(options: Options, before: Option<Arc<Keyring>>) -> Result<Self> {
         let identity = options.identity.map(|(header, value)| {
             let header = HeaderName::try_from(&header);
             let header = header.map_err(|_| Error::Setup("the server identity is no header name".into()))?;
             Ok::<_, Error>(ServerIdentity { header, digest: Sha256::digest(value.as_bytes()).into() })
         });
         let tokens = Tokens::new(&options.token_key, options.token_ttl_s);
+        let kept = before.filter(|keyring| keyring.signing == options.token_key);
         Ok(Self {
             identity: identity.transpose()?,
             check_peers: options.check_peers,
             tokens,
+            keyring: kept.unwrap_or_else(|| Arc::new(Keyring::new(options.token_key))),
             verified: RwLock::default(),
         })
+    }
+
+    /// Accepts the tokens of the key that `lender` lends, instead of those of its earlier one.
+    pub(crate) fn borrow_key(&self, lender: &str, loan: Option<Loan>) {
+        if self.keyring.set(lender, loan, now_s()) {
+            self.verified.write().clear();
+        }
     }
 }
 
@@ -167,8 +182,9 @@ impl Auth {
         let queue = || WorkQueue::new(1, MAX_WAITING_LOGINS, "too many logins at once, try again later");
         Ok(Self {
             guarded: AtomicU8::new(guarded(&options, areas)),
-            policy: RwLock::new(Arc::new(Policy::new(options)?)),
+            policy: RwLock::new(Arc::new(Policy::new(options, None)?)),
             passwords: Passwords::new()?,
+            bars_default_password: AtomicBool::new(false),
             logins: queue(),
             renewed_logins: queue(),
         })
@@ -183,7 +199,8 @@ impl Auth {
     /// Like [`replace`](Self::replace), but `areas` need logins even if the options switch them off.
     pub(crate) fn replace_with_areas(&self, options: Options, areas: &[Area]) -> Result<()> {
         let guarded = guarded(&options, areas);
-        *self.policy.write() = Arc::new(Policy::new(options)?);
+        let policy = Policy::new(options, Some(self.policy().keyring.clone()))?;
+        *self.policy.write() = Arc::new(policy);
         self.guarded.store(guarded, Ordering::Release);
         Ok(())
     }
@@ -233,7 +250,11 @@ impl Auth {
 
     /// Verifies `token`. Tokens of Nacos and of earlier releases name no password, so they count until they expire.
     pub(crate) fn read_token(&self, settings: &Settings, token: &str) -> Result<(Claims, Login), TokenError> {
-        let (claims, password) = self.policy().tokens.read_bound(token, now_s())?;
+        let policy = self.policy();
+        let (claims, password) = match policy.tokens.read_bound(token, now_s()) {
+            Err(TokenError::Invalid) => policy.keyring.read_bound(token, now_s())?,
+            read => read?,
+        };
         let login = Login::of(settings, &claims.user);
         let is_void = match (password, &login.password_hash) {
             (None, _) => false,

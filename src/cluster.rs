@@ -25,6 +25,7 @@
 pub mod core;
 pub mod driver;
 pub mod encoding;
+mod farewell;
 pub mod figures;
 mod holders;
 pub mod host;
@@ -33,6 +34,7 @@ pub mod members;
 pub mod message;
 pub mod ownership;
 pub mod peer;
+pub(crate) mod tls;
 
 use std::sync::Arc;
 use std::sync::OnceLock;
@@ -102,6 +104,7 @@ pub struct Cluster {
     /// Limits the number of requests from other members that are handled at the same time.
     permits: Arc<Semaphore>,
     on_leave: OnceLock<holders::OnLeave>,
+    farewells: farewell::Farewells,
 }
 
 impl Cluster {
@@ -121,6 +124,7 @@ impl Cluster {
             has_data: AtomicBool::new(has_data),
             driver: OnceLock::new(),
             on_leave: OnceLock::new(),
+            farewells: farewell::Farewells::default(),
             permits: Arc::new(Semaphore::new(MAX_REQUESTS)),
         }
     }

@@ -3,7 +3,7 @@
 //!
 //! ```text
 //!  command -> queue -> rows -> store (append and sync) -> registry -> answer
-//!                                                                   -> listeners
+//!                                                                   -> listeners, journal
 //! ```
 //!
 //! One thread, the committer, takes commands from a bounded queue. First it reads the registry to find out which rows a
@@ -25,6 +25,7 @@ mod apply;
 mod author;
 mod batch;
 pub mod direct;
+pub(crate) mod feed;
 mod footprint;
 mod ids;
 mod logging;
@@ -53,8 +54,9 @@ use crate::registry::{Change, Registry, RowCursor};
 pub use crate::store::StoreStats;
 pub(crate) use crate::store::room;
 use crate::store::{self, Progress, RestoreReport, Store};
-pub(crate) use author::{Author, Observer};
+pub(crate) use author::Author;
 use batch::{Batch, Effects, Stored};
+use feed::Feed;
 use resolve::Visible;
 use room::Room;
 pub use status::Status;
@@ -331,15 +333,15 @@ pub fn start(
     listeners: Vec<Listener>,
     progress: &dyn Fn(Progress),
 ) -> Result<Started> {
-    start_observed(registry, clock, options, listeners.into_iter().map(author::ignoring_authors).collect(), progress)
+    start_feeding(registry, clock, options, (listeners, None), progress)
 }
 
-/// Like [`start`], but the listeners also learn who has asked for each change.
-pub(crate) fn start_observed(
+/// Like [`start`], but the committer also notes its changes in the `feed` of a journal.
+pub(crate) fn start_feeding(
     registry: Arc<Registry>,
     clock: AwakeClock,
     options: Options,
-    listeners: Vec<Observer>,
+    (listeners, feed): (Vec<Listener>, Option<Arc<Feed>>),
     progress: &dyn Fn(Progress),
 ) -> Result<Started> {
     let restore::Restored { store, report: restored, failure, time } =
@@ -354,6 +356,7 @@ pub(crate) fn start_observed(
         clock,
         options,
         listeners,
+        feed,
         time: time.clone(),
         requests,
         status: status.clone(),
@@ -387,7 +390,8 @@ struct Committer {
     store: Store,
     clock: AwakeClock,
     options: Options,
-    listeners: Vec<Observer>,
+    listeners: Vec<Listener>,
+    feed: Option<Arc<Feed>>,
     time: Arc<ClusterTime>,
     requests: Receiver<Message>,
     status: Arc<Status>,
@@ -469,7 +473,8 @@ impl Committer {
             };
             let resolved = resolve::resolve(visible, &request.command, request.stamp, self.clock.now_ms());
             self.status.count_taken();
-            batch.push(*request, resolved, &self.registry);
+            let follower = stamp::follower(&request, &self.time);
+            batch.push_following(*request, resolved, follower, &self.registry);
             if batch.row_count() < self.options.batch_rows {
                 match self.requests.try_recv() {
                     Ok(Message::Request(request)) => next = Some(request),
@@ -502,8 +507,9 @@ impl Committer {
             (Err(_), OnFailure::Memory) => Stored::InMemory,
         };
         let now_ms = self.clock.now_ms();
-        let Effects { changes, authors, answers, unstored } =
-            batch.apply(&self.registry, now_ms, &stored, &self.status);
+        let recorder = self.feed.as_deref().map(Feed::recorder);
+        let Effects { changes, answers, unstored } =
+            batch.apply(&self.registry, now_ms, &stored, &self.status, recorder);
         if let Err(error) = self.store.append_later(&unstored) {
             // This should never happen. The store only refuses rows that are too large, and the size of each row has
             // already been checked.
@@ -516,7 +522,7 @@ impl Committer {
             let _ = waiter.reply.send(outcome);
         }
         if !changes.is_empty() {
-            self.listeners.iter().for_each(|listener| listener(&changes, &authors));
+            self.listeners.iter().for_each(|listener| listener(&changes));
         }
     }
 

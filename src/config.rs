@@ -13,16 +13,19 @@
 //!
 //! No other module reads the environment or the files in `conf/`.
 
+mod advice;
 mod auth;
 mod cluster;
 mod diff;
 pub mod flags;
 mod ignored;
+mod journal;
 mod keys;
 mod log;
 mod members;
 mod metrics;
 mod names;
+mod parsed;
 mod properties;
 mod settings;
 mod sources;
@@ -45,21 +48,24 @@ pub use cluster::{AddressServer, ClusterSettings, Lookup, MEMBERS_KEY, NamedBy};
 pub use diff::{Diff, diff};
 pub use flags::{DataFlags, Flags, StoreCommand, StoreFlags};
 use ipnet::IpNet;
+pub(crate) use journal::{JournalSettings, NotifySettings, Receiver};
 pub use keys::{Key, keys};
 pub use log::{LogFileSettings, LogFormat, LogLimits, LogSettings};
 pub use members::{Member, parse as parse_members, read_file as read_members};
 pub use metrics::MetricsSettings;
+pub(crate) use parsed::{AddedSettings, Parsed};
 pub use properties::read_password;
-pub(crate) use settings::ConfigurationSettings;
-use settings::{CheckSettings, ServerProperties, WaitSettings};
+use settings::{ApiSettings, CheckSettings, ServerProperties, WaitSettings};
 pub use settings::{
     CommitLimits, Durability, GrpcPort, HttpLimits, NamingSettings, OnFailure, RaftSettings, RestoreSettings,
     StoreSettings,
 };
+pub(crate) use settings::{ConfigurationSettings, V1Like};
 use sources::Sources;
 pub use sources::{Setting, Source};
 pub use template::write_template;
 pub use tls::TlsSettings;
+pub(crate) use tls::{MemberTlsSettings, read_again as read_tls_again};
 
 use crate::error::{Error, Result};
 
@@ -160,8 +166,12 @@ impl Config {
         let metrics = MetricsSettings::read(&mut sources)?;
         metrics.check_bind(&sources, bind, port)?;
         CheckSettings::read(&mut sources)?;
+        settings::ProxySettings::read(&mut sources)?;
         WaitSettings::read(&mut sources)?;
         ConfigurationSettings::read(&mut sources)?;
+        ApiSettings::read(&mut sources)?;
+        JournalSettings::read(&mut sources)?;
+        NotifySettings::read(&mut sources)?;
         let has_peers = members.iter().any(|member| !member.is_own(ip.as_deref(), bind, port));
         let standalone = !has_peers && named_by != NamedBy::AddressServer;
         if standalone && sources.variable("MODE") == Some("cluster") {
@@ -190,7 +200,7 @@ impl Config {
             restore: RestoreSettings::read(&mut sources)?,
             naming: NamingSettings::read(&mut sources)?,
             http: HttpLimits::read(&mut sources)?,
-            tls: TlsSettings::read(&mut sources, &home)?,
+            tls: tls::read(&mut sources, &home)?.0,
             push_allow_client_ip: server.push_allow_client_ip,
             raft: RaftSettings::read(&mut sources)?,
             commit: CommitLimits::read(&mut sources)?,
@@ -224,32 +234,6 @@ impl Config {
     /// a DNS lookup. So it doesn't recognize every name of the node.
     pub fn is_own(&self, member: &Member) -> bool {
         member.is_own(self.ip.as_deref(), self.bind, self.port)
-    }
-
-    /// Returns the settings of the health checks. They are not a field, because a new field would break programs that
-    /// build a `Config` themselves. [`Config::load`] has already refused wrong values.
-    pub(crate) fn checks(&self) -> Result<CheckSettings> {
-        CheckSettings::read(&mut Sources::of(&self.settings))
-    }
-
-    /// Returns the waits for gRPC clients. They are not a field for the same reason as [`checks`](Self::checks).
-    pub(crate) fn waits(&self) -> Result<WaitSettings> {
-        WaitSettings::read(&mut Sources::of(&self.settings))
-    }
-
-    /// Returns the limits for published texts. They are not a field for the same reason as [`checks`](Self::checks).
-    pub(crate) fn configurations(&self) -> Result<ConfigurationSettings> {
-        ConfigurationSettings::read(&mut Sources::of(&self.settings))
-    }
-
-    /// Returns the restrictions for people. They are not a field for the same reason as [`checks`](Self::checks).
-    pub(crate) fn guards(&self) -> Result<auth::GuardSettings> {
-        auth::GuardSettings::read(&mut Sources::of(&self.settings))
-    }
-
-    /// Whether any part of the node needs a login.
-    pub(crate) fn has_logins(&self) -> bool {
-        self.auth.enabled || self.guards().is_ok_and(|guards| guards.console || guards.admin)
     }
 
     /// Returns the path of the folder `conf`, which contains the configuration files of this node.

@@ -34,7 +34,6 @@
 
 mod alone;
 mod async_ledger;
-mod authors;
 mod election;
 mod entry;
 mod group;
@@ -73,7 +72,6 @@ use crate::store::ledger::{self, Ledger};
 use crate::store::room::Room;
 pub use alone::go_on_alone;
 use async_ledger::AsyncLedger;
-use authors::Authors;
 use log::Log;
 pub use log::check_format;
 pub use message::GROUP;
@@ -89,7 +87,7 @@ use types::{Id, Raft};
 
 /// Folder of the Raft log inside the data folder. Nacos uses the same name.
 pub const FOLDER: &str = crate::store::LEDGER_FOLDER;
-/// Maximum size in bytes of a message between members of the Raft group. A message contains up to about 1 MiB of log
+/// Maximum size in bytes of a message between members of the Raft group. A message contains up to about 4 MiB of log
 /// entries in Base64, or one part of a snapshot.
 pub const MAX_MESSAGE_BYTES: usize = 8 * 1024 * 1024;
 /// Maximum number of commands from clients of this node that wait for Raft at the same time. Further commands are
@@ -168,7 +166,6 @@ struct Inner {
 struct Base {
     id: Id,
     apply: Arc<dyn Apply>,
-    authors: Authors,
     outcomes: outcomes::Outcomes,
     registry: Arc<Registry>,
     ledger: AsyncLedger,
@@ -244,8 +241,8 @@ impl Consensus {
         let id = group::identity(&ledger).await?;
         let network = Network::new(transport, members.clone(), id, Duration::from_millis(options.heartbeat_ms));
         let config = Arc::new(raft_config(&options)?);
-        let (authors, outcomes) = (Authors::default(), outcomes::Outcomes::default());
-        let base = Base { id, apply, authors, outcomes, registry, ledger, network, config, dir: options.dir.clone() };
+        let outcomes = outcomes::Outcomes::default();
+        let base = Base { id, apply, outcomes, registry, ledger, network, config, dir: options.dir.clone() };
         let running = base.run(options.rows_may_be_missing).await?;
         let (writer, writings) = mpsc::channel(WAITING);
         let inner = Inner {
@@ -420,7 +417,10 @@ impl Consensus {
             }
             Request::Append(request) => Response::Append(raft.append_entries(request).await),
             Request::Vote(request) => Response::Vote(raft.vote(request).await),
-            Request::Snapshot(request) => Response::Snapshot(raft.install_snapshot(request).await),
+            Request::Snapshot(piece) => {
+                let patience = Duration::from_millis(inner.options.snapshot_timeout_ms);
+                inner.base.ledger.snapshots().answer(&raft, piece, patience).await
+            }
             request => self.lead(request).await,
         }
     }

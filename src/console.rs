@@ -21,10 +21,10 @@ mod chart;
 mod clients;
 mod cluster;
 mod configurations;
-mod event_list;
 mod form;
 mod gaps;
 mod instance;
+mod journal;
 mod landing;
 pub mod login;
 mod namespaces;
@@ -42,8 +42,11 @@ mod view;
 mod widgets;
 mod words;
 
+use std::collections::HashSet;
+
 use maud::{DOCTYPE, Markup, html};
 
+use crate::api;
 #[doc(hidden)]
 pub use crate::api::records::{Console, events};
 use crate::api::survey::{self, Question, Replies};
@@ -58,8 +61,8 @@ use crate::model::member::State;
 use crate::model::{format, release};
 use view::View;
 use widgets::{
-    ACCESS, CLIENTS, CLUSTER, CONFIGURATIONS, FIND, NAMESPACES, OVERVIEW, RESTART, SERVICES, SUN, SWITCHES, Severity,
-    icon, number, status,
+    ACCESS, CLIENTS, CLUSTER, CONFIGURATIONS, FIND, JOURNAL, NAMESPACES, OVERVIEW, RESTART, SERVICES, SUN, SWITCHES,
+    Severity, icon, number, status,
 };
 use words::Text;
 
@@ -77,7 +80,7 @@ struct Page {
 
 /// All pages, in the order of the menu. The overview has the path `./`, so its address is only the prefix that all
 /// paths share, such as `/nacos/`.
-const PAGES: [Page; 13] = [
+const PAGES: [Page; 14] = [
     Page { path: "./", draw: overview::draw, key: "o", icon: OVERVIEW, name: |words| words.overview },
     Page { path: "services", draw: services::draw, key: "s", icon: SERVICES, name: |words| words.services },
     Page { path: "service", draw: service::draw, key: "", icon: SERVICES, name: |words| words.service },
@@ -104,6 +107,7 @@ const PAGES: [Page; 13] = [
         icon: CONFIGURATIONS,
         name: |words| words.configurations,
     },
+    Page { path: "journal", draw: journal::draw, key: "j", icon: JOURNAL, name: |words| words.journal },
     Page { path: "restart", draw: restart::draw, key: "r", icon: RESTART, name: |words| words.restart },
     Page { path: "cluster", draw: cluster::draw, key: "c", icon: CLUSTER, name: |words| words.members },
     Page { path: "namespaces", draw: namespaces::draw, key: "n", icon: NAMESPACES, name: |words| words.namespaces },
@@ -237,13 +241,15 @@ fn head(title: &str) -> Markup {
 
 fn top(view: &View) -> Markup {
     let words = view.words;
+    // The list of services also shows the configurations that were found, but not every user may open it.
+    let (results, name) = if view.may(READ_NAMESPACE) { ("services", "q") } else { ("configurations", "dataId") };
     html! {
         header.top {
             a.brand href=(view.href("./", &[])) { img src=(assets::ICON.link()) width="24" height="24" alt=""; "nacre" }
-            form.find role="search" action="services" {
+            form.find role="search" action=(results) {
                 (icon(FIND))
                 @if view.namespace != DEFAULT_NAMESPACE { (form::hidden([("namespaceId", &*view.namespace)])) }
-                input type="search" name="q" aria-label=(words.find) placeholder=(words.find_hint);
+                input type="search" name=(name) aria-label=(words.find) placeholder=(words.find_hint);
                 kbd { "/" }
             }
             div.end {
@@ -259,12 +265,12 @@ fn top(view: &View) -> Markup {
 /// Draws the state of this node, and how many members of its cluster are up.
 fn node_state(view: &View) -> Markup {
     let app = &view.app;
-    let node = app.status(&app.registry.settings().switches()).name();
+    let node = app.status(&app.switches()).name();
     let members = app.members.all();
     let up = members.iter().filter(|member| member.state == State::Up).count();
-    let (severity, cluster) = match &app.cluster {
-        None => (Severity::Good, view.words.standalone.to_owned()),
-        Some(_) => {
+    let (severity, cluster) = match app.is_member() {
+        false => (Severity::Good, view.words.standalone.to_owned()),
+        true => {
             let severity = if up < members.len() { Severity::Warn } else { Severity::Good };
             (severity, words::fill(view.words.servers_up, &[&up, &members.len()]))
         }
@@ -275,11 +281,10 @@ fn node_state(view: &View) -> Markup {
 fn side(view: &View) -> Markup {
     let words = view.words;
     let may_count = view.may(READ_NAMESPACE);
-    let troubled = view
-        .summaries()
-        .iter()
-        .filter(|service| may_count && service.is_in(&view.namespace) && service.trouble().is_some())
-        .count();
+    let (summaries, outages) = (view.summaries(), journal::outages::current(view));
+    let unwell = summaries.iter().filter(|summary| summary.trouble().is_some()).map(|summary| summary.service.key());
+    let troubled = unwell.chain(outages.iter().map(|outage| &outage.loss.service));
+    let troubled = troubled.filter(|key| may_count && *key.namespace == *view.namespace).collect::<HashSet<_>>().len();
     let current = path_in_menu(view);
     html! {
         nav.side aria-label=(words.pages) {
@@ -342,7 +347,7 @@ fn warnings(view: &View) -> Markup {
     let down: Vec<String> =
         app.members.others().iter().filter(|peer| peer.state == State::Down).map(|peer| peer.address()).collect();
     html! {
-        @if let Some(reason) = app.commit.status().failure() {
+        @if let Some(reason) = api::room::store_view(app).failure {
             p.note.bad #store-failed { span { b { (words.store_failed) } " " (reason) } }
         } @else if let Some(reason) = app.unready() {
             p.note.bad #not-ready { span { b { (words.not_ready) } " " (reason) } }
@@ -351,6 +356,7 @@ fn warnings(view: &View) -> Markup {
             p.note.bad #members-down { span { b { (words.members_down) } " " (down.join(", ")) } }
         }
         (configurations::warnings(view))
+        (journal::warnings(view))
         @if app.auth.has_logins() && !app.auth.is_enabled() {
             p.note #clients-open { span { (words.clients_open) " " code { "nacos.core.auth.enabled=true" } } }
         } @else if !app.auth.is_enabled() {

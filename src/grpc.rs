@@ -11,8 +11,8 @@
 //!         <── list, "are you alive?" ── stream <── push::streams <── changes
 //! ```
 //!
-//! To the rest of the node, an open connection looks like heartbeats: `keeper` records one for each instance of the
-//! connection every few seconds. So the rules for heartbeats also hold here, in a cluster and after a restart. Only the
+//! To the rest of the node, an open connection looks like heartbeats: `api::instances` records one for each
+//! instance of the connection every few seconds. So the rules for heartbeats also hold here, in a cluster and after a restart. Only the
 //! time for which an instance waits for a silent client is different ([`lifetime`](crate::model::lifetime)).
 //!
 //! When a connection ends, its instances stay registered for this time. Clients connect again within seconds and repeat
@@ -26,10 +26,6 @@ mod configuration;
 mod decode;
 mod describe;
 mod frames;
-#[doc(hidden)]
-pub mod holders;
-#[doc(hidden)]
-pub mod keeper;
 mod liveness;
 mod naming;
 pub mod payload;
@@ -53,12 +49,14 @@ use parking_lot::Mutex;
 #[doc(hidden)]
 pub use self::decode::names_a_service;
 use crate::api::App;
+use crate::api::instances::connected::{Connected, Waits};
+#[doc(hidden)]
+pub use crate::api::instances::{holders, keeper};
 use crate::net::conn::Conn;
 use crate::net::tls::Stream;
 use crate::net::work_queue::WorkQueue;
 use calls::Calls;
 use client::Client;
-use keeper::Keeper;
 
 /// How many bytes a client may send in one call before this node has read them.
 const WINDOW_BYTES: u32 = 256 << 10;
@@ -72,23 +70,10 @@ const MAX_REQUESTS: u32 = 32;
 /// While this many bytes of a stream wait to be written, it builds no further lists.
 const SEND_BYTES: usize = 32 << 10;
 
-/// How long a node waits for a client that may still be alive, in ms.
-#[derive(Clone, Copy)]
-pub(crate) struct Waits {
-    /// The wait after the end of a connection. `None` if it depends on the kind of client.
-    pub(crate) return_ms: Option<u32>,
-    /// How long an override outlasts its expired instance.
-    pub(crate) override_ms: u64,
-}
-
 /// All clients that are connected over gRPC, and what they have registered.
 pub struct Grpc {
     app: Arc<App>,
-    /// Which connections have registered which instances. Keep this locked while you add a command about these
-    /// instances to the queue of the module `commit`. Then the commands are carried out in the order in which `keeper`
-    /// has changed.
-    keeper: Mutex<Keeper>,
-    waits: Waits,
+    instances: Arc<Connected>,
     /// The connected clients, by the numbers of their connections.
     clients: Mutex<HashMap<u64, Arc<Client>>>,
     /// The number of the next connection.
@@ -106,11 +91,9 @@ impl Grpc {
 
     /// Works like [`new`](Self::new), with the configured waits.
     pub(crate) fn waiting(app: Arc<App>, waits: Waits) -> Self {
-        let keeper = Mutex::new(Keeper::new(Arc::clone(&app.registry), waits.override_ms, app.clock.now_ms()));
         Self {
+            instances: Connected::new(Arc::clone(&app), waits),
             app,
-            keeper,
-            waits,
             clients: Mutex::default(),
             next_number: AtomicU64::new(1),
             decoders: decode::queue(),
@@ -124,11 +107,12 @@ impl Grpc {
             Arc::clone(&conn),
             self.app.clock.now_ms(),
         ));
-        self.keeper.lock().open(client.number, conn.peer().ip());
+        self.instances.open(client.number, conn.peer().ip());
         self.clients.lock().insert(client.number, Arc::clone(&client));
         let _end = EndOnDrop { grpc: Arc::clone(&self), client: Arc::clone(&client) };
-        let service =
-            service_fn(move |request| answered::answer(Arc::clone(&self), Arc::clone(&client), stream::begin(request)));
+        let service = service_fn(move |request| {
+            answered::answer(Arc::clone(&self), Arc::clone(&client), stream::begin(request, &client))
+        });
         let calls = Calls::default();
         let mut serving = Box::pin(protocol(calls.clone()).serve_connection(TokioIo::new(stream), service));
         let mut is_listening = false;
@@ -165,6 +149,6 @@ impl Drop for EndOnDrop {
         let Self { grpc, client } = self;
         grpc.clients.lock().remove(&client.number);
         grpc.app.push.streams().remove(&client.outbox);
-        grpc.keeper.lock().close(client.number, grpc.app.clock.now_ms());
+        grpc.instances.close(client.number);
     }
 }

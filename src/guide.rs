@@ -72,6 +72,18 @@ pub mod limits {}
 #[doc = include_str!("guide/configurations.md")]
 pub mod configurations {}
 
+/// Checking, comparing and applying configurations from files, and undoing that.
+///
+#[doc = include_str!("guide/links.md")]
+#[doc = include_str!("guide/change-sets.md")]
+pub mod change_sets {}
+
+/// What has happened on a node: entries, past lists, outages and notifications.
+///
+#[doc = include_str!("guide/links.md")]
+#[doc = include_str!("guide/journal.md")]
+pub mod journal {}
+
 /// The paths of the HTTP API, and who may use them.
 ///
 #[doc = include_str!("guide/links.md")]
@@ -83,6 +95,12 @@ pub mod routes {}
 #[doc = include_str!("guide/links.md")]
 #[doc = include_str!("guide/clustering.md")]
 pub mod clustering {}
+
+/// Putting nginx or HAProxy in front of the nodes, and keeping the routes of Spring Cloud Gateway.
+///
+#[doc = include_str!("guide/links.md")]
+#[doc = include_str!("guide/proxies.md")]
+pub mod proxies {}
 
 /// Moving from Nacos to nacre, and the differences between them.
 ///
@@ -100,3 +118,9 @@ pub mod measuring {}
 ///
 #[doc = include_str!("guide/testing.md")]
 pub mod testing {}
+
+/// Adding a route, a use case or a kind of row.
+///
+#[doc = include_str!("guide/links.md")]
+#[doc = include_str!("guide/contributing.md")]
+pub mod contributing {}

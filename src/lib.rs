@@ -10,7 +10,8 @@
 //! complete.
 //!
 //! Clients also publish, read and listen to *configurations*, which are texts. They take the same way as persistent
-//! instances: `api::configurations` makes a command, `consensus` agrees on it, and `commit` stores it.
+//! instances: `api::configurations` makes a command, `consensus` agrees on it, and `commit` stores it. An import, a clone, a
+//! rollback or `nacre configs apply` changes several of them with one command, which becomes a *change set*.
 //!
 //! ## Flow of the data
 //! ```text
@@ -21,8 +22,9 @@
 //!                                                                                Change -> health: timers for beats
 //!                                                                                       -> push -> subscribers, listeners
 //!                                                                                       -> cluster -> other nodes
+//!                                                                                       -> journal -> outages, notifications
 //!  beat:       api -> registry (one atomic operation, never the disk)
-//!  connected:  grpc -> registry (a beat every 5 s for each instance of an open connection)
+//!  connected:  grpc -> api -> registry (a beat every 5 s for each instance of an open connection)
 //!  subscribe:  api -> push -> answer
 //!                      |
 //!                    commit -> store (HTTP only; later, without a sync of its own)
@@ -45,13 +47,14 @@
 //!    stamp. The owner may still carry out the request later. Because of the equal stamp, this changes nothing.
 //!
 //! ### An ephemeral instance is registered over gRPC
-//! 1. `grpc` notes that the instance belongs to the connection of this client. Then it calls the same use case in
-//!    `api` as `http` does. It doesn't forward the request to the owner of the service.
+//! 1. `grpc` passes the request on to `api::instances::connected`, which notes that the instance belongs to the
+//!    connection of this client. The request is not forwarded to the owner of the service.
 //! 2. `commit` stores the instance and applies it to the registry. `cluster` sends it to all other members.
 //! 3. `push` decides which subscribers need the new list. Those that use gRPC get it through their connections, and the
 //!    others get it by UDP.
-//! 4. While the client is connected, `grpc::keeper` records a beat for the instance every 5 s and puts it back if it is
-//!    missing. What operators change lies on top of the registration and never replaces it (`model::parts`).
+//! 4. While the client is connected, `api::instances::keeper` records a beat for the instance every 5 s and puts it
+//!    back if it is missing. What operators change lies on top of the registration and never replaces it
+//!    (`model::parts`).
 //! 5. When the connection ends, the instance stays registered for a while. The client connects again, to this node or
 //!    to another one, and repeats its registration. This changes nothing, so no subscriber gets a new list.
 //!
@@ -84,8 +87,11 @@
 //! | [`push`] | remembers subscribers of services and listeners of configurations, and tells them of changes |
 //! | [`cluster`] | the members, the owner of each service, and the replication of ephemeral instances |
 //! | [`consensus`] | the replication of persistent instances, configurations, settings and users with Raft |
+//! | `journal` | what has happened: entries, and the past lists of services, in SQLite |
+//! | [`webhook`] | sends a notification to a chat or to any other receiver |
 //! | [`wire`] | translates between Nacos' text formats and the types in `model` |
-//! | [`net`] | listeners, TLS, connections, and the memory and threads that they share |
+//! | `sources` | reads the folders, archives, SQL dumps and backups from which change sets are made |
+//! | [`net`] | listeners, proxies, TLS, connections, and the memory and threads that they share |
 //! | [`auth`] | tokens, passwords and rights |
 //! | [`api`] | admits each request, and has one function for each use case; it knows no transport |
 //! | [`http`] | translates the HTTP APIs of Nacos to the use cases |
@@ -95,6 +101,8 @@
 //! | [`telemetry`] | logs and metrics |
 //! | [`tools`] | command-line tools that test and measure any server with this API; they use no code of the server |
 //! | [`migrate`] | copies a running Nacos server into a new data folder |
+//! | [`configs`] | checks, compares, applies and pulls configurations: `nacre configs` |
+//! | [`recall`] | prints the journal of a node: `nacre journal` |
 //! | [`node`] | starts and stops all parts in the right order; the only file that knows all of them |
 //! | [`guide`] | no code, but guides for people who run nacre |
 //!
@@ -102,6 +110,8 @@
 //! - A change is only visible and acknowledged after it is as durable as the configuration demands. There is one
 //!   exception: while the store is broken, changes of the health of instances still take effect, and are stored later.
 //! - A use case takes a value that only `api::admit` makes, so no transport can leave out the check.
+//! - A transport makes no command, and reaches the registry, the committer and the cluster only through `api`. The routes
+//!   between members are the exception. [`guide::contributing`] shows how to add to each layer.
 //! - A member that is not fit says so, and sends its clients away if it knows of a fit one (`api::fitness`).
 //! - Only `commit` changes the registry or appends to the store.
 //! - A beat never touches the disk. A list that many clients ask for in the same way is built only once for each state
@@ -112,6 +122,7 @@
 //! - Data of every earlier release are read. Data of a later one stop the start and stay untouched (`model::format`).
 //! - Only a current node tells a listener of a change, or says that agreed data don't exist (`api::current`).
 //! - The disk always has room for the next compaction (`store::room`).
+//! - The journal holds up no request, and says so where it doesn't know the past (`journal`).
 //! - Damaged data are always reported, and kept while there is room for them.
 //!
 //! The test `tests/tidy.rs` checks which module may import which, and limits the size of files and functions.
@@ -124,6 +135,7 @@ pub mod auth;
 pub mod cluster;
 pub mod commit;
 pub mod config;
+pub mod configs;
 pub mod consensus;
 pub mod console;
 pub mod error;
@@ -131,13 +143,17 @@ pub mod grpc;
 pub mod guide;
 pub mod health;
 pub mod http;
+mod journal;
 pub mod migrate;
 pub mod model;
 pub mod net;
 pub mod node;
 pub mod push;
+pub mod recall;
 pub mod registry;
+mod sources;
 pub mod store;
 pub mod telemetry;
 pub mod tools;
+pub mod webhook;
 pub mod wire;

@@ -7,8 +7,8 @@ use std::process::ExitCode;
 use clap::error::ErrorKind;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use nacre::config::flags::{
-    BenchFlags, ConfigDrillFlags, ConfigLoadFlags, DrillFlags, LightnessFlags, LoadFlags, MigrateFlags, UserCommand,
-    UserFlags, WatchFlags,
+    BenchFlags, ConfigDrillFlags, ConfigLoadFlags, ConfigsFlags, DrillFlags, JournalFlags, LightnessFlags, LoadFlags,
+    MigrateFlags, NotifyCommand, PreloadFlags, UserCommand, UserFlags, WatchFlags,
 };
 use nacre::config::{self, Config, Flags, Source, StoreCommand, StoreFlags};
 use nacre::error::{Error, Result, one_line};
@@ -38,6 +38,7 @@ Examples:
   nacre                                    listen on the ports 8848 and 9848, keep the data in ./data
   nacre --home /srv/nacre --port 8849      use another folder and port
   nacre --durability written               write faster; survive a killed process, but no power loss
+  nacre --preload config.sql               start with the configurations of an SQL dump
   nacre --check-config                     show all properties and where their values come from
   SERVER_PORT=8849 nacre                   set a property by an environment variable
 
@@ -63,6 +64,7 @@ const MIGRATE_EPILOGUE: &str = "\
 Examples:
   nacre migrate --from http://nacos.example:8848 --dry-run            show what would be copied
   nacre migrate --from http://nacos.example:8848 --home /srv/nacre    copy into /srv/nacre/data
+  nacre migrate --from nacos.example --home /srv/nacre --verify       name what has changed since the copy
   NACRE_PASSWORD=... nacre migrate --from nacos.example --username nacos
 
 The command copies namespaces, configurations with their beta texts, services, clusters, persistent and ephemeral \
@@ -73,10 +75,41 @@ Afterwards, stop Nacos and start nacre at its address. The ephemeral instances w
 restart. For a cluster, copy into the folder of one member before any member is started.
 
 Exit codes:
-  0  everything was copied
-  1  the copy was made, but some things had to be left out; the result names them
+  0  everything was copied; with --verify, nothing has changed in Nacos
+  1  the copy was made, but some things had to be left out; with --verify, Nacos has changed; the result names them
   2  the flags or the configuration are wrong; one line on standard error says what
-  3  nothing was copied, for example because the password is wrong or the folder has data";
+  3  nothing was copied or compared, for example because the password is wrong or the folder has data";
+
+const CONFIGS_EPILOGUE: &str = "\
+Examples:
+  nacre configs pull configs --namespace prod          write a namespace to the folder configs
+  nacre configs check configs                          find mistakes in names and syntax
+  nacre configs diff configs --namespace prod          show what would change
+  nacre configs apply configs --namespace prod --wait  change it, and wait for the applications
+  nacre configs apply namespace:dev --namespace test   copy one namespace to another
+  nacre configs apply config.sql                       load an SQL dump of Nacos, with its namespaces
+  nacre configs undo 12                                take a change set back
+
+Exit codes:
+  0  check and diff have found nothing, or the command is done
+  1  check has found mistakes or diff differences; an apply was declined, or its plan was outdated; listeners stay behind
+  2  an error; one line on standard error says what";
+
+const JOURNAL_EPILOGUE: &str = "\
+Examples:
+  nacre journal                                              the latest entries of the node in this folder
+  nacre journal --server localhost --follow                  those of a running node, and all that follow
+  nacre journal --kind configuration --user ann --since -7d  what one user has published
+  nacre journal --service orders --at \"2026-12-26 03:12\"     the list of a service as it was then
+
+A time is a date with a time of day, a time of day alone, a span such as -2h or -30m, a Unix time, or `now`. Without \
+a zone, it is in that of this machine.
+
+Exit codes:
+  0  the entries or the list were printed
+  1  the time lies in a gap or before what the journal keeps; one line on standard error says which
+  2  the flags are wrong, or the time is in the future
+  3  the journal can't be read";
 
 const LOAD_EPILOGUE: &str = "\
 Examples:
@@ -129,7 +162,7 @@ exist, or go back to an older text.
 
 With --watch, the drill registers nothing and watches your own applications. It shows for each service how long its \
 list was short, which instances never came back, and which lost an operator's change. A server that ran before the \
-drill is left running.
+drill is left running, even if the drill is killed.
 
 Reports hide the passwords and keys in --start, --stop and --probe that a name or a URL shows to be one.
 
@@ -168,16 +201,32 @@ struct Cli {
     command: Option<Command>,
     #[command(flatten)]
     flags: Flags,
+    #[command(flatten)]
+    preload: PreloadFlags,
 }
 
 #[derive(Debug, Subcommand)]
 enum Command {
     /// Run a node. This is what nacre does without a command
     #[command(after_help = EPILOGUE)]
-    Serve(Box<Flags>),
+    Serve {
+        #[command(flatten)]
+        flags: Box<Flags>,
+        #[command(flatten)]
+        preload: PreloadFlags,
+    },
+    /// Check, compare and apply configurations from files, and undo that
+    #[command(after_help = CONFIGS_EPILOGUE)]
+    Configs(Box<ConfigsFlags>),
     /// Copy all data of a running Nacos 1.4, 2.x or 3.x into a new data folder
     #[command(after_help = MIGRATE_EPILOGUE)]
     Migrate(Box<MigrateFlags>),
+    /// Print what has happened on a node, or the list of a service at a past time
+    #[command(after_help = JOURNAL_EPILOGUE)]
+    Journal(Box<JournalFlags>),
+    /// Try the notifications of a node
+    #[command(subcommand)]
+    Notify(NotifyCommand),
     /// Send requests to a server and check that it keeps what it acknowledges. Works with nacre and Nacos
     #[command(after_help = LOAD_EPILOGUE)]
     Load {
@@ -237,9 +286,15 @@ fn main() -> ExitCode {
         Ok(cli) => cli,
         Err(error) => return usage(&error),
     };
-    match cli.command.unwrap_or_else(|| Command::Serve(Box::new(cli.flags))) {
-        Command::Serve(flags) => serve(*flags),
+    match cli.command.unwrap_or_else(|| Command::Serve { flags: Box::new(cli.flags), preload: cli.preload }) {
+        Command::Serve { flags, preload } => serve(*flags, preload),
+        // As with diff and grep, every error has the exit code 2.
+        Command::Configs(flags) => {
+            exit_code(nacre::configs::run(&flags).map_err(|error| Error::Input(error.message().to_owned())))
+        }
         Command::Migrate(flags) => migrate(&flags),
+        Command::Journal(flags) => exit_code(nacre::recall::run(&flags, &mut io::stdout().lock(), &mut io::stderr())),
+        Command::Notify(NotifyCommand::Test { home }) => notify(home),
         Command::Load { flags, configurations } => exit_code(nacre::tools::load::run_with(&flags, &configurations)),
         Command::Drill { flags, watch, .. } if watch.watch => exit_code(nacre::tools::drill::watch(&flags, &watch)),
         Command::Drill { flags, configurations, .. } => {
@@ -291,12 +346,27 @@ fn migrate(flags: &MigrateFlags) -> ExitCode {
         Err(error) => return fail(MISCONFIGURED, error.message()),
     };
     let bar = Bar::on_terminal();
-    let report = nacre::migrate::run(flags, &config, &|what, done, of| bar.show(what, done, of));
+    let progress = |what: &str, done, of| bar.show(what, done, of);
+    let result = if flags.verify {
+        nacre::migrate::verify(flags, &config, &progress).map(|found| (found.to_string(), found.is_source_unchanged()))
+    } else {
+        nacre::migrate::run(flags, &config, &progress).map(|report| (report.to_string(), report.is_complete()))
+    };
     bar.clear();
-    exit_code(report.map(|report| {
-        let is_printed = print(|out| write!(out, "{report}")) == ExitCode::SUCCESS;
-        if is_printed && report.is_complete() { Verdict::Good } else { Verdict::Bad }
+    exit_code(result.map(|(text, is_good)| {
+        let is_printed = print(|out| out.write_all(text.as_bytes())) == ExitCode::SUCCESS;
+        if is_printed && is_good { Verdict::Good } else { Verdict::Bad }
     }))
+}
+
+/// Runs `nacre notify test`.
+fn notify(home: Option<PathBuf>) -> ExitCode {
+    let config = Config::load(&Flags { home, ..Flags::default() }, config::environment());
+    match config.and_then(|config| nacre::webhook::send_test(&config)) {
+        Ok(line) => print(|out| writeln!(out, "{line}")),
+        Err(Error::Unavailable(reason)) => fail(FAILED, &reason),
+        Err(error) => fail(MISCONFIGURED, error.message()),
+    }
 }
 
 /// Runs `nacre user passwd`, which sets a new password for `user`.
@@ -415,7 +485,7 @@ fn print(write: impl FnOnce(&mut Vec<u8>) -> io::Result<()>) -> ExitCode {
     if printed.is_ok() || is_closed { ExitCode::SUCCESS } else { ExitCode::from(FAILED) }
 }
 
-fn serve(flags: Flags) -> ExitCode {
+fn serve(flags: Flags, preload: PreloadFlags) -> ExitCode {
     let (config, logging) = match configure(&flags) {
         Ok(both) => both,
         Err(error) => return fail(MISCONFIGURED, error.message()),
@@ -427,7 +497,7 @@ fn serve(flags: Flags) -> ExitCode {
     if !config.unused.is_empty() {
         tracing::info!("these properties have no effect in nacre: {}", config.unused.join(", "));
     }
-    let served = node::run(config, flags);
+    let served = node::run_with(config, flags, preload);
     // Write the waiting log lines first, so that the error is the last line on standard error.
     logging.stop();
     match served {
@@ -452,6 +522,9 @@ fn show(config: &Config) -> io::Result<()> {
     }
     for warning in &config.warnings {
         writeln!(out, "# warning: {warning}")?;
+    }
+    if let Some(advice) = config.advice() {
+        writeln!(out, "# advice: {advice}")?;
     }
     if !config.unused.is_empty() {
         writeln!(out, "# ignored, because only Nacos needs them: {}", config.unused.join(", "))?;

@@ -9,28 +9,36 @@
 //! ```
 //!
 //! The accounts come first, because a user who isn't an administrator fails there. The instances come last, because
-//! they change most often.
+//! they change most often. With `--verify`, the same reading is compared with the copy instead (module `changes`).
 //!
 //! These rules always hold:
 //! - Nothing on the server is changed.
 //! - If the server can't be read to the end, nothing is written.
 //! - A single thing that nacre can't keep doesn't stop the copy. The [`Report`] names it.
 
+mod changes;
 mod clients;
 mod configurations;
 mod report;
 mod services;
 mod settings;
 
+use std::collections::BTreeSet;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use crate::config::Config;
 use crate::config::flags::MigrateFlags;
 use crate::error::Result;
 use crate::store::tools::{self, Job, Owner};
-use crate::tools::source::{self, Source};
+use crate::tools::source::{self, Generation, Source};
+pub use changes::Changes;
+use changes::Fingerprints;
+pub(crate) use configurations::read_namespace;
 use report::Harvest;
 pub use report::Report;
+
+const ONE_PART: &str = "This server runs only one of its two parts, so it has none of these";
+const NO_FINGERPRINTS: &str = "The copy is complete, but --verify won't work, because its file can't be written";
 
 /// Copies the server that `flags` name into the data folder of `config`. `progress` is that of [`Job`].
 ///
@@ -45,20 +53,53 @@ pub fn run(
     let job = Job { dir: config.data_dir.clone(), progress };
     tools::check_vacant(&job)?;
     let source = Source::open(flags, progress)?;
-    let began_us = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |time| time.as_micros() as u64);
-
-    let mut harvest = Harvest::default();
-    settings::copy_accounts(&source, &mut harvest)?;
-    settings::copy_switches(&source, &mut harvest)?;
-    let created = settings::copy_namespaces(&source, &mut harvest)?;
-    configurations::copy(&source, config.configurations()?.quota_bytes, &mut harvest)?;
-    services::copy(&source, &created, began_us, &mut harvest)?;
-
-    let (rows, report) = harvest.finish(&source, &created, (!flags.dry_run).then(|| job.dir.clone()));
+    let (harvest, created) = read(&source, config)?;
+    let fingerprints = harvest.fingerprints();
+    let advice = config.advice_after_nacos_2().filter(|_| source.generation != Generation::One);
+    let (rows, mut report) = harvest.finish(&source, &created, (!flags.dry_run).then(|| job.dir.clone()), advice);
     if !flags.dry_run {
         let owner = Owner::of(&job.dir);
         tools::fill(&job, rows)?;
+        if let Err(error) = fingerprints.write(&job.dir) {
+            report.remark(NO_FINGERPRINTS, &error);
+        }
         owner.map_or(Ok(()), |owner| owner.take_files())?;
     }
     Ok(report)
+}
+
+/// Finds what has changed since [`run`] copied the server that `flags` name into the data folder of `config`.
+///
+/// # Errors
+/// The same as [`run`]. It is also an error if the folder has no copy.
+pub fn verify(
+    flags: &MigrateFlags,
+    config: &Config,
+    progress: &(dyn Fn(&str, u64, Option<u64>) + Sync),
+) -> Result<Changes> {
+    let copy = Fingerprints::read(&config.data_dir)?;
+    let (harvest, _) = read(&Source::open(flags, progress)?, config)?;
+    let stored = tools::stored_rows(&Job { dir: config.data_dir.clone(), progress })?;
+    Ok(Changes::since(&copy, &harvest.fingerprints(), &Fingerprints::of(stored.iter())))
+}
+
+/// Reads all data of the server. Also returns the ids of the namespaces that somebody has created.
+fn read(source: &Source<'_>, config: &Config) -> Result<(Harvest, BTreeSet<String>)> {
+    let began_us = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |time| time.as_micros() as u64);
+    let mut harvest = Harvest::default();
+    settings::copy_accounts(source, &mut harvest)?;
+    let created = settings::copy_namespaces(source, &mut harvest)?;
+    if source.only_runs("naming", &format!("{}&pageNo=1&pageSize=1", configurations::list_route(source))) {
+        harvest.remark(ONE_PART, &"configurations");
+    } else {
+        let quota_bytes = crate::config::AddedSettings::of(config)?.configurations.quota_bytes;
+        configurations::copy(source, quota_bytes, &mut harvest)?;
+    }
+    if source.only_runs("config", settings::switches_route(source)) {
+        harvest.remark(ONE_PART, &"services, instances and switches");
+    } else {
+        settings::copy_switches(source, &mut harvest)?;
+        services::copy(source, &created, began_us, &mut harvest)?;
+    }
+    Ok((harvest, created))
 }

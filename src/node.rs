@@ -5,7 +5,7 @@
 //! incomplete list of instances. The stop happens in the opposite order, and the store is closed last.
 //!
 //! ```text
-//!  bind the port -> restore -> health -> cluster -> raft -> compare with members -> accept clients
+//!  bind the port -> restore -> journal -> health -> cluster -> raft -> compare with members -> accept clients
 //! ```
 
 mod accounts;
@@ -19,11 +19,13 @@ mod levels;
 mod listener;
 mod lookup;
 mod new_password;
+mod preload;
 mod reload;
 mod restore;
 mod signals;
 mod systemd;
 mod tls;
+mod token_keys;
 mod watch;
 
 use std::sync::Arc;
@@ -44,11 +46,15 @@ use crate::api::SwitchLookup;
 use crate::api::live::LiveSettings;
 use crate::api::records::Console;
 use crate::api::records::events::Events;
-use crate::api::{Actuator, Collect, configurations, fitness, room, subscriptions};
+use crate::api::state::NodeState;
+use crate::api::{Actuator, Collect, configurations, fitness, notifications, outages, room, subscriptions};
 use crate::cluster::driver::{Driver, PendingChanges};
 use crate::cluster::members::Members;
 use crate::cluster::ownership;
-use crate::commit::{self, Observer, Started};
+use crate::commit::feed::Feed;
+use crate::commit::{self, Listener, Started};
+use crate::config::Parsed;
+use crate::config::flags::PreloadFlags;
 use crate::config::{self, Config, Flags};
 use crate::consensus::Consensus;
 pub use crate::consensus::{check_format, go_on_alone};
@@ -77,30 +83,32 @@ use reload::Reload;
 /// # Errors
 /// [`Error::Setup`] when the node can't start, for example because the port or the data folder is in use. The text is a
 /// single line.
-pub fn run(mut config: Config, flags: Flags) -> Result<()> {
-    let (watch, started_ms) = (ProcessMeter::start(), restore::wall_now_ms());
-    let (runtime, reach, away_ms) = (runtime()?, check_reach(&config)?, config.waits()?.member_lost_ms);
-    let hangups = signals::hangups(&runtime)?;
-    let sockets = Sockets::bind(&config)?;
+pub fn run(config: Config, flags: Flags) -> Result<()> {
+    run_with(config, flags, PreloadFlags::default())
+}
+
+/// Like [`run`], but an empty node is first filled with the configurations that `preload` names.
+pub fn run_with(mut config: Config, flags: Flags, preload: PreloadFlags) -> Result<()> {
+    let (watch, started_ms, runtime) = (ProcessMeter::start(), restore::wall_now_ms(), runtime()?);
+    let (hangups, sockets) = (signals::hangups(&runtime)?, Sockets::bind(&config)?);
     let port = listener::port(&sockets.http).unwrap_or(config.port);
-    let clock = AwakeClock::starting_at(AWAKE_START_MS);
-    let inbox = Inbox::default();
+    let (clock, inbox, notes) = (AwakeClock::starting_at(AWAKE_START_MS), Inbox::default(), PendingChanges::default());
     let members = runtime.block_on(cluster::find_members(&mut config, port))?;
-    let registry = empty_registry(&config);
-    let push = Push::new(clock.clone(), config.push_allow_client_ip.clone());
-    let notes = PendingChanges::default();
-    let events = Arc::new(Events::new(registry.clone()));
-    let listeners = listeners(&config, &inbox, &push, &events, &notes);
-    restore::check_format(&config)?;
-    let display = restore::ProgressDisplay::start();
-    let options = commit_options(&config, &members);
-    let started = commit::start_observed(registry.clone(), clock.clone(), options, listeners, &|at| display.show(at))?;
+    let config = Parsed::new(config)?;
+    let (reach, away_ms) = (check_reach(&config), config.added.waits.member_lost_ms);
+    let (registry, push) = (empty_registry(&config), Push::new(clock.clone(), config.push_allow_client_ip.clone()));
+    let (events, feed) = (Arc::new(Events::new(registry.clone())), Arc::new(Feed::default()));
+    let listeners = (listeners(&config, &inbox, &push, &events, &notes), Some(feed.clone()));
+    restore::check_folder(&config)?;
+    let (display, options) = (restore::ProgressDisplay::start(), commit_options(&config, &members));
+    let started = commit::start_feeding(registry.clone(), clock.clone(), options, listeners, &|at| display.show(at))?;
     drop(display);
+    let journal = restore::start_journal(&config, &registry, &started, feed)?;
     let Started { commit, thread: committer, restored: report, stats: store_stats } = started;
     let restart = restore::finish(&config, &registry, &push, &report, started_ms);
     inbox.note_all(&registry);
-    let console = Arc::new(Console::new(restart, events, store_stats, &config));
-    let auth = accounts::auth(&config)?;
+    let (state, auth) = (NodeState::with_journal(&config, journal.clone()), accounts::auth(&config)?);
+    let console = Arc::new(Console::with_state(restart, events, store_stats, state.clone()));
     let timers = health_options(&config, cluster::is_owner(members.clone(), registry.clone()), &notes);
     let health = Health::start_within(reach, away_ms, registry.clone(), commit.clone(), clock.clone(), inbox, timers)?;
     let shared = SharedState { registry, members, commit, clock };
@@ -113,6 +121,7 @@ pub fn run(mut config: Config, flags: Flags) -> Result<()> {
         registry: registry.clone(),
         commit: commit.clone(),
         console: console.clone(),
+        state,
         health: health.counters(),
         push: push.clone(),
         traffic: traffic.clone(),
@@ -138,7 +147,7 @@ pub fn run(mut config: Config, flags: Flags) -> Result<()> {
         consensus: group.clone(),
         port,
         function_mode: config.function_mode.map(str::to_owned),
-        live: live(&config)?,
+        live: live(&config),
         push,
         auth,
         traffic,
@@ -147,12 +156,14 @@ pub fn run(mut config: Config, flags: Flags) -> Result<()> {
         switch_lookup,
     });
     let sender = subscriptions::start_sender(&app, config.bind)?;
-    let served = serve(&runtime, ServerSetup { config, flags, app, server, grpc_server, sockets, switches }, hangups);
+    let setup = ServerSetup { config, flags, preload, app, server, grpc_server, sockets, switches };
+    let served = serve(&runtime, setup, hangups);
     leave_cluster(&runtime, driver, group);
     health.stop();
     sender.stop();
     commit.stop();
     let closed = committer.join().unwrap_or_else(|_| Err(Error::Setup("the committer panicked".into())));
+    journal.stop();
     // Stop the runtime last, because it handles a second stop signal, which ends the process at once.
     runtime.shutdown_background();
     served.and(closed).inspect(|()| tracing::info!("stopped"))
@@ -222,8 +233,9 @@ fn leave_cluster(runtime: &Runtime, driver: Option<Driver>, group: Option<Consen
 
 /// Everything that [`serve`] needs to accept clients and to react to changes of the configuration.
 struct ServerSetup {
-    config: Config,
+    config: Parsed,
     flags: Flags,
+    preload: PreloadFlags,
     app: Arc<App>,
     server: Server,
     grpc_server: Server,
@@ -234,12 +246,14 @@ struct ServerSetup {
 }
 
 fn serve(runtime: &Runtime, setup: ServerSetup, hangups: Signal) -> Result<()> {
-    let ServerSetup { config, flags, app, server, grpc_server, sockets, switches } = setup;
+    let ServerSetup { config, flags, preload, app, server, grpc_server, sockets, switches } = setup;
     runtime.block_on(async move {
         if let Some(cluster) = &app.cluster {
             cluster::wait_for_comparison(cluster, config.restore.peer_wait_ms).await;
         }
-        tls::apply(&config.tls, &config.context_path, &app, &server, &grpc_server)?;
+        tls::apply((&config.tls, &config.member_tls), &app, &server, &grpc_server)?;
+        server.set_proxies(&config.added.proxies.trusted);
+        let (failure, mut failed) = (preload::run(&preload, &app).await?, None);
         let listener = listener::listen(sockets.http)?;
         let grpc_listener = sockets.grpc.map(listener::listen).transpose()?;
         let metrics_listener = sockets.metrics.map(listener::listen).transpose()?;
@@ -250,14 +264,18 @@ fn serve(runtime: &Runtime, setup: ServerSetup, hangups: Signal) -> Result<()> {
         announce(&listener, &app, &config);
         fitness::start(&app);
         tokio::spawn(configurations::prune::run(app.clone()));
+        tokio::spawn(outages::run(app.clone()));
+        tokio::spawn(notifications::run(app.clone()));
         app.console.restart.serve(restore::wall_now_ms());
         if let Some(cluster) = &app.cluster {
             cluster.serve();
         }
         systemd::ready(&systemd::status(&app));
         if let Some(listener) = metrics_listener {
-            let alone = MetricsServer { context: app.context.clone(), collect: app.actuator.collect.clone() };
-            tokio::spawn(serve_metrics(listener, alone));
+            let (context, app) = (app.context.clone(), app.clone());
+            let collect = Arc::new(move || Ok((app.actuator.collect)()? + &outages::metrics::page(&app, None)));
+            let alone = MetricsServer { context, collect };
+            tokio::spawn(serve_metrics(server.clone(), listener, alone));
         }
         tokio::spawn(performance::run(numbers(app.registry.clone(), app.push.clone())));
         let max_connections = config.http.max_connections;
@@ -266,10 +284,11 @@ fn serve(runtime: &Runtime, setup: ServerSetup, hangups: Signal) -> Result<()> {
             tokio::spawn(consensus::serve_after(group.clone(), config.restore.peer_wait_ms));
             tokio::spawn(consensus::publish_state(group.clone(), app.members.clone()));
             tokio::spawn(accounts::ensure_admin_of_group(config.clone(), app.clone()));
+            tokio::spawn(token_keys::share(app.clone(), config.data_dir.clone()));
         }
         let group = app.consensus.clone();
         let member_lookup = MemberLookup::start(&config, app.members.clone(), group.clone())?;
-        let (http_server, grpc, waits) = (server.clone(), grpc_server.clone(), grpc::waits(&config)?);
+        let (http_server, grpc, waits) = (server.clone(), grpc_server.clone(), grpc::waits(&config));
         let reload =
             Reload { flags, config, app: app.clone(), server: http_server, grpc_server: grpc, member_lookup, switches };
         let reloading = tokio::spawn(reload.run(hangups));
@@ -277,7 +296,7 @@ fn serve(runtime: &Runtime, setup: ServerSetup, hangups: Signal) -> Result<()> {
         let router = Arc::new(Router::new(app, max_connections));
         let answer = move |request, conn: Arc<Conn>| router.clone().answer(request, conn);
         let stop = async {
-            stop.await;
+            failed = tokio::select! { () = stop => None, error = failure => Some(error) };
             if let Some(grpc) = grpc {
                 grpc.stop().await;
             }
@@ -292,13 +311,13 @@ fn serve(runtime: &Runtime, setup: ServerSetup, hangups: Signal) -> Result<()> {
         if cut > 0 {
             tracing::warn!(connections = cut, "connections were closed before their requests were finished");
         }
-        Ok(())
+        failed.map_or(Ok(()), Err)
     })
 }
 
 /// Serves metrics on a port of their own. When the node stops, this port stays open until the last requests of clients
 /// are finished.
-async fn serve_metrics(listener: TcpListener, alone: MetricsServer) {
+async fn serve_metrics(main: Server, listener: TcpListener, alone: MetricsServer) {
     let address = listener.local_addr().map(|address| address.to_string()).unwrap_or_default();
     tracing::info!(address, "metrics are served on a separate port");
     let alone = Arc::new(alone);
@@ -307,7 +326,7 @@ async fn serve_metrics(listener: TcpListener, alone: MetricsServer) {
         async move { alone.answer(request).await }
     };
     let limits = Limits { max_connections: METRICS_CONNECTIONS, ..Limits::default() };
-    Server::new(limits).run(listener, answer, std::future::pending()).await;
+    main.with_same_proxies(limits).run(listener, answer, std::future::pending()).await;
 }
 
 fn announce(listener: &TcpListener, app: &App, config: &Config) {
@@ -329,7 +348,7 @@ fn announce(listener: &TcpListener, app: &App, config: &Config) {
     tracing::info!("the console is at {scheme}://{host}{}/ (logins: {logins}; TLS: {tls})", app.context);
     lookup::log_members(&app.members);
     accounts::warn_if_unused(app);
-    if app.console.store_settings.durability == config::Durability::Off {
+    if app.state().store_settings.durability == config::Durability::Off {
         tracing::warn!("the durability is off, so configurations are not kept when this node stops");
     } else {
         room::warn_if_small(app, &config.data_dir);
@@ -364,24 +383,24 @@ fn listeners(
     push: &Push,
     events: &Arc<Events>,
     notes: &PendingChanges,
-) -> Vec<Observer> {
+) -> Vec<Listener> {
     let (inbox, push, events, notes) = (inbox.clone(), push.clone(), events.clone(), notes.clone());
-    let mut listeners: Vec<Observer> = vec![
-        Box::new(move |changes, _| inbox.note(changes)),
-        Box::new(move |changes, _| push.note(changes)),
-        Box::new(move |changes, authors| events.record_by(changes, authors, restore::wall_now_ms())),
+    let mut listeners: Vec<Listener> = vec![
+        Box::new(move |changes| inbox.note(changes)),
+        Box::new(move |changes| push.note(changes)),
+        Box::new(move |changes| events.tally(changes)),
     ];
     if !config.standalone {
-        listeners.push(Box::new(move |changes, _| notes.add_all(changes)));
+        listeners.push(Box::new(move |changes| notes.add_all(changes)));
     }
     listeners
 }
 
-fn live(config: &Config) -> Result<LiveSettings> {
+fn live(config: &Parsed) -> LiveSettings {
     let http = &config.http;
     let live = LiveSettings::new(http.cors_allow_origins.clone(), http.max_body_bytes, http.max_peer_body_bytes);
-    live.set_hosts(config.guards()?.hosts);
-    Ok(live)
+    live.set_hosts(config.added.guards.hosts.clone());
+    live
 }
 
 fn limits(config: &Config) -> Limits {
@@ -411,9 +430,9 @@ fn commit_options(config: &Config, members: &Members) -> commit::Options {
 }
 
 /// Returns the hosts that health checks may contact.
-fn check_reach(config: &Config) -> Result<Reach> {
-    let checks = config.checks()?;
-    Ok(Reach { networks: checks.networks, allows_names: checks.allows_names })
+fn check_reach(config: &Parsed) -> Reach {
+    let checks = &config.added.checks;
+    Reach { networks: checks.networks.clone(), allows_names: checks.allows_names }
 }
 
 fn health_options(config: &Config, is_owner: IsOwner, notes: &PendingChanges) -> health::Options {

@@ -18,7 +18,7 @@
 //! When a service changes, its new list is sent at once. Further changes within the next second are sent together at
 //! the end of that second. Nacos always waits for a second.
 //!
-//! Datagrams only go to the IP address that the query came from. Otherwise anybody could direct them at somebody else's
+//! Datagrams only go to the IP address of the client that has asked. Otherwise anybody could direct them at somebody else's
 //! machine. Operators can configure networks as exceptions. A client may then name an address in these networks as the
 //! destination.
 //!
@@ -28,6 +28,7 @@
 //! the subscriptions are stored later.
 
 pub mod costs;
+mod deaf;
 mod deliveries;
 pub mod list;
 pub(crate) mod listeners;
@@ -155,8 +156,8 @@ impl Push {
     }
 
     /// Creates or renews a subscription. Returns `false` if the client gets no datagrams, because its address can't be
-    /// used or because there are too many subscriptions. Then the client only learns of changes when it asks for the
-    /// list again.
+    /// used, because there are too many subscriptions, or because the last datagrams have not arrived. Then the client only
+    /// learns of changes when it asks for the list again.
     ///
     /// Call this method before reading the list for the answer. Then every change is either in that list or sent in a
     /// datagram.
@@ -172,15 +173,16 @@ impl Push {
         proof: Option<Proof>,
     ) -> bool {
         let Some(key) = self.subscriber(request) else { return false };
-        let mut state = self.state();
-        if let Some(known) = state.subscriptions.renewed(&service, &key, self.now_ms()) {
+        let (mut state, now_ms) = (self.state(), self.now_ms());
+        let is_reached = state.deaf.asked(key.to, now_ms);
+        if let Some(known) = state.subscriptions.renewed(&service, &key, now_ms) {
             known.proof = proof;
-            return true;
+            return is_reached && !known.is_too_large;
         }
         let source = request.peer.to_canonical();
         let (app, grouped_names) = (request.app.into(), request.grouped_names);
         let new = NewSubscription { service: service.clone(), key: key.clone(), source, app, grouped_names };
-        let subscribed = state.subscribe(new, self.now_ms());
+        let subscribed = state.subscribe(new, now_ms);
         if let Some(added) = state.subscriptions.get_mut(&service, &key) {
             added.proof = proof;
         }
@@ -194,7 +196,7 @@ impl Push {
         if !subscribed && !self.0.warned.swap(true, Ordering::Relaxed) {
             tracing::warn!(%source, MAX_OF_SOURCE, MAX_TOTAL, "too many subscriptions: further clients have to poll");
         }
-        subscribed
+        subscribed && is_reached
     }
 
     /// Restores the subscriptions that were stored on disk before a restart, and returns how many were restored. Their

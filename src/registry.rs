@@ -42,11 +42,10 @@ mod slot;
 mod spellings;
 mod subscriptions;
 mod unlisted;
-mod updates;
 
 pub use change::{Before, Change};
 pub use cluster::{CheckTimes, ClusterEntry};
-pub(crate) use configurations::Configurations;
+pub(crate) use configurations::{Configurations, Usage};
 pub(crate) use dated::DatedList;
 pub use digest::fingerprint;
 pub use lists::{ListForm, ListKey, ServiceView};
@@ -183,6 +182,13 @@ impl Registry {
     pub(crate) fn has_layers(&self) -> bool {
         let is_set = |flag: &AtomicBool| flag.load(Ordering::Relaxed);
         !self.unlisted.is_kept() || is_set(&self.are_layers_known) || is_set(&self.are_layers_used)
+    }
+
+    /// Whether this instance exists in a cluster without health checks. Only requests change its health then.
+    pub(crate) fn is_unchecked(&self, key: &InstanceKey) -> bool {
+        let settings = self.find_service(&key.service).and_then(|service| service.cluster(&key.cluster)?.settings);
+        settings.is_some_and(|settings| settings.checker == crate::model::HealthChecker::None)
+            && self.find(key).is_some()
     }
 
     /// Whether a connected client has registered this instance. It may have expired while its client is away.

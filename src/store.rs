@@ -67,6 +67,7 @@ pub use crate::model::restart::RestoreReport;
 pub use codec::check_size;
 pub(crate) use folder::KEY_FILE;
 pub use folder::replace_file;
+pub(crate) use lock::is_locked;
 pub(crate) use log::of_later_level;
 pub use options::{COMPACT_FACTOR, COMPACT_MIN_BYTES, Durability, INTERVAL_MS, Options};
 pub use report::{Progress, StoreStats};
@@ -220,7 +221,7 @@ impl Store {
             last_check_ms: 0,
             wall_now_ms,
         };
-        Ok((Self { options, stats, room: Arc::default(), disk: Some(disk) }, report))
+        Ok((Self { options, stats, room: Arc::new(Room::unmeasured()), disk: Some(disk) }, report))
     }
 
     /// Begins a new generation of the log, which is a new folder with an empty database. The store then accepts writes.

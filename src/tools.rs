@@ -95,8 +95,8 @@ impl RunInfo {
                 break;
             }
         }
-        let claims_nacos_1 = server_version.as_ref().is_some_and(|version| version.starts_with("1."));
-        let server_product = (claims_nacos_1 && is_nacre(&mut connection).await).then_some("nacre");
+        let may_be_nacre = server_version.as_ref().is_some_and(|version| version.starts_with(['1', '2']));
+        let server_product = (may_be_nacre && is_nacre(&mut connection).await).then_some("nacre");
         let version = crate::model::release::VERSION;
         Ok(Self { tool, version, server, server_version, server_product, began: now(), cores: cores() })
     }
@@ -109,7 +109,7 @@ impl RunInfo {
     }
 }
 
-/// Returns whether a server that reports a version of Nacos 1 is nacre.
+/// Returns whether a server that reports a version of Nacos 1 or 2 is nacre.
 async fn is_nacre(connection: &mut Connection) -> bool {
     // The first route came with Nacos 3. It needs no login and can't be switched off. The first release of nacre lacks
     // it, but has its name on its front page.
@@ -140,7 +140,7 @@ fn allow_connections(connections: u32) {
 }
 
 /// Creates a runtime whose tasks run on this number of threads.
-fn runtime(threads: u32) -> Result<tokio::runtime::Runtime> {
+pub(crate) fn runtime(threads: u32) -> Result<tokio::runtime::Runtime> {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(threads as usize).enable_all().build();
     runtime.map_err(|error| Error::Setup(format!("the tool can't start: {error}")))
 }

@@ -37,9 +37,29 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
     ("push", &["registry", "commit", "wire"]),
     ("cluster", &["registry", "commit", "wire", "push::list", "store::codec"]),
     ("consensus", &["commit", "registry", "store", "cluster::members", "cluster::message"]),
-    ("net", &["config", "cluster::members"]),
+    ("journal", &["registry", "commit"]),
+    ("webhook", &["config"]),
+    ("sources", &["wire", "store::tools"]),
+    ("net", &["config", "cluster::members", "cluster::tls"]),
     ("auth", &["net", "registry"]),
-    ("api", &["auth", "net", "wire", "config", "telemetry", "registry", "commit", "push", "cluster", "consensus"]),
+    (
+        "api",
+        &[
+            "auth",
+            "net",
+            "wire",
+            "config",
+            "telemetry",
+            "registry",
+            "commit",
+            "push",
+            "cluster",
+            "consensus",
+            "journal",
+            "sources",
+            "webhook",
+        ],
+    ),
     (
         "http",
         &[
@@ -57,24 +77,8 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
             "consensus",
         ],
     ),
-    ("grpc", &["api", "auth", "net", "wire", "telemetry", "registry", "push"]),
-    (
-        "console",
-        &[
-            "http",
-            "api",
-            "auth",
-            "wire",
-            "config",
-            "telemetry",
-            "registry",
-            "commit",
-            "health",
-            "push",
-            "cluster",
-            "consensus",
-        ],
-    ),
+    ("grpc", &["api", "auth", "net", "wire", "telemetry", "push"]),
+    ("console", &["http", "api", "auth", "wire", "config", "telemetry", "health", "push"]),
     ("tools", &["config::flags", "grpc::payload"]),
     (
         "node",
@@ -89,6 +93,8 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
             "push",
             "cluster",
             "consensus",
+            "journal",
+            "sources",
             "net",
             "auth",
             "api",
@@ -99,7 +105,9 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
         ],
     ),
     ("migrate", &["config", "wire", "registry", "store::tools", "tools"]),
-    ("main", &["config", "migrate", "node", "telemetry", "tools", "store::tools"]),
+    ("configs", &["config", "wire", "sources", "tools", "migrate"]),
+    ("recall", &["config", "journal", "tools"]),
+    ("main", &["config", "configs", "migrate", "recall", "webhook", "node", "telemetry", "tools", "store::tools"]),
     ("build", &[]),
     ("guide", &[]),
     ("lib", &[]),
@@ -113,11 +121,15 @@ const CRATE_ROOMS: &[(&str, &[&str])] = &[
     ("hyper_util", &["http", "grpc", "cluster::peer", "health::checks::http", "tools"]),
     ("http_body_util", &["http", "cluster::peer", "health::checks::http", "tools"]),
     ("axum", &["http"]),
-    ("tokio_rustls", &["config::tls", "net::tls", "tools::client::transport"]),
+    ("tokio_rustls", &["config::tls", "net::tls", "cluster::tls", "tools::client::transport", "webhook"]),
+    ("proxy_header", &["net::proxy"]),
     ("tonic", &["grpc", "tools::client"]),
     ("prost", &["grpc"]),
     ("mysql_async", &["health::checks::mysql"]),
-    ("url", &["health::checks::http"]),
+    ("url", &["health::checks::http", "config::journal"]),
+    ("similar", &["api::configurations::plan"]),
+    ("rusqlite", &["journal"]),
+    ("ureq", &["webhook"]),
     ("hdrhistogram", &["tools"]),
     ("httparse", &["tools::client"]),
     ("rustix", &["store::log", "store::tools::owner", "node"]),
@@ -135,6 +147,22 @@ const CRATE_ROOMS: &[(&str, &[&str])] = &[
 /// The only modules that choose an HTTP status. The second list has modules that read the statuses of other servers.
 const STATUS_ROOMS: &[&str] = &["http::reply", "http::server", "net::tls", "api::traffic", "http::body"];
 const STATUS_READERS: &[&str] = &["tools", "cluster::peer", "health"];
+
+/// The modules that translate requests. They reach the state of the node only through `api`.
+const TRANSPORTS: &[&str] = &["http", "grpc", "console"];
+const BEHIND_API: &[&str] = &["registry", "commit", "cluster", "consensus"];
+/// The routes between members, and the wrappers for released functions.
+const MAY_PASS_API: &[&str] = &[
+    "http::auth::peer",
+    "http::core::links",
+    "http::core::raft",
+    "http::core::sync",
+    "http::forward",
+    "http::ns::distro",
+    "http::ns::service::status",
+    "http::routes::members",
+    "http::released",
+];
 
 const FILE_LINES: usize = 600;
 const FUNCTION_LINES: usize = 80;
@@ -187,6 +215,40 @@ fn rooms_import_only_what_the_table_allows() {
          value in. A new top-level module needs a row in MAY_IMPORT (tests/tidy.rs).",
         &faults,
     );
+}
+
+/// Returns the line and the text of each place at which `source` makes a command or reaches past `api`.
+fn passes_api(source: &Source) -> Vec<(usize, String)> {
+    let parts = BEHIND_API.join("|");
+    let pattern =
+        format!(r"\bCommand::|\bCommand as\b|\bapp\s*\.\s*(?:{parts})\b|\bApp \{{[^}}]*\b(?:{parts})\b[^}}]*\.\.");
+    let pattern = Regex::new(&pattern).expect("a valid expression");
+    let is_code = |line: usize| source.idents.iter().any(|at| at.line == line && !at.test);
+    let places = pattern.find_iter(&source.text).map(|found| {
+        (source.text[..found.start()].matches('\n').count() + 1, found.as_str().split_whitespace().collect::<String>())
+    });
+    let is_behind = |path: &[String]| BEHIND_API.iter().any(|room| starts_with(path, room));
+    let imports = source.inner.iter().filter(|at| !at.test && is_behind(&at.what));
+    places.filter(|(line, _)| is_code(*line)).chain(imports.map(|at| (at.line, at.what.join("::")))).collect()
+}
+
+#[test]
+fn transports_only_call_use_cases() {
+    let mut faults = Vec::new();
+    for source in sources("src") {
+        let is_in = |rooms: &[&str]| rooms.iter().any(|room| source.is_in(room));
+        if is_in(TRANSPORTS) && !is_in(MAY_PASS_API) {
+            faults.extend(passes_api(&source).iter().map(|(line, what)| format!("{}:{line}: {what}", source.file)));
+        }
+    }
+    report(
+        "A transport makes a command or reaches past `api`. Call a use case, or add one (src/guide/contributing.md).",
+        &faults,
+    );
+    let text = "use crate::registry::Slot;\nfn a() { call.app\n.commit.x(); key.cluster; }\nfn b() { Command::Nothing }\n\
+                fn c() { let App { cluster, .. } = app; }\n// app.consensus\n#[cfg(test)]\nfn d() { app.registry }\n";
+    let lines: Vec<usize> = passes_api(&source::parse("src/http/a.rs", text)).iter().map(|(line, _)| *line).collect();
+    assert_eq!(lines, [2, 4, 5, 1]);
 }
 
 #[test]

@@ -10,18 +10,18 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::thread::{ScopedJoinHandle, scope, sleep};
 use std::time::{Duration, Instant};
 
-use nacre::tools::bench::machine::disk_bytes;
-
 use crate::client::Client;
 use crate::load::Load;
 use crate::servers::{self, Server};
 use crate::{MIB, Result};
 
 const LARGEST_TEXT: usize = 8 * MIB;
-/// These files exist during a compaction and during a snapshot.
+/// These files exist during a compaction, and while a snapshot is being made or received.
 const COPY_MARKS: [&str; 2] = ["data/compacting", "data/protocol/raft/naming_persistent_service/snapshot.new"];
 /// A quarter and the encore each have at most this many kills of each kind.
 const KILLS: usize = 6;
+/// A run that fails shows this many lines of each log.
+const SHOWN_LINES: usize = 200;
 /// The peaks of the last quarter may exceed those of the second by this factor, because they depend on chance. Above all,
 /// the allocator keeps freed memory for a second, which is a third of the resident memory under this load.
 const TOLERANCE: f64 = 1.1;
@@ -59,6 +59,7 @@ impl Drop for Disk {
 /// The highest values of any node during a quarter in bytes, and the kills that have hit each kind of copy.
 #[derive(Debug, Clone, Copy, Default)]
 struct Quarter {
+    /// The data folder without the journal, which takes what is left.
     disk: usize,
     memory: usize,
     live: usize,
@@ -96,7 +97,7 @@ pub(crate) fn measure(size: &Size) -> Result<()> {
 fn show_log(home: &Path) {
     let log = fs::read_to_string(home.join("output")).unwrap_or_default();
     let lines: Vec<&str> = log.lines().collect();
-    eprintln!("{}:\n{}", home.display(), lines[lines.len().saturating_sub(20)..].join("\n"));
+    eprintln!("{}:\n{}", home.display(), lines[lines.len().saturating_sub(SHOWN_LINES)..].join("\n"));
 }
 
 /// A member that has just started says that it is ready while it still catches up.
@@ -129,7 +130,8 @@ fn watch(
         let Some(quarter) = quarters.get_mut(number) else { break };
         let asks = Instant::now() >= next_metrics;
         for (home, node) in homes.iter().zip(nodes.iter_mut()) {
-            quarter.disk = quarter.disk.max(disk_bytes(&home.join("data")) as usize);
+            let journal = fs::metadata(home.join("data/journal.db")).map_or(0, |file| file.len() as usize);
+            quarter.disk = quarter.disk.max(taken(&home.join("data")).saturating_sub(journal));
             quarter.memory = quarter.memory.max(memory(node).unwrap_or_default());
             if asks {
                 quarter.live = quarter.live.max(metric(node, "nacre_store_live_bytes ").unwrap_or_default());
@@ -151,6 +153,12 @@ fn watch(
         sleep(Duration::from_millis(if size.is_full { 25 } else { 3 }));
     }
     Ok(quarters)
+}
+
+/// Returns the bytes in use on the file system at `path`. They include open files that have no name.
+fn taken(path: &Path) -> usize {
+    let disk = rustix::fs::statvfs(path).unwrap();
+    ((disk.f_blocks - disk.f_bfree) * disk.f_frsize) as usize
 }
 
 fn memory(node: &Server) -> Option<usize> {

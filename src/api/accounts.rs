@@ -1,14 +1,21 @@
 //! The use cases of logins, users, roles and permissions (`spec/auth.md` 2 and 6).
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use super::{Admitted, App};
-use crate::auth::access::is_admin;
+use crate::auth::access::{self, is_admin};
+use crate::auth::keyring::{OWN, Offer};
 use crate::auth::password::{self, Attempt, Verdict};
-use crate::auth::{digest, now_s};
+use crate::auth::token::Claims;
+use crate::auth::{Auth, Login, digest, now_s};
 use crate::error::{Error, Result};
-use crate::model::account::{ADMIN_USER, AccountChange};
+use crate::model::account::{ADMIN_USER, AccountChange, DEFAULT_PASSWORD};
+use crate::model::command::Command;
+use crate::model::settings::User;
 
+/// The path at which members exchange the keys that they lend each other.
+pub(crate) const KEYS_PATH: &str = "/v1/core/cluster/token-keys";
 /// The maximum length of the name of a user or role, in characters.
 pub const MAX_NAME_CHARS: usize = 50;
 /// The maximum length of a password, in characters. bcrypt ignores everything after the first 72 bytes, but longer
@@ -32,9 +39,77 @@ pub(crate) struct Issued {
     pub(crate) is_admin: bool,
 }
 
+/// Returns all users, in the order in which they were created.
+pub(crate) fn users(app: &App) -> Vec<(Arc<str>, User)> {
+    app.registry.settings().users()
+}
+
+/// Returns all pairs of a role and a user who has it.
+pub(crate) fn roles(app: &App) -> Vec<(Arc<str>, Arc<str>)> {
+    app.registry.settings().roles()
+}
+
+pub(crate) fn roles_of(app: &App, user: &str) -> Vec<Arc<str>> {
+    app.registry.settings().roles_of(user)
+}
+
+/// Returns the role, the pattern and the actions of each permission.
+pub(crate) fn permissions(app: &App) -> Vec<(Arc<str>, Arc<str>, Arc<str>)> {
+    app.registry.settings().permissions()
+}
+
+/// Whether a role has this permission already. `rw` includes `r` and `w`.
+pub(crate) fn has_permission(app: &App, admitted: &Admitted, role: &str, resource: &str, action: &str) -> Result<bool> {
+    let is_same = |pattern: &str, actions: &str| pattern == resource && (actions == action || actions == "rw");
+    admitted.vouch(app.registry.settings().any_permission(role, is_same))
+}
+
+pub(crate) fn is_administrator(app: &App, user: &str) -> bool {
+    is_admin(app.registry.settings(), user)
+}
+
+/// Whether `user` may read at least one service in `namespace`.
+pub(crate) fn may_look_into(app: &App, user: &str, namespace: &str) -> bool {
+    access::may_look_into(app.registry.settings(), user, namespace)
+}
+
+/// Returns the login of a user who has been recognized, with the present password.
+pub(crate) fn login(app: &App, user: &str) -> Login {
+    Login::of(app.registry.settings(), user)
+}
+
+/// Returns what a valid token says.
+pub(crate) fn read_token(app: &App, token: &str) -> Option<Claims> {
+    app.auth.read_token(app.registry.settings(), token).ok().map(|(claims, _)| claims)
+}
+
+/// Returns the key that this node lends its peers.
+pub(crate) fn offer_key(app: &App) -> Offer {
+    Offer { from: app.members.own().address(), loan: app.auth.policy().keyring.loans().remove(OWN) }
+}
+
+/// Accepts the tokens of the key that a peer lends. The caller has checked that the offer comes from a member.
+pub(crate) fn accept_key(app: &App, offer: Offer) -> Result<()> {
+    if !app.is_member() || !app.members.knows(&offer.from) {
+        return Err(Error::Refused("the sender is not in the list of members".into()));
+    }
+    app.auth.policy().borrow_key(&offer.from, offer.loan);
+    Ok(())
+}
+
+/// Carries out a change that has passed its checks.
+pub(crate) fn change(change: AccountChange) -> Command {
+    Command::Account(change)
+}
+
 /// Checks whether a password is the right one for a user. If the result isn't known from an earlier check, this waits
 /// for a free thread that compares the password with the stored hash.
 pub(crate) async fn check_password(app: &Arc<App>, attempt: &Attempt) -> Result<Verdict> {
+    // bcrypt repeats a password with a zero byte in between, so such repetitions fit its hash too.
+    let is_default = attempt.user == ADMIN_USER && attempt.password.split('\0').next() == Some(DEFAULT_PASSWORD);
+    if is_default && app.auth.bars_default_password.load(Ordering::Acquire) {
+        return Ok(Verdict::Wrong);
+    }
     if let Some(verdict) = app.auth.passwords.recall(attempt, app.clock.now_ms()) {
         return Ok(verdict);
     }
@@ -135,4 +210,11 @@ fn check_text(what: &str, text: &str, max_chars: usize) -> Result<()> {
         return Ok(());
     }
     Err(Error::Input(format!("{what} must have 1 to {max_chars} characters, none of them a control character")))
+}
+
+impl Auth {
+    /// Returns the user of a valid token.
+    pub(crate) fn user_of(&self, app: &App, token: &str) -> Option<Arc<str>> {
+        self.read_token(app.registry.settings(), token).ok().map(|(_, login)| login.user)
+    }
 }

@@ -4,24 +4,28 @@
 //! The last two are closures, because a node without logins reads neither.
 
 use std::borrow::Cow;
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use super::App;
-use super::current::Standing;
+use super::current::{self, Standing};
+use super::fitness::Trouble;
 use crate::auth::access::{Access, Action, Names, Refusal, Target};
 use crate::auth::token::TokenError;
 use crate::auth::{Area, Login};
+use crate::commit::Author;
 use crate::error::Error;
+use crate::model::configuration::Signature;
 use crate::model::settings::Switches;
 use crate::model::status::ServerStatus;
 
 /// The words of Nacos for a caller who lacks a right.
 pub(crate) const FORBIDDEN: &str = "authorization failed!";
 
-/// The proof that a request has been admitted. It also knows the caller, the area that the request is for, and
-/// whether the node is current for it.
+/// The proof that a request has been admitted. It holds the caller, the area that the request is for,
+/// whether the node is current for the request, and the client's address if the request changes something.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Admitted(Who, Area, Standing);
+pub struct Admitted(Who, Area, Standing, Option<IpAddr>);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Who {
@@ -31,6 +35,11 @@ enum Who {
 }
 
 impl Admitted {
+    /// Returns the proof for what the node does by itself, after it has found itself current.
+    pub(super) fn of_node() -> Self {
+        Self(Who::Member, Area::Admin, Standing::Current, None)
+    }
+
     pub(crate) fn login(&self) -> Option<&Login> {
         match &self.0 {
             Who::User(login) => Some(login),
@@ -45,13 +54,27 @@ impl Admitted {
     /// Makes `user` the caller of a request that a member has admitted and forwarded. Only a member is believed.
     pub(crate) fn on_behalf_of(self, app: &App, user: Option<&str>) -> Self {
         let user = user.filter(|_| self.is_member());
-        let Self(_, area, standing) = self;
-        user.map_or(self, |user| Self(Who::User(Arc::new(Login::of(app.registry.settings(), user))), area, standing))
+        let Self(_, area, standing, address) = self;
+        user.map_or(self, |user| {
+            Self(Who::User(Arc::new(Login::of(app.registry.settings(), user))), area, standing, address)
+        })
     }
 
     /// Adds the standing that the node had before it admitted the request.
     pub(crate) fn with_standing(self, standing: Standing) -> Self {
-        Self(self.0, self.1, standing)
+        Self(self.0, self.1, standing, self.3)
+    }
+
+    /// Adds the address of the client, which the journal shows beside a change.
+    pub(crate) fn at(self, address: IpAddr) -> Self {
+        Self(self.0, self.1, self.2, Some(address.to_canonical()))
+    }
+
+    /// Returns the author of a change that the caller asks for now.
+    pub(super) fn author(&self, app: &App) -> Author {
+        // Only an entry of the Raft log needs a time, because the members apply it at different ones.
+        let time_us = if app.has_group() { app.commit.time().now_us() } else { 0 };
+        self.3.map(|address| Signature { time_us, user: self.user().cloned(), address })
     }
 
     pub(crate) fn standing(&self) -> Standing {
@@ -137,6 +160,8 @@ pub(crate) struct Closed {
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Denial {
     Closed(Closed),
+    /// This member is not fit, and knows of a better one.
+    Unfit(Trouble),
     NoLogin,
     Token(TokenError),
     Rights(Refusal),
@@ -154,6 +179,7 @@ impl Denial {
     pub(crate) fn message(&self) -> String {
         match self {
             Self::Closed(Closed { status, obstacle }) => obstacle.unwrap_or(status.name()).into(),
+            Self::Unfit(trouble) => trouble.to_string(),
             Self::NoLogin => "unknown user!".into(),
             Self::Token(error) => error.to_string(),
             Self::Rights(Refusal::Forbidden(_)) => FORBIDDEN.into(),
@@ -175,7 +201,7 @@ impl From<Denial> for Error {
     fn from(denial: Denial) -> Self {
         let message = denial.message();
         match denial {
-            Denial::Closed(_) => Error::Unavailable(message),
+            Denial::Closed(_) | Denial::Unfit(_) => Error::Unavailable(message),
             Denial::Rights(Refusal::Forbidden(needed)) => Error::Denied(format!("{message} {needed} is needed")),
             _ => Error::Denied(message),
         }
@@ -188,6 +214,46 @@ pub(crate) fn check_status(app: &App, switches: &Switches, action: Action) -> Re
     if status.allows(action == Action::Read) { Ok(()) } else { Err(Closed { status, obstacle }) }
 }
 
+/// Fails if the clients that keep a connection have to use another member.
+pub(crate) fn check_fit(app: &App) -> Result<(), Denial> {
+    app.sends_away().map_or(Ok(()), |trouble| Err(Denial::Unfit(trouble)))
+}
+
+/// Fails if a client library has to ask another member for its lists. A member whose store has failed still has current
+/// ones.
+pub(crate) fn check_fit_for_lists(app: &App) -> Result<(), Denial> {
+    match check_fit(app) {
+        Err(Denial::Unfit(Trouble::Store(_))) => Ok(()),
+        decision => decision,
+    }
+}
+
+/// Admits a new connection, unless this node is not fit or refuses all requests about instances.
+pub(crate) fn admit_connection(app: &App) -> Result<(), Denial> {
+    check_fit(app)?;
+    let allows = |action| check_status(app, &app.switches(), action);
+    allows(Action::Read).or_else(|_| allows(Action::Write)).map_err(Denial::Closed)
+}
+
+/// Whether a `decision` only counts if this member is current: the request `is_agreed`, or was denied for a lack of users
+/// or rights. Call [`as_current`] then.
+#[inline]
+pub(crate) fn needs_leader(app: &App, decision: &Result<Admitted, Denial>, is_agreed: bool) -> bool {
+    app.has_group() && decision.as_ref().map_or_else(Denial::depends_on_accounts, |_| is_agreed)
+}
+
+/// Lets this member catch up, and then `decide` again. If it can't catch up, it can't deny a user or a right.
+pub(crate) async fn as_current(
+    app: &App,
+    decide: impl FnOnce() -> Result<Admitted, Denial>,
+) -> Result<Result<Admitted, Denial>, Error> {
+    let standing = current::standing(app).await;
+    match decide() {
+        Err(denial) if denial.depends_on_accounts() && standing != Standing::Current => Err(standing.refusal()),
+        decision => Ok(decision.map(|admitted| admitted.with_standing(standing))),
+    }
+}
+
 /// Admits a request or says why not. `names` must return the names that the use case will get.
 #[inline]
 pub(crate) fn admit<'r>(
@@ -198,7 +264,7 @@ pub(crate) fn admit<'r>(
 ) -> Result<Admitted, Denial> {
     let log = |user: &str, needed: &str| tracing::info!(user, needed, "a user lacks the rights for a request");
     let standing = if app.consensus.is_none() { Standing::Current } else { Standing::Unsure };
-    decide(app, need, credentials, names, log).map(|who| Admitted(who, need.area, standing))
+    decide(app, need, credentials, names, log).map(|who| Admitted(who, need.area, standing, None))
 }
 
 /// Whether such a request would be admitted. Nothing is logged, because nobody has sent it.

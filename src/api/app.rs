@@ -7,11 +7,12 @@ use tokio::sync::{mpsc, oneshot};
 
 use super::live::LiveSettings;
 use super::records::Console;
+use super::state::NodeState;
 use super::traffic::Traffic;
 use crate::auth::Auth;
 use crate::cluster::Cluster;
 use crate::cluster::members::Members;
-use crate::commit::Commit;
+use crate::commit::{Author, Commit};
 use crate::config::Lookup;
 use crate::consensus::Consensus;
 use crate::error::Result;
@@ -88,6 +89,27 @@ pub struct App {
 }
 
 impl App {
+    /// Returns what the use cases share beyond the public fields.
+    pub(crate) fn state(&self) -> &NodeState {
+        &self.console.for_app
+    }
+
+    /// Returns the switches, which are settings for the whole cluster.
+    #[inline]
+    pub(crate) fn switches(&self) -> Arc<Switches> {
+        self.registry.settings().switches()
+    }
+
+    /// Whether this node has other members.
+    pub(crate) fn is_member(&self) -> bool {
+        self.cluster.is_some()
+    }
+
+    /// Whether the changes of agreed data go through Raft, so that this node can be behind.
+    pub(crate) fn has_group(&self) -> bool {
+        self.consensus.is_some()
+    }
+
     /// Carries out `command`. Some commands, such as changes of persistent instances, need the agreement of all
     /// members. They go through the Raft group. Every other command is carried out on this node alone.
     ///
@@ -107,17 +129,12 @@ impl App {
         self.run_by(command, stamp, None).await
     }
 
-    /// Like [`run_stamped`](Self::run_stamped), but the log and the events name `user`.
-    pub(super) async fn run_by(
-        &self,
-        command: Command,
-        stamp: Option<Stamp>,
-        user: Option<&Arc<str>>,
-    ) -> Result<Outcome> {
+    /// Like [`run_stamped`](Self::run_stamped), but the log and the journal name the `author`.
+    pub(super) async fn run_by(&self, command: Command, stamp: Option<Stamp>, author: Author) -> Result<Outcome> {
         match (&self.consensus, stamp) {
-            (Some(group), _) if group.is_agreed(&command) => group.run_by(command, user).await,
-            (_, Some(stamp)) => self.commit.by(user).run_stamped(command, stamp).await,
-            (_, None) => self.commit.by(user).run(command).await,
+            (Some(group), _) if group.is_agreed(&command) => group.run_by(command, author).await,
+            (_, Some(stamp)) => self.commit.by(author).run_stamped(command, stamp).await,
+            (_, None) => self.commit.by(author).run(command).await,
         }
     }
 
@@ -151,15 +168,18 @@ impl App {
     /// If an operator has set the status to DOWN, the node still counts as ready. Otherwise an orchestrator would take
     /// the node out of service, and the operator could no longer reach it to change the status back.
     pub fn unready(&self) -> Option<String> {
-        self.own_unready().or_else(|| self.cluster_trouble()).or_else(|| self.missing_admin())
+        self.own_unready().or_else(|| self.cluster_trouble()).or_else(|| self.missing_set_up())
     }
 
-    /// In a new cluster with logins, nobody can do anything before the first administrator exists.
-    pub(super) fn missing_admin(&self) -> Option<String> {
+    /// In a new cluster with logins, nobody can do anything before the first administrator exists. Nor can applications
+    /// start before the texts of `--preload` are there.
+    pub(super) fn missing_set_up(&self) -> Option<String> {
         let is_missing = self.consensus.is_some()
             && self.auth.has_logins()
             && !self.registry.settings().roles().iter().any(|(role, _)| **role == *ADMIN_ROLE);
-        is_missing.then(|| "the cluster has no administrator yet".to_owned())
+        is_missing
+            .then(|| "the cluster has no administrator yet".to_owned())
+            .or_else(|| super::configurations::preload::obstacle(self))
     }
 
     /// Like [`unready`](Self::unready), but only for reasons that lie with this node.

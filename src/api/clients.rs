@@ -9,7 +9,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::App;
-use super::naming::last_beat_ms;
+use super::instances::lists::last_beat_ms;
 use super::survey::{Survey, clients::connections};
 use crate::model::ServiceKey;
 use crate::model::client::{Client, ClientId};

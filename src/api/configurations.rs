@@ -13,16 +13,21 @@
 //!   data, or when an operator says so.
 
 pub(crate) mod browse;
+pub(crate) mod change_sets;
+mod goals;
 pub(crate) mod listen;
+mod plan;
+pub(crate) mod preload;
 pub(crate) mod prune;
 pub(crate) mod publish;
 pub(crate) mod search;
+pub(crate) mod syntax;
 pub(crate) mod texts;
 pub(crate) mod transfer;
 
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::{AtomicBool, AtomicUsize};
 
 use tokio::sync::Mutex;
 
@@ -33,6 +38,7 @@ use crate::config::ConfigurationSettings;
 use crate::error::{Error, Result};
 use crate::model::configuration::{Configuration, Key, Revision};
 use crate::net::work_queue::{WorkQueue, spare_threads};
+use crate::registry::Usage;
 
 /// How many client addresses may wait for a thread that packs or unpacks their large texts.
 const MAX_WAITING: usize = 4096;
@@ -46,8 +52,10 @@ pub(crate) struct Shared {
     pruning: Mutex<()>,
     /// This is locked while a large publication is stored, so that only one at a time exceeds the quota.
     storing: Mutex<()>,
-    /// This is locked while an archive is imported.
+    /// This is locked while an archive is imported or a plan is made.
     importing: Mutex<()>,
+    /// Whether the node is waiting for the texts of `--preload`.
+    awaits_preload: AtomicBool,
     unpacked: texts::Unpacked,
     workers: WorkQueue,
 }
@@ -60,6 +68,7 @@ impl Shared {
             pruning: Mutex::default(),
             storing: Mutex::default(),
             importing: Mutex::default(),
+            awaits_preload: AtomicBool::new(false),
             unpacked: texts::Unpacked::default(),
             workers: WorkQueue::new(spare_threads(), MAX_WAITING, "too many large texts at once, try again later"),
         }
@@ -67,7 +76,7 @@ impl Shared {
 }
 
 fn shared(app: &App) -> &Shared {
-    &app.console.configurations
+    &app.state().configurations
 }
 
 /// Whether the caller has the right for `action` on a key.
@@ -88,6 +97,7 @@ pub(crate) fn require(app: &App, admitted: &Admitted, action: Action, key: &Key)
 
 /// Fails unless this node is current, or may give a stale answer from its own store.
 fn check_serving(app: &App, admitted: &Admitted) -> Result<()> {
+    preload::obstacle(app).map_or(Ok(()), |reason| Err(Error::Unavailable(reason)))?;
     let has_own_data = || {
         let (report, table) = (&app.console.restart.report, app.registry.configurations());
         let is_intact = !report.created && report.damage.is_none() && table.doubt_us().is_none();
@@ -166,4 +176,18 @@ pub(crate) fn revision(app: &App, admitted: &Admitted, key: &Key, number: u64) -
         None => admitted.require_current().map(|()| None),
         found => Ok(found),
     }
+}
+
+/// Returns how many configurations there are, and what they take.
+pub(crate) fn usage(app: &App) -> Usage {
+    app.registry.configurations().usage()
+}
+
+/// Whether configurations may have been lost by damage to the store.
+pub(crate) fn has_doubt(app: &App) -> bool {
+    app.registry.configurations().doubt_us().is_some()
+}
+
+pub(crate) fn has_beta(app: &App, key: &Key) -> bool {
+    app.registry.configurations().beta(key).is_some()
 }

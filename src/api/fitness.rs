@@ -14,7 +14,9 @@ use std::time::Duration;
 
 use super::App;
 use crate::cluster::links::{Link, Pulse};
+use crate::commit::wall_now_ms;
 use crate::consensus::Consensus;
+use crate::model::journal::{Action, Entry, Kind, Subject};
 use judge::{Judge, Signs};
 pub(crate) use judge::{Trouble, Unfit};
 
@@ -24,7 +26,7 @@ const LOOK_MS: u64 = 200;
 impl App {
     /// Returns what is wrong with this member, or `None` if it is fit.
     pub(crate) fn unfit(&self) -> Option<Unfit> {
-        let judged = self.console.unfit.read().clone();
+        let judged = self.state().unfit.read().clone();
         // A client that has just been refused must not find the node ready, so this doesn't wait for the next look.
         let failure = self.commit.status().failure().map(Trouble::Store);
         let has_better = judged.as_ref().is_some_and(|unfit| unfit.has_better);
@@ -32,9 +34,9 @@ impl App {
     }
 
     /// Returns why clients have to use another member, if they do.
-    pub(crate) fn sends_away(&self) -> Option<Trouble> {
+    pub(super) fn sends_away(&self) -> Option<Trouble> {
         self.cluster.as_ref()?;
-        self.console.unfit.read().as_ref().filter(|unfit| unfit.has_better).map(|unfit| unfit.trouble.clone())
+        self.state().unfit.read().as_ref().filter(|unfit| unfit.has_better).map(|unfit| unfit.trouble.clone())
     }
 
     /// Returns why the member at `address` is not ready, as far as this node knows.
@@ -49,7 +51,7 @@ impl App {
     pub(crate) fn unready_as_last_resort(&self) -> Option<String> {
         let is_needed = |unfit: Unfit| !unfit.has_better && unfit.trouble != Trouble::Starting;
         let own = self.own_unready().filter(|_| self.obstacle().is_some() || !self.unfit().is_some_and(is_needed));
-        own.or_else(|| self.missing_admin())
+        own.or_else(|| self.missing_set_up())
     }
 
     /// Returns why the cluster can't store agreed data, if the disks of other members are the cause. This member stays
@@ -101,7 +103,7 @@ pub(crate) fn start(app: &Arc<App>) {
         tokio::spawn(Arc::clone(cluster.peers()).watch_links());
     }
     let (app, mut judge) = (Arc::clone(app), Judge::default());
-    *app.console.unfit.write() = judge.look(&signs(&app), 0);
+    *app.state().unfit.write() = judge.look(&signs(&app), 0);
     tokio::spawn(async move {
         // The looks are the clock, so a pause of the whole process counts against nothing.
         for looks in 1_u64.. {
@@ -110,12 +112,22 @@ pub(crate) fn start(app: &Arc<App>) {
             let has_straggler = signs.links.iter().flatten().filter_map(Link::pulse).any(|pulse| pulse.is_catching_up);
             app.commit.room().has_straggler.store(has_straggler, Relaxed);
             let unfit = judge.look(&signs, looks * LOOK_MS);
-            let before = std::mem::replace(&mut *app.console.unfit.write(), unfit.clone());
+            let before = std::mem::replace(&mut *app.state().unfit.write(), unfit.clone());
             let serious = |unfit: Option<Unfit>| Some(unfit?.trouble).filter(|trouble| *trouble != Trouble::Starting);
-            match (serious(before), serious(unfit)) {
-                (None, Some(reason)) => tracing::warn!(%reason, "this node is not fit"),
-                (Some(_), None) => tracing::info!("this node is fit again"),
-                _ => {}
+            let (action, detail) = match (serious(before), serious(unfit)) {
+                (None, Some(reason)) => {
+                    tracing::warn!(%reason, "this node is not fit");
+                    (Action::Unfit, reason.to_string())
+                }
+                (Some(_), None) => {
+                    tracing::info!("this node is fit again");
+                    (Action::Fit, String::new())
+                }
+                _ => continue,
+            };
+            let entry = Entry { detail, ..Entry::new(wall_now_ms(), Subject::named(Kind::Node, ""), action) };
+            if let Ok(journal) = app.journal() {
+                journal.record(vec![entry], Vec::new());
             }
         }
     });

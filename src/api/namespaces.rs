@@ -2,12 +2,14 @@
 //!
 //! Clients can use a namespace without a label. When a label is removed, its services and configurations stay.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::{Admitted, App};
 use crate::error::{Error, Result};
 use crate::model::DEFAULT_NAMESPACE;
-use crate::model::command::LabelText;
+use crate::model::command::{Command, LabelChange, LabelText};
+use crate::model::settings::Namespace;
 
 /// The maximum length of the ID of a namespace, in characters.
 const MAX_ID_CHARS: usize = 128;
@@ -19,6 +21,26 @@ const MAX_DESCRIPTION_CHARS: usize = 256;
 /// Whether `id` is the public namespace or one that somebody has created.
 pub(crate) fn exists(app: &App, id: &str) -> bool {
     id == DEFAULT_NAMESPACE || app.registry.settings().namespace(id).is_some()
+}
+
+/// Returns the label of a namespace that somebody has created.
+pub(crate) fn find(app: &App, id: &str) -> Option<Namespace> {
+    app.registry.settings().namespace(id)
+}
+
+/// Returns the IDs and labels of all namespaces that somebody has created.
+pub(crate) fn all(app: &App) -> Vec<(Arc<str>, Namespace)> {
+    app.registry.settings().namespaces()
+}
+
+/// Returns the IDs of the namespaces that have configurations, each with their number.
+pub(crate) fn with_configurations(app: &App) -> BTreeMap<Box<str>, usize> {
+    app.registry.configurations().counts().into_iter().map(|(id, count)| ((*id).into(), count)).collect()
+}
+
+/// Creates, renames or removes a label.
+pub(crate) fn change(_: &Admitted, change: LabelChange) -> Command {
+    Command::Label(change)
 }
 
 /// Returns a function that counts the configurations of a namespace. An empty ID stands for the public one.

@@ -4,6 +4,7 @@
 //! full for any compaction has no say: nothing that the others give up would help it.
 
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -13,7 +14,8 @@ use tokio::time::{Instant, sleep};
 use super::App;
 use crate::cluster::Cluster;
 use crate::commit;
-use crate::commit::room::{Bound, DiskLimits, NO_COMPACTION, Room, Survey, strain, with_advice};
+pub(crate) use crate::commit::room::Survey;
+use crate::commit::room::{Bound, DiskLimits, NO_COMPACTION, Room, strain, with_advice};
 use crate::config::OnFailure;
 use crate::error::{Error, Result};
 use crate::model::MAX_ROW_BYTES;
@@ -70,13 +72,35 @@ fn least_disk<T>(room: &Room, cluster: Option<&Cluster>, name: impl Fn(&str) -> 
 
 impl App {
     pub(crate) fn quota(&self) -> Quota {
-        Quota::new(self.console.configurations.settings.quota_bytes, self.commit.room(), self.cluster.as_deref())
+        Quota::new(self.state().configurations.settings.quota_bytes, self.commit.room(), self.cluster.as_deref())
+    }
+}
+
+/// What operators see of the store.
+pub(crate) struct StoreView {
+    /// Why it takes no writes.
+    pub(crate) failure: Option<Arc<str>>,
+    pub(crate) rows: usize,
+    pub(crate) queued_writes: u64,
+    pub(crate) survey: Option<Survey>,
+    /// The size of the damaged files that have given way.
+    pub(crate) removed_bytes: u64,
+}
+
+pub(crate) fn store_view(app: &App) -> StoreView {
+    let (status, room) = (app.commit.status(), app.commit.room());
+    StoreView {
+        failure: status.failure(),
+        rows: app.registry.row_count(),
+        queued_writes: status.queue_len(),
+        survey: room.survey(),
+        removed_bytes: room.removed_bytes.load(Relaxed),
     }
 }
 
 /// Warns if the disk of the data folder `dir` can't carry the quota.
 pub(crate) fn warn_if_small(app: &App, dir: &Path) {
-    let (survey, quota) = (Survey::of_files(dir), app.console.configurations.settings.quota_bytes as u64);
+    let (survey, quota) = (Survey::of_files(dir), app.state().configurations.settings.quota_bytes as u64);
     let (has, needs) = (survey.capacity(), survey.capacity_for(quota));
     if has < needs {
         tracing::warn!(
@@ -110,7 +134,7 @@ pub(super) fn check_growth(app: &App, command: &Command) -> Result<()> {
     let bytes = commit::growth(&app.registry, command);
     let full = least_disk(room, cluster, str::to_owned).filter(|(limits, _)| bytes > 0 && is_over(*limits, bytes));
     let Some((limits, whose)) = full else { return Ok(()) };
-    app.console.given_way.registrations.fetch_add(1, Relaxed);
+    app.state().given_way.registrations.fetch_add(1, Relaxed);
     Err(Error::Storage(format!(
         "the disk of {whose} has no space for more than {} bytes of data; remove some, or make the disk larger",
         limits.most
@@ -119,7 +143,7 @@ pub(super) fn check_growth(app: &App, command: &Command) -> Result<()> {
 
 /// Whether changes are refused for lack of room. The operator may prefer to keep them in memory.
 fn refuses(app: &App) -> bool {
-    app.console.store_settings.on_failure == OnFailure::Refuse
+    app.state().store_settings.on_failure == OnFailure::Refuse
 }
 
 /// Lets a member that is catching up gain on a large publication.
@@ -147,6 +171,6 @@ pub(super) async fn wait_for_room(app: &App, patient_until: Instant, grows: bool
             Some(_) => sleep(PAUSE).await,
         }
     };
-    app.console.given_way.publications.fetch_add(1, Relaxed);
+    app.state().given_way.publications.fetch_add(1, Relaxed);
     Err(Error::Storage(format!("the store takes no publications: {why}")))
 }

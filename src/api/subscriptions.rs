@@ -11,7 +11,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use super::admit::{Credentials, Need, would_admit};
-use super::naming::check_format;
+use super::services::check_format;
 use super::{Admitted, App};
 use crate::auth::Area;
 use crate::auth::access::{Names, READ};

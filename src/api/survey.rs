@@ -23,6 +23,8 @@ use tokio::time::timeout;
 
 use super::clients::Clients;
 use super::configurations::listen::Listening;
+use super::notifications::Progress;
+use super::outages::Sight;
 use super::{Admitted, App};
 use crate::cluster::peer::{Bounds, Outgoing, Peers};
 use crate::model::check::FailedCheck;
@@ -64,6 +66,7 @@ pub(crate) struct Survey {
     pub(crate) failed_check: Option<(Arc<str>, FailedCheck)>,
     pub(crate) listeners: Vec<(Arc<str>, Listening)>,
     pub(super) wanted_clients: Clients,
+    pub(super) sights: Vec<Sight>,
     pub(crate) gaps: Vec<(Arc<str>, Gap)>,
 }
 
@@ -79,6 +82,7 @@ impl Survey {
         for (id, client) in report.wanted_clients {
             self.wanted_clients.entry(id).or_default().join(client);
         }
+        self.sights.extend(report.sights);
         self.client_count = self.client_count.saturating_add(report.client_count);
         if let Some(check) = report.failed_check {
             self.failed_check = Some((member.clone(), check));
@@ -108,12 +112,19 @@ pub(crate) struct Replies {
 }
 
 /// Puts `question` to all peers. It doesn't wait for those that are known not to answer.
-pub(crate) async fn ask(app: &App, admitted: &Admitted, question: Question) -> Replies {
-    let Some(cluster) = &app.cluster else { return ask_here(admitted, question) };
-    let turn = timeout(WAIT, app.console.survey_turns.clone().acquire_owned()).await.ok().and_then(Result::ok);
+pub(crate) async fn ask(app: &App, _: &Admitted, question: Question) -> Replies {
+    ask_peers(app, question).await
+}
+
+/// Like [`ask`], for a question of the node itself.
+pub(super) async fn ask_peers(app: &App, question: Question) -> Replies {
+    let Some(cluster) = &app.cluster else { return Replies { question, bodies: Vec::new(), _turn: None } };
+    let turn = timeout(WAIT, app.state().survey_turns.clone().acquire_owned()).await.ok().and_then(Result::ok);
     let body = Bytes::from(json::to_vec(&question));
     let mut calls = JoinSet::new();
-    for member in app.members.others() {
+    // Every start asks about outages, and a Nacos node shouldn't get requests for a route that it lacks all the time.
+    let is_for_all = !matches!(question, Question::Outages(_));
+    for member in app.members.others().into_iter().filter(|member| is_for_all || member.is_nacre()) {
         let (peers, body, address) = (cluster.peers().clone(), body.clone(), member.address());
         let is_asked = turn.is_some() && member.state != State::Down;
         calls.spawn(async move {
@@ -140,6 +151,12 @@ async fn ask_peer(peers: &Peers, address: &str, body: Bytes) -> Result<Bytes, Ga
 }
 
 impl Replies {
+    /// Returns what each peer has answered to [`Question::Deliveries`].
+    pub(super) fn deliveries(self) -> Vec<(Arc<str>, Vec<Progress>)> {
+        let report = |body: Bytes| serde_json::from_slice::<Report>(&body).ok();
+        self.bodies.into_iter().filter_map(|(member, body)| Some((member, report(body.ok()?)?.deliveries))).collect()
+    }
+
     /// Joins the reports of the peers with that of this node. This may take many milliseconds.
     pub(crate) fn join(self, app: &App) -> Survey {
         let mut survey = Survey::default();

@@ -328,6 +328,8 @@ impl Core {
     fn merge(&mut self, from: &str, mut facts: Facts) -> Option<u64> {
         let ownership = self.ownership.clone();
         facts.instances.retain(|fact| fact.key.ephemeral || ownership.is_owned_by(&fact.key.service.name, from));
+        let sender = super::ownership::hash(from);
+        facts.instances.iter_mut().for_each(|fact| fact.note_sender(sender));
         (!facts.is_empty()).then(|| self.run(Command::Merge(facts)))
     }
 

@@ -5,6 +5,7 @@
 //! that member. Neither Distro nor Raft notices the difference.
 
 use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
 
 use parking_lot::RwLock;
 use serde::{Deserialize, Serialize};
@@ -27,7 +28,7 @@ pub(crate) struct Pulse {
     pub(crate) cannot_store: bool,
     /// Whether it is behind in the Raft log, but has a leader and a working disk.
     pub(crate) is_catching_up: bool,
-    /// Whether it neither is nor hears a leader with a majority.
+    /// Whether it lacks a leader that has a majority. That leader may be the member itself.
     pub(crate) is_unled: bool,
 }
 
@@ -59,6 +60,8 @@ pub(crate) struct Links {
     links: RwLock<BTreeMap<String, Link>>,
     /// What each disk can carry. A member that is away will need the data too, so its last report still counts.
     disks: RwLock<BTreeMap<String, DiskLimits>>,
+    /// Since when each peer that can't be reached in any way has been silent.
+    silent: RwLock<BTreeMap<String, Instant>>,
 }
 
 impl Links {
@@ -73,9 +76,22 @@ impl Links {
             disks.remove(address);
             disks.extend(link.as_ref().and_then(|link| Some((address.to_owned(), link.pulse()?.disk?))));
         }
+        let is_silent = link == Some(Link::Silent);
         let mut links = self.links.write();
         links.remove(address);
         links.extend(link.map(|link| (address.to_owned(), link)));
+        drop(links);
+        if is_silent && self.detour(address).is_none() {
+            self.silent.write().entry(address.to_owned()).or_insert_with(Instant::now);
+        } else {
+            self.silent.write().remove(address);
+        }
+    }
+
+    /// Returns for how long a peer has been [silent](Link::Silent) without a detour, if it is.
+    pub(crate) fn silence(&self, address: &str) -> Option<Duration> {
+        let since = self.silent.read().get(address).copied();
+        since.map(|since| since.elapsed()).filter(|_| self.detour(address).is_none())
     }
 
     /// Returns what the smallest disk among the peers can carry, and passes the address of that peer to `name`.

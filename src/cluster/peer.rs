@@ -18,7 +18,7 @@ mod tests;
 
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use bytes::Bytes;
 use hyper::header::{ACCEPT_CHARSET, HeaderMap, HeaderName, HeaderValue, USER_AGENT};
@@ -31,10 +31,11 @@ use super::host::Host;
 use super::links::Links;
 use super::members::Members;
 use super::message::{Answer, Failure, Request};
+use super::tls::MemberTls;
 use crate::error::{Error, Result};
 pub use outgoing::{Bounds, Incoming, Outgoing};
 pub use pool::{ForwardPermit, MAX_FORWARDS};
-use pool::{IDLE, Pool, Retry};
+use pool::{IDLE, Pool, Retry, Way};
 
 /// Every request to another member has this `User-Agent` header. A node that is still starting refuses requests of
 /// clients, but it already answers requests that have this header.
@@ -65,6 +66,9 @@ pub struct Peers {
     own: HeaderValue,
     members: Arc<Members>,
     identity: RwLock<Option<(HeaderName, HeaderValue)>>,
+    tls: RwLock<Option<Arc<MemberTls>>>,
+    /// The same as in `tls`, for the requests of clients, which should not take its lock.
+    requires_tls: AtomicBool,
     pools: RwLock<HashMap<Box<str>, Arc<Pool>>>,
     forwards: Arc<Semaphore>,
     figures: Figures,
@@ -86,6 +90,8 @@ impl Peers {
             })?,
             members: options.members,
             identity: RwLock::new(identity(options.identity)?),
+            tls: RwLock::default(),
+            requires_tls: AtomicBool::new(false),
             pools: RwLock::default(),
             forwards: Arc::new(Semaphore::new(MAX_ALL_FORWARDS)),
             figures: Figures::default(),
@@ -100,6 +106,16 @@ impl Peers {
     pub fn set_identity(&self, replacement: Option<(String, String)>) -> Result<()> {
         *self.identity.write() = identity(replacement)?;
         Ok(())
+    }
+
+    /// Decides how all further requests are encrypted.
+    pub(crate) fn set_tls(&self, tls: Option<Arc<MemberTls>>) {
+        self.requires_tls.store(tls.as_ref().is_some_and(|tls| tls.is_required), Ordering::Relaxed);
+        *self.tls.write() = tls;
+    }
+
+    pub(crate) fn requires_tls(&self) -> bool {
+        self.requires_tls.load(Ordering::Relaxed)
     }
 
     /// Returns the prefix of all API paths, such as `/nacos`.
@@ -177,7 +193,8 @@ impl Peers {
         // If the member has just been removed from the member list, the list no longer contains its host. Then take the
         // host from the address of the connection pool.
         let host = self.members.host(pool.address()).unwrap_or_else(|| host_of(pool.address()));
-        outgoing::unpack(pool.send(&host, outgoing, retry).await?, max_bytes).await
+        let way = Way { host, tls: self.tls.read().clone() };
+        outgoing::unpack(pool.send(&way, outgoing, retry).await?, max_bytes).await
     }
 
     /// Adds the headers that every request between members has.
@@ -219,7 +236,7 @@ impl Peers {
 /// members recognise and authenticate each other.
 pub async fn ask_outsider(address: &str, outgoing: Outgoing) -> Result<Incoming, Failure> {
     let max_bytes = outgoing.bounds.max_answer_bytes;
-    let answer = Pool::new(address).send(&host_of(address), outgoing, Retry::No).await?;
+    let answer = Pool::new(address).send(&Way { host: host_of(address), tls: None }, outgoing, Retry::No).await?;
     outgoing::unpack(answer, max_bytes).await
 }
 

@@ -17,10 +17,12 @@ pub(super) fn apply(step: Step, cause: Cause, user: Option<&str>, registry: &Reg
         Step::CreateService(key) => {
             let known = registry.service_count();
             let service = registry.ensure_service(&key);
-            (registry.service_count() > known).then(|| {
-                logging::log_new_service(&key, user);
-                Change::ServiceCreated { service }
-            })
+            if registry.service_count() == known {
+                return None;
+            }
+            logging::log_new_service(&key, user);
+            // The peer has told all members. If each told the others again, an echo could undo a deletion.
+            (cause != Cause::Peer).then_some(Change::ServiceCreated { service })
         }
         Step::NotifyInstance { service, slot, renew } => {
             if renew {

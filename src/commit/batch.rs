@@ -6,12 +6,13 @@
 use std::sync::Arc;
 
 use super::apply::apply;
+use super::feed::{Deed, Recorder};
 use super::footprint::Footprint;
 use super::ids::NextIds;
 use super::logging;
 use super::resolve::{Resolved, Source, Step};
 use super::status::{self, Status};
-use super::{Author, Request, Waiter};
+use super::{Request, Waiter};
 use crate::error::{Error, Result};
 use crate::model::Row;
 use crate::model::command::{Cause, Command, Outcome, SwitchChange};
@@ -43,9 +44,9 @@ struct Entry {
     waiter: Option<Waiter>,
     /// Whether the command must fail while the store on disk is broken.
     needs_store: bool,
-    /// The log line about a change of accounts, switches or namespaces. It is written when the change takes effect.
-    line: Option<logging::SettingLine>,
-    author: Author,
+    /// The log lines about changes that concern no service. They are written when the change takes effect.
+    lines: Vec<logging::SettingLine>,
+    deed: Deed,
 }
 
 /// Result of writing a group of commands to the store on disk.
@@ -64,8 +65,6 @@ pub(super) struct Effects {
     /// Changes that have to be reported to health checks, subscribers and other nodes, in the order in which they
     /// happened.
     pub(super) changes: Vec<Change>,
-    /// The author of each of the `changes`.
-    pub(super) authors: Vec<Author>,
     /// Waiting callers with the outcomes of their commands.
     pub(super) answers: Vec<(Waiter, Result<Outcome>)>,
     /// Rows that have taken effect in memory although the store on disk is broken. They must be written later, in this
@@ -140,6 +139,17 @@ impl Batch {
     /// Adds a command to the batch. `resolved` holds the steps that carry out the command, or an error if it is not
     /// possible.
     pub(super) fn push(&mut self, request: Request, resolved: Result<Resolved>, registry: &Registry) {
+        self.push_following(request, resolved, None, registry);
+    }
+
+    /// Like [`push`](Self::push), for a request that may be a [follower](super::stamp::follower).
+    pub(super) fn push_following(
+        &mut self,
+        request: Request,
+        resolved: Result<Resolved>,
+        follower: Option<u32>,
+        registry: &Registry,
+    ) {
         let Request { command, stamp, waiter, agreed, author } = request;
         self.footprint.add(&command);
         let cause = Cause::from(&command);
@@ -147,14 +157,14 @@ impl Batch {
             resolved.unwrap_or_else(|error| Resolved { steps: Vec::new(), outcome: Err(error) });
         steps.retain(decide);
         let request = agreed.is_none().then_some(stamp);
-        steps.retain_mut(|step| super::stamp::stamp(step, request, registry));
+        steps.retain_mut(|step| super::stamp::stamp(step, request, follower, registry));
         steps.iter().for_each(|step| self.next_ids.note(step));
         let entry = Entry {
             name: status::name(&command),
             cause,
             needs_store: agreed.is_none() && !command.is_observed() && !is_for_memory(&command),
-            line: outcome.as_ref().ok().and_then(|_| logging::SettingLine::of(&command, &steps)),
-            author,
+            lines: if outcome.is_ok() { logging::SettingLine::of(&command, &steps) } else { Vec::new() },
+            deed: Deed::of(&command, author, agreed.is_some()),
             steps,
             outcome,
             waiter,
@@ -197,7 +207,14 @@ impl Batch {
     /// If the store is broken, commands that must be stored have no effect, and their callers get an error. A command
     /// that has nothing to change, such as a repeated registration, gets an error too. The earlier registration may be
     /// in memory only, and a success would mean that it is on disk.
-    pub(super) fn apply(self, registry: &Registry, now_ms: u64, stored: &Stored, status: &Status) -> Effects {
+    pub(super) fn apply(
+        self,
+        registry: &Registry,
+        now_ms: u64,
+        stored: &Stored,
+        status: &Status,
+        mut recorder: Option<Recorder<'_>>,
+    ) -> Effects {
         let mut effects = Effects::default();
         for entry in self.entries {
             let refusal = match stored {
@@ -211,12 +228,13 @@ impl Batch {
                     if !matches!(stored, Stored::Yes) {
                         effects.unstored.extend(entry.rows().cloned());
                     }
-                    let user = entry.author.as_deref();
-                    let changes =
-                        entry.steps.into_iter().filter_map(|step| apply(step, entry.cause, user, registry, now_ms));
-                    effects.changes.extend(changes);
-                    effects.authors.resize(effects.changes.len(), entry.author.clone());
-                    entry.line.iter().for_each(|line| line.log(user));
+                    let user = entry.deed.author.as_ref().and_then(|author| author.user.as_deref());
+                    let apply = |step| apply(step, entry.cause, user, registry, now_ms);
+                    effects.changes.extend(entry.steps.into_iter().filter_map(|step| match &mut recorder {
+                        Some(recorder) => recorder.watch(step, &entry.deed, registry, apply),
+                        None => apply(step),
+                    }));
+                    entry.lines.iter().for_each(|line| line.log(user));
                     entry.outcome
                 }
             };

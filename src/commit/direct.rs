@@ -44,7 +44,7 @@ fn run(registry: &Registry, request: Request, now_ms: u64) -> Done {
     let mut batch = Batch::default();
     batch.push(request, resolved, registry);
     let rows = batch.rows().cloned().collect();
-    let changes = batch.apply(registry, now_ms, &Stored::Yes, &Status::default()).changes;
+    let changes = batch.apply(registry, now_ms, &Stored::Yes, &Status::default(), None).changes;
     Done { rows, changes, outcome }
 }
 

@@ -89,7 +89,9 @@ fn reach(command: &Command) -> Reach<'_> {
             Some((key, _)) => Reach::WholeService(&key.service),
             None => Reach::Exchange(register, remove),
         },
-        Command::Patch(address, _) | Command::SetHealth(address, _) => Reach::WholeService(&address.service),
+        Command::Patch(address, _) | Command::Amend(address, _) | Command::SetHealth(address, _) => {
+            Reach::WholeService(&address.service)
+        }
         Command::ChangeMetadata(key, ..)
         | Command::CreateService(key, _)
         | Command::UpdateService(key, _)
@@ -111,7 +113,7 @@ fn reach(command: &Command) -> Reach<'_> {
             ConfigurationChange::Remove(keys, _) => Reach::Configurations(keys),
             ConfigurationChange::StopBeta(key) => Reach::Configurations(std::slice::from_ref(key)),
             ConfigurationChange::Prune { .. } | ConfigurationChange::Trim(_) => Reach::Everything,
-            ConfigurationChange::EndDoubt => Reach::Everything,
+            ConfigurationChange::EndDoubt | ConfigurationChange::Apply { .. } => Reach::Everything,
         },
         Command::Subscriptions(_) | Command::Nothing => Reach::Nothing,
         Command::Install(_) | Command::InstallPiece(_) | Command::Forget(_) => Reach::Everything,

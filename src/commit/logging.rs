@@ -113,20 +113,14 @@ pub(super) enum SettingLine {
 }
 
 impl SettingLine {
-    /// Returns the line for a command that changes accounts, switches, namespaces or configurations by these `steps`.
-    pub(super) fn of(command: &Command, steps: &[Step]) -> Option<Self> {
-        if let Command::Account(change) = command {
-            Some(Self::Account(account_line(change)))
-        } else if let Command::Switch(change) = command {
-            Some(Self::Other(switch_line(change)))
-        } else if let Command::Label(change) = command
-            && !steps.is_empty()
-        {
-            Some(Self::Other(namespace_line(change)))
-        } else if let Command::Configuration(_) = command {
-            configurations_line(steps).map(Self::Other)
-        } else {
-            None
+    /// Returns the lines for a command that changes accounts, switches, namespaces or configurations by these `steps`.
+    pub(super) fn of(command: &Command, steps: &[Step]) -> Vec<Self> {
+        match command {
+            Command::Account(change) => vec![Self::Account(account_line(change))],
+            Command::Switch(change) => vec![Self::Other(switch_line(change))],
+            Command::Label(change) if !steps.is_empty() => vec![Self::Other(namespace_line(change))],
+            Command::Configuration(_) => steps.iter().filter_map(configuration_line).map(Self::Other).collect(),
+            _ => Vec::new(),
         }
     }
 
@@ -147,20 +141,17 @@ fn switch_line(SwitchChange { switch, debug }: &SwitchChange) -> String {
     }
 }
 
-/// Describes the first change of a configuration among `steps`, and counts the others. It never contains a text.
-fn configurations_line(steps: &[Step]) -> Option<String> {
-    let mut changes = steps.iter().filter_map(|step| {
-        let Step::Row { row: Row::Configuration(key, record), .. } = step else { return None };
-        let what = if record.is_some() { "published" } else { "removed" };
-        match key {
-            RecordKey::Current(key) => Some(format!("configuration {key} was {what}")),
-            RecordKey::Beta(key) => Some(format!("the beta text of configuration {key} was {what}")),
-            RecordKey::Doubt => Some("the doubt about lost configurations was ended".to_owned()),
-            RecordKey::Piece(..) | RecordKey::History(..) => None,
-        }
-    });
-    let (first, others) = (changes.next()?, changes.count());
-    Some(if others == 0 { first } else { format!("{first}, with {others} more") })
+/// Describes the change of a configuration. It never contains a text.
+fn configuration_line(step: &Step) -> Option<String> {
+    let Step::Row { row: Row::Configuration(key, record), .. } = step else { return None };
+    let what = if record.is_some() { "published" } else { "removed" };
+    match key {
+        RecordKey::Current(key) => Some(format!("configuration {key} was {what}")),
+        RecordKey::Beta(key) => Some(format!("the beta text of configuration {key} was {what}")),
+        RecordKey::Doubt => Some("the doubt about lost configurations was ended".to_owned()),
+        RecordKey::ChangeSet(number) => record.as_ref().map(|_| format!("change set {number} was applied")),
+        RecordKey::Piece(..) | RecordKey::History(..) => None,
+    }
 }
 
 fn namespace_line(change: &LabelChange) -> String {

@@ -22,6 +22,7 @@ mod visible;
 use std::collections::HashSet;
 use std::sync::Arc;
 
+use self::instance::Keys;
 use crate::error::{Error, Result};
 use crate::model::command::{Command, Outcome, Patch};
 use crate::model::fact::Stamp;
@@ -221,7 +222,8 @@ pub(super) fn resolve(visible: Visible<'_>, command: &Command, stamp: Stamp, now
             connected::patch(registry, key, &Patch { weight, enabled, metadata, ..Patch::default() }, stamp)
         }
         Command::Replace(key, instance, text) => instance::replace(visible, key, instance.clone(), text),
-        Command::Patch(address, patch) => instance::patch(visible, address, patch, stamp),
+        Command::Patch(address, patch) => instance::patch(visible, (address, patch), Keys::Replaced, stamp),
+        Command::Amend(address, patch) => instance::patch(visible, (address, patch), Keys::Kept, stamp),
         Command::ChangeMetadata(service, scope, change) => {
             instance::change_metadata(visible, service, scope, change, stamp)
         }
@@ -258,7 +260,7 @@ pub(super) fn resolve(visible: Visible<'_>, command: &Command, stamp: Stamp, now
         Command::PeerHealth(service, reported) => Ok(merge::health(registry, service, reported)),
         Command::Install(rows) => Ok(install::install(registry, rows)),
         Command::InstallPiece(rows) => Ok(install::install_piece(registry, rows)),
-        Command::Configuration(change) => configuration::resolve(registry.configurations(), change),
+        Command::Configuration(change) => configuration::resolve(registry, change),
         Command::Nothing => Ok(Resolved::nothing()),
     }
 }

@@ -3,6 +3,7 @@ mod agreed;
 mod broken;
 mod ids;
 mod merge;
+mod order;
 mod settings;
 mod silence;
 mod subscriptions;
@@ -467,6 +468,7 @@ fn a_store_that_is_mended_row_by_row_is_not_stuck() {
         clock: AwakeClock::starting_at(1),
         options: Options::new(store_options),
         listeners: Vec::new(),
+        feed: None,
         time: Arc::new(ClusterTime::new(0, 0, 0)),
         requests: sync_channel(1).1,
         status: Arc::default(),

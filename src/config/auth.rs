@@ -7,6 +7,7 @@
 use std::fmt;
 use std::path::Path;
 
+use super::Config;
 use super::keys::{key, live, secret, settings};
 use super::sources::{Source, Sources};
 use super::token_key;
@@ -20,7 +21,8 @@ pub(super) const TTL_KEY: &str = "nacos.core.auth.default.token.expire.seconds";
 pub(super) const ENABLED_KEY: &str = "nacos.core.auth.enabled";
 pub(super) const CONSOLE_KEY: &str = "nacos.core.auth.console.enabled";
 pub(super) const ADMIN_KEY: &str = "nacos.core.auth.admin.enabled";
-const TYPE_KEY: &str = "nacos.core.auth.system.type";
+pub(super) const TYPE_KEY: &str = "nacos.core.auth.system.type";
+pub(super) const CACHING_KEY: &str = "nacos.core.auth.caching.enabled";
 pub(super) const HEADER_KEY: &str = "nacos.core.auth.server.identity.key";
 pub(super) const IDENTITY_KEY: &str = "nacos.core.auth.server.identity.value";
 const CHECK_PEERS_KEY: &str = "nacre.cluster.check-peers";
@@ -30,8 +32,14 @@ pub(super) const TRUST_AGENTS_KEY: &str = "nacos.core.auth.enable.userAgentAuthW
 /// The properties that switch logins on.
 pub(super) const LOGIN_SWITCHES: [&str; 3] = [ENABLED_KEY, CONSOLE_KEY, ADMIN_KEY];
 /// Names that only Nacos 3 has, or that its container image demands.
-const SIGNS_OF_NACOS_3: [&str; 4] =
-    ["nacos.server.main.port", "nacos.console.port", "nacos.deployment.type", "NACOS_AUTH_TOKEN"];
+const SIGNS_OF_NACOS_3: [&str; 6] = [
+    "nacos.server.main.port",
+    "nacos.console.port",
+    "nacos.deployment.type",
+    "nacos.plugin.auth.type",
+    "nacos.plugin.auth.nacos.token.secret.key",
+    "NACOS_AUTH_TOKEN",
+];
 /// HTTP headers with their values, copied from public manuals and container images. The nodes of a cluster recognize
 /// each other by a header with a secret value. nacre doesn't accept these three headers, because everybody knows them.
 const KNOWN_IDENTITIES: [(&str, &str); 3] =
@@ -63,7 +71,7 @@ settings! {
         token_ttl_s: u64 = live(TTL_KEY, "18000"), whole(1, MAX_TTL_S);
         /// This property of Nacos has no effect here. In Nacos, it allows a cache for users. In nacre, a changed user
         /// always takes effect at once.
-        _caching: bool = key("nacos.core.auth.caching.enabled", "true"), boolean;
+        _caching: bool = key(CACHING_KEY, "true"), boolean;
         identity_header: String = live(HEADER_KEY, ""), header_name;
         identity: String = secret(IDENTITY_KEY), visible_text;
         trust_agents: bool = key(TRUST_AGENTS_KEY, "false"), boolean;
@@ -147,6 +155,14 @@ impl AuthSettings {
             check_peers: auth.check_peers,
             admin_password: Some(auth.admin_password).filter(|text| !text.is_empty()).map(Secret),
         })
+    }
+}
+
+impl Config {
+    /// Returns a good key for tokens that is set, although the node goes on signing with its own.
+    pub(crate) fn unused_token_key(&self) -> Option<Vec<u8>> {
+        let Secret(text) = &self.settings.iter().find(|setting| setting.key.name == TOKEN_KEY)?.text;
+        token_key::parse(text).ok().filter(|key| self.auth.token_key.is_none() && !token_key::is_public(key))
     }
 }
 

@@ -2,7 +2,9 @@
 //! as `nacre load`.
 
 mod bench;
+mod configs;
 mod drill;
+mod journal;
 mod load;
 mod migrate;
 mod span;
@@ -13,7 +15,10 @@ mod user;
 use std::path::PathBuf;
 
 pub use bench::{BenchFlags, LightnessFlags, Mode, Part};
+pub(crate) use configs::{ChangeFlags, ConfigsCommand, SourceFlags};
+pub use configs::{ConfigsFlags, PreloadFlags};
 pub use drill::{ConfigDrillFlags, DrillFlags, WatchFlags};
+pub use journal::{JournalFlags, NotifyCommand};
 pub use load::{ConfigLoadFlags, LoadFlags, Scenario};
 pub use migrate::MigrateFlags;
 pub use store::{DataFlags, StoreCommand, StoreFlags};

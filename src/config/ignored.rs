@@ -2,8 +2,8 @@
 //!
 //! A file made for Nacos has dozens of names that mean nothing here, such as those of its database. They are only listed
 //! ([`Config::unused`](super::Config::unused)), so that the warnings stay few enough to be read. A warning is for a name
-//! from which its author expects something that nacre doesn't do, and for one that Nacos doesn't have either. An
-//! unknown name that begins with `nacre.` is an error.
+//! from which its author expects something that nacre doesn't do, for one that Nacos doesn't have either, and for
+//! every unknown one about logins. An unknown name that begins with `nacre.` is an error.
 //!
 //! When an editor wraps a long secret, its rest reads like the name of a property. So a *stray* line, which doesn't look
 //! like a property, is only named by its number.
@@ -29,12 +29,19 @@ const MAX_SHOWN_LINES: usize = 10;
 /// Beginnings of the names that belong to Nacos, Spring or the container image, and need no warning.
 const FOREIGN: &str = "db. spring. management. logging. server.tomcat. server.error. server.servlet. server.contextPath \
     server.compression. server.undertow. server.jetty. server.shutdown server.forward-headers-strategy nacos.ai. \
-    nacos.cmdb. nacos.config. nacos.console. nacos.core.api. nacos.core.auth.ldap. nacos.core.auth.nacos.anonymous. \
-    nacos.core.auth.plugin.nacos.token.cache. nacos.core.config. nacos.core.member.meta. nacos.core.monitor. \
+    nacos.cmdb. nacos.config. nacos.console. nacos.core.api. nacos.core.config. nacos.core.member.meta. \
+    nacos.core.monitor. nacos.custom.environment. nacos.member-change-event. \
     nacos.core.param. nacos.core.protocol. nacos.core.snowflake. nacos.core.sys. nacos.extension. nacos.inetutils. \
     nacos.istio. nacos.k8s. nacos.logs. nacos.metrics. nacos.naming. nacos.persistence. nacos.plugin. nacos.prefer \
-    nacos.prometheus. nacos.remote. nacos.security.ignore. embeddedStorage useAddressServer MYSQL_SERVICE_ \
+    nacos.prometheus. nacos.remote. embeddedStorage useAddressServer MYSQL_SERVICE_ \
     MYSQL_DATABASE_NUM JVM_ PREFER_HOST_MODE PREFERRED_NETWORKS IGNORED_INTERFACES USE_ONLY_SITE_INTERFACES";
+/// Beginnings of the names that sound like logins, but are known to change nothing about them.
+const HARMLESS_LOGINS: &str = "nacos.security.ignore.urls nacos.core.auth.plugin.nacos.token.cache.enable \
+    nacos.plugin.auth.nacos.token.cache.enable nacos.core.auth.nacos.anonymous.ai.enabled \
+    nacos.plugin.auth.nacos.anonymous.ai.enabled nacos.plugin.datasource.db.";
+/// Words that show a name below `nacos.` to be about logins.
+const OF_LOGINS: &str = "auth login token secur secret password identity permission rbac jwt ldap oidc anonymous \
+    credential visibility";
 /// Beginnings of other names that are usual in the file.
 const USUAL: &str = "nacos. nacre. server. tls. security. address.";
 /// Beginnings of the environment variables that are meant for a server like this one. All others are not reported.
@@ -55,7 +62,12 @@ struct Expectation {
     advice: &'static str,
 }
 
-const EXPECTATIONS: [Expectation; 13] = [
+const EXPECTATIONS: [Expectation; 14] = [
+    Expectation {
+        names: "nacos.core.auth.ldap. nacos.plugin.auth.ldap. nacos.core.auth.plugin.oidc. nacos.plugin.auth.oidc.",
+        harmless: &[],
+        advice: "nacre only knows its own users, and asks no LDAP or OIDC server",
+    },
     Expectation {
         names: "server.ssl.client-auth nacos.remote.server.rpc.tls.mutualAuth",
         harmless: &["false", "none"],
@@ -75,7 +87,7 @@ const EXPECTATIONS: [Expectation; 13] = [
     Expectation {
         names: "nacos.remote.peer.rpc.tls.",
         harmless: &["false"],
-        advice: "the members of a cluster send each other their data without TLS",
+        advice: "members only use TLS with each other if nacre.cluster.tls.trust is set",
     },
     Expectation {
         names: "spring.security. management.security security.basic.",
@@ -101,12 +113,13 @@ const EXPECTATIONS: [Expectation; 13] = [
                  nacre.metrics.bind",
     },
     Expectation {
-        names: "nacos.plugin.control.manager nacos.core.config.plugin. nacos.config.encryption",
+        names: "nacos.plugin.control.manager nacos.plugin.control.type nacos.core.config.plugin. \
+                nacos.plugin.config-change. nacos.config.encryption",
         harmless: &["false"],
         advice: "nacre has no plugins that limit, check, report or encrypt requests",
     },
     Expectation {
-        names: "spring.datasource.platform spring.sql.init.platform",
+        names: "spring.datasource.platform spring.sql.init.platform nacos.plugin.datasource-dialect.type",
         harmless: &["\"\"", "derby", "embedded"],
         advice: "nacre keeps its data in its own folder and reads no database; `nacre migrate` copies the data of Nacos",
     },
@@ -128,7 +141,7 @@ const EXPECTATIONS: [Expectation; 13] = [
 struct Report {
     /// The canonical names that values refer to. They are in use, although they are no properties.
     referenced: HashSet<String>,
-    /// The advice that has been given. One warning is enough for a group of names.
+    /// The advice that has been given. One warning is enough for a group of names, unless they are about logins.
     advised: HashSet<&'static str>,
     unknown: usize,
     /// The numbers of the lines that look like no property. Their text is not shown, because it may be part of a secret.
@@ -211,7 +224,7 @@ impl Report {
         }
         if let Some(expected) = EXPECTATIONS.iter().find(|expected| begins_with_any(&name, expected.names)) {
             let is_harmless = text.is_empty() || expected.harmless.contains(&text.to_lowercase().as_str());
-            if !is_harmless && self.advised.insert(expected.advice) {
+            if !is_harmless && (self.advised.insert(expected.advice) || is_about_logins(&name)) {
                 self.warnings.push(format!("{} has no effect: {}", placed(&name, source), expected.advice));
             } else {
                 self.unused.push(name);
@@ -224,7 +237,8 @@ impl Report {
 
     /// Adds a name about which nacre knows nothing in particular.
     fn add_other(&mut self, name: String, source: &Source, is_variable: bool) {
-        let is_foreign = begins_with_any(&name, FOREIGN);
+        let is_about_logins = is_about_logins(&name);
+        let is_foreign = [FOREIGN, HARMLESS_LOGINS].iter().any(|beginnings| begins_with_any(&name, beginnings));
         if let Source::File(_, line) = source
             && !is_foreign
             && !name.contains(['.', '_'])
@@ -232,14 +246,14 @@ impl Report {
             self.stray_lines.push(*line);
             return;
         }
-        if self.unknown >= MAX_UNKNOWN {
+        if self.unknown >= MAX_UNKNOWN && !is_about_logins {
             self.unused.push(name);
             return;
         }
         let variables = VARIABLES.iter().map(|variable| variable.name).filter(|_| is_variable);
         let (nearest, distance) = nearest(&name, names::all().chain(variables));
         let protects = PROTECTING.iter().any(|word| canonical(&name).contains(word));
-        if distance > MAX_TYPING_ERRORS && (is_foreign || (is_variable && !protects)) {
+        if distance > MAX_TYPING_ERRORS && !is_about_logins && (is_foreign || (is_variable && !protects)) {
             self.unused.push(name);
             return;
         }
@@ -252,6 +266,12 @@ impl Report {
     }
 }
 
+/// Whether somebody may expect that a name of Nacos changes who can log in or what they may do.
+fn is_about_logins(name: &str) -> bool {
+    let has_word = OF_LOGINS.split_whitespace().any(|word| canonical(name).contains(word));
+    has_word && begins_with_any(name, "nacos.") && !begins_with_any(name, HARMLESS_LOGINS)
+}
+
 /// Returns a name together with the place where it was found.
 fn placed(name: &str, source: &Source) -> String {
     match source {
@@ -260,7 +280,7 @@ fn placed(name: &str, source: &Source) -> String {
     }
 }
 
-fn begins_with_any(name: &str, beginnings: &str) -> bool {
+pub(super) fn begins_with_any(name: &str, beginnings: &str) -> bool {
     let name = canonical(name);
     beginnings.split_whitespace().any(|beginning| name.starts_with(&canonical(beginning)))
 }

@@ -6,13 +6,14 @@
 
 use super::auth::{AuthProperties, GuardSettings};
 use super::cluster::{AddressServer, ClusterSettings, MemberProperties};
+use super::journal::{JournalSettings, NotifySettings};
 use super::log::LogProperties;
 use super::metrics::MetricsSettings;
 use super::settings::{
-    CheckSettings, CommitLimits, ConfigurationSettings, HttpLimits, NamingSettings, RaftSettings, RestoreSettings,
-    ServerProperties, StoreSettings, WaitSettings,
+    ApiSettings, CheckSettings, CommitLimits, ConfigurationSettings, HttpLimits, NamingSettings, ProxySettings,
+    RaftSettings, RestoreSettings, ServerProperties, StoreSettings, WaitSettings,
 };
-use super::tls::TlsProperties;
+use super::tls::{MemberTlsProperties, TlsProperties};
 
 /// Properties of earlier releases that have no effect, each with the reason. They are accepted with a warning, so that
 /// an upgrade needs no change of the configuration.
@@ -61,8 +62,12 @@ pub fn keys() -> impl Iterator<Item = &'static Key> {
         AddressServer::KEYS,
         MetricsSettings::KEYS,
         CheckSettings::KEYS,
+        ProxySettings::KEYS,
         WaitSettings::KEYS,
         ConfigurationSettings::KEYS,
+        ApiSettings::KEYS,
+        JournalSettings::KEYS,
+        NotifySettings::KEYS,
         AuthProperties::KEYS,
         GuardSettings::KEYS,
         LogProperties::KEYS,
@@ -72,6 +77,7 @@ pub fn keys() -> impl Iterator<Item = &'static Key> {
         NamingSettings::KEYS,
         HttpLimits::KEYS,
         TlsProperties::KEYS,
+        MemberTlsProperties::KEYS,
         RaftSettings::KEYS,
         CommitLimits::KEYS,
     ];

@@ -3,19 +3,24 @@
 //! nacre declares each property under the name of Nacos 1.4. All names are compared in their [`canonical`] form.
 
 use super::auth::{
-    ADMIN_KEY, CONSOLE_KEY, ENABLED_KEY, HEADER_KEY, IDENTITY_KEY, TOKEN_KEY, TRUST_AGENTS_KEY, TTL_KEY,
+    ADMIN_KEY, CACHING_KEY, CONSOLE_KEY, ENABLED_KEY, HEADER_KEY, IDENTITY_KEY, TOKEN_KEY, TRUST_AGENTS_KEY, TTL_KEY,
+    TYPE_KEY,
 };
 use super::keys::keys;
 use super::{CONTEXT_PATH_KEY, MEMBERS_KEY};
 
+pub(super) const TOKEN_KEY_OF_3_3: &str = "nacos.plugin.auth.nacos.token.secret.key";
+
 /// All names of the properties that have several. If one place sets two of them, the first counts, as in the versions of
-/// Nacos that know the later name. Only a good key for tokens counts under the name of Nacos 1.4 in any case.
-const SYNONYMS: [[&str; 2]; 5] = [
-    ["server.port", "nacos.server.main.port"],
-    [CONTEXT_PATH_KEY, "nacos.server.contextPath"],
-    ["server.max-http-request-header-size", "server.max-http-header-size"],
-    ["nacos.core.auth.plugin.nacos.token.secret.key", TOKEN_KEY],
-    ["nacos.core.auth.plugin.nacos.token.expire.seconds", TTL_KEY],
+/// Nacos that know the later name. Only of good keys for tokens, the one with the earliest name counts.
+const SYNONYMS: [&[&str]; 7] = [
+    &["server.port", "nacos.server.main.port"],
+    &[CONTEXT_PATH_KEY, "nacos.server.contextPath"],
+    &["server.max-http-request-header-size", "server.max-http-header-size"],
+    &[TOKEN_KEY_OF_3_3, "nacos.core.auth.plugin.nacos.token.secret.key", TOKEN_KEY],
+    &["nacos.plugin.auth.nacos.token.expire.seconds", "nacos.core.auth.plugin.nacos.token.expire.seconds", TTL_KEY],
+    &["nacos.plugin.auth.nacos.caching.enabled", CACHING_KEY],
+    &["nacos.plugin.auth.type", TYPE_KEY],
 ];
 
 /// Variables with options for Java, whose `-Dname=value` and `--name=value` set properties.
@@ -71,8 +76,8 @@ pub(super) static VARIABLES: [Variable; 17] = [
     gap("NACOS_AUTH_TOKEN_EXPIRE_SECONDS", TTL_KEY),
     gap("NACOS_AUTH_IDENTITY_KEY", HEADER_KEY),
     gap("NACOS_AUTH_IDENTITY_VALUE", IDENTITY_KEY),
-    gap("NACOS_AUTH_SYSTEM_TYPE", "nacos.core.auth.system.type"),
-    gap("NACOS_AUTH_CACHE_ENABLE", "nacos.core.auth.caching.enabled"),
+    gap("NACOS_AUTH_SYSTEM_TYPE", TYPE_KEY),
+    gap("NACOS_AUTH_CACHE_ENABLE", CACHING_KEY),
     gap("NACOS_AUTH_USER_AGENT_AUTH_WHITE_ENABLE", TRUST_AGENTS_KEY),
     gap("TOMCAT_ACCESSLOG_ENABLED", "server.tomcat.accesslog.enabled"),
 ];

@@ -61,6 +61,10 @@ pub(super) fn parse(bytes: &[u8], path: &Path, warnings: &mut Vec<String>) -> Re
     let mut warn = |line: usize, text: &str| warnings.push(at(line, text));
     let text = without_comments(&String::from_utf8_lossy(bytes), &mut warn);
     let mut properties = Vec::new();
+    // The library compiles a regular expression, which costs a node some MiB of memory for good.
+    if text.trim().is_empty() {
+        return Ok(properties);
+    }
     for line in PropertiesIter::new_with_encoding(text.as_bytes(), encoding_rs::UTF_8) {
         let line = line.map_err(|error| {
             fault(error.line_number().unwrap_or_default(), "malformed \\uXXXX; it needs four hexadecimal digits")

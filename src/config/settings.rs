@@ -31,12 +31,20 @@ settings! {
 }
 
 settings! {
-    /// Which hosts the health checks of persistent instances may contact.
+    /// The hosts of instances that the node may connect to.
     pub(crate) struct CheckSettings {
         /// The allowed networks. An empty list allows all hosts.
         pub(crate) networks: Vec<IpNet> = key("nacre.health.allow-networks", ""), value::networks;
         /// Whether host names are looked up although `networks` is not empty.
         pub(crate) allows_names: bool = key("nacre.health.allow-names", "false"), boolean;
+    }
+}
+
+settings! {
+    /// What stands between the clients and the node.
+    pub(crate) struct ProxySettings {
+        /// The proxies that may name their clients.
+        pub(crate) trusted: Vec<IpNet> = live("nacre.trusted-proxies", ""), value::networks;
     }
 }
 
@@ -65,6 +73,21 @@ impl Default for ConfigurationSettings {
     fn default() -> Self {
         Self { quota_bytes: 256 << 20, history_days: 30 }
     }
+}
+
+settings! {
+    /// How the HTTP API answers.
+    pub(crate) struct ApiSettings {
+        pub(crate) v1_like: V1Like = key("nacre.v1.like", "1.4"), one_of(&[("1.4", V1Like::Nacos1), ("2", V1Like::Nacos2)]);
+    }
+}
+
+/// The version of Nacos like which the routes below `/v1` answer.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum V1Like {
+    #[default]
+    Nacos1,
+    Nacos2,
 }
 
 settings! {

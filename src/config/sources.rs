@@ -55,7 +55,7 @@ pub struct Setting {
     /// The value as text. References such as `${name}` have been replaced.
     pub(super) text: Secret<String>,
     /// The one of the property's names by which it was set.
-    name: &'static str,
+    pub(super) name: &'static str,
 }
 
 impl Setting {
@@ -244,7 +244,7 @@ impl Sources {
     /// Finds the value that wins, and warns of other values whose authors may believe that they count.
     fn find(&mut self, key: &'static Key) -> Result<Setting> {
         let mut found = self.candidates(key);
-        let is_own_key_first = key.name == TOKEN_KEY && prefer_own_name(&mut found);
+        let is_own_key_first = key.name == TOKEN_KEY && prefer_earlier_name(&mut found);
         let mut found = found.into_iter();
         let Some((layer, setting)) = found.next() else {
             return Ok(Setting { key, source: Source::Default, text: Secret(key.default.to_owned()), name: key.name });
@@ -364,16 +364,20 @@ fn is_service_link(name: &str, text: &str) -> bool {
     name.starts_with("NACOS_") && ["tcp://", "udp://", "sctp://"].iter().any(|scheme| text.starts_with(scheme))
 }
 
-/// Puts the key for tokens that has the name of Nacos 1.4 first, if it is a good one, and returns whether it is. Earlier
-/// releases only read this name, and an upgrade must not lock out the clients that hold their tokens.
-fn prefer_own_name(found: &mut [(Layer, Result<Setting>)]) -> bool {
-    let own = found.iter().position(|(_, setting)| !setting.as_ref().is_ok_and(Setting::has_other_name));
-    let Some(up_to_own) = own.and_then(|own| found.get_mut(..=own)) else { return false };
-    let is_good = matches!(up_to_own.last(), Some((_, Ok(setting))) if token_key::is_good(&setting.text.0));
-    if is_good {
-        up_to_own.rotate_right(1);
-    }
-    is_good
+/// Puts the key for tokens first that an earlier release would take, if it is a good one, and returns whether it is. An
+/// upgrade must not lock out the clients that hold their tokens. The first releases only read the name of Nacos 1.4, and
+/// none before 0.2.0 that of Nacos 3.3.
+fn prefer_earlier_name(found: &mut [(Layer, Result<Setting>)]) -> bool {
+    let mut prefer = |is_later: fn(&Setting) -> bool| {
+        let earlier = found.iter().position(|(_, setting)| !setting.as_ref().is_ok_and(is_later));
+        let Some(up_to_it) = earlier.and_then(|at| found.get_mut(..=at)) else { return false };
+        let is_good = matches!(up_to_it.last(), Some((_, Ok(setting))) if token_key::is_good(&setting.text.0));
+        if is_good {
+            up_to_it.rotate_right(1);
+        }
+        is_good
+    };
+    prefer(Setting::has_other_name) || prefer(|setting| setting.name == names::TOKEN_KEY_OF_3_3)
 }
 
 /// Returns the canonical names that a value refers to.

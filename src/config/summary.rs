@@ -1,6 +1,7 @@
 //! Says in a few words what a configuration amounts to, for `--check-config` and for the start.
 
-use super::{Config, Member, NamedBy};
+use super::AddedSettings;
+use super::{Config, Member, MemberTlsSettings, NamedBy};
 
 impl Config {
     /// Returns one line each about the members, the logins and TLS.
@@ -27,7 +28,7 @@ impl Config {
 
     /// Says who needs a login.
     pub(crate) fn logins_in_words(&self) -> &'static str {
-        match self.guards().map_or((false, false), |guards| (guards.console, guards.admin)) {
+        match AddedSettings::of(self).map_or((false, false), |added| (added.guards.console, added.guards.admin)) {
             _ if self.auth.enabled => "on",
             (true, true) => "only for the console and the API for administration, not for applications",
             (true, false) => "only for the console, not for any API",
@@ -36,12 +37,15 @@ impl Config {
         }
     }
 
-    /// Says whether clients can or must encrypt their connections.
-    pub(crate) fn tls_in_words(&self) -> &'static str {
-        match self.tls.certificate {
-            Some(_) if self.tls.is_required => "required",
-            Some(_) => "optional",
-            None => "off",
+    /// Says whether clients and members can or must encrypt their connections.
+    pub(crate) fn tls_in_words(&self) -> String {
+        let word = |is_required| if is_required { "required" } else { "optional" };
+        let clients = if self.tls.certificate.is_some() { word(self.tls.is_required) } else { "off" };
+        match MemberTlsSettings::of(self) {
+            Ok(members) if !members.trusted.is_empty() => {
+                format!("{clients}, and {} between members", word(members.is_required))
+            }
+            _ => clients.to_owned(),
         }
     }
 }

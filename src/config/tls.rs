@@ -1,11 +1,13 @@
-//! Reads the certificate and the private key with which the node encrypts connections of clients (TLS).
+//! Reads the certificate and the private key with which the node encrypts connections (TLS), and the certificates by which
+//! it recognizes other members.
 //!
-//! Both are PEM files. The node reads them together with its other settings. So it doesn't start with a wrong file. A
-//! running node reads them again and again, to notice a renewal.
+//! All are PEM files. The node reads them together with its other settings. So it doesn't start with a wrong file.
+//! A running node reads them again and again, to notice a renewal.
 
 use std::fs::File;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use tokio_rustls::rustls::client::verify_server_cert_signed_by_trust_anchor;
 use tokio_rustls::rustls::crypto::{CryptoProvider, aws_lc_rs};
@@ -15,6 +17,7 @@ use tokio_rustls::rustls::server::ParsedCertificate;
 use tokio_rustls::rustls::sign::CertifiedKey;
 use tokio_rustls::rustls::{CertificateError, Error as TlsError, InconsistentKeys, RootCertStore};
 
+use super::Config;
 use super::keys::{live, settings};
 use super::properties::MAX_FILE_BYTES;
 use super::sources::{Setting, Sources};
@@ -25,6 +28,7 @@ use crate::model::encoding;
 /// The property with the file of the certificate.
 pub(super) const CERTIFICATE_KEY: &str = "server.ssl.certificate";
 const PRIVATE_KEY_KEY: &str = "server.ssl.certificate-private-key";
+const TRUST_KEY: &str = "nacre.cluster.tls.trust";
 /// Ends the message about a file that can't be used. Without an extension, OpenSSL may write a certificate of X.509
 /// version 1, which rustls refuses.
 const ADVICE: &str = "; this command makes a usable certificate and key for the name HOST: \
@@ -41,6 +45,55 @@ settings! {
         /// Whether connections without TLS are refused.
         is_required: bool = live("nacre.tls.required", "false"), boolean;
     }
+}
+
+settings! {
+    /// The properties about TLS between members. [`MemberTlsSettings`] has the contents of the file.
+    pub(super) struct MemberTlsProperties {
+        /// File with the certificates of authorities or of members; blank for no TLS between members.
+        trust: String = live(TRUST_KEY, ""), value::text;
+        is_required: bool = live("nacre.cluster.tls.required", "false"), boolean;
+    }
+}
+
+/// Whether members can or must use TLS with each other.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct MemberTlsSettings {
+    /// A member must show one of these certificates, or one that they have signed. Without any, members use no TLS.
+    pub(crate) trusted: Vec<CertificateDer<'static>>,
+    pub(crate) is_required: bool,
+}
+
+impl MemberTlsSettings {
+    pub(super) fn of(config: &Config) -> Result<Self> {
+        Self::read(&mut Sources::of(&config.settings), &config.home, &config.tls)
+    }
+
+    fn read(sources: &mut Sources, home: &Path, own: &TlsSettings) -> Result<Self> {
+        let MemberTlsProperties { trust, is_required } = MemberTlsProperties::read(sources)?;
+        let usable = |all: Vec<CertificateDer<'static>>| {
+            let (_, unusable) = RootCertStore::empty().add_parsable_certificates(all.iter().cloned());
+            if unusable == 0 { Ok(all) } else { Err("a PEM file with certificates, but one is damaged".to_owned()) }
+        };
+        let trusted = match trust.as_str() {
+            "" if is_required => Err("a PEM file, because nacre.cluster.tls.required is true".to_owned()),
+            "" => Ok(Vec::new()),
+            _ if own.certificate.is_none() => Err(format!("blank, unless {CERTIFICATE_KEY} is set")),
+            file => read_chain(&home.join(path(file))).and_then(usable),
+        };
+        Ok(Self { trusted: trusted.map_err(|allowed| sources.refuse(TRUST_KEY, &allowed))?, is_required })
+    }
+}
+
+/// Reads all properties about TLS and the files that they name. A relative path begins at the folder `home`.
+pub(super) fn read(sources: &mut Sources, home: &Path) -> Result<(TlsSettings, MemberTlsSettings)> {
+    let own = TlsSettings::read(sources, home)?;
+    MemberTlsSettings::read(sources, home, &own).map(|members| (own, members))
+}
+
+/// Reads the files that the `settings` of a running node name.
+pub(crate) fn read_again(settings: &[Setting], home: &Path) -> Result<(TlsSettings, MemberTlsSettings)> {
+    read(&mut Sources::of(settings), home)
 }
 
 /// Whether clients can or must use TLS.
@@ -73,24 +126,31 @@ impl TlsSettings {
     /// Returns a message if the certificate has expired or is not valid yet. Clients that don't verify it can still use
     /// it, so that doesn't stop a start.
     pub(crate) fn untimely(&self) -> Option<String> {
-        let certificate = ParsedCertificate::try_from(self.chain()?.first()?).ok()?;
-        // The dates are checked before the signature, so no authority is needed.
-        let (nobody, now) = (RootCertStore::empty(), UnixTime::now());
-        let fault = match verify_server_cert_signed_by_trust_anchor(&certificate, &nobody, &[], now, &[]) {
-            Err(TlsError::InvalidCertificate(CertificateError::ExpiredContext { .. })) => "has expired",
-            Err(TlsError::InvalidCertificate(CertificateError::NotValidYetContext { .. })) => "is not valid yet",
+        let fault = match self.verdict(Duration::ZERO)? {
+            CertificateError::ExpiredContext { .. } => "has expired",
+            CertificateError::NotValidYetContext { .. } => "is not valid yet",
             _ => return None,
         };
         Some(format!("the certificate in {CERTIFICATE_KEY} {fault}{ADVICE}"))
     }
 
-    /// Reads the files that the `settings` of a running node name.
-    pub(crate) fn read_again(settings: &[Setting], home: &Path) -> Result<Self> {
-        Self::read(&mut Sources::of(settings), home)
+    /// Whether the certificate will have expired when this time has passed.
+    pub(crate) fn has_expired_after(&self, time: Duration) -> bool {
+        matches!(self.verdict(time), Some(CertificateError::ExpiredContext { .. }))
     }
 
-    /// Reads the properties and the files that they name. A relative path begins at the folder `home`.
-    pub(super) fn read(sources: &mut Sources, home: &Path) -> Result<Self> {
+    /// Returns the first fault that a client would find in the certificate after this time.
+    fn verdict(&self, time: Duration) -> Option<CertificateError> {
+        let certificate = ParsedCertificate::try_from(self.chain()?.first()?).ok()?;
+        let then = UnixTime::since_unix_epoch(Duration::from_secs(UnixTime::now().as_secs()) + time);
+        // The dates are checked before the signature, so no authority is needed.
+        match verify_server_cert_signed_by_trust_anchor(&certificate, &RootCertStore::empty(), &[], then, &[]) {
+            Err(TlsError::InvalidCertificate(fault)) => Some(fault),
+            _ => None,
+        }
+    }
+
+    fn read(sources: &mut Sources, home: &Path) -> Result<Self> {
         let TlsProperties { certificate, private_key, is_required } = TlsProperties::read(sources)?;
         if certificate.is_empty() && private_key.is_empty() && !is_required {
             return Ok(Self { certificate: None, is_required });

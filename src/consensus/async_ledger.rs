@@ -96,6 +96,7 @@ impl AsyncLedger {
 
     /// Closes the files of the Raft log, and waits until the log can be opened again.
     pub(super) async fn close(&self) {
+        self.snapshots.give_up_arrival().await;
         let ledger = self.clone();
         // This only fails if closing the Raft log panics. Nothing more can be done then, so ignore the error.
         let _ = tokio::task::spawn_blocking(move || drop(ledger.take())).await;

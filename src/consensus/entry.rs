@@ -10,12 +10,13 @@ use openraft::EntryPayload;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::types::Entry;
+use crate::commit::Author;
 use crate::error::{Error, Result};
 use crate::model::account::AccountChange;
 use crate::model::command::{
     Address, Command, LabelChange, MetadataChange, Outcome, Patch, Scope, Switch, SwitchChange,
 };
-use crate::model::configuration::{ConfigurationChange, Key};
+use crate::model::configuration::{ConfigurationChange, Key, Signature};
 use crate::model::fact::Stamp;
 use crate::model::format::{self, Level};
 use crate::model::{ClusterKey, ClusterSettings, Instance, InstanceKey, ServiceKey, ServiceSettings};
@@ -25,6 +26,8 @@ use crate::store::codec;
 /// Maximum size of an encoded command in bytes. The limit exists because the messages that replicate commands have a
 /// maximum size too.
 pub(super) const MAX_BYTES: usize = 1024 * 1024;
+/// A change set can't be split, so its command may have this many bytes.
+pub(super) const MAX_CHANGE_SET_BYTES: usize = 4 * MAX_BYTES;
 
 /// A command in the format of the Raft log.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -77,6 +80,9 @@ enum LoggedCommand {
     Account(AccountChange),
     DeleteServiceAsOf(ServiceKey, Stamp),
     Configuration(ConfigurationChange),
+    Amend(Address, Patch),
+    /// Another command with its author.
+    Signed(Signature, Box<LoggedCommand>),
 }
 
 impl LoggedCommand {
@@ -98,7 +104,10 @@ impl LoggedCommand {
             Self::Switch(_) | Self::AllSwitches(_) | Self::Label(_) | Self::Account(_) => format::BASE,
             Self::DeleteServiceAsOf(..) => format::LAYERS,
             Self::Configuration(ConfigurationChange::Trim(_)) => format::TRIM,
+            Self::Configuration(ConfigurationChange::Apply { .. }) => format::CHANGE_SETS,
             Self::Configuration(_) => format::CONFIGURATIONS,
+            Self::Amend(..) => format::AMEND,
+            Self::Signed(_, command) => command.level().max(format::AUTHORS),
         }
     }
 }
@@ -119,17 +128,23 @@ impl EncodedCommand {
         self.0.first().copied().unwrap_or(format::BASE)
     }
 
+    #[cfg(test)]
+    pub(super) fn of(command: &Command) -> Result<Self> {
+        Self::by(command, None)
+    }
+
     /// Encodes `command` for the Raft log.
     ///
     /// # Errors
     /// [`Error::Input`] if the command is too large, and [`Error::Refused`] if commands of this type are not replicated
     /// by Raft.
-    pub(super) fn of(command: &Command) -> Result<Self> {
+    pub(super) fn by(command: &Command, author: Option<&Signature>) -> Result<Self> {
         let form = match command.clone() {
             Command::Register(key, instance) => LoggedCommand::Register(key, instance),
             Command::Deregister(key) => LoggedCommand::Deregister(key),
             Command::Replace(key, instance, described) => LoggedCommand::Replace(key, instance, described),
             Command::Patch(address, patch) => LoggedCommand::Patch(address, patch),
+            Command::Amend(address, patch) => LoggedCommand::Amend(address, patch),
             Command::ChangeMetadata(service, scope, change) => LoggedCommand::ChangeMetadata(service, scope, change),
             Command::CreateService(key, settings) => LoggedCommand::CreateService(key, settings),
             Command::UpdateService(key, settings) => LoggedCommand::UpdateService(key, settings),
@@ -168,10 +183,16 @@ impl EncodedCommand {
             | Command::Install(_)
             | Command::InstallPiece(_) => return Err(Error::Refused("this command is not replicated by Raft".into())),
         };
+        let form = match author {
+            Some(author) => LoggedCommand::Signed(author.clone(), Box::new(form)),
+            None => form,
+        };
         let mut bytes = vec![form.level()];
         bytes.extend(codec::encode(&form)?);
-        if bytes.len() > MAX_BYTES {
-            return Err(Error::Input(format!("one change can't have more than {MAX_BYTES} bytes")));
+        let is_change_set = matches!(command, Command::Configuration(ConfigurationChange::Apply { .. }));
+        let max_bytes = if is_change_set { MAX_CHANGE_SET_BYTES } else { MAX_BYTES };
+        if bytes.len() > max_bytes {
+            return Err(Error::Input(format!("one change can't have more than {max_bytes} bytes")));
         }
         Ok(Self(bytes))
     }
@@ -182,19 +203,30 @@ impl EncodedCommand {
     /// [`Error::Storage`] if this version of nacre doesn't know the format. The node must then not apply any later
     /// entries.
     pub(super) fn command(&self) -> Result<Command> {
+        self.with_author().map(|(command, _)| command)
+    }
+
+    /// Like [`command`](Self::command), together with the author.
+    pub(super) fn with_author(&self) -> Result<(Command, Author)> {
         let form = match self.0.split_first() {
-            Some((level, form)) if format::is_readable(*level) => codec::decode(form, MAX_BYTES)?,
+            Some((level, form)) if format::is_readable(*level) => codec::decode(form, MAX_CHANGE_SET_BYTES)?,
             Some((version, _)) => {
                 return Err(Error::Storage(format!("the Raft log has a command of the unknown version {version}")));
             }
             None => return Err(Error::Storage("the Raft log has an empty command".into())),
         };
         let switch = |switch| Command::Switch(SwitchChange { switch, debug: false });
-        Ok(match form {
+        let (form, author) = match form {
+            LoggedCommand::Signed(author, form) => (*form, Some(author)),
+            form => (form, None),
+        };
+        let command = match form {
+            LoggedCommand::Signed(..) => return Err(Error::Storage("a command has two authors".into())),
             LoggedCommand::Register(key, instance) => Command::Register(key, instance),
             LoggedCommand::Deregister(key) => Command::Deregister(key),
             LoggedCommand::Replace(key, instance, described) => Command::Replace(key, instance, described),
             LoggedCommand::Patch(address, patch) => Command::Patch(address, patch),
+            LoggedCommand::Amend(address, patch) => Command::Amend(address, patch),
             LoggedCommand::ChangeMetadata(service, scope, change) => Command::ChangeMetadata(service, scope, change),
             LoggedCommand::CreateService(key, settings) => Command::CreateService(key, settings),
             LoggedCommand::UpdateService(key, settings) => Command::UpdateService(key, settings),
@@ -212,7 +244,8 @@ impl EncodedCommand {
             LoggedCommand::Configuration(change) => Command::Configuration(change),
             LoggedCommand::Label(change) => Command::Label(change),
             LoggedCommand::Account(change) => Command::Account(change),
-        })
+        };
+        Ok((command, author))
     }
 }
 
@@ -229,6 +262,10 @@ pub(super) enum CommandOutcome {
     Failed(Class, String),
     /// These keys were not published. See [`Outcome::Taken`].
     Taken(Vec<Key>),
+    /// See [`Outcome::Applied`].
+    Applied(u64),
+    /// See [`Outcome::Outdated`].
+    Outdated(Vec<Key>),
 }
 
 /// The type of an error. The variants correspond to those of [`Error`].
@@ -245,6 +282,8 @@ impl From<Result<Outcome>> for CommandOutcome {
         match outcome {
             Ok(Outcome::Exists) => CommandOutcome::Exists,
             Ok(Outcome::Taken(keys)) => CommandOutcome::Taken(keys),
+            Ok(Outcome::Applied(number)) => CommandOutcome::Applied(number),
+            Ok(Outcome::Outdated(keys)) => CommandOutcome::Outdated(keys),
             Ok(Outcome::Updated(keys)) => CommandOutcome::Updated(keys),
             Ok(Outcome::Done | Outcome::Merged(_)) => CommandOutcome::Done,
             Err(Error::Input(text)) => CommandOutcome::Failed(Class::Input, text),
@@ -260,6 +299,8 @@ impl From<CommandOutcome> for Result<Outcome> {
             CommandOutcome::Done => Ok(Outcome::Done),
             CommandOutcome::Exists => Ok(Outcome::Exists),
             CommandOutcome::Taken(keys) => Ok(Outcome::Taken(keys)),
+            CommandOutcome::Applied(number) => Ok(Outcome::Applied(number)),
+            CommandOutcome::Outdated(keys) => Ok(Outcome::Outdated(keys)),
             CommandOutcome::Updated(keys) => Ok(Outcome::Updated(keys)),
             CommandOutcome::Failed(Class::Input, text) => Err(Error::Input(text)),
             CommandOutcome::Failed(Class::Denied, text) => Err(Error::Denied(text)),

@@ -32,7 +32,7 @@ use crate::cluster::message::Failure;
 /// A message with entries may take this many heartbeat intervals, plus the time for its bytes.
 const TRANSFER_HEARTBEATS: u32 = 3;
 /// The slowest link on which a member still catches up carries this many bytes of commands in a millisecond.
-const MIN_BYTES_PER_MS: usize = 48;
+pub(super) const MIN_BYTES_PER_MS: usize = 48;
 /// openraft has one time limit for all parts of a snapshot, but the answer to the last part waits for the installation.
 /// So that limit consists of this many periods. A part gets one, and the last one another for each [`PERIOD_BYTES`].
 pub(super) const SNAPSHOT_PERIODS: u32 = 256;

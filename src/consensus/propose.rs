@@ -6,22 +6,22 @@
 //! is certainly not in the log. Otherwise the command could take effect twice, and the client would get an error such
 //! as "service already exists". When there has been no leader for a long time, commands are refused immediately.
 
+use std::sync::Weak;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use openraft::error::{ClientWriteError, RaftError};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
-use super::entry::{CommandList, CommandOutcome, EncodedCommand, MAX_BYTES};
+use super::entry::{CommandList, CommandOutcome, EncodedCommand, MAX_BYTES, MAX_CHANGE_SET_BYTES};
 use super::message::{Request, Response};
 use super::outcomes::Fate;
 use super::state_machine::apply_by;
 use super::types::Metrics;
 use super::{Consensus, GROUP, scope};
 use crate::cluster::message::Failure;
-use crate::commit;
+use crate::commit::{self, Author};
 use crate::error::{Error, Refusal, Result};
 use crate::model::command::{Command, Outcome};
 use crate::model::format::{self, Level};
@@ -80,15 +80,15 @@ impl Consensus {
         self.run_by(command, None).await
     }
 
-    /// Like [`run`](Self::run), but the log and the events of this node name `user`.
-    pub(crate) async fn run_by(&self, command: Command, user: Option<&Arc<str>>) -> Result<Outcome> {
+    /// Like [`run`](Self::run), but the logs and journals of all members name the `author`.
+    pub(crate) async fn run_by(&self, command: Command, author: Author) -> Result<Outcome> {
         let parts = scope::split(&self.inner.base.registry, command);
         let agreed = match parts.agreed {
-            Some(command) => Some(self.propose(command, user).await?),
+            Some(command) => Some(self.propose(command, &author).await?),
             None => None,
         };
         let own = match parts.own {
-            Some(command) => Some(apply_by(&self.inner.base.apply, user).run(command).await?),
+            Some(command) => Some(apply_by(&self.inner.base.apply, &author).run(command).await?),
             None => None,
         };
         Ok(match (agreed, own) {
@@ -101,7 +101,7 @@ impl Consensus {
         })
     }
 
-    async fn propose(&self, command: Command, user: Option<&Arc<str>>) -> Result<Outcome> {
+    async fn propose(&self, command: Command, author: &Author) -> Result<Outcome> {
         let inner = &self.inner;
         let one_more = |counter: &AtomicU64| counter.fetch_add(1, Ordering::Relaxed);
         let Ok(_waiting) = inner.waiting.try_acquire() else {
@@ -123,10 +123,11 @@ impl Consensus {
             }
             commit::check(&inner.base.registry, &command)?;
         }
-        let command = EncodedCommand::of(&command)?;
+        let author = author.as_ref().filter(|_| inner.members.require_level(format::AUTHORS).is_ok());
+        let command = EncodedCommand::by(&command, author)?;
         // The leader checks this too, unless it is one of the members that are behind.
         inner.require_level(command.level())?;
-        let _proposal = user.map(|user| inner.base.authors.remember(&command, user));
+        let deadline = deadline + extra_time(command.0.len());
         loop {
             match self.ask_leader(Request::Propose(command.clone()), deadline).await {
                 Response::Agreed(outcome, index) => {
@@ -213,7 +214,7 @@ impl Consensus {
 
     /// Fails unless every member can read `command`. A member can't skip an entry, so it would stop there for good.
     fn check_readable(&self, command: &EncodedCommand) -> Result<()> {
-        if command.0.len() > MAX_BYTES || command.command().is_err() {
+        if command.0.len() > MAX_CHANGE_SET_BYTES || command.command().is_err() {
             let (leader, level) = (&self.inner.base.network.own, command.level());
             return Err(Error::Refused(format!(
                 "the leader {leader} can't decode this command of format level {level}"
@@ -324,7 +325,8 @@ async fn append(inner: &super::Inner, commands: CommandList) -> Fate {
     if !inner.leads(&metrics) {
         return Fate::Void;
     }
-    let limit = Duration::from_millis(inner.options.write_timeout_ms);
+    let bytes = commands.0.iter().map(|command| command.0.len()).sum();
+    let limit = Duration::from_millis(inner.options.write_timeout_ms) + extra_time(bytes);
     let written = tokio::select! {
         biased;
         written = tokio::time::timeout(limit, raft.client_write(commands.clone())) => written,
@@ -337,6 +339,11 @@ async fn append(inner: &super::Inner, commands: CommandList) -> Fate {
         Ok(Err(fault)) => Fate::Unknown(fault.to_string()),
         Err(_) => Fate::Unknown(format!("no majority within {limit:?}")),
     }
+}
+
+/// Returns how much longer than others a large change set may take.
+fn extra_time(bytes: usize) -> Duration {
+    Duration::from_millis((bytes.saturating_sub(MAX_BYTES) / super::network::MIN_BYTES_PER_MS) as u64)
 }
 
 fn busy() -> Error {

@@ -18,7 +18,7 @@ pub(super) fn is_agreed(registry: &Registry, command: &Command) -> bool {
     let has_persistent = |address: &Address| registry.find(&address.instance_key(false)).is_some();
     match command {
         Command::Register(key, _) | Command::Deregister(key) | Command::Replace(key, ..) => !key.ephemeral,
-        Command::Patch(address, _) => has_persistent(address),
+        Command::Patch(address, _) | Command::Amend(address, _) => has_persistent(address),
         Command::ChangeMetadata(_, Scope::All(ephemeral), _) => !ephemeral,
         Command::ChangeMetadata(_, Scope::Instances(keys), _) => keys.iter().any(|key| !key.ephemeral),
         Command::CreateService(..) | Command::UpdateService(..) | Command::DeleteService(_) => true,

@@ -1,7 +1,7 @@
 //! Keeps the latest Raft snapshot of this node, which contains all rows that Raft replicates.
 //!
 //! ```text
-//!  registry -> snapshot file -> stream ~~ network ~~> stream -> scratch file -> snapshot file -> commit
+//!  registry -> snapshot file -> stream ~~ network ~~> arrival -> snapshot file -> commit
 //! ```
 //!
 //! Each arrow moves one piece at a time, and none of them locks the Raft log. `schedule` decides when a snapshot is
@@ -10,6 +10,7 @@
 //! - A snapshot never replaces a later one.
 //! - Log entries are deleted only after a snapshot that contains them has been stored.
 
+mod arrival;
 pub(super) mod schedule;
 mod stream;
 
@@ -21,8 +22,11 @@ use parking_lot::Mutex;
 
 use super::log::json;
 use super::types::{Config, Fault, Id, Position, read_fault, write_fault};
-use crate::store::ledger::snapshot::{Body, Sink, SnapshotStore};
-use crate::store::room::Room;
+use crate::store::ledger::snapshot::{Body, Draft, Sink, SnapshotStore};
+use crate::store::room::{CopyTurn, Room};
+#[cfg(test)]
+pub(super) use arrival::Taken;
+use arrival::{Arrival, Slot};
 pub(super) use stream::Stream;
 
 pub(super) type Meta = openraft::SnapshotMeta<Id, openraft::BasicNode>;
@@ -49,13 +53,15 @@ pub(super) struct Snapshots {
     /// The snapshot stays open, because openraft asks for it again and again while a member is unreachable.
     latest: Mutex<Option<Kept>>,
     pub(super) room: Arc<Room>,
-    /// The running state machine, once it has begun to receive a snapshot.
-    receiver: Mutex<Option<Weak<()>>>,
+    /// The snapshot whose pieces are arriving from the leader.
+    arriving: Slot,
+    /// This lives until the snapshot that has last been handed to openraft is stored or given up.
+    handed_over: Mutex<Option<Weak<()>>>,
 }
 
 impl Snapshots {
     pub(super) fn new(store: SnapshotStore, room: Arc<Room>) -> Self {
-        Self { store, latest: Mutex::default(), room, receiver: Mutex::default() }
+        Self { store, latest: Mutex::default(), room, arriving: Slot::default(), handed_over: Mutex::default() }
     }
 
     /// Runs `work` on a thread that may block, if the snapshots are on disk.
@@ -68,6 +74,7 @@ impl Snapshots {
 
     /// Verifies and opens the stored snapshot for a new state machine.
     pub(super) async fn load(&self) -> Result<Option<Kept>, Fault> {
+        self.give_up_arrival().await;
         let store = self.store.clone();
         let kept = match self.run(move || store.open()).await?.map_err(read_fault)? {
             Some((head, body)) => Some(Kept { meta: serde_json::from_slice(&head).map_err(read_fault)?, body }),
@@ -75,7 +82,7 @@ impl Snapshots {
         };
         kept.iter().for_each(|kept| kept.body.count_in(&self.room));
         self.latest.lock().clone_from(&kept);
-        *self.receiver.lock() = None;
+        *self.handed_over.lock() = None;
         Ok(kept)
     }
 
@@ -91,19 +98,32 @@ impl Snapshots {
     }
 
     /// Stores a snapshot whose body `fill` provides, unless there is a later one. Returns the one that is kept.
-    pub(super) async fn keep(
+    pub(super) async fn make(
         &self,
         meta: Meta,
         fill: impl FnOnce(&mut Sink<'_>) -> io::Result<()> + Send + 'static,
-    ) -> Result<Kept, Fault> {
-        // The turn also keeps a snapshot that arrives from being written together with one that is being made.
-        let _turn = self.room.turn().await;
+    ) -> Result<(Kept, CopyTurn), Fault> {
+        let (turn, store, head) = (self.room.turn().await, self.store.clone(), json(&meta)?);
+        Ok((self.keep(meta, move || store.save(&head, fill)).await?, turn))
+    }
+
+    /// Like [`make`](Self::make), for a snapshot that openraft wants to have installed.
+    pub(super) async fn accept(&self, meta: Meta, stream: Stream) -> Result<(Kept, CopyTurn), Fault> {
+        match stream.into_parts() {
+            (_, Some(Arrival { draft, turn, alive: _alive, .. })) => {
+                Ok((self.keep(meta, move || Draft::finish(draft)).await?, turn))
+            }
+            (body, None) => self.make(meta, move |sink| body.copy_to(sink)).await,
+        }
+    }
+
+    /// Calls `save`, unless there is a later snapshot. The caller must have the turn.
+    async fn keep(&self, meta: Meta, save: impl FnOnce() -> io::Result<Body> + Send + 'static) -> Result<Kept, Fault> {
         if let Some(later) = self.latest().filter(|kept| kept.meta.last_log_id > meta.last_log_id) {
             return Ok(later);
         }
-        let (store, head) = (self.store.clone(), json(&meta)?);
         // Even without a disk, encoding many rows takes long enough to delay Raft's heartbeats.
-        let saved = tokio::task::spawn_blocking(move || store.save(&head, fill)).await.map_err(write_fault)?;
+        let saved = tokio::task::spawn_blocking(save).await.map_err(write_fault)?;
         let body = saved.map_err(|error| write_fault(format!("the snapshot can't be written: {error}")))?;
         body.count_in(&self.room);
         let kept = Kept { meta, body };
@@ -113,25 +133,19 @@ impl Snapshots {
         Ok(kept)
     }
 
-    /// Returns an empty stream for a snapshot from the leader. `machine` lives as long as the state machine.
-    pub(super) async fn receive(&self, machine: &Arc<()>) -> Result<Stream, Fault> {
-        *self.receiver.lock() = Some(Arc::downgrade(machine));
-        let store = self.store.clone();
-        let body = self.run(move || store.scratch()).await?.map_err(write_fault)?;
-        body.count_in(&self.room);
-        Ok(Stream::new(body))
-    }
-
     /// Waits until the log entries up to `upto` may be deleted. openraft asks for that as soon as a snapshot has
     /// arrived, while the state machine is still storing it. A crash would then leave neither of the two.
     pub(super) async fn wait_until_stored(&self, upto: Position) -> Result<(), Fault> {
-        let Some(receiver) = self.receiver.lock().clone() else { return Ok(()) };
-        while self.latest().and_then(|kept| kept.meta.last_log_id) < Some(upto) {
-            if receiver.strong_count() == 0 {
+        let Some(arrival) = self.handed_over.lock().clone() else { return Ok(()) };
+        loop {
+            let is_over = arrival.strong_count() == 0;
+            if self.latest().and_then(|kept| kept.meta.last_log_id) >= Some(upto) {
+                return Ok(());
+            }
+            if is_over {
                 return Err(write_fault("the received snapshot has not been stored"));
             }
             tokio::time::sleep(STORED_CHECK).await;
         }
-        Ok(())
     }
 }

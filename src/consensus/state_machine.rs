@@ -24,17 +24,18 @@ use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 
 use super::async_ledger::AsyncLedger;
-use super::authors::Authors;
 use super::entry::{CommandOutcome, EncodedCommand};
 use super::snapshot::{Kept, Meta, Stream};
 use super::types::{Config, Entry, Fault, Membership, Position, read_fault, write_fault};
 use super::{Base, log, wall_now_ms};
-use crate::commit::Commit;
+use crate::commit::{Author, Commit};
 use crate::error::{Error, Result};
 use crate::model::command::{Command, Outcome};
+use crate::model::configuration::Signature;
 use crate::model::{Row, RowKey};
 use crate::registry::Registry;
 use crate::store::ledger::snapshot::{PIECE_BYTES, rest_after};
+use crate::store::room::CopyTurn;
 use crate::store::tools::export_rows;
 use crate::store::{codec, ledger};
 
@@ -63,6 +64,12 @@ pub trait Apply: Send + Sync + 'static {
         None
     }
 
+    /// Like [`for_user`](Self::for_user), but the journal also gets the address and the time of the request.
+    #[doc(hidden)]
+    fn for_author(&self, author: &Signature) -> Option<Arc<dyn Apply>> {
+        self.for_user(author.user.as_ref()?)
+    }
+
     /// Returns a counter that keeps growing unless the disk hangs, or `None` if nothing can hang.
     fn turns(&self) -> Option<u64> {
         None
@@ -74,9 +81,9 @@ pub trait Apply: Send + Sync + 'static {
     }
 }
 
-/// Returns the handle for a command that `user` has asked for.
-pub(super) fn apply_by(apply: &Arc<dyn Apply>, user: Option<&Arc<str>>) -> Arc<dyn Apply> {
-    user.and_then(|user| apply.for_user(user)).unwrap_or_else(|| apply.clone())
+/// Returns the handle for a command that `author` has asked for.
+pub(super) fn apply_by(apply: &Arc<dyn Apply>, author: &Author) -> Arc<dyn Apply> {
+    author.as_ref().and_then(|author| apply.for_author(author)).unwrap_or_else(|| apply.clone())
 }
 
 impl Apply for Commit {
@@ -89,7 +96,11 @@ impl Apply for Commit {
     }
 
     fn for_user(&self, user: &Arc<str>) -> Option<Arc<dyn Apply>> {
-        Some(Arc::new(self.by(Some(user)).into_owned()))
+        self.for_author(&Signature { time_us: 0, user: Some(user.clone()), address: [0; 4].into() })
+    }
+
+    fn for_author(&self, author: &Signature) -> Option<Arc<dyn Apply>> {
+        Some(Arc::new(self.by(Some(author.clone())).into_owned()))
     }
 
     fn run(&self, command: Command) -> Applying {
@@ -123,7 +134,6 @@ struct Applied {
 /// Applies entries of the Raft log to the registry (the data in memory), and creates and installs snapshots.
 pub(super) struct StateMachine {
     apply: Arc<dyn Apply>,
-    authors: Authors,
     outcomes: super::outcomes::Outcomes,
     registry: Arc<Registry>,
     ledger: AsyncLedger,
@@ -175,7 +185,6 @@ impl StateMachine {
         let applied = stored(registry).unwrap_or_default();
         let mut machine = Self {
             apply: apply.clone(),
-            authors: base.authors.clone(),
             outcomes: base.outcomes.clone(),
             registry: registry.clone(),
             ledger: ledger.clone(),
@@ -196,7 +205,7 @@ impl StateMachine {
         let Some(kept) = ledger.snapshots().load().await? else { return Ok(machine) };
         if rows_may_be_missing || machine.applied.last < kept.meta.last_log_id {
             tracing::warn!(upto = ?kept.meta.last_log_id, "restoring persistent data from the latest snapshot");
-            machine.install(kept).await?;
+            machine.install(kept, ledger.room().turn().await).await?;
         }
         Ok(machine)
     }
@@ -205,9 +214,9 @@ impl StateMachine {
         hand_over(&*self.apply, command, &self.applied).await
     }
 
-    async fn install(&mut self, Kept { meta, body }: Kept) -> Result<(), Fault> {
+    async fn install(&mut self, Kept { meta, body }: Kept, turn: CopyTurn) -> Result<(), Fault> {
         let (snapshots, registry) = (self.ledger.snapshots(), self.registry.clone());
-        let _turn = snapshots.room.turn_to_install().await;
+        let _installing = snapshots.room.install(turn);
         let before = snapshots.run(move || registry.agreed_rows()).await?;
         tracing::info!(before = before.len(), bytes = body.size(), upto = ?meta.last_log_id, "installing a snapshot of the persistent data");
         let is_repeated = self.registry.settings().agreed().as_deref() == Some(INSTALLING);
@@ -288,8 +297,7 @@ impl StateMachine {
                 Vec::new()
             }
             EntryPayload::Normal(commands) => {
-                let decode = |one: &EncodedCommand| one.command().map(|command| (command, self.authors.take(one)));
-                let commands = commands.0.iter().map(decode).collect::<Result<Vec<_>>>();
+                let commands = commands.0.iter().map(EncodedCommand::with_author).collect::<Result<Vec<_>>>();
                 commands.map_err(|error| {
                     tracing::error!(%error, at = %entry.log_id, "can't read a committed entry of the Raft log");
                     read_fault(error)
@@ -307,7 +315,7 @@ impl StateMachine {
             if number + 1 == count {
                 (self.applied.last, self.applied.ahead) = (Some(entry.log_id), 0);
             }
-            outcomes.push(hand_over(&*apply_by(&self.apply, author.as_ref()), command, &self.applied).await?);
+            outcomes.push(hand_over(&*apply_by(&self.apply, &author), command, &self.applied).await?);
         }
         Ok(outcomes)
     }
@@ -364,15 +372,14 @@ impl RaftStateMachine<Config> for StateMachine {
     }
 
     async fn begin_receiving_snapshot(&mut self) -> Result<Box<Stream>, Fault> {
-        self.ledger.snapshots().receive(&self.alive).await.map(Box::new)
+        Ok(Box::default())
     }
 
     async fn install_snapshot(&mut self, meta: &Meta, snapshot: Box<Stream>) -> Result<(), Fault> {
         // Store the snapshot before installing its rows. Otherwise, after a crash, the stored snapshot could be older
         // than the rows, and the log doesn't contain the entries between the two.
-        let (body, snapshots) = (snapshot.into_body(), self.ledger.snapshots());
-        let kept = snapshots.keep(meta.clone(), move |sink| body.verify().and_then(|()| body.copy_to(sink))).await?;
-        self.install(kept).await
+        let (kept, turn) = self.ledger.snapshots().accept(meta.clone(), *snapshot).await?;
+        self.install(kept, turn).await
     }
 
     async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot<Config>>, Fault> {
@@ -396,10 +403,10 @@ impl RaftSnapshotBuilder<Config> for Builder {
         // makes their ids different.
         let snapshot_id = format!("{}-{:016x}", last.map_or(0, |last| last.index), fastrand::u64(..));
         let meta = Meta { last_log_id: last, last_membership: membership, snapshot_id };
-        let keeping = self.ledger.snapshots().keep(meta, move |sink| {
+        let keeping = self.ledger.snapshots().make(meta, move |sink| {
             codec::pack_in_pieces(&rows).try_for_each(|piece| sink(&piece.map_err(io::Error::other)?))
         });
-        let kept = keeping.await?;
+        let (kept, _) = keeping.await?;
         tracing::info!(rows = count, bytes = kept.body.size(), upto = ?last, "made a snapshot of the persistent data");
         Ok(kept.for_raft())
     }

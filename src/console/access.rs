@@ -8,22 +8,26 @@ use std::sync::Arc;
 
 use maud::{Markup, html};
 
-use super::Content;
 use super::form::{Dialog, field, field_values, hidden};
 use super::login::{new_password, user_name};
 use super::table::{actions_head, paginate, table};
 use super::tabs::{Tab, tabs};
 use super::view::View;
 use super::widgets::{Severity, badge, element_id};
-use super::words::Words;
+use super::words::{Words, fill};
+use super::{Content, configurations};
+use crate::api;
 use crate::api::accounts::MAX_NAME_CHARS;
-use crate::auth::access::{WRITE_ACCOUNTS, is_admin};
+use crate::auth::access::WRITE_ACCOUNTS;
 use crate::model::DEFAULT_NAMESPACE;
 use crate::model::account::ADMIN_ROLE;
 use crate::model::settings::User;
 
 /// The actions that a permission may allow, in the notation of the API: read, write, or both.
 const ACTIONS: [&str; 3] = ["r", "w", "rw"];
+
+/// The dialog for a permission offers at most this many single configurations.
+const MAX_OFFERED: usize = 500;
 
 /// The content of one of the three tabs: users, roles or permissions.
 struct Accounts {
@@ -36,12 +40,12 @@ struct Accounts {
 }
 
 pub(super) fn draw(view: &View) -> Content {
-    let (words, settings) = (view.words, view.app.registry.settings());
+    let words = view.words;
     let tab = |name, title, count, draw| Tab { name, title, count: Some(count), draw };
-    let first = tab("", words.users, settings.users().len(), users as fn(&View) -> Accounts);
+    let first = tab("", words.users, api::accounts::users(&view.app).len(), users as fn(&View) -> Accounts);
     let others = [
-        tab("roles", words.roles, settings.roles().len(), roles),
-        tab("permissions", words.permissions, settings.permissions().len(), permissions),
+        tab("roles", words.roles, api::accounts::roles(&view.app).len(), roles),
+        tab("permissions", words.permissions, api::accounts::permissions(&view.app).len(), permissions),
     ];
     let (draw_tab, links) = tabs(view, &first, &others);
     let Accounts { heads, rows, footer, add, dialogs } = draw_tab(view);
@@ -70,15 +74,15 @@ fn may_change(view: &View) -> bool {
 }
 
 fn users(view: &View) -> Accounts {
-    let (words, settings) = (view.words, view.app.registry.settings());
+    let words = view.words;
     let row = |(name, _): &(Arc<str>, User)| {
         let values = field_values([("username", &**name)]);
         html! {
             tr id=(element_id(&["user", name])) {
                 td.long { (name) }
-                td { @for role in settings.roles_of(name) { (badge(Severity::Idle, &role)) " " } }
+                td { @for role in api::accounts::roles_of(&view.app, name) { (badge(Severity::Idle, &role)) " " } }
                 td.act { @if may_change(view) {
-                    @if is_admin(settings, name) { small { (words.admin_stays) } " " } @else {
+                    @if api::accounts::is_administrator(&view.app, name) { small { (words.admin_stays) } " " } @else {
                         button.small type="button" data-opens="delete" data-fills=(values) { (words.delete_more) } " "
                     }
                     button.small type="button" data-opens="password" data-fills=(values) { (words.new_password) }
@@ -86,7 +90,7 @@ fn users(view: &View) -> Accounts {
             }
         }
     };
-    let users = settings.users();
+    let users = api::accounts::users(&view.app);
     let (shown, footer) = paginate(view, &users);
     Accounts {
         heads: vec![words.user, words.role],
@@ -115,7 +119,7 @@ fn user_dialogs(view: &View) -> Markup {
 }
 
 fn roles(view: &View) -> Accounts {
-    let (words, settings) = (view.words, view.app.registry.settings());
+    let words = view.words;
     let row = |(role, user): &(Arc<str>, Arc<str>)| {
         let values = field_values([("role", &**role), ("username", &**user)]);
         html! {
@@ -130,7 +134,7 @@ fn roles(view: &View) -> Accounts {
             }
         }
     };
-    let roles = settings.roles();
+    let roles = api::accounts::roles(&view.app);
     let (shown, footer) = paginate(view, &roles);
     Accounts {
         heads: vec![words.role, words.user],
@@ -143,7 +147,7 @@ fn roles(view: &View) -> Accounts {
 
 fn role_dialogs(view: &View) -> Markup {
     let words = view.words;
-    let users = view.app.registry.settings().users();
+    let users = api::accounts::users(&view.app);
     let fields = html! {
         (field(words.role, html! { input name="role" list="roles" autocomplete="off" maxlength=(MAX_NAME_CHARS) required; }, words.role_hint))
         (role_suggestions(view))
@@ -158,7 +162,7 @@ fn role_dialogs(view: &View) -> Markup {
 }
 
 fn permissions(view: &View) -> Accounts {
-    let (words, settings) = (view.words, view.app.registry.settings());
+    let words = view.words;
     let row = |(role, resource, action): &(Arc<str>, Arc<str>, Arc<str>)| {
         html! {
             tr id=(element_id(&["permission", role, resource, action])) {
@@ -174,7 +178,7 @@ fn permissions(view: &View) -> Accounts {
             }
         }
     };
-    let permissions = settings.permissions();
+    let permissions = api::accounts::permissions(&view.app);
     let (shown, footer) = paginate(view, &permissions);
     Accounts {
         heads: vec![words.role, words.resource, words.action],
@@ -187,16 +191,17 @@ fn permissions(view: &View) -> Accounts {
 
 fn permission_dialog(view: &View) -> Markup {
     let words = view.words;
-    let namespaces: Vec<(String, String)> =
-        view.namespaces().into_iter().map(|(id, name)| (everything_in(&id), name)).collect();
+    let resource = html! {
+        input name="resource" list="resources" autocomplete="off" required pattern=(resource_rule()) title=(words.resource_rule);
+    };
     let action = html! {
         select name="action" { @for action in ACTIONS { option value=(action) { (action_text(words, action)) } } }
     };
     let fields = html! {
         (field(words.role, html! { input name="role" list="roles" autocomplete="off" required; }, ""))
         (role_suggestions(view))
-        (field(words.resource, html! { input name="resource" list="resources" autocomplete="off" required; }, words.resource_hint))
-        (suggestions("resources", namespaces.iter().map(|(pattern, name)| (&**pattern, &**name))))
+        (field(words.resource, resource, words.resource_hint))
+        (suggestions("resources", resources(view).iter().map(|(pattern, name)| (&**pattern, &**name))))
         (field(words.action, action, ""))
     };
     Dialog::new("add", html! { (words.new_permission) }, "POST v1/auth/permissions", fields, words.add).draw(view)
@@ -211,16 +216,45 @@ fn action_text<'a>(words: &Words, action: &'a str) -> &'a str {
     }
 }
 
-/// Returns the pattern with which a permission covers everything in a namespace. The console of Nacos grants
-/// permissions with the same pattern.
-fn everything_in(namespace: &str) -> String {
-    format!("{}:*:*", if namespace == DEFAULT_NAMESPACE { "" } else { namespace })
+/// Returns the patterns that the dialog offers, with their explanations: three for each namespace, and one for each of
+/// the first configurations. The public namespace has an empty name in them, as in the console of Nacos.
+fn resources(view: &View) -> Vec<(String, String)> {
+    let (words, mut all) = (view.words, Vec::new());
+    let scopes =
+        [("*", words.everything_in), ("config/*", words.configurations_in), ("naming/*", words.services_only_in)];
+    for (id, name) in view.namespaces() {
+        let tenant = if id == DEFAULT_NAMESPACE { "" } else { &id };
+        all.extend(scopes.map(|(scope, text)| (format!("{tenant}:*:{scope}"), fill(text, &[&name]))));
+    }
+    let mut keys = configurations::stored::everywhere(view);
+    keys.sort_by_key(|key| key.namespace() != view.namespace);
+    for key in keys.iter().take(MAX_OFFERED) {
+        all.push((format!("{}:{}:config/{}", key.tenant(), key.group(), key.data_id()), key.to_string()));
+    }
+    all
+}
+
+/// Returns a regular expression for the patterns that can match a resource. Such a pattern has the form
+/// `NAMESPACE:GROUP:MODULE/NAME`, or a `*` stands for the parts that it lacks. `dev:*:app.yaml` is refused, because it
+/// only matches names that end with `:app.yaml`.
+fn resource_rule() -> String {
+    let part = r"[^:\/\s]*";
+    let modules = ["naming", "config"];
+    let beginnings: Vec<_> =
+        modules.iter().flat_map(|name| (1..=name.len()).filter_map(|end| name.get(..end))).collect();
+    let forms = [
+        format!(r"{part}(:[^\/]+|\*):(naming\/.+|config\/[\p{{Alphabetic}}\p{{N}}_.:*\-]+)"),
+        format!(r"{part}:[^\/]+:({})?\*\S*", beginnings.join("|")),
+        format!(r"({part}:)?{part}\*[^:\s]*"),
+        r"naming\/(switches|\*)".to_owned(),
+    ];
+    forms.join("|")
 }
 
 /// Suggests the roles that at least one user has, for an input field. The role of the administrators is left out,
 /// because it includes every permission and the API can't grant it.
 fn role_suggestions(view: &View) -> Markup {
-    let mut roles: Vec<Arc<str>> = view.app.registry.settings().roles().into_iter().map(|(role, _)| role).collect();
+    let mut roles: Vec<Arc<str>> = api::accounts::roles(&view.app).into_iter().map(|(role, _)| role).collect();
     roles.retain(|role| **role != *ADMIN_ROLE);
     roles.sort();
     roles.dedup();

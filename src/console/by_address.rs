@@ -11,10 +11,12 @@ use super::view::View;
 use super::widgets::{element_id, namespace_badge, number};
 use super::words::fill;
 use super::{Content, instance, online};
+use crate::api;
+use crate::api::instances::lists::Slot;
+use crate::api::services::Service;
 use crate::auth::access::{READ, WRITE};
 use crate::model::ServiceKey;
 use crate::model::address::ip_of;
-use crate::registry::{Service, Slot};
 
 /// Returns true if `text` is an IP address, with or without a port.
 pub(super) fn is_address(text: &str) -> bool {
@@ -26,7 +28,7 @@ pub(super) fn draw(view: &View, address: &str) -> Content {
     let words = view.words;
     let mut found: Vec<(Arc<Service>, Arc<Slot>)> = Vec::new();
     let mut service_count = 0;
-    for service in view.app.registry.services() {
+    for service in api::services::all(&view.app) {
         let mut slots = service.slots();
         slots.retain(|slot| slot.is_at(address));
         if slots.is_empty() || !view.may_for(READ, service.key()) {

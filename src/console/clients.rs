@@ -9,6 +9,7 @@ use super::view::View;
 use super::widgets::{DATE_AND_TIME, element_id, number, time};
 use super::words::fill;
 use super::{Content, Status, gaps, instance};
+use crate::api;
 use crate::api::survey::Question;
 use crate::api::survey::clients::{Connection, Visible};
 use crate::auth::access::READ_ALL;
@@ -84,7 +85,7 @@ fn name(key: &ServiceKey) -> Markup {
 
 /// Clients also subscribe to services that don't exist. These have no page.
 fn service_link(view: &View, key: &ServiceKey) -> Markup {
-    let exists = view.app.registry.find_service(key).is_some();
+    let exists = api::services::find(&view.app, &key.namespace, &key.name).is_some();
     html! { @if exists { a href=(view.service_href(key, "")) { (name(key)) } } @else { (name(key)) } }
 }
 

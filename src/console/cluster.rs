@@ -13,8 +13,7 @@ use super::table::{filters, search_field};
 use super::view::View;
 use super::widgets::{Severity, copy_button, duration, number, status};
 use super::words::fill;
-use crate::cluster::ownership::Owner;
-use crate::consensus::GroupState;
+use crate::api::members::{GroupState, group_state, owners, waiting_changes};
 use crate::http::console::NACOS_VERSION;
 use crate::model::member::{Member, State};
 use crate::wire::member;
@@ -25,11 +24,11 @@ const MANY_MEMBERS: usize = 10;
 pub(super) fn draw(view: &View) -> Content {
     let (app, words) = (&view.app, view.words);
     let members = app.members.all();
-    let group = app.consensus.as_ref().and_then(|group| group.state());
+    let group = group_state(app);
     let main = html! {
         div.head { div {
             h1 { (words.members) }
-            @if app.cluster.is_none() { p { (words.runs_alone) } }
+            @if !app.is_member() { p { (words.runs_alone) } }
             @else { p { (fill(words.members_followed, &[&members.len()])) } }
         } }
         @if let Some(group) = &group {
@@ -37,7 +36,7 @@ pub(super) fn draw(view: &View) -> Content {
             (tiles(view, group, &members))
         }
         (member_list(view, group.as_ref(), &members))
-        @if app.cluster.is_none() { (extension_guide(view)) }
+        @if !app.is_member() { (extension_guide(view)) }
     };
     Content::new(words.members, main)
 }
@@ -79,7 +78,7 @@ fn tiles(view: &View, group: &GroupState, members: &[Member]) -> Markup {
     let (words, voters) = (view.words, Voters::count(group, members));
     let entries = group.last_entry.unwrap_or_default();
     let to_apply = entries.saturating_sub(group.applied.unwrap_or_default());
-    let waiting = view.app.cluster.as_ref().map(|cluster| cluster.waiting()).unwrap_or_default();
+    let waiting = waiting_changes(&view.app);
     let copies: usize = waiting.iter().map(|(_, copies)| copies).sum();
     let receivers: Vec<&str> =
         waiting.iter().filter(|(_, copies)| *copies > 0).map(|(address, _)| address.as_str()).collect();
@@ -115,16 +114,9 @@ type Owned = (usize, usize);
 /// Each service has an owner, the member that is responsible for its instances. Returns how many services and instances
 /// each member owns. The keys are the addresses of the members.
 fn count_owned(view: &View) -> HashMap<Arc<str>, Owned> {
-    let app = &view.app;
-    let owners = app.members.ownership();
-    let mut owned: HashMap<Arc<str>, Owned> = HashMap::new();
-    let has_one_owner = app.registry.settings().switches().distro_enabled;
+    let (owner_of, mut owned) = (owners(&view.app), HashMap::<Arc<str>, Owned>::new());
     for summary in view.summaries().iter() {
-        let owner = match owners.owner(&summary.service.key().name) {
-            Owner::Peer(address) if has_one_owner => address,
-            _ => owners.own(),
-        };
-        let (services, instances) = owned.entry(owner.clone()).or_default();
+        let (services, instances) = owned.entry(owner_of(&summary.service.key().name)).or_default();
         *services += 1;
         *instances += summary.counts.instances;
     }

@@ -1,26 +1,31 @@
-//! Draws the pages about configurations: their list, the page of one configuration, and the editor.
+//! Draws the pages about configurations: their list, the comparison of two namespaces, the change sets, the page of one
+//! configuration, and the editor.
 //!
 //! A page never contains a text. A text may have 8 MiB, which is too much for a refresh every two seconds, and HTML can't
 //! carry every character. A page names the text instead, and the script `texts.js` fetches it as JSON.
 //!
 //! ```text
 //!  page -> texts.js -> GET configuration-text -> editor.js (CodeMirror) -> POST v1/cs/configs with casMd5
-//!                                             -> worker.js (syntax checks, differences)
+//!                                             -> worker.js (differences), POST v1/cs/syntax
 //! ```
 //!
-//! Checks and differences are computed in the browser, so no text can make them a burden for the node. The libraries
-//! are two bundles in `libraries/`, which the browser only loads when it needs them.
+//! The differences of two texts are computed in the browser, so no text can make them a burden for the node. The
+//! libraries are two bundles in `libraries/`, which the browser only loads when it needs them.
 //!
 //! The routes of these pages only require a login. The use cases of [`crate::api::configurations`] check the rights for
 //! each key.
 
 mod beta;
+mod change_sets;
+mod compare;
 pub(super) mod editor;
+pub(super) mod found;
 mod history;
 pub(super) mod list;
 pub(super) mod listeners;
 pub(super) mod one;
-mod stored;
+mod plan;
+pub(super) mod stored;
 pub(super) mod text;
 mod transfer;
 mod words;
@@ -29,10 +34,11 @@ use maud::{Markup, html};
 
 use super::assets::{CODEMIRROR, EDITOR, PARSERS, TEXTS, WORKER};
 use super::form::{Dialog, hidden};
-use super::view::View;
+use super::view::{View, in_namespace};
 use super::widgets::{number, size};
 use super::words::fill;
 use super::{Content, Status};
+use crate::api;
 use crate::auth::access::ADMIN;
 use crate::config::Durability;
 use crate::error::Error;
@@ -48,6 +54,7 @@ pub(super) fn script(view: &View) -> Markup {
             script #texts type="module" src=(TEXTS.link()) data-editor=(EDITOR.link()) data-worker=(WORKER.link())
                 data-codemirror=(CODEMIRROR.link()) data-parsers=(PARSERS.link())
                 data-words=(words::of_script(view)) data-phrases=(words::of_codemirror(view)) {}
+            @if view.page != "editor" { (plan::dialog(view)) }
         }
     }
 }
@@ -56,11 +63,11 @@ pub(super) fn script(view: &View) -> Markup {
 /// page, because it lasts until an operator acts.
 pub(super) fn warnings(view: &View) -> Markup {
     let own = words::of(view);
-    let table = view.app.registry.configurations();
-    let is_relevant = PAGES.contains(&view.page) || (view.page == "./" && table.usage().current > 0);
+    let is_relevant =
+        PAGES.contains(&view.page) || (view.page == "./" && api::configurations::usage(&view.app).current > 0);
     let effect = html! { p { (own.end_doubt_effect) } };
     html! {
-        @if table.doubt_us().is_some() {
+        @if api::configurations::has_doubt(&view.app) {
             p.note.bad #doubt {
                 span { b { (own.doubt) } " " (own.doubt_effect) }
                 @if view.may(ADMIN) { button.small type="button" data-opens="end-doubt" { (own.end_doubt_more) } }
@@ -69,7 +76,7 @@ pub(super) fn warnings(view: &View) -> Markup {
                 (Dialog::new("end-doubt", html! { (own.end_doubt) }, "DELETE v1/cs/doubt", effect, own.confirm).draw(view))
             }
         }
-        @if is_relevant && view.console().store_settings.durability == Durability::Off {
+        @if is_relevant && view.app.state().store_settings.durability == Durability::Off {
             p.note #not-kept {
                 span { b { (own.not_kept) } " " (own.not_kept_effect) " " code { "nacre.store.durability=synced" } }
             }
@@ -79,7 +86,7 @@ pub(super) fn warnings(view: &View) -> Markup {
 
 /// Draws the tile of the overview, which counts the configurations of all namespaces.
 pub(super) fn tile(view: &View) -> Markup {
-    let (own, usage) = (words::of(view), view.app.registry.configurations().usage());
+    let (own, usage) = (words::of(view), api::configurations::usage(&view.app));
     html! {
         section.card.tile {
             h2 { (own.tile) " " small { (fill(own.stored_size, &[&size(usage.bytes as u64)])) } }
@@ -92,6 +99,11 @@ pub(super) fn tile(view: &View) -> Markup {
 /// Returns a link to a page about the configuration `key`.
 fn href(view: &View, page: &str, key: &Key, more: &[(&str, &str)]) -> String {
     view.href(page, &[&[("dataId", key.data_id()), ("group", key.group())], more].concat())
+}
+
+/// Like [`href`], for a key that may be in another namespace than the open page.
+fn href_of(page: &str, key: &Key, more: &[(&str, &str)]) -> String {
+    in_namespace(key.namespace(), page, &[&[("dataId", key.data_id()), ("group", key.group())], more].concat())
 }
 
 /// Draws the hidden fields by which the API finds a configuration.

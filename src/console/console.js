@@ -14,6 +14,10 @@ function localize(page) {
     time.textContent = time.dataset.format.replace(/%(\.3f|\w)/g, (_, name) => parts[name]);
     time.title = `${Y}-${m}-${d} ${H}:${M}:${S}`;
   }
+  for (const field of page.querySelectorAll("input[data-ms]")) {
+    const at = new Date(Number(field.dataset.ms));
+    field.defaultValue = new Date(at - at.getTimezoneOffset() * 60_000).toJSON()?.slice(0, 19) ?? "";
+  }
 }
 
 localize(document);
@@ -259,16 +263,37 @@ document.addEventListener("input", async ({ target: field }) => {
   note.hidden = !note.textContent;
 });
 
+// A dialog explains a field that doesn't fit its pattern in the place where it shows the refusals of the API.
+document.addEventListener("invalid", (event) => {
+  const field = event.target;
+  if (!field.validity.patternMismatch || !field.closest("dialog")) return;
+  event.preventDefault();
+  refuse(field.form, { message: field.title });
+  field.focus();
+}, true);
+
 /** Applies a filter while the user types, and writes it into the address of the page. */
 let typed = 0;
 document.addEventListener("input", ({ target: { form } }) => {
   if (form?.id !== "filters") return;
   clearTimeout(typed);
   typed = setTimeout(() => {
-    const fields = [...new FormData(form)].filter(([, value]) => value);
+    const sent = (name, value) => (form.elements[name].type === "datetime-local" ? new Date(value).getTime() : value);
+    const fields = [...new FormData(form)].filter(([, value]) => value).map(([name, value]) => [name, sent(name, value)]);
     history.replaceState(null, "", `?${new URLSearchParams(fields)}`);
     refresh().catch(() => {}); // live() shows that the node doesn't answer.
   }, 200);
+});
+
+/** Shows the list of the moment that the user has clicked on a timeline, which stops moving then. */
+document.addEventListener("click", ({ target, clientX }) => {
+  const bar = target.closest(".timeline > svg");
+  if (!bar) return;
+  const { left, width } = bar.getBoundingClientRect(), [from, to] = ["from", "to"].map((end) => Number(bar.parentNode.dataset[end]));
+  const address = new URL(location.href);
+  address.searchParams.set("at", Math.round(from + (to - from) * Math.min(Math.max((clientX - left) / width, 0), 1)));
+  address.searchParams.set("to", to);
+  location.href = address;
 });
 
 document.addEventListener("change", ({ target }) => {

@@ -14,10 +14,12 @@ use super::view::View;
 use super::widgets::{DATE_AND_TIME, time};
 use super::words::fill;
 use super::{Content, Status, clients, gaps, online};
+use crate::api;
+use crate::api::instances::lists::Slot;
+use crate::api::services::Service;
 use crate::api::survey::Question;
 use crate::auth::access::READ_NAMESPACE;
 use crate::model::{DEFAULT_CLUSTER, Instance, InstanceKey, Metadata};
-use crate::registry::{Service, Slot};
 
 /// Returns the link to the page of an instance.
 pub(super) fn href(view: &View, key: &InstanceKey) -> String {
@@ -35,13 +37,8 @@ fn find(view: &View) -> Option<(Arc<Service>, Arc<Slot>)> {
     let (service, params) = (service::find(view)?, view.params());
     let (ip, port) = (params.given("ip")?, params.given("port")?.parse().ok()?);
     let cluster = params.optional("clusterName", DEFAULT_CLUSTER);
-    let named =
-        InstanceKey { service: service.key().clone(), cluster: cluster.into(), ip: ip.into(), port, ephemeral: false };
-    let ip = &view.app.registry.key_for_change(named).ip;
-    let slot = match params.given("ephemeral") {
-        Some(ephemeral) => service.find(cluster, ip, port, ephemeral == "true"),
-        None => service.find_either(cluster, ip, port),
-    };
+    let ephemeral = params.given("ephemeral").map(|ephemeral| ephemeral == "true");
+    let slot = api::instances::lists::find(&view.app, &service, (cluster, ip, port), ephemeral);
     Some((service, slot?))
 }
 

@@ -1,6 +1,7 @@
 //! Leads users who may not read the default namespace to one that they may read.
 
 use super::view::View;
+use crate::api;
 use crate::auth::access::READ_NAMESPACE;
 use crate::http::reply::Reply;
 use crate::model::ServiceKey;
@@ -29,10 +30,9 @@ pub(super) fn redirect(view: &View) -> Option<Reply> {
 /// Returns the ids and names of the current namespace and of those in which the user may read something. A namespace
 /// that only exists in a permission of the user is among them.
 pub(super) fn choices(view: &View) -> Vec<(String, String)> {
-    let settings = view.app.registry.settings();
-    let roles = view.user.as_deref().map(|user| settings.roles_of(user)).unwrap_or_default();
+    let roles = view.user.as_deref().map(|user| api::accounts::roles_of(&view.app, user)).unwrap_or_default();
     let mut all = view.namespaces();
-    for (_, pattern, _) in settings.permissions().iter().filter(|(role, ..)| roles.contains(role)) {
+    for (_, pattern, _) in api::accounts::permissions(&view.app).iter().filter(|(role, ..)| roles.contains(role)) {
         let Some((id, _)) = pattern.split_once(':') else { continue };
         if !id.contains('*') && all.iter().all(|(known, _)| known != id) {
             all.push((id.to_owned(), id.to_owned()));

@@ -9,8 +9,8 @@ use form_urlencoded::Serializer;
 use maud::{Markup, html};
 
 use super::words::Words;
+use crate::api::instances::lists::Slot;
 use crate::model::{Instance, ServiceKey};
-use crate::registry::Slot;
 
 /// The checkbox and the button in the row of an instance.
 pub(super) struct Toggle {

@@ -1,37 +1,38 @@
 //! Draws the overview, which is the first page of the console. It shows charts of the last minutes, recent events, and
-//! the services that need attention. With `events=all` in the address, the page lists all events that the node
-//! remembers.
+//! the services that need attention. With `events=all` in the address, it is the page of the journal.
 
 mod first_steps;
 mod tiles;
 
+use std::collections::HashSet;
+
 use maud::{Markup, html};
 
-use super::event_list;
+use super::journal::{self, outages};
 use super::services::row_class;
-use super::table::{choice, filters, paginate, search_field};
+use super::table::choice;
 use super::view::View;
 use super::widgets::{Severity, badge, duration, element_id, health_bar, namespace_badge, number};
 use super::words::fill;
 use super::{Content, restart};
-use crate::api::records::events::Entry;
+use crate::api;
+use crate::api::outages::Watch;
 use crate::api::records::summary::{ServiceSummary, Trouble};
 use crate::auth::access::READ;
 use crate::telemetry::history::Span;
 
-/// The maximum number of lines in the box "Recent events" on the overview page.
-const RECENT_EVENTS: usize = 10;
 /// The maximum number of services in the box "Needs attention" on the overview page.
 const MOST_TROUBLED: usize = 10;
 
 pub(super) fn draw(view: &View) -> Content {
     let words = view.words;
     if view.params().raw("events") == Some("all") {
-        return all_events(view);
+        return journal::draw(view);
     }
     let (span, range) =
         if view.params().raw("range") == Some("hour") { (Span::Hour, "hour") } else { (Span::Minutes, "") };
     let ranges = [("", html! { (words.five_minutes) }), ("hour", html! { (words.one_hour) })];
+    let outages = outages::current(view);
     let main = html! {
         div.head {
             div { h1 { (words.overview) } p { (uptime(view)) } }
@@ -39,8 +40,9 @@ pub(super) fn draw(view: &View) -> Content {
         }
         (tiles::draw(view, span))
         div.split {
-            (recent_events(view))
-            @if view.app.registry.service_count() == 0 { (first_steps::draw(view)) } @else { (attention(view)) }
+            (journal::recent(view))
+            @if api::services::count(&view.app).services == 0 && outages.is_empty() { (first_steps::draw(view)) }
+            @else { (attention(view, &outages)) }
         }
     };
     Content::new(words.overview, main)
@@ -56,76 +58,28 @@ fn uptime(view: &View) -> Markup {
     }
 }
 
-/// Returns the events of the services that the user may read. Every user who is logged in can open the overview, so the
-/// permissions for each service are checked here.
-fn readable_events(view: &View) -> Vec<Entry> {
-    let mut events = view.console().events.entries();
-    events.retain(|entry| view.may_for(READ, &entry.event.service));
-    events
-}
-
-fn recent_events(view: &View) -> Markup {
-    let (words, events) = (view.words, readable_events(view));
-    let groups = event_list::groups(&events);
-    html! {
-        section.card #events {
-            header {
-                h2 { (words.recent_events) }
-                @if !events.is_empty() {
-                    span.end { a href=(view.href("./", &[("events", "all")])) { (fill(words.view_all, &[&number(events.len())])) } }
-                }
-            }
-            @if events.is_empty() { div.empty { p { (words.no_events) } } }
-            @else { (event_list::draw(view, groups.get(..RECENT_EVENTS).unwrap_or(&groups))) }
-        }
-    }
-}
-
-fn all_events(view: &View) -> Content {
-    let words = view.words;
-    let readable = readable_events(view);
-    let no_match = if readable.is_empty() { words.no_events } else { words.no_event_matches };
-    let events = event_list::filter(view, readable);
-    let groups = event_list::groups(&events);
-    let (shown, footer) = paginate(view, &groups);
-    let fields = html! {
-        (search_field(view, "q", 30, words.event_contains))
-        (event_list::kind_field(view))
-        noscript { button { (words.show) } }
-    };
-    let main = html! {
-        div.head { div {
-            p.crumbs { a href=(view.href("./", &[])) { (words.overview) } }
-            h1 { (words.events) }
-            p { (words.events_kept) }
-        } }
-        (filters(view, &["q", "kind"], fields))
-        section.card {
-            @if shown.is_empty() { div.empty { p { (no_match) } } }
-            @else { (event_list::draw(view, shown)) footer { (footer) } }
-        }
-    };
-    Content::new(words.events, main)
-}
-
-/// Draws the box "Needs attention" of the overview page. It lists the services with unhealthy instances that the user
-/// may read, the most serious problems first.
-fn attention(view: &View) -> Markup {
+/// Draws the box "Needs attention" of the overview page. It lists the `outages`, and then the services with unhealthy
+/// instances that the user may read, the most serious problems first.
+fn attention(view: &View, outages: &[Watch]) -> Markup {
     let (words, summaries) = (view.words, view.summaries());
     let mut troubled: Vec<_> =
         summaries.iter().filter_map(|service| service.trouble().map(|trouble| (trouble, service))).collect();
-    troubled.retain(|(_, summary)| view.may_for(READ, summary.service.key()));
+    let listed: HashSet<_> = outages.iter().map(|outage| &outage.loss.service).collect();
+    troubled
+        .retain(|(_, summary)| !listed.contains(summary.service.key()) && view.may_for(READ, summary.service.key()));
+    let count = outages.len() + troubled.len();
     troubled.sort_by_key(|(trouble, _)| *trouble);
     html! {
         section.card #attention {
             header {
                 h2 { (words.attention) }
-                @if !troubled.is_empty() { (badge(Severity::Bad, &number(troubled.len()))) }
+                @if count > 0 { (badge(Severity::Bad, &number(count))) }
                 span.end { a href=(view.href("services", &[])) { (words.all_services) } }
             }
-            @if troubled.is_empty() { div.empty { p { (words.all_well) } } }
+            @if count == 0 { div.empty { p { (words.all_well) } } }
             @else {
-                table { tbody { @for (trouble, summary) in troubled.iter().take(MOST_TROUBLED) {
+                table { tbody { @for outage in outages.iter().take(MOST_TROUBLED) { (outages::row(view, outage)) }
+                @for (trouble, summary) in troubled.iter().take(MOST_TROUBLED.saturating_sub(outages.len())) {
                     @let key = summary.service.key();
                     tr id=(element_id(&["attention", &key.namespace, &key.name])) class=(row_class(summary)) {
                         td.long {

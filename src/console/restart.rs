@@ -14,6 +14,7 @@ use super::Content;
 use super::view::View;
 use super::widgets::{Severity, copy_button, duration, number, status, time};
 use super::words::{Words, fill};
+use crate::api;
 use crate::config::Durability;
 use crate::model::restart::{Restart, RestoreReport};
 
@@ -77,8 +78,8 @@ impl Outcome {
 
 fn outcome(view: &View) -> Outcome {
     let console = view.console();
-    let peer = view.app.cluster.as_ref().and_then(|cluster| cluster.loaded_from());
-    Outcome::of(&console.restart.report, console.store_settings.durability, peer)
+    let peer = api::members::loaded_from(&view.app);
+    Outcome::of(&console.restart.report, view.app.state().store_settings.durability, peer)
 }
 
 /// Formats the time during which clients got no answer. It began when the node was last known to be alive and ended
@@ -227,7 +228,8 @@ impl RestoredInstances {
 
 fn since_restart(view: &View) -> Markup {
     let (words, restart, instances) = (view.words, &view.console().restart, RestoredInstances::of(view));
-    let events = view.href("./", &[("events", "all"), ("kind", "expired")]);
+    let events =
+        view.href("journal", &[("kind", "instance"), ("from", &view.console().restart.started_ms.to_string())]);
     html! {
         section.card #since {
             header { h2 { (words.since_restart) } }

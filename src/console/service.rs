@@ -1,9 +1,8 @@
-//! Draws the page of one service. Its tabs show the instances, the subscribers, the settings, the last events, and code
+//! Draws the page of one service. Its tabs show the instances, the subscribers, the settings, the timeline, and code
 //! for clients.
 
 mod code;
 pub(super) mod edits;
-mod events;
 pub(super) mod instances;
 mod settings;
 mod subscribers;
@@ -12,14 +11,17 @@ use std::sync::Arc;
 
 use maud::{Markup, html};
 
+use super::journal::timeline;
 use super::tabs::{Tab, tabs};
 use super::view::View;
 use super::words::fill;
 use super::{Content, Status};
+use crate::api;
+use crate::api::services::Service;
 use crate::api::survey::Question;
 use crate::auth::access::READ_NAMESPACE;
 use crate::http::call::grouped_name;
-use crate::registry::Service;
+use crate::model::ServiceKey;
 
 type DrawTab = fn(&View, &Arc<Service>) -> Markup;
 
@@ -30,7 +32,7 @@ pub(super) fn question(view: &View) -> Option<Question> {
 
 /// Returns the service that the address of the page names.
 pub(super) fn find(view: &View) -> Option<Arc<Service>> {
-    view.app.registry.service(&view.namespace, &grouped_name(&view.params())?)
+    api::services::find(&view.app, &view.namespace, &grouped_name(&view.params())?)
 }
 
 pub(super) fn draw(view: &View) -> Content {
@@ -38,9 +40,17 @@ pub(super) fn draw(view: &View) -> Content {
     let params = view.params();
     let name = grouped_name(&params).unwrap_or_default();
     let Some(service) = find(view) else {
+        // A service that is gone still has a past.
+        let key = ServiceKey::new(&view.namespace, &name);
+        if params.given("part") == Some("timeline") {
+            let head =
+                html! { (breadcrumbs(view, key.group())) h1.long { (key.plain_name()) } p { (words.no_such_service) } };
+            return Content::new(key.plain_name(), html! { div.head { div { (head) } } (timeline::draw(view, &key)) });
+        }
         let main = html! {
             div.head { div { (breadcrumbs(view, "")) h1 { (words.no_such_service) } } }
-            section.card { div.empty { h2.long { (name) } p { (words.no_such_service_hint) } } }
+            section.card { div.empty { h2.long { (name) } p { (words.no_such_service_hint) }
+                p { a href=(view.service_href(&key, "timeline")) { (words.timeline) } } } }
         };
         return Content { title: words.no_such_service.to_owned(), main, status: Status::Missing };
     };
@@ -48,7 +58,12 @@ pub(super) fn draw(view: &View) -> Content {
     let first = Tab { name: "", title: words.instances, count: Some(service.len()), draw: instances::draw as DrawTab };
     let mut others: Vec<Tab<DrawTab>> = vec![
         Tab { name: "settings", title: words.settings, count: None, draw: settings::draw },
-        Tab { name: "events", title: words.events, count: None, draw: events::draw },
+        Tab {
+            name: "timeline",
+            title: words.timeline,
+            count: None,
+            draw: |view, service| timeline::draw(view, service.key()),
+        },
         Tab { name: "code", title: words.client_code, count: None, draw: code::draw },
     ];
     // The API returns subscribers only to users who may read the whole namespace, so the console does the same.

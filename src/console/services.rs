@@ -2,7 +2,7 @@
 //!
 //! Filters, order and page number are parameters in the address. When the user opens a service and then goes back, the
 //! list therefore shows the same rows again. When the search box contains an IP address, the page lists the instances
-//! with this address instead.
+//! with this address instead. Configurations whose names contain the text stand above the list.
 
 use maud::{Markup, html};
 
@@ -11,7 +11,7 @@ use super::table::{Sorting, choice, filters, paginate, search_field, table};
 use super::view::View;
 use super::widgets::{PLUS, Severity, badge, duration, element_id, health_bar, icon, number};
 use super::words::{Text, fill};
-use super::{Content, by_address};
+use super::{Content, by_address, configurations};
 use crate::api::records::summary::{ServiceSummary, Trouble};
 use crate::auth::access::READ;
 use crate::model::{DEFAULT_GROUP, Metadata};
@@ -64,7 +64,8 @@ pub(super) fn draw(view: &View) -> Content {
             }
         }
         (filters(view, &["q", "group"], fields))
-        section.card {
+        (configurations::found::draw(view, name))
+        section.card #services {
             @if shown.is_empty() { (nothing_found(view, all.is_empty(), name)) }
             @else { (services_table(view, &sorting, shown)) footer { (footer) } }
         }

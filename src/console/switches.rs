@@ -75,7 +75,7 @@ fn values(switches: &settings::Switches) -> Map<String, Value> {
 
 pub(super) fn draw(view: &View) -> Content {
     let words = view.words;
-    let now = values(&view.app.registry.settings().switches());
+    let now = values(&view.app.switches());
     let defaults = values(&settings::Switches::default());
     let is_changed = |name: &str| now.get(name) != defaults.get(name);
     let shown_value = |of: &Map<String, Value>, name: &str| match text(of.get(name).unwrap_or(&Value::Null)) {

@@ -19,7 +19,8 @@ pub(super) struct Tab<D> {
 /// Returns two values: the function that draws the content of the open tab, and the HTML with the links to all tabs.
 pub(super) fn tabs<D: Copy>(view: &View, first: &Tab<D>, others: &[Tab<D>]) -> (D, Markup) {
     let params = view.params();
-    let part = params.given("part").unwrap_or_default();
+    // Bookmarks may have the former name of the timeline.
+    let part = params.given("part").map(|part| if part == "events" { "timeline" } else { part }).unwrap_or_default();
     let open = others.iter().find(|tab| tab.name == part).unwrap_or(first);
     let links = html! {
         nav.tabs aria-label=(view.words.sections) {

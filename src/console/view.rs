@@ -7,12 +7,13 @@ use form_urlencoded::Serializer;
 use hyper::header::{ACCEPT_LANGUAGE, HeaderMap};
 
 use super::words::{CHINESE, ENGLISH, Words};
+use crate::api;
 use crate::api::records::Console;
 use crate::api::records::summary::ServiceSummary;
 use crate::api::survey::Survey;
 use crate::api::{Admitted, App};
 use crate::auth::Area;
-use crate::auth::access::{Access, WRITE, may_look_into};
+use crate::auth::access::{Access, WRITE};
 use crate::error::{Error, Result};
 use crate::http::actuator::origin;
 use crate::http::auth::session::cookie;
@@ -119,13 +120,12 @@ impl View {
     /// namespaces that have a name, and all with services or configurations that the user may look into. A namespace
     /// without a name is shown with its id.
     pub(super) fn namespaces(&self) -> Vec<(String, String)> {
-        let registry = &self.app.registry;
         let mut all = vec![(DEFAULT_NAMESPACE.to_owned(), DEFAULT_NAMESPACE.to_owned())];
-        let labels = registry.settings().namespaces();
+        let labels = api::namespaces::all(&self.app);
         all.extend(labels.iter().map(|(id, label)| (id.to_string(), label.name.clone())));
-        let used = registry.namespaces();
+        let used = api::services::namespaces(&self.app, None);
         let mut unlabelled: Vec<&str> = used.iter().map(|namespace| &**namespace.name()).collect();
-        let configured = registry.configurations().counts();
+        let configured = api::namespaces::with_configurations(&self.app);
         unlabelled.extend(configured.keys().map(|id| &**id));
         unlabelled.retain(|id| self.may_look_into(id));
         unlabelled.push(&self.namespace);
@@ -153,8 +153,8 @@ impl View {
     /// Returns true if the user may read at least one service in `namespace`. If not, the pages show neither the
     /// services of this namespace nor their number.
     pub(super) fn may_look_into(&self, namespace: &str) -> bool {
-        let (auth, settings) = (&self.app.auth, self.app.registry.settings());
-        !auth.guards(Area::Console) || self.user.as_deref().is_some_and(|user| may_look_into(settings, user, namespace))
+        let may = |user| api::accounts::may_look_into(&self.app, user, namespace);
+        !self.app.auth.guards(Area::Console) || self.user.as_deref().is_some_and(may)
     }
 
     /// Returns true if the user may change the service in the address of the page. If the address names no service, the

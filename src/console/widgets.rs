@@ -19,6 +19,7 @@ pub(super) const ACCESS: &str = "M6 7.5a2.5 2.5 0 1 0 0-5 2.5 2.5 0 0 0 0 5zM1.5
 pub(super) const CLIENTS: &str = "M6 1.8V5M10 1.8V5M3.8 5h8.4v2.5a4.2 4.2 0 0 1-8.4 0zM8 11.7v2.8";
 pub(super) const CLUSTER: &str = "M8 5.2a1.7 1.7 0 1 0 0-3.4 1.7 1.7 0 0 0 0 3.4zM3.7 13.7a1.7 1.7 0 1 0 0-3.4 1.7 1.7 0 0 0 0 3.4zM12.3 13.7a1.7 1.7 0 1 0 0-3.4 1.7 1.7 0 0 0 0 3.4zM7.2 5l-2.7 5.4M8.8 5l2.7 5.4M5.4 12h5.2";
 pub(super) const CONFIGURATIONS: &str = "M3.5 1.8h6l3 3v9.4h-9zM9.3 2v3h3M5.8 8.2h4.4M5.8 11h4.4";
+pub(super) const JOURNAL: &str = "M8 14a6 6 0 1 0 0-12 6 6 0 0 0 0 12zM8 4.7V8l2.3 1.6";
 pub(super) const NAMESPACES: &str = "M8 2l6 3-6 3-6-3zM2 8l6 3 6-3M2 11l6 3 6-3";
 pub(super) const SWITCHES: &str = "M2 4.5h7M12 4.5h2M2 11.5h2M7 11.5h7M10.5 6a1.5 1.5 0 1 0 0-3 1.5 1.5 0 0 0 0 3zM5.5 13a1.5 1.5 0 1 0 0-3 1.5 1.5 0 0 0 0 3z";
 

@@ -22,8 +22,8 @@ words! {
     other_language: "中文" / "English";
     skip: "Skip to the content" / "跳到正文";
     pages: "Pages" / "页面";
-    find: "Find a service or an address" / "查找服务或地址";
-    find_hint: "Find a service, or an address like 10.0.3.17" / "查找服务，或地址，例如 10.0.3.17";
+    find: "Find a service, a configuration or an address" / "查找服务、配置或地址";
+    find_hint: "Find a service, a configuration or an IP address" / "查找服务、配置或 IP 地址";
     theme: "Theme" / "主题";
     theme_hint: "Theme: light, dark or system" / "主题：浅色、深色或跟随系统";
     namespace: "Namespace" / "命名空间";
@@ -102,35 +102,13 @@ words! {
     by_curl: "By hand, to try it. Without heartbeats the instance is removed after 30 s." / "手动注册，用于试用。没有心跳的实例会在 30 秒后删除。";
     by_spring: "From Spring Cloud, in {}:" / "使用 Spring Cloud 时，在 {} 中配置：";
 
-    // Events
-    events: "Events" / "事件";
-    recent_events: "Recent events" / "最近事件";
-    view_all: "View all {}" / "查看全部 {} 条";
-    events_kept: "The last 500 changes since the server was started" / "服务器启动以来的最近 500 次变更";
-    no_events: "No service has changed since the server was started." / "服务器启动以来没有服务变更。";
-    no_event_matches: "No event matches these filters." / "没有符合条件的事件。";
-    event_contains: "Service, address or user contains" / "服务名、地址或用户包含";
-    event_kind: "Kind of event" / "事件类型";
-    all_kinds: "All kinds" / "全部类型";
+    // The journal
+    journal: "Journal" / "事件记录";
+    timeline: "Timeline" / "时间线";
     instance_count: "{} instances" / "{} 个实例";
-    registered: "registered" / "已注册";
     updated: "updated" / "已更新";
     turned_unhealthy: "unhealthy" / "不健康";
-    recovered: "recovered" / "已恢复";
-    expired: "expired" / "已过期";
-    deregistered: "deregistered" / "已注销";
     created: "created" / "已创建";
-    removed: "removed" / "已删除";
-    silent_for: "no heartbeat for {}" / "{} 无心跳";
-    weight_set: "weight set to {}" / "权重改为 {}";
-    beat_came: "heartbeat received" / "收到心跳";
-    by_check: "found by a health check" / "由健康检查发现";
-    by_request: "set by a request" / "由请求设置";
-    was_empty: "it was empty" / "服务为空";
-    by_user: "by {}" / "操作人：{}";
-    by_peer: "replicated by another server" / "由其他节点通知";
-    went_offline: "taken offline" / "已下线";
-    went_online: "put online" / "已上线";
 
     // Restart & store
     restart: "Restart & store" / "重启与存储";
@@ -406,7 +384,11 @@ words! {
     permissions: "Permissions" / "权限管理";
     new_permission: "Add a permission" / "添加权限";
     resource: "Namespace or pattern" / "命名空间或资源";
-    resource_hint: "A namespace from the list, or namespace:group:naming/service, where * stands for any text: dev:ORDERS:naming/pay*" / "从列表选择命名空间，或输入 命名空间:分组:naming/服务，* 代表任意文本，例如 dev:ORDERS:naming/pay*";
+    resource_hint: "Choose a namespace or a configuration from the list, or write a pattern in which * stands for any text: dev:ORDERS:config/pay*" / "从列表选择命名空间或配置，或输入资源，* 代表任意文本，例如 dev:ORDERS:config/pay*";
+    resource_rule: "This pattern matches nothing. Write NAMESPACE:*:*, NAMESPACE:GROUP:config/DATAID or NAMESPACE:GROUP:naming/SERVICE." / "此资源不会匹配任何内容。请输入 命名空间:*:*、命名空间:分组:config/DataID 或 命名空间:分组:naming/服务。";
+    everything_in: "{}: services and configurations" / "{}：服务和配置";
+    configurations_in: "{}: all configurations" / "{}：全部配置";
+    services_only_in: "{}: all services" / "{}：全部服务";
     action: "May" / "动作";
     may_read: "read" / "只读";
     may_write: "write" / "只写";

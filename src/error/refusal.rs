@@ -20,12 +20,14 @@ pub(crate) enum Refusal {
     Conflict,
     /// The pieces of a text were removed before the command that points at them.
     MissingPiece,
+    /// Keys of a plan have changed since it was made.
+    OutdatedPlan,
 }
 
 /// A refusal, the class of its error, and the texts before and after the subject.
 type Form = (Refusal, fn(String) -> Error, &'static str, &'static str);
 
-const FORMS: [Form; 10] = [
+const FORMS: [Form; 11] = [
     (Refusal::Weight, Error::Refused, "instance format invalid: The weights range from ", ""),
     (Refusal::Metadata, Error::Refused, "metadata format incorrect:", ""),
     (Refusal::UnknownInstance, Error::Input, "instance not found", ""),
@@ -36,6 +38,7 @@ const FORMS: [Form; 10] = [
     (Refusal::NoServiceToDelete, Error::Input, "specified service not exist, serviceName : ", ""),
     (Refusal::Conflict, Error::Refused, "Cas publish fail, server md5 may have changed.", ""),
     (Refusal::MissingPiece, Error::Refused, "a piece of the text is missing; publish it again", ""),
+    (Refusal::OutdatedPlan, Error::Input, "nothing was applied, because the plan is outdated: ", ""),
 ];
 
 impl Refusal {
@@ -49,9 +52,15 @@ impl Refusal {
 
     /// Returns the refusal that `error` reports, on whichever member it was made.
     pub(crate) fn of(error: &Error) -> Option<Self> {
+        Self::with_subject(error).map(|(refusal, _)| refusal)
+    }
+
+    /// Like [`of`](Self::of), and also returns the subject.
+    pub(crate) fn with_subject(error: &Error) -> Option<(Self, &str)> {
         let text = error.is_refusal().then(|| error.message())?;
-        let form = FORMS.iter().find(|(_, _, before, after)| text.starts_with(before) && text.ends_with(after));
-        form.map(|(refusal, ..)| *refusal)
+        FORMS
+            .iter()
+            .find_map(|(refusal, _, before, after)| Some((*refusal, text.strip_prefix(before)?.strip_suffix(after)?)))
     }
 }
 

@@ -12,6 +12,7 @@ use tokio::time::timeout;
 use super::configuration::Listening;
 use super::payload::Payload;
 use crate::api::Admitted;
+use crate::model::address::ip_of;
 use crate::net::conn::Conn;
 use crate::push::streams::Outbox;
 
@@ -97,6 +98,11 @@ impl Client {
             Some(known) => Some(known),
             None => Box::pin(timeout(SETUP_WAIT, self.introduction.wait())).await.ok(),
         }
+    }
+
+    /// Tells the connection which address the client reports in `message`, and returns that address.
+    pub(super) fn note_reported(&self, message: &Payload) -> Option<IpAddr> {
+        ip_of(message.client_ip()).inspect(|reported| self.conn.origin().note_reported(*reported))
     }
 
     /// Returns the address that decides about beta texts. As in Nacos, it is the one that the client has reported.

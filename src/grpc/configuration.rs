@@ -20,7 +20,7 @@ use crate::model::configuration::{Key, Kind};
 use crate::push::listeners::Listener;
 use crate::wire::answer::Envelope;
 use crate::wire::grpc::configuration::{self, Listened, Request};
-use crate::wire::grpc::done;
+use crate::wire::grpc::{done, typed_failure};
 
 pub(super) const QUERY: &str = "ConfigQueryRequest";
 pub(super) const LISTEN: &str = "ConfigBatchListenRequest";
@@ -92,7 +92,7 @@ impl Grpc {
         let is_tagged = !call.request.tag.trim().is_empty();
         let Some(found) = found.filter(|_| !is_tagged) else {
             (!is_tagged).then(|| note_read(""));
-            return Ok(call.answer(configuration::failure(call.id, NOT_FOUND, "config data not exist", true)));
+            return Ok(call.answer(typed_failure(call.answer_kind, call.id, NOT_FOUND, "config data not exist")));
         };
         let md5 = found.content.text.md5.hex();
         if call.admitted.standing() != Standing::Current {

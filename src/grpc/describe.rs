@@ -12,7 +12,7 @@ impl Connections for Grpc {
     fn describe(&self) -> Box<dyn Iterator<Item = Connection> + '_> {
         Box::new(self.all_clients().into_iter().filter_map(|client| {
             let info = client.outbox.client()?;
-            let instances = self.keeper.lock().of(client.number);
+            let instances = self.instances.of(client.number);
             Some(Connection {
                 address: SocketAddr::new(info.address.ip().to_canonical(), info.address.port()),
                 app: info.app.chars().take(MAX_NAME_CHARS).collect(),

@@ -19,10 +19,10 @@ use tonic::codegen::tokio_stream::Stream;
 
 use super::decode::SHORT_BYTES;
 use super::payload::Payload;
+use crate::api::instances::lists::DatedList;
 use crate::error::{Error, Result};
 use crate::net::budget::append;
 use crate::net::conn::Conn;
-use crate::registry::DatedList;
 
 /// The largest request or answer, in bytes. Nacos and its clients have the same limit.
 pub(super) const MAX_MESSAGE_BYTES: usize = 10 << 20;

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 
 use super::Grpc;
 use super::payload::Payload;
+use crate::api::admit::check_fit;
 use crate::api::fitness::Trouble;
 use crate::wire::grpc::server_request;
 
@@ -27,7 +28,7 @@ impl Grpc {
     pub(super) fn refer_clients(&self, before: Option<Referral>, now_ms: u64) -> Option<Referral> {
         let unfit = self.app.unfit().filter(|unfit| unfit.has_better || unfit.trouble == Trouble::CutOff)?;
         let mut referral = before.unwrap_or(Referral { since_ms: now_ms, next_ms: now_ms });
-        if self.app.sends_away().is_some() && now_ms >= referral.since_ms + NOTICE_MS {
+        if check_fit(&self.app).is_err() && now_ms >= referral.since_ms + NOTICE_MS {
             self.all_clients().iter().for_each(|client| client.conn.close());
         } else if now_ms >= referral.next_ms {
             referral.next_ms = now_ms + (now_ms - referral.since_ms).max(PAUSE_MS);

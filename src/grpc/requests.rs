@@ -13,10 +13,9 @@ use super::configuration::{self, LISTEN, PUBLISH, QUERY, REMOVE};
 use super::frames::Message;
 use super::payload::Payload;
 use crate::api;
-use crate::api::admit::{Admitted, Credentials, Denial, Need, check_status};
-use crate::api::current::{self, Standing};
+use crate::api::admit::{self, Admitted, Credentials, Denial, Need};
 use crate::auth::Area;
-use crate::auth::access::{Access, Action, LOGGED_IN, Names, READ, READ_GROUP, Target, WRITE};
+use crate::auth::access::{Access, LOGGED_IN, Names, READ, READ_GROUP, Target, WRITE};
 use crate::error::{self, Error};
 use crate::model::client::ClientId;
 use crate::net::budget::Charge;
@@ -96,16 +95,14 @@ impl Refusal {
         let is_typed = match kind {
             QUERY | LISTEN => matches!(self.code, 400 | DENIED),
             PUBLISH | REMOVE => matches!(self.code, 400 | DENIED | FAILED | 503),
-            _ => false,
+            // A Java client logs in again after a denial, but only if the answer has the type that it expects.
+            _ => self.code == DENIED,
         };
         if let Some((answer, _)) = look_up(kind).filter(|_| is_typed) {
-            let json = messages::configuration::failure(request_id, self.code, &self.message, kind == QUERY);
-            return Payload::new(answer, json);
+            return Payload::new(answer, messages::typed_failure(answer, request_id, self.code, &self.message));
         }
         let result_code = if self.code == 400 { self.code } else { FAILED };
-        // A Java client logs in again after a denial, but only if the answer has the type that it expects.
-        let kind = look_up(kind).filter(|_| self.code == DENIED).map_or("ErrorResponse", |(answer, _)| answer);
-        Payload::new(kind, failure(request_id, result_code, self.code, &self.message))
+        Payload::new("ErrorResponse", failure(request_id, result_code, self.code, &self.message))
     }
 }
 
@@ -124,7 +121,7 @@ impl From<Error> for Refusal {
 
 impl From<Denial> for Refusal {
     fn from(denial: Denial) -> Self {
-        if matches!(denial, Denial::Closed(_)) {
+        if matches!(denial, Denial::Closed(_) | Denial::Unfit(_)) {
             Self::not_ready(&denial.message())
         } else {
             Error::from(denial).into()
@@ -170,6 +167,8 @@ impl Grpc {
     ) -> Result<Message, Refusal> {
         let (kind, request) = (payload.kind(), &head.request);
         if kind == "ServerCheckRequest" {
+            // The answer names the connection by the client's address.
+            client.note_reported(payload);
             return self.check_server(client, request).map(Message::from);
         }
         let Some(introduction) = client.introduction().await else {
@@ -182,9 +181,7 @@ impl Grpc {
             });
         };
         if kind == "HealthCheckRequest" {
-            if let Some(trouble) = self.app.sends_away() {
-                return Err(Refusal::new(FAILED, &trouble.to_string()));
-            }
+            admit::check_fit(&self.app).map_err(|denial| Refusal::new(FAILED, &denial.message()))?;
             return Ok(Payload::new("HealthCheckResponse", done(&request.request_id)).into());
         }
         Box::pin(self.answer_work(client, introduction, payload, head)).await
@@ -203,20 +200,12 @@ impl Grpc {
         let (answer_kind, access) = look_up(kind).ok_or_else(|| Refusal::unknown_type(kind))?;
         let is_agreed =
             matches!(kind, QUERY | LISTEN | PUBLISH | REMOVE | "PersistentInstanceRequest" | "ServiceListRequest");
-        let admitted = match self.admit(access, payload, request) {
-            decision if self.app.consensus.is_none() => decision?,
-            Ok(admitted) if !is_agreed => admitted,
-            Err(denial) if !denial.depends_on_accounts() => return Err(denial.into()),
-            Ok(_) | Err(_) => {
-                let standing = Box::pin(current::standing(&self.app)).await;
-                match self.admit(access, payload, request) {
-                    Err(denial) if denial.depends_on_accounts() && standing != Standing::Current => {
-                        return Err(standing.refusal().into());
-                    }
-                    decision => decision?.with_standing(standing),
-                }
-            }
+        let decide = || self.admit(access, payload, request);
+        let admitted = match decide() {
+            decision if !admit::needs_leader(&self.app, &decision, is_agreed) => decision?,
+            _ => Box::pin(admit::as_current(&self.app, decide)).await??,
         };
+        let admitted = admitted.at(client.conn.peer().ip());
         client.note_caller(&admitted);
         let decoded_bytes = head.decoded_bytes(introduction.app.as_deref().unwrap_or_default())?;
         if matches!(kind, QUERY | LISTEN | PUBLISH | REMOVE) {
@@ -245,11 +234,7 @@ impl Grpc {
     /// As long as this node refuses all requests about instances, it refuses this one too. The client then asks again,
     /// or asks another node. If it connected now, its registration would be refused, and Go clients try only once.
     fn check_server(&self, client: &Client, request: &Request) -> Result<Payload, Refusal> {
-        if let Some(trouble) = self.app.sends_away() {
-            return Err(Refusal::not_ready(&trouble.to_string()));
-        }
-        let allows = |action| check_status(&self.app, &self.app.registry.settings().switches(), action);
-        allows(Action::Read).or_else(|_| allows(Action::Write)).map_err(Denial::Closed)?;
+        admit::admit_connection(&self.app)?;
         let peer = client.conn.peer();
         let address = SocketAddr::new(peer.ip().to_canonical(), peer.port());
         let id = ClientId::Connection { address, since_ms: client.since_ms }.to_string();

@@ -21,8 +21,8 @@ use super::client::{Client, Introduction};
 use super::frames::{MAX_MESSAGE_BYTES, Message, Reader, Writer};
 use super::payload::Payload;
 use crate::model::DEFAULT_APP;
-use crate::model::address::ip_of;
 use crate::model::return_time::return_ms;
+use crate::net::proxy::FORWARDED_FOR;
 use crate::push::streams::ClientInfo;
 use crate::wire::grpc::{self as messages, server_request};
 
@@ -38,7 +38,11 @@ pub(super) enum Method {
 
 /// Returns the method that a call names, and its body. The headers are dropped, because they keep the buffers of the
 /// connection from being used again.
-pub(super) fn begin(request: Request<Incoming>) -> (Option<Method>, Incoming) {
+pub(super) fn begin(request: Request<Incoming>, client: &Client) -> (Option<Method>, Incoming) {
+    client
+        .conn
+        .origin()
+        .note_request(|| request.headers().get_all(FORWARDED_FOR).into_iter().map(HeaderValue::as_bytes));
     let method = match request.uri().path() {
         "/Request/request" => Some(Method::Request),
         "/BiRequestStream/requestBiStream" => Some(Method::Stream),
@@ -99,8 +103,9 @@ async fn read(grpc: Arc<Grpc>, client: &Client, mut incoming: Reader) {
         let Some(content) = messages::Request::read(message.json()) else { continue };
         match message.kind() {
             "ConnectionSetupRequest" => {
-                ip_of(message.client_ip()).map(|address| client.reported.set(address));
+                client.note_reported(&message).map(|address| client.reported.set(address));
                 introduce(client, content);
+                grpc.instances.set_rhythm(client.number, client.rhythm());
             }
             // The Python client answers a changed configuration with the type for a list, so only the number counts.
             "NotifySubscriberResponse" | "ConfigChangeNotifyResponse" if content.is_success() => {

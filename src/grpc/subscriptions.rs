@@ -7,9 +7,9 @@ use super::client::Client;
 use super::frames::Message;
 use super::payload::Payload;
 use super::requests::{Call, Refusal};
-use crate::api::{naming, subscriptions};
+use crate::api::instances::lists::{self, ListForm};
+use crate::api::subscriptions;
 use crate::push::streams::Topic;
-use crate::registry::ListForm;
 use crate::wire::grpc::{done, notification};
 
 impl Grpc {
@@ -54,7 +54,7 @@ impl Grpc {
             return None;
         }
         let number = client.next_request();
-        let list = naming::dated_list(&self.app, &topic.service, ListForm::Grpc, false, &topic.clusters).ok()?;
+        let list = lists::dated_list(&self.app, &topic.service, ListForm::Grpc, false, &topic.clusters).ok()?;
         let message = Message::with_list("NotifySubscriberRequest", notification(&number.to_string(), &[]), list);
         let message = message.checked(&topic.service.namespace, &topic.service.name).ok()?;
         self.app.push.streams().sent(&client.outbox, topic, number, self.app.clock.now_ms());

@@ -77,8 +77,11 @@ pub fn prometheus(call: &Call<'_>) -> Result<Step> {
     if !call.app.actuator.prometheus {
         return Ok(Step::Answer(Reply::not_found(call.path)));
     }
-    let collect = call.app.actuator.collect.clone();
-    Ok(Step::Blocking(Box::new(move || collect().map(|page| Step::Answer(Reply::metrics(page))))))
+    let (app, admitted) = (call.app.clone(), call.admitted()?.into_owned());
+    Ok(Step::Blocking(Box::new(move || {
+        let page = (app.actuator.collect)()? + &crate::api::outages::metrics::page(&app, Some(&admitted));
+        Ok(Step::Answer(Reply::metrics(page)))
+    })))
 }
 
 /// Answers requests on the separate port for metrics, which needs no login. Every path works with and without the
@@ -98,7 +101,7 @@ impl MetricsServer {
     }
 
     async fn reply(&self, method: &Method, sent: &str) -> Reply {
-        if !matches!(*method, Method::GET | Method::HEAD) {
+        if !matches!(*method, Method::GET | Method::HEAD | Method::OPTIONS) {
             return Reply::not_found(sent);
         }
         let inside = match path::resolve(sent, &self.context) {
@@ -136,6 +139,7 @@ mod tests {
             (Method::GET, "/nacos/actuator/prometheus/", 200),
             (Method::HEAD, "/nacos/actuator/health", 200),
             (Method::GET, "/actuator/health", 200),
+            (Method::OPTIONS, "/actuator/health", 200),
             (Method::POST, "/actuator/prometheus", 404),
             (Method::GET, "/actuator", 404),
             (Method::GET, "/", 404),

@@ -24,10 +24,10 @@ use super::reply::Reply;
 use crate::api::admit::{Admitted, Credentials, Denial, Need};
 use crate::api::current::{self, Standing};
 use crate::api::{self, App, accounts};
+use crate::auth::Area;
 use crate::auth::access::{Access, Refusal};
 use crate::auth::lockout::Source;
 use crate::auth::password::{Attempt, Verdict};
-use crate::auth::{Area, Login};
 #[doc(hidden)]
 pub use crate::auth::{Auth, Options, password, token};
 use crate::error::Result;
@@ -53,7 +53,8 @@ pub(super) fn admit_with<'c>(
 ) -> Result<Admitted, Denial> {
     let access = if access.is_open_for(&call.params) { Access::Open } else { access };
     let is_of_console = call.app.auth.guards(Area::Console) && cors::is_of_console(call.headers);
-    let is_administration = call.route.is_administration.is_some_and(|is_one| is_one(&call.params));
+    let is_administration =
+        call.app.auth.has_logins() && call.route.is_administration.is_some_and(|is_one| is_one(&call.params));
     let area = if is_administration { Area::Admin } else { call.route.area };
     let area = if is_of_console { Area::Console } else { area };
     api::admit(call.app, Need { status: None, area, access }, credentials, |target| target.names(&call.params))
@@ -61,10 +62,11 @@ pub(super) fn admit_with<'c>(
 
 fn credentials<'c>(call: &'c Call<'_>, access: Access) -> Credentials<'c> {
     let auth = &call.app.auth;
-    let is_member = if access.is_of_peers() && call.app.cluster.is_some() {
+    let is_member = if access.is_of_peers() && call.app.is_member() {
         auth.is_peer(call.app, call.headers, call.peer)
     } else {
         auth.policy().identity.as_ref().is_some_and(|identity| identity.is_in(call.headers))
+            && !call.headers.contains_key(peer::UNCERTIFIED)
     };
     if is_member { Credentials::Member } else { token_of(call).map_or(Credentials::None, Credentials::Token) }
 }
@@ -76,14 +78,14 @@ pub(super) async fn admit_slowly(
     first: Result<Admitted, Denial>,
     is_agreed: bool,
 ) -> Result<Admitted, Reply> {
-    let (access, is_member) = (call.route.access, call.app.consensus.is_some());
+    let (access, is_member) = (call.route.access, call.app.has_group());
     let may_be_new =
         |denial: &Denial| denial.depends_on_accounts() || *denial == Denial::NoLogin && password_of(call).is_some();
     let stored_hash = || password_of(call).and_then(|(user, _)| accounts::stored_hash(call.app, &user));
     // Each wrong password counts towards a lock-out, so it is only tried once against the same hash.
     let mut wrong_for = None;
     if !is_agreed {
-        let hash = stored_hash();
+        let hash = is_member.then(stored_hash).flatten();
         match try_password(call, access, first).await? {
             Err(denial) if is_member && may_be_new(&denial) => wrong_for = (denial == Denial::NoLogin).then_some(hash),
             decision => return decision.map_err(|denial| refusal(call, &denial)),
@@ -113,7 +115,7 @@ async fn try_password(
     };
     match accounts::check_password(call.app, &call.app.auth.attempt(call, &user, &password)).await {
         Ok(Verdict::Right) => {
-            let login = Login::of(call.app.registry.settings(), &user);
+            let login = accounts::login(call.app, &user);
             Ok(admit_with(call, access, || Credentials::Login(login)))
         }
         Ok(Verdict::Wrong) => Ok(decision),
@@ -147,8 +149,7 @@ impl Auth {
 
     /// Returns the user whose valid token is in the request. The rights of that user are not checked.
     pub fn user(&self, call: &Call<'_>) -> Option<Arc<str>> {
-        let (_, login) = self.read_token(call.app.registry.settings(), &token_of(call)?).ok()?;
-        Some(login.user)
+        self.user_of(call.app, &token_of(call)?)
     }
 
     /// Whether the console offers `user` something that needs the rights `access` with these parameters. `user` is
@@ -156,7 +157,7 @@ impl Auth {
     pub fn allows(&self, app: &App, user: Option<&str>, access: Access, params: &Params<'_>) -> bool {
         let is_form = access.changes(&hyper::Method::POST) && self.guards(Area::Admin);
         let need = Need { status: None, area: if is_form { Area::Admin } else { Area::Console }, access };
-        let login = || user.map(|user| Login::of(app.registry.settings(), user)).into();
+        let login = || user.map(|user| accounts::login(app, user)).into();
         api::admit::would_admit(app, need, login, |target| target.names(params))
     }
 
@@ -189,8 +190,8 @@ impl Auth {
 /// and the header `accessToken`, and then in the session cookie of the web console.
 fn token_of<'c>(call: &'c Call<'_>) -> Option<Cow<'c, str>> {
     let header = call.headers.get(AUTHORIZATION).and_then(|value| value.as_bytes().strip_prefix(BEARER));
-    // The naming API of version 1 answers as Nacos 1.4 does, which doesn't read this header.
-    let counts = |token: &&str| !token.is_empty() && !call.route.path.starts_with("/v1/ns/");
+    // The naming API of Nacos 1.4 doesn't read this header.
+    let counts = |token: &&str| !token.is_empty() && (!call.route.path.starts_with("/v1/ns/") || call.is_like_2());
     let own_header = || call.headers.get(ACCESS_TOKEN)?.to_str().ok().filter(counts);
     let elsewhere =
         || call.params.given("accessToken").or_else(own_header).or_else(|| session::token(call)).map(Cow::Borrowed);

@@ -13,9 +13,8 @@ use super::call::agent_text;
 use super::reply::Reply;
 use super::routes::{Route, is_at_or_below};
 use crate::api::App;
-use crate::api::admit::{Closed, check_status};
+use crate::api::admit::{Closed, check_fit_for_lists, check_status};
 use crate::api::current::Standing;
-use crate::api::fitness::Trouble;
 use crate::auth::access::{Action, WRITE_SWITCHES};
 use crate::error::Error;
 use crate::model::settings::Switches;
@@ -79,26 +78,27 @@ fn limit(switches: &Switches, sent: &Uri) -> Result<(), Reply> {
 fn is_from_member(app: &App, head: &Parts, route: Option<&Route>, ip: IpAddr) -> bool {
     let is_member_route = || route.is_some_and(|route| route.path.starts_with(MEMBER_PATHS));
     let claims = || is_member_route() || agent_text(&head.headers).starts_with(MEMBER_AGENT);
-    app.cluster.is_some() && claims() && app.auth.is_peer(app, &head.headers, ip)
+    app.is_member() && claims() && app.auth.is_peer(app, &head.headers, ip)
 }
 
 /// Refuses an outdated list to a client library, which then asks another member. The end of the connection lets a load
-/// balancer choose anew. A member whose store has failed still has current lists.
-pub(super) fn send_away(call: &Call<'_>, trouble: &Trouble) -> Option<Reply> {
-    let is_meant =
-        call.route.path.ends_with("/instance/list") && call.is_from_sdk() && !matches!(trouble, Trouble::Store(_));
+/// balancer choose anew.
+#[inline]
+pub(super) fn send_away(call: &Call<'_>) -> Option<Reply> {
+    let is_meant = call.app.is_member() && call.route.path.ends_with("/instance/list") && call.is_from_sdk();
+    let denial = is_meant.then(|| check_fit_for_lists(call.app).err())??;
     let close = (CONNECTION, HeaderValue::from_static("close"));
-    is_meant.then(|| Reply::closed("DOWN", Some(&trouble.to_string())).with_header(close))
+    Some(Reply::closed("DOWN", Some(&denial.message())).with_header(close))
 }
 
-/// Marks the answer of a member that is not current to a read.
+/// Adds the header `Nacre-Stale` to the answer to a read. Call this if the member is not current.
 pub(super) fn mark_stale(route: &Route, result: Result<Reply, Error>) -> Result<Reply, Error> {
     let reply = if route.reads_agreed() { deny_nothing(Standing::Unsure, result) } else { result }?;
     Ok(reply.with_header((HeaderName::from_static("nacre-stale"), HeaderValue::from_static("true"))))
 }
 
-/// Turns a refusal of a member that is not current into "unavailable", because it may say that something doesn't exist.
-/// Nacos refuses malformed requests with the same statuses, so the reason stays in the text.
+/// Turns every refusal into "unavailable", because a member that is not current must not say "not found". The statuses
+/// of Nacos don't tell that from a malformed request, so the text keeps the original reason.
 pub(super) fn deny_nothing(standing: Standing, result: Result<Reply, Error>) -> Result<Reply, Error> {
     let reason = match &result {
         Err(Error::Refused(reason)) => Some(reason.into()),

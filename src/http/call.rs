@@ -12,19 +12,20 @@ use hyper::Method;
 use hyper::header::{HeaderMap, HeaderName, USER_AGENT};
 
 use super::auth;
+use super::like_2;
 use super::params::Params;
 use super::reply::{Failure, Reply};
 use super::routes::{Heartbeats, Route};
+use crate::api::accounts;
 use crate::api::admit::{Admitted, Credentials};
-use crate::api::naming;
+use crate::api::instances::Dialect;
+use crate::api::services::{self, Service};
 #[doc(hidden)]
-pub use crate::api::{App, naming::check_format};
-use crate::auth::Login;
+pub use crate::api::{App, services::check_format};
 use crate::error::{Error, Result};
-use crate::model::command::{Address, Command};
+use crate::model::command::Command;
 use crate::model::settings::Switches;
-use crate::model::{DEFAULT_CLUSTER, DEFAULT_GROUP, DEFAULT_NAMESPACE, GROUP_SEPARATOR, ServiceKey, group_end};
-use crate::registry::{Registry, Service};
+use crate::model::{DEFAULT_CLUSTER, DEFAULT_GROUP, DEFAULT_NAMESPACE, GROUP_SEPARATOR, ServiceKey, group_end, joined};
 use crate::wire::agent::Agent;
 use crate::wire::number;
 
@@ -50,7 +51,7 @@ pub struct Call<'a> {
     pub body: &'a Bytes,
     /// The switches (settings for the whole cluster) that were in force when the request arrived.
     pub switches: &'a Switches,
-    /// The IP address that the connection comes from. If a proxy is in between, this is the address of the proxy.
+    /// The IP address of the client. Behind a proxy that is not trusted, this is the address of the proxy.
     pub peer: IpAddr,
     /// The identity of the caller, if the route requires the caller to prove it.
     pub caller: Caller,
@@ -147,11 +148,6 @@ impl RequestedService<'_> {
     pub fn key(&self) -> ServiceKey {
         ServiceKey::new(self.namespace, &self.name)
     }
-
-    /// Looks the service up in the registry. Returns `None` if it doesn't exist.
-    pub fn find(&self, registry: &Registry) -> Option<Arc<Service>> {
-        registry.service(self.namespace, &self.name)
-    }
 }
 
 impl<'a> Call<'a> {
@@ -169,7 +165,7 @@ impl<'a> Call<'a> {
     fn admit_caller(&self) -> Result<Admitted> {
         let credentials = || match &self.caller {
             Caller::Peer => Credentials::Member,
-            caller => caller.user().map(|user| Login::of(self.app.registry.settings(), user)).into(),
+            caller => caller.user().map(|user| accounts::login(self.app, user)).into(),
         };
         Ok(auth::admit_with(self, self.route.access, credentials)?)
     }
@@ -177,19 +173,33 @@ impl<'a> Call<'a> {
     /// Returns the service that the request names, if it exists.
     #[inline]
     pub(crate) fn find(&self, named: &RequestedService<'_>) -> Result<Option<Arc<Service>>> {
-        Ok(naming::service(self.app, &*self.admitted()?, named.namespace, &named.name))
+        self.admitted().map(|_| services::find(self.app, named.namespace, &named.name))
     }
 
-    /// Returns the address of the instance that a request is about, in the spelling under which it is registered.
-    pub(crate) fn address(&self, service: ServiceKey, cluster: &str, ip: &str, port: i32) -> Address {
-        let address = Address { service, cluster: cluster.into(), ip: ip.into(), port };
-        Address { ip: self.app.registry.key_for_change(address.instance_key(false)).ip, ..address }
+    /// Whether the request goes to `/v1`, and the operator wants that to answer like Nacos 2.
+    #[inline]
+    pub(crate) fn is_like_2(&self) -> bool {
+        like_2::applies(self.app, self.route, self.headers)
+    }
+
+    /// Calls the handler of the route.
+    #[inline]
+    pub(super) fn handle(&self) -> Result<Step> {
+        match self.route.handler_like_2 {
+            Some(handler) if self.is_like_2() => handler(self),
+            _ => (self.route.handler)(self),
+        }
+    }
+
+    /// Returns the rules of the handlers of `/v1/ns`. The newer APIs call them too, always with those of Nacos 1.4.
+    pub(super) fn dialect(&self) -> Dialect {
+        if self.is_like_2() { Dialect::Nacos2 } else { Dialect::Nacos1 }
     }
 
     /// Returns the type and version of the client software, such as the Java client 1.4.2 (`spec/instance-api.md` 1.4).
     pub fn agent(&self) -> Agent {
         // If another node has forwarded the request, this header contains the `User-Agent` of the client.
-        if let Some(agent) = self.app.cluster.as_ref().and_then(|_| self.headers.get(CLIENT_AGENT)) {
+        if let Some(agent) = self.app.is_member().then(|| self.headers.get(CLIENT_AGENT)).flatten() {
             return Agent::parse(agent.to_str().unwrap_or_default(), "");
         }
         Agent::parse(self.agent_text(), "")
@@ -213,8 +223,9 @@ impl<'a> Call<'a> {
     /// Whether a client library of Nacos has sent the request, and not a script or a browser.
     pub(super) fn is_from_sdk(&self) -> bool {
         let forwarded = self.headers.get(CLIENT_AGENT).and_then(|agent| agent.to_str().ok());
-        let agent = forwarded.unwrap_or_else(|| self.agent_text()).to_ascii_lowercase();
-        agent.starts_with("nacos-") && !agent.starts_with("nacos-server")
+        let agent = forwarded.unwrap_or_else(|| self.agent_text());
+        let begins = |start: &str| agent.get(..start.len()).is_some_and(|first| first.eq_ignore_ascii_case(start));
+        begins("nacos-") && !begins("nacos-server")
     }
 
     /// Returns the parameter `namespaceId`. If it is missing, returns the default namespace `public`.
@@ -348,18 +359,19 @@ pub(crate) fn grouped_name<'p>(params: &'p Params<'_>) -> Option<Cow<'p, str>> {
     }
     let group = params.raw("groupName").filter(|text| !is_blank(text)).unwrap_or(DEFAULT_GROUP);
     let group = group.trim_start_matches(|c| c <= ' ');
-    Some(Cow::Owned([group, GROUP_SEPARATOR, name].concat()))
+    Some(Cow::Owned(joined([group, GROUP_SEPARATOR, name])))
 }
 
 /// Returns the header `User-Agent`, or the header `Client-Version` if `User-Agent` is missing. Clients and nodes name
 /// their software there, for example `Nacos-Java-Client:v1.4.2`.
 pub(super) fn agent_text(headers: &HeaderMap) -> &str {
-    let text = text_of(headers, USER_AGENT);
-    if text.is_empty() { text_of(headers, CLIENT_VERSION) } else { text }
-}
-
-fn text_of(headers: &HeaderMap, name: HeaderName) -> &str {
-    headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
+    let text = headers.get(USER_AGENT).and_then(|value| value.to_str().ok()).unwrap_or_default();
+    if !text.is_empty() {
+        return text;
+    }
+    // Hashing a name that is no standard one takes longer than comparing it with the few names of a request.
+    let found = headers.iter().find(|(name, _)| **name == CLIENT_VERSION);
+    found.and_then(|(_, value)| value.to_str().ok()).unwrap_or_default()
 }
 
 fn is_blank(text: &str) -> bool {

@@ -32,7 +32,7 @@ pub fn readiness(call: &Call<'_>) -> Result<Step> {
 
 /// Returns the word by which Nacos says whether a node belongs to a cluster.
 pub(super) fn startup_mode(call: &Call<'_>) -> &'static str {
-    if call.app.cluster.is_none() { "standalone" } else { "cluster" }
+    if !call.app.is_member() { "standalone" } else { "cluster" }
 }
 
 /// Handles `GET /v1/console/server/state`: answers with the version, and says whether this node belongs to a cluster.

@@ -7,3 +7,4 @@ pub mod ops;
 pub mod raft;
 pub(super) mod survey;
 pub mod sync;
+pub(super) mod token_keys;

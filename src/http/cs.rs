@@ -3,9 +3,11 @@
 //! One path, `/v1/cs/configs`, serves many operations, and parameters such as `search` or `import` choose among them.
 //! This file has those that applications use, and what all handlers of configurations share.
 
+pub(super) mod change_sets;
 pub(super) mod history;
 pub(super) mod listener;
 pub(super) mod search;
+pub(super) mod syntax;
 pub(super) mod transfer;
 
 use std::net::IpAddr;
@@ -15,6 +17,7 @@ use hyper::header::HeaderName;
 
 use super::call::{Call, Step};
 use super::params::Params;
+use super::proxied::{self, FORWARDED_FOR};
 use super::reply::Reply;
 use crate::api::configurations::publish::{self, Publication, Publisher};
 use crate::api::configurations::texts::{self, Form, SMALL_BYTES};
@@ -23,17 +26,24 @@ use crate::error::Result;
 use crate::model::address::ip_of;
 use crate::model::configuration::{Condition, Configuration, Key, Kind, detail};
 use crate::wire::answer::{self, Envelope};
-use crate::wire::{configuration, wrapped};
+use crate::wire::configuration::{self, Api};
+use crate::wire::wrapped;
 pub use listener::listen;
 
-const FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
 const REAL_IP: HeaderName = HeaderName::from_static("x-real-ip");
 const CAS_MD5: HeaderName = HeaderName::from_static("casmd5");
 const BETA_ADDRESSES: HeaderName = HeaderName::from_static("betaips");
+/// Nacos 1.4 has this message in all answers about beta texts.
+const BETA_STOPPED: &str = "stop beta ok";
 
 /// Whether the parameters choose an operation that only operators use.
 pub(super) fn is_administration(params: &Params<'_>) -> bool {
     ["export", "exportV2", "import", "clone", "delType"].iter().any(|name| params.raw(name).is_some())
+}
+
+/// Returns the version of Nacos whose forms the answers below `/v1` have.
+fn api(call: &Call<'_>) -> Api {
+    if call.is_like_2() { Api::V2 } else { Api::V1 }
 }
 
 fn has(call: &Call<'_>, name: &str, value: &str) -> bool {
@@ -52,15 +62,22 @@ fn key(call: &Call<'_>) -> Result<Key> {
     Ok(Key::new(call.params.raw("tenant").unwrap_or_default(), group, data_id)?)
 }
 
-/// Returns the address of the client. As in Nacos, a proxy is believed.
+/// Returns the address for beta texts and the history. As in Nacos, anybody may claim one, unless a trusted proxy has
+/// named the client.
 pub(super) fn address(call: &Call<'_>) -> IpAddr {
     let forwarded = header(call, FORWARDED_FOR).and_then(|all| all.split(',').next());
-    forwarded.or_else(|| header(call, REAL_IP)).and_then(|one| ip_of(one.trim())).unwrap_or(call.peer)
+    let claimed = forwarded.or_else(|| header(call, REAL_IP)).filter(|_| !proxied::is_marked(call.headers));
+    claimed.and_then(|one| ip_of(one.trim())).unwrap_or(call.peer)
 }
 
 pub(super) fn publisher(call: &Call<'_>) -> Result<Publisher> {
     let named_user = call.params.given("src_user").or(call.params.given("srcUser")).map(str::to_owned);
-    Ok(Publisher { admitted: call.admitted()?.into_owned(), peer: call.peer, address: address(call), named_user })
+    Ok(Publisher {
+        admitted: call.admitted()?.into_owned().at(call.peer),
+        peer: call.peer,
+        address: address(call),
+        named_user,
+    })
 }
 
 fn condition(call: &Call<'_>) -> Condition {
@@ -99,14 +116,15 @@ fn read(call: &Call<'_>) -> Result<Step> {
     let (data_id, group) = (call.present("dataId")?.trim(), call.present("group")?.trim());
     let key = Key::new(call.params.raw("tenant").unwrap_or_default(), group, data_id)?;
     let is_tagged = call.params.given("tag").is_some();
+    let answer = if call.is_like_2() { Reply::plain_configuration } else { Reply::configuration };
     if let Some(found) = configurations::read_at_once(call.app, &*call.admitted()?, &key, || address(call))
         && found.content.text.size() <= SMALL_BYTES
         && !is_tagged
     {
         let text = texts::unpack(call.app, &found.content.text, Form::Plain)?;
-        return Ok(Step::Answer(Reply::configuration(&found, text.into())));
+        return Ok(Step::Answer(answer(&found, text.into())));
     }
-    read_then(call, key, |_| Form::Plain, Reply::no_config, Reply::configuration)
+    read_then(call, key, |_| Form::Plain, Reply::no_config, answer)
 }
 
 /// Reads a configuration for a client, and answers with `missing` or with what `answer` makes of it and its text.
@@ -130,29 +148,29 @@ pub(super) fn read_then(
 }
 
 fn show_details(call: &Call<'_>) -> Result<Step> {
-    let key = key(call)?;
+    let (key, api) = (key(call)?, api(call));
     wait(call, |app, by| async move {
         let Some(found) = configurations::current(&app, &by.admitted, &key)? else { return Step::json("") };
         Ok(Step::Blocking(Box::new(move || {
             let text = texts::string(&app, &found.content.text)?;
-            private_json(answer::print(&configuration::details(&key, &found, text))?)
+            private_json(answer::print(&configuration::details(api, &key, &found, text))?)
         })))
     })
 }
 
-/// Nacos 1.4 has this message in all answers about beta texts.
-fn about_beta(data: &impl serde::Serialize) -> Result<Step> {
-    private_json(Envelope::wrapped(200, "stop beta ok").print(data)?)
+fn about_beta(message: &'static str, data: &impl serde::Serialize) -> Result<Step> {
+    private_json(Envelope::wrapped(200, message).print(data)?)
 }
 
 fn show_beta(call: &Call<'_>) -> Result<Step> {
-    let key = key(call)?;
+    let (key, api) = (key(call)?, api(call));
+    let message = if api == Api::V1 { BETA_STOPPED } else { "query beta ok" };
     wait(call, |app, by| async move {
         let Some(beta) = configurations::beta(&app, &by.admitted, &key)? else {
-            return by.admitted.require_current().and_then(|()| about_beta(&()));
+            return by.admitted.require_current().and_then(|()| about_beta(message, &()));
         };
         Ok(Step::Blocking(Box::new(move || {
-            about_beta(&configuration::beta(&key, &beta, texts::string(&app, &beta.content.text)?))
+            about_beta(message, &configuration::beta(api, &key, &beta, texts::string(&app, &beta.content.text)?))
         })))
     })
 }
@@ -195,7 +213,9 @@ pub(super) fn remove(call: &Call<'_>) -> Result<Step> {
     if !has(call, "beta", "true") {
         return remove_then(call, key, Reply::json("true"));
     }
-    wait(call, |app, by| async move { publish::stop_beta(&app, &by, key).await.and_then(|()| about_beta(&true)) })
+    wait(call, |app, by| async move {
+        publish::stop_beta(&app, &by, key).await.and_then(|()| about_beta(BETA_STOPPED, &true))
+    })
 }
 
 /// Removes a configuration, and then sends `answer`.

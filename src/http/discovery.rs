@@ -8,9 +8,9 @@
 use super::call::{Call, Step};
 use super::path::{self, Path};
 use super::reply::Reply;
+use crate::api::{App, services};
 use crate::error::{Error, Result};
 use crate::model::plain_name;
-use crate::registry::Registry;
 use crate::wire::{answer, targets};
 
 /// The path at which Prometheus gets the list of instances. Requests for all paths below this one also go to [`show`].
@@ -42,8 +42,8 @@ pub fn show(call: &Call<'_>) -> Result<Step> {
     {
         return Err(Error::Input("the path and the parameter 'namespaceId' name different namespaces".into()));
     }
-    let registry = call.app.registry.clone();
-    Ok(Step::Blocking(Box::new(move || Step::json(print(&registry, &scope)?))))
+    let app = call.app.clone();
+    Ok(Step::Blocking(Box::new(move || Step::json(print(&app, &scope)?))))
 }
 
 impl Scope {
@@ -63,10 +63,9 @@ impl Scope {
 
 /// Returns the JSON array of all instances in `scope`. As in Nacos, this includes unhealthy and disabled ones. Each
 /// instance is printed at once, because a list of a million instances would need much memory.
-fn print(registry: &Registry, scope: &Scope) -> Result<Vec<u8>> {
-    let in_namespace = |name: &str| scope.namespace.as_deref().is_none_or(|wanted| wanted == name);
+fn print(app: &App, scope: &Scope) -> Result<Vec<u8>> {
     let in_service = |name: &str| scope.service.as_deref().is_none_or(|wanted| wanted == plain_name(name));
-    let namespaces = registry.namespaces().into_iter().filter(|namespace| in_namespace(namespace.name()));
+    let namespaces = services::namespaces(app, scope.namespace.as_deref()).into_iter();
     let services = namespaces.flat_map(|namespace| namespace.services());
     let services = services.filter(|service| in_service(&service.key().name));
     let slots = services.flat_map(|service| service.slots().into_iter().map(move |slot| (service.clone(), slot)));

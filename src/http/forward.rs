@@ -13,6 +13,7 @@
 //! If the owner can't be reached or can't store anything, this node applies the request itself, with the same stamp.
 //! The owner may still apply it later. That changes nothing, because both changes have the same stamp.
 
+use std::net::IpAddr;
 use std::time::Duration;
 
 use base64::Engine;
@@ -26,6 +27,7 @@ use hyper::header::{
 
 use super::call::{CLIENT_AGENT, Call};
 use super::params::BodyParams;
+use super::proxied;
 use super::reply::Reply;
 use super::routes::{Executor, FindService};
 use crate::api::App;
@@ -57,8 +59,8 @@ const APPLIED_INDEX: HeaderName = HeaderName::from_static("nacre-carried-out");
 /// A header of forwarded requests. It contains the time at which the client's request arrived, and the number of the
 /// node that received it. This *stamp* decides which of two conflicting changes wins.
 ///
-/// A second header of this name has the client's user in Base64. Every release removes this name from the requests of
-/// clients, while an earlier release would pass on a forged header with a new name.
+/// Further headers of this name have the client's user in Base64, and its address. Every release removes this name from
+/// the requests of clients, while an earlier release would pass on a forged header with a new name.
 const STAMP: HeaderName = HeaderName::from_static("nacre-stamp");
 /// A header in the answer to a forwarded request. The body of this answer has two parts: the body for the client, and
 /// the new state of the instances that the request has changed. The header gives the length of the second part in
@@ -79,9 +81,10 @@ const UNKNOWN: [&[u8]; 2] = [b"\"code\":20404", b"\"code\":21003"];
 /// than a hash set.
 const FEW_PARAMS: usize = 32;
 /// Headers of the client's request that are not forwarded. Most of them only describe the connection or the encoding of
-/// the body. `Origin` is left out because this node has already checked it. The last three may only come from a nacre
-/// node, which adds them to the requests that it forwards.
-const NOT_OF_REQUEST: [HeaderName; 15] = [
+/// the body. `Origin` is left out because this node has already checked it, and what says where the client is, because
+/// the owner may trust this node like a proxy. The last three may only come from a nacre node, which adds them to the requests that it
+/// forwards.
+const NOT_OF_REQUEST: [HeaderName; 18] = [
     CONNECTION,
     HeaderName::from_static("keep-alive"),
     HeaderName::from_static("proxy-connection"),
@@ -94,6 +97,9 @@ const NOT_OF_REQUEST: [HeaderName; 15] = [
     EXPECT,
     ORIGIN,
     CONTENT_LENGTH,
+    proxied::FORWARDED_FOR,
+    proxied::MARK,
+    super::auth::peer::UNCERTIFIED,
     CLIENT_AGENT,
     APPLIED_INDEX,
     STAMP,
@@ -188,6 +194,8 @@ fn is_decided_by_group(call: &Call<'_>) -> bool {
     call.app.consensus.is_some()
         && matches!(call.route.executor, Executor::OwnerIfEphemeral(_))
         && !super::ns::instance::is_ephemeral(call)
+        // An update of Nacos 2 finds its instance whatever kind it names.
+        && !(*call.method == Method::PUT && call.is_like_2())
 }
 
 /// Forwards `call` to the node that is responsible for the service (its owner) and returns the owner's answer. `stamp`
@@ -366,9 +374,11 @@ impl Forwarded {
     }
 }
 
-/// Returns the user whom the forwarding member has named in these headers.
-pub(super) fn user(headers: &HeaderMap) -> Option<String> {
-    String::from_utf8(STANDARD.decode(headers.get_all(STAMP).iter().nth(1)?).ok()?).ok()
+/// Returns the user and the address of the client, as the forwarding member has named them in these headers.
+pub(super) fn caller(headers: &HeaderMap) -> (Option<String>, Option<IpAddr>) {
+    let more = || headers.get_all(STAMP).iter().skip(1);
+    let user = more().find_map(|value| String::from_utf8(STANDARD.decode(value).ok()?).ok());
+    (user, more().find_map(|value| value.to_str().ok()?.parse().ok()))
 }
 
 fn parse_stamp(text: &str) -> Option<Stamp> {
@@ -389,8 +399,11 @@ fn outgoing(call: &Call<'_>, stamp: Option<Stamp>) -> Option<Outgoing> {
     if let Some(Stamp { time_us, node }) = stamp {
         headers.extend(applied_index_header(call.app));
         headers.insert(STAMP, HeaderValue::from_str(&format!("{time_us}.{node}")).unwrap_or(NO_AGENT));
-        if let Some(user) = call.caller.user().filter(|_| !call.is_beat() || call.params.given("beat").is_some()) {
-            headers.append(STAMP, HeaderValue::from_str(&STANDARD.encode(user.as_bytes())).unwrap_or(NO_AGENT));
+        if !call.is_beat() || call.params.given("beat").is_some() {
+            let user = call.caller.user().map(|user| STANDARD.encode(user.as_bytes()));
+            for text in user.into_iter().chain([call.peer.to_string()]) {
+                headers.append(STAMP, HeaderValue::from_str(&text).unwrap_or(NO_AGENT));
+            }
         }
         // The `User-Agent` header of the forwarded request names this node. So the `User-Agent` of the client goes into
         // another header.

@@ -6,7 +6,7 @@
 //! the next [`Step`](super::call::Step), such as an answer or a command that changes the registry. The table in
 //! `routes` says which handler belongs to which path.
 
-mod argument;
+pub(super) mod argument;
 pub mod catalog;
 pub mod cluster;
 pub mod distro;
@@ -14,6 +14,6 @@ pub mod health;
 pub mod instance;
 pub mod legacy;
 pub mod operator;
-mod pattern;
+pub(super) mod pattern;
 pub mod raft;
 pub mod service;

@@ -14,6 +14,7 @@ use hyper::header::HeaderValue;
 use crate::error::{Error, Result};
 use crate::wire::bounds::VALUE_BYTES;
 use charset::Charset;
+use form::Source;
 pub(super) use form::uploaded_file;
 
 /// The maximum number of parameters in one request, in the query and the form together. Further parameters are ignored,
@@ -104,14 +105,14 @@ impl<'a> Params<'a> {
         body: &'a [u8],
     ) -> Result<Self> {
         let mut params = Self { pairs: Vec::with_capacity(USUAL_PARAMS), garbled: None };
-        form::urlencoded(query.unwrap_or_default().as_bytes(), Charset::Utf8, &mut params);
+        form::urlencoded(Source::query(query.unwrap_or_default()), &mut params);
         let (in_query, mut charset) = (params.pairs.len(), Charset::Utf8);
         if !body.is_empty() {
             match BodyParams::of(method, content_type) {
                 BodyParams::None => {}
                 BodyParams::Form => {
                     charset = Charset::of_content_type(content_type);
-                    form::urlencoded(body, charset, &mut params);
+                    form::urlencoded(Source::form(body, charset), &mut params);
                 }
                 BodyParams::Multipart => form::multipart(body, content_type, &mut params)?,
             }
@@ -204,6 +205,10 @@ impl<'a> Params<'a> {
 }
 
 /// Removes blanks and control characters from both ends, like `String.trim` in Java.
+#[inline]
 fn trim(value: &str) -> &str {
-    value.trim_matches(|c| c <= ' ')
+    match value.as_bytes() {
+        [first, .., last] if *first > b' ' && *last > b' ' => value,
+        _ => value.trim_matches(|c| c <= ' '),
+    }
 }

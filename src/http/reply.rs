@@ -3,6 +3,7 @@
 mod administration;
 mod configuration;
 mod failure;
+mod like_2;
 
 pub use failure::Failure;
 
@@ -19,8 +20,8 @@ use hyper::{Method, Response, StatusCode};
 use serde::Serialize;
 
 use super::body::BodyError;
+use crate::api::instances::lists::DatedList;
 use crate::error::Error;
-use crate::registry::DatedList;
 use crate::wire::answer::Envelope;
 use crate::wire::wrapped;
 
@@ -279,6 +280,11 @@ impl Reply {
         Self::coded(failure.parts(), text)
     }
 
+    /// Answers with JSON that says why there is nothing to show.
+    pub(super) fn missing_json(body: Vec<u8>) -> Self {
+        Self { status: StatusCode::NOT_FOUND, ..Self::json(body) }
+    }
+
     /// Refuses a request whose path is ambiguous, for example because it contains `//`.
     pub fn bad_path(fault: &str) -> Self {
         Self::caused(StatusCode::BAD_REQUEST, fault)
@@ -325,6 +331,13 @@ impl Reply {
     /// The naming API `/v1/ns` uses [`no_such_api`](Self::no_such_api) instead.
     pub fn wrong_method(method: &Method) -> Self {
         Self::caused(StatusCode::INTERNAL_SERVER_ERROR, &format!("Request method '{method}' not supported"))
+    }
+
+    /// Answers `OPTIONS` for a path that has routes with these methods.
+    pub(super) fn options<'a>(methods: impl Iterator<Item = &'a Method>) -> Self {
+        let names = methods.map(|method| if method == Method::GET { "GET,HEAD" } else { method.as_str() });
+        let allowed = HeaderValue::try_from(names.chain(["OPTIONS"]).collect::<Vec<_>>().join(","));
+        allowed.into_iter().fold(Self::text(""), |reply, allowed| reply.with_header((hyper::header::ALLOW, allowed)))
     }
 
     /// Refuses a request because the caller lacks the rights for it (`spec/auth.md` 3.2). Nacos clients recognize

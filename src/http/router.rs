@@ -33,10 +33,9 @@ use super::params::{Params, UNCOUNTED_BYTES};
 use super::path::{self, Path};
 use super::reply::{Failure, Reply};
 use super::routes::{self, Route};
-use super::{auth, availability, cors, discovery};
+use super::{auth, availability, cors, discovery, like_2};
 use crate::api::admit::{Admitted, FORBIDDEN, needed_right};
 use crate::api::answered::Counter;
-use crate::api::configurations::transfer::BODY_FACTOR;
 use crate::api::current::Standing;
 use crate::api::{self, App};
 use crate::auth::access::{Access, PEER};
@@ -99,12 +98,13 @@ impl Router {
     /// Answers one request.
     pub async fn answer(self: Arc<Self>, request: Request<Incoming>, conn: Arc<Conn>) -> Response<Full<Bytes>> {
         let began = Instant::now();
-        let (head, body) = request.into_parts();
-        if let Some(host) = peer::moved_host(&self.app, &head.headers, conn.peer().ip()) {
+        let ((mut head, body), ip) = (request.into_parts(), conn.peer().ip());
+        peer::note_certificate(&self.app, &mut head.headers, &conn);
+        if let Some(host) = peer::moved_host(&self.app, &head.headers, ip) {
             Box::pin(host.look_up()).await;
         }
-        let switches = self.app.registry.settings().switches();
-        let (index, found) = self.find(&head, conn.peer().ip(), &switches);
+        let switches = self.app.switches();
+        let (index, found) = self.find(&head, ip, &switches);
         let reply = match found {
             Ok(route) => self.handle(route, &head, body, &conn, &switches).await,
             Err(reply) => reply,
@@ -131,7 +131,7 @@ impl Router {
             exact.map_or_else(|| path::resolve(sent, &self.app.context), |(path, _)| Path::Inside((*path).into()));
         let path = match resolved {
             Path::Inside(path) => path,
-            Path::Outside if sent == "/" && matches!(*method, Method::GET | Method::HEAD) => {
+            Path::Outside if sent == "/" && matches!(*method, Method::GET | Method::HEAD | Method::OPTIONS) => {
                 // The address is relative, so it also works behind a proxy that adds a prefix.
                 let console = format!(".{}/", self.app.context.trim_end_matches('/'));
                 return (unmatched(), Err(Reply::redirect(console)));
@@ -140,12 +140,11 @@ impl Router {
             Path::Refused(fault) => return (unmatched(), Err(Reply::bad_path(fault))),
         };
         let is_naming = routes::is_at_or_below(&path, "/v1/ns");
-        // The 1.x naming API refuses `HEAD` requests, as in Nacos. Everywhere else a `HEAD` request is answered like a
-        // `GET`, but without the body.
-        let wanted = if *method == Method::HEAD && !is_naming { &Method::GET } else { method };
         let key = if routes::is_at_or_below(&path, discovery::ROOT) { discovery::ROOT } else { &*path };
         let routes = exact.map(|(_, routes)| routes).or_else(|| self.paths.get(key));
-        let found = routes.and_then(|routes| routes.iter().find(|(_, route)| route.method == *wanted));
+        // The 1.x naming API refuses `HEAD` and `OPTIONS`, as in Nacos.
+        let fits = |route: &Route| route.method == *method || (!is_naming && route.also_answers(method));
+        let found = routes.and_then(|routes| routes.iter().find(|(_, route)| fits(route)));
         let index = found.map_or_else(unmatched, |(index, _)| *index);
         let route = found.map(|(_, route)| *route);
         if availability::matters_for(&path)
@@ -156,6 +155,9 @@ impl Router {
         let allowed = match route {
             Some(route) => self.admit_without_body(route, head, ip).map_or(Ok(route), Err),
             None if is_naming => Err(Reply::no_such_api(method, sent)),
+            None if let (Some(routes), &Method::OPTIONS) = (routes, method) => {
+                Err(Reply::options(routes.iter().map(|(_, route)| &route.method)))
+            }
             None if routes.is_some() && path.starts_with("/v3/client/cs/") => Err(Reply::method_not_allowed(sent)),
             None if routes.is_some() => Err(Reply::wrong_method(method)),
             None => Err(Reply::not_found(sent)),
@@ -206,10 +208,10 @@ impl Router {
     }
 
     fn body_limit(&self, route: &Route) -> usize {
-        if route.takes_text {
-            return BODY_FACTOR * self.app.live.max_body_bytes() + DETAILS_BYTES;
+        if let Some(factor) = route.text_factor {
+            return factor * self.app.live.max_body_bytes() + DETAILS_BYTES;
         }
-        let is_from_member = route.access == PEER && self.app.cluster.is_some();
+        let is_from_member = route.access == PEER && self.app.is_member();
         if is_from_member { self.app.live.max_peer_body_bytes() } else { self.app.live.max_body_bytes() }
     }
 
@@ -231,7 +233,7 @@ impl Router {
         }
         let (app, path, peer, caller) = (&self.app, uri.path(), conn.peer().ip(), Caller::Anybody);
         let mut call = Call { app, route, method, path, headers, params, body, switches, peer, caller };
-        let is_agreed = route.is_agreed && app.consensus.is_some();
+        let is_agreed = route.is_agreed && app.has_group();
         let is_exempt = is_agreed && route.is_ephemeral.is_some_and(|test| test(&call));
         let decision = match auth::admit(&call, route.access) {
             Ok(pass) if !is_agreed => Ok(pass),
@@ -249,13 +251,13 @@ impl Router {
         if route.reads_agreed() && admitted.as_ref().is_some_and(|pass| pass.standing() == Standing::Behind) {
             return Err(Standing::Behind.refusal());
         }
-        if let Some(reply) = app.sends_away().and_then(|trouble| availability::send_away(&call, &trouble)) {
+        if let Some(reply) = availability::send_away(&call) {
             return Ok(Step::Answer(reply));
         }
         if let Some(reply) = forward::ask_owner(&call, origin).await {
             return Ok(Step::Answer(reply));
         }
-        if route.is_agreed && route.method != Method::GET { change_agreed(&call) } else { (route.handler)(&call) }
+        if route.is_agreed && route.method != Method::GET { change_agreed(&call) } else { call.handle() }
     }
 
     /// Carries out `step` and the steps that follow from it, and returns the answer. For example, a step may store a
@@ -288,6 +290,9 @@ impl Router {
             }
             (Err(error), _) if route.is_wrapped => {
                 Reply::failure(Failure::of(&error, (&error).into()), error.message())
+            }
+            (Err(error), _) if like_2::applies(&self.app, route, &head.headers) => {
+                Reply::error_like_2(&error, &route.path)
             }
             (Err(error), _) => Reply::error(&error),
         };
@@ -326,13 +331,16 @@ impl Router {
                 Step::Blocking(work) => step = self.slow_answers.run(conn.peer().ip(), work).await.flatten(),
             }
         };
-        if !route.is_wrapped {
+        if !route.is_wrapped && !like_2::applies(&self.app, route, &head.headers) {
             api::names::check_for_1x(&self.app, &command)?;
         }
         changed.extend(command.instances());
         let admitted = admitted.ok_or_else(|| Error::Denied("the request was not admitted".into()))?;
-        let user = origin.forwarded.as_ref().and_then(|_| forward::user(&head.headers));
-        let admitted = admitted.on_behalf_of(&self.app, user.as_deref());
+        let (user, address) = origin.forwarded.as_ref().map(|_| forward::caller(&head.headers)).unwrap_or_default();
+        let is_believed =
+            |_: &IpAddr| admitted.is_member() || self.app.auth.is_peer(&self.app, &head.headers, conn.peer().ip());
+        let address = address.filter(is_believed).unwrap_or(conn.peer().ip());
+        let admitted = admitted.on_behalf_of(&self.app, user.as_deref()).at(address);
         let outcome = match (api::change(&self.app, &admitted, command, origin.stamp).await, &then) {
             (Err(error), Then::Confirm(usual)) if error.is_refusal() => {
                 return Ok(Reply::failure(Failure::of(&error, *usual), error.message()));
@@ -362,7 +370,7 @@ fn change_agreed(call: &Call<'_>) -> Result<Step> {
         params.check_encoding()?;
     }
     let standing = call.admitted()?.standing();
-    match (route.handler)(call) {
+    match call.handle() {
         step if standing == Standing::Current || route.is_always_answered => step,
         Ok(Step::Answer(reply)) => availability::deny_nothing(standing, Ok(reply)).map(Step::Answer),
         Err(error) => availability::deny_nothing(standing, Err(error)).map(Step::Answer),

@@ -42,12 +42,14 @@ type RefusalPage = fn(&Call<'_>, Reply) -> Result<Step>;
 /// caller needs.
 #[derive(Clone)]
 pub struct Route {
-    /// The HTTP method. A `GET` route also answers `HEAD` requests, except below `/v1/ns`.
+    /// The HTTP method. Except below `/v1/ns`, a `GET` route also answers `HEAD`, and `OPTIONS` if it is open to all.
     pub method: Method,
     /// The path without the context path, such as `/v1/ns/instance`.
     pub path: Cow<'static, str>,
     /// The function that answers the requests.
     pub(super) handler: Handler,
+    /// The function that takes its place with `nacre.v1.like=2`, if that needs another one.
+    pub(super) handler_like_2: Option<Handler>,
     /// The rights that a caller needs.
     pub access: Access,
     /// Which node of a cluster has to handle the request.
@@ -61,8 +63,8 @@ pub struct Route {
     pub(super) area: Area,
     /// Says which requests of a route for applications are administration all the same.
     pub(super) is_administration: Option<fn(&Params<'_>) -> bool>,
-    /// Whether a request may carry the text of a configuration, which makes its body larger than others.
-    pub(super) takes_text: bool,
+    /// How many times as large as others the body of a request may be, if it carries texts of configurations.
+    pub(super) text_factor: Option<usize>,
     /// Whether the requests are long polls.
     pub(super) is_long_poll: bool,
     /// Whether the answers are metrics, which must not wait for other slow work.
@@ -102,18 +104,26 @@ pub(super) enum Executor {
 }
 
 impl Route {
+    /// Whether the route answers `method` like its own. Load balancers probe with `HEAD` or `OPTIONS`, and must get the true
+    /// status.
+    pub(super) fn also_answers(&self, method: &Method) -> bool {
+        (method == Method::HEAD || (method == Method::OPTIONS && self.access == Access::Open))
+            && self.method == Method::GET
+    }
+
     fn new(method: Method, path: &'static str, handler: Handler, access: Access) -> Self {
         Self {
             method,
             path: path.into(),
             handler,
+            handler_like_2: None,
             access,
             executor: Executor::Any,
             heartbeats: Heartbeats::None,
             is_wrapped: false,
             area: Area::Admin,
             is_administration: None,
-            takes_text: false,
+            text_factor: None,
             is_long_poll: false,
             is_metrics: false,
             is_agreed: false,
@@ -121,6 +131,10 @@ impl Route {
             is_always_answered: false,
             refusal_page: None,
         }
+    }
+
+    fn or_like_2(self, handler: Handler) -> Self {
+        Self { handler_like_2: Some(handler), ..self }
     }
 
     fn by_owner(self, find_service: FindService) -> Self {
@@ -189,14 +203,16 @@ pub(crate) fn table() -> Vec<Route> {
     routes
 }
 
-/// The paths at and below which all requests are about agreed data, and those among them whose routes say so
-/// themselves, if at all. Instances are missing here, because their lists and beats never wait.
+/// All routes at and below these paths are about agreed data, except for those in [`NOT_AGREED`]. Instances are missing
+/// here, because their lists and beats never wait.
 const AGREED: &str = "/v1/cs /v2/cs /v3/client/cs /v3/admin/cs /login /v1/auth /v3/auth /v1/console/namespaces \
     /v2/console/namespace /v3/admin/core/namespace /v1/ns/service /v2/ns/service /v3/admin/ns/service /v1/ns/cluster \
     /v3/admin/ns/cluster /v1/ns/catalog/service /v1/ns/operator/switches /v2/ns/operator/switches /v2/ns/ops/switches \
     /v3/admin/ns/ops/switches";
-const NOT_AGREED: &str = "/v1/cs/health /v1/ns/service/list /v1/ns/service/names /v1/ns/service/subscribers \
-    /v1/ns/service/checksum /v1/ns/service/status /v2/ns/service/list /v3/admin/ns/service/subscribers";
+/// A route at or below these paths is only about agreed data if its row says so.
+const NOT_AGREED: &str = "/v1/cs/health /v1/cs/syntax /v1/ns/service/list /v1/ns/service/names \
+    /v1/ns/service/subscribers /v1/ns/service/checksum /v1/ns/service/status /v2/ns/service/list \
+    /v3/admin/ns/service/subscribers";
 
 /// Paths that have a second name in Nacos. The second name also works for all paths below them. For example,
 /// `/v1/ns/instance/list` is the same as `/v1/ns/api/list`.

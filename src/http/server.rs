@@ -19,6 +19,9 @@ use tokio::net::TcpListener;
 
 use super::auth::session::FORWARDED_PROTO;
 use super::long_line::{self, LongLines};
+use super::proxied;
+use super::spelling::Spelled;
+use crate::api::instances::lists::DatedList;
 use crate::net::conn::{Conn, Order, Watched};
 use crate::net::server::linger;
 use crate::net::tls::Stream;
@@ -27,7 +30,6 @@ pub use crate::net::{
     server::{Limits, Server, Stats},
     tls,
 };
-use crate::registry::DatedList;
 
 #[cfg(test)]
 mod tests;
@@ -58,8 +60,8 @@ fn protocol(limits: &Limits) -> http1::Builder {
     let mut protocol = http1::Builder::new();
     // A client may close its sending side after the request. With this option it still gets its answer.
     protocol.half_close(true).max_buf_size(head_bytes).max_header_size(head_bytes);
-    // The Java clients up to 1.4.1 only find a header such as `Config-Type` in this spelling.
-    protocol.title_case_headers(true);
+    // `Spelled` needs this.
+    protocol.writev(true);
     protocol
 }
 
@@ -76,6 +78,7 @@ where
             // The handlers expect this header from a proxy that has decrypted the request. Here the server has done it.
             request.headers_mut().entry(FORWARDED_PROTO).or_insert(HeaderValue::from_static("https"));
         }
+        proxied::note(&own, request.headers_mut());
         long_line::restore(&own, &mut request);
         own.begin_request(!request.body().is_end_stream());
         // The future is large, and would be copied several times without the box.
@@ -96,7 +99,8 @@ where
             Ok::<_, Infallible>(response)
         }
     });
-    let stream = LongLines::new(Watched::new(stream, Arc::clone(&conn)), Arc::clone(&conn));
+    let stream = Spelled::new(Watched::new(stream, Arc::clone(&conn)), Arc::clone(&conn));
+    let stream = LongLines::new(stream, Arc::clone(&conn));
     let mut http = protocol.serve_connection(TokioIo::new(stream), handler);
     let mut begun = false;
     let mut draining = false;
@@ -123,6 +127,6 @@ where
         Some(Err(fault)) => fault.is_parse(),
     };
     if unread {
-        linger(http.into_parts().io.into_inner().into_inner().into_inner(), &conn).await;
+        linger(http.into_parts().io.into_inner().into_inner().into_inner().into_inner(), &conn).await;
     }
 }

@@ -12,7 +12,8 @@ use serde_json::Value;
 
 use super::report::Harvest;
 use super::source::{Found, Generation, Listed, Source, member, text};
-use crate::error::Result;
+use crate::config::flags::TargetFlags;
+use crate::error::{Error, Result};
 use crate::model::address::ip_of;
 use crate::model::configuration::{
     Configuration, Content, IllegalName, Key, Kind, MAX_TEXT_BYTES, NumberedPiece, Record, RecordKey, Signature, Text,
@@ -21,6 +22,8 @@ use crate::model::configuration::{
 use crate::model::kind::RowKind;
 use crate::model::{DEFAULT_NAMESPACE, Row};
 use crate::tools::client::encoded;
+use crate::wire;
+use crate::wire::source::{Choice, Wanted};
 
 /// The size of a page of configurations. Before Nacos 3, a page holds all of its texts.
 const PAGE: usize = 200;
@@ -63,7 +66,8 @@ struct Texts {
 }
 
 pub(super) fn copy(source: &Source<'_>, quota_bytes: usize, harvest: &mut Harvest) -> Result<()> {
-    let settled = source.settle("reading configurations", || list(source), |name| read(source, name))?;
+    let settled =
+        source.settle("reading configurations", || list(source, list_route(source)), |name| read(source, name))?;
     settled.restless.iter().for_each(|name| harvest.remark(RESTLESS, name));
     let mut sizes = BTreeMap::new();
     let mut earlier: BTreeMap<Key, Option<Text>> = BTreeMap::new();
@@ -108,6 +112,37 @@ pub(super) fn copy(source: &Source<'_>, quota_bytes: usize, harvest: &mut Harves
     Ok(())
 }
 
+/// Reads the current texts that `choice` means in its namespace, for `nacre configs`.
+pub(crate) fn read_namespace(target: &TargetFlags, choice: &Choice) -> Result<wire::source::Source> {
+    let (source, mut texts) = (Source::of_texts(target)?, wire::source::Source::default());
+    let namespace = choice.namespace.as_deref().unwrap_or(DEFAULT_NAMESPACE);
+    let tenant = if namespace == DEFAULT_NAMESPACE { source.either("", namespace) } else { namespace };
+    let route = format!("{}{}", list_route(&source).trim_end_matches('*'), encoded(tenant));
+    // The search takes the id of the namespace as a pattern.
+    let chosen = || {
+        let mut listed = list(&source, &route)?;
+        listed.retain(|(name, _)| name.tenant == tenant);
+        if listed.is_empty() {
+            let place = source.reader.place();
+            return Err(Error::Input(format!("{place} has no configurations in the namespace {namespace}")));
+        }
+        listed.retain(|(name, _)| choice.takes(&name.group, &name.data_id));
+        Ok(listed)
+    };
+    let settled = source.settle("", chosen, |name| read(&source, name))?;
+    texts.remarks.extend(settled.restless.iter().map(|name| format!("{RESTLESS}: {name}")));
+    for (name, found) in settled.items {
+        let failed = |why: String| Error::Unavailable(format!("{name} can't be read: {why}"));
+        let Packed { configuration, pieces, remarks } = found.shown().and_then(|both| both.current).map_err(failed)?;
+        let (content, pieces): (_, Vec<_>) =
+            (configuration.content, pieces.into_iter().map(|(.., piece)| piece).collect());
+        let text = content.text.unpack(&pieces).and_then(|bytes| String::from_utf8(bytes).ok()).unwrap_or_default();
+        texts.texts.push(Wanted::copy(&Key::new(tenant, &name.group, &name.data_id)?, &content, text));
+        texts.remarks.extend(remarks.iter().map(|remark| format!("{remark}: {name}")));
+    }
+    Ok(texts)
+}
+
 fn add(harvest: &mut Harvest, key: &Key, Packed { configuration, pieces, remarks }: Packed) {
     let (name, record_key, record) = if configuration.content.detail(detail::BETA_ADDRESSES).is_some() {
         (format!("{key} (beta)"), RecordKey::Beta(key.clone()), Record::Beta(Arc::new(configuration)))
@@ -122,14 +157,17 @@ fn add(harvest: &mut Harvest, key: &Key, Packed { configuration, pieces, remarks
     }
 }
 
-/// Lists the configurations of all namespaces, also of those that nobody has created.
-fn list(source: &Source<'_>) -> Result<Vec<Listed<Name>>> {
-    let target = source.either(
+/// Returns the route that lists the configurations of all namespaces, also of those that nobody has created.
+pub(super) fn list_route(source: &Source<'_>) -> &'static str {
+    source.either(
         "/v1/cs/configs?search=blur&dataId=&group=&tenant=*",
         "/v3/admin/cs/config/list?search=blur&namespaceId=*",
-    );
+    )
+}
+
+fn list(source: &Source<'_>, route: &str) -> Result<Vec<Listed<Name>>> {
     let names = source.either(["tenant", "group", "dataId"], ["namespaceId", "groupName", "dataId"]);
-    source.list(target, PAGE, |item| {
+    source.list(route, PAGE, |item| {
         let [tenant, group, data_id] = names.map(|name| text(&item, name).to_owned());
         // Nacos 3 keeps copies under the empty tenant for older servers, and only shows the originals.
         let tenant = if tenant.is_empty() { source.either("", DEFAULT_NAMESPACE).to_owned() } else { tenant };

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::path::PathBuf;
 
+use super::changes::Fingerprints;
 use super::source::Source;
 use crate::error::one_line;
 use crate::model::configuration::RecordKey;
@@ -63,6 +64,15 @@ impl Harvest {
         self.remarks.entry(remark.to_owned()).or_default().insert(name.to_string());
     }
 
+    /// Returns the fingerprints of all that was found, whether it can be copied or not.
+    pub(super) fn fingerprints(&self) -> Fingerprints {
+        let mut all = Fingerprints::of(self.rows.values());
+        for (kind, names) in &self.left_out {
+            names.iter().for_each(|name| all.add_left_out(*kind, name));
+        }
+        all
+    }
+
     /// Returns the ids of the namespaces that have configurations or services.
     pub(super) fn namespaces_in_use(&self) -> BTreeSet<String> {
         let ids = self.rows.keys().filter_map(|key| match key {
@@ -80,6 +90,7 @@ impl Harvest {
         source: &Source<'_>,
         created: &BTreeSet<String>,
         dir: Option<PathBuf>,
+        advice: Option<&'static str>,
     ) -> (Vec<Row>, Report) {
         for id in self.namespaces_in_use().difference(created) {
             self.remark("Nobody has created these namespaces, but they have data, which are copied", id);
@@ -89,7 +100,7 @@ impl Harvest {
         rows.values().for_each(|row| *copied.entry(RowKind::of(row)).or_default() += 1);
         let server = format!("Nacos {} at {}", source.version, source.reader.place());
         let has_login = source.reader.user().is_some();
-        (rows.into_values().collect(), Report { server, has_login, dir, copied, left_out, remarks })
+        (rows.into_values().collect(), Report { server, has_login, advice, dir, copied, left_out, remarks })
     }
 }
 
@@ -98,6 +109,8 @@ impl Harvest {
 pub struct Report {
     server: String,
     has_login: bool,
+    /// A property that the new node should get.
+    advice: Option<&'static str>,
     dir: Option<PathBuf>,
     copied: BTreeMap<RowKind, usize>,
     left_out: BTreeMap<RowKind, Vec<String>>,
@@ -105,6 +118,11 @@ pub struct Report {
 }
 
 impl Report {
+    /// Notes that `remark` applies to the thing with this name.
+    pub(super) fn remark(&mut self, remark: &str, name: &dyn fmt::Display) {
+        self.remarks.entry(remark.to_owned()).or_default().insert(name.to_string());
+    }
+
     /// Whether everything that was found could be copied.
     pub fn is_complete(&self) -> bool {
         self.left_out.is_empty()
@@ -133,12 +151,16 @@ impl fmt::Display for Report {
             writeln!(f)?;
         }
         writeln!(f, "{NEVER_COPIED}\n{}", self.table().text())?;
+        self.advice.iter().try_for_each(|advice| writeln!(f, "{advice}"))?;
         let server = one_line(&self.server);
         let Some(dir) = &self.dir else {
             return writeln!(f, "Read {server}. This was a dry run, so nothing was written.");
         };
         writeln!(f, "Copied {server} to {}.", dir.display())?;
-        writeln!(f, "Later changes in Nacos are not in the copy, so stop Nacos and start nacre now.")?;
+        writeln!(
+            f,
+            "Later changes in Nacos are not in the copy (--verify names them), so stop Nacos and start nacre now."
+        )?;
         if self.has_login {
             writeln!(f, "Give nacre the application.properties of Nacos, so that the tokens of clients stay valid.")?;
         }

@@ -2,6 +2,8 @@
 //!
 //! An ephemeral instance is stored as if its client had registered it with nacre just before a restart. So it waits for
 //! the next heartbeat or for the return of its connected client, whose registration then changes nothing.
+//! Nacos doesn't show what operators have set. For a connected client, it is what its first registration lacks, and the
+//! node keeps that as an override.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,12 +20,14 @@ use crate::model::fact::{Stamp, Version};
 use crate::model::kind::RowKind;
 use crate::model::overrides::Entry;
 use crate::model::parts::Parts;
-use crate::model::{ClusterKey, ClusterSettings, Instance, InstanceKey, Row, ServiceKey, ServiceSettings};
+use crate::model::{ClusterKey, ClusterSettings, Instance, InstanceKey, Metadata, Row, ServiceKey, ServiceSettings};
 use crate::registry::{check_cluster_name, check_storable_name};
 use crate::store::tools::{nacos_cluster, nacos_instance, nacos_service};
 
-const DISABLED: &str = "These ephemeral instances are disabled. If an operator did that, do it again after their \
-                        clients have registered with nacre";
+const KEPT: &str = "These instances of connected clients are disabled or have a weight. What an operator has set stays \
+                    until their process ends";
+const AT_RISK: &str = "An operator may have set these values. If so, set them again when the clients of these instances \
+                       have registered with nacre";
 const UNKNOWN_SELECTOR: &str = "These services have a selector that nacre doesn't know, and get none";
 const RESTLESS: &str = "The instances of these services kept changing during the copy";
 const MISCOUNTED: &str = "Nacos counts more instances in these services than it shows";
@@ -66,7 +70,7 @@ pub(super) fn copy(
     Ok(())
 }
 
-fn name_of(service: &ServiceKey) -> String {
+pub(super) fn name_of(service: &ServiceKey) -> String {
     format!("{}/{}", service.namespace, service.name)
 }
 
@@ -140,10 +144,11 @@ fn add_instances(harvest: &mut Harvest, service: &ServiceKey, hosts: &[Value], c
             }
         }
     }
-    for (address, (key, entries)) in by_address {
+    for (key, entries) in by_address.into_values() {
+        let holder = clients.holder(&key, entries.len());
         let (name, mut entries) = (name(&key.ip, key.port), entries.into_iter());
         let Some(mut instance) = entries.next() else { continue };
-        match clients.holders.get(&address) {
+        match &holder {
             Some(holder) => instance = connected(&instance, entries, holder),
             None => {
                 entries.for_each(|_| harvest.leave_out(kind(key.ephemeral), &name, &"Nacos has this address twice"))
@@ -151,12 +156,25 @@ fn add_instances(harvest: &mut Harvest, service: &ServiceKey, hosts: &[Value], c
         }
         if key.ephemeral {
             instance.version = version;
-            if !instance.enabled {
-                harvest.remark(DISABLED, &name);
+            // A client that beats doesn't register again, so its metadata are safe.
+            if let Some(values) = special_values(&instance, holder.is_none() && clients.are_unknown) {
+                harvest.remark(if holder.is_some() { KEPT } else { AT_RISK }, &format_args!("{name}: {values}"));
             }
         }
         harvest.add(&name, Row::Instance(key, Some(Arc::new(instance))));
     }
+}
+
+/// Describes what differs from a plain instance, if anything does. Values of metadata may be secret, so it names keys.
+fn special_values(instance: &Instance, with_metadata: bool) -> Option<String> {
+    let metadata = instance.metadata.iter().flat_map(Metadata::iter).filter(|_| with_metadata);
+    let keys: Vec<&str> = metadata.map(|(key, _)| key).collect();
+    let values = [
+        (!instance.enabled).then(|| "disabled".to_owned()),
+        (instance.weight != Instance::default().weight).then(|| format!("weight {}", instance.weight)),
+        (!keys.is_empty()).then(|| format!("metadata {}", keys.join(" "))),
+    ];
+    values.into_iter().flatten().reduce(|all, next| format!("{all}, {next}"))
 }
 
 /// Returns the instance of a connected client. A batch may have `further` entries for the same address.

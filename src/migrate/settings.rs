@@ -8,6 +8,7 @@ use serde_json::Value;
 use super::report::Harvest;
 use super::source::{Generation, LARGE_PAGE, Source, catalog, text};
 use crate::error::Result;
+use crate::model::account::{ADMIN_USER, DEFAULT_PASSWORD};
 use crate::model::command::Switch;
 use crate::model::kind::RowKind;
 use crate::model::settings::{Namespace, Setting, SettingKey, Switches, User};
@@ -16,6 +17,20 @@ use crate::tools::client::encoded;
 use crate::wire::switches;
 
 const NO_HASH: &str = "Nacos shows no password hash for these users, so they need new passwords (nacre user passwd)";
+const PUBLIC_PASSWORD: &str = "This user has the password `nacos`, which everybody knows. A start with logins replaces \
+                               it by that in NACRE_AUTH_ADMIN_PASSWORD, if you set one";
+/// A hash with a higher cost is not one that Nacos has made, and could take hours to check.
+const MAX_COST: u32 = 12;
+
+/// Returns the route of the switches.
+pub(super) fn switches_route(source: &Source<'_>) -> &'static str {
+    source.either("/v1/ns/operator/switches", "/v3/admin/ns/ops/switches")
+}
+
+fn is_default_password(hash: &str) -> bool {
+    let is_cheap = hash.parse::<bcrypt::HashParts>().is_ok_and(|parts| parts.get_cost() <= MAX_COST);
+    is_cheap && bcrypt::verify(DEFAULT_PASSWORD, hash).unwrap_or_default()
+}
 
 fn row(key: SettingKey, setting: Setting) -> Row {
     Row::Setting(key, Some(Arc::new(setting)))
@@ -34,6 +49,8 @@ pub(super) fn copy_accounts(source: &Source<'_>, harvest: &mut Harvest) -> Resul
         let hash = Some(hash).filter(|hash| hash.parse::<bcrypt::HashParts>().is_ok());
         if hash.is_none() {
             harvest.remark(NO_HASH, &name);
+        } else if name == ADMIN_USER && hash.is_some_and(is_default_password) {
+            harvest.remark(PUBLIC_PASSWORD, &name);
         }
         let user = User { password_hash: hash.unwrap_or_default().to_owned(), created };
         harvest.add(&name, row(SettingKey::User(name.into()), Setting::User(user)));
@@ -61,7 +78,7 @@ pub(super) fn copy_accounts(source: &Source<'_>, harvest: &mut Harvest) -> Resul
 
 /// Copies the switches, if an operator has changed any.
 pub(super) fn copy_switches(source: &Source<'_>, harvest: &mut Harvest) -> Result<()> {
-    let mut shown = source.get(source.either("/v1/ns/operator/switches", "/v3/admin/ns/ops/switches"))?;
+    let mut shown = source.get(switches_route(source))?;
     if let Some(members) = shown.as_object_mut() {
         // These describe the old servers. The status, for example, may have been set to send their clients away.
         members.retain(|name, _| !["overriddenServerStatus", "masters", "checksum", "name"].contains(&name.as_str()));

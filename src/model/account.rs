@@ -12,6 +12,8 @@ pub(crate) const KEY_FILE: &str = "token.key";
 pub const ADMIN_ROLE: &str = "ROLE_ADMIN";
 /// Name of the administrator account that is created at the very first start.
 pub const ADMIN_USER: &str = "nacos";
+/// The password that this account has in every new Nacos up to 2.3. Attackers try it first.
+pub(crate) const DEFAULT_PASSWORD: &str = "nacos";
 
 /// A bcrypt hash of a password. Its `Debug` output hides the hash, so that logging a command can't reveal it.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]

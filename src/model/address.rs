@@ -8,6 +8,8 @@
 use core::net::{IpAddr, Ipv6Addr};
 use std::borrow::Cow;
 
+use ipnet::IpNet;
+
 /// Returns `host` without the brackets around it.
 pub(crate) fn bare(host: &str) -> &str {
     host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).unwrap_or(host)
@@ -23,6 +25,11 @@ pub(crate) fn ip_of(host: &str) -> Option<IpAddr> {
         Some((ip, _)) => ip.parse().ok().map(|ip: Ipv6Addr| ip.to_canonical()),
         None => bare.parse().ok().map(|ip: IpAddr| ip.to_canonical()),
     }
+}
+
+/// Whether `ip` is in one of the `networks`. An IPv4 address that is mapped to IPv6 counts as IPv4.
+pub(crate) fn is_within(networks: &[IpNet], ip: IpAddr) -> bool {
+    networks.iter().any(|network| network.contains(&ip.to_canonical()))
 }
 
 /// Whether `host` is a link-local address with a zone. Nobody can connect to such an address without its zone.

@@ -138,6 +138,8 @@ pub enum Command {
     InstallPiece(Vec<Row>),
     /// Changes configurations.
     Configuration(ConfigurationChange),
+    /// Works like [`Patch`](Self::Patch), but keeps the keys of the metadata that it doesn't name.
+    Amend(Address, Patch),
 }
 
 impl Command {
@@ -166,13 +168,18 @@ impl Command {
     pub fn instances(&self) -> Vec<InstanceKey> {
         match self {
             Command::Register(key, _) | Command::Deregister(key) | Command::Replace(key, ..) => vec![key.clone()],
-            Command::Patch(address, _) | Command::SetHealth(address, _) => {
+            Command::Patch(address, _) | Command::Amend(address, _) | Command::SetHealth(address, _) => {
                 vec![address.instance_key(true), address.instance_key(false)]
             }
             Command::Override(key, _) | Command::ResetOverride(key) => vec![key.clone()],
             Command::Withdraw(keys) => keys.clone(),
             _ => Vec::new(),
         }
+    }
+
+    /// Whether the command changes some properties of instances and keeps the others.
+    pub(crate) fn is_partial(&self) -> bool {
+        matches!(self, Command::Patch(..) | Command::Amend(..) | Command::ChangeMetadata(..))
     }
 
     /// Returns the service that a client's request creates if it is missing.
@@ -279,4 +286,8 @@ pub enum Outcome {
     Merged(Vec<InstanceKey>),
     /// These keys have a configuration already, so they were not published.
     Taken(Vec<Key>),
+    /// The change has become the change set with this number.
+    Applied(u64),
+    /// Nothing has changed, because these keys have another version than the command expects. There may be more.
+    Outdated(Vec<Key>),
 }

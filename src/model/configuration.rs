@@ -13,6 +13,7 @@
 //! Texts often hold secrets, so no type here prints one.
 
 mod change;
+mod change_set;
 mod key;
 mod text;
 
@@ -24,6 +25,7 @@ use serde::{Deserialize, Serialize};
 use super::Metadata;
 use super::address::ip_of;
 pub use change::{Condition, ConfigurationChange, Draft};
+pub use change_set::{ChangeSet, Terms};
 pub(crate) use key::IllegalName;
 pub use key::Key;
 pub(crate) use text::MAX_TEXT_BYTES;
@@ -168,6 +170,8 @@ pub enum RecordKey {
     History(Key, u64),
     /// The note that configurations may have been lost. A snapshot of the cluster replaces it like any other row.
     Doubt,
+    /// The change set with this number.
+    ChangeSet(u64),
 }
 
 /// The value of a row about configurations. Each variant belongs to the [`RecordKey`] of the same name.
@@ -181,6 +185,7 @@ pub enum Record {
     History(Arc<Revision>),
     /// The time in µs at which the node found its store damaged.
     Doubt(u64),
+    ChangeSet(Arc<ChangeSet>),
 }
 
 impl Record {
@@ -192,6 +197,7 @@ impl Record {
             RecordKey::Beta(_) => matches!(self, Self::Beta(_)),
             RecordKey::History(..) => matches!(self, Self::History(_)),
             RecordKey::Doubt => matches!(self, Self::Doubt(_)),
+            RecordKey::ChangeSet(_) => matches!(self, Self::ChangeSet(_)),
         }
     }
 
@@ -200,7 +206,7 @@ impl Record {
         match self {
             Self::Current(configuration) | Self::Beta(configuration) => Some(&configuration.content),
             Self::History(revision) => Some(&revision.content),
-            Self::Piece(_) | Self::Doubt(_) => None,
+            Self::Piece(_) | Self::Doubt(_) | Self::ChangeSet(_) => None,
         }
     }
 }

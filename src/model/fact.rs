@@ -94,7 +94,25 @@ pub struct Fact {
 /// heartbeat.
 pub const SAME_BEAT_MS: u64 = 1_000;
 
+/// This age marks a [verdict](Fact::is_verdict). It never travels between nodes.
+const VERDICT_AGE_MS: u64 = u64::MAX;
+
 impl Fact {
+    /// Notes that this copy has come from the member with the number `node`.
+    #[doc(hidden)]
+    pub fn note_sender(&mut self, node: u32) {
+        let is_its_client = self.instance.connected_client().is_some_and(|client| client.node == node);
+        if is_its_client && self.instance.version.is_expired() {
+            self.age_ms = Some(VERDICT_AGE_MS);
+        }
+    }
+
+    /// Whether the instance has expired on the member to which its client was connected. That member has waited for the
+    /// client's return, so no other one has to.
+    pub(crate) fn is_verdict(&self) -> bool {
+        self.age_ms == Some(VERDICT_AGE_MS)
+    }
+
     /// Returns whether this copy of an instance contains news compared with `other`. That is the case if its version is
     /// greater, if it reports a later heartbeat of the client, or if the overrides differ.
     pub fn is_later_than(&self, other: &Self) -> bool {

@@ -28,6 +28,14 @@ pub(crate) const OUTCOMES: Level = LAYERS;
 pub(crate) const CONFIGURATIONS: Level = 4;
 /// The level whose Raft log can name the entries of the history that give way.
 pub(crate) const TRIM: Level = 5;
+/// The level whose Raft log can add keys to the metadata of an instance together with other changes.
+pub(crate) const AMEND: Level = TRIM;
+/// The level from which members lend each other the keys of their tokens.
+pub(crate) const LOANS: Level = TRIM;
+/// The level whose Raft log names the author of a command.
+pub(crate) const AUTHORS: Level = TRIM;
+/// The level that has change sets.
+pub(crate) const CHANGE_SETS: Level = TRIM;
 /// The highest level that this program knows.
 pub(crate) const KNOWN: Level = TRIM;
 

@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use super::Row;
 use super::configuration::RecordKey;
-use super::format::{BASE, CONFIGURATIONS, Level};
+use super::format::{BASE, CHANGE_SETS, CONFIGURATIONS, Level};
 use super::settings::SettingKey;
 
 /// Defines the enum and the list of its variants from the same names, so that the list can't lack one.
@@ -45,6 +45,7 @@ row_kinds! {
     Revisions,
     TextPieces,
     Doubt,
+    ChangeSets,
 }
 
 impl RowKind {
@@ -66,6 +67,7 @@ impl RowKind {
             Row::Configuration(RecordKey::History(..), _) => RowKind::Revisions,
             Row::Configuration(RecordKey::Piece(..), _) => RowKind::TextPieces,
             Row::Configuration(RecordKey::Doubt, _) => RowKind::Doubt,
+            Row::Configuration(RecordKey::ChangeSet(_), _) => RowKind::ChangeSets,
         }
     }
 
@@ -88,6 +90,7 @@ impl RowKind {
             RowKind::Revisions => "entries of the history",
             RowKind::TextPieces => "pieces of texts",
             RowKind::Doubt => "notes that configurations may be lost",
+            RowKind::ChangeSets => "change sets",
         }
     }
 
@@ -97,6 +100,7 @@ impl RowKind {
             Self::PersistentInstances | Self::Services | Self::Clusters => true,
             Self::Switches | Self::Namespaces | Self::Users | Self::Roles | Self::Permissions => true,
             Self::Configurations | Self::BetaTexts | Self::Revisions | Self::TextPieces | Self::Doubt => true,
+            Self::ChangeSets => true,
             Self::EphemeralInstances | Self::RaftPosition | Self::Subscriptions => false,
         }
     }
@@ -108,6 +112,7 @@ impl RowKind {
             Self::Switches | Self::Namespaces | Self::Users | Self::Roles | Self::Permissions => BASE,
             Self::RaftPosition | Self::Subscriptions => BASE,
             Self::Configurations | Self::BetaTexts | Self::Revisions | Self::TextPieces | Self::Doubt => CONFIGURATIONS,
+            Self::ChangeSets => CHANGE_SETS,
         }
     }
 }

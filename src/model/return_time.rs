@@ -1,16 +1,51 @@
-//! Says how long the instance of a connected client waits for it after a lost connection.
+//! Says how long a node waits for a connected client: for its next message, and for its return after a lost connection.
 //!
-//! Some clients take longer than others to connect and register again (`spec/grpc.md` 11 and 12).
+//! Both times depend on the client's library (`spec/grpc.md` 4.1, 11 and 12).
 
-/// The time in ms for each client. The text is the beginning of the client's version.
-const RETURN_MS: [(&str, u32); 3] =
-    [("Nacos-Java-Client", 15_000), ("Nacos-Go-Client", 15_000), ("Nacos-Python-Client", 40_000)];
-/// The same time for all clients that `RETURN_MS` doesn't name.
+/// The libraries that send a health check after 5 s of silence and answer a question for a sign of life. Each has the
+/// beginning of its version, and the time in ms that it takes to connect and register again.
+const KNOWN: [(&str, u32); 4] = [
+    ("Nacos-Java-Client", 15_000),
+    ("Nacos-Go-Client", 15_000),
+    ("Nacos-Python-Client", 40_000),
+    ("Nacos-Rust-Client", LONGEST_RETURN_MS),
+];
+/// The time to return for all clients that `KNOWN` doesn't name.
 const LONGEST_RETURN_MS: u32 = 75_000;
 
-/// Returns the time in ms for a client with this version, such as `Nacos-Java-Client:v2.5.1`.
+fn known_return_ms(version: &str) -> Option<u32> {
+    KNOWN.iter().find(|(name, _)| version.starts_with(name)).map(|(_, ms)| *ms)
+}
+
+/// Returns the time to return in ms for a client with this version, such as `Nacos-Java-Client:v2.5.1`.
 pub(crate) fn return_ms(version: &str) -> u32 {
-    RETURN_MS.iter().find(|(name, _)| version.starts_with(name)).map_or(LONGEST_RETURN_MS, |(_, ms)| *ms)
+    known_return_ms(version).unwrap_or(LONGEST_RETURN_MS)
+}
+
+/// How soon a client gives a sign of life.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum Rhythm {
+    /// The client may be asked at any time. This also applies to a connection that has not introduced itself.
+    #[default]
+    Quick,
+    /// The client may be unable to answer, like Hyperf. It is asked no sooner than Nacos would ask it, and until then
+    /// its silence means nothing.
+    Slow,
+}
+
+impl Rhythm {
+    /// Returns the rhythm of a client with this version.
+    pub(crate) fn of(version: &str) -> Self {
+        if known_return_ms(version).is_some() { Self::Quick } else { Self::Slow }
+    }
+
+    /// Returns after how many ms without a message the client may be gone, and is asked for a sign of life.
+    pub(crate) fn silent_ms(self) -> u64 {
+        match self {
+            Self::Quick => 8_000,
+            Self::Slow => 20_000,
+        }
+    }
 }
 
 /// The number of the node in an instance that `nacre migrate` has copied. Its client was connected to no member.

@@ -20,6 +20,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use super::budget::{Budget, Charge};
 use super::connections::Connections;
+use super::proxy::Origin;
 use super::server::Limits;
 
 /// What a connection is doing at the moment. In most phases the server waits for the client, so these phases have a
@@ -65,7 +66,9 @@ pub(crate) enum Order {
 pub struct Conn {
     /// Lets the budget close this connection.
     itself: Weak<Conn>,
-    peer: SocketAddr,
+    origin: Origin,
+    /// Whether the other end has shown the certificate of a member.
+    is_certified: AtomicBool,
     connections: Arc<Connections>,
     /// The lowest three bits say what the connection is doing (its [`Phase`]). The other bits contain the time at which
     /// this phase began, in ms since the server started. Only the tasks that serve the connection change this value.
@@ -81,6 +84,8 @@ pub struct Conn {
     order: AtomicU8,
     /// Whether a part of the current request body has not been read yet.
     unread: AtomicBool,
+    /// Whether an answer has begun whose head has not been offered for writing yet.
+    has_new_answer: AtomicBool,
     /// Wakes the task that serves this connection. The server uses it when it has a new instruction for the connection,
     /// such as to close.
     waker: Mutex<Option<Waker>>,
@@ -88,7 +93,7 @@ pub struct Conn {
 
 impl fmt::Debug for Conn {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Conn").field("peer", &self.peer).field("phase", &self.phase()).finish_non_exhaustive()
+        f.debug_struct("Conn").field("peer", &self.peer()).field("phase", &self.phase()).finish_non_exhaustive()
     }
 }
 
@@ -96,7 +101,8 @@ impl Conn {
     pub(crate) fn new(peer: SocketAddr, connections: Arc<Connections>) -> Arc<Self> {
         let conn = Arc::new_cyclic(|itself| Self {
             itself: itself.clone(),
-            peer,
+            origin: Origin::new(peer, &connections.proxies),
+            is_certified: AtomicBool::new(false),
             connections,
             state: AtomicU64::new(0),
             body: Mutex::new(None),
@@ -105,15 +111,30 @@ impl Conn {
             query: Mutex::new(None),
             order: AtomicU8::new(Order::Serve as u8),
             unread: AtomicBool::new(false),
+            has_new_answer: AtomicBool::new(false),
             waker: Mutex::new(None),
         });
         conn.enter(Phase::Head);
         conn
     }
 
-    /// The address of the client.
+    /// The address of the client. Behind a trusted proxy, this is the client of the latest request.
+    #[inline]
     pub fn peer(&self) -> SocketAddr {
-        self.peer
+        self.origin.client()
+    }
+
+    pub(crate) fn origin(&self) -> &Origin {
+        &self.origin
+    }
+
+    pub(super) fn certify(&self) {
+        self.is_certified.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether the other end has shown the certificate of a member.
+    pub(crate) fn is_certified(&self) -> bool {
+        self.is_certified.load(Ordering::Relaxed)
     }
 
     pub(crate) fn enter(&self, phase: Phase) {
@@ -165,7 +186,18 @@ impl Conn {
     pub(crate) fn begin_answer(&self, body: &[u8]) {
         self.answer.0.store(body.as_ptr().addr(), Ordering::Relaxed);
         self.answer.1.store(body.len(), Ordering::Relaxed);
+        self.has_new_answer.store(true, Ordering::Relaxed);
         self.enter(Phase::Writing);
+    }
+
+    /// Returns whether an answer has begun since the last call.
+    pub(crate) fn take_new_answer(&self) -> bool {
+        self.has_new_answer.swap(false, Ordering::Relaxed)
+    }
+
+    #[cfg(test)]
+    pub(crate) fn for_test() -> Arc<Self> {
+        Self::new(([127, 0, 0, 1], 1).into(), Arc::new(Connections::new(Budget::new(100))))
     }
 
     #[cold]
@@ -363,10 +395,6 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Watched<S> {
 mod tests {
     use super::*;
 
-    fn conn() -> Arc<Conn> {
-        Conn::new(([127, 0, 0, 1], 1).into(), Arc::new(Connections::new(Budget::new(100))))
-    }
-
     #[test]
     fn overdue_by_phase() {
         let limits = Limits {
@@ -378,7 +406,7 @@ mod tests {
             reap_every_ms: 1,
             ..Limits::default()
         };
-        let conn = conn();
+        let conn = Conn::for_test();
         conn.connections.advance(1000);
         let cases =
             [(Phase::Head, 10), (Phase::Body, 20), (Phase::Writing, 30), (Phase::Idle, 40), (Phase::Closing, 5)];
@@ -395,7 +423,7 @@ mod tests {
 
     #[test]
     fn orders_only_grow() {
-        let conn = conn();
+        let conn = Conn::for_test();
         assert_eq!(conn.order(), Order::Serve);
         conn.give(Order::Cut);
         conn.give(Order::Drain);

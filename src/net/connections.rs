@@ -16,6 +16,7 @@ use parking_lot::Mutex;
 
 use super::budget::Budget;
 use super::conn::{Conn, Order, Phase};
+use super::proxy::Proxies;
 use super::server::Limits;
 
 /// When the server is full, it closes 1/64 of all connections at once. If it closed only a single one, it would have to
@@ -32,11 +33,18 @@ pub(crate) struct Connections {
     /// The number of connections since the start. It is also the number that the next connection gets.
     accepted: AtomicU64,
     pub(super) budget: Arc<Budget>,
+    pub(super) proxies: Arc<Proxies>,
 }
 
 impl Connections {
     pub(crate) fn new(budget: Arc<Budget>) -> Self {
-        Self { clock_ms: AtomicU64::new(0), open: Mutex::default(), accepted: AtomicU64::new(0), budget }
+        let (clock_ms, open, accepted, proxies) = Default::default();
+        Self { clock_ms, open, accepted, budget, proxies }
+    }
+
+    /// Creates the connections of another port of the same node.
+    pub(super) fn beside(other: &Self) -> Self {
+        Self { proxies: Arc::clone(&other.proxies), ..Self::new(Arc::clone(&other.budget)) }
     }
 
     pub(crate) fn now_ms(&self) -> u64 {

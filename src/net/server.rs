@@ -14,15 +14,17 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::Poll;
 use std::time::Duration;
 
+use ipnet::IpNet;
 use parking_lot::RwLock;
 use tokio::io::{AsyncRead, AsyncWriteExt, ReadBuf};
-use tokio::net::TcpListener;
+use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout};
 
 use super::budget::Budget;
 use super::conn::{Conn, Order, Phase};
 use super::connections::Connections;
+use super::proxy;
 use super::tls::{Stream, Tls};
 
 /// How long the server pauses after it could not accept a connection. The usual reason is a lack of file descriptors or
@@ -155,19 +157,27 @@ impl Server {
     /// Creates a server that doesn't run yet. [`run`](Self::run) starts it.
     pub fn new(limits: Limits) -> Self {
         let budget = Budget::new(limits.max_body_memory);
-        Self::with_budget(limits, budget)
+        Self::with_connections(limits, Connections::new(budget))
     }
 
-    /// Creates the servers for two ports. They share the `max_body_memory` of the first one.
+    /// Creates the servers for two ports. They share the `max_body_memory` of the first one, and their trusted proxies.
     pub(crate) fn pair(first: Limits, second: Limits) -> (Self, Self) {
-        let budget = Budget::new(first.max_body_memory);
-        (Self::with_budget(first, Arc::clone(&budget)), Self::with_budget(second, budget))
+        let first = Self::new(first);
+        let second = Self::with_connections(second, Connections::beside(&first.shared.connections));
+        (first, second)
     }
 
-    fn with_budget(limits: Limits, budget: Arc<Budget>) -> Self {
+    /// Creates the server for a further port, which only shares the trusted proxies.
+    pub(crate) fn with_same_proxies(&self, limits: Limits) -> Self {
+        let mut connections = Connections::new(Budget::new(limits.max_body_memory));
+        connections.proxies = Arc::clone(&self.shared.connections.proxies);
+        Self::with_connections(limits, connections)
+    }
+
+    fn with_connections(limits: Limits, connections: Connections) -> Self {
         let all_places = u32::try_from(limits.max_connections).unwrap_or(u32::MAX).max(1);
         let shared = Shared {
-            connections: Arc::new(Connections::new(budget)),
+            connections: Arc::new(connections),
             places: Arc::new(Semaphore::new(all_places as usize)),
             all_places,
             reaped: AtomicU64::new(0),
@@ -191,6 +201,13 @@ impl Server {
     /// a call of this function, the server accepts no TLS.
     pub fn set_tls(&self, tls: Tls) {
         *self.shared.tls.write() = Arc::new(tls);
+        // Members keep their connections for ever, but their certificates may no longer be trusted.
+        self.shared.connections.order(Order::Drain, Conn::is_certified);
+    }
+
+    /// Names the proxies that may speak for their clients, on connections that are accepted from now on.
+    pub(crate) fn set_proxies(&self, networks: &[IpNet]) {
+        self.shared.connections.proxies.set(networks);
     }
 
     /// Returns the limits that are in force.
@@ -279,7 +296,7 @@ impl Shared {
                     let (tls, serve) = (Arc::clone(&self.tls.read()), serve.clone());
                     tokio::spawn(async move {
                         let _entry = entry;
-                        if let Some(stream) = tls.open(stream, &conn).await {
+                        if let Some(stream) = Box::pin(open(stream, &conn, &tls)).await {
                             drop(tls);
                             serve(stream, conn).await;
                         }
@@ -333,6 +350,23 @@ impl Shared {
             self.reaped.fetch_add(cut as u64, Ordering::Relaxed);
         }
     }
+}
+
+/// Deals with what comes before the first request: a PROXY header, and then a TLS handshake. Returns `None` if the
+/// connection has to be closed.
+async fn open(mut stream: TcpStream, conn: &Conn, tls: &Tls) -> Option<Stream> {
+    let has_header = tokio::select! {
+        biased;
+        has_header = proxy::has_header(&stream) => has_header,
+        () = conn.ordered_to_end() => false,
+    };
+    if has_header {
+        tokio::select! {
+            taken = conn.origin().take_header(&mut stream) => taken.ok()?,
+            () = conn.ordered(Order::Cut) => return None,
+        }
+    }
+    tls.open(stream, conn).await
 }
 
 /// Whether an error of `accept` concerns only one connection. In that case the next connection can be accepted at once.

@@ -1,4 +1,4 @@
-//! Lets clients encrypt their connections (TLS).
+//! Lets clients and members encrypt their connections (TLS).
 //!
 //! Clients with and without TLS use the same port, as in Nacos. The first byte of a connection tells them apart: with
 //! TLS, it is the number of the message type "handshake". No HTTP request begins with this byte. The library rustls
@@ -11,7 +11,6 @@
 //! Health probes need no TLS even if clients do, so that the same Kubernetes manifest works with and without a
 //! certificate. Such a connection is recognized by its first line, and it ends after that one request.
 
-use std::net::IpAddr;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -19,13 +18,15 @@ use std::{fmt, io};
 
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadBuf};
 use tokio::net::TcpStream;
-use tokio_rustls::TlsAcceptor;
+use tokio_rustls::LazyConfigAcceptor;
 use tokio_rustls::rustls::ServerConfig;
+use tokio_rustls::rustls::server::Acceptor;
 use tokio_rustls::rustls::sign::{CertifiedKey, SingleCertAndKey};
 use tokio_rustls::server::TlsStream;
 
 use super::server::linger;
 use crate::cluster::members::Members;
+use crate::cluster::tls::MemberTls;
 use crate::config::TlsSettings;
 use crate::error::{Error, Result};
 use crate::net::conn::{Conn, Order};
@@ -51,12 +52,14 @@ pub enum Protocol {
 
 /// Decides which connections of a server are encrypted.
 pub struct Tls {
-    /// Performs the handshakes. `None` if clients can't use TLS.
-    acceptor: Option<TlsAcceptor>,
+    /// The settings for handshakes with clients. `None` if clients can't use TLS.
+    acceptor: Option<Arc<ServerConfig>>,
+    /// Performs the handshakes with other members.
+    member_tls: Option<Arc<MemberTls>>,
     protocol: Protocol,
     /// Whether connections without TLS are refused.
     is_required: bool,
-    /// The members of the cluster. They need no TLS even if it is required.
+    /// The members of the cluster. They need no TLS even if it is required, unless `member_tls` requires it.
     members: Option<Arc<Members>>,
     /// The paths of the health probes.
     probes: Vec<String>,
@@ -71,19 +74,25 @@ impl fmt::Debug for Tls {
 impl Tls {
     /// Creates the rules for a server that accepts no TLS.
     pub(crate) fn off() -> Self {
-        Self { acceptor: None, protocol: Protocol::Http, is_required: false, members: None, probes: Vec::new() }
+        let (acceptor, member_tls, members, probes) = Default::default();
+        Self { acceptor, member_tls, protocol: Protocol::Http, is_required: false, members, probes }
     }
 
-    /// Creates the rules for a server of `protocol`. The other `members` of the cluster never need TLS.
+    /// Creates the rules for a server of `protocol`. The other `members` of the cluster need no TLS.
     ///
     /// # Errors
     /// [`Error::Setup`] when rustls refuses the settings.
     pub fn new(settings: &TlsSettings, protocol: Protocol, members: Option<Arc<Members>>) -> Result<Self> {
         let acceptor = settings.certificate.clone().map(|certificate| acceptor(certificate, protocol)).transpose()?;
-        Ok(Self { acceptor, protocol, is_required: settings.is_required, members, probes: Vec::new() })
+        Ok(Self { acceptor, protocol, is_required: settings.is_required, members, ..Self::off() })
     }
 
-    /// Allows a GET request for one of these paths without TLS, even if TLS is required.
+    /// Lets other members use TLS and show their certificates.
+    pub(crate) fn with_member_tls(self, member_tls: Option<Arc<MemberTls>>) -> Self {
+        Self { member_tls, ..self }
+    }
+
+    /// Allows a probe of one of these paths without TLS, even if TLS is required.
     pub(crate) fn with_probes(self, probes: Vec<String>) -> Self {
         Self { probes, ..self }
     }
@@ -100,11 +109,11 @@ impl Tls {
         }
     }
 
-    async fn negotiate(&self, acceptor: &TlsAcceptor, mut stream: TcpStream, conn: &Conn) -> Option<Stream> {
+    async fn negotiate(&self, acceptor: &Arc<ServerConfig>, mut stream: TcpStream, conn: &Conn) -> Option<Stream> {
         let mut first = [0; MAX_PROBE_BYTES];
         stream.peek(&mut first).await.ok()?;
         if first.starts_with(&[HANDSHAKE]) {
-            return match acceptor.accept(stream).await {
+            return match self.shake_hands(acceptor, stream, conn).await {
                 Ok(stream) => Some(Stream::Encrypted(Box::new(stream))),
                 Err(error) => {
                     tracing::debug!(peer = %conn.peer(), %error, "a TLS handshake failed");
@@ -112,7 +121,7 @@ impl Tls {
                 }
             };
         }
-        if self.accepts_plain(conn.peer().ip()) {
+        if self.accepts_plain(conn) {
             return Some(Stream::Plain(stream));
         }
         if self.is_probe(&first) {
@@ -125,17 +134,34 @@ impl Tls {
         None
     }
 
+    async fn shake_hands(
+        &self,
+        acceptor: &Arc<ServerConfig>,
+        stream: TcpStream,
+        conn: &Conn,
+    ) -> io::Result<TlsStream<TcpStream>> {
+        let start = LazyConfigAcceptor::new(Acceptor::default(), stream).await?;
+        match self.member_tls.as_ref().filter(|_| MemberTls::is_wanted(&start)) {
+            Some(member_tls) => member_tls.accept(start).await.inspect(|_| conn.certify()),
+            None => start.into_stream(Arc::clone(acceptor)).await,
+        }
+    }
+
     fn is_probe(&self, first: &[u8]) -> bool {
-        let Some(target) = first.strip_prefix(b"GET ") else { return false };
+        let target = ["GET ", "HEAD ", "OPTIONS "].iter().find_map(|method| first.strip_prefix(method.as_bytes()));
+        let Some(target) = target else { return false };
         self.probes.iter().any(|path| matches!(target.strip_prefix(path.as_bytes()), Some([b' ' | b'?', ..])))
     }
 
-    fn accepts_plain(&self, ip: IpAddr) -> bool {
-        !self.is_required || self.members.as_ref().is_some_and(|members| members.is_from_member(ip))
+    fn accepts_plain(&self, conn: &Conn) -> bool {
+        let members = self.members.as_ref().filter(|_| self.member_tls.as_ref().is_none_or(|tls| !tls.is_required));
+        let is_member =
+            |members: &Arc<Members>| conn.origin().named().is_none() && members.is_from_member(conn.peer().ip());
+        !self.is_required || members.is_some_and(is_member)
     }
 }
 
-fn acceptor(certificate: Arc<CertifiedKey>, protocol: Protocol) -> Result<TlsAcceptor> {
+fn acceptor(certificate: Arc<CertifiedKey>, protocol: Protocol) -> Result<Arc<ServerConfig>> {
     let config = ServerConfig::builder_with_provider(Arc::new(TlsSettings::provider()))
         .with_safe_default_protocol_versions()
         .map_err(|error| Error::Setup(format!("TLS can't be used: {error}")))?;
@@ -144,7 +170,7 @@ fn acceptor(certificate: Arc<CertifiedKey>, protocol: Protocol) -> Result<TlsAcc
         Protocol::Http => vec![b"http/1.1".to_vec()],
         Protocol::Grpc => vec![b"h2".to_vec()],
     };
-    Ok(TlsAcceptor::from(Arc::new(config)))
+    Ok(Arc::new(config))
 }
 
 /// The connection of a client, with or without TLS. Reading and writing deals with decrypted data.

@@ -5,17 +5,19 @@ use std::io::{self, ErrorKind, Write};
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 
-use super::new_password;
+use super::{new_password, token_keys};
 use crate::api::App;
 use crate::auth::{Area, Auth, Options, password};
+use crate::config::Parsed;
 use crate::config::{Config, Secret};
 use crate::error::{Error, Result};
-use crate::model::account::{ADMIN_ROLE, ADMIN_USER, AccountChange};
+use crate::model::account::{ADMIN_ROLE, ADMIN_USER, AccountChange, DEFAULT_PASSWORD};
 use crate::model::command::Command;
 use crate::model::encoding;
 use crate::store::{KEY_FILE, replace_file};
@@ -25,23 +27,25 @@ const KEY_BYTES: usize = 32;
 const GOOD_PASSWORD_CHARS: usize = 12;
 /// The members of a cluster check at this interval whether they should create the first administrator.
 const ADMIN_PAUSE: Duration = Duration::from_millis(500);
-/// A follower waits this many checks for the leader, and as many for each member before it in the list.
+/// The leader tries first, and then the followers in the order of the list. Each turn lasts this many checks.
 const TURN_CHECKS: usize = 4;
-/// The default password of Nacos, which attackers try first.
-const KNOWN_PASSWORD: &str = "nacos";
 
 /// Creates the part of the node that checks logins and permissions.
 ///
 /// # Errors
 /// [`Error::Setup`] when the key for signing login tokens can't be read or stored.
-pub(super) fn auth(config: &Config) -> Result<Auth> {
-    Auth::with_areas(options(config)?, &areas(config)?)
+pub(super) fn auth(config: &Parsed) -> Result<Auth> {
+    let auth = Auth::with_areas(options(config)?, &areas(config))?;
+    token_keys::restore(config, &auth);
+    // A member serves logins before it can change a password.
+    auth.bars_default_password.store(replacement(config).is_some(), Ordering::Release);
+    Ok(auth)
 }
 
 /// Returns the areas that need logins even if clients don't.
-pub(super) fn areas(config: &Config) -> Result<Vec<Area>> {
-    let guards = config.guards()?;
-    Ok([guards.console.then_some(Area::Console), guards.admin.then_some(Area::Admin)].into_iter().flatten().collect())
+pub(super) fn areas(config: &Parsed) -> Vec<Area> {
+    let guards = &config.added.guards;
+    [guards.console.then_some(Area::Console), guards.admin.then_some(Area::Admin)].into_iter().flatten().collect()
 }
 
 /// Warns if somebody has created users but no login is required, which usually means that a flag was forgotten.
@@ -60,7 +64,7 @@ pub(super) fn warn_if_unused(app: &App) {
 ///
 /// # Errors
 /// [`Error::Setup`] when the key for signing login tokens can't be read or stored.
-pub(super) fn options(config: &Config) -> Result<Options> {
+pub(super) fn options(config: &Parsed) -> Result<Options> {
     let settings = &config.auth;
     let token_key = match (&settings.token_key, config.has_logins()) {
         // Without authentication, tokens have no meaning. Sign them with a random key, so that they don't become valid
@@ -97,12 +101,21 @@ fn load_or_create_key(data_dir: &Path) -> Result<Vec<u8>> {
     }
 }
 
+/// Returns the key that this node has once generated, if it can be read.
+pub(super) fn stored_key(data_dir: &Path) -> Option<Vec<u8>> {
+    decode_key(File::open(data_dir.join(KEY_FILE)).ok()?).ok()
+}
+
 fn read_key(file: File, path: &Path) -> Result<Vec<u8>, String> {
     let mode = file.metadata().map_err(|error| error.to_string())?.permissions().mode();
     if mode & 0o077 != 0 {
         let path = path.display();
         tracing::warn!(%path, "other users can read or change the token key; run chmod 600 on the file");
     }
+    decode_key(file)
+}
+
+fn decode_key(file: File) -> Result<Vec<u8>, String> {
     // Read at most 4 KiB, which is more than any key needs, because the file could be a very large one by mistake.
     let text = encoding::read_text(file, 4_096).map_err(|error| error.to_string())?;
     let key = STANDARD.decode(text.trim()).ok().filter(|key| key.len() >= KEY_BYTES);
@@ -114,13 +127,26 @@ fn read_key(file: File, path: &Path) -> Result<Vec<u8>, String> {
     })
 }
 
-/// Creates the first administrator if there is none, and warns about a weak password. Does nothing when authentication
-/// is off.
+/// Returns the password that the operator has given for the administrator, unless it is the default of Nacos.
+fn replacement(config: &Parsed) -> Option<&str> {
+    let Secret(given) = config.auth.admin_password.as_ref().filter(|_| config.has_logins())?;
+    (given != DEFAULT_PASSWORD).then_some(given)
+}
+
+/// Returns the [replacement] if the administrator still has the default password, as after a copy from Nacos.
+fn due_replacement<'c>(config: &'c Parsed, app: &App) -> Option<&'c str> {
+    let (given, user) = (replacement(config)?, app.registry.settings().user(ADMIN_USER)?);
+    password::fits(DEFAULT_PASSWORD, &user.password_hash).then_some(given)
+}
+
+/// Creates the first administrator if there is none, replaces the default password of Nacos by the given one, and warns
+/// about a weak password. Does nothing when authentication is off.
 ///
 /// # Errors
 /// [`Error::Setup`] when the administrator can't be stored or the generated password can't be shown.
-pub(super) async fn ensure_admin(config: &Config, app: &App) -> Result<()> {
+pub(super) async fn ensure_admin(config: &Parsed, app: &App) -> Result<()> {
     if !config.has_logins() {
+        app.auth.bars_default_password.store(false, Ordering::Release);
         return Ok(());
     }
     let given = config.auth.admin_password.as_ref().map(|Secret(text)| text.as_str());
@@ -143,13 +169,21 @@ pub(super) async fn ensure_admin(config: &Config, app: &App) -> Result<()> {
         }
     }
     new_password::apply(config, app).await;
+    if let Some(given) = due_replacement(config, app) {
+        let change = AccountChange::SetPassword { user: ADMIN_USER.into(), hash: password::hash(given)? };
+        let changed = app.run(Command::Account(change)).await;
+        changed.map_err(|error| Error::Setup(format!("the password of {ADMIN_USER} can't be replaced: {error}")))?;
+        tracing::warn!("the user {ADMIN_USER} had the password nacos, and now has that of nacre.auth.admin.password");
+    }
+    app.auth.bars_default_password.store(false, Ordering::Release);
     warn_about_weak_password(given, settings.user(ADMIN_USER).map(|user| user.password_hash));
     Ok(())
 }
 
 /// Creates the first administrator of a cluster. All members share the same users, so the Raft leader does it. But while
 /// logins are switched on member by member, the leader may not have them yet. So a follower only waits for a while.
-pub(super) async fn ensure_admin_of_group(config: Config, app: Arc<App>) {
+/// The same goes for the replacement of the default password, since a second one would end the tokens of the first.
+pub(super) async fn ensure_admin_of_group(config: Parsed, app: Arc<App>) {
     let Some(group) = app.consensus.as_ref().filter(|_| config.has_logins()) else { return };
     let (own, mut checks_with_leader) = (app.members.own().address(), 0);
     let turns = 1 + app.members.others().iter().filter(|member| member.address() < own).count();
@@ -157,7 +191,8 @@ pub(super) async fn ensure_admin_of_group(config: Config, app: Arc<App>) {
         checks_with_leader = if group.has_caught_up() && group.has_leader() { checks_with_leader + 1 } else { 0 };
         let leads = group.state().is_some_and(|state| state.is_leader);
         let has_admin = app.registry.settings().roles().iter().any(|(role, _)| **role == *ADMIN_ROLE);
-        if group.has_caught_up() && (leads || has_admin || checks_with_leader > turns * TURN_CHECKS) {
+        let is_done = || has_admin && due_replacement(&config, &app).is_none();
+        if group.has_caught_up() && (leads || is_done() || checks_with_leader > turns * TURN_CHECKS) {
             match ensure_admin(&config, &app).await {
                 Ok(()) => return,
                 Err(error) => tracing::warn!(%error, "the first administrator can't be created yet; trying again"),
@@ -191,8 +226,9 @@ fn generate_password() -> Result<String> {
 /// password, and `stored` is the hash of the current one.
 fn warn_about_weak_password(given: Option<&str>, stored: Option<String>) {
     let Some(stored) = stored else { return };
-    let short = given.filter(|password| password.chars().count() < GOOD_PASSWORD_CHARS && *password != KNOWN_PASSWORD);
-    if password::fits(KNOWN_PASSWORD, &stored) {
+    let short =
+        given.filter(|password| password.chars().count() < GOOD_PASSWORD_CHARS && *password != DEFAULT_PASSWORD);
+    if password::fits(DEFAULT_PASSWORD, &stored) {
         tracing::warn!("the user {ADMIN_USER} has the default password of Nacos; change it now");
     } else if short.is_some_and(|password| password::fits(password, &stored)) {
         tracing::warn!(

@@ -13,6 +13,7 @@ use crate::cluster::members::Members;
 use crate::cluster::peer::{PeerOptions, Peers};
 use crate::cluster::{Cluster, Parts};
 use crate::commit::Commit;
+use crate::config::Parsed;
 use crate::config::{self, Config, Durability};
 use crate::error::Result;
 use crate::health::IsOwner;
@@ -64,7 +65,7 @@ pub(super) struct SharedState {
 /// [`Error::Setup`](crate::error::Error::Setup) when a thread can't be started, or when an HTTP header can't contain
 /// the address of this node or the configured server identity.
 pub(super) fn start(
-    config: &Config,
+    config: &Parsed,
     shared: &SharedState,
     notes: PendingChanges,
     report: &RestoreReport,
@@ -73,7 +74,7 @@ pub(super) fn start(
     if config.standalone {
         return Ok(None);
     }
-    if config.has_logins() && config.auth.token_key.is_none() {
+    if config.has_logins() && config.auth.token_key.is_none() && config.auth.identity.is_none() {
         let key = config::TOKEN_KEY;
         tracing::warn!(
             "each node has generated its own token key, so a login is valid on one node only; set {key} to share a key"
@@ -89,6 +90,7 @@ pub(super) fn start(
         members: shared.members.clone(),
         identity: accounts::identity(config),
     })?;
+    peers.set_tls(super::tls::between_members(&config.tls, &config.member_tls, &shared.members)?);
     // A damaged store may lack many instances. Treat the node as one without data then, so that it waits for the data
     // of the other members.
     let usable = !report.created && report.damage.is_none() && config.store.durability != Durability::Off;

@@ -13,6 +13,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use parking_lot::Mutex;
 
 use crate::api::records::Console;
+use crate::api::state::NodeState;
 use crate::api::traffic::Traffic;
 use crate::cluster::Cluster;
 use crate::cluster::members::Members;
@@ -34,6 +35,7 @@ pub(super) struct NodeMetrics {
     pub(super) registry: Arc<Registry>,
     pub(super) commit: Commit,
     pub(super) console: Arc<Console>,
+    pub(super) state: Arc<NodeState>,
     pub(super) health: Arc<HealthCounters>,
     pub(super) push: Push,
     pub(super) traffic: Arc<Traffic>,

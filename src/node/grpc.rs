@@ -7,9 +7,9 @@ use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
 use crate::api::App;
-use crate::config::Config;
-use crate::error::Result;
-use crate::grpc::{Grpc, Waits};
+use crate::api::instances::connected::Waits;
+use crate::config::{Config, Parsed};
+use crate::grpc::Grpc;
 use crate::net::server::{Limits, Server};
 
 /// Returns the limits for clients that use gRPC. As many of them can connect as clients that use HTTP.
@@ -24,8 +24,8 @@ pub(super) fn limits(config: &Config) -> Limits {
 }
 
 /// Returns how long instances and overrides wait for their clients.
-pub(super) fn waits(config: &Config) -> Result<Waits> {
-    config.waits().map(|waits| Waits { return_ms: waits.return_ms, override_ms: waits.override_ms })
+pub(super) fn waits(config: &Parsed) -> Waits {
+    Waits { return_ms: config.added.waits.return_ms, override_ms: config.added.waits.override_ms }
 }
 
 /// The running server for clients that use gRPC.
@@ -42,7 +42,7 @@ impl GrpcServer {
         let address = listener.local_addr().map(|address| address.to_string()).unwrap_or_default();
         tracing::info!(address, "clients of Nacos 2.x and 3.x can connect by gRPC");
         let grpc = Arc::new(Grpc::waiting(Arc::clone(app), waits));
-        app.console.connections.get_or_init(|| Arc::<Grpc>::downgrade(&grpc));
+        app.state().connections.get_or_init(|| Arc::<Grpc>::downgrade(&grpc));
         let background = [tokio::spawn(Arc::clone(&grpc).watch()), tokio::spawn(Arc::clone(&grpc).notify())];
         let (stop, stopped) = oneshot::channel();
         let serving = tokio::spawn(async move {

@@ -1,10 +1,13 @@
 //! Binds and opens the port for clients.
 //!
-//! The port is bound at the very beginning of the start, so that a second process on the same port fails at once.
-//! Connections are refused until the stored data have been read and the node listens.
+//! The port is bound at the very beginning of the start, so that a second process on the same port fails before it
+//! touches any data. Connections are refused until the stored data have been read and the node listens.
+//!
+//! A killed process keeps its ports and locks until Linux has freed its memory. So a start waits a little for them.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::time::{Duration, Instant};
 
 use socket2::{Domain, Protocol, Socket, Type};
 use tokio::net::TcpListener;
@@ -21,6 +24,10 @@ const GRPC_OFFSET: u16 = 1000;
 
 /// How many times the node tries to find a free port whose port for gRPC is free too.
 const MAX_ATTEMPTS: u32 = 100;
+
+/// How long a start waits for something that another process holds.
+const RELEASE_WAIT: Duration = Duration::from_secs(5);
+const RELEASE_POLL: Duration = Duration::from_millis(10);
 
 /// File descriptors that the node needs besides its client connections: for the store, for log files and for
 /// connections to peers.
@@ -39,24 +46,41 @@ pub(super) fn make_room(connections: usize) {
     }
 }
 
+/// Repeats `attempt` while its result says that another process holds `what`, for at most [`RELEASE_WAIT`].
+pub(super) fn until_released<T>(what: &str, attempt: impl Fn() -> T, is_held: impl Fn(&T) -> bool) -> T {
+    let (end, mut result) = (Instant::now() + RELEASE_WAIT, attempt());
+    if is_held(&result) {
+        tracing::info!("waiting up to {RELEASE_WAIT:?} for another process to release {what}");
+    }
+    while is_held(&result) && Instant::now() < end {
+        std::thread::sleep(RELEASE_POLL);
+        result = attempt();
+    }
+    result
+}
+
 /// Binds a port without listening yet, so clients are refused until [`listen`] is called. If `address` is `None`, the
 /// port is bound on all IPv4 and IPv6 addresses.
 ///
 /// # Errors
-/// [`Error::Setup`] when another process uses the port or this machine doesn't have the address.
+/// [`Error::Setup`] when another process keeps using the port or this machine doesn't have the address.
 pub(super) fn bind(address: Option<IpAddr>, port: u16) -> Result<Socket> {
-    let tried = match address {
+    let place = address.map_or_else(|| format!("port {port}"), |address| SocketAddr::new(address, port).to_string());
+    let is_held = |tried: &io::Result<_>| tried.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::AddrInUse);
+    until_released(&place, || try_bind(address, port), is_held).map_err(|error| match error.kind() {
+        io::ErrorKind::AddrInUse => Error::Setup(format!("{place} is in use by another process")),
+        _ => Error::Setup(format!("can't listen on {place}: {error}")),
+    })
+}
+
+fn try_bind(address: Option<IpAddr>, port: u16) -> io::Result<Socket> {
+    match address {
         Some(address) => bind_to(SocketAddr::new(address, port)),
         None => bind_to(SocketAddr::new(Ipv6Addr::UNSPECIFIED.into(), port)).or_else(|error| match error.kind() {
             io::ErrorKind::AddrInUse | io::ErrorKind::PermissionDenied => Err(error),
             _ => bind_to(SocketAddr::new(Ipv4Addr::UNSPECIFIED.into(), port)),
         }),
-    };
-    let place = address.map_or_else(|| format!("port {port}"), |address| SocketAddr::new(address, port).to_string());
-    tried.map_err(|error| match error.kind() {
-        io::ErrorKind::AddrInUse => Error::Setup(format!("{place} is in use by another process")),
-        _ => Error::Setup(format!("can't listen on {place}: {error}")),
-    })
+    }
 }
 
 /// Binds the port for HTTP and the one for gRPC, which usually is the HTTP port plus 1000. If the operating system
@@ -74,12 +98,12 @@ pub(super) fn bind_pair(config: &Config) -> Result<(Socket, Option<Socket>)> {
             GrpcPort::Other(port) => Ok(port),
             GrpcPort::Usual => usual_grpc_port(port(&http).unwrap_or(config.port)),
         };
-        match grpc_port.and_then(|port| bind(config.bind, port)) {
-            Ok(grpc) => return Ok((http, Some(grpc))),
-            Err(_) if config.port == 0 && config.grpc_port == GrpcPort::Usual && attempts < MAX_ATTEMPTS => {}
-            Err(error) => {
-                return Err(Error::Setup(format!("{error}; nacre.grpc.port sets another port for gRPC, or off")));
-            }
+        if config.port != 0 || config.grpc_port != GrpcPort::Usual || attempts == MAX_ATTEMPTS {
+            let advised = |error| Error::Setup(format!("{error}; nacre.grpc.port sets another port for gRPC, or off"));
+            return Ok((http, Some(grpc_port.and_then(|port| bind(config.bind, port)).map_err(advised)?)));
+        }
+        if let Some(grpc) = grpc_port.ok().and_then(|port| try_bind(config.bind, port).ok()) {
+            return Ok((http, Some(grpc)));
         }
     }
 }

@@ -14,6 +14,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use super::accounts;
 use crate::api::App;
 use crate::auth::password;
+use crate::config::Parsed;
 use crate::config::{Config, Durability};
 use crate::error::{Error, Result};
 use crate::model::account::{ADMIN_USER, AccountChange, PasswordHash};
@@ -65,7 +66,7 @@ pub fn set_password(data_dir: &Path, user: &str, password: &str) -> Result<Strin
 
 /// Sets the passwords that [`set_password`] has left in the data folder, the oldest first. While authentication is off,
 /// this has to wait. If a change fails because of the disk or the cluster, the rest is kept for the next time.
-pub(super) async fn apply(config: &Config, app: &App) {
+pub(super) async fn apply(config: &Parsed, app: &App) {
     if !config.has_logins() {
         return;
     }

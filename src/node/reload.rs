@@ -12,9 +12,10 @@ use tokio::sync::mpsc;
 use tokio::time::MissedTickBehavior;
 
 use super::lookup::MemberLookup;
-use super::{accounts, grpc, limits, new_password, systemd, tls};
+use super::{accounts, grpc, limits, new_password, systemd, tls, token_keys};
 use crate::api::App;
 use crate::api::SwitchLookup;
+use crate::config::Parsed;
 use crate::config::{self, Config, Diff, Flags};
 use crate::error::{Error, Result};
 use crate::net::server::Server;
@@ -24,7 +25,7 @@ use crate::telemetry;
 pub(super) struct Reload {
     pub(super) flags: Flags,
     /// The settings that are currently in effect.
-    pub(super) config: Config,
+    pub(super) config: Parsed,
     pub(super) app: Arc<App>,
     pub(super) server: Server,
     pub(super) grpc_server: Server,
@@ -39,7 +40,8 @@ impl Reload {
     pub(super) async fn run(mut self, mut hangups: Signal) {
         let mut renewals = tokio::time::interval(tls::RENEWAL_INTERVAL);
         renewals.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut last_fault = None;
+        let (mut last_fault, mut reminders) = (None, tokio::time::interval(tls::REMINDER_INTERVAL));
+        reminders.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             tokio::select! {
                 Some(()) = hangups.recv() => self.handle_hangup().await,
@@ -49,6 +51,7 @@ impl Reload {
                     let _ = outcome.send(self.member_lookup.switch(&mut self.config, to).await);
                 }
                 _ = renewals.tick(), if self.config.tls.certificate.is_some() => self.renew(&mut last_fault).await,
+                _ = reminders.tick(), if self.config.tls.certificate.is_some() => tls::remind(&self.config.tls),
                 else => return,
             }
         }
@@ -78,7 +81,7 @@ impl Reload {
     async fn reload(&mut self) -> Result<Diff> {
         let flags = self.flags.clone();
         let read = move || {
-            let config = Config::load(&flags, config::environment())?;
+            let config = Parsed::new(Config::load(&flags, config::environment())?)?;
             let auth = accounts::options(&config)?;
             Ok((config, auth))
         };
@@ -96,19 +99,25 @@ impl Reload {
         // values.
         accounts::ensure_admin(&new, &self.app).await?;
         telemetry::levels::set_filter(&new.log.filter)?;
-        self.app.auth.replace_with_areas(auth, &accounts::areas(&new)?)?;
+        self.app.auth.replace_with_areas(auth, &accounts::areas(&new))?;
+        token_keys::follow_settings(&new, &self.app.auth);
         accounts::warn_if_unused(&self.app);
-        self.app.live.set_hosts(new.guards()?.hosts);
+        self.app.live.set_hosts(new.added.guards.hosts.clone());
         if let Some(cluster) = &self.app.cluster {
             cluster.peers().set_identity(accounts::identity(&new))?;
         }
-        tls::apply(&new.tls, &self.config.context_path, &self.app, &self.server, &self.grpc_server)?;
+        // New settings end the connections between members, and an expired certificate allows no new ones.
+        if (&new.tls, &new.member_tls) != (&self.config.tls, &self.config.member_tls) {
+            tls::apply((&new.tls, &new.member_tls), &self.app, &self.server, &self.grpc_server)?;
+        }
+        self.server.set_proxies(&new.added.proxies.trusted);
         let http = &new.http;
         self.app.live.set(http.cors_allow_origins.clone(), http.max_body_bytes, http.max_peer_body_bytes);
         self.app.push.set_allow_client_ip(new.push_allow_client_ip.clone());
+        *self.app.state().notifications.settings.write() = new.added.notify.clone();
         self.server.set_limits(limits(&new));
         self.grpc_server.set_limits(grpc::limits(&new));
-        self.config.take_live(new);
+        self.config.take_live(new)?;
         if found.live.contains(&config::MEMBERS_KEY) {
             self.member_lookup.apply_members(&self.config);
         }

@@ -1,10 +1,15 @@
 //! Shows the progress while the node reads its stored data at the start, and restores the subscriptions afterwards.
-//! This module also sets the options of the store and logs a summary.
+//! This module also sets the options of the store and the journal, and logs a summary.
+
+use std::sync::Arc;
 
 use super::systemd::RestoreNotifier;
+use crate::commit::Started;
+use crate::commit::feed::Feed;
 pub(super) use crate::commit::wall_now_ms;
-use crate::config::{self, Config};
+use crate::config::{self, Config, JournalSettings, Parsed};
 use crate::error::Result;
+use crate::journal::{self, Journal};
 use crate::model::restart::{Restart, RestoredCounts};
 use crate::push::Push;
 use crate::registry::Registry;
@@ -28,9 +33,19 @@ impl ProgressDisplay {
     }
 }
 
-/// Fails if the Raft log has a later format level. The store is opened first, and it must stay untouched then.
-pub(super) fn check_format(config: &Config) -> Result<()> {
-    if durability(config) == Durability::Off { Ok(()) } else { crate::consensus::check_format(&config.data_dir) }
+/// Gives a process that is ending time to release the data folder. Then fails if the Raft log has a later format level.
+/// The store is opened first, and it must stay untouched then.
+pub(super) fn check_folder(config: &Config) -> Result<()> {
+    if durability(config) == Durability::Off {
+        return Ok(());
+    }
+    // If the folder stays locked, the store says so when it opens.
+    super::listener::until_released(
+        "the data folder",
+        || crate::store::is_locked(&config.data_dir),
+        |is_held| *is_held,
+    );
+    crate::consensus::check_format(&config.data_dir)
 }
 
 /// Completes the start after all stored data have been read. Clients that had subscribed to changes are subscribed
@@ -73,6 +88,19 @@ pub(super) fn finish(
         subscriptions: subscribed as u64,
     };
     Restart::new(report.clone(), restored, started_ms)
+}
+
+/// Starts the journal for the committer that has just `started`, before anything changes the `registry`.
+pub(super) fn start_journal(
+    config: &Parsed,
+    registry: &Arc<Registry>,
+    started: &Started,
+    feed: Arc<Feed>,
+) -> Result<Journal> {
+    let (parts, restored) = ((registry.clone(), started.commit.room().clone(), feed), &started.restored);
+    let dir = (durability(config) != Durability::Off).then(|| config.data_dir.clone());
+    let JournalSettings { retention_days, max_bytes, .. } = config.added.journal;
+    Journal::start(journal::Options { dir, retention_ms: retention_days * 86_400_000, max_bytes }, parts, restored)
 }
 
 /// Returns the options of the store as they are configured.

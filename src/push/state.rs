@@ -12,6 +12,7 @@ use bytes::Bytes;
 use jiff::civil::Date;
 
 use super::costs::{Costs, Periods};
+use super::deaf::Deaf;
 use super::subscriptions::{NewSubscription, SubscriberKey, Subscriptions};
 use super::throttle::Throttle;
 use super::unacknowledged::{Overdue, SentPush, Unacknowledged};
@@ -82,6 +83,7 @@ pub struct State {
     /// The subscriptions of all services.
     pub subscriptions: Subscriptions,
     unacknowledged: Unacknowledged,
+    pub(super) deaf: Deaf,
     throttle: Throttle,
     /// Number of datagrams that were created today, see [`Counters::total`].
     total: u64,
@@ -193,7 +195,10 @@ impl State {
         self.total += 1;
         let number = bytes.as_ref().map(|_| target.number);
         let before = match self.subscriptions.get_mut(service, &target.key) {
-            Some(subscription) => std::mem::replace(&mut subscription.unacknowledged, number),
+            Some(subscription) => {
+                subscription.is_too_large = bytes.is_none();
+                std::mem::replace(&mut subscription.unacknowledged, number)
+            }
             None => None,
         };
         self.unacknowledged.give_up(target.key.to, before);
@@ -201,6 +206,7 @@ impl State {
             Some(bytes) => {
                 let sent = SentPush::new(service.clone(), target.key.clone(), bytes, ready_ms);
                 self.unacknowledged.add(target.number, sent, now_ms);
+                self.deaf.sent(target.key.to, now_ms);
             }
             None => self.unacknowledged.given_up += 1,
         }
@@ -216,6 +222,7 @@ impl State {
     /// time of the same clock as `ready_ms` in [`sent`](Self::sent). Returns `false` if no such datagram is waiting for
     /// its acknowledgement.
     pub fn acknowledged(&mut self, from: SocketAddr, number: i64, at_ms: u64) -> bool {
+        self.deaf.acknowledged(from);
         let Some(sent) = self.unacknowledged.remove(from, number) else { return false };
         self.periods.add(at_ms.saturating_sub(sent.ready_ms));
         self.settle(&sent, number);
@@ -253,6 +260,7 @@ impl State {
             return;
         }
         self.swept_ms = now_ms;
+        self.deaf.sweep(now_ms);
         let ended = |to, number| self.unacknowledged.give_up(to, number);
         self.subscriptions.sweep(now_ms, life_ms, ended);
     }

@@ -67,6 +67,8 @@ pub struct ActiveSubscription {
     /// True if this subscription has an entry on disk, or if the entry is about to be written. The entry has to be
     /// removed when the subscription ends.
     is_stored: bool,
+    /// Whether the last list was too large for a datagram.
+    pub(super) is_too_large: bool,
     /// Who has last asked for the list. A restored subscription has no proof, because none is stored.
     pub(super) proof: Option<Proof>,
 }
@@ -183,6 +185,7 @@ impl Subscriptions {
                 heard_ms: now_ms,
                 is_unheard: false,
                 is_stored,
+                is_too_large: false,
                 proof: None,
             },
         );
@@ -202,6 +205,7 @@ impl Subscriptions {
                     heard_ms: now_ms,
                     is_unheard: true,
                     is_stored: true,
+                    is_too_large: false,
                     proof: None,
                 },
             );

@@ -32,7 +32,7 @@ pub enum Change {
         /// Why the instance was removed.
         cause: Cause,
     },
-    /// A service was created without any instance.
+    /// A request has created a service without any instance.
     ServiceCreated {
         /// The new service.
         service: Arc<Service>,

@@ -3,6 +3,7 @@
 //! Rows may arrive in any order. A text is *complete* when all its pieces are there, which is only in question after
 //! damage to the store. The table also counts its bytes, because there is a quota for them.
 
+mod change_sets;
 mod pruning;
 mod removed;
 mod texts;
@@ -15,7 +16,7 @@ use parking_lot::RwLock;
 
 use crate::model::Row;
 use crate::model::configuration::{
-    Configuration, Content, Draft, Key, NumberedPiece, Piece, Record, RecordKey, Revision, Text, TextId,
+    ChangeSet, Configuration, Content, Draft, Key, NumberedPiece, Piece, Record, RecordKey, Revision, Text, TextId,
 };
 use texts::{Pointer, Texts};
 
@@ -39,6 +40,7 @@ struct Tables {
     pointer_bytes: usize,
     history_bytes: usize,
     doubt_us: Option<u64>,
+    change_sets: BTreeMap<u64, Arc<ChangeSet>>,
     is_used: bool,
 }
 
@@ -82,6 +84,7 @@ impl Configurations {
             RecordKey::Beta(key) => tables.entries.get(key)?.beta.clone().map(Record::Beta),
             RecordKey::History(key, number) => tables.entries.get(key)?.revision(*number).map(Record::History),
             RecordKey::Doubt => tables.doubt_us.map(Record::Doubt),
+            RecordKey::ChangeSet(number) => tables.change_sets.get(number).cloned().map(Record::ChangeSet),
         }
     }
 
@@ -168,6 +171,13 @@ impl Configurations {
         self.last_number(key).max(self.current(key).map(|current| current.modified.time_us)) < Some(doubt_us)
     }
 
+    /// Whether publishing `content` under a key would change nothing. After damage, the same text can be a repair.
+    pub(crate) fn has_intact(&self, key: &Key, content: &Content) -> bool {
+        self.current(key).is_some_and(|current| current.content == *content)
+            && self.is_complete(&content.text)
+            && !self.doubts(key)
+    }
+
     /// Whether this node has had a text. That proves that all members have reported its level.
     pub(crate) fn is_used(&self) -> bool {
         self.0.read().is_used
@@ -185,22 +195,21 @@ impl Configurations {
     }
 
     /// Returns by how many bytes a publication would grow what is not history. `pieces` are those that it adds.
-    /// Unless it `replaces` existing texts, it frees nothing.
-    pub(crate) fn growth(&self, drafts: &[Draft], pieces: &[NumberedPiece], replaces: bool) -> usize {
+    /// It frees what its `removals` have, and the existing texts if it `replaces` them.
+    pub(crate) fn growth(&self, drafts: &[Draft], pieces: &[NumberedPiece], replaces: bool, removals: &[Key]) -> usize {
         let tables = self.0.read();
         let ids: BTreeSet<TextId> = drafts.iter().map(|draft| draft.content.text.id).collect();
         let mut added: usize = pieces.iter().map(|(.., piece)| texts::weight(piece)).sum();
         added += ids.iter().map(|id| tables.texts.bytes_of_history(id)).sum::<usize>();
+        added += drafts.iter().map(|draft| weight(&draft.key, &draft.content)).sum::<usize>();
+        let replaced = drafts.iter().filter(|_| replaces).map(|draft| (&draft.key, draft.is_beta()));
         let mut freed = 0;
-        for draft in drafts {
-            added += weight(&draft.key, &draft.content);
-            let entry = tables.entries.get(&draft.key).filter(|_| replaces);
-            let Some(old) =
-                entry.and_then(|one| if draft.is_beta() { one.beta.as_ref() } else { one.current.as_ref() })
-            else {
+        for (key, is_beta) in replaced.chain(removals.iter().flat_map(|key| [(key, false), (key, true)])) {
+            let entry = tables.entries.get(key);
+            let Some(old) = entry.and_then(|one| if is_beta { one.beta.as_ref() } else { one.current.as_ref() }) else {
                 continue;
             };
-            freed += weight(&draft.key, &old.content);
+            freed += weight(key, &old.content);
             if !ids.contains(&old.content.text.id) {
                 freed += tables.texts.bytes_of_one_reader(&old.content.text.id);
             }
@@ -210,7 +219,8 @@ impl Configurations {
 
     pub(super) fn row_count(&self) -> usize {
         let (usage, tables) = (self.usage(), self.0.read());
-        usage.current + usage.betas + usage.revisions + tables.texts.piece_count() + tables.doubt_us.iter().count()
+        let notes = tables.doubt_us.iter().count() + tables.change_sets.len();
+        usage.current + usage.betas + usage.revisions + tables.texts.piece_count() + notes
     }
 
     /// Returns the keys of all rows. The pieces come first, so a node that applies them in order has no incomplete text.
@@ -223,6 +233,7 @@ impl Configurations {
             keys.extend(entry.beta.as_ref().map(|_| RecordKey::Beta(key.clone())));
         }
         keys.extend(tables.doubt_us.map(|_| RecordKey::Doubt));
+        keys.extend(tables.change_sets.keys().copied().map(RecordKey::ChangeSet));
         keys
     }
 
@@ -246,6 +257,10 @@ impl Configurations {
             (RecordKey::History(key, number), _) => tables.note(key, number, None),
             (RecordKey::Doubt, Some(Record::Doubt(time_us))) => tables.doubt_us = Some(time_us),
             (RecordKey::Doubt, _) => tables.doubt_us = None,
+            (RecordKey::ChangeSet(number), Some(Record::ChangeSet(new))) => {
+                drop(tables.change_sets.insert(number, new))
+            }
+            (RecordKey::ChangeSet(number), _) => drop(tables.change_sets.remove(&number)),
         }
         None
     }

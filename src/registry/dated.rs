@@ -69,7 +69,16 @@ impl DatedList {
     /// Returns the text in one piece. It is only copied if its time differs from the printed one.
     pub(crate) fn joined(self) -> Bytes {
         let printed_time = self.printed.get(self.place.clone());
-        let copy = self.with_text(|pieces @ [_, time, _]| (Some(time) != printed_time).then(|| pieces.concat()));
+        let copy = self.with_text(|[before, time, after]| {
+            (Some(time) != printed_time).then(|| {
+                // `concat` takes three times as long.
+                let mut text = Vec::with_capacity(before.len() + time.len() + after.len());
+                text.extend_from_slice(before);
+                text.extend_from_slice(time);
+                text.extend_from_slice(after);
+                text
+            })
+        });
         copy.map_or(self.printed, Bytes::from)
     }
 }

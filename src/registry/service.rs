@@ -233,6 +233,11 @@ impl Service {
         self.state.read().slots.iter().any(test)
     }
 
+    /// Whether clients find an instance to send their requests to.
+    pub(crate) fn has_usable(&self) -> bool {
+        self.any(|slot| slot.with(Instance::is_usable))
+    }
+
     /// Counts clusters and instances. This looks at every instance.
     pub fn counts(&self) -> Counts {
         let state = self.state.read();

@@ -129,7 +129,9 @@ impl Store {
         let is_wanted = (is_large || generations > MAX_GENERATIONS) && is_over(compactor.futile_ms);
         let is_needed = survey.copy > 0 || survey.store_strain(Bound::Data) >= strain::COMPACT;
         let is_possible = disk.log.is_writable() && survey.can_compact() && is_over(compactor.failed_ms);
-        if compactor.phase.is_some() || !is_possible || !(is_wanted || is_needed) {
+        let is_due = compactor.phase.is_none() && is_possible && (is_wanted || is_needed);
+        self.room.is_compaction_next.store(is_due, Relaxed);
+        if !is_due {
             return false;
         }
         compactor.turn = compactor.turn.take().or_else(|| self.room.try_turn());

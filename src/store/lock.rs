@@ -22,6 +22,11 @@ impl Drop for Lock {
     }
 }
 
+/// Whether a process has locked the data folder `dir`.
+pub(crate) fn is_locked(dir: &Path) -> bool {
+    Lock::is_held(dir)
+}
+
 impl Lock {
     /// Locks the folder `dir`. If another process holds the lock, the error names that process.
     pub(super) fn take(dir: &Path) -> Result<Self> {

@@ -9,11 +9,11 @@
 //! 1. Outdated rows and Raft log entries. They have an allowance, and a copy begins when half of it is used. The records
 //!    of departed instances have one too.
 //! 2. The speed of publications, which wait while the copies are behind.
-//! 3. Damaged files that earlier starts have kept.
+//! 3. Damaged files that earlier starts have kept, and the journal.
 //! 4. The history of configurations, and then their growth, because the quota follows [`DiskLimits::planned`].
 //! 5. The growth of instances and services, at [`DiskLimits::most`].
 //!
-//! Only one copy is made at a time, so both kinds use the same free space.
+//! Only one copy is made at a time, so all use the same free space. A snapshot that arrives from the leader is one too.
 
 mod files;
 mod survey;
@@ -28,6 +28,7 @@ use std::sync::{Arc, Weak};
 use parking_lot::Mutex;
 use tokio::sync::OwnedMutexGuard;
 
+use survey::LEAST_BYTES;
 pub(super) use survey::on_disk;
 pub(crate) use survey::{Bound, DiskLimits, Live, Survey, strain};
 
@@ -35,6 +36,11 @@ pub(crate) use survey::{Bound, DiskLimits, Live, Survey, strain};
 const STEADY_MS: u64 = 10_000;
 /// This many bytes stand for "no limit". Sums and percentages of them still fit into 64 bits.
 const UNLIMITED: u64 = 1 << 50;
+
+/// The files of the journal in the data folder: its database, the two companions that SQLite makes, the time up to which
+/// it is complete, and a damaged database.
+pub(crate) const JOURNAL_FILES: [&str; 5] =
+    ["journal.db", "journal.db-wal", "journal.db-shm", "journal.db-alive", "journal.db-damaged"];
 
 pub(crate) const NO_COMPACTION: &str = "there is no space left for a compaction";
 
@@ -46,11 +52,13 @@ pub(crate) type CopyTurn = OwnedMutexGuard<()>;
 pub(crate) struct Room {
     state: Mutex<State>,
     turn: Arc<tokio::sync::Mutex<()>>,
+    /// Whether a compaction may be waiting for the turn. It goes before snapshots, because it frees more space.
+    pub(super) is_compaction_next: AtomicBool,
     /// This has a clone while a snapshot is being installed.
     installing: Arc<()>,
     /// Open files that may have no name, such as a replaced snapshot that is still being sent.
     open_files: Mutex<Vec<Weak<File>>>,
-    /// About how many bytes the applied entries of the Raft log take on the disk.
+    /// About how many bytes the entries of the Raft log take on the disk.
     pub(crate) log_bytes: AtomicU64,
     /// Whether another member is catching up. It can only succeed if the log outlasts the snapshot that it installs, so
     /// the leader keeps its log longer, and large publications slow down.
@@ -73,6 +81,11 @@ struct State {
 }
 
 impl Room {
+    /// Returns the room of a store on disk, whose first survey will show whether a compaction is due.
+    pub(super) fn unmeasured() -> Self {
+        Self { is_compaction_next: true.into(), ..Self::default() }
+    }
+
     /// Returns the latest survey. There is none if nothing is stored.
     pub(crate) fn survey(&self) -> Option<Survey> {
         self.state.lock().survey
@@ -89,18 +102,47 @@ impl Room {
         self.state.lock().settled
     }
 
+    /// Returns how many bytes the live data leave for the journal. If nothing would be gained by its giving way, that is
+    /// its present size.
+    pub(crate) fn left_for_journal(&self) -> u64 {
+        let state = self.state.lock();
+        match (state.survey, state.limits) {
+            (Some(survey), Some(limits)) => limits.planned.saturating_sub(state.settled.all()) * survey.shares(),
+            (Some(survey), None) => survey.journal,
+            (None, _) => UNLIMITED,
+        }
+    }
+
     /// Returns how much of their allowance the outdated rows or the Raft log take, in percent.
     pub(crate) fn strain(&self, bound: Bound) -> u64 {
         let log_bytes = self.log_bytes.load(Relaxed);
         self.survey().map_or(0, |survey| survey.store_strain(bound).max(survey.log_strain(bound, log_bytes)))
     }
 
-    /// Whether the next entries of the Raft log have to wait, because the running copy would otherwise not fit.
+    /// Whether the next entries of the Raft log have to wait, because a copy would otherwise not fit. The wait always
+    /// ends: with the running copy, the sending of a replaced snapshot, or the installation of a received one.
     pub(crate) fn is_overrun(&self) -> bool {
-        self.strain(Bound::Disk) >= strain::STOP && self.is_copying()
+        let will_free = || self.is_copying() || self.survey().is_some_and(|survey| survey.unnamed > 0);
+        self.is_installing() || (self.strain(Bound::Disk) >= strain::STOP && will_free())
     }
 
-    pub(crate) fn is_copying(&self) -> bool {
+    /// Whether outdated rows would fill the disk if their compaction waited any longer.
+    pub(crate) fn is_compaction_urgent(&self) -> bool {
+        self.survey().is_some_and(|survey| survey.store_strain(Bound::Disk) >= strain::STOP)
+    }
+
+    /// Whether the rows of a received snapshot of `size` bytes fit into the store, if its file leaves `free` bytes. The
+    /// previous snapshot and the Raft log make way for them.
+    pub(crate) fn can_receive(&self, size: u64, free: u64) -> bool {
+        let freed = self.survey().map_or(0, |survey| survey.snapshot) + self.log_bytes.load(Relaxed);
+        free >= LEAST_BYTES + on_disk(size).saturating_sub(freed)
+    }
+
+    fn is_installing(&self) -> bool {
+        Arc::strong_count(&self.installing) > 1
+    }
+
+    fn is_copying(&self) -> bool {
         self.turn.try_lock().is_err()
     }
 
@@ -109,10 +151,15 @@ impl Room {
         self.turn.clone().lock_owned().await
     }
 
-    /// Waits for the turn to install a snapshot. Old and new rows are both live until its end, so they don't count
-    /// against the limits, and a compaction would need twice its room.
-    pub(crate) async fn turn_to_install(&self) -> (CopyTurn, Arc<()>) {
-        (self.turn().await, self.installing.clone())
+    /// Returns the turn, unless another copy is being made or a compaction is next.
+    pub(crate) fn try_turn_for_snapshot(&self) -> Option<CopyTurn> {
+        (!self.is_compaction_next.load(Relaxed)).then(|| self.try_turn()).flatten()
+    }
+
+    /// Notes that a snapshot is being installed until the result is dropped. Old and new rows are both live meanwhile,
+    /// so they don't count against the limits, and a compaction would need twice its room.
+    pub(crate) fn install(&self, turn: CopyTurn) -> (CopyTurn, Arc<()>) {
+        (turn, self.installing.clone())
     }
 
     pub(super) fn try_turn(&self) -> Option<CopyTurn> {
@@ -136,7 +183,7 @@ impl Room {
         let (limits, mut state) = (survey.limits(self.is_copying()), self.state.lock());
         let is_news = limits.is_none() && (state.limits.is_some() || state.survey.is_none());
         state.survey = Some(survey);
-        if Arc::strong_count(&self.installing) == 1 {
+        if !self.is_installing() {
             state.settled = survey.live;
         }
         state.note(limits, wall_now_ms);

@@ -29,11 +29,11 @@ use std::path::PathBuf;
 pub use compact::{Compacted, compact, compact_with_scratch};
 pub use export::{Exported, export, export_rows};
 pub use import::{Imported, import};
-pub(crate) use import::{check_row, check_vacant, fill};
+pub(crate) use import::{check_row, check_vacant, fill, rows_of_export};
 pub use inspect::{Inspection, inspect};
 pub(crate) use nacos::{nacos_cluster, nacos_instance, nacos_service};
 pub use owner::Owner;
-pub(crate) use reading::has_user;
+pub(crate) use reading::{has_user, stored_rows};
 pub(super) use rescue::check_not_interrupted;
 pub use verify::{Verdict, verify};
 

@@ -23,6 +23,7 @@ mod client;
 mod configurations;
 mod events;
 mod figures;
+mod guard;
 mod outline;
 mod process;
 mod report;

@@ -1,5 +1,4 @@
-//! Reads from a server for `nacre migrate` and `nacre drill --watch`. Apart from the login, it only sends GET
-//! requests.
+//! Sends single requests to a server for `nacre migrate`, `nacre drill --watch` and `nacre configs`.
 //!
 //! The methods of a [`Reader`] block, and several threads may call them at once. A reader doesn't use the login of
 //! [`Session`], because it has to try the login routes of several versions, and to log in again when a token is refused.
@@ -9,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 use tokio::runtime::Runtime;
 
@@ -28,6 +28,10 @@ pub(crate) struct Reply {
 }
 
 impl Reply {
+    pub(crate) fn status(&self) -> u16 {
+        self.status
+    }
+
     pub(crate) fn is_ok(&self) -> bool {
         self.status == 200
     }
@@ -52,6 +56,16 @@ impl Reply {
         if self.body.is_empty() { Some(Value::Null) } else { serde_json::from_slice(&self.body).ok() }
     }
 
+    pub(crate) fn parsed<T: DeserializeOwned>(&self) -> Option<T> {
+        serde_json::from_slice(&self.body).ok()
+    }
+
+    /// Returns what the server says about a failure.
+    pub(crate) fn explanation(&self) -> String {
+        let message = self.json().and_then(|json| Some(json.get("message")?.as_str()?.to_owned()));
+        message.unwrap_or_else(|| String::from_utf8_lossy(&self.body).into_owned())
+    }
+
     pub(crate) fn says(&self, words: &str) -> bool {
         String::from_utf8_lossy(&self.body).contains(words)
     }
@@ -60,8 +74,7 @@ impl Reply {
 impl fmt::Display for Reply {
     /// Writes the status and the server's explanation. The body of a success may hold secrets, so it is left out.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let message = self.json().and_then(|json| Some(json.get("message")?.as_str()?.to_owned()));
-        let text = message.unwrap_or_else(|| String::from_utf8_lossy(&self.body).into_owned());
+        let text = self.explanation();
         write!(f, "status {}", self.status)?;
         if self.is_ok() || text.trim().is_empty() || text.trim_start().starts_with('<') {
             return Ok(());
@@ -135,6 +148,13 @@ impl Reader {
     pub(crate) fn get(&self, target: &str) -> Result<Reply, Fault> {
         let authorization = self.authorization.lock().clone();
         self.send(&Request::get(target), &authorization)
+    }
+
+    /// Sends JSON. The request is never repeated, so it gets a new connection, which the server can't have closed.
+    pub(crate) fn post_json(&self, target: &str, body: String) -> Result<Reply, Fault> {
+        self.idle.lock().clear();
+        let headers = format!("{}Content-Type: application/json\r\n", self.authorization.lock());
+        self.send(&Request { method: "POST", target: target.into(), body }, &headers)
     }
 
     fn send(&self, request: &Request, headers: &str) -> Result<Reply, Fault> {

@@ -106,6 +106,8 @@ pub(crate) struct Source<'a> {
     pub(crate) reader: Reader,
     pub(crate) version: String,
     pub(crate) generation: Generation,
+    /// The only part that the server says it runs, or an empty text.
+    function_mode: String,
     manner: Manner,
     progress: &'a (dyn Fn(&str, u64, Option<u64>) + Sync),
 }
@@ -116,6 +118,11 @@ impl<'a> Source<'a> {
         let (server, username, password) = (flags.from.clone(), flags.username.clone(), flags.password.clone());
         let target = TargetFlags { server, username, password, allow_remote: true, ..TargetFlags::default() };
         Self::connect(&target, COPYING, progress)
+    }
+
+    /// Opens a server whose configurations `nacre configs` reads.
+    pub(crate) fn of_texts(target: &TargetFlags) -> Result<Self> {
+        Self::connect(target, Manner { flag: "the URL", consequence: "", ..COPYING }, &|_, _, _| {})
     }
 
     /// Opens the server that `nacre drill` watches.
@@ -142,7 +149,9 @@ impl<'a> Source<'a> {
                     continue;
                 };
                 reader.log_in()?;
-                return Ok(Self { reader, version, generation, manner, progress });
+                let state = interpret(&reply).and_then(Found::shown).unwrap_or_default();
+                let function_mode = text(&state, "function_mode").to_owned();
+                return Ok(Self { reader, version, generation, function_mode, manner, progress });
             }
         }
         Err(Error::Unavailable(format!(
@@ -155,6 +164,12 @@ impl<'a> Source<'a> {
     /// Chooses between the word that Nacos 1.4 and 2.x use and that of 3.x.
     pub(crate) fn either<T>(&self, before_3: T, since_3: T) -> T {
         if self.generation == Generation::Three { since_3 } else { before_3 }
+    }
+
+    /// Whether the server runs nothing but the part `mode`, which is `config` or `naming`. Before Nacos 2.3, a server
+    /// serves the other part whatever it says, so `other`, a route of that part, has to fail too.
+    pub(crate) fn only_runs(&self, mode: &str, other: &str) -> bool {
+        self.function_mode == mode && !matches!(self.find(other), Ok(Found::Here(_)))
     }
 
     /// Returns the error for a request whose answer is of no use.

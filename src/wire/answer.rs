@@ -11,6 +11,7 @@ use serde::Serialize;
 use super::instance::Host;
 use super::{json, wrapped};
 use crate::error::{Error, Result};
+use crate::model::ID_GENERATOR_KEY;
 
 /// The size of the largest answer in bytes. Every single text fits, even if it consists of control characters.
 pub(crate) const MAX_BYTES: usize = 64 << 20;
@@ -52,11 +53,20 @@ impl Envelope {
         // The counter fails as soon as the limit is exceeded, which the next line reports.
         let _ = json::write_to(data, &mut counter);
         check(counter.0, MAX_BYTES)?;
-        let mut out = Vec::with_capacity(counter.0);
+        Ok(self.write(data, counter.0))
+    }
+
+    /// Like [`print`](Self::print), for a text that is too short to be worth the counting.
+    pub(crate) fn print_short(&self, text: &str) -> Vec<u8> {
+        self.write(text, self.before.len() + text.len() + text.len() / 8 + 16)
+    }
+
+    fn write(&self, data: &(impl Serialize + ?Sized), expected_bytes: usize) -> Vec<u8> {
+        let mut out = Vec::with_capacity(expected_bytes);
         out.extend_from_slice(&self.before);
         json::write(data, &mut out);
         out.extend(std::iter::repeat_n(b'}', self.depth));
-        Ok(out)
+        out
     }
 }
 
@@ -101,7 +111,9 @@ pub(crate) fn check_hosts<'h>(
             let own = [&instance.id, &instance.app].into_iter().flatten().map(|text| size(text));
             let pairs = instance.metadata.iter().flat_map(|metadata| metadata.iter());
             let pairs = pairs.map(|(key, value)| size(key) + size(value) + r#""":"","#.len());
-            HOST_BYTES + names + own.chain(pairs).sum::<usize>()
+            // A list for gRPC repeats this value as a field.
+            let generator = instance.metadata.as_ref().and_then(|metadata| metadata.get(ID_GENERATOR_KEY));
+            HOST_BYTES + names + generator.map_or(0, size) + own.chain(pairs).sum::<usize>()
         };
         check(bytes + hosts.clone().map(of_host).sum::<usize>(), MAX_BYTES)
     };

@@ -7,6 +7,7 @@
 //! their own, and they spell some names differently. The module `files` undoes that. The texts stay byte for byte.
 
 mod files;
+pub(crate) mod layout;
 mod manifest;
 
 use std::collections::HashMap;
@@ -51,7 +52,7 @@ pub(crate) fn read(bytes: &[u8], max_files: usize) -> Result<Archive> {
     let mut take = |name: &str| files.iter().position(|file| file.path == name).map(|at| files.remove(at).into_text());
     let (items, apps) = (take(MANIFEST).transpose()?, take(OLD_MANIFEST).transpose()?);
     match items {
-        Some(items) => with_manifest(files, manifest::read(&items)?),
+        Some(items) => with_manifest(files, manifest::read(&items, false)?),
         None => by_names(files, &manifest::read_old(&apps.unwrap_or_default())?),
     }
 }
@@ -89,7 +90,9 @@ fn with_manifest(files: Vec<File>, items: Vec<Item>) -> Result<Archive> {
         for item in items {
             match by_name.get_mut(&spell(&path(&item))).filter(|found| found.len() == 1).and_then(Vec::pop) {
                 Some(file) => {
-                    let Item { group, data_id, kind, details } = item;
+                    let Item { group, data_id, kind, mut details, .. } = item;
+                    let kind = kind.unwrap_or_else(|| Kind::of_file(&data_id));
+                    details.retain(|(_, value)| !value.is_empty());
                     archive.configurations.push(Packed { group, data_id, kind, details, text: file.into_text()? });
                 }
                 None => without_file.push(item),

@@ -2,6 +2,7 @@
 //! clusters, the instances of a cluster, all services, and the duration of health checks.
 
 use serde::{Serialize, Serializer};
+use serde_json::{Value, json};
 
 use super::checker::CheckerJson;
 use super::instance::{FullInstance, Host};
@@ -151,6 +152,19 @@ pub fn write_with_instances<'a, H>(
 ) where
     H: IntoIterator<Item = Host<'a>, IntoIter: Clone>,
 {
+    write_in_full(key, service, clusters, false, out);
+}
+
+/// Like [`write_with_instances`]. Nacos 2 has further fields, which it never fills.
+pub(crate) fn write_in_full<'a, H>(
+    key: &ServiceKey,
+    service: &Metadata,
+    clusters: impl IntoIterator<Item = (&'a str, H), IntoIter: Clone>,
+    is_like_2: bool,
+    out: &mut Vec<u8>,
+) where
+    H: IntoIterator<Item = Host<'a>, IntoIter: Clone>,
+{
     #[derive(Serialize)]
     #[serde(rename_all = "camelCase")]
     struct Service<'a, C> {
@@ -158,10 +172,14 @@ pub fn write_with_instances<'a, H>(
         group_name: &'a str,
         cluster_map: C,
         metadata: MetadataJson<'a>,
+        #[serde(flatten)]
+        unfilled: Option<Value>,
     }
     #[derive(Serialize)]
     struct Cluster<H> {
         hosts: H,
+        #[serde(flatten)]
+        unfilled: Option<Value>,
     }
     #[derive(Serialize)]
     struct Instance<'a> {
@@ -180,13 +198,17 @@ pub fn write_with_instances<'a, H>(
         weight: host.instance.weight,
         enabled: host.instance.enabled,
     };
-    let clusters =
-        clusters.into_iter().map(|(name, hosts)| (name, Cluster { hosts: Array(hosts.into_iter().map(instance)) }));
+    let clusters = clusters.into_iter().map(|(name, hosts)| {
+        let unfilled = is_like_2.then(|| json!({"clusterName": null, "healthChecker": null, "metadata": null}));
+        (name, Cluster { hosts: Array(hosts.into_iter().map(instance)), unfilled })
+    });
     let service = Service {
         service_name: key.plain_name(),
         group_name: key.group(),
         cluster_map: Object(clusters),
         metadata: MetadataJson(service),
+        unfilled: is_like_2
+            .then(|| json!({"namespace": null, "protectThreshold": 0.0, "selector": null, "ephemeral": null})),
     };
     json::write(&service, out);
 }

@@ -2,6 +2,7 @@
 //! `spec/config-service-2x.md` 4 and 6).
 
 pub(crate) mod admin;
+pub(crate) mod limits;
 
 use core::net::IpAddr;
 use std::borrow::Cow;
@@ -104,8 +105,13 @@ impl<'a> Summary<'a> {
     }
 }
 
-/// Returns everything about a configuration, in the form of Nacos 1.4.
-pub(crate) fn details<'a>(key: &'a Key, configuration: &'a Configuration, text: String) -> impl Serialize + 'a {
+/// Returns everything about a configuration, in the form of Nacos 1.4 or 2.x.
+pub(crate) fn details<'a>(
+    api: Api,
+    key: &'a Key,
+    configuration: &'a Configuration,
+    text: String,
+) -> impl Serialize + 'a {
     #[derive(Serialize)]
     #[serde(rename_all = "camelCase")]
     struct Details<'a> {
@@ -123,8 +129,8 @@ pub(crate) fn details<'a>(key: &'a Key, configuration: &'a Configuration, text: 
     }
     let Configuration { content, created, modified } = configuration;
     // Nacos 1.4 doesn't know TOML, and its recorded answer calls such a text plain.
-    let kind = if content.kind == Kind::Toml { Kind::Text } else { content.kind };
-    let summary = Summary::of(Api::V1, key, configuration, Some(text));
+    let kind = if api == Api::V1 && content.kind == Kind::Toml { Kind::Text } else { content.kind };
+    let summary = Summary::of(api, key, configuration, Some(text));
     Details {
         summary: Summary { md5: Some(content.text.md5.hex()), kind: Some(kind.name()), ..summary },
         create_time: created.time_ms(),
@@ -140,7 +146,7 @@ pub(crate) fn details<'a>(key: &'a Key, configuration: &'a Configuration, text: 
 }
 
 /// Returns a beta text with its addresses.
-pub(crate) fn beta<'a>(key: &'a Key, beta: &'a Configuration, text: String) -> impl Serialize + 'a {
+pub(crate) fn beta<'a>(api: Api, key: &'a Key, beta: &'a Configuration, text: String) -> impl Serialize + 'a {
     #[derive(Serialize)]
     #[serde(rename_all = "camelCase")]
     struct Beta<'a> {
@@ -148,7 +154,7 @@ pub(crate) fn beta<'a>(key: &'a Key, beta: &'a Configuration, text: String) -> i
         summary: Summary<'a>,
         beta_ips: Option<&'a str>,
     }
-    let summary = Summary::of(Api::V1, key, beta, Some(text)).untyped();
+    let summary = Summary::of(api, key, beta, Some(text)).untyped();
     Beta { summary, beta_ips: beta.content.detail(detail::BETA_ADDRESSES) }
 }
 
@@ -245,7 +251,10 @@ impl<'a> HistoryEntry<'a> {
 }
 
 /// A configuration to copy, named by its number, with the names that differ in the copy.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub(crate) struct Original {
+    #[serde(rename = "cfgId")]
     pub(crate) id: u64,
     pub(crate) group: Option<String>,
     pub(crate) data_id: Option<String>,

@@ -10,6 +10,7 @@ pub(crate) mod head;
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use super::lenient::{self, or_default};
 use super::{json, metadata};
@@ -17,6 +18,8 @@ use crate::model::{DEFAULT_CLUSTER, DEFAULT_GROUP, DEFAULT_NAMESPACE, GROUP_SEPA
 
 /// The code for success in the field `resultCode`.
 const SUCCESS: u16 = 200;
+/// The `resultCode` of a failure that keeps the usual type of its answer.
+const FAILED: u16 = 500;
 
 /// The content of a message from a client: a request, or the answer to a request of this node. This struct has the
 /// fields of all types of messages. A field that is missing in a message has its default value.
@@ -115,6 +118,9 @@ fn true_if_null<'de, D: serde::Deserializer<'de>>(source: D) -> Result<bool, D::
 
 /// Returns a name without blanks at its ends, as the HTTP API reads it, or `default` if nothing is left.
 fn name_or<'n>(name: &'n str, default: &'n str) -> &'n str {
+    if let [b'!'..=b'~', .., b'!'..=b'~'] = name.as_bytes() {
+        return name;
+    }
     Some(name.trim_matches(|c| c <= ' ')).filter(|name| !name.trim().is_empty()).unwrap_or(default)
 }
 
@@ -196,10 +202,28 @@ pub fn failure(request_id: &str, result_code: u16, error_code: u16, message: &st
     json::to_vec(&Answer { result_code, error_code, success: false, request_id, fields })
 }
 
+/// Returns an error as an answer of the type `kind`. As in Nacos, it has those fields of the type that are never null.
+/// The Rust client can't read it otherwise.
+pub(crate) fn typed_failure(kind: &str, request_id: &str, error_code: u16, message: &str) -> Vec<u8> {
+    let mut fields = BTreeMap::from([("message", Value::from(message))]);
+    match kind {
+        "ConfigQueryResponse" => fields.extend([("lastModified", 0.into()), ("beta", false.into())]),
+        "ConfigChangeBatchListenResponse" => fields.extend([("changedConfigs", Value::Array(Vec::new()))]),
+        "ServiceListResponse" => fields.extend([("count", 0.into())]),
+        _ => {}
+    }
+    json::to_vec(&Answer { result_code: FAILED, error_code, success: false, request_id, fields })
+}
+
 /// Returns an answer with the instances of a service. `service_info` is the list that
 /// [`service_info`](super::service_info) has printed.
 pub fn with_service_info(request_id: &str, service_info: &[u8]) -> Vec<u8> {
-    append_service_info(done(request_id), service_info)
+    // Every query gets such an answer, and serde would look for escapes in the names of its fields each time.
+    let mut answer = Vec::with_capacity(128 + request_id.len() + service_info.len());
+    answer.extend_from_slice(br#"{"resultCode":200,"errorCode":0,"success":true,"requestId":"#);
+    json::string(request_id, &mut answer);
+    answer.extend_from_slice(br#","message":"success"}"#);
+    append_service_info(answer, service_info)
 }
 
 /// Returns the message that tells a subscriber of the instances that a service has now.
@@ -280,7 +304,7 @@ mod tests {
         );
         assert_eq!(
             text(with_service_info("", b"{}")),
-            r#"{"resultCode":200,"errorCode":0,"success":true,"requestId":"","serviceInfo":{}}"#
+            r#"{"resultCode":200,"errorCode":0,"success":true,"requestId":"","message":"success","serviceInfo":{}}"#
         );
         assert_eq!(
             text(notification("17", b"{}")),

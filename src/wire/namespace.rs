@@ -94,6 +94,16 @@ pub(crate) fn since_2x<'a, C: Fn(&str) -> usize>(
     }
 }
 
+/// Like [`list_counted`], in the form of Nacos 2.x or 3.x.
+pub(crate) fn list_since_2x<'a>(
+    api: Api,
+    created: impl Iterator<Item = (&'a str, &'a Namespace)>,
+    count: impl Fn(&str) -> usize,
+) -> Vec<u8> {
+    let all = [None].into_iter().chain(created.map(Some));
+    json::to_vec(&all.map(|created| since_2x(api, created, &count)).collect::<Vec<_>>())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -50,15 +50,17 @@ pub struct Subscriber {
 /// Returns one page of the subscribers in a namespace as JSON (`spec/service-api.md` 2.7). `count` is the number of
 /// subscribers on all pages.
 pub fn subscribers(namespace: &str, page: &[Subscriber], count: usize) -> Vec<u8> {
-    subscribers_without(&[], namespace, page, count)
+    subscribers_without(&[], namespace, page, count, false)
 }
 
-/// Like [`subscribers`], and names the members whose subscribers are unknown, if there are any.
+/// Like [`subscribers`], and names the members whose subscribers are unknown, if there are any. Nacos 2 also
+/// shows the port and the clusters of a subscriber, of which the clusters are always empty here.
 pub(crate) fn subscribers_without(
     missing_members: &[&str],
     namespace: &str,
     page: &[Subscriber],
     count: usize,
+    is_like_2: bool,
 ) -> Vec<u8> {
     #[derive(Serialize)]
     #[serde(rename_all = "camelCase")]
@@ -77,6 +79,10 @@ pub(crate) fn subscribers_without(
         ip: &'a str,
         namespace_id: &'a str,
         service_name: &'a str,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        port: Option<u16>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        cluster: Option<&'a str>,
     }
     let subscribers = page.iter().map(|subscriber| SubscriberJson {
         addr_str: format!("{}:{}", subscriber.ip, subscriber.port),
@@ -85,6 +91,8 @@ pub(crate) fn subscribers_without(
         ip: &subscriber.ip,
         namespace_id: namespace,
         service_name: &subscriber.service,
+        port: is_like_2.then_some(subscriber.port),
+        cluster: is_like_2.then_some(""),
     });
     json::to_vec(&Page { subscribers: Array(subscribers), count, missing_members })
 }

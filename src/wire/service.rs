@@ -12,7 +12,7 @@ use super::checker::CheckerJson;
 use super::json::{self, Array, Object};
 use super::lenient::{self, Lenient};
 use super::metadata::MetadataJson;
-use super::selector::SelectorJson;
+use super::selector::{NewerSelectorJson, SelectorJson};
 use crate::error::{Error, Result};
 use crate::model::{ClusterSettings, DEFAULT_NAMESPACE, ServiceKey, ServiceSettings};
 
@@ -22,14 +22,32 @@ pub fn detail<'a>(
     settings: &ServiceSettings,
     clusters: impl IntoIterator<Item = (&'a str, &'a ClusterSettings), IntoIter: Clone>,
 ) -> Vec<u8> {
+    detail_with(key, settings, SelectorJson(&settings.selector), clusters)
+}
+
+/// Like [`detail`], with the selector in the form of Nacos 2.
+pub(crate) fn detail_like_2(
+    key: &ServiceKey,
+    settings: &ServiceSettings,
+    clusters: Vec<(&str, &ClusterSettings)>,
+) -> Vec<u8> {
+    detail_with(key, settings, NewerSelectorJson::of(&settings.selector), clusters)
+}
+
+fn detail_with<'a>(
+    key: &ServiceKey,
+    settings: &ServiceSettings,
+    selector: impl Serialize,
+    clusters: impl IntoIterator<Item = (&'a str, &'a ClusterSettings), IntoIter: Clone>,
+) -> Vec<u8> {
     #[derive(Serialize)]
     #[serde(rename_all = "camelCase")]
-    struct Service<'a, C> {
+    struct Service<'a, S, C> {
         name: &'a str,
         namespace_id: &'a str,
         protect_threshold: f32,
         metadata: MetadataJson<'a>,
-        selector: SelectorJson<'a>,
+        selector: S,
         group_name: &'a str,
         clusters: C,
     }
@@ -50,7 +68,7 @@ pub fn detail<'a>(
         namespace_id: &key.namespace,
         protect_threshold: settings.protect_threshold,
         metadata: MetadataJson(&settings.metadata),
-        selector: SelectorJson(&settings.selector),
+        selector,
         group_name: key.group(),
         clusters: Array(clusters),
     })

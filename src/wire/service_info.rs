@@ -7,10 +7,21 @@ use serde::Serialize;
 use super::instance::{self, Host};
 use super::json;
 use super::v2::HostJson;
-use crate::model::{Instance, Metadata, group_end, plain_name};
+use crate::model::{
+    BEAT_INTERVAL_KEY, BEAT_TIMEOUT_KEY, DEFAULT_BEAT_INTERVAL_MS, DEFAULT_BEAT_TIMEOUT_MS, DEFAULT_DELETE_TIMEOUT_MS,
+    DELETE_TIMEOUT_KEY, ID_GENERATOR_KEY, Instance, Metadata, group_end, plain_name,
+};
 
 /// Before a list of instances is printed, this many bytes of memory are reserved for each instance.
-const USUAL_HOST_BYTES: usize = 320;
+const USUAL_HOST_BYTES: usize = 448;
+/// The times that Nacos derives from the metadata of an instance: the start of the field, the key and the default in ms.
+const TIMES: [(&[u8], &str, u64); 3] = [
+    (br#","instanceHeartBeatInterval":"#, BEAT_INTERVAL_KEY, DEFAULT_BEAT_INTERVAL_MS),
+    (br#","instanceHeartBeatTimeOut":"#, BEAT_TIMEOUT_KEY, DEFAULT_BEAT_TIMEOUT_MS),
+    (br#","ipDeleteTimeout":"#, DELETE_TIMEOUT_KEY, DEFAULT_DELETE_TIMEOUT_MS),
+];
+/// What the keys of [`TIMES`] and that of the id generator begin with.
+const RESERVED_PREFIXES: [&str; 2] = ["preserved.h", "preserved.i"];
 
 /// The properties of a list of instances, without the instances themselves.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -30,7 +41,8 @@ pub struct ServiceInfo<'a> {
     pub reach_protection_threshold: bool,
 }
 
-/// The JSON fields that follow the instances. Some clients fail if one of them is missing.
+/// The JSON fields that follow the instances. Some clients fail if one of them is missing, and Hyperf also fails if
+/// there is a further one, such as `allIps` of Nacos 3.x.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Fields<'a> {
@@ -87,20 +99,51 @@ pub fn write_hosts<'h>(service: &str, hosts: impl Iterator<Item = (Host<'h>, boo
     out.push(b']');
 }
 
-/// Like [`write_hosts`], but without the times of heartbeats. Client libraries compute them from the metadata, and they
-/// would make every push larger.
+/// Like [`write_hosts`], for gRPC. The times of heartbeats only repeat the metadata, but Hyperf needs them.
 fn write_for_grpc<'h>(service: &str, hosts: impl Iterator<Item = (Host<'h>, bool)>, out: &mut Vec<u8>) {
+    // Nearly all instances have the default times, so these are printed once and copied.
+    let mut usual = Vec::with_capacity(128);
+    write_derived(&Metadata::default(), &mut usual);
     out.push(b'[');
-    json::separated(hosts, out, |(host, healthy), out| match host.instance.metadata {
-        Some(_) => instance::write_host(&host, service, service, healthy, out),
-        None => {
+    json::separated(hosts, out, |(host, healthy), out| {
+        let metadata = host.instance.metadata.as_ref();
+        if metadata.is_some() {
+            instance::write_host(&host, service, service, healthy, out);
+        } else {
             // Clients of the 1.x API get `null` here, but some gRPC clients can't read a list with `null`.
             let instance = Instance { metadata: Some(Metadata::default()), ..host.instance.clone() };
-            let host = Host { instance: &instance, ..host };
-            instance::write_host(&host, service, service, healthy, out);
+            instance::write_host(&Host { instance: &instance, ..host }, service, service, healthy, out);
         }
+        // The further fields go before the closing brace.
+        out.pop();
+        let is_reserved = |(key, _): (&str, &str)| RESERVED_PREFIXES.iter().any(|prefix| key.starts_with(prefix));
+        match metadata.filter(|pairs| !pairs.is_empty()) {
+            Some(pairs) if pairs.iter().any(is_reserved) => write_derived(pairs, out),
+            Some(_) => out.extend_from_slice(&usual),
+            // Nacos names the default generator only for an instance without metadata.
+            None => {
+                out.extend_from_slice(&usual);
+                out.extend_from_slice(br#","instanceIdGenerator":"simple""#);
+            }
+        }
+        out.push(b'}');
     });
     out.push(b']');
+}
+
+/// Appends the fields that repeat values of the metadata, each after a comma.
+fn write_derived(metadata: &Metadata, out: &mut Vec<u8>) {
+    for (field, key, default_ms) in TIMES {
+        let digits = metadata.get(key).filter(|text| text.bytes().all(|byte| byte.is_ascii_digit()));
+        // Clients read signed numbers, and would refuse the whole list over a larger one.
+        let ms = digits.and_then(|text| text.parse::<i64>().ok()).map_or(default_ms, i64::unsigned_abs);
+        out.extend_from_slice(field);
+        json::write(&ms, out);
+    }
+    if let Some(generator) = metadata.get(ID_GENERATOR_KEY) {
+        out.extend_from_slice(br#","instanceIdGenerator":"#);
+        json::string(generator, out);
+    }
 }
 
 #[cfg(test)]
@@ -108,6 +151,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
+    use crate::wire::answer::{MAX_BYTES, check_hosts};
 
     #[test]
     fn a_list_has_every_field_that_clients_need() {
@@ -126,9 +170,7 @@ mod tests {
         let grouped: Value = serde_json::from_slice(&grouped.print([(host, false)].into_iter())).unwrap();
         let shown = &list["hosts"][0];
         let mut timed = shown.clone();
-        timed["instanceHeartBeatInterval"] = json!(5_000);
-        timed["instanceHeartBeatTimeOut"] = json!(15_000);
-        timed["ipDeleteTimeout"] = json!(30_000);
+        assert_eq!(timed.as_object_mut().unwrap().remove("instanceIdGenerator"), Some(json!("simple")));
         assert_eq!((&grouped["name"], &grouped["hosts"]), (&json!("G@@orders"), &json!([timed])));
         let expected = json!({"name": "orders", "groupName": "G", "clusters": "c1,c2", "cacheMillis": 10_000,
             "lastRefTime": 1_702_622_686_968_u64, "checksum": "", "allIPs": false, "reachProtectionThreshold": true,
@@ -147,6 +189,31 @@ mod tests {
             ("metadata", json!({})),
         ] {
             assert_eq!(shown[field], value, "{field}");
+        }
+    }
+
+    #[test]
+    fn a_host_repeats_its_reserved_metadata_and_fits_its_estimate() {
+        let long = "\"".repeat(1_000);
+        for (key, value, expected) in [
+            ("zone", "a", json!([5_000, 15_000, 30_000, null])),
+            (BEAT_INTERVAL_KEY, "1", json!([1, 15_000, 30_000, null])),
+            (BEAT_TIMEOUT_KEY, "02", json!([5_000, 2, 30_000, null])),
+            (DELETE_TIMEOUT_KEY, "9223372036854775807", json!([5_000, 15_000, i64::MAX, null])),
+            (DELETE_TIMEOUT_KEY, "9223372036854775808", json!([5_000, 15_000, 30_000, null])),
+            (BEAT_INTERVAL_KEY, "-1", json!([5_000, 15_000, 30_000, null])),
+            (BEAT_INTERVAL_KEY, "", json!([5_000, 15_000, 30_000, null])),
+            (ID_GENERATOR_KEY, &long, json!([5_000, 15_000, 30_000, long])),
+        ] {
+            let instance = Instance { metadata: Some([(key, value)].into_iter().collect()), ..Instance::default() };
+            let host = Host { cluster: "c1", ip: "10.0.0.1", port: 65_535, ephemeral: false, instance: &instance };
+            let mut printed = Vec::new();
+            write_for_grpc("G@@s", [(host, false)].into_iter(), &mut printed);
+            let list: Value = serde_json::from_slice(&printed).unwrap();
+            let fields =
+                ["instanceHeartBeatInterval", "instanceHeartBeatTimeOut", "ipDeleteTimeout", "instanceIdGenerator"];
+            assert_eq!(json!(fields.map(|field| &list[0][field])), expected, "{key}={value}");
+            assert!(check_hosts(MAX_BYTES - printed.len(), "G@@s", [host].into_iter()).is_err(), "{key}={value}");
         }
     }
 }

@@ -63,6 +63,51 @@ fn the_names_of_later_versions_work() {
 }
 
 #[test]
+fn the_names_of_nacos_3_3_work() {
+    let (new, old) = (STANDARD.encode([7; 32]), STANDARD.encode([8; 32]));
+    let items = ["token.expire.seconds=7200", "token.cache.enable=false", "caching.enabled=false"];
+    let file = items.map(|item| format!("nacos.plugin.auth.nacos.{item}\n")).concat();
+    let file = format!("{ON}nacos.plugin.auth.type=nacos\n{file}nacos.plugin.auth.nacos.token.secret.key=");
+    let config = load(&format!("{file}{new}"), &[]).unwrap();
+    assert_warns(&config, &[]);
+    assert_eq!(config.unused, ["nacos.plugin.auth.nacos.token.cache.enable"]);
+    assert_eq!((config.auth.token_ttl_s, config.auth.token_key.unwrap().0), (7200, vec![7; 32]));
+    // Earlier releases sign with the other key, if that is a good one.
+    for (text, other, byte) in [(&*new, &*old, 8), ("", &old, 8), (PUBLIC_KEY, &old, 8), (&new, PUBLIC_KEY, 7)] {
+        let config = load(&format!("{file}{text}\n{KEY}={other}"), &[]).unwrap();
+        assert_eq!(config.auth.token_key.unwrap().0, [byte; 32]);
+    }
+    let config = load(&format!("{file}{new}"), &[("NACOS_AUTH_TOKEN", &old)]).unwrap();
+    assert_warns(&config, &["is ignored"]);
+    assert_eq!(config.auth.token_key.unwrap().0, [8; 32]);
+    assert!(load(&format!("{file}{PUBLIC_KEY}"), &[]).unwrap_err().contains("everybody knows"));
+    assert!(load(&format!("{ON}nacos.plugin.auth.type=oidc"), &[]).unwrap_err().contains("no other type"));
+    assert_warns(&load("nacos.plugin.datasource-dialect.type=mysql", &[]).unwrap(), &["reads no database"]);
+}
+
+#[test]
+fn an_unknown_name_about_logins_has_a_warning_of_its_own() {
+    for name in [
+        "nacos.plugin.auth.nacos.token.signing.material",
+        "nacos.plugin.auth.other.enabled",
+        "nacos.plugin.auth.oidc.issuer-uri",
+        "nacos.core.auth.ldap.url",
+        "nacos.console.login.required",
+        "nacos.security.ignore.nothing",
+        "nacos.remote.server.token",
+    ] {
+        let variable = name.to_uppercase().replace(['.', '-'], "_");
+        for (config, name) in [(load(&format!("{name}=x"), &[]), name), (load("", &[(&variable, "x")]), &variable)] {
+            let config = config.unwrap();
+            assert_warns(&config, &[name]);
+            assert!(config.unused.is_empty(), "{name}");
+        }
+    }
+    let harmless = "nacos.plugin.datasource.db.password=x\nnacos.security.ignore.urls=/\nnacos.plugin.other.size=1";
+    assert_warns(&load(harmless, &[]).unwrap(), &[]);
+}
+
+#[test]
 fn the_token_key_has_the_same_bytes_as_in_nacos() {
     let key = |text: &str| load(&format!("{ON}{KEY}={text}"), &[]).unwrap().auth.token_key.unwrap().0;
     let (text, bytes) = ("YWJj".repeat(11), b"abc".repeat(11));

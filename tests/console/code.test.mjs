@@ -39,7 +39,7 @@ test("the code is copied where scripts have no clipboard, as without https", asy
   const tab = await console.open(t, address({ serviceName: "order-service", client: "curl" }));
   await tab.evaluate(() => Object.defineProperty(navigator, "clipboard", { value: undefined }));
   await tab.getByRole("button", { name: "Copy" }).click();
-  const search = tab.getByLabel("Find a service or an address");
+  const search = tab.getByLabel("Find a service, a configuration or an address");
   await search.press("Control+V");
   const shown = await tab.locator("main pre").textContent();
   // A field with a single line shows spaces instead of line breaks.

@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
-import { accessibilityFaults } from "./browser.mjs";
-import { Configurations, changedLines, expectRefusals, md5 } from "./configurations.mjs";
+import { NARROW, accessibilityFaults } from "./browser.mjs";
+import { Configurations, GROUP, changedLines, expectRefusals, md5 } from "./configurations.mjs";
 import { useConsole } from "./console.mjs";
 import { HOSTILE } from "./data.mjs";
 import { connectClient } from "./grpc.mjs";
@@ -16,6 +16,11 @@ const names = (tab) => tab.locator("#list td.long a").allTextContents();
 const tick = (tab, name) => tab.getByLabel(`Select ${name}`).check();
 const button = (place, name) => place.getByRole("button", { name, exact: true });
 const confirm = (tab, name) => button(tab.getByRole("dialog"), name).click();
+
+async function search(tab, text) {
+  await tab.locator(".find").getByRole("searchbox").fill(text);
+  await tab.keyboard.press("Enter");
+}
 
 test("the overview counts configurations, and the list finds them by name, group and content", async (t) => {
   const tab = await console.open(t, "");
@@ -31,6 +36,19 @@ test("the overview counts configurations, and the list finds them by name, group
   await tab.waitForURL(/configurations$/);
   await tab.getByLabel("Text contains").fill("欢迎");
   await becomes(() => names(tab), ["order-service.yaml"]);
+});
+
+test("the search at the top finds configurations in all namespaces, and a phone shows the namespace", async (t) => {
+  await api().publish({ dataId: "Sought.yaml", tenant: "hostile" }, "a: 1");
+  const tab = await console.open(t, "", { viewport: NARROW });
+  await search(tab, "sought");
+  await tab.locator("#found").getByRole("link", { name: "Sought.yaml" }).click();
+  await tab.getByText("a: 1").waitFor();
+  const choice = tab.locator("nav.side").getByLabel("Namespace");
+  await tab.locator("nav.side a").last().scrollIntoViewIfNeeded();
+  assert.ok((await choice.boundingBox()).x >= 0);
+  assert.equal(await choice.inputValue(), "hostile");
+  await console.server.call("DELETE", "cs/configs", { dataId: "Sought.yaml", group: GROUP, tenant: "hostile" });
 });
 
 test("a text stays text, and follows changes", async (t) => {
@@ -88,16 +106,20 @@ test("ticked configurations are cloned and deleted, and a single one is cloned u
   await button(tab, "Clone").click();
   await tab.getByText("Ticked (2): edge.toml, logback.xml").waitFor();
   await tab.getByLabel("Target namespace").selectOption("staging");
-  await confirm(tab, "Clone");
-  await tab.getByText("Published: 2.").waitFor();
+  await confirm(tab, "Show the plan");
+  await confirm(tab, "Apply");
+  await tab.getByText("Applied. New: 2.").waitFor();
 
   await tab.goto(`${console.server.url}configuration?namespaceId=staging&dataId=edge.toml`);
   await button(tab, "Clone").click();
-  await confirm(tab, "Clone");
-  await tab.getByText("These exist already: edge.toml.").waitFor();
+  await confirm(tab, "Show the plan");
+  await tab.getByText("Nothing would change.").waitFor();
+  assert.ok(await button(tab, "Apply").isDisabled());
+  await confirm(tab, "Cancel");
   await tab.getByLabel("Data ID").fill("copy.toml");
-  await confirm(tab, "Clone");
-  await tab.locator("#said").getByText("Published: 1.").waitFor();
+  await confirm(tab, "Show the plan");
+  await confirm(tab, "Apply");
+  await tab.getByText("Applied. New: 1.").waitFor();
 
   await tab.locator(".crumbs a").click();
   for (const name of ["edge.toml", "logback.xml"]) await tick(tab, name);
@@ -115,23 +137,20 @@ test("archives of both forms are exported and imported into another namespace", 
     const [file] = await Promise.all([tab.waitForEvent("download"), confirm(tab, "Export")]);
     return { name: file.suggestedFilename(), mimeType: "application/zip", buffer: await readFile(await file.path()) };
   };
-  const upload = async (file, policy, expected) => {
-    await tab.getByLabel("ZIP file").setInputFiles(file);
-    await tab.locator("#import").getByLabel("If a configuration exists already").selectOption(policy);
-    await confirm(tab, "Import");
-    await tab.getByText(expected).waitFor();
+  const upload = async (file) => {
+    await button(tab, "Import").click();
+    await tab.locator("[type=file]").setInputFiles(file);
+    await confirm(tab, "Show the plan");
+    await confirm(tab, "Apply");
   };
   const [all, whole] = [await names(tab), await download("Export all", "exportV2")];
   await tick(tab, "payment-gateway.properties");
   const one = await download("Export", "export");
 
   await tab.goto(`${console.server.url}configurations?namespaceId=dev`);
-  await button(tab, "Import").click();
-  await upload({ ...one, buffer: Buffer.from("no archive") }, "ABORT", "No configuration was found to be published.");
-  await upload(one, "ABORT", "Published: 1.");
-  await button(tab, "Import").click();
-  await upload(whole, "ABORT", "Published: 0. These exist already: payment-gateway.properties.");
-  await upload(whole, "SKIP", "Skipped: payment-gateway.properties.");
+  await upload(one);
+  await becomes(() => names(tab), ["payment-gateway.properties"]);
+  await upload(whole);
   await becomes(() => names(tab), all);
   const key = { dataId: "payment-gateway.properties", group: "PAY" };
   assert.equal(await api().read({ ...key, tenant: "dev" }), await api().read(key));
@@ -159,7 +178,10 @@ test("a reader sees texts of the own namespace and no buttons, and the history n
   const admin = new Configurations(server, { Authorization: `Bearer ${accessToken}` });
   await server.call("POST", "auth/users", { username: "reader", password: "only-reads" }, admin.headers);
   await server.call("POST", "auth/roles", { username: "reader", role: "readers" }, admin.headers);
-  await server.call("POST", "auth/permissions", { role: "readers", resource: "dev:*:config/*", action: "r" }, admin.headers);
+  for (const resource of ["dev:*:config/*", "test:*:config/only*"]) {
+    await server.call("POST", "auth/permissions", { role: "readers", resource, action: "r" }, admin.headers);
+  }
+  for (const tenant of ["test", "prod"]) await admin.publish({ dataId: `only-in-${tenant}`, tenant }, "x");
   for (const text of ["s3cret-1", "s3cret-2"]) await admin.publish({ dataId: "db", tenant: "dev" }, text);
   await admin.publish({ dataId: "db", tenant: "prod" }, "s3cret-3");
 
@@ -177,6 +199,15 @@ test("a reader sees texts of the own namespace and no buttons, and the history n
   await becomes(() => changedLines(tab), ["−s3cret-1", "+s3cret-2"]);
   assert.equal(await tab.getByRole("cell", { name: "nacos · 127.0.0.1" }).count(), 2);
   assert.deepEqual(await controls(), []);
+  await search(tab, "DB");
+  await tab.waitForURL(/dataId=DB/);
+  await becomes(() => names(tab), ["db"]);
+  await search(tab, "only-in");
+  await tab.waitForURL(/dataId=only-in/);
+  await becomes(() => tab.locator("#found a").allTextContents(), ["only-in-test"]);
+  await tab.goto(`${server.url}configurations?namespaceId=dev&part=compare&with=test`);
+  await tab.getByText("may not read them in both namespaces: 1").waitFor();
+  assert.deepEqual(await tab.locator("#comparison .status").allTextContents(), ["Only in test"]);
 
   const ask = (address) => tab.request.get(server.url + address, { headers: { "Nacre-Console": "1" } });
   for (const page of ["configuration", "editor", "configuration-text"]) {

@@ -39,8 +39,8 @@ class Console {
    * Starts another server without data. It stops after the browser, because open tabs report an error when a server is
    * gone.
    */
-  async startAnother(flags) {
-    const server = await startServer(flags);
+  async startAnother(flags, variables) {
+    const server = await startServer(flags, variables);
     this.#others.push(server);
     return server;
   }

@@ -87,20 +87,12 @@ test("an edit keeps the other line ends, and a new line gets the usual one", asy
 test("a broken text gets a warning with its line, and can still be published", async (t) => {
   const tab = await edit(t, "broken", "x");
   const warning = () => tab.locator("#syntax").evaluate((note) => note.firstChild?.textContent ?? "");
-  const aliases = Array.from({ length: 30 }, (_, n) => `a${n + 1}: &a${n + 1} [${Array(9).fill(`*a${n}`)}]`);
-  const deep = "The syntax was not checked. The text is nested too deeply.";
   for (const [type, text, expected] of [
-    ["yaml", "a:\n\tb: secret", "Line 2: this is not valid YAML. Tabs can't be used for indentation."],
-    ["yaml", "a: &x 1\nb: *x\n---\na: !own 2\n", ""],
-    ["yaml", "a: 1\nb: 2\na: 3", "Line 3: this is not valid YAML. The key occurs twice."],
-    ["yaml", "[".repeat(500_000), deep],
-    ["yaml", `a0: &a0 x\n${aliases.join("\n")}`, "The syntax was not checked. Its aliases expand to too much."],
-    ["json", "[\n".repeat(100_000), deep],
-    ["json", '{\n"a": 1,\n}', "Line 3: this is not valid JSON."],
-    ["toml", `a = ${"[".repeat(500_000)}`, deep],
-    ["toml", "a = 1\nb =\n", "Line 2: this is not valid TOML."],
-    ["xml", "<a>\n".repeat(100_000), deep],
-    ["xml", "<a>\n<b>\n</a>", "Line 3: this is not valid XML."],
+    ["yaml", "a:\n\tb: secret", "YAML, line 2, column 1: A tab is not allowed here. Use spaces."],
+    ["yaml", "a: 'x\ny'\n---\na: !own {}\n", ""],
+    ["json", "[\n".repeat(1_000), "JSON, line 201, column 1: The text is nested more than 200 levels deep."],
+    ["text", "[", ""],
+    ["xml", "<a>\n<b>\n</a>", "XML, line 3, column 1: The end tag doesn't match the open element."],
   ]) {
     await tab.getByLabel("Format").selectOption(type);
     await paste(tab, text);
@@ -108,18 +100,26 @@ test("a broken text gets a warning with its line, and can still be published", a
   }
   assert.equal(await tab.locator(".cm-fault").textContent(), "</a>");
   await review(tab);
-  await tab.getByRole("dialog").getByText("Line 3: this is not valid XML.").waitFor();
+  await tab.getByRole("dialog").getByText("XML, line 3, column 1").waitFor();
   await publish(tab);
   assert.equal(await api().read("broken"), "<a>\n<b>\n</a>");
 });
 
-test("a text of 8 MiB is not checked, but can be edited up to the limit", async (t) => {
+test("a text without a type is checked and highlighted by the extension of its name", async (t) => {
+  const tab = await edit(t, "untyped.yaml", "password: !abc");
+  assert.equal(await tab.getByLabel("Format").inputValue(), "yaml");
+  await tab.getByText("YAML, line 1, column 11: The tag is unknown").waitFor();
+  const viewer = await console.open(t, "configuration?dataId=untyped.yaml");
+  assert.equal(await viewer.locator("[data-text]").getAttribute("data-type"), "yaml");
+});
+
+test("a text of 8 MiB is checked, and can be edited up to the limit", async (t) => {
   const text = `${"key: 0123456789abcdefghijklmnopqrstuvwxyz0123456789abcdefghijk\r\n".repeat(1 << 17).slice(0, -3)}\r\n`;
   const tab = await edit(t, { dataId: "huge", type: "yaml" }, text);
-  await tab.getByText("The text has more than a million characters.").waitFor();
+  await tab.getByText("YAML, line 2, column 1: The key occurs twice.").waitFor();
   await press(tab, "x", "y");
   await review(tab);
-  await tab.getByText("A text may have at most 8 MiB.").waitFor();
+  await tab.getByText("A text may have at most 8 MiB.").first().waitFor();
   await textOf(tab).press("Backspace");
   await review(tab);
   await tab.getByText("Lines added: 1, removed: 1").waitFor();

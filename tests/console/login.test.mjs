@@ -164,6 +164,10 @@ test("an admin makes a user, binds a role, and deletes the user again", async (t
   await tab.getByRole("link", { name: "Permissions" }).click();
   await tab.getByRole("button", { name: "Add a permission" }).click();
   await dialog.getByLabel("Role").fill("writers");
+  assert.ok((await tab.locator("#resources option").evaluateAll((all) => all.map(({ value }) => value))).includes(":*:config/*"));
+  await dialog.getByLabel("Namespace or pattern").fill("dev:DEFAULT_GROUP:app.yaml");
+  await dialog.getByRole("button", { name: "Add" }).click();
+  await dialog.getByRole("alert").getByText("This pattern matches nothing.").waitFor();
   await dialog.getByLabel("Namespace or pattern").fill("dev:*:*");
   await dialog.getByLabel("May").selectOption("rw");
   await dialog.getByRole("button", { name: "Add" }).click();

@@ -8,8 +8,12 @@ import { becomes } from "./until.mjs";
 const console = useConsole();
 
 const service = { serviceName: "followed", groupName: "DEFAULT_GROUP", port: 80 };
-/** This instance gets no beats, so it becomes unhealthy and expires within seconds. */
-const shortLived = { "preserved.heart.beat.timeout": "2000", "preserved.ip.delete.timeout": "7000" };
+
+/** Registers an instance that gets no beats. It turns unhealthy after a second, and expires after `expiryMs`. */
+async function abandon(instance, expiryMs) {
+  const metadata = { "preserved.heart.beat.timeout": "1000", "preserved.ip.delete.timeout": String(expiryMs) };
+  (await console.clients.register({ ...instance, metadata: JSON.stringify(metadata) }))();
+}
 
 test("figures, events and services in trouble follow three clients, one of which dies", async (t) => {
   const tab = await console.open(t, "");
@@ -18,28 +22,22 @@ test("figures, events and services in trouble follow three clients, one of which
   const attention = tab.locator("#attention");
   const before = Number(await tile.textContent());
 
-  const stops = [];
-  for (const ip of ["10.0.98.1", "10.0.98.2"]) stops.push(await console.clients.register({ ...service, ip }));
-  const dying = { ...service, ip: "10.0.98.3", metadata: JSON.stringify(shortLived) };
-  (await console.clients.register(dying))();
+  // Each state lasts until the page has shown it, however slow the browser is.
+  const instances = ["10.0.98.1", "10.0.98.2", "10.0.98.3"].map((ip) => ({ ...service, ip }));
+  const stops = await Promise.all(instances.map((instance) => console.clients.register(instance)));
   await becomes(async () => Number(await tile.textContent()), before + 3);
   await events.locator("li", { hasText: "followed" }).filter({ hasText: "3 instances" }).waitFor();
 
-  await events.getByText("unhealthy").first().waitFor();
+  stops.pop()();
+  await abandon(instances[2], 600_000);
+  await events.locator("li", { hasText: "unhealthy" }).filter({ hasText: "10.0.98.3:80" }).waitFor();
   await attention.getByRole("link", { name: "followed" }).waitFor();
+
+  await abandon(instances[2], 1_000);
   await events.locator("li", { hasText: "expired" }).filter({ hasText: "10.0.98.3:80" }).waitFor();
   await attention.getByRole("link", { name: "followed" }).waitFor({ state: "hidden" });
-  assert.equal(Number(await tile.textContent()), before + 2);
+  await becomes(async () => Number(await tile.textContent()), before + 2);
   stops.forEach((stop) => stop());
-});
-
-test("typing filters the events, and so does their kind", async (t) => {
-  const tab = await console.open(t, "?events=all");
-  const lines = tab.locator(".events li");
-  await tab.getByLabel("Service, address or user contains").fill("10.0.3.");
-  await becomes(async () => new Set(await lines.locator("a").allTextContents()), new Set(["payment-gateway"]));
-  await tab.getByLabel("Kind of event").selectOption("removed");
-  await tab.getByText("No event matches these filters.").waitFor();
 });
 
 test("an empty registry shows a command that registers the first instance", async (t) => {

@@ -11,12 +11,12 @@ import { becomes } from "./until.mjs";
 const HOST = "127.0.0.1";
 const READY_PAUSE_MS = 50;
 
-/** Starts a server with an empty home folder on a free port. The `flags` are added to its command line. */
-export async function startServer(flags = []) {
+/** Starts a server with an empty home folder on a free port. It gets the `flags` and the environment `variables`. */
+export async function startServer(flags = [], variables = {}) {
   const home = await mkdtemp(join(tmpdir(), "nacre-console-"));
   for (let attempt = 0; attempt < 10; attempt++) {
     // The system uses higher ports for outgoing connections, so this port is still free after a restart.
-    const server = new Server(home, 20_000 + Math.floor(Math.random() * 10_000), flags);
+    const server = new Server(home, 20_000 + Math.floor(Math.random() * 10_000), flags, variables);
     if (await server.start()) return server;
   }
   throw new Error(`the server does not start:\n${await readFile(join(home, "server.log"), "utf8")}`);
@@ -40,11 +40,12 @@ export async function startCluster(size) {
 class Server {
   #process = null;
 
-  constructor(home, port, flags) {
+  constructor(home, port, flags, variables = {}) {
     this.home = home;
     this.port = port;
     this.grpcPort = port - 10_000;
     this.flags = flags;
+    this.variables = variables;
     this.address = `${HOST}:${port}`;
     this.url = `http://${this.address}/nacos/`;
   }
@@ -54,7 +55,7 @@ class Server {
     const log = await open(join(this.home, "server.log"), "a");
     const flags = ["--home", this.home, "--port", this.port, "--bind", HOST, ...this.flags];
     // Tests register instances at made-up addresses, and no packet may leave this machine.
-    const env = { ...process.env, NACRE_GRPC_PORT: this.grpcPort, NACRE_HEALTH_ALLOW_NETWORKS: "127.0.0.0/8,::1" };
+    const env = { ...process.env, ...this.variables, NACRE_GRPC_PORT: this.grpcPort, NACRE_HEALTH_ALLOW_NETWORKS: "127.0.0.0/8,::1" };
     const started = spawn(process.env.SERVER_BIN, flags, { env, stdio: ["ignore", log.fd, log.fd] });
     this.#process = started;
     await log.close();

@@ -36,7 +36,7 @@ test("the way back from a service leads to the same rows", async (t) => {
 
 test("an address finds its instances in all services", async (t) => {
   const tab = await console.open(t, "");
-  const search = tab.getByLabel("Find a service or an address");
+  const search = tab.getByLabel("Find a service, a configuration or an address");
   await search.fill("10.0.4.1");
   await search.press("Enter");
   await becomes(() => addresses(tab), ["10.0.4.1:8080", "10.0.4.1:20880"]);

@@ -19,7 +19,7 @@ pub(crate) struct Parser {
     pub(crate) examples: fn() -> Vec<Vec<u8>>,
 }
 
-pub(crate) static PARSERS: [Parser; 5] = [
+pub(crate) static PARSERS: [Parser; 6] = [
     Parser { name: "payloads", accepts: nacre::grpc::names_a_service, examples: payloads },
     Parser { name: "parameters", accepts: parameters, examples: || REQUESTS.map(Vec::from).into() },
     Parser { name: "json", accepts: json, examples: || OBJECTS.map(Vec::from).into() },
@@ -29,6 +29,7 @@ pub(crate) static PARSERS: [Parser; 5] = [
         accepts: backup,
         examples: || include_str!("rows.jsonl").lines().map(Vec::from).collect(),
     },
+    Parser { name: "dumps", accepts: wire::dump_has_texts, examples: || DUMPS.map(Vec::from).into() },
 ];
 
 const REQUESTS: [&str; 2] = [
@@ -41,6 +42,16 @@ const OBJECTS: [&str; 5] = [
     r#"{"type":"label","expression":"CONSUMER.label.a = PROVIDER.label.a","labels":{"AppName":"a"}}"#,
     r#"{"type":"HTTP","path":"/","headers":"a:b","expectedResponseCode":200}"#,
     r#"{"com.alibaba.nacos.naming.iplist.ephemeral.n##g@@s":{"value":{"instanceList":[{"ip":"a","port":1}]}}}"#,
+];
+const DUMPS: [&str; 2] = [
+    "/*!40101 SET sql_mode='' */; USE n\nDROP TABLE IF EXISTS `config_info`; ALTER TABLE users ADD a text FIRST;\n\
+     CREATE TABLE config_info (id int, data_id text DEFAULT 'a', content text, KEY k (id)); BEGIN;\n\
+     REPLACE INTO n.config_info VALUES (1,\"a\",'b\\n'),(NULL,0x62,_binary x'63'); DELETE FROM users; COMMIT;\n\
+     DELIMITER //\nUPDATE config_info SET content = REPLACE(content, 'b', 'bb') WHERE id = 1 AND data_id = 'a'//",
+    "\\connect n\nSET standard_conforming_strings = on; DO $a$ b $a$;\n\
+     COPY public.config_info (data_id, content) FROM stdin;\na\t\\101\\n\n\\.\n\
+     INSERT INTO \"tenant_info\" (tenant_id) VALUES (E'\\u00e4'::text) ON CONFLICT DO NOTHING;\n\
+     INSERT INTO config_tags_relation VALUES (1, 't', NULL, 'a', '', '', DEFAULT); TRUNCATE roles;",
 ];
 
 fn payloads() -> Vec<Vec<u8>> {

@@ -62,7 +62,7 @@ fn folder(name: &str) {
     replay_all(&root(), name, &Server::start(&[]), LATER);
 }
 
-fn replay_all(root: &Path, name: &str, server: &Server, later: &[(&str, &str)]) {
+pub(crate) fn replay_all(root: &Path, name: &str, server: &Server, later: &[(&str, &str)]) {
     let cases = cases(root, name);
     assert!(!cases.is_empty(), "no case in {name}");
     let faults = faults(&cases, server.address(), later, THREADS);

@@ -59,6 +59,13 @@ impl SmallDisk {
         }
     }
 
+    /// Fills the file system until only `bytes` are free.
+    pub(crate) fn leave(&self, bytes: u64) {
+        self.fill();
+        let file = File::options().write(true).open(self.ballast()).expect("a ballast file");
+        file.set_len(file.metadata().expect("a size").len() - bytes).expect("a shorter file");
+    }
+
     pub(crate) fn empty(&self) {
         fs::remove_file(self.ballast()).expect("the ballast is removed");
     }

@@ -4,6 +4,7 @@ pub(crate) mod client;
 mod cluster;
 pub(crate) mod configurations;
 mod faults;
+mod fields;
 mod floods;
 mod large;
 mod listed_clients;
@@ -15,6 +16,7 @@ mod records;
 mod registrations;
 mod requirements;
 mod revoked;
+mod rhythms;
 mod rights;
 mod spellings;
 

@@ -340,10 +340,11 @@ fn expired_instances_and_health_checks_are_counted() {
     loop {
         let page = Page::read(&mut client, PAGE);
         let expired = page.get("nacre_expiry_instances_total{verdict=\"expired\"}");
-        if expired == 1.0 && page.get("nacre_checks_total{kind=\"tcp\"}") >= 1.0 {
+        // A page reads its values one after the other, so a check that ends meanwhile is only in some of them.
+        let checks = page.get("nacre_checks_total{kind=\"tcp\"}").min(page.monitor("naming", "tcpHealthCheck"));
+        let healthy = page.get("nacre_instances{ephemeral=\"false\",healthy=\"true\"}");
+        if expired == 1.0 && checks >= 1.0 && healthy == 1.0 {
             assert!(page.get("nacre_expiry_instances_total{verdict=\"unhealthy\"}") <= 1.0);
-            assert!(page.monitor("naming", "tcpHealthCheck") >= 1.0);
-            assert_eq!(page.get("nacre_instances{ephemeral=\"false\",healthy=\"true\"}"), 1.0);
             return;
         }
         assert!(Instant::now() < deadline, "{:#?}", page.figures);
@@ -391,13 +392,15 @@ fn prometheus_finds_all_instances() {
 }
 
 #[test]
-fn the_dashboard_for_grafana_shows_metrics_that_exist() {
+fn the_dashboard_and_the_alerts_use_metrics_that_exist() {
     let server = Server::configured(&[], OPENED);
+    server.client().send("POST", "/nacos/v1/ns/service?serviceName=s", &[], None).expect("an answer");
     // A metric without any value is not on the page, so one request must have been counted before.
     let mut client = server.client();
     client.get(PAGE).expect("an answer");
     let page = client.get(PAGE).expect("an answer").text();
-    let dashboard = std::fs::read_to_string("conf/grafana.json").expect("the dashboard");
+    let dashboard =
+        ["conf/grafana.json", "conf/alerts.yml"].map(|file| std::fs::read_to_string(file).expect(file)).concat();
     let name = regex::Regex::new(r"\b(?:nacre|nacos|http|process|system|jvm)_[a-z_]+").expect("a valid expression");
     let used: BTreeSet<&str> = name.find_iter(&dashboard).map(|found| found.as_str()).collect();
     assert!(used.len() > 20, "{used:?}");

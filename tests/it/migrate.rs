@@ -1,6 +1,7 @@
 //! Tests of `nacre migrate`. It copies simulated Nacos servers, and real nodes start with the copies.
 
 mod data;
+mod kept;
 mod routes;
 mod stand_in;
 
@@ -22,6 +23,8 @@ use stand_in::{Mishap, StandIn, Version};
 
 const ROOT: [&str; 2] = ["--username", "root"];
 const PATIENCE: Duration = Duration::from_secs(30);
+/// A push that is due arrives within this time.
+const QUIET: Duration = Duration::from_millis(300);
 
 /// Runs `nacre migrate` and returns its exit code, and all that it has printed.
 fn migrate(url: &str, home: &Path, flags: &[&str]) -> (i32, String) {
@@ -134,7 +137,9 @@ fn check_services(root: &Visitor<'_>, printed: &str) {
     let host = |ip| hosts["list"].as_array().unwrap().iter().find(|host| host["ip"] == ip).expect("the instance");
     assert_eq!((&host("127.0.0.3")["weight"], &host("127.0.0.3")["metadata"]), (&json!(2.5), &json!({"zone": "b"})));
     assert_eq!(host("127.0.0.5")["enabled"], false);
-    assert!(printed.contains("registered with nacre:\n  127.0.0.5:80 in public/G@@orders\n"), "{printed}");
+    for named in ["127.0.0.3:80 in public/G@@orders: weight 2.5\n", "127.0.0.5:80 in public/G@@orders: disabled\n"] {
+        assert!(printed.contains(named), "{printed}");
+    }
 
     let query = "namespaceId=only-persistent&serviceName=G@@database&clusterName=east&pageNo=1&pageSize=9";
     let service = root.json(&format!("ns/catalog/service?{query}"));
@@ -170,6 +175,7 @@ fn check_copy_of(version: Version) {
     let source = StandIn::start(Data::tricky(version));
     let (server, printed) = moved(&source, &["--auth"], 1);
     assert!(printed.contains(&format!("Copied Nacos {}", version.name())), "{printed}");
+    assert_eq!(printed.contains("Set nacre.v1.like=2"), version != Version::V1, "{printed}");
     let root = Visitor::log_in(&server, "root");
     check_configurations(version, &root, &printed);
     check_settings(version, &root, &printed);
@@ -218,10 +224,16 @@ async fn returning_clients_take_over_their_instances_without_a_change() {
         let all = ["127.0.0.2", "127.0.0.3", "127.0.0.3", "127.0.0.4"];
         assert_eq!(client.list("orders").await, all);
         let entry = |weight, zone| json!({"ip": "127.0.0.3", "port": 80, "weight": weight, "metadata": {"zone": zone}});
+        let mut subscriber = Client::connect_lively(port).await;
+        subscriber.subscribe("orders").await;
+        assert_eq!(subscriber.next().await.0, "NotifySubscriberRequest", "a subscription begins with a push");
         client.register_batch("orders", &[entry(2.5, "b"), entry(1.0, "c")]).await;
+        assert_eq!(subscriber.next_within(QUIET).await, None);
         let beat = "/nacos/v1/ns/instance/beat?serviceName=G@@orders&ip=127.0.0.2&port=80&clusterName=DEFAULT";
         assert!(server.client().send("PUT", beat, &[], None).unwrap().text().contains(r#""code":10200"#));
-        assert_eq!(stored_instances(&server), copied, "nothing had to be written");
+        let stored = stored_instances(&server);
+        assert_eq!((&stored[0], &stored[2]), (&copied[0], &copied[2]), "a beat writes nothing");
+        assert!(stored[1].contains(r#""marks":[]"#), "no operator has changed this batch: {stored:?}");
 
         // The instance belongs to the connection now, so the next registration replaces it.
         client.register("orders", "127.0.0.9").await;

@@ -154,6 +154,30 @@ fn the_member_with_the_least_room_decides_also_while_it_is_away() {
 }
 
 #[test]
+fn a_snapshot_from_the_leader_only_needs_the_room_of_one_copy() {
+    let Some(disk) = small_disk(96, "a snapshot on a small disk") else { return };
+    let mut trio = Trio::stopped(OPENED, |_, _| Ipv4Addr::LOCALHOST);
+    put_on(&mut trio.servers[2], &disk);
+    let mut trio = trio.started();
+    trio.servers.iter().for_each(|server| wait_for_metric(server, QUOTA, |bytes| bytes < 15.0 * MIB));
+    fill_quota(&trio.servers[2]);
+    trio.kill9(&[2]);
+    let first = &trio.servers[0];
+    wait_until(LIMIT, "a leader", || expect(publish(first, "text0", 100).status == 200, "none"));
+    let snapshots = || trio.servers[..2].iter().map(|server| server.whole_log().matches("made a snapshot").count());
+    let before: Vec<usize> = snapshots().collect();
+    while snapshots().zip(&before).any(|(now, before)| now < before + 2) {
+        (0..20).for_each(|_| assert_eq!(publish(first, "text1", 190_000).text(), "true"));
+    }
+    disk.leave((Page::of(first).get("nacre_store_live_bytes") * 1.7) as u64);
+    trio.start_again(&[2]);
+    let text = |server| send(server, "GET", "/cs/configs", &[("group", "G"), ("dataId", "text1")]).body;
+    wait_until(LIMIT, "the latest text", || expect(text(&trio.servers[2]) == text(&trio.servers[0]), "another"));
+    let log = trio.servers[2].whole_log();
+    assert!(log.contains("installing a snapshot") && !log.contains("No space left"), "{log}");
+}
+
+#[test]
 fn a_cluster_that_cannot_store_says_so_on_every_member() {
     let [Some(one), Some(other)] = [(); 2].map(|()| small_disk(16, "two full members")) else { return };
     let mut trio = Trio::stopped("", |_, _| Ipv4Addr::LOCALHOST);

@@ -285,3 +285,23 @@ fn a_stop_under_load_loses_no_acknowledged_write() {
         assert!((count..=count + 1).contains(&(listed.len() as u64)), "{} of {count}", listed.len());
     }
 }
+
+#[test]
+fn a_start_waits_for_what_an_ending_process_still_holds() {
+    let mut server = Server::start(&[]);
+    server.term();
+    let (grpc, metrics) = (free_port(), free_port());
+    server.set_variable("NACRE_GRPC_PORT", &grpc.to_string());
+    server.set_variable("NACRE_METRICS_BIND", &format!("127.0.0.1:{metrics}"));
+    let ports = [server.address().port(), grpc, metrics].map(|port| (port, TcpListener::bind(("127.0.0.1", port))));
+    let lock = fs::File::open(server.home().join("data/lock")).unwrap();
+    lock.lock().unwrap();
+    server.spawn();
+    for (port, held) in ports {
+        server.wait_for_output(&format!("to release 127.0.0.1:{port}"));
+        drop(held.unwrap());
+    }
+    server.wait_for_output("to release the data folder");
+    lock.unlock().unwrap();
+    server.wait_ready().unwrap();
+}

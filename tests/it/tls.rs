@@ -1,4 +1,6 @@
-//! Clients that encrypt their connections (TLS).
+//! Clients and members that encrypt their connections (TLS).
+
+mod members;
 
 use std::fs;
 use std::net::Ipv4Addr;
@@ -275,4 +277,17 @@ fn the_tools_accept_https_and_verify_the_certificate() {
         expect(load("127.0.0.1", &own, few), 3, "for another name");
         expect(load("localhost", &other, few), 3, "is not trusted");
     }
+}
+
+#[test]
+fn the_log_reminds_of_a_certificate_that_expires_soon() {
+    let mut server = Server::stopped(&[], |home| drop(certify(home)));
+    let (key, mut params) = (rcgen::KeyPair::generate().expect("a key"), rcgen::CertificateParams::default());
+    params.not_after = (std::time::SystemTime::now() + Duration::from_secs(60 * 3_600)).into();
+    fs::write(server.home().join("conf/node.key"), key.serialize_pem()).expect("a key file");
+    fs::write(server.home().join("conf/node.pem"), params.self_signed(&key).expect("a certificate").pem())
+        .expect("a file");
+    server.configure(FILES);
+    server.restart();
+    server.wait_for_output("then refuse it days=3");
 }

@@ -90,7 +90,7 @@ impl Archive {
 
     fn properties(&self, max_downtime_ms: u64) -> String {
         let recorded = fs::read_to_string(self.path("application.properties")).expect("the recorded settings");
-        format!("{recorded}nacre.restore.max-downtime-ms={max_downtime_ms}\n")
+        format!("{recorded}nacre.restore.max-downtime-ms={max_downtime_ms}\nnacre.journal.retention-days=36500\n")
     }
 
     fn copy_data(&self, number: usize, home: &Path) {
@@ -262,6 +262,30 @@ fn assert_single_node_opens_whole(name: &str, max_downtime_ms: u64) {
         assert!(server.term().success());
         archive.assert_old_files_stay(0, &server);
     }
+}
+
+#[test]
+fn a_journal_keeps_its_entries_and_its_lists() {
+    let with_journal = ["stopped", "killed"]
+        .into_iter()
+        .flat_map(archives)
+        .filter(|archive| archive.data(0).join("journal.db").exists());
+    let checked = with_journal.map(|archive| {
+        let server = archive.start(YEAR_MS, |home| archive.copy_data(0, home));
+        let token = archive.log_in(&server);
+        let entries =
+            |query: &str| get(&server, &token, &format!("/nacos/v1/journal?{query}")).unwrap()["entries"].take();
+        let query = "kind=instance&pageSize=1&after=0";
+        let [first] = <[Value; 1]>::try_from(entries(query).as_array().unwrap().clone()).unwrap();
+        assert!(first["cause"] == "request" && first["user"] == "nacos", "{first}");
+        let names = ["namespaceId", "groupName", "name"].map(|field| first[field].as_str().unwrap());
+        let service = form(&[("namespaceId", names[0]), ("groupName", names[1]), ("serviceName", names[2])]);
+        let past =
+            get(&server, &token, &format!("/nacos/v1/journal/instances?{service}&at={}", first["timeMs"])).unwrap();
+        assert!(past["hosts"][0].is_object() || past["disabled"][0].is_object(), "{past}");
+        assert_eq!(entries("kind=trouble"), Value::Array(Vec::new()));
+    });
+    assert!(checked.count() >= 2);
 }
 
 #[test]

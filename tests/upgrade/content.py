@@ -213,6 +213,25 @@ def exceed_quota(node):
     return question
 
 
+def amend(node):
+    """Adds a key to the metadata of a persistent instance. Returns the request that shows both keys."""
+    at = {"namespaceId": "amended", "serviceName": PERSISTENT, "ip": "127.0.0.1", "port": 1}
+    node.call("POST", "ns/instance", **at, ephemeral=False, healthy=False, metadata={"kept": "yes"})
+    node.call("PUT", "ns/instance", **at, weight=2, metadata={"added": "yes"})
+    return target("ns/instance", **at)
+
+
+def roll_back(node):
+    """Makes a change set. Returns the request that lists it."""
+    key = config_key(LATE, "rolled-back")
+    for version in "12":
+        publish(node, LATE, key["dataId"], version)
+    newest = node.get("cs/history", **key, search="accurate", pageNo=1, pageSize=1)["pageItems"][0]
+    node.call("POST", "cs/history/rollback", **key, nid=newest["id"])
+    that(len(node.get("cs/change-sets")) > 0, "the rollback is no change set")
+    return target("cs/change-sets")
+
+
 def change_switches(node):
     switches = {**node.get("ns/operator/switches"), "adWeightMap": {"a": 3}, "healthCheckWhiteList": ["b"]}
     for entry, value in {"batch": switches, **SWITCHES}.items():

@@ -111,11 +111,12 @@ def fill(release, program, nodes, stack):
         content.create_configurations(first, LATE)
         for namespace in NAMESPACES:
             content.change_configurations(first, namespace)
-    trimmed = [content.exceed_quota(first)] if release.level >= 5 else []
+    uses_of_level_5 = (content.exceed_quota, content.amend, content.roll_back) if release.level >= 5 else ()
+    of_level_5 = [use(first) for use in uses_of_level_5]
     time.sleep(SETTLE_S)
     subscribers = record(first, content.questions_about_subscribers())
     that(all(answer["count"] == 2 for answer in subscribers.values()), f"subscribers are missing: {subscribers}")
-    answers = record(first, [*content.questions(), *trimmed])
+    answers = record(first, [*content.questions(), *of_level_5])
     if release.has_configurations():
         answers.update(record(first, content.questions_about_configurations(first)))
     answers.update(record(first, [content.write_last(first)]))

@@ -1,8 +1,10 @@
 //! The use cases that only the console needs. They tell people what this node has, even where it is in doubt, because an
 //! operator needs that to repair a damage.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
+use super::search::{Found, Query, search};
 use super::{check_readable, may};
 use crate::api::{Admitted, App};
 use crate::auth::access::{Access, Action, Names, matches};
@@ -19,6 +21,34 @@ pub(crate) fn current(app: &App, admitted: &Admitted, key: &Key) -> Result<Optio
 /// Returns the removed configurations of a namespace that the caller may read, the latest first. This is slow work.
 pub(crate) fn removed(app: &App, admitted: &Admitted, namespace: &str) -> impl Iterator<Item = Key> {
     app.registry.configurations().removed(namespace).into_iter().filter(|key| may(app, admitted, Action::Read, key))
+}
+
+/// What two namespaces have under one group and data id.
+pub(crate) type Pair = [Option<Found>; 2];
+
+/// Pairs the configurations of two namespaces. A name that the caller may read in only one of them is left out, and the
+/// number of such names is returned too. This is slow work.
+pub(crate) fn compare(app: &App, admitted: &Admitted, namespaces: [&str; 2]) -> Result<(Vec<Pair>, usize)> {
+    let list = |namespace: &str| search(app, admitted, &Query { tenant: namespace.into(), ..Query::default() });
+    let (here, there) = (list(namespaces[0])?, list(namespaces[1])?);
+    let mut twins: HashMap<_, _> = there.iter().map(|one| ((one.0.group(), one.0.data_id()), one)).collect();
+    let mut pairs = Vec::new();
+    for one in &here {
+        pairs.push([Some(one.clone()), twins.remove(&(one.0.group(), one.0.data_id())).cloned()]);
+    }
+    let lonely = there.iter().filter(|(key, _)| twins.contains_key(&(key.group(), key.data_id())));
+    pairs.extend(lonely.map(|one| [None, Some(one.clone())]));
+    let may_read_in = |namespace: &str, key: &Key| {
+        Key::new(namespace, key.group(), key.data_id()).is_ok_and(|twin| may(app, admitted, Action::Read, &twin))
+    };
+    let total = pairs.len();
+    pairs.retain(|pair| match pair {
+        [Some((key, _)), None] => may_read_in(namespaces[1], key),
+        [None, Some((key, _))] => may_read_in(namespaces[0], key),
+        _ => true,
+    });
+    let left_out = total - pairs.len();
+    Ok((pairs, left_out))
 }
 
 /// Whether the caller may be able to change some configuration of a namespace. It only decides which buttons are shown.

@@ -44,7 +44,10 @@ pub(crate) async fn run(app: Arc<App>) {
         }
         for _ in 0..CHECKS {
             sleep(PAUSE).await;
-            if leads(&app) {
+            // The pieces of a large publication count before it is decided, and a refused one must cost no history.
+            if leads(&app)
+                && let Ok(_turn) = shared(&app).storing.try_lock()
+            {
                 make_room(&app).await;
             }
         }
@@ -107,7 +110,7 @@ async fn trim(app: &App) -> Result<()> {
         if removed == 0 {
             break;
         }
-        app.console.given_way.history_entries.fetch_add(removed as u64, Relaxed);
+        app.state().given_way.history_entries.fetch_add(removed as u64, Relaxed);
         tracing::info!(entries = removed, quota, "history of configurations has given way to the quota");
         limit = goal + quota / SHARE_TO_FREE / 2;
     }

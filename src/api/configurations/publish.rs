@@ -20,12 +20,13 @@ use crate::api::{self, Admitted, App};
 use crate::auth::access::{ADMIN, Action, Names};
 use crate::error::{Error, Refusal, Result};
 use crate::model::Metadata;
-use crate::model::address::ip_of;
 use crate::model::command::{Command, Outcome};
 use crate::model::configuration::{
-    Condition, ConfigurationChange, Content, Draft, Key, Kind, MAX_TEXT_BYTES, NumberedPiece, Signature, Text, detail,
+    Condition, ConfigurationChange, Content, Draft, Key, Kind, NumberedPiece, Signature, Terms, Text, detail,
 };
+use crate::model::format;
 use crate::wire::configuration::Original;
+use crate::wire::configuration::limits::{self, details_bytes};
 
 /// The largest number of configurations that one request may change.
 pub(crate) const MAX_AT_ONCE: usize = 10_000;
@@ -34,21 +35,7 @@ const PIECES_BYTES: usize = 128 << 10;
 /// The size of the names and details of one request, in bytes. With its pieces, they must fit into one Raft entry.
 const MAX_DRAFTS_BYTES: usize = 800 << 10;
 /// What a draft takes in a command beside its names and details, in bytes.
-const DRAFT_BYTES: usize = 64;
-/// The size of all details of a configuration in bytes, so that they fit into its row.
-const MAX_DETAILS_BYTES: usize = 48 << 10;
-/// The most characters that each detail, such as the description, may have. Most of these limits are those of Nacos.
-const DETAIL_CHARS: [(&str, usize); 7] = [
-    (detail::APP, 128),
-    (detail::DESCRIPTION, 128),
-    (detail::USE, 32),
-    (detail::EFFECT, 32),
-    (detail::SCHEMA, 32_768),
-    (detail::ENCRYPTED_KEY, 4_096),
-    (detail::BETA_ADDRESSES, 8_192),
-];
-const MAX_TAGS: usize = 5;
-const MAX_TAG_CHARS: usize = 64;
+pub(super) const DRAFT_BYTES: usize = 64;
 const MAX_USER_CHARS: usize = 128;
 
 /// The caller who asks for a change.
@@ -86,40 +73,10 @@ impl Publisher {
 
 impl Publication {
     pub(super) fn check(&self) -> Result<()> {
-        if self.text.len() > MAX_TEXT_BYTES {
-            let (key, bytes) = (&self.key, self.text.len());
-            return Err(Error::Input(format!("{key} has {bytes} bytes, but a text may have {MAX_TEXT_BYTES}")));
-        }
-        if self.text.trim().is_empty() {
-            return Err(Error::Refused("invalid content".into()));
-        }
-        let value = |name| self.details.get(name).unwrap_or_default();
-        if let Some((name, max)) = DETAIL_CHARS.iter().find(|(name, max)| value(name).chars().nth(*max).is_some()) {
-            return Err(Error::Refused(format!("too long {name}, over {max}")));
-        }
-        if value(detail::TAGS).split(',').count() > MAX_TAGS {
-            return Err(Error::Refused(format!("too much config_tags, over {MAX_TAGS}")));
-        }
-        if value(detail::TAGS).split(',').any(|tag| tag.chars().nth(MAX_TAG_CHARS).is_some()) {
-            return Err(Error::Refused(format!("too long tag, over {MAX_TAG_CHARS}")));
-        }
-        if details_bytes(&self.details) > MAX_DETAILS_BYTES {
-            return Err(Error::Input(format!("the details may have {MAX_DETAILS_BYTES} bytes together")));
-        }
-        // The key is sent in a header, and the application stands in a line of an archive.
-        if [detail::ENCRYPTED_KEY, detail::APP].iter().any(|name| value(name).contains(char::is_control)) {
-            return Err(Error::Input("appName and encryptedDataKey may have no control characters".into()));
-        }
-        let addresses = self.details.get(detail::BETA_ADDRESSES).into_iter().flat_map(|all| all.split(','));
-        match addresses.map(str::trim).find(|one| !one.is_empty() && ip_of(one).is_none()) {
-            Some(wrong) => Err(Error::Input(format!("betaIps must be IP addresses with commas, but it has {wrong}"))),
-            None => Ok(()),
-        }
+        limits::check_text(&self.key, &self.text)?;
+        limits::check_as_nacos(&self.details)?;
+        limits::check_storable(&self.details)
     }
-}
-
-fn details_bytes(details: &Metadata) -> usize {
-    details.iter().map(|(name, value)| name.len() + value.len() + 4).sum()
 }
 
 /// Fails unless `tag` is blank. Ignoring a tag would change the text of every client.
@@ -148,10 +105,24 @@ pub(crate) async fn publish(
         require(app, &by.admitted, Action::Write, &publication.key)?;
         publication.check()?;
     }
+    let (drafts, pieces) = packed(app, by, publications).await?;
+    check_drafts(&drafts)?;
+    commit(app, by, drafts, pieces, condition, None).await.map(taken)
+}
+
+fn taken(outcome: Outcome) -> Vec<Key> {
+    if let Outcome::Taken(keys) = outcome { keys } else { Vec::new() }
+}
+
+/// Cuts texts into pieces, on another thread unless they are small.
+pub(super) async fn packed(
+    app: &App,
+    by: &Publisher,
+    publications: Vec<Publication>,
+) -> Result<(Vec<Draft>, Vec<NumberedPiece>)> {
     let is_small = publications.iter().map(|one| one.text.len()).sum::<usize>() <= SMALL_BYTES;
     let work = move || pack(publications);
-    let (drafts, pieces) = if is_small { work() } else { shared(app).workers.run(by.peer, work).await? };
-    commit(app, by, drafts, pieces, condition).await
+    if is_small { Ok(work()) } else { shared(app).workers.run(by.peer, work).await }
 }
 
 fn pack(publications: Vec<Publication>) -> (Vec<Draft>, Vec<NumberedPiece>) {
@@ -171,7 +142,24 @@ pub(crate) async fn roll_back(app: &App, by: &Publisher, key: Key, number: u64, 
     require(app, &by.admitted, Action::Write, &key)?;
     let revision = revision(app, &by.admitted, &key, number)?;
     let revision = revision.ok_or_else(|| Error::Input(format!("the history of {key} has no entry {number}")))?;
-    commit(app, by, vec![copy_of(key, &revision.content)], Vec::new(), condition).await.map(drop)
+    let terms = Terms { message: format!("rollback of {}/{}", key.group(), key.data_id()), ..Terms::default() };
+    apply_unseen(app, by, (vec![copy_of(key, &revision.content)], Vec::new()), condition, terms).await.map(drop)
+}
+
+/// Makes a change set whose plan nobody has seen, so `condition` decides about existing keys. Returns those that it has
+/// left alone.
+pub(super) async fn apply_unseen(
+    app: &App,
+    by: &Publisher,
+    (drafts, pieces): (Vec<Draft>, Vec<NumberedPiece>),
+    condition: Condition,
+    terms: Terms,
+) -> Result<Vec<Key>> {
+    check_drafts(&drafts)?;
+    // Members of an earlier release have no change sets, but they could import, clone and roll back.
+    let has_level = app.members.require_level(format::CHANGE_SETS).is_ok();
+    let terms = (has_level || !terms.labels.is_empty()).then_some(terms);
+    commit(app, by, drafts, pieces, condition, terms).await.map(taken)
 }
 
 /// Returns the copies of configurations in `namespace`. Unknown numbers are left out. This is slow work.
@@ -192,23 +180,24 @@ pub(crate) fn copies(app: &App, admitted: &Admitted, namespace: &str, originals:
 
 /// Publishes the result of [`copies`]. Returns the keys that were taken.
 pub(crate) async fn clone(app: &App, by: &Publisher, copies: Vec<Draft>, condition: Condition) -> Result<Vec<Key>> {
-    commit(app, by, copies, Vec::new(), condition).await
+    apply_unseen(app, by, (copies, Vec::new()), condition, Terms { message: "clone".into(), ..Terms::default() }).await
 }
 
 /// Returns a draft that keeps no detail of the configuration that it replaces.
-fn copy_of(key: Key, content: &Content) -> Draft {
+pub(super) fn copy_of(key: Key, content: &Content) -> Draft {
     let details = [(detail::APP, ""), (detail::TAGS, "")].into_iter().chain(content.details.iter()).collect();
     Draft { key, content: Content { details, ..*content } }
 }
 
-async fn commit(
+/// Stores texts and points keys at them. With `terms`, that is a change set.
+pub(super) async fn commit(
     app: &App,
     by: &Publisher,
     drafts: Vec<Draft>,
     pieces: Vec<NumberedPiece>,
     condition: Condition,
-) -> Result<Vec<Key>> {
-    check_drafts(&drafts)?;
+    terms: Option<Terms>,
+) -> Result<Outcome> {
     let table = app.registry.configurations();
     // Most readers cut such blanks off. A key that an earlier release has stored with them may still be updated.
     if let Some(Draft { key, .. }) = drafts.iter().find(|one| one.key.has_blanks() && table.current(&one.key).is_none())
@@ -220,21 +209,24 @@ async fn commit(
     let new: Vec<NumberedPiece> = pieces.iter().filter(|(id, ..)| !complete.contains(id)).cloned().collect();
     let replaces = matches!(condition, Condition::Overwrite | Condition::Md5(_));
     let _turn = if store_size(&new) > PIECES_BYTES { Some(shared(app).storing.lock().await) } else { None };
-    let promise = Promise::make(app, table.growth(&drafts, &new, replaces), store_size(&new))?;
-    let sender = Sender { app, by, grows: promise.bytes > 0, patient_until: Instant::now() + room::SHORT_WAIT };
+    let removals = terms.as_ref().map_or(&[][..], |terms| &terms.removals);
+    let promise = Promise::make(app, table.growth(&drafts, &new, replaces, removals), store_size(&new))?;
+    let sender = Sender { app, by, terms, grows: promise.bytes > 0, patient_until: Instant::now() + room::SHORT_WAIT };
     let mut outcome = sender.send(&drafts, &new, &condition).await;
     if outcome.as_ref().is_err_and(|error| Refusal::of(error) == Some(Refusal::MissingPiece)) && !pieces.is_empty() {
         // A text that was there has been pruned meanwhile.
         outcome = sender.send(&drafts, &pieces, &condition).await;
     }
-    let is_refused = outcome.as_ref().map_or_else(Error::is_refusal, |outcome| *outcome != Outcome::Done);
+    let is_refused = outcome
+        .as_ref()
+        .map_or_else(Error::is_refusal, |outcome| !matches!(outcome, Outcome::Done | Outcome::Applied(_)));
     if is_refused && store_size(&new) > PIECES_BYTES {
         prune::forget(app, new.iter().map(|(id, ..)| *id).collect()).await;
     }
-    let taken = if let Outcome::Taken(keys) = outcome? { keys } else { Vec::new() };
+    let outcome = outcome?;
     // The history gives way afterwards, because a refused publication must change nothing.
     prune::make_room(app).await;
-    Ok(taken)
+    Ok(outcome)
 }
 
 pub(super) fn check_drafts(drafts: &[Draft]) -> Result<()> {
@@ -255,6 +247,7 @@ pub(super) fn check_drafts(drafts: &[Draft]) -> Result<()> {
 struct Sender<'a> {
     app: &'a App,
     by: &'a Publisher,
+    terms: Option<Terms>,
     grows: bool,
     patient_until: Instant,
 }
@@ -275,8 +268,12 @@ impl Sender<'_> {
             bytes += size;
         }
         self.wait_for_room().await?;
-        let (drafts, condition) = (drafts.to_vec(), condition.clone());
-        by.run(app, ConfigurationChange::Publish { pieces: waiting, drafts, condition, by: by.signature(app) }).await
+        let (pieces, drafts, condition, signature) = (waiting, drafts.to_vec(), condition.clone(), by.signature(app));
+        let change = match self.terms.clone().map(Box::new) {
+            Some(terms) => ConfigurationChange::Apply { pieces, drafts, condition, by: signature, terms },
+            None => ConfigurationChange::Publish { pieces, drafts, condition, by: signature },
+        };
+        by.run(app, change).await
     }
 
     async fn wait_for_room(&self) -> Result<()> {
@@ -322,7 +319,7 @@ impl<'a> Promise<'a> {
         } else {
             return Ok(promise);
         };
-        app.console.given_way.publications.fetch_add(1, Ordering::Relaxed);
+        app.state().given_way.publications.fetch_add(1, Ordering::Relaxed);
         Err(Error::Input(why))
     }
 }
@@ -353,7 +350,7 @@ pub(crate) async fn stop_beta(app: &App, by: &Publisher, key: Key) -> Result<()>
 fn lacks_level(app: &App) -> bool {
     app.consensus.as_ref().is_some_and(|group| group.has_caught_up() && group.has_leader())
         && !app.registry.configurations().is_used()
-        && app.members.require_level(crate::model::format::CONFIGURATIONS).is_err()
+        && app.members.require_level(format::CONFIGURATIONS).is_err()
 }
 
 /// Lets the nodes say "not found" again after a store was damaged. Only an admin may decide that.

@@ -67,6 +67,7 @@ pub(crate) fn string(app: &App, text: &Text) -> Result<String> {
 pub(crate) fn unpack(app: &App, text: &Text, form: Form) -> Result<Vec<u8>> {
     match form {
         Form::Plain => text.unpack(&app.registry.configurations().pieces(&text.id)).ok_or_else(incomplete),
+        Form::Json(envelope) if text.size() <= SMALL_BYTES => Ok(envelope.print_short(&string(app, text)?)),
         Form::Json(envelope) => envelope.print(&string(app, text)?),
     }
 }

@@ -1,15 +1,21 @@
 //! The use cases that import and export archives of configurations.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 
-use super::publish::{MAX_AT_ONCE, Publication, Publisher, check_drafts, publish};
+use super::publish::{MAX_AT_ONCE, Publication, Publisher, apply_unseen, check_drafts, packed};
 use super::search::Found;
-use super::shared;
 use super::texts::{self, Form};
+use super::{plan, require, shared};
 use crate::api::App;
+use crate::auth::access::Action;
 use crate::error::{Error, Result};
-use crate::model::configuration::{Condition, Content, Draft, Key};
+use crate::model::DEFAULT_NAMESPACE;
+use crate::model::command::LabelText;
+use crate::model::configuration::{Condition, Content, Draft, Key, Kind, Terms};
+use crate::sources;
 use crate::wire::archive::{self, Archive, MAX_UNPACKED_BYTES, Packed};
+use crate::wire::dump;
+use crate::wire::source::Choice;
 
 /// A request that carries texts or an archive may be this many times as large as `nacre.http.max-body-bytes`, because a
 /// byte can take three in a form.
@@ -26,7 +32,7 @@ pub(crate) struct Transfer {
     pub(crate) unrecognized: Vec<String>,
 }
 
-/// Publishes the configurations of an archive in `namespace`, with one command.
+/// Publishes the configurations of an archive or an SQL dump in `namespace`, as one change set.
 pub(crate) async fn import(
     app: &App,
     by: &Publisher,
@@ -37,10 +43,42 @@ pub(crate) async fn import(
     // An unpacked archive takes much more memory than its request, so there is only one at a time.
     let _turn = shared(app).importing.lock().await;
     let namespace = namespace.to_owned();
-    let (publications, unrecognized) = shared(app).workers.run(by.peer, move || read(&namespace, &bytes)).await??;
+    let is_dump = !bytes.starts_with(b"PK") && dump::is_dump(&bytes);
+    let work = move || if is_dump { read_dump(&namespace, &bytes) } else { read_checked(&namespace, &bytes) };
+    let (publications, unrecognized, labels) = shared(app).workers.run(by.peer, work).await??;
     let keys: Vec<Key> = publications.iter().map(|one| one.key.clone()).collect();
-    let taken = if keys.is_empty() { Vec::new() } else { publish(app, by, publications, condition).await? };
+    if keys.is_empty() {
+        return Ok(Transfer { unrecognized, ..Transfer::default() });
+    }
+    keys.iter().try_for_each(|key| require(app, &by.admitted, Action::Write, key))?;
+    let labels = plan::missing_labels(app, &by.admitted, labels, keys.iter().map(Key::namespace).collect())?;
+    let (texts, terms) =
+        (packed(app, by, publications).await?, Terms { message: "import".into(), labels, ..Terms::default() });
+    let taken = apply_unseen(app, by, texts, condition, terms).await?;
     Ok(Transfer { keys, taken, unrecognized })
+}
+
+/// The texts of a file, sentences about what it leaves out, and its namespaces.
+type Contents = (Vec<Publication>, Vec<String>, BTreeMap<String, LabelText>);
+
+fn read_checked(namespace: &str, bytes: &[u8]) -> Result<Contents> {
+    let (publications, unrecognized) = read(namespace, bytes)?;
+    publications.iter().try_for_each(Publication::check)?;
+    Ok((publications, unrecognized, BTreeMap::new()))
+}
+
+/// A request can't leave its namespace out, so the public one stands for those that the dump names.
+fn read_dump(namespace: &str, bytes: &[u8]) -> Result<Contents> {
+    let choice =
+        Choice { namespace: (namespace != DEFAULT_NAMESPACE).then(|| namespace.to_owned()), ..Choice::default() };
+    let source = sources::of_files(vec![("the dump".into(), bytes.to_vec())], &choice)?;
+    let mut publications = Vec::new();
+    for wanted in source.texts {
+        let key = wanted.key().map_err(|error| Error::Input(format!("{}: {error}", wanted.place)))?;
+        let kind = wanted.kind.unwrap_or_else(|| Kind::of_file(key.data_id()));
+        publications.push(Publication { key, text: wanted.text, kind, details: wanted.details.into_iter().collect() });
+    }
+    Ok((publications, source.remarks, source.labels))
 }
 
 /// Returns what an archive would publish in `namespace`, and the names of the files that are no configurations.
@@ -128,7 +166,7 @@ fn try_import(contents: &[(&Key, &Content)], bytes: &[u8]) -> Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::configuration::{Kind, MAX_TEXT_BYTES, Text, detail};
+    use crate::model::configuration::{MAX_TEXT_BYTES, Text, detail};
 
     #[test]
     fn an_export_that_an_import_would_not_take_whole_is_refused() {

@@ -1,8 +1,5 @@
-//! Records the last changes of services and instances, which the console shows as "Recent events".
-//!
-//! The thread that carries out all writes calls [`Events::record`] for every change. Recording an event must therefore
-//! be cheap: it copies a few pointers and one short text. The texts for people are only formatted when somebody opens a
-//! page. The last `KEPT` events are kept in memory and are lost with a restart.
+//! Counts the changes of services and instances. A node keeps the changes themselves in its journal; the list of the
+//! last events in memory is only filled for programs that call [`Events::record`].
 //!
 //! The log also counts the instances that were restored at the start of the node, but expired because their clients
 //! never sent a heartbeat again. These clients died while the node was down.
@@ -12,7 +9,6 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use crate::commit::Author;
 use crate::model::command::Cause;
 use crate::model::{Instance, ServiceKey};
 use crate::registry::{Before, Change, Registry, Service, Slot};
@@ -35,13 +31,6 @@ pub struct Event {
     pub kind: Kind,
     /// Why the event happened, or what exactly has changed.
     pub reason: Reason,
-}
-
-/// An event together with the user who has caused it.
-#[derive(Clone)]
-pub(crate) struct Entry {
-    pub(crate) event: Event,
-    pub(crate) author: Author,
 }
 
 /// What happened to a service or an instance.
@@ -104,7 +93,7 @@ pub struct Events {
 #[derive(Default)]
 struct State {
     /// The last events, the oldest first.
-    last: VecDeque<Entry>,
+    last: VecDeque<Event>,
     /// The number of events since the node was started.
     count: u64,
     never_heard: u64,
@@ -119,16 +108,9 @@ impl Events {
 
     /// Records `changes` that took effect at the Unix time `now_ms`.
     pub fn record(&self, changes: &[Change], now_ms: u64) {
-        self.record_by(changes, &[], now_ms);
-    }
-
-    /// Like [`record`](Self::record), with the author of each change.
-    pub(crate) fn record_by(&self, changes: &[Change], authors: &[Author], now_ms: u64) {
         let mut state = self.state.lock();
-        for (place, change) in changes.iter().enumerate() {
-            if self.is_removal_of_unheard(change) {
-                state.never_heard += 1;
-            }
+        for change in changes {
+            state.never_heard += u64::from(self.is_removal_of_unheard(change));
             let Some(((service, slot), kind, reason)) = describe(change) else { continue };
             state.count += 1;
             let event = Event {
@@ -142,7 +124,16 @@ impl Events {
             if state.last.len() == KEPT {
                 state.last.pop_front();
             }
-            state.last.push_back(Entry { event, author: authors.get(place).cloned().flatten() });
+            state.last.push_back(event);
+        }
+    }
+
+    /// Counts `changes` without keeping them.
+    pub(crate) fn tally(&self, changes: &[Change]) {
+        let mut state = self.state.lock();
+        for change in changes {
+            state.never_heard += u64::from(self.is_removal_of_unheard(change));
+            state.count += u64::from(describe(change).is_some());
         }
     }
 
@@ -160,11 +151,6 @@ impl Events {
 
     /// Returns the events that are still in memory, the newest first.
     pub fn last(&self) -> Vec<Event> {
-        self.entries().into_iter().map(|entry| entry.event).collect()
-    }
-
-    /// Like [`last`](Self::last), with the author of each event.
-    pub(crate) fn entries(&self) -> Vec<Entry> {
         self.state.lock().last.iter().rev().cloned().collect()
     }
 

@@ -9,6 +9,8 @@ use super::clients::{self, Connection, Visible};
 use crate::api::App;
 use crate::api::clients::Wanted;
 use crate::api::configurations::listen::{self, Listening};
+use crate::api::notifications::{Progress, Token};
+use crate::api::outages::{self, Sight};
 use crate::model::check::FailedCheck;
 use crate::model::client::{Client, ClientId};
 use crate::model::configuration::Key;
@@ -36,6 +38,12 @@ pub(crate) enum Question {
     ListenersAt(IpAddr),
     /// Connections and subscribers as the clients that the newer HTTP APIs show.
     WantedClients(Wanted),
+    /// What the member sees of services that have no usable instance here.
+    Outages(Vec<ServiceKey>),
+    /// How far the member has come with the notifications of some entries.
+    Deliveries(Vec<Token>),
+    /// The clients that listen to any of these configurations.
+    ListenersOfAll(Vec<Key>),
 }
 
 /// The answer of one member. The fields that the question is not about are empty.
@@ -50,6 +58,10 @@ pub(crate) struct Report {
     pub(super) listeners: Vec<Listening>,
     #[serde(default)]
     pub(super) wanted_clients: Vec<(ClientId, Client)>,
+    #[serde(default)]
+    pub(super) sights: Vec<Sight>,
+    #[serde(default)]
+    pub(super) deliveries: Vec<Progress>,
 }
 
 impl Question {
@@ -74,7 +86,12 @@ impl Question {
             }
             Self::Client { visible, address } => report.clients = clients::at(app, visible, *address),
             Self::WantedClients(wanted) => report.wanted_clients = wanted.on_this_node(app).into_iter().collect(),
+            Self::Outages(keys) => report.sights = outages::sights(app, keys),
+            Self::Deliveries(tokens) => report.deliveries = app.state().notifications.progress(tokens),
             Self::Listeners(key) => report.listeners = listen::describe(app, Some(key), None),
+            Self::ListenersOfAll(keys) => {
+                report.listeners = keys.iter().flat_map(|key| listen::describe(app, Some(key), None)).collect();
+            }
             Self::ListenersAt(address) => report.listeners = listen::describe(app, None, Some(*address)),
             Self::Instance(key) if key.ephemeral => report.clients = clients::holding(app, key),
             Self::Instance(key) => report.failed_check = failed_check(app, key),

@@ -7,6 +7,7 @@
 use std::future::poll_fn;
 use std::net::IpAddr;
 use std::pin::{Pin, pin};
+use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
 use bytes::{Bytes, BytesMut};
@@ -15,11 +16,12 @@ use hyper::Request;
 use hyper::body::Body as _;
 use hyper::client::conn::http1::{self, SendRequest};
 use hyper_util::rt::TokioIo;
-use tokio::net::TcpStream;
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::Instant;
 
 use super::outgoing::{Incoming, too_large};
 use crate::cluster::message::Failure;
+use crate::cluster::tls::MemberTls;
 
 /// A connection that carries one request at a time.
 pub(super) struct Connection {
@@ -27,13 +29,23 @@ pub(super) struct Connection {
     driver: Driver,
     /// The IP address of the member.
     pub(super) ip: IpAddr,
+    /// The settings about TLS with which the connection was opened.
+    pub(super) tls: Option<Arc<MemberTls>>,
+    pub(super) is_encrypted: bool,
+    /// When the connection was opened.
+    pub(super) since: Instant,
     /// When the last request ended.
     pub(super) last_use: Instant,
 }
 
+/// A socket with or without TLS.
+pub(super) trait Socket: AsyncRead + AsyncWrite + Unpin + Send + 'static {}
+
+impl<S: AsyncRead + AsyncWrite + Unpin + Send + 'static> Socket for S {}
+
 /// The part of the HTTP library hyper that reads from the socket and writes to it. It only does so while it is polled.
 struct Driver {
-    connection: http1::Connection<TokioIo<TcpStream>, Full<Bytes>>,
+    connection: http1::Connection<TokioIo<Box<dyn Socket>>, Full<Bytes>>,
     /// True once the connection is closed. A closed connection must not be polled again.
     is_closed: bool,
 }
@@ -55,10 +67,17 @@ pub(super) enum RequestError {
 }
 
 impl Connection {
-    pub(super) async fn new(stream: TcpStream, ip: IpAddr) -> Result<Self, Failure> {
+    pub(super) async fn new(
+        socket: impl Socket,
+        ip: IpAddr,
+        tls: Option<Arc<MemberTls>>,
+        is_encrypted: bool,
+    ) -> Result<Self, Failure> {
+        let socket: Box<dyn Socket> = Box::new(socket);
         let (sender, connection) =
-            http1::handshake(TokioIo::new(stream)).await.map_err(|error| Failure::Broken(error.to_string()))?;
-        Ok(Self { sender, driver: Driver { connection, is_closed: false }, ip, last_use: Instant::now() })
+            http1::handshake(TokioIo::new(socket)).await.map_err(|error| Failure::Broken(error.to_string()))?;
+        let (driver, since) = (Driver { connection, is_closed: false }, Instant::now());
+        Ok(Self { sender, driver, ip, tls, is_encrypted, since, last_use: since })
     }
 
     /// Returns true if the connection was still open at the end of the last request.

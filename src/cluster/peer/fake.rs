@@ -92,9 +92,11 @@ pub(crate) fn answer(status: u16, body: &str) -> Vec<u8> {
     format!("HTTP/1.1 {status} X\r\nContent-Length: {}\r\n\r\n{body}", body.len()).into_bytes()
 }
 
-/// Returns an address at which no process listens.
+/// Returns an address at which no process listens. The port stays bound, so that no other test can get it.
 pub(crate) async fn nobody() -> String {
-    TcpListener::bind(("127.0.0.1", 0)).await.unwrap().local_addr().unwrap().to_string()
+    let socket = Box::leak(Box::new(tokio::net::TcpSocket::new_v4().unwrap()));
+    socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    socket.local_addr().unwrap().to_string()
 }
 
 async fn request(stream: &mut TcpStream) -> Option<String> {

@@ -7,6 +7,7 @@
 //! that hangs or has moved, or force a new connection for a second attempt.
 
 use std::io;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -23,6 +24,7 @@ use super::connection::{Connection, RequestError};
 use super::outgoing::{Bounds, Incoming, Outgoing};
 use crate::cluster::host::Host;
 use crate::cluster::message::Failure;
+use crate::cluster::tls::MemberTls;
 
 /// The largest number of forwarded client requests to one member that may be unanswered at the same time. If a request
 /// takes 1 ms, this is enough for 128,000 requests per second.
@@ -33,6 +35,23 @@ const MAX_OPEN: usize = MAX_FORWARDS + 64;
 /// Idle connections are closed after this time. It must be shorter than the timeouts of the servers, which are 20 s in
 /// Nacos and 75 s in nacre. Otherwise a request might be sent at the moment when the server closes the connection.
 pub(super) const IDLE: Duration = Duration::from_secs(10);
+/// A connection without TLS is used for this long if this node would prefer TLS. The member may have switched it on since.
+const PLAIN_LIFE: Duration = Duration::from_secs(2);
+
+/// How a member is reached at the moment.
+pub(super) struct Way {
+    /// Its IP address may have changed since the last request.
+    pub(super) host: Arc<Host>,
+    pub(super) tls: Option<Arc<MemberTls>>,
+}
+
+impl Way {
+    fn fits(&self, connection: &Connection, now: Instant) -> bool {
+        let is_same = self.tls.as_ref().map(Arc::as_ptr) == connection.tls.as_ref().map(Arc::as_ptr);
+        let is_provisional = self.tls.is_some() && !connection.is_encrypted;
+        is_same && self.host.is_at(connection.ip) && !(is_provisional && now >= connection.since + PLAIN_LIFE)
+    }
+}
 
 /// A pool of connections to one member.
 pub(super) struct Pool {
@@ -103,15 +122,14 @@ impl Pool {
         idle.len()
     }
 
-    /// Sends a request and returns the answer. `host` is the host of the member, whose IP address may have changed
-    /// since the last request.
-    pub(super) async fn send(&self, host: &Arc<Host>, outgoing: Outgoing, retry: Retry) -> Result<Incoming, Failure> {
+    /// Sends a request and returns the answer.
+    pub(super) async fn send(&self, way: &Way, outgoing: Outgoing, retry: Retry) -> Result<Incoming, Failure> {
         let bounds = outgoing.bounds;
         let mut request = outgoing.into_request()?;
         if let Some(host) = &self.host {
             request.headers_mut().entry(HOST).or_insert_with(|| host.clone());
         }
-        let answer = timeout(bounds.total, self.send_in_time(host, request, bounds, retry)).await;
+        let answer = timeout(bounds.total, self.send_in_time(way, request, bounds, retry)).await;
         answer.unwrap_or_else(|_| {
             // The member may hang, or the network may drop all packets. The idle connections to the member are probably
             // useless too, so close them.
@@ -122,30 +140,31 @@ impl Pool {
 
     async fn send_in_time(
         &self,
-        host: &Arc<Host>,
+        way: &Way,
         request: Request<Full<Bytes>>,
         bounds: Bounds,
         retry: Retry,
     ) -> Result<Incoming, Failure> {
         let _permit = self.open.acquire().await.map_err(|_| Failure::Broken("the connection pool is closed".into()))?;
-        if let Some(mut connection) = self.take_idle(host) {
-            match send_over(&mut connection, host, request.clone(), bounds.max_answer_bytes).await {
+        if let Some(mut connection) = self.take_idle(way) {
+            match send_over(&mut connection, &way.host, request.clone(), bounds.max_answer_bytes).await {
                 Err(RequestError::NotSent(_)) => self.idle.lock().clear(),
                 Err(RequestError::NoAnswer(_)) if retry == Retry::Yes => self.idle.lock().clear(),
                 result => return self.finish(connection, result),
             }
         }
-        let mut connection = self.connect(host, bounds.connect).await?;
-        let result = send_over(&mut connection, host, request, bounds.max_answer_bytes).await;
+        let late = |_| Failure::Broken(format!("no connection within {} ms", bounds.connect.as_millis()));
+        let mut connection = timeout(bounds.connect, Box::pin(self.connect(way))).await.map_err(late)??;
+        let result = send_over(&mut connection, &way.host, request, bounds.max_answer_bytes).await;
         self.finish(connection, result)
     }
 
-    /// Takes an idle connection that is still open and leads to the current address of the member.
-    fn take_idle(&self, host: &Host) -> Option<Connection> {
+    /// Takes an idle connection that is still open and takes the current way to the member.
+    fn take_idle(&self, way: &Way) -> Option<Connection> {
         let now = Instant::now();
         loop {
             let mut connection = self.idle.lock().pop()?;
-            if now.duration_since(connection.last_use) < IDLE && host.is_at(connection.ip) && connection.is_usable() {
+            if now.duration_since(connection.last_use) < IDLE && way.fits(&connection, now) && connection.is_usable() {
                 return Some(connection);
             }
         }
@@ -165,21 +184,24 @@ impl Pool {
         Ok(answer)
     }
 
-    async fn connect(&self, host: &Arc<Host>, limit: Duration) -> Result<Connection, Failure> {
-        let failed = |error: io::Error| match error.kind() {
-            io::ErrorKind::ConnectionRefused => Failure::Refused,
-            _ => Failure::Broken(format!("can't connect: {error}")),
-        };
+    async fn connect(&self, way: &Way) -> Result<Connection, Failure> {
+        let (stream, ip) = self.open_socket(&way.host).await?;
+        let Some(tls) = &way.tls else { return Connection::new(stream, ip, None, false).await };
+        if let Some(encrypted) = tls.connect(&self.address, stream).await.map_err(failed)? {
+            return Connection::new(encrypted, ip, way.tls.clone(), true).await;
+        }
+        let (stream, ip) = self.open_socket(&way.host).await?;
+        Connection::new(stream, ip, way.tls.clone(), false).await
+    }
+
+    async fn open_socket(&self, host: &Arc<Host>) -> Result<(TcpStream, IpAddr), Failure> {
         let port = self.address.rsplit_once(':').and_then(|(_, port)| port.parse().ok());
         let port = port.ok_or_else(|| Failure::Broken(format!("{} has no port", self.address)))?;
-        let connecting = async {
-            let addresses = host.socket_addresses(port).await;
-            let not_found = || io::Error::new(io::ErrorKind::NotFound, "the host name can't be resolved");
-            if addresses.is_empty() { Err(not_found()) } else { TcpStream::connect(&*addresses).await }
-        };
-        let stream = timeout(limit, connecting).await;
-        let late = |_| Failure::Broken(format!("no connection within {} ms", limit.as_millis()));
-        let stream = stream.map_err(late)?.map_err(failed)?;
+        let addresses = host.socket_addresses(port).await;
+        if addresses.is_empty() {
+            return Err(failed(io::Error::new(io::ErrorKind::NotFound, "the host name can't be resolved")));
+        }
+        let stream = TcpStream::connect(&*addresses).await.map_err(failed)?;
         // If no process listens on a local port, the operating system may connect the socket to itself.
         let peer = stream.peer_addr().map_err(failed)?;
         if stream.local_addr().is_ok_and(|own| own == peer) {
@@ -190,7 +212,14 @@ impl Pool {
         // Discard unsent data when the connection is closed. Otherwise the operating system would continue to send a
         // request that has timed out, and the member would carry it out after later requests.
         let _ = stream.set_zero_linger();
-        Connection::new(stream, peer.ip()).await
+        Ok((stream, peer.ip()))
+    }
+}
+
+fn failed(error: io::Error) -> Failure {
+    match error.kind() {
+        io::ErrorKind::ConnectionRefused => Failure::Refused,
+        _ => Failure::Broken(format!("can't connect: {error}")),
     }
 }
 

@@ -1,29 +1,48 @@
 //! Finds out which rows have to be written for commands that change configurations (`spec/config-service.md` 1 and 7,
 //! `spec/config-service-2x.md` 1).
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
-use super::Resolved;
+use super::{Resolved, label};
 use crate::error::{Refusal, Result};
 use crate::model::Row;
 use crate::model::command::Outcome;
 use crate::model::configuration::{
-    Condition, Configuration, ConfigurationChange, Content, Draft, Key, NumberedPiece, Operation, Record, RecordKey,
-    Revision, Signature, detail,
+    ChangeSet, Condition, Configuration, ConfigurationChange, Content, Draft, Key, NumberedPiece, Operation, Record,
+    RecordKey, Revision, Signature, Terms, detail,
 };
-use crate::registry::Configurations;
+use crate::registry::{Configurations, Registry};
 
 /// One command removes at most this many entries of the history, so that other commands don't wait long. All members
 /// must use the same number.
 const PRUNED_AT_ONCE: usize = 1_000;
+/// This many change sets are kept. All members must use the same number.
+const KEPT_CHANGE_SETS: usize = 1_000;
+/// An outcome names at most this many outdated keys.
+const MAX_OUTDATED: usize = 100;
 
-pub(super) fn resolve(table: &Configurations, change: &ConfigurationChange) -> Result<Resolved> {
+/// The change that rows belong to.
+#[derive(Clone, Copy)]
+struct Act<'a> {
+    by: &'a Signature,
+    /// The number of all its entries in the history, if it is a change set.
+    revision: Option<u64>,
+}
+
+pub(super) fn resolve(registry: &Registry, change: &ConfigurationChange) -> Result<Resolved> {
+    let table = registry.configurations();
     match change {
         ConfigurationChange::Store(pieces) => Resolved::rows(missing(table, pieces).map(piece_row).collect()),
-        ConfigurationChange::Publish { pieces, drafts, condition, by } => publish(table, pieces, drafts, condition, by),
+        ConfigurationChange::Publish { pieces, drafts, condition, by } => {
+            let (rows, taken) = publish(table, pieces, drafts, condition, Act { by, revision: None })?;
+            unless_aborted(rows, taken, condition, Outcome::Done)
+        }
+        ConfigurationChange::Apply { pieces, drafts, condition, by, terms } => {
+            apply(registry, pieces, drafts, condition, by, terms)
+        }
         ConfigurationChange::Remove(keys, by) => {
-            Resolved::rows(keys.iter().flat_map(|key| remove(table, key, by)).collect())
+            Resolved::rows(keys.iter().flat_map(|key| remove(table, key, Act { by, revision: None })).collect())
         }
         ConfigurationChange::StopBeta(key) => drop_record(table, RecordKey::Beta(key.clone())),
         ConfigurationChange::EndDoubt => drop_record(table, RecordKey::Doubt),
@@ -55,13 +74,69 @@ fn piece_row((id, index, piece): &NumberedPiece) -> Row {
     Row::Configuration(RecordKey::Piece(*id, *index), Some(Record::Piece(piece.clone())))
 }
 
+fn apply(
+    registry: &Registry,
+    pieces: &[NumberedPiece],
+    drafts: &[Draft],
+    condition: &Condition,
+    by: &Signature,
+    terms: &Terms,
+) -> Result<Resolved> {
+    let (table, settings) = (registry.configurations(), registry.settings());
+    let outdated = terms.guards.iter().filter(|(key, seen)| table.version(key) != *seen);
+    let outdated: Vec<Key> = outdated.map(|(key, _)| key.clone()).take(MAX_OUTDATED).collect();
+    if !outdated.is_empty() {
+        return Ok(Resolved { outcome: Ok(Outcome::Outdated(outdated)), ..Resolved::nothing() });
+    }
+    let keys = drafts.iter().map(|draft| &draft.key).chain(&terms.removals);
+    let revision = keys.map(|key| next_number(table, key, by)).max().unwrap_or(by.time_us);
+    let act = Act { by, revision: Some(revision) };
+    let (mut rows, taken) = publish(table, pieces, drafts, condition, act)?;
+    rows.extend(terms.removals.iter().flat_map(|key| remove(table, key, act)));
+    let (set, mut outcome) = (describe(&rows, by, revision, terms), Outcome::Done);
+    if set.size() > 0 {
+        let earlier = table.change_sets();
+        let number = earlier.first().map_or(1, |(last, _)| last.saturating_add(1));
+        let old = earlier.iter().skip(KEPT_CHANGE_SETS - 1);
+        rows.extend(old.map(|(number, _)| Row::Configuration(RecordKey::ChangeSet(*number), None)));
+        rows.push(Row::Configuration(RecordKey::ChangeSet(number), Some(Record::ChangeSet(Arc::new(set)))));
+        outcome = Outcome::Applied(number);
+    }
+    let labels = terms.labels.iter().filter(|(id, _)| settings.namespace(id).is_none());
+    rows.extend(labels.zip(settings.next_number()..).map(|((id, text), created)| label::row(id, text, created)));
+    unless_aborted(rows, taken, condition, outcome)
+}
+
+/// Returns the change set that consists of `rows`.
+fn describe(rows: &[Row], by: &Signature, revision: u64, Terms { message, undoes, .. }: &Terms) -> ChangeSet {
+    let (mut namespaces, [mut created, mut updated, mut removed]) = (BTreeSet::new(), [0; 3]);
+    for row in rows {
+        let Row::Configuration(RecordKey::History(key, _), Some(Record::History(entry))) = row else { continue };
+        namespaces.insert(key.namespace());
+        match entry.operation {
+            Operation::Create => created += 1,
+            Operation::Update => updated += 1,
+            Operation::Remove => removed += 1,
+        }
+    }
+    let (by, message, namespaces) = (by.clone(), message.clone(), namespaces.into_iter().map(str::to_owned).collect());
+    ChangeSet { by, message, undoes: *undoes, namespaces, revision, created, updated, removed }
+}
+
+fn unless_aborted(rows: Vec<Row>, taken: Vec<Key>, condition: &Condition, outcome: Outcome) -> Result<Resolved> {
+    let rows = if *condition == Condition::Abort && !taken.is_empty() { Vec::new() } else { rows };
+    let outcome = if taken.is_empty() { outcome } else { Outcome::Taken(taken) };
+    Ok(Resolved { outcome: Ok(outcome), ..Resolved::rows(rows)? })
+}
+
+/// Returns the rows that publish `drafts`, and the keys that the condition leaves alone.
 fn publish(
     table: &Configurations,
     pieces: &[NumberedPiece],
     drafts: &[Draft],
     condition: &Condition,
-    by: &Signature,
-) -> Result<Resolved> {
+    act: Act<'_>,
+) -> Result<(Vec<Row>, Vec<Key>)> {
     let mut carried: HashMap<_, Vec<Row>> = HashMap::new();
     for piece in missing(table, pieces) {
         carried.entry(piece.0).or_default().push(piece_row(piece));
@@ -79,48 +154,61 @@ fn publish(
             }
             (None, _) | (Some(_), Condition::Overwrite | Condition::Md5(_)) => {}
         }
-        let text = &draft.content.text;
+        let (content, text) = (content_of(draft, old.as_deref()), &draft.content.text);
+        if act.revision.is_some() && table.has_intact(&draft.key, &content) {
+            continue;
+        }
         let new_pieces = carried.remove(&text.id).unwrap_or_default();
         let count = *counts.entry(text.id).or_insert_with(|| table.pieces(&text.id).len() + new_pieces.len());
         if count != text.piece_count() {
             return Err(Refusal::MissingPiece.about(""));
         }
         rows.extend(new_pieces);
-        rows.extend(pointers(table, draft, old.as_deref(), by));
+        rows.extend(pointers(table, draft, content, old.as_deref(), act));
     }
-    if taken.is_empty() {
-        return Resolved::rows(rows);
-    }
-    let rows = if *condition == Condition::Abort { Vec::new() } else { rows };
-    Ok(Resolved { outcome: Ok(Outcome::Taken(taken)), ..Resolved::rows(rows)? })
+    Ok((rows, taken))
 }
 
-/// Returns the rows that publish a draft in place of `old`. As in Nacos, a beta text leaves no history.
-fn pointers(table: &Configurations, draft: &Draft, old: Option<&Configuration>, by: &Signature) -> Vec<Row> {
+/// Returns what a draft makes of the configuration `old`.
+fn content_of(draft: &Draft, old: Option<&Configuration>) -> Content {
     let kept = old.iter().flat_map(|old| old.content.details.iter());
     let kept =
         kept.filter(|(name, _)| [detail::APP, detail::TAGS].contains(name) && draft.content.detail(name).is_none());
     let details = kept.chain(draft.content.details.iter()).filter(|(_, value)| !value.is_empty()).collect();
-    let content = Content { details, ..draft.content };
-    let created = old.map_or(by, |old| &old.created).clone();
-    let new = Arc::new(Configuration { content, created, modified: by.clone() });
+    Content { details, ..draft.content }
+}
+
+/// Returns the rows that publish the `content` of a draft in place of `old`. As in Nacos, a beta text leaves no history.
+fn pointers(
+    table: &Configurations,
+    draft: &Draft,
+    content: Content,
+    old: Option<&Configuration>,
+    act: Act<'_>,
+) -> Vec<Row> {
+    let created = old.map_or(act.by, |old| &old.created).clone();
+    let new = Arc::new(Configuration { content, created, modified: act.by.clone() });
     if draft.is_beta() {
         return vec![Row::Configuration(draft.record_key(), Some(Record::Beta(new)))];
     }
     let (operation, noted) = old.map_or((Operation::Create, &*new), |old| (Operation::Update, old));
-    let revision = revision(table, &draft.key, operation, noted, by);
+    let revision = revision(table, &draft.key, operation, noted, act);
     vec![revision, Row::Configuration(draft.record_key(), Some(Record::Current(new)))]
 }
 
-fn remove(table: &Configurations, key: &Key, by: &Signature) -> impl Iterator<Item = Row> {
-    let revision = table.current(key).map(|old| revision(table, key, Operation::Remove, &old, by));
+fn remove(table: &Configurations, key: &Key, act: Act<'_>) -> impl Iterator<Item = Row> + use<> {
+    let revision = table.current(key).map(|old| revision(table, key, Operation::Remove, &old, act));
     let [beta, current] = [RecordKey::Beta, RecordKey::Current].map(|record| removal(table, record(key.clone())));
     [revision, current, beta].into_iter().flatten()
 }
 
-fn revision(table: &Configurations, key: &Key, operation: Operation, noted: &Configuration, by: &Signature) -> Row {
-    // The clocks of the members differ a little, but the history must keep the order of the log.
-    let number = table.last_number(key).map_or(by.time_us, |last| by.time_us.max(last + 1));
-    let revision = Revision { operation, content: noted.content.clone(), by: by.clone() };
+/// The clocks of the members differ a little, but the history must keep the order of the log.
+fn next_number(table: &Configurations, key: &Key, by: &Signature) -> u64 {
+    table.last_number(key).map_or(by.time_us, |last| by.time_us.max(last + 1))
+}
+
+fn revision(table: &Configurations, key: &Key, operation: Operation, noted: &Configuration, act: Act<'_>) -> Row {
+    let number = act.revision.unwrap_or_else(|| next_number(table, key, act.by));
+    let revision = Revision { operation, content: noted.content.clone(), by: act.by.clone() };
     Row::Configuration(RecordKey::History(key.clone(), number), Some(Record::History(Arc::new(revision))))
 }

@@ -10,6 +10,7 @@ use crate::model::fact::{Stamp, Version};
 use crate::model::lifetime::ConnectedClient;
 use crate::model::overrides::{Entry, Field, Override, Value};
 use crate::model::parts::{Parts, State};
+use crate::model::return_time::NO_NODE;
 use crate::model::{Instance, InstanceKey, Metadata, Row};
 use crate::registry::{Registry, fingerprint};
 
@@ -37,16 +38,65 @@ fn put_versioned(registry: &Registry, key: &InstanceKey, parts: Parts, heard_ms:
 }
 
 /// Takes apart what a client has sent, and adds the override that is in force at its address.
-fn with_override(sent: &Instance, before: Option<&Instance>) -> Option<Parts> {
+fn with_override(key: &InstanceKey, sent: &Instance, before: Option<&Instance>) -> Option<Parts> {
     let mut parts = Parts { is_silent: false, ..Parts::of(sent)? };
     (parts.first.id, parts.first.healthy) = (sent.id.clone(), sent.healthy);
     parts.over = before.map(Instance::bequest).unwrap_or_default();
+    match before {
+        Some(copy) if is_copy(copy) => keep_from_copy(key, &Parts::of(copy)?, &mut parts),
+        Some(before) => follow_client(before, &mut parts),
+        None => {}
+    }
     Some(parts)
+}
+
+/// Turns what operators seem to have set in Nacos into an override. The stamp shows that this is a guess.
+fn keep_from_copy(key: &InstanceKey, copy: &Parts, sent: &mut Parts) {
+    let values = set_by_operators(copy, sent);
+    if !values.is_empty() {
+        let fields: Vec<_> = values.iter().map(|(field, _)| field).collect();
+        tracing::warn!(
+            service = &*key.service.name,
+            ip = &*key.ip,
+            port = key.port,
+            ?fields,
+            "a client registers other values than Nacos had; they are overridden, as if an operator had set them"
+        );
+    }
+    sent.set(values, Stamp { node: NO_NODE, ..copy.version.stamp });
+}
+
+/// Ends the guessed override of each field that the client changes, because then the client has probably set it before too.
+fn follow_client(before: &Instance, sent: &mut Parts) {
+    let guessed = sent.over.marks.iter().filter(|(_, mark)| mark.stamp.node == NO_NODE && mark.value.is_some());
+    let guessed: Vec<_> = guessed.map(|(field, mark)| (field.clone(), mark.stamp)).collect();
+    let Some(before) = (!guessed.is_empty()).then(|| Parts::of(before)).flatten() else { return };
+    for (field, stamp) in guessed {
+        let value = sent.first.get(&field);
+        if value != before.first.get(&field) {
+            sent.set([(field, value)], stamp.successor());
+        }
+    }
+}
+
+/// Whether `nacre migrate` has copied this instance, and it still waits for the first registration of its client.
+pub(super) fn is_copy(instance: &Instance) -> bool {
+    let is_waiting = !instance.removed && !instance.version.is_expired();
+    is_waiting && instance.connected_client().is_some_and(|client| client.node == NO_NODE)
+}
+
+/// Nacos shows a registration only with the changes of operators on top. The returning client repeats what it had `sent`,
+/// so the rest of the `copy` is theirs. In Nacos, they change all entries of an address alike, and remove no key.
+fn set_by_operators(copy: &Parts, sent: &Parts) -> Vec<(Field, Value)> {
+    let entries = std::iter::once(&sent.first).chain(&sent.further);
+    let mut values: Vec<_> = entries.flat_map(|entry| entry.differences(&copy.first)).collect();
+    values.retain(|(field, value)| *value != Value::Absent && copy.further.iter().all(|one| one.get(field) == *value));
+    values
 }
 
 /// Returns the instance that results from the registration `sent`.
 pub(super) fn registered(registry: &Registry, key: &InstanceKey, sent: Instance) -> Instance {
-    with_override(&sent, registry.fact(key).as_deref()).map_or(sent, |parts| assemble(registry, parts))
+    with_override(key, &sent, registry.fact(key).as_deref()).map_or(sent, |parts| assemble(registry, parts))
 }
 
 /// Puts a registration back, see [`Command::PutBack`](crate::model::command::Command::PutBack).
@@ -58,7 +108,7 @@ pub(super) fn put_back(
 ) -> Result<Resolved> {
     let before = registry.fact(key);
     let is_unchanged = before.as_ref().map(|before| before.version.stamp) == seen;
-    let Some(mut parts) = with_override(sent, before.as_deref()).filter(|_| is_unchanged) else {
+    let Some(mut parts) = with_override(key, sent, before.as_deref()).filter(|_| is_unchanged) else {
         return Ok(Resolved::nothing());
     };
     if let Some(ended) = known(registry, key).filter(|before| before.state == State::Ended) {

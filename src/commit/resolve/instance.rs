@@ -86,7 +86,9 @@ fn register_numbered(
     // have removed the instance a moment ago, and the later of the two changes wins. `unlisted().is_kept()` is only
     // true on a node with peers.
     let has_peers = key.ephemeral && visible.registry.unlisted().is_kept();
-    let is_known = !has_peers && found.slot.as_ref().is_some_and(|slot| slot.with(|known| *known == instance));
+    // The first registration of a copied instance is stored too, so that later ones count as changes by the client.
+    let is_same = |known: &Instance| *known == instance && !connected::is_copy(known);
+    let is_known = !has_peers && found.slot.as_ref().is_some_and(|slot| slot.with(is_same));
     if service_row.is_none() && is_known {
         return Ok(if by_connection { Resolved::renew(found) } else { Resolved::notify(found, true) });
     }
@@ -191,7 +193,19 @@ pub(super) fn at_address(visible: Visible<'_>, address: &Address) -> Option<(Ins
     of_kind(false).or_else(|| of_kind(true))
 }
 
-pub(super) fn patch(visible: Visible<'_>, address: &Address, patch: &Patch, stamp: Stamp) -> Result<Resolved> {
+/// What becomes of the keys of the metadata that a patch doesn't name. Instances of gRPC clients always keep them.
+#[derive(PartialEq)]
+pub(super) enum Keys {
+    Replaced,
+    Kept,
+}
+
+pub(super) fn patch(
+    visible: Visible<'_>,
+    (address, patch): (&Address, &Patch),
+    keys: Keys,
+    stamp: Stamp,
+) -> Result<Resolved> {
     let (has_persistent, key) =
         (visible.registry.find(&address.instance_key(false)).is_some(), address.instance_key(true));
     if !has_persistent && !visible.only_agreed && visible.registry.is_connected(&key) {
@@ -203,7 +217,7 @@ pub(super) fn patch(visible: Visible<'_>, address: &Address, patch: &Patch, stam
     let before = found.slot.as_ref().map(|slot| slot.instance()).unwrap_or_default();
     let mut instance = (*before).clone();
     match &patch.metadata {
-        Some(named) if before.is_detached() => {
+        Some(named) if keys == Keys::Kept || before.is_detached() => {
             instance.metadata = Some(before.metadata.iter().chain(named).flat_map(Metadata::iter).collect());
         }
         Some(metadata) => instance.metadata = metadata.clone(),

@@ -28,7 +28,10 @@ pub(super) fn change(registry: &Registry, change: &LabelChange) -> Result<Resolv
 }
 
 fn put(id: &Arc<str>, text: &LabelText, created: u64) -> Result<Resolved> {
+    Resolved::rows(vec![row(id, text, created)])
+}
+
+pub(super) fn row(id: &Arc<str>, text: &LabelText, created: u64) -> Row {
     let label = Namespace { name: text.name.clone(), description: text.description.clone(), created };
-    let setting = Arc::new(Setting::Namespace(label));
-    Resolved::rows(vec![Row::Setting(SettingKey::Namespace(id.clone()), Some(setting))])
+    Row::Setting(SettingKey::Namespace(id.clone()), Some(Arc::new(Setting::Namespace(label))))
 }

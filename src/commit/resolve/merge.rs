@@ -101,7 +101,8 @@ impl Merger<'_> {
             return;
         }
         // A heartbeat time of 0 means that there was no heartbeat. So use at least 1 here.
-        let reported_ms = fact.age_ms.map_or(0, |age_ms| self.now_ms.saturating_sub(age_ms).max(1));
+        let reported_ms =
+            fact.age_ms.filter(|_| !fact.is_verdict()).map_or(0, |age_ms| self.now_ms.saturating_sub(age_ms).max(1));
         let mine = known(self.registry, key, &found);
         let heard_ms = reported_ms.max(heard_ms(&found));
         let is_newer = mine.as_ref().is_none_or(|mine| self.is_newer(&fact.instance, mine));
@@ -170,7 +171,7 @@ impl Merger<'_> {
         let beats_ms = fact.instance.beat_timeout_ms().max(DEFAULT_BEAT_TIMEOUT_MS) / 4 * 3;
         let wait_ms = if fact.instance.connected_client().is_some() { timeout_ms } else { timeout_ms.min(beats_ms) };
         let is_young = self.is_recent(self.registry.silent_since_ms(), wait_ms);
-        if is_young && mine.is_some_and(Instance::is_listed) {
+        if is_young && !fact.is_verdict() && mine.is_some_and(Instance::is_listed) {
             // This node hasn't been running long enough to know whether the client still sends heartbeats. So store the
             // received copy, but not as expired. An odd `mark` means that an instance has expired, so subtract 1.
             let version = Version { mark: theirs.mark - 1, ..theirs };

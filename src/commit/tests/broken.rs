@@ -76,7 +76,7 @@ fn unstored_rows_are_returned_in_order() {
         batch.push(Request { command, stamp, waiter: None, agreed, author: None }, resolved, &registry);
     }
     let refused = Stored::Refused(Error::Storage("broken".into()));
-    let unstored = batch.apply(&registry, 1, &refused, &Status::default()).unstored;
+    let unstored = batch.apply(&registry, 1, &refused, &Status::default(), None).unstored;
     assert!(
         matches!(&unstored[..], [Row::Service(..), Row::Instance(key, _), Row::Setting(..)] if !key.ephemeral),
         "{unstored:?}"

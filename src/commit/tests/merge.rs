@@ -82,6 +82,15 @@ impl Node {
 }
 
 #[test]
+fn a_service_of_a_peer_is_created_but_not_passed_on() {
+    let (node, service) = (Node::running_for(0), key("g@@s", "").service);
+    let command = Command::Merge(Facts { services: vec![service.clone()], instances: Vec::new() });
+    let done = carry_out(&node.registry, command, Stamp::default(), node.now_ms);
+    assert!(node.registry.find_service(&service).is_some());
+    assert!(done.changes.is_empty(), "an echo could arrive after the deletion of the service");
+}
+
+#[test]
 fn the_newer_copy_wins_except_for_an_expiry_after_a_recent_beat() {
     const OLD: u64 = 1_000_000;
     const NOT: Option<u64> = None;
@@ -334,5 +343,36 @@ proptest! {
         messages.into_iter().for_each(|message| drop(one.merge(message)));
         shuffled.into_iter().for_each(|message| drop(other.merge(message)));
         prop_assert_eq!(all_of(&one), all_of(&other));
+    }
+}
+
+#[test]
+fn a_node_that_has_just_started_only_believes_the_member_of_a_connected_client() {
+    use crate::model::lifetime::{ConnectedClient, Lifetime};
+
+    let key = InstanceKey {
+        service: ServiceKey::new("public", "G@@s"),
+        cluster: "c".into(),
+        ip: "h".into(),
+        port: 1,
+        ephemeral: true,
+    };
+    let client = ConnectedClient { node: 7, return_ms: 15_000, is_reachable: false, registered: None };
+    let version = Version::new(Stamp { time_us: 5, node: 7 });
+    let listed = Instance { lifetime: Lifetime::Connection(Box::new(client)), version, ..Instance::default() };
+    for (sender, is_listed) in [(8, true), (7, false)] {
+        let registry = Registry::default();
+        registry.unlisted().keep();
+        crate::commit::direct::restore(
+            &registry,
+            [Row::Instance(key.clone(), Some(Arc::new(listed.clone())))],
+            100_000,
+        );
+        let instance = Arc::new(Instance { version: version.flipped(), ..listed.clone() });
+        let mut fact = Fact { key: key.clone(), instance, age_ms: None };
+        fact.note_sender(sender);
+        let merge = Command::Merge(Facts { services: Vec::new(), instances: vec![fact] });
+        carry_out(&registry, merge, Stamp::default(), 101_000).outcome.unwrap();
+        assert_eq!(registry.find(&key).is_some(), is_listed, "from member {sender}");
     }
 }

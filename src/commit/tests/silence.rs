@@ -46,7 +46,7 @@ fn a_beat_is_refused_while_the_removal_of_its_instance_is_stored() {
         let batch = storing(&registry, expiry(&key), START_MS + 40_000);
         assert_eq!(slot.beat(START_MS + 40_000), Arrival::TooLate);
         assert!(registry.find(&key).is_some(), "the removal is not stored yet");
-        batch.apply(&registry, START_MS + 40_001, &stored, &Status::default());
+        batch.apply(&registry, START_MS + 40_001, &stored, &Status::default(), None);
         assert!(registry.find(&key).is_none());
         // The heartbeat was refused, so the client registers its instance again.
         register(&registry, &key, START_MS + 40_002);
@@ -68,7 +68,7 @@ fn a_beat_that_comes_before_the_decision_keeps_its_instance_and_nothing_is_store
         &registry,
     );
     assert_eq!(batch.row_count(), 0);
-    batch.apply(&registry, now_ms + 1, &Stored::Yes, &Status::default());
+    batch.apply(&registry, now_ms + 1, &Stored::Yes, &Status::default(), None);
     assert!(registry.find(&key).is_some());
 }
 
@@ -80,7 +80,7 @@ fn a_late_beat_makes_an_instance_healthy_again() {
     let batch = storing(&registry, fade, now_ms);
     assert_eq!(batch.row_count(), 0, "how healthy it is follows from its beats");
     assert_eq!(slot.beat(now_ms), Arrival::Late, "its handler sends a command that heals");
-    batch.apply(&registry, now_ms + 1, &Stored::Yes, &Status::default());
+    batch.apply(&registry, now_ms + 1, &Stored::Yes, &Status::default(), None);
     carry_out(&registry, Command::TurnHealthy(key), stamp(now_ms), now_ms + 1).outcome.unwrap();
     assert!(slot.instance().healthy);
     assert_eq!(slot.beat(START_MS + 25_000), Arrival::InTime);
@@ -95,6 +95,6 @@ fn a_beat_is_refused_while_the_removal_by_another_node_is_stored() {
     let merge = Command::Merge(Facts { services: Vec::new(), instances: vec![removal] });
     let batch = storing(&registry, merge, START_MS + 32_000);
     assert_eq!(slot.beat(START_MS + 32_000), Arrival::TooLate);
-    batch.apply(&registry, START_MS + 32_001, &Stored::Yes, &Status::default());
+    batch.apply(&registry, START_MS + 32_001, &Stored::Yes, &Status::default(), None);
     assert!(registry.find(&key).is_none());
 }

@@ -62,7 +62,7 @@ fn subscriptions_take_effect_while_the_store_is_broken() {
         batch.push(Request { command, stamp, waiter: None, agreed: None, author: None }, resolved, &registry);
     }
     let refused = Stored::Refused(Error::Storage("broken".into()));
-    batch.apply(&registry, 1, &refused, &Status::default());
+    batch.apply(&registry, 1, &refused, &Status::default(), None);
     let (key, one) = made(2);
     assert_eq!(registry.rows().collect::<Vec<_>>(), [Row::Subscription(key, one)]);
 }

@@ -26,4 +26,7 @@ pub struct MigrateFlags {
     /// Read and check everything and print the result, but write nothing
     #[arg(long)]
     pub dry_run: bool,
+    /// Copy nothing, but name what has changed in Nacos since it was copied to the data folder. nacre may be running
+    #[arg(long, conflicts_with = "dry_run")]
+    pub verify: bool,
 }

@@ -37,11 +37,13 @@ pub(in crate::consensus) async fn limit_log(inner: Weak<Inner>, pause: Duration)
         let (options, metrics) = (&inner.options, inner.metrics().await);
         let is_late = snapshot_at.elapsed() >= Duration::from_millis(options.snapshot_interval_ms);
         let (room, survey) = (inner.base.ledger.room(), inner.base.ledger.room().survey());
-        let is_possible = !room.is_copying() && survey.is_none_or(|survey| survey.can_make_snapshot());
+        let is_possible =
+            room.try_turn_for_snapshot().is_some() && survey.is_none_or(|survey| survey.can_make_snapshot());
         let is_patient = room.has_straggler.load(Ordering::Relaxed) && metrics.current_leader == Some(metrics.id);
         let is_outdated = survey.is_some_and(|survey| survey.is_snapshot_outdated());
         let allowance = survey.map_or(u64::MAX, |survey| survey.log_allowance(Bound::Data));
         let state = Some((
+            metrics.last_log_index,
             metrics.last_applied,
             metrics.snapshot,
             metrics.purged,
@@ -53,10 +55,10 @@ pub(in crate::consensus) async fn limit_log(inner: Weak<Inner>, pause: Duration)
         let kept = inner.base.ledger.snapshots().latest();
         let (upto, snapshot_bytes) = kept.map_or((None, 0), |kept| (kept.meta.last_log_id, kept.body.size()));
         let mut sizes = inner.running.read().await.log.sizes();
+        room.log_bytes.store(on_disk(&sizes), Ordering::Relaxed);
         sizes.retain(|(index, _)| metrics.last_applied.is_some_and(|applied| *index <= applied.index));
         let contained = sizes.partition_point(|(index, _)| upto.is_some_and(|upto| *index <= upto.index));
         let (old, new) = sizes.split_at(contained);
-        room.log_bytes.store(on_disk(&sizes), Ordering::Relaxed);
         // The triggers only fail when Raft has stopped, which is reported elsewhere.
         let raft = inner.raft().await;
         if let Some(index) = last_to_delete(old, (options.snapshot_bytes as u64).min(allowance / KEPT_PART)) {

@@ -1,7 +1,6 @@
-//! Lets openraft read and write the body of a snapshot like an asynchronous file.
+//! Lets openraft read the body of a snapshot like an asynchronous file, and carries a received one through openraft.
 //!
-//! The position only moves when the result of a read or write is returned. openraft relies on that: after a cancelled
-//! request, it writes the same piece again without a seek.
+//! The position only moves when the result of a read is returned, so a cancelled read loses nothing.
 
 use std::io::{self, SeekFrom};
 use std::pin::Pin;
@@ -10,37 +9,46 @@ use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncSeek, AsyncWrite, ReadBuf};
 use tokio::task::JoinHandle;
 
+use super::arrival::Arrival;
 use crate::store::ledger::snapshot::Body;
 
-/// A read or write that another thread is carrying out, if there is one.
-type Pending<T> = Option<JoinHandle<io::Result<T>>>;
+/// A read that another thread is carrying out, if there is one.
+type Pending = Option<JoinHandle<io::Result<Vec<u8>>>>;
 
-/// The body of a snapshot that is being sent or received.
+/// The body of a snapshot that is being sent, or has been received.
+#[derive(Default)]
 pub(crate) struct Stream {
     body: Body,
     position: u64,
-    reading: Pending<Vec<u8>>,
-    /// A write returns the grown body and the number of written bytes.
-    writing: Pending<(Body, usize)>,
+    reading: Pending,
+    arrival: Option<Arrival>,
 }
 
 impl Stream {
     pub(super) fn new(body: Body) -> Self {
-        Self { body, position: 0, reading: None, writing: None }
+        Self { body, ..Self::default() }
     }
 
-    pub(crate) fn into_body(self) -> Body {
-        self.body
+    pub(super) fn arrived(arrival: Arrival) -> Self {
+        Self { body: arrival.draft.body().clone(), arrival: Some(arrival), ..Self::default() }
+    }
+
+    pub(super) fn arrival(&self) -> Option<&Arrival> {
+        self.arrival.as_ref()
+    }
+
+    pub(super) fn into_parts(self) -> (Body, Option<Arrival>) {
+        (self.body, self.arrival)
     }
 }
 
-/// Polls the pending operation. If there is none, `work` is started on a clone of `body`.
-fn poll<T: Send + 'static>(
-    pending: &mut Pending<T>,
+/// Polls the pending read. If there is none, `work` is started on a clone of `body`.
+fn poll(
+    pending: &mut Pending,
     body: &Body,
     context: &mut Context<'_>,
-    work: impl FnOnce(Body) -> io::Result<T> + Send + 'static,
-) -> Poll<io::Result<T>> {
+    work: impl FnOnce(Body) -> io::Result<Vec<u8>> + Send + 'static,
+) -> Poll<io::Result<Vec<u8>>> {
     let body = body.clone();
     if !body.is_on_disk() {
         return Poll::Ready(work(body));
@@ -71,15 +79,10 @@ impl AsyncRead for Stream {
     }
 }
 
+/// openraft demands this for its own receiver, which is not used.
 impl AsyncWrite for Stream {
-    fn poll_write(self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        let this = self.get_mut();
-        let (offset, bytes) = (this.position, bytes.to_vec());
-        let write = move |mut body: Body| body.write(offset, &bytes).map(|()| (body, bytes.len()));
-        let (body, count) = ready!(poll(&mut this.writing, &this.body, context, write))?;
-        this.body = body;
-        this.position += count as u64;
-        Poll::Ready(Ok(count))
+    fn poll_write(self: Pin<&mut Self>, _: &mut Context<'_>, _: &[u8]) -> Poll<io::Result<usize>> {
+        Poll::Ready(Err(io::ErrorKind::Unsupported.into()))
     }
 
     fn poll_flush(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
@@ -100,8 +103,7 @@ impl AsyncSeek for Stream {
             SeekFrom::Current(distance) => this.position.checked_add_signed(distance),
         };
         this.position = position.ok_or(io::ErrorKind::InvalidInput)?;
-        // An abandoned write may still finish. That does no harm, because each offset only ever gets the same byte.
-        (this.reading, this.writing) = (None, None);
+        this.reading = None;
         Ok(())
     }
 

@@ -53,6 +53,16 @@ fn every_command_survives_encoding() {
     }
 }
 
+#[test]
+fn an_amendment_has_a_level_of_its_own() {
+    let address = Address { service: service(), cluster: "c".into(), ip: "h".into(), port: -1 };
+    let patch = Patch { metadata: Some(Some([("k", "v")].into_iter().collect())), ..Patch::default() };
+    let amendment = Command::Amend(address.clone(), patch.clone());
+    let [old, new] = [&Command::Patch(address, patch), &amendment].map(|command| EncodedCommand::of(command).unwrap());
+    assert_eq!(new.0, [&[5, 16], &old.0[2..]].concat());
+    assert_eq!(format!("{:?}", new.command().unwrap()), format!("{amendment:?}"));
+}
+
 /// If this test fails, older nodes can't read the log any more. Undo the change and add a new variant or a new version
 /// of the format.
 #[test]

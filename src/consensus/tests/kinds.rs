@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::model::configuration::{
-    Configuration, Content, Key, Kind, Operation, Record, RecordKey, Revision, Signature, Text,
+    ChangeSet, Configuration, Content, Key, Kind, Operation, Record, RecordKey, Revision, Signature, Text,
 };
 use crate::model::kind::RowKind;
 use crate::model::settings::{Namespace, Setting, SettingKey, User};
@@ -27,6 +27,12 @@ fn example(kind: RowKind) -> Row {
         }
         RowKind::TextPieces => record(RecordKey::Piece(text.id, 0), Record::Piece(pieces[0].2.clone())),
         RowKind::Doubt => record(RecordKey::Doubt, Record::Doubt(6)),
+        RowKind::ChangeSets => {
+            let (message, namespaces) = ("m".into(), vec!["public".into()]);
+            let set =
+                ChangeSet { by, message, undoes: Some(1), namespaces, revision: 5, created: 1, updated: 0, removed: 0 };
+            record(RecordKey::ChangeSet(2), Record::ChangeSet(Arc::new(set)))
+        }
         RowKind::EphemeralInstances => Row::Instance(key(1, true), Some(Arc::default())),
         RowKind::PersistentInstances => Row::Instance(key(2, false), Some(Arc::default())),
         RowKind::Services => Row::Service(service(), Some(Arc::default())),

@@ -1,14 +1,13 @@
 //! Tests snapshots that consist of many pieces, and what remains when their installation is interrupted.
 
-use std::io::SeekFrom;
-
+use openraft::raft::InstallSnapshotRequest;
 use openraft::storage::{RaftLogStorage, RaftStateMachine};
-use openraft::{CommittedLeaderId, RaftSnapshotBuilder};
-use tokio::io::{AsyncReadExt, AsyncSeekExt, AsyncWriteExt};
+use openraft::{CommittedLeaderId, RaftSnapshotBuilder, Vote};
+use tokio::io::AsyncReadExt;
 
 use super::*;
-use crate::consensus::snapshot::Meta;
-use crate::consensus::types::{Fault, Position};
+use crate::consensus::snapshot::{Meta, Taken};
+use crate::consensus::types::{Config, Fault, Position};
 use crate::model::settings::{Setting, SettingKey};
 use crate::model::{ClusterKey, ClusterSettings, HealthChecker, Row};
 use crate::store::codec;
@@ -50,15 +49,59 @@ fn position(index: u64) -> Position {
     Position::new(CommittedLeaderId::new(1, 1), index)
 }
 
-async fn install(machine: &mut StateMachine, index: u64, bytes: &[u8]) -> Result<(), Fault> {
-    let mut stream = machine.begin_receiving_snapshot().await?;
+/// Returns a piece of the snapshot that ends at `index` in the log.
+fn piece(index: u64, offset: usize, data: &[u8], done: bool) -> InstallSnapshotRequest<Config> {
+    let meta = Meta { last_log_id: Some(position(index)), snapshot_id: index.to_string(), ..Meta::default() };
+    InstallSnapshotRequest { vote: Vote::default(), meta, offset: offset as u64, data: data.to_vec(), done }
+}
+
+async fn take(base: &Base, piece: InstallSnapshotRequest<Config>) -> Taken {
+    base.ledger.snapshots().take(piece, PATIENCE).await
+}
+
+async fn install_in(base: &Base, machine: &mut StateMachine, index: u64, bytes: &[u8]) -> Result<(), Fault> {
     // A leader starts again when an answer is lost.
-    stream.write_all(&bytes[..3]).await.unwrap();
-    stream.seek(SeekFrom::Start(0)).await.unwrap();
-    for piece in bytes.chunks(100_000) {
-        stream.write_all(piece).await.unwrap();
+    take(base, piece(index, 0, &bytes[..3], false)).await;
+    for (number, data) in bytes.chunks(100_000).enumerate() {
+        assert!(matches!(take(base, piece(index, number * 100_000, data, false)).await, Taken::Written));
     }
-    machine.install_snapshot(&Meta { last_log_id: Some(position(index)), ..Meta::default() }, stream).await
+    let last = piece(index, bytes.len(), &[], true);
+    let Taken::Whole(stream) = take(base, last.clone()).await else { panic!("the snapshot is not whole") };
+    machine.install_snapshot(&last.meta, stream).await
+}
+
+async fn install(base: &Base, index: u64, bytes: &[u8]) -> Result<(), Fault> {
+    install_in(base, &mut machine(base).await, index, bytes).await
+}
+
+fn has_draft(base: &Base) -> bool {
+    base.dir.join("snapshot.new").exists()
+}
+
+#[tokio::test]
+async fn an_arriving_snapshot_takes_turns_with_other_copies() {
+    let dir = tempfile::tempdir().unwrap();
+    let (base, commit) = node(dir.path());
+    let (room, first) = (base.ledger.room(), || piece(1, 0, b"abc", false));
+    let turn = room.turn().await;
+    assert!(matches!(take(&base, first()).await, Taken::NotNow) && !has_draft(&base));
+    drop(turn);
+    assert!(matches!(take(&base, first()).await, Taken::Written) && has_draft(&base));
+    assert!(room.try_turn_for_snapshot().is_none());
+    assert!(matches!(take(&base, piece(2, 3, b"d", false)).await, Taken::NotNow));
+    install(&base, 2, &codec::pack(&rows(0..3)).unwrap()).await.unwrap();
+    assert!(room.try_turn_for_snapshot().is_some() && !has_draft(&base));
+    commit.stop();
+}
+
+#[tokio::test]
+async fn an_abandoned_snapshot_frees_its_file_and_its_turn() {
+    let dir = tempfile::tempdir().unwrap();
+    let (base, commit) = node(dir.path());
+    base.ledger.snapshots().take(piece(1, 0, b"abc", false), Duration::ZERO).await;
+    until("a free turn", || base.ledger.room().try_turn_for_snapshot().is_some()).await;
+    assert!(!has_draft(&base) && matches!(take(&base, piece(1, 3, b"d", false)).await, Taken::NotNow));
+    commit.stop();
 }
 
 #[tokio::test]
@@ -67,9 +110,9 @@ async fn a_restart_completes_an_installation_that_ended_after_any_piece() {
     for commands in 0..5 {
         let dir = tempfile::tempdir().unwrap();
         let (mut base, commit) = node(dir.path());
-        install(&mut machine(&base).await, 1, &codec::pack(&rows(0..10)).unwrap()).await.unwrap();
+        install(&base, 1, &codec::pack(&rows(0..10)).unwrap()).await.unwrap();
         base.apply = Arc::new(Mortal(commit.clone(), commands.into()));
-        install(&mut machine(&base).await, 2, &codec::pack(&rows(5..35)).unwrap()).await.unwrap_err();
+        install(&base, 2, &codec::pack(&rows(5..35)).unwrap()).await.unwrap_err();
         assert_eq!(state_machine::has_position(&base.registry), commands == 0);
         base.apply = Arc::new(commit.clone());
         assert_eq!(machine(&base).await.applied_state().await.unwrap().0, Some(position(2)));
@@ -84,7 +127,7 @@ async fn a_slow_snapshot_does_not_replace_a_later_one() {
     let (base, commit) = node(dir.path());
     let (mut first, bytes) = (machine(&base).await, codec::pack(&rows(0..30)).unwrap());
     let mut builder = first.get_snapshot_builder().await;
-    install(&mut first, 2, &bytes).await.unwrap();
+    install_in(&base, &mut first, 2, &bytes).await.unwrap();
     builder.build_snapshot().await.unwrap();
     let mut kept = machine(&base).await.get_current_snapshot().await.unwrap().unwrap();
     let mut sent = Vec::new();
@@ -94,13 +137,22 @@ async fn a_slow_snapshot_does_not_replace_a_later_one() {
 }
 
 #[tokio::test]
-async fn a_damaged_snapshot_changes_neither_the_rows_nor_the_log() {
+async fn a_damaged_snapshot_is_not_kept() {
+    let dir = tempfile::tempdir().unwrap();
+    let (base, commit) = node(dir.path());
+    let mut bytes = codec::pack(&rows(0..30)).unwrap();
+    bytes[250_000] ^= 1;
+    assert!(matches!(take(&base, piece(2, 0, &bytes, true)).await, Taken::NotNow));
+    assert!(!has_draft(&base) && base.ledger.snapshots().latest().is_none());
+    commit.stop();
+}
+
+#[tokio::test]
+async fn the_log_stays_if_a_received_snapshot_is_not_stored() {
     let dir = tempfile::tempdir().unwrap();
     let (base, commit) = node(dir.path());
     let mut log = Log::open(base.ledger.clone(), &base.ledger.content().await.unwrap()).unwrap();
-    let mut bytes = codec::pack(&rows(0..30)).unwrap();
-    bytes[250_000] ^= 1;
-    install(&mut machine(&base).await, 2, &bytes).await.unwrap_err();
+    take(&base, piece(2, 0, &codec::pack(&rows(0..30)).unwrap(), true)).await;
     log.purge(position(2)).await.unwrap_err();
     assert!(log.last().is_none() && base.registry.agreed_rows().is_empty());
     commit.stop();
@@ -112,7 +164,7 @@ async fn a_node_that_joins_takes_the_health_of_the_snapshot() {
     let (base, commit) = node(dir.path());
     let rows = |healthy| unchecked_instance(healthy).to_vec();
     commit.run(Command::Install(rows(true))).await.unwrap();
-    install(&mut machine(&base).await, 1, &codec::pack(&rows(false)).unwrap()).await.unwrap();
+    install(&base, 1, &codec::pack(&rows(false)).unwrap()).await.unwrap();
     assert!(!base.registry.find(&key(1, false)).unwrap().instance().healthy);
     commit.stop();
 }
@@ -131,7 +183,7 @@ async fn only_a_later_snapshot_sets_the_health_of_an_instance_without_checks() {
     let (base, commit) = node(dir.path());
     for (index, healthy, expected) in [(1, true, true), (2, false, false), (2, true, false)] {
         let rows = unchecked_instance(healthy);
-        install(&mut machine(&base).await, index, &codec::pack(&rows).unwrap()).await.unwrap();
+        install(&base, index, &codec::pack(&rows).unwrap()).await.unwrap();
         assert_eq!(base.registry.find(&key(1, false)).unwrap().instance().healthy, expected);
     }
     commit.stop();

@@ -28,7 +28,6 @@ pub(super) fn base(registry: Arc<Registry>, commit: &Commit, ledger: Ledger) -> 
     Base {
         id: 1,
         outcomes: Default::default(),
-        authors: Default::default(),
         apply: Arc::new(commit.clone()),
         registry,
         ledger: AsyncLedger::new(ledger, Arc::default()),

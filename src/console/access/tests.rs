@@ -26,7 +26,22 @@ async fn an_admin_sees_who_may_do_what_and_can_delete_everybody_but_admins() {
     assert_eq!(roles.matches("data-opens=\"unbind\"").count(), 1, "{roles}");
     let permissions = page(to, "?part=permissions", &cookie).await;
     assert!(permissions.contains("<code>dev:*:*</code>") && permissions.contains("DELETE v1/auth/permissions"));
-    assert!(permissions.contains("<option value=\":*:*\">public</option>"), "{permissions}");
+    assert!(permissions.contains("<option value=\":*:*\">public: services and"), "{permissions}");
+}
+
+#[test]
+fn a_pattern_must_be_able_to_match_something() {
+    let rule = regex::Regex::new(&format!("^(?:{})$", super::resource_rule())).unwrap();
+    let good = "* dev* dev:* :*:* public:*:* *:config/* dev:*:*.yaml dev:*:conf* dev:a:b:config/配置.yml dev:*/app.yaml \
+                :G:naming/providers:a/b:1.0: naming/switches";
+    let bad = "dev dev: dev:G dev/* *:G dev:G:app.yaml dev:*:app.yaml dev:*:pay* dev:*:configs/* dev:*:config/ \
+               dev:*:config/a/b dev::config/a dev:config/* config/*";
+    for pattern in good.split(' ') {
+        assert!(rule.is_match(pattern), "{pattern}");
+    }
+    for pattern in bad.split(' ').chain(["dev:*:* ", " dev:*:*"]) {
+        assert!(!rule.is_match(pattern), "{pattern}");
+    }
 }
 
 #[tokio::test]

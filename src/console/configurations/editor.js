@@ -103,17 +103,13 @@ export class Editor {
   }
 
   set type(type) {
+    if (type === this.#type) return;
     this.#type = type;
     this.#view.dispatch({ effects: this.#highlighting(this.#view.state.doc) });
   }
 
   get isChanged() {
     return !this.#view.state.doc.eq(this.#original);
-  }
-
-  /** The text with LF at the end of every line. */
-  get plain() {
-    return this.#view.state.doc.toString();
   }
 
   /** The text as it is published. */

@@ -12,6 +12,7 @@ use crate::console::words::fill;
 use crate::console::{Content, login};
 use crate::model::DEFAULT_GROUP;
 use crate::model::configuration::{Configuration, Kind, detail};
+use crate::wire::syntax::language;
 
 /// The characters of data ids and groups, as a pattern for a form field.
 const NAME: &str = r"[\p{Alphabetic}\p{N}_.:\-]+";
@@ -54,8 +55,8 @@ pub(in crate::console) fn draw(view: &View) -> Content {
 fn fields(view: &View, stored: Option<&Stored>, start: Option<&Configuration>) -> Markup {
     let (words, own) = (view.words, words::of(view));
     let current = stored.and_then(|stored| stored.current.as_deref());
-    let kind = start.or(current).map(|one| one.content.kind);
-    let kind = kind.or(stored.map(|stored| Kind::of_file(stored.key.data_id()))).unwrap_or_default();
+    let kind = start.or(current).map(|one| one.content.kind).unwrap_or_default();
+    let kind = language(kind, stored.map_or("", |stored| stored.key.data_id()));
     let kinds =
         html! { select name="type" { @for one in Kind::ALL { option selected[one == kind] { (one.name()) } } } };
     let name = |name: &str, value: &str, most: usize| {

@@ -89,6 +89,14 @@ fn name(view: &View, step: Option<&Step<'_>>) -> Markup {
     }
 }
 
+pub(super) fn operation(view: &View, operation: Operation) -> Markup {
+    match operation {
+        Operation::Create => status(Severity::Good, view.words.created),
+        Operation::Update => status(Severity::Idle, view.words.updated),
+        Operation::Remove => status(Severity::Bad, words::of(view).deleted),
+    }
+}
+
 /// `chosen` has the numbers of the two steps that the page compares.
 fn row(view: &View, stored: &Stored, step: &Step<'_>, chosen: [Option<u64>; 2]) -> Markup {
     let (words, own, number) = (view.words, words::of(view), step.number.to_string());
@@ -104,9 +112,7 @@ fn row(view: &View, stored: &Stored, step: &Step<'_>, chosen: [Option<u64>; 2]) 
             td.when { a href=(link("", &number)) title=(own.show_changes) { (name(view, Some(step))) } }
             td.when {
                 @match step.change {
-                    Some((Operation::Create, _)) => (status(Severity::Good, words.created)),
-                    Some((Operation::Update, _)) => (status(Severity::Idle, words.updated)),
-                    Some((Operation::Remove, _)) => (status(Severity::Bad, own.deleted)),
+                    Some((one, _)) => (operation(view, one)),
                     None => (words.unknown),
                 }
             }

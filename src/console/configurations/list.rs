@@ -1,8 +1,9 @@
-//! Draws the page that lists and searches the configurations of a namespace.
+//! Draws the page that lists and searches the configurations of a namespace. Its other tabs have modules of their own.
 
 use maud::{Markup, html};
 
-use super::{author, href, refusal, stored, transfer, words};
+use super::{author, change_sets, compare, found, href, refusal, stored, transfer, words};
+use crate::api;
 use crate::api::configurations::search::Found;
 use crate::console::Content;
 use crate::console::table::{Sorting, filters, paginate, search_field, table};
@@ -15,6 +16,27 @@ use crate::model::configuration::{Configuration, Key, detail};
 const FILTERS: [&str; 3] = ["dataId", "group", "content"];
 
 pub(in crate::console) fn draw(view: &View) -> Content {
+    match view.params().optional("part", "") {
+        compare::PART => compare::draw(view),
+        change_sets::PART => change_sets::draw(view),
+        _ => list(view),
+    }
+}
+
+/// Draws the tabs. Their links drop the filters of the open one, which mean nothing to the others.
+pub(super) fn tabs(view: &View, open: &str) -> Markup {
+    let own = words::of(view);
+    html! {
+        nav.tabs aria-label=(view.words.sections) {
+            @for (part, title) in [("", own.list), (compare::PART, own.compare), (change_sets::PART, own.change_sets)] {
+                a href=(view.href("configurations", (!part.is_empty()).then_some(("part", part)).as_slice()))
+                    aria-current=[(part == open).then_some("page")] { (title) }
+            }
+        }
+    }
+}
+
+fn list(view: &View) -> Content {
     let (words, own, params) = (view.words, words::of(view), view.params());
     let [data_id, group, content] = FILTERS.map(|name| params.optional(name, ""));
     let all = match stored::containing(view, "") {
@@ -48,8 +70,10 @@ pub(in crate::console) fn draw(view: &View) -> Content {
                 }
             }
         }
+        (tabs(view, ""))
         (filters(view, &FILTERS, fields))
         @if let Some(fault) = fault { p.note.bad #fault { (fault) } }
+        @if shown.is_empty() && group.is_empty() && content.is_empty() { (found::draw(view, data_id)) }
         // A search in the texts unpacks all of them, so it isn't repeated every two seconds.
         section.card.configurations #list data-still[!content.is_empty()] {
             @if shown.is_empty() { (nothing_found(view, total == 0)) }
@@ -104,7 +128,7 @@ fn row(view: &View, key: &Key, Configuration { content, modified, .. }: &Configu
             }
             td.long {
                 a href=(href(view, "configuration", key, &[])) { (key.data_id()) }
-                @if view.app.registry.configurations().beta(key).is_some() { " " (badge(Severity::Warn, own.beta)) }
+                @if api::configurations::has_beta(&view.app, key) { " " (badge(Severity::Warn, own.beta)) }
                 @if let Some(description) = content.detail(detail::DESCRIPTION) { small { (description) } }
             }
             td { small { (key.group()) } }

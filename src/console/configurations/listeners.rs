@@ -34,7 +34,7 @@ pub(super) fn draw(view: &View, stored: &Stored) -> Markup {
     let mut all: Vec<_> = view.survey.listeners.iter().collect();
     all.sort_by_key(|(_, one)| one.is_current);
     let (shown, footer) = paginate(view, &all);
-    let has_members = view.app.cluster.is_some();
+    let has_members = view.app.is_member();
     let heads = html! {
         th { (words.address) } th { (words.state) } th { (words.application) } th { (words.client) } th { "MD5" }
         @if has_members { th { (words.connected_to) } }

@@ -60,6 +60,13 @@ pub(super) fn containing(view: &View, part: &str) -> Result<Vec<Found>> {
     search::search(&view.app, view.admitted()?, &Query { tenant: view.namespace.clone(), text, ..Query::default() })
 }
 
+/// Returns the keys that the user may read, in all namespaces. A node that serves no configurations has none.
+pub(in crate::console) fn everywhere(view: &View) -> Vec<Key> {
+    let query = Query { tenant: "*".into(), is_blurred: true, ..Query::default() };
+    let found = view.admitted().and_then(|admitted| search::search(&view.app, admitted, &query));
+    found.unwrap_or_default().into_iter().map(|(key, _)| key).collect()
+}
+
 /// Returns the configurations of the namespace that were deleted last, among those for which `fits` is true.
 pub(super) fn deleted(view: &View, fits: impl Fn(&Key) -> bool) -> Vec<Key> {
     let Ok(admitted) = view.admitted() else { return Vec::new() };

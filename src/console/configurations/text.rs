@@ -17,6 +17,7 @@ use crate::http::call::{Call, Step};
 use crate::http::reply::Reply;
 use crate::model::configuration::{Content, Key, Signature, detail};
 use crate::wire::answer::print;
+use crate::wire::syntax::language;
 
 pub(super) const PATH: &str = "configuration-text";
 
@@ -46,7 +47,7 @@ pub(super) fn current_address(view: &View, stored: &Stored) -> Option<String> {
 /// Draws the element in which the script shows a text that can't be changed.
 pub(super) fn viewer(view: &View, key: &Key, version: Version, content: &Content) -> Markup {
     html! {
-        div.text data-text=(address(view, key, version, content)) data-type=(content.kind.name()) {}
+        div.text data-text=(address(view, key, version, content)) data-type=(language(content.kind, key.data_id()).name()) {}
         noscript { p.note { (words::of(view).needs_script) } }
     }
 }

@@ -1,23 +1,24 @@
 // The script of the pages about configurations. It shows texts and their differences, runs the editor, and sends the forms
 // that console.js can't send. A page contains no text, only the address from which this script fetches it. Texts enter the
 // page as text nodes only.
-/* global call, ours, parameters, refresh, say, senders, NOTICE_MS -- defined by console.js */
-const JOB_MS = 5_000, TYPING_MS = 400, MAX_TEXT_BYTES = 8 << 20, MAX_NAMES = 10, DOWNLOAD_MS = 60_000;
+/* global call, ours, parameters, say, senders, NOTICE_MS -- defined by console.js */
+const JOB_MS = 5_000, TYPING_MS = 400, CHARS_PER_MS = 2_000, MAX_TEXT_BYTES = 8 << 20, MAX_NAMES = 10, DOWNLOAD_MS = 60_000;
 const CONFIGS = "v1/cs/configs";
 /** No text has this MD5, so compare-and-set with it can only create a configuration. */
 const NO_TEXT = "0".repeat(32);
 
-const links = document.querySelector("#texts").dataset, words = JSON.parse(links.words), phrases = JSON.parse(links.phrases);
+const links = document.querySelector("#texts").dataset, phrases = JSON.parse(links.phrases);
+export const words = JSON.parse(links.words);
 const link = (name) => new URL(links[name], location.href).href;
-const fill = (text, ...values) => text.replace(/{}/g, () => values.shift());
+export const fill = (text, ...values) => text.replace(/{}/g, () => values.shift());
 
-function element(name, className, ...children) {
+export function element(name, className, ...children) {
   const made = Object.assign(document.createElement(name), className ? { className } : {});
   made.append(...children);
   return made;
 }
 
-function show(note, text) {
+export function show(note, text) {
   note.textContent = text;
   note.hidden = !text;
 }
@@ -40,8 +41,8 @@ async function openEditor(host, options) {
 
 const idleWorkers = [];
 
-/** Runs a job of worker.js. If it takes too long, the worker is ended and the result is a refusal. */
-function work(job, input) {
+/** Lets worker.js compare two texts. If it takes too long, the worker is ended and the result is a refusal. */
+function compare(input) {
   const worker = idleWorkers.pop() ?? new Worker(link("worker"), { type: "module" });
   return new Promise((resolve) => {
     let timer;
@@ -54,16 +55,22 @@ function work(job, input) {
       idleWorkers.push(worker);
       resolve(data);
     };
-    worker.postMessage({ library: link("parsers"), job, input });
+    worker.postMessage({ library: link("parsers"), input });
   });
 }
 
-/** Returns the warning about the syntax of `text`, which is empty for a correct text, and the line that it is about. */
-async function checkSyntax(text, type) {
-  if (!["yaml", "json", "toml", "xml"].includes(type) || !text.trim()) return { warning: "" };
-  const { refusal, fault, line } = await work("check", { text, type });
-  if (refusal) return { warning: `${words.notChecked} ${words[refusal]}` };
-  return { warning: fault ? `${fill(words.broken, line, type.toUpperCase())} ${words[fault] ?? ""}`.trim() : "", line };
+/** Asks the node for the language of a text, the warning about its syntax, which may be empty, and the line that it is about. */
+async function checkSyntax(content, { type, dataId }) {
+  if (new Blob([content]).size > MAX_TEXT_BYTES) return { warning: words.tooLong };
+  try {
+    const fields = new URLSearchParams({ dataId: dataId.value, type: type.value, content });
+    const { language, mistake } = JSON.parse(await call("POST v1/cs/syntax", fields));
+    if (!mistake) return { language, warning: "" };
+    const { line, column, message } = mistake;
+    return { language, line, warning: fill(words.broken, language.toUpperCase(), line, column, phrases[message] ?? message) };
+  } catch {
+    return { warning: words.notChecked };
+  }
 }
 
 /** Replaces characters that a browser doesn't draw by their symbols or numbers. */
@@ -72,30 +79,48 @@ const visible = (text) => text.replace(/[^\P{Cc}\t]|[\uFEFF\u200B\u2028-\u202E\u
   return code < 32 ? String.fromCharCode(0x2400 + code) : `‹U+${code.toString(16).toUpperCase().padStart(4, "0")}›`;
 });
 
-function diffRow({ kind, old = "", fresh = "", parts, end, count }) {
-  if (kind === "gap") return element("tr", kind, Object.assign(element("td", "", fill(words.sameLines, count)), { colSpan: 4 }));
+export function diffRow({ kind, old = "", fresh = "", parts, end, count, remark }) {
+  if (kind === "gap") return element("tr", kind, Object.assign(element("td", "", remark ?? fill(words.sameLines, count)), { colSpan: 4 }));
   const [first, middle, last] = parts.map(visible);
   const text = element("td", "line", first, middle && element(kind === "added" ? "ins" : "del", "", middle), last);
   if (typeof end === "string") text.append(" ", element("span", "mark", { "\n": "LF", "\r\n": "CRLF", "\r": "CR" }[end] ?? words.noLineEnd));
   return element("tr", kind, element("td", "", old), element("td", "", fresh), element("td", "", { added: "+", removed: "−" }[kind] ?? ""), text);
 }
 
+/** Draws rows of differences in two columns, with the removed lines beside the added ones. */
+function sideBySide(rows) {
+  const pairs = [];
+  let free = 0; // The index of the first pair whose right side is empty.
+  for (const row of rows) {
+    if (row.kind === "added") (pairs[free++] ??= [])[1] = row;
+    else if (row.kind === "removed") pairs.push([row]);
+    else free = pairs.push([row, row]);
+  }
+  const half = (row, side) => {
+    if (!row) return [element("td"), element("td", "line")];
+    const { cells } = diffRow(row);
+    cells[3].classList.add(row.kind);
+    return [cells[side], cells[3]];
+  };
+  return pairs.map(([left, right]) => left?.kind === "gap" ? diffRow(left) : element("tr", "", ...half(left, 0), ...half(right, 1)));
+}
+
 /** Returns the elements that show how the text `after` differs from `before`. */
-async function differences(before, after) {
+async function differences(before, after, isSplit = false) {
   if (before === after) return [element("p", "", words.sameText)];
-  const { refusal, rows, isCut, added, removed } = await work("compare", { before, after });
+  const { refusal, rows, isCut, added, removed } = await compare({ before, after });
   if (refusal) return [element("p", "", `${words.notCompared} ${words[refusal]}`)];
-  const table = element("table", "", element("tbody", "", ...rows.map(diffRow)));
-  return [element("p", "", fill(words.totals, added, removed)), table, isCut ? element("p", "", fill(words.firstRows, rows.length)) : ""];
+  const table = element("table", "", element("tbody", "", ...(isSplit ? sideBySide(rows) : rows.map(diffRow))));
+  return [isSplit ? "" : element("p", "", fill(words.totals, added, removed)), table, isCut ? element("p", "", fill(words.firstRows, rows.length)) : ""];
 }
 
 // ---- Texts that a page shows ---------------------------------------------------------------------------------------
 
 /** Returns the function that puts the text or the differences that `data` names into an element. */
-async function prepare({ text, type, before, after }) {
+async function prepare({ text, type, before, after, split }) {
   const contents = await Promise.all([text, before, after].map(async (address) => address && (await fetchText(address))?.content));
   if (text) return (host) => openEditor(host, { text: contents[0] ?? "", type });
-  const elements = await differences(contents[1] ?? "", contents[2] ?? "");
+  const elements = await differences(contents[1] ?? "", contents[2] ?? "", split !== undefined);
   return (host) => host.replaceChildren(...elements);
 }
 
@@ -103,7 +128,7 @@ async function prepare({ text, type, before, after }) {
 async function drawTexts() {
   for (const host of document.querySelectorAll("[data-text], [data-after]")) {
     const wanted = JSON.stringify(host.dataset);
-    if (host.drawn === wanted) continue;
+    if (host.drawn === wanted || host.closest("details:not([open])")) continue;
     host.drawn = wanted;
     try {
       const draw = await prepare(host.dataset);
@@ -116,6 +141,7 @@ async function drawTexts() {
 }
 
 document.addEventListener("refreshed", drawTexts);
+document.addEventListener("toggle", drawTexts, true);
 drawTexts();
 
 // ---- The editor ----------------------------------------------------------------------------------------------------
@@ -123,6 +149,8 @@ drawTexts();
 /** The form in which a text is written, together with the dialog that shows the differences and publishes it. */
 class Draft {
   #form; #dialog = document.querySelector("#review"); #editor; #typing; #checks = 0; #isPublished = false;
+  /** How long the user must pause before the text is checked. A check sends all of it, so a long text waits longer. */
+  #pauseMs = TYPING_MS;
   /** The stored text that the user knows about, or null. Publishing succeeds only while it is still the stored one. */
   #base = null;
   /** The same for the beta text, of which only the MD5 is needed. */
@@ -144,7 +172,8 @@ class Draft {
     const setType = () => { this.#editor.type = type.value; this.#checkSoon(); };
     const followName = () => {
       const ending = dataId.value.match(/\.(\w+)$/)?.[1].toLowerCase().replace(/^yml$/, "yaml");
-      if ([...type.options].some(({ value }) => value === ending)) { type.value = ending; setType(); }
+      if ([...type.options].some(({ value }) => value === ending)) type.value = ending;
+      setType();
     };
     type.addEventListener("change", setType);
     dataId.addEventListener("input", followName);
@@ -165,14 +194,17 @@ class Draft {
   #checkSoon() {
     this.#checks++;
     clearTimeout(this.#typing);
-    this.#typing = setTimeout(() => this.#check(), TYPING_MS);
+    this.#typing = setTimeout(() => this.#check(), this.#pauseMs);
   }
 
   async #check() {
     clearTimeout(this.#typing);
     const number = ++this.#checks, note = this.#form.querySelector("#syntax");
-    const { warning, line } = await checkSyntax(this.#editor.plain, this.#form.elements.type.value);
+    const { text } = this.#editor;
+    this.#pauseMs = TYPING_MS + text.length / CHARS_PER_MS;
+    const { language, warning, line } = await checkSyntax(text, this.#form.elements);
     if (number !== this.#checks) return warning; // The user has continued to type.
+    if (language) this.#editor.type = language;
     show(note, warning);
     if (line) note.append(Object.assign(element("button", "small", words.showLine), { type: "button", onclick: () => this.#editor.goTo(line) }));
     this.#editor.markFault(line);
@@ -243,7 +275,7 @@ class Draft {
 const draft = document.querySelector("#draft");
 if (draft) new Draft().open(draft).catch(() => say(words.notLoaded, "bad"));
 
-// ---- Import, clone, export and rollback ----------------------------------------------------------------------------
+// ---- Ticked rows, export and rollback ------------------------------------------------------------------------------
 
 const ticked = () => [...document.querySelectorAll("[name=each]:checked")];
 const listed = (names) => names.slice(0, MAX_NAMES).join(", ") + (names.length > MAX_NAMES ? ", …" : "");
@@ -255,32 +287,6 @@ document.addEventListener("click", ({ target }) => {
   names.textContent = fill(words.ticked, ticked().length, listed(ticked().map((box) => box.dataset.name)));
   dialog.querySelector("[name=ids]").value = ticked().map((box) => box.value).join(",");
 });
-
-/** Sends an import or a clone, and says what it has done. The dialog stays open if a configuration was left out. */
-async function transfer(form, fields, request) {
-  const answer = await call(form.dataset.api, fields, request).catch((fault) => { throw { ...fault, message: words[fault.code] ?? fault.message }; });
-  const { succCount, skipData, failData, unrecognizedData } = JSON.parse(answer).data;
-  const sentence = (text, items) => items?.length ? fill(text, listed(items.map((item) => item.dataId ?? item.itemName))) : [];
-  const done = [fill(words.transferred, succCount), failData ? [] : sentence(words.skipped, skipData)].flat();
-  const faults = [sentence(words.taken, failData), sentence(words.unrecognized, unrecognizedData)].flat();
-  if (faults.length) throw { message: [...done, ...faults].join(" ") };
-  form.closest("dialog").close();
-  await refresh();
-  say(done.join(" "), "good", NOTICE_MS);
-}
-
-senders.import = (form) => {
-  const body = new FormData();
-  body.set("file", form.querySelector("[type=file]").files[0]);
-  return transfer(form, parameters(form), { body });
-};
-
-senders.clone = (form) => {
-  const fields = parameters(form), { ids, dataId, group } = Object.fromEntries(fields);
-  for (const name of ["ids", "dataId", "group"]) fields.delete(name);
-  const body = JSON.stringify(ids.split(",").map((cfgId) => ({ cfgId, dataId, group })));
-  return transfer(form, fields, { body, headers: { "Content-Type": "application/json" } });
-};
 
 // A plain link can't download the archive, because the API takes the login only together with the header of the console.
 senders.export = senders["export-all"] = async (form) => {

@@ -1,16 +1,16 @@
-//! Draws the dialogs that import, export, clone and delete configurations. The script `texts.js` sends the first three
-//! kinds, and writes the ids of the ticked rows into a dialog when it opens.
+//! Draws the dialogs that import, export, clone and delete configurations. The script `texts.js` sends exports, and
+//! writes the ids of the ticked rows into a dialog when it opens. Imports and clones go on in the dialog of the [`plan`].
 
 use maud::{Markup, html};
 
-use super::{key_fields, stored, words};
+use super::{key_fields, plan, stored, words};
 use crate::console::form::{Dialog, field, hidden};
 use crate::console::landing;
 use crate::console::view::View;
 use crate::console::words::fill;
 use crate::model::configuration::Key;
+use crate::model::{DEFAULT_GROUP, DEFAULT_NAMESPACE};
 
-const POST: &str = "POST v1/cs/configs";
 const DELETE: &str = "DELETE v1/cs/configs";
 
 /// Draws the dialogs of the list. Those that change this namespace are left out unless `may_write` is true.
@@ -21,7 +21,7 @@ pub(super) fn list_dialogs(view: &View, may_write: bool) -> Markup {
     html! {
         (export(view, "export-all", &fill(own.export_all_title, &[&view.namespace]), &hidden([("ids", "")])))
         (export(view, "export", own.export_title, &ticked))
-        (clone(view, own.clone_title, &ticked, false))
+        (clone(view, own.clone_title, &ticked, |id| id != view.namespace))
         @if may_write {
             (import(view))
             (Dialog::new("delete", html! { (own.delete_title) }, DELETE, deletion, words.delete).draw(view))
@@ -37,7 +37,13 @@ pub(super) fn clone_one(view: &View, key: &Key) -> Markup {
         (field(own.data_id, html! { input name="dataId" value=(key.data_id()) required autocomplete="off"; }, ""))
         (field(view.words.group, html! { input name="group" value=(key.group()) required autocomplete="off"; }, ""))
     };
-    clone(view, &fill(own.clone_one, &[&key.data_id()]), &fields, true)
+    clone(view, &fill(own.clone_one, &[&key.data_id()]), &fields, |id| id == view.namespace)
+}
+
+/// Draws the dialog that copies the whole namespace, and proposes `target` for it.
+pub(super) fn clone_all(view: &View, target: &str) -> Markup {
+    let title = fill(words::of(view).clone_all_title, &[&view.namespace]);
+    clone(view, &title, &hidden([("from", &*view.namespace)]), |id| id == target)
 }
 
 pub(super) fn delete_one(view: &View, key: &Key) -> Markup {
@@ -55,28 +61,31 @@ pub(super) fn targets(view: &View) -> Vec<(String, String)> {
     all
 }
 
-/// Copies that keep their names need another namespace, so the own one is only proposed if the dialog `renames`.
-fn clone(view: &View, title: &str, chosen: &Markup, renames: bool) -> Markup {
+/// The dialog proposes the first target whose id `suits`.
+fn clone(view: &View, title: &str, chosen: &Markup, suits: impl Fn(&str) -> bool) -> Markup {
     let (own, targets) = (words::of(view), targets(view));
     if targets.is_empty() {
         return html! {};
     }
-    let proposed = targets.iter().map(|(id, _)| id).find(|id| (**id == view.namespace) == renames);
+    let proposed = targets.iter().map(|(id, _)| id).find(|id| suits(id));
     let choice = html! {
-        select name="tenant" { @for (id, name) in &targets { option value=(id) selected[Some(id) == proposed] { (name) } } }
+        select name="namespace" { @for (id, name) in &targets { option value=(id) selected[Some(id) == proposed] { (name) } } }
     };
-    let fields = html! { (chosen) (hidden([("clone", "true")])) (field(own.target, choice, "")) (policy(view)) };
-    Dialog::new("clone", html! { (title) }, POST, fields, own.clone).draw(view)
+    let fields = html! { (chosen) (field(own.target, choice, "")) };
+    Dialog::new("clone", html! { (title) }, plan::API, fields, own.show_plan).draw(view)
 }
 
 fn import(view: &View) -> Markup {
     let own = words::of(view);
+    let group = html! { input name="group" value=(DEFAULT_GROUP) required autocomplete="off"; };
     let fields = html! {
-        (hidden([("import", "true"), ("namespace", &*view.namespace)]))
-        (field(own.archive, html! { input type="file" accept=".zip,application/zip" required; }, own.archive_hint))
-        (policy(view))
+        (field(own.files, html! { input type="file" multiple required; }, own.files_hint))
+        (field(own.loose_group, group, ""))
+        @if view.namespace == DEFAULT_NAMESPACE { p.soft { (own.dump_keeps_namespaces) } }
+        @else { (hidden([("namespace", &*view.namespace)])) }
     };
-    Dialog::new("import", html! { (fill(own.import_title, &[&view.namespace])) }, POST, fields, own.import).draw(view)
+    Dialog::new("import", html! { (fill(own.import_title, &[&view.namespace])) }, plan::API, fields, own.show_plan)
+        .draw(view)
 }
 
 fn export(view: &View, id: &str, title: &str, chosen: &Markup) -> Markup {
@@ -87,11 +96,4 @@ fn export(view: &View, id: &str, title: &str, chosen: &Markup) -> Markup {
     let fields =
         html! { (chosen) (hidden([("tenant", &*view.namespace)])) (field(own.archive_form, forms, own.export_hint)) };
     Dialog::new(id, html! { (title) }, "GET v1/cs/configs", fields, own.export).draw(view)
-}
-
-fn policy(view: &View) -> Markup {
-    let own = words::of(view);
-    let policies = [("ABORT", own.abort), ("SKIP", own.skip), ("OVERWRITE", own.overwrite)];
-    let choice = html! { select name="policy" { @for (value, text) in policies { option value=(value) { (text) } } } };
-    field(own.if_taken, choice, "")
 }

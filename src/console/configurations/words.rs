@@ -3,6 +3,7 @@
 use crate::console::form::field_values;
 use crate::console::view::View;
 use crate::console::words::words;
+use crate::wire::syntax::messages;
 
 words! {
     // Notices
@@ -21,7 +22,13 @@ words! {
     stored_size: "{} stored" / "占用 {}";
     open_list: "Open the list" / "查看列表";
 
+    // The search
+    found: "Configurations with this name" / "名称匹配的配置";
+    found_here: "All {} of this namespace" / "此命名空间中的全部 {} 个";
+    more: "and {} more" / "还有 {} 个";
+
     // The list
+    list: "List" / "列表";
     count_in: "{} in the namespace {}" / "命名空间 {1} 中共 {0} 个";
     data_id: "Data ID" / "Data ID";
     data_id_contains: "Data ID contains" / "Data ID 包含";
@@ -32,7 +39,7 @@ words! {
     published_by: "By" / "操作人";
     tags: "Tags" / "标签";
     select: "Select {}" / "选择 {}";
-    none_yet: "This namespace has no configurations yet. Create one, or import an archive of Nacos." / "此命名空间还没有配置。可以新建配置，或导入 Nacos 的压缩包。";
+    none_yet: "This namespace has no configurations yet. Create one, or import a ZIP, an SQL dump or loose files." / "此命名空间还没有配置。可以新建配置，或导入压缩包、SQL 转储或配置文件。";
     no_match: "No configuration matches these filters." / "没有符合条件的配置。";
     show_all: "Show all configurations" / "查看全部配置";
     recently_deleted: "Deleted, but still in the history:" / "已删除，但仍有历史版本：";
@@ -42,12 +49,15 @@ words! {
     // Import, export, clone and delete
     import: "Import" / "导入";
     import_title: "Import into {}" / "导入到 {}";
-    archive: "ZIP file" / "ZIP 文件";
-    archive_hint: "An export of nacre or Nacos, in either form." / "nacre 或 Nacos 导出的压缩包，新旧格式均可。";
-    if_taken: "If a configuration exists already" / "配置已存在时";
-    abort: "Change nothing at all" / "终止，不做任何修改";
-    skip: "Skip it" / "跳过";
-    overwrite: "Overwrite it" / "覆盖";
+    files: "Files" / "文件";
+    files_hint: "An export of nacre or Nacos as a ZIP, an SQL dump, or several loose files." / "nacre 或 Nacos 导出的 ZIP 压缩包、SQL 转储文件，或多个单独的配置文件。";
+    loose_group: "Group for loose files" / "单独文件所属的分组";
+    dump_keeps_namespaces: "The configurations of an SQL dump keep their own namespaces." / "SQL 转储中的配置会保留各自的命名空间。";
+    show_plan: "Show the plan" / "预览变更";
+    keep_existing: "Leave existing ones alone" / "跳过已存在的配置";
+    force: "Also undo those that were changed again later" / "同时撤销之后又被修改过的配置";
+    message_optional: "Message (optional)" / "变更说明（可选）";
+    apply: "Apply" / "应用";
     export: "Export" / "导出";
     export_all: "Export all" / "全部导出";
     export_all_title: "Export all of {}" / "导出 {} 的全部配置";
@@ -59,10 +69,39 @@ words! {
     clone: "Clone" / "克隆";
     clone_title: "Clone configurations" / "克隆配置";
     clone_one: "Clone {}" / "克隆 {}";
+    clone_all: "Clone all" / "全部克隆";
+    clone_all_title: "Clone all of {}" / "克隆 {} 的全部配置";
     target: "Target namespace" / "目标命名空间";
     delete_title: "Delete configurations" / "删除配置";
     delete_one: "Delete {}" / "删除 {}";
     delete_effect: "Listening clients are told that the text is gone. The history stays, so a rollback can bring it back." / "监听的客户端会收到配置已删除的通知。历史版本会保留，可以通过回滚恢复。";
+
+    // Two namespaces
+    compare: "Compare" / "命名空间比较";
+    compare_facts: "How the namespace {} differs from another one" / "命名空间 {} 与另一个命名空间的差异";
+    compare_with: "Compare with …" / "选择比较对象……";
+    choose_namespace: "Choose a namespace to compare with." / "请选择要比较的命名空间。";
+    different: "Different" / "不同";
+    only_in: "Only in {}" / "仅在 {}";
+    equal: "Equal" / "相同";
+    open_in: "Open in {}" / "在 {} 中查看";
+    unreadable: "Left out, because you may not read them in both namespaces: {}" / "有 {} 个配置未参与比较，因为你无权同时在两个命名空间中读取它们。";
+
+    // Change sets
+    change_sets: "Change sets" / "变更集";
+    change_set: "Change set" / "变更集";
+    configurations: "Configurations" / "涉及的配置";
+    change_sets_facts: "What imports, clones and undos have changed in the namespace {}" / "导入、克隆和撤销在命名空间 {} 中产生的变更";
+    no_change_sets: "This namespace has no change sets yet. Each import and each clone makes one." / "此命名空间还没有变更集。每次导入或克隆都会产生一个。";
+    no_such_change_set: "No such change set" / "变更集不存在";
+    no_such_change_set_hint: "It belongs to another namespace, you may not see it, or it is no longer kept." / "它属于其他命名空间、你无权查看，或已过期。";
+    count_new: "{} new" / "新增 {} 个";
+    count_changed: "{} changed" / "修改 {} 个";
+    count_removed: "{} removed" / "删除 {} 个";
+    keys_missing: "Not shown, because you may not read them or their history has ended: {}" / "有 {} 个配置未显示：你无权读取，或其历史版本已过期。";
+    undo_more: "Undo …" / "撤销……";
+    undoes: "undoes #{}" / "撤销 #{}";
+    undone_by: "undone by #{}" / "已被 #{} 撤销";
 
     // One configuration
     text: "Text" / "配置内容";
@@ -125,21 +164,14 @@ words! {
     publish: "Publish" / "发布";
 }
 
-/// The texts of the script `texts.js`: the name by which it asks, English and Chinese. Numbers are codes of the API.
+/// The texts of the scripts `texts.js` and `plan.js`: the name by which they ask, English and Chinese.
 const SCRIPT: &[[&str; 3]] = &[
     ["text", "Text", "配置内容"],
     ["notLoaded", "A text or a script could not be loaded from the server.", "无法从服务器加载内容或脚本。"],
-    ["broken", "Line {}: this is not valid {}.", "第 {} 行：不是有效的 {}。"],
-    ["tabs", "Tabs can't be used for indentation.", "不能用制表符缩进。"],
-    ["indentation", "The indentation doesn't fit.", "缩进不正确。"],
-    ["repeatedKey", "The key occurs twice.", "键重复。"],
-    ["unknownAlias", "The alias has no anchor.", "别名没有对应的锚点。"],
+    ["broken", "{}, line {}, column {}: {}", "{} 第 {} 行第 {} 列：{}"],
     ["showLine", "Show the line", "定位到该行"],
     ["notChecked", "The syntax was not checked.", "未检查语法。"],
     ["notCompared", "The texts were not compared.", "未比较内容。"],
-    ["tooLarge", "The text has more than a million characters.", "内容超过一百万个字符。"],
-    ["tooDeep", "The text is nested too deeply.", "内容嵌套过深。"],
-    ["tooManyAliases", "Its aliases expand to too much.", "别名展开后的内容过多。"],
     ["tooSlow", "It would take too long.", "耗时过长。"],
     ["sameText", "The texts are the same.", "内容相同。"],
     ["sameLines", "Unchanged lines: {}", "{} 行未变更"],
@@ -177,20 +209,36 @@ const SCRIPT: &[[&str; 3]] = &[
     ["publishBeta", "Publish as beta", "发布 Beta"],
     ["replace", "Publish anyway", "仍然发布"],
     ["ticked", "Ticked ({}): {}", "已选 {} 个：{}"],
-    ["transferred", "Published: {}.", "已发布 {} 个。"],
-    ["skipped", "Skipped: {}.", "已跳过：{}。"],
-    ["taken", "These exist already: {}.", "以下配置已存在：{}。"],
-    ["unrecognized", "These files were not recognized: {}.", "无法识别的文件：{}。"],
+    ["planOf", "Plan: {}", "变更预览：{}"],
+    ["cloneInto", "Clone into {}", "克隆到 {}"],
+    ["undoOf", "Undo change set {}", "撤销变更集 {}"],
+    ["new", "New", "新增"],
+    ["changed", "Changed", "修改"],
+    ["unchanged", "Unchanged", "不变"],
+    ["removed", "Removed", "删除"],
+    ["refused", "Refused", "拒绝"],
+    ["warned", "With warnings", "有警告"],
+    ["total", "{}: {}", "{}：{}"],
+    ["showMore", "Show more ({} left)", "显示更多（剩余 {} 个）"],
+    ["someRefused", "Nothing can be applied while a configuration is refused.", "存在被拒绝的配置，无法应用。"],
+    ["noChange", "Nothing would change.", "没有任何变更。"],
+    ["newNamespaces", "These namespaces will be created: {}", "将创建以下命名空间：{}"],
     [
-        "100001",
-        "The namespace has no name yet. Name it on the page “Namespaces”.",
-        "命名空间尚未命名，请先在“命名空间”页面命名。",
+        "planConflict",
+        "Something has changed meanwhile. This is the new plan.",
+        "期间有内容发生变化，未应用任何变更。以下是新的预览。",
     ],
-    ["100002", "The metadata of the archive can't be read.", "无法读取压缩包的元数据。"],
-    ["100005", "No configuration was found to be published.", "没有找到可发布的配置。"],
+    ["applied", "Applied. {}.", "已应用。{}。"],
+    ["changeSet", "Change set {}", "变更集 {}"],
+    ["filesTooLarge", "The files may have 35 MiB together.", "文件总大小不能超过 35 MiB。"],
+    [
+        "unreadable",
+        "The file {} can't be read. If it has changed, choose it again.",
+        "无法读取文件 {}。如果文件已修改，请重新选择。",
+    ],
 ];
 
-/// The texts of CodeMirror in English, which are also their names, and in Chinese.
+/// The texts of CodeMirror and of the syntax check in English, which are also their names, and in Chinese.
 const PHRASES: &[(&str, &str)] = &[
     ("Find", "查找"),
     ("Replace", "替换为"),
@@ -210,6 +258,29 @@ const PHRASES: &[(&str, &str)] = &[
     ("replaced $ matches", "已替换 $ 处"),
     ("replaced match on line $", "已替换第 $ 行的匹配"),
     ("Control character", "控制字符"),
+    (messages::DEEP_YAML, "内容嵌套超过 50 层。"),
+    (messages::DEEP, "内容嵌套超过 200 层。"),
+    (messages::DEEP_TOML, "内容嵌套超过 80 层。"),
+    (messages::LONG_TOML, "内容中的词、符号和空白超过 2,000,000 个。"),
+    (messages::UNFOLDS, "别名展开后超过 2,000,000 个值。"),
+    (messages::UNEXPECTED, "此处的内容不符合语法。"),
+    (messages::CUT_OFF, "内容不完整。"),
+    (messages::UNCLOSED, "从此处开始的内容没有闭合。"),
+    (messages::REPEATED_KEY, "键重复。"),
+    (messages::ESCAPE, "无效的转义。反斜杠本身需要写两次。"),
+    (messages::CONTROL, "不允许使用控制字符。"),
+    (messages::TAB, "此处不能使用制表符，请改用空格。"),
+    (messages::INDENTATION, "缩进不正确。"),
+    (messages::NO_COLON, "键后面缺少冒号和空格。"),
+    (messages::COLON, "此处不能有冒号。请检查缩进，或给值加上引号。"),
+    (messages::RESERVED, "以此字符开头的值需要加引号。"),
+    (messages::TAG, "标签未知或不适用。以 ! 开头的值需要加引号。"),
+    (messages::ALIAS, "别名没有对应的锚点。以 * 开头的值需要加引号。"),
+    (messages::MERGE, "不加引号的 << 只能用作键，且其值只能是映射。"),
+    (messages::KEY_NOT_TEXT, "Spring Boot 要求给此键加上引号。"),
+    (messages::END_TAG, "结束标签与未闭合的元素不匹配。"),
+    (messages::REPEATED_ATTRIBUTE, "属性重复。"),
+    (messages::REFERENCE, "& 后面不是已知的引用。该字符本身需要写成 &amp;。"),
 ];
 
 fn is_chinese(view: &View) -> bool {
@@ -228,7 +299,7 @@ pub(super) fn of_script(view: &View) -> String {
     )
 }
 
-/// Returns the translations for CodeMirror as a JSON object.
+/// Returns the translations for CodeMirror and the syntax check as a JSON object.
 pub(super) fn of_codemirror(view: &View) -> String {
     field_values(PHRASES.iter().copied().filter(|_| is_chinese(view)))
 }

@@ -2,13 +2,14 @@
 
 use maud::{Markup, html};
 
+use crate::api::instances::lists::Slot;
+use crate::api::services::Service;
 use crate::console::service::instances::last_beat_or_check;
 use crate::console::view::View;
 use crate::console::widgets::{DATE_AND_TIME, time};
 use crate::console::words::{Words, fill};
 use crate::model::HealthChecker;
 use crate::model::check::Reason;
-use crate::registry::{Service, Slot};
 
 pub(super) fn draw(view: &View, service: &Service, slot: &Slot) -> Markup {
     let words = view.words;

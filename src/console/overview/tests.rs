@@ -3,11 +3,8 @@ use crate::http::world::{World, send};
 use crate::model::command::Command;
 use crate::model::{Instance, InstanceKey, ServiceKey};
 
-/// Applies `command` to the registry and records its changes as events. In a running node, the committer does this,
-/// which is the thread that carries out all writes.
 fn run(world: &World, command: Command) {
-    let done = carry_out(&world.app.registry, command, world.app.commit.time().stamp(), 5);
-    world.app.console.events.record(&done.changes, 1_000_000);
+    carry_out(&world.app.registry, command, world.app.commit.time().stamp(), 5).outcome.unwrap();
 }
 
 fn key(namespace: &str, name: &str, port: i32) -> InstanceKey {
@@ -41,22 +38,4 @@ async fn services_in_trouble_are_explained_and_linked_in_their_namespace() {
     let text = page(&world, "").await;
     assert!(text.contains("href=\"service?namespaceId=dev&amp;serviceName=dead\""), "{text}");
     assert!(text.contains("no healthy instance: clients of 1.x receive all of them"), "{text}");
-}
-
-#[tokio::test]
-async fn events_are_filtered_by_text_and_kind() {
-    let world = World::of_one();
-    for (name, port) in [("orders", 1), ("orders", 2), ("stock", 3)] {
-        run(&world, Command::Register(key("public", name, port), Instance::default()));
-    }
-    run(&world, Command::Deregister(key("public", "orders", 2)));
-    let text = page(&world, "").await;
-    assert!(text.contains("</a> 2 instances ") && text.contains("View all 4"), "{text}");
-    let line_count =
-        async |query: &str| page(&world, &format!("?events=all{query}")).await.matches("<li id=\"e").count();
-    assert_eq!(line_count("").await, 3);
-    assert_eq!(line_count("&q=ORDERS").await, 2);
-    assert_eq!(line_count("&q=10.0.0.1:3").await, 1);
-    assert_eq!(line_count("&kind=deregistered").await, 1);
-    assert_eq!(line_count("&kind=deregistered&q=stock").await, 0);
 }

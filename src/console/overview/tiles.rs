@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use maud::{Markup, html};
 
+use crate::api;
 use crate::console::chart::{Window, small};
 use crate::console::configurations;
 use crate::console::view::View;
@@ -38,7 +39,7 @@ pub(super) fn draw(view: &View, span: Span) -> Markup {
         Tile {
             name: words.instances,
             note: if unhealthy > 0 { fill(words.unhealthy_count, &[&number(unhealthy)]) } else { String::new() },
-            value: number(view.app.registry.instance_count()),
+            value: number(api::services::count(&view.app).instances),
             unit: "",
             points: samples.iter().map(|one| Point { at_ms: one.at_ms, value: one.instances as f64 }).collect(),
         },
@@ -55,7 +56,7 @@ pub(super) fn draw(view: &View, span: Span) -> Markup {
         rate(words.pushes, delivered, rates(&samples, |sample| sample.pushes)),
         Tile {
             name: words.disk_sync,
-            note: console.store_settings.durability.as_str().to_owned(),
+            note: view.app.state().store_settings.durability.as_str().to_owned(),
             value: slowest_us.map_or_else(|| words.unknown.to_owned(), |us| decimal(us / 1e3)),
             unit: if slowest_us.is_some() { words.ms_p99 } else { "" },
             points: sync_times(&samples, 0.99),

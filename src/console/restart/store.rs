@@ -6,7 +6,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use maud::{Markup, html};
 
-use crate::commit::room::Survey;
+use crate::api;
+use crate::api::room::{Survey, store_view};
 use crate::config::Durability;
 use crate::console::chart::{Window, scale_end, tall};
 use crate::console::view::View;
@@ -15,8 +16,8 @@ use crate::console::words::{Words, fill};
 use crate::telemetry::history::{Point, Span, sync_time, sync_times};
 
 pub(super) fn draw(view: &View) -> Markup {
-    let (words, settings) = (view.words, &view.console().store_settings);
-    let failure = view.app.commit.status().failure();
+    let (words, settings) = (view.words, &view.app.state().store_settings);
+    let failure = store_view(&view.app).failure;
     let is_off = settings.durability == Durability::Off;
     html! {
         section.card #store {
@@ -37,11 +38,11 @@ pub(super) fn draw(view: &View) -> Markup {
 
 fn facts(view: &View) -> Markup {
     let (words, console) = (view.words, view.console());
-    let (stats, settings, status) = (&console.store, &console.store_settings, view.app.commit.status());
+    let (stats, settings, store) = (&console.store, &view.app.state().store_settings, store_view(&view.app));
     let load = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
-    let rows = view.app.registry.row_count() as u64;
+    let rows = store.rows as u64;
     let live_bytes = rows * load(&stats.row_bytes);
-    let survey = view.app.commit.room().survey();
+    let survey = store.survey;
     let limit = settings.compact_min_bytes.max(live_bytes.saturating_mul(settings.compact_factor));
     let limit = survey.map_or(limit, |survey| limit.min(survey.compacted_at()));
     let batches = stats.batches.spread();
@@ -54,7 +55,7 @@ fn facts(view: &View) -> Markup {
             @if batches.count() > 0 {
                 dt { (words.batching) } dd { (fill(words.rows_per_batch, &[&decimal(batches.sum as f64 / batches.count() as f64)])) }
             }
-            dt { (words.queued_writes) } dd { (fill(words.of_most, &[&number(status.queue_len()), &number(console.queue_len)])) }
+            dt { (words.queued_writes) } dd { (fill(words.of_most, &[&number(store.queued_writes), &number(view.app.state().queue_len)])) }
             dt { (words.failures) } dd { (number(load(&stats.failures))) }
             dt { (words.compactions) } dd { (number(load(&stats.compactions))) }
         }
@@ -64,12 +65,12 @@ fn facts(view: &View) -> Markup {
 /// Draws the facts about the room on the disk.
 fn room(view: &View, survey: &Survey) -> Markup {
     let (words, app, quota) = (view.words, &view.app, view.app.quota());
-    let given_way = &view.console().given_way;
+    let given_way = &view.app.state().given_way;
     let [entries, publications, registrations] =
         [&given_way.history_entries, &given_way.publications, &given_way.registrations]
             .map(|counter| number(counter.load(Ordering::Relaxed)));
-    let damaged = size(app.commit.room().removed_bytes.load(Ordering::Relaxed));
-    let taken = size(app.registry.configurations().usage().bytes as u64);
+    let damaged = size(store_view(app).removed_bytes);
+    let taken = size(api::configurations::usage(app).bytes as u64);
     html! {
         dt { (words.capacity) } dd #capacity { (size(survey.capacity())) " " small { (fill(words.taken, &[&size(survey.used + survey.kept)])) } }
         dt { (words.quota_in_force) } dd #quota {

@@ -11,11 +11,11 @@ use std::sync::Arc;
 use form_urlencoded::Serializer;
 use maud::{Markup, html};
 
+use crate::api::services::Service;
 use crate::console::quoting::{for_spring, in_shell, in_url, quoted};
 use crate::console::table::choice;
 use crate::console::view::View;
 use crate::console::widgets::copy_button;
-use crate::registry::Service;
 
 /// A client library and a template for its code example.
 struct Client {
@@ -215,9 +215,9 @@ fn is_class(text: &str) -> bool {
 impl<'a> Target<'a> {
     fn of(view: &'a View, service: &'a Service) -> Self {
         let (app, key) = (&view.app, service.key());
-        let servers = match &app.cluster {
-            Some(_) => app.members.all().iter().map(|member| member.address()).collect(),
-            None => vec![view.host.clone()],
+        let servers = match app.is_member() {
+            true => app.members.all().iter().map(|member| member.address()).collect(),
+            false => vec![view.host.clone()],
         };
         let (namespace, group, name) = (&*key.namespace, key.group(), key.plain_name());
         Self { servers, context: &app.context, namespace, group, name, has_login: app.auth.is_enabled() }

@@ -5,11 +5,12 @@ use std::sync::Arc;
 
 use maud::{Markup, html};
 
+use crate::api::instances::lists::Slot;
+use crate::api::services::Service;
 use crate::console::form::{Dialog, editable_text, field, field_values, hidden, metadata_field, service_fields};
 use crate::console::view::View;
 use crate::model::weight::MAX_WEIGHT;
 use crate::model::{ClusterSettings, HealthChecker, Instance, Metadata};
-use crate::registry::{Service, Slot};
 
 /// Maximum length in bytes of metadata that users can edit in the console. The page of a service contains the metadata
 /// of every instance in its table, so longer metadata would make the page too large.

@@ -7,6 +7,9 @@ use std::sync::Arc;
 use maud::{Markup, html};
 
 use super::edits;
+use crate::api;
+use crate::api::instances::lists::Slot;
+use crate::api::services::Service;
 use crate::console::services::time_since;
 use crate::console::table::{actions_head, choice, filters, paginate, table};
 use crate::console::view::View;
@@ -14,7 +17,6 @@ use crate::console::widgets::{PLUS, Severity, badge, duration, element_id, icon,
 use crate::console::words::{Words, fill};
 use crate::console::{instance, online};
 use crate::model::{HealthChecker, Instance, Metadata};
-use crate::registry::{Service, Slot};
 
 /// Metadata whose names begin with this prefix, such as `preserved.heart.beat.interval`, are instructions of the client
 /// to the server. The table only shows them in a tooltip.
@@ -174,7 +176,7 @@ pub(in crate::console) fn last_beat_or_check(view: &View, service: &Service, slo
     }
     // Only the owner of the service, the member that is responsible for it, receives the heartbeats. Other members
     // don't know the exact time of the last heartbeat.
-    let is_owner = app.cluster.as_ref().is_none_or(|cluster| cluster.is_owner(&service.key().name));
+    let is_owner = api::members::is_owner(app, &service.key().name);
     match slot.last_beat_ms() {
         last_ms if is_owner && last_ms > 0 => duration(words, app.clock.now_ms().saturating_sub(last_ms)),
         _ => words.unknown.to_owned(),

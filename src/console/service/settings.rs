@@ -5,13 +5,13 @@ use std::sync::Arc;
 
 use maud::{Markup, html};
 
+use crate::api::services::Service;
 use crate::console::form::{Dialog, field, hidden, metadata_field, service_fields};
 use crate::console::table::paginate;
 use crate::console::view::View;
 use crate::console::widgets::number;
 use crate::console::words::fill;
 use crate::model::{ClusterSettings, HealthChecker, MASKED_PASSWORD, Metadata, Selector, ServiceSettings};
-use crate::registry::Service;
 use crate::wire::selector;
 
 pub(super) fn draw(view: &View, service: &Arc<Service>) -> Markup {

@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use maud::{Markup, html};
 
+use crate::api::services::Service;
 use crate::console::gaps;
 use crate::console::table::{paginate, table};
 use crate::console::view::View;
 use crate::console::widgets::number;
-use crate::registry::Service;
 
 pub(super) fn draw(view: &View, _: &Arc<Service>) -> Markup {
     let words = view.words;

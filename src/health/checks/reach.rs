@@ -10,6 +10,8 @@ use std::net::IpAddr;
 
 use ipnet::IpNet;
 
+use crate::model::address::is_within;
+
 /// The hosts that health checks may contact. The default value allows all of them.
 #[derive(Debug, Default)]
 pub(crate) struct Reach {
@@ -22,7 +24,7 @@ pub(crate) struct Reach {
 impl Reach {
     /// Returns whether a check may connect to `ip`. An IPv4 address that is mapped to IPv6 counts as IPv4.
     pub(super) fn allows(&self, ip: IpAddr) -> bool {
-        self.networks.is_empty() || self.networks.iter().any(|network| network.contains(&ip.to_canonical()))
+        self.networks.is_empty() || is_within(&self.networks, ip)
     }
 
     /// Returns whether a check may look up `name`. The machine knows `localhost` without asking a name server.

@@ -6,7 +6,6 @@ use hyper::Method;
 pub use crate::auth::access::*;
 use crate::http::call::{group, grouped_dom, grouped_name, namespace};
 use crate::http::params::Params;
-use crate::registry::Settings;
 use crate::wire::number::switch_word;
 
 impl Access {
@@ -19,11 +18,6 @@ impl Access {
             }
             _ => false,
         }
-    }
-
-    /// Decides whether `user` may send a request with the parameters `params` to a route that needs the rights `self`.
-    pub fn decide(self, settings: &Settings, user: &str, params: &Params<'_>) -> Result<(), Refusal> {
-        self.check(settings, user, |target| target.names(params))
     }
 
     /// Whether a request with this method may change something. The method alone doesn't decide this, because old
@@ -44,7 +38,7 @@ impl Access {
 impl Target {
     /// Reads the names with the same functions as the handlers. A request that names no service needs permission for
     /// all services of the namespace.
-    pub(super) fn names<'p>(self, params: &'p Params<'_>) -> Names<'p> {
+    pub(in crate::http) fn names<'p>(self, params: &'p Params<'_>) -> Names<'p> {
         let namespace = namespace(params);
         let service = match self {
             Target::Service => grouped_name(params),

@@ -2,19 +2,25 @@
 //! everybody who can reach its port.
 //!
 //! With each request, members send the *server identity*, a secret header that all of them share. If no identity is
-//! configured, the connection must come from the IP address of a member.
+//! configured, the connection must come from the IP address of a member. If TLS is required between the members, they also
+//! have to show their certificates.
 
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use hyper::header::HeaderMap;
+use hyper::header::{HeaderMap, HeaderName, HeaderValue};
 
 use crate::api::App;
 use crate::auth::Auth;
 use crate::auth::access::Access;
 use crate::cluster::host::Host;
 use crate::cluster::peer::REQUEST_SOURCE;
+use crate::http::proxied;
 use crate::http::reply::Reply;
+use crate::net::conn::Conn;
+
+/// The mark of [`note_certificate`]. A client that sends it itself gains nothing.
+pub(crate) const UNCERTIFIED: HeaderName = HeaderName::from_static("nacre-uncertified");
 
 /// Returns the host of a cluster member if the member may have moved to a new IP address. This is the case if a header
 /// of the request names the member, but the connection comes from an address that its host name didn't have so far.
@@ -41,12 +47,13 @@ impl Auth {
     pub fn is_peer(&self, app: &App, headers: &HeaderMap, ip: IpAddr) -> bool {
         let policy = self.policy();
         match &policy.identity {
+            _ if headers.contains_key(UNCERTIFIED) => false,
             Some(identity) if identity.is_in(headers) => true,
             // The members share a secret header, but this request doesn't contain it. If authentication is on, the
             // sender doesn't count as a member. If authentication is off, the setting `nacre.cluster.check-peers`
             // decides (see the last line of this `match`).
             Some(_) if self.has_logins() => false,
-            None if app.members.is_from_member(ip) => true,
+            None if app.members.is_from_member(ip) && !proxied::is_marked(headers) => true,
             _ => !policy.check_peers,
         }
     }
@@ -81,11 +88,23 @@ impl Auth {
             return None;
         }
         let lacks = match self.policy().identity {
+            _ if headers.contains_key(UNCERTIFIED) => {
+                "it has shown no certificate (nacre.cluster.tls.required)".to_owned()
+            }
             Some(_) => "the server identity is missing or wrong".to_owned(),
+            None if proxied::is_marked(headers) => "the request has come through a proxy".to_owned(),
             None => format!("no member has the address {}", ip.to_canonical()),
         };
         tracing::info!(peer = %ip, path, "a request for members was refused: {lacks}");
         Some(Reply::forbidden(&format!("only servers of this cluster may do this: {lacks}"), path))
+    }
+}
+
+/// Marks a request that can't come from a member, because members have to show a certificate and its connection has not.
+#[inline]
+pub(crate) fn note_certificate(app: &App, headers: &mut HeaderMap, conn: &Conn) {
+    if app.cluster.as_ref().is_some_and(|cluster| cluster.peers().requires_tls()) && !conn.is_certified() {
+        headers.insert(UNCERTIFIED, HeaderValue::from_static("true"));
     }
 }
 

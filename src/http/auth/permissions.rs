@@ -23,7 +23,7 @@ struct ListedPermission {
 /// Handles `GET permissions`: answers with one page of all permissions. With the parameter `role`, only the permissions
 /// of this role are listed.
 pub fn list(call: &Call<'_>) -> Result<Step> {
-    let (all, is_role) = (call.app.registry.settings().permissions().into_iter(), forms::selection(call, "role"));
+    let (all, is_role) = (accounts::permissions(call.app).into_iter(), forms::selection(call, "role"));
     let selected = all.filter(|(role, ..)| is_role(role));
     forms::page(call, selected.map(|(role, resource, action)| ListedPermission { role, resource, action }))
 }
@@ -31,8 +31,7 @@ pub fn list(call: &Call<'_>) -> Result<Step> {
 /// Handles `GET /v3/auth/permission`: says whether a role has this permission already. `rw` includes `r` and `w`.
 pub(in crate::http) fn exists(call: &Call<'_>) -> Result<Step> {
     let (role, resource, action) = permission(call)?;
-    let is_same = |pattern: &str, actions: &str| *pattern == *resource && (*actions == *action || actions == "rw");
-    forms::data(call, &call.admitted()?.vouch(call.app.registry.settings().any_permission(&role, is_same))?)
+    forms::data(call, &accounts::has_permission(call.app, &*call.admitted()?, &role, &resource, &action)?)
 }
 
 /// Handles `POST permissions`: adds a permission to a role. At least one user must have this role.

@@ -25,14 +25,14 @@ pub fn list(call: &Call<'_>) -> Result<Step> {
     let (is_user, is_role) = (forms::selection(call, "username"), forms::selection(call, "role"));
     let is_wanted = |(role, user): &(Arc<str>, Arc<str>)| is_user(user) && (!forms::is_of_3x(call) || is_role(role));
     let listed = |(role, username)| ListedRole { role, username };
-    forms::page(call, call.app.registry.settings().roles().into_iter().filter(is_wanted).map(listed))
+    forms::page(call, accounts::roles(call.app).into_iter().filter(is_wanted).map(listed))
 }
 
 /// Handles `GET roles/search`: answers with the roles whose name contains the given text. As in Nacos, a role appears
 /// once for each user who has it.
 pub fn search(call: &Call<'_>) -> Result<Step> {
     let part = call.present("role")?;
-    let names = call.app.registry.settings().roles().into_iter().map(|(role, _)| role);
+    let names = accounts::roles(call.app).into_iter().map(|(role, _)| role);
     forms::data(call, &names.filter(|name| name.contains(part)).collect::<Vec<_>>())
 }
 

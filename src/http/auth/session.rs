@@ -16,6 +16,7 @@ use hyper::http::uri::Authority;
 
 use super::login::{attempt, check_login};
 use crate::api::App;
+use crate::api::accounts;
 use crate::auth::{digest, now_s};
 use crate::error::{Error, Result};
 use crate::http::call::{Call, Step};
@@ -56,7 +57,7 @@ fn require_console(call: &Call<'_>) -> Result<()> {
 /// Only tokens of the web console are renewed. A token of the login API ends at the time that it names.
 pub fn renewed(call: &Call<'_>) -> Option<HeaderValue> {
     let user = call.caller.user()?;
-    let (claims, _) = call.app.auth.read_token(call.app.registry.settings(), token(call)?).ok()?;
+    let claims = accounts::read_token(call.app, token(call)?)?;
     let is_old = claims.expires_s.saturating_sub(now_s()) < call.app.auth.policy().tokens.ttl_s() / 2;
     let password = claims.password.filter(|_| is_old && claims.user == **user)?;
     issue(call.app, user, Some(password), &SessionCookie::of(call)).ok()

@@ -13,7 +13,6 @@ use crate::error::{Error, Result};
 use crate::http::call::{Call, Step, Then};
 use crate::http::reply::Reply;
 use crate::model::account::AccountChange;
-use crate::model::command::Command;
 
 /// One user in the JSON answer of [`list`].
 #[derive(Serialize)]
@@ -27,14 +26,14 @@ struct ListedUser {
 /// filters them by `username`.
 pub fn list(call: &Call<'_>) -> Result<Step> {
     let listed = |(username, _)| ListedUser { username, password: "" };
-    let (all, is_selected) = (call.app.registry.settings().users().into_iter(), forms::selection(call, "username"));
+    let (all, is_selected) = (accounts::users(call.app).into_iter(), forms::selection(call, "username"));
     forms::page(call, all.filter(|(name, _)| !forms::is_of_3x(call) || is_selected(name)).map(listed))
 }
 
 /// Handles `GET users/search`: answers with the user names that contain the given text.
 pub fn search(call: &Call<'_>) -> Result<Step> {
     let part = call.present("username")?;
-    let names = call.app.registry.settings().users().into_iter().map(|(name, _)| name);
+    let names = accounts::users(call.app).into_iter().map(|(name, _)| name);
     forms::data(call, &names.filter(|name| name.contains(part)).collect::<Vec<_>>())
 }
 
@@ -66,7 +65,7 @@ pub fn delete(call: &Call<'_>) -> Result<Step> {
 
 /// Returns the next step of a request: store `change`, and then send `answer`.
 pub(super) fn change_account(answer: Reply, change: AccountChange) -> Result<Step> {
-    Ok(Step::Write(Command::Account(change), Then::Answer(answer)))
+    Ok(Step::Write(accounts::change(change), Then::Answer(answer)))
 }
 
 /// Runs `hashing` on another thread, stores its change, and sends `answer`.

@@ -8,8 +8,9 @@ use crate::api::namespaces;
 use crate::error::{Error, Result};
 use crate::http::call::{Call, Step, Then};
 use crate::http::reply::Reply;
-use crate::model::command::{Command, LabelChange, LabelText};
-use crate::wire::{namespace, wrapped};
+use crate::model::command::{LabelChange, LabelText};
+use crate::wire::configuration::Api;
+use crate::wire::{json, namespace, wrapped};
 
 /// Answers with `true` or `false` as JSON.
 fn answer_bool(value: bool) -> Result<Step> {
@@ -20,17 +21,25 @@ fn answer_bool(value: bool) -> Result<Step> {
 /// the single namespace in `namespaceId`. With `checkNamespaceIdExist=true`, the answer says whether the namespace in
 /// `customNamespaceId` exists.
 pub fn show(call: &Call<'_>) -> Result<Step> {
-    let settings = call.app.registry.settings();
     let count = namespaces::configuration_counts(call.app, &*call.admitted()?);
     let one = call.params.raw("show") == Some("all");
     let check = call.params.raw("checkNamespaceIdExist") == Some("true");
+    let is_like_2 = call.is_like_2();
     match (one, check) {
         (true, true) => Err(Error::Refused("show and checkNamespaceIdExist don't go together".into())),
+        (true, false) if is_like_2 => {
+            let id = call.present("namespaceId")?;
+            let label = namespaces::find(call.app, id);
+            if label.is_none() && !id.trim().is_empty() {
+                return Err(Error::Refused(format!("namespaceId [ {id} ] not exist")));
+            }
+            Step::json(json::to_vec(&namespace::since_2x(Api::V2, label.as_ref().map(|label| (id, label)), count)))
+        }
         (true, false) => match call.present("namespaceId")? {
             "" => Step::json(namespace::detail_counted(None, count(""))),
             id => {
                 let unknown = || Error::Refused(format!("namespace {id} not found"));
-                let label = settings.namespace(id).ok_or_else(unknown)?;
+                let label = namespaces::find(call.app, id).ok_or_else(unknown)?;
                 Step::json(namespace::detail_counted(Some((id, &label)), count(id)))
             }
         },
@@ -39,8 +48,13 @@ pub fn show(call: &Call<'_>) -> Result<Step> {
             answer_bool(call.admitted()?.vouch(namespaces::exists(call.app, id))?)
         }
         (false, false) => {
-            let labels = settings.namespaces();
-            let list = namespace::list_counted(labels.iter().map(|(id, label)| (&**id, label)), count);
+            let labels = namespaces::all(call.app);
+            let created = labels.iter().map(|(id, label)| (&**id, label));
+            let list = if is_like_2 {
+                namespace::list_since_2x(Api::V2, created, count)
+            } else {
+                namespace::list_counted(created, count)
+            };
             Step::json(wrapped::success(&list))
         }
     }
@@ -59,22 +73,22 @@ pub fn create(call: &Call<'_>) -> Result<Step> {
     let name = call.present("namespaceName")?;
     let Ok(id) = namespaces::new_id(call.params.given("customNamespaceId")) else { return answer_bool(false) };
     let text = label_text(call, name, "Namespace creation failed")?;
-    Ok(Step::Write(Command::Label(LabelChange::Create(id, text)), Then::Made))
+    Ok(Step::Write(namespaces::change(&*call.admitted()?, LabelChange::Create(id, text)), Then::Made))
 }
 
-fn write(change: LabelChange) -> Result<Step> {
-    Ok(Step::Write(Command::Label(change), Then::Answer(Reply::json("true"))))
+fn write(call: &Call<'_>, change: LabelChange) -> Result<Step> {
+    Ok(Step::Write(namespaces::change(&*call.admitted()?, change), Then::Answer(Reply::json("true"))))
 }
 
 /// Handles `PUT namespaces`: changes the name and the description of a namespace. As in Nacos, the answer is `true`
 /// even if the namespace doesn't exist.
 pub fn rename(call: &Call<'_>) -> Result<Step> {
     let (id, name) = (call.present("namespace")?, call.present("namespaceShowName")?);
-    write(LabelChange::Rename(id.into(), label_text(call, name, "Namespace update failed")?))
+    write(call, LabelChange::Rename(id.into(), label_text(call, name, "Namespace update failed")?))
 }
 
 /// Handles `DELETE namespaces`: deletes the name and the description of a namespace, but not its services. As in Nacos,
 /// the answer is `true` even if the namespace doesn't exist.
 pub fn remove(call: &Call<'_>) -> Result<Step> {
-    write(LabelChange::Remove(call.present("namespaceId")?.into()))
+    write(call, LabelChange::Remove(call.present("namespaceId")?.into()))
 }

@@ -5,6 +5,7 @@ use tokio::sync::oneshot;
 
 #[doc(hidden)]
 pub use crate::api::SwitchLookup;
+use crate::api::members;
 use crate::config::Lookup;
 use crate::error::{Error, Result};
 use crate::http::call::{Call, Step};
@@ -94,15 +95,10 @@ pub fn report(call: &Call<'_>) -> Result<Step> {
 pub fn leave(call: &Call<'_>) -> Result<Step> {
     let notify = call.boolean("notifyOtherMembers", true)?;
     let addresses = member::addresses(json_body(call)?)?;
-    let done = || Step::json(wrapped::success_text("ok"));
-    let Some(cluster) = call.app.cluster.clone() else { return done() };
-    let group = call.app.consensus.clone();
+    let (app, admitted) = (call.app.clone(), call.admitted()?.into_owned());
     Ok(Step::Wait(Box::pin(async move {
-        cluster.leave(addresses, notify).await;
-        if let Some(group) = group {
-            group.members_changed();
-        }
-        done()
+        members::leave(&app, &admitted, addresses, notify).await;
+        Step::json(wrapped::success_text("ok"))
     })))
 }
 

@@ -3,7 +3,7 @@
 
 use serde_json::{Map, Value};
 
-use crate::consensus::GROUP;
+use crate::api::members::{GROUP, make_snapshot};
 use crate::error::{Error, Result};
 use crate::http::call::{Call, Step};
 use crate::http::reply::Reply;
@@ -37,12 +37,13 @@ pub fn raft(call: &Call<'_>) -> Result<Step> {
     if let Some(other) = text("groupId").filter(|name| *name != GROUP) {
         return Step::json(wrapped::failed(&format!("not this raft group : {other}")));
     }
-    let Some(group) = call.app.consensus.clone() else {
+    if !call.app.has_group() {
         return Step::json(wrapped::failed("this node stands alone and has no raft group"));
-    };
+    }
+    let (app, admitted) = (call.app.clone(), call.admitted()?.into_owned());
     match text("command").unwrap_or_default() {
         "doSnapshot" => Ok(Step::Wait(Box::pin(async move {
-            Step::json(match group.make_snapshot().await {
+            Step::json(match make_snapshot(&app, &admitted).await {
                 Ok(()) => wrapped::success(b"null"),
                 Err(error) => wrapped::failed(&error.to_string()),
             })

@@ -8,7 +8,7 @@ use crate::wire::json;
 /// Handles `POST survey`: answers with the report of this node.
 pub(in crate::http) fn answer(call: &Call<'_>) -> Result<Step> {
     // Without a cluster, the route may be open to callers who may not see the console.
-    if call.app.cluster.is_none() {
+    if !call.app.is_member() {
         return Err(Error::Refused("this node stands alone".into()));
     }
     let (app, body) = (call.app.clone(), call.body.clone());

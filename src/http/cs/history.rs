@@ -6,8 +6,9 @@ use jiff::tz::TimeZone;
 use serde::Serialize;
 
 use super::search::slowly;
-use super::{condition, key, number, wait};
+use super::{api, condition, key, number, wait};
 use crate::api::App;
+use crate::api::configurations::search::{Query, search};
 use crate::api::configurations::{self, publish, texts};
 use crate::error::Result;
 use crate::http::call::{Call, Step, missing};
@@ -15,7 +16,7 @@ use crate::http::paging::ListPage;
 use crate::http::reply::{Failure, Reply};
 use crate::model::configuration::{Key, Revision};
 use crate::wire::answer::print;
-use crate::wire::configuration::{Api, HistoryEntry, admin};
+use crate::wire::configuration::{Api, HistoryEntry, admin, listed};
 
 /// The usual and the largest number of entries on a page, as in Nacos.
 const PAGE_SIZE: i32 = 100;
@@ -23,12 +24,29 @@ const MAX_PAGE_SIZE: i32 = 5 * PAGE_SIZE;
 
 /// Handles `GET /v1/cs/history`: answers with a page of entries if there is a parameter `search`, or else with one.
 pub(in crate::http) fn show(call: &Call<'_>) -> Result<Step> {
-    if call.params.raw("search").is_some() { list(call, Api::V1, key(call)?) } else { one(call, Api::V1, key(call)?) }
+    if call.params.raw("search").is_some() {
+        list(call, api(call), key(call)?)
+    } else {
+        one(call, api(call), key(call)?)
+    }
 }
 
 /// Handles `GET /v1/cs/history/previous`.
 pub(in crate::http) fn show_previous(call: &Call<'_>) -> Result<Step> {
-    previous(call, Api::V1, key(call)?)
+    previous(call, api(call), key(call)?)
+}
+
+/// Handles `GET /v1/cs/history/configs`: answers with all configurations of a namespace, without their texts. Nacos 1.4
+/// has no such route.
+pub(in crate::http) fn of_namespace(call: &Call<'_>) -> Result<Step> {
+    if !call.is_like_2() {
+        return Ok(Step::Answer(Reply::not_found(call.path)));
+    }
+    let query = Query { tenant: Key::namespace_of(call.present("tenant")?)?.to_owned(), ..Query::default() };
+    slowly(call, move |app, admitted| {
+        let found = search(app, admitted, &query)?;
+        Step::json(print(&found.iter().map(|(key, one)| listed(key, one)).collect::<Vec<_>>())?)
+    })
 }
 
 /// Handles `POST /v1/cs/history/rollback`: publishes what the entry `nid` has. Nacos has no such route.
@@ -44,12 +62,15 @@ fn long(call: &Call<'_>, name: &str) -> Result<u64> {
     Ok(value.cast_unsigned())
 }
 
-/// Answers with JSON. Where there is none, Nacos 1.4 sends an empty body.
-fn answer(api: Api, data: Option<impl Serialize>) -> Result<Step> {
-    let reply = match (api, data) {
-        (Api::V1, data) => Reply::json(data.as_ref().map(print).transpose()?.unwrap_or_default()),
-        (Api::V3, None) => Reply::failure(Failure::NotFound, "the history has no such entry"),
-        (Api::V2 | Api::V3, data) => Reply::printed(&data)?,
+/// The version of Nacos whose entries an answer has, and whether they are in an envelope.
+type Form = (Api, bool);
+
+/// Answers with JSON. Where there is none, the routes below `/v1` send an empty body.
+fn answer(form: Form, data: Option<impl Serialize>) -> Result<Step> {
+    let reply = match (form, data) {
+        ((_, false), data) => Reply::json(data.as_ref().map(print).transpose()?.unwrap_or_default()),
+        ((Api::V3, true), None) => Reply::failure(Failure::NotFound, "the history has no such entry"),
+        ((_, true), data) => Reply::printed(&data)?,
     };
     Ok(Step::Answer(reply.never_stored()))
 }
@@ -71,40 +92,41 @@ fn entry<'a>(api: Api, key: &'a Key, number: u64, revision: &'a Revision, text: 
     Entry::Before3x(HistoryEntry::of(api, key, (number, revision), text, time))
 }
 
-fn with_text(app: &App, api: Api, key: &Key, found: Option<(u64, &Revision)>) -> Result<Step> {
-    let Some((number, revision)) = found else { return answer(api, None::<()>) };
+fn with_text(app: &App, form: Form, key: &Key, found: Option<(u64, &Revision)>) -> Result<Step> {
+    let Some((number, revision)) = found else { return answer(form, None::<()>) };
     let text = texts::string(app, &revision.content.text)?;
-    answer(api, Some(entry(api, key, number, revision, Some(text))))
+    answer(form, Some(entry(form.0, key, number, revision, Some(text))))
 }
 
 /// Answers with a page of the history, the newest entry first.
 pub(in crate::http) fn list(call: &Call<'_>, api: Api, key: Key) -> Result<Step> {
     let optional = |name, usual| call.params.given(name).map_or(Ok(usual), |text| number(text, "java.lang.Integer"));
     let place = ListPage::<()>::place(optional("pageNo", 1)?, optional("pageSize", PAGE_SIZE)?.min(MAX_PAGE_SIZE))?;
+    let form = (api, call.route.is_wrapped);
     slowly(call, move |app, admitted| {
         let history = configurations::history(app, admitted, &key)?;
         let page =
             ListPage::of(history.iter(), place).try_map(|(number, one)| Ok(entry(api, &key, *number, one, None)))?;
-        answer(api, Some(page))
+        answer(form, Some(page))
     })
 }
 
 /// Answers with the entry `nid` and its text.
 pub(in crate::http) fn one(call: &Call<'_>, api: Api, key: Key) -> Result<Step> {
-    let number = long(call, "nid")?;
+    let (number, form) = (long(call, "nid")?, (api, call.route.is_wrapped));
     slowly(call, move |app, admitted| {
         let revision = configurations::revision(app, admitted, &key, number)?;
-        with_text(app, api, &key, revision.as_deref().map(|revision| (number, revision)))
+        with_text(app, form, &key, revision.as_deref().map(|revision| (number, revision)))
     })
 }
 
 /// Answers with the newest entry and its text, if `id` is the number of the configuration.
 pub(in crate::http) fn previous(call: &Call<'_>, api: Api, key: Key) -> Result<Step> {
-    let id = long(call, "id")?;
+    let (id, form) = (long(call, "id")?, (api, call.route.is_wrapped));
     slowly(call, move |app, admitted| {
         let history = configurations::history(app, admitted, &key)?;
         let newest = history.first().filter(|_| key.id() == id);
         admitted.vouch(newest.is_some())?;
-        with_text(app, api, &key, newest.map(|(number, revision)| (*number, &**revision)))
+        with_text(app, form, &key, newest.map(|(number, revision)| (*number, &**revision)))
     })
 }

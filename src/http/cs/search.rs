@@ -47,7 +47,7 @@ pub(in crate::http) fn slowly(
 
 /// Handles `GET /v1/cs/configs` with the parameter `search`.
 pub(super) fn in_1x(call: &Call<'_>) -> Result<Step> {
-    answer(call, Api::V1)
+    answer(call, super::api(call))
 }
 
 /// Handles `GET /v2/cs/config/searchDetail`. As in Nacos, the page has no envelope.

@@ -96,8 +96,9 @@ pub(super) fn import(call: &Call<'_>) -> Result<Step> {
         return Step::json(wrapped::object(NO_DATA.0, Some(NO_DATA.1), b"{}"));
     };
     let Some(namespace) = target(call, "namespace") else { return no_namespace(call) };
+    let message = if call.is_like_2() { "import success" } else { IMPORTED };
     wait(call, |app, by| async move {
-        report(&transfer::import(&app, &by, &namespace, archive, condition.clone()).await?, &condition, IMPORTED)
+        report(&transfer::import(&app, &by, &namespace, archive, condition.clone()).await?, &condition, message)
     })
 }
 

@@ -15,26 +15,26 @@ fn malformed(name: &str, kind: &str, text: &str) -> Error {
 }
 
 /// Reads a text parameter that must be present but may be empty.
-pub(super) fn text<'c>(call: &'c Call<'_>, name: &str) -> Result<&'c str> {
+pub(in crate::http) fn text<'c>(call: &'c Call<'_>, name: &str) -> Result<&'c str> {
     call.params.raw(name).ok_or_else(|| missing(name, "String"))
 }
 
 /// Reads a 32-bit integer parameter that must be present.
-pub(super) fn integer(call: &Call<'_>, name: &str) -> Result<i32> {
+pub(in crate::http) fn integer(call: &Call<'_>, name: &str) -> Result<i32> {
     let text = call.params.raw(name).ok_or_else(|| missing(name, "int"))?;
     text.trim().parse().map_err(|_| malformed(name, "int", text))
 }
 
 /// Reads a boolean parameter, or returns `None` if it is missing. Like Spring, this accepts eight words, such as
 /// `true`, `on`, `yes` and `1`.
-pub(super) fn boolean(call: &Call<'_>, name: &str) -> Result<Option<bool>> {
+pub(in crate::http) fn boolean(call: &Call<'_>, name: &str) -> Result<Option<bool>> {
     let Some(text) = call.params.raw(name) else { return Ok(None) };
     switch_word(text.trim()).map(Some).ok_or_else(|| malformed(name, "boolean", text))
 }
 
 /// Reads the name of the service in the request. An empty name is accepted here. The handler then answers that the
 /// service doesn't exist.
-pub(super) fn service<'c>(call: &'c Call<'_>) -> Result<RequestedService<'c>> {
+pub(in crate::http) fn service<'c>(call: &'c Call<'_>) -> Result<RequestedService<'c>> {
     let params = &call.params;
     if params.given("serviceName").or_else(|| params.given("dom")).is_some() {
         return call.service_unchecked();

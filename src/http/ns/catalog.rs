@@ -4,14 +4,14 @@
 mod services;
 
 pub use services::services;
-pub(in crate::http) use services::{matching, summary};
+pub(in crate::http) use services::{in_full, matching, summary};
 
 use std::collections::HashSet;
 use std::ops::Range;
 
 use super::argument;
 use super::service::not_found;
-use crate::api::naming::last_beat_ms;
+use crate::api::instances::lists::last_beat_ms;
 use crate::error::{Error, Result};
 use crate::http::call::{Call, Step};
 use crate::push::list::{host, with_further_entries};

@@ -1,31 +1,33 @@
 //! Handles requests to `/v1/ns/health`, which set the health of an instance or check that this node works
 //! (`spec/health.md` 3).
 
-use crate::api::naming;
+use crate::api::{instances, services};
 use crate::error::{Error, Result};
-use crate::http::call::{Call, Step};
-use crate::model::DEFAULT_CLUSTER;
+use crate::http::call::{Call, Step, Then};
+use crate::http::reply::Reply;
+use crate::model::{DEFAULT_CLUSTER, InstanceKey};
 
 /// Handles `PUT health/instance` and `PUT health`: marks an instance as healthy or unhealthy.
 pub fn set(call: &Call<'_>) -> Result<Step> {
+    set_then(call, Then::Answer(Reply::ok()))
+}
+
+pub(in crate::http) fn set_then(call: &Call<'_>, then: Then) -> Result<Step> {
     let missing = || Error::Input("Param 'healthy' is required.".into());
     let healthy = call.word("healthy").or_else(|| call.word("valid")).ok_or_else(missing)?;
     let service = call.service_unchecked()?;
     let ip = call.ip()?;
     let port = call.integer("port")?;
     let cluster = call.params.optional("clusterName", DEFAULT_CLUSTER);
-    Step::write(naming::set_health(
-        call.app,
-        &*call.admitted()?,
-        call.address(service.key(), cluster, ip, port),
-        healthy,
-    ))
+    let key = InstanceKey { service: service.key(), cluster: cluster.into(), ip: ip.into(), port, ephemeral: false };
+    Ok(Step::Write(instances::set_health(call.app, &*call.admitted()?, key, healthy), then))
 }
 
 /// Handles `GET health/server`: answers with a short text that contains the number of services. Load balancers use this
 /// path as a health check.
 pub fn server(call: &Call<'_>) -> Result<Step> {
-    let (count, port) = (call.app.registry.service_count(), call.app.port);
-    let text = "Hello! I am Nacos-Naming and healthy! total services: raft";
-    Step::json(format!("{{\"msg\":\"{text} {count}, local port:{port}\"}}"))
+    let (count, port) = (services::count(call.app).services, call.app.port);
+    let (text, store) =
+        ("Hello! I am Nacos-Naming and healthy! total services:", if call.is_like_2() { "" } else { "raft " });
+    Step::json(format!("{{\"msg\":\"{text} {store}{count}, local port:{port}\"}}"))
 }

@@ -1,9 +1,5 @@
 //! Handles requests to `/v1/ns/instance`, by which clients register, change, read and remove instances and send
 //! heartbeats (`spec/instance-api.md` 5).
-//!
-//! A request that changes an instance becomes a command, which is stored on disk before it takes effect. Heartbeats are
-//! by far the most frequent requests, so they are cheaper: a heartbeat usually only updates a time in memory. It needs
-//! a command only if it registers an instance or makes an unhealthy one healthy again.
 
 mod list;
 mod metadata;
@@ -17,20 +13,21 @@ use std::sync::Arc;
 use bytes::Bytes;
 use hyper::Method;
 
-use crate::api::naming::{self, check_format};
-use crate::error::{Error, Refusal, Result};
+use crate::api::instances::lists::{self, Slot};
+use crate::api::instances::{self, Dialect, Request, Verb, beats::Heard};
+use crate::api::services::{self, check_format};
+use crate::error::{Error, Result};
 use crate::http::call::{Call, RequestedService, Step, Then, missing};
 use crate::http::reply::Reply;
-use crate::model::command::{Command, Patch};
+use crate::model::command::Patch;
 use crate::model::{DEFAULT_CLUSTER, DEFAULT_NAMESPACE, Instance, InstanceKey, ServiceKey};
 use crate::push::list::host;
-use crate::registry::{Service, Slot};
 use crate::wire::beat::{self as beats, Beat};
 use crate::wire::instance as shape;
-use crate::wire::{metadata as texts, number, statuses as status_shape};
+use crate::wire::{metadata as texts, statuses as status_shape};
 #[doc(hidden)]
 pub use crate::{
-    api::naming::{check_room, check_weight, service_info},
+    api::instances::{check_room, check_weight, lists::service_info},
     model::weight::bounded_weight,
 };
 
@@ -41,23 +38,24 @@ fn key_of(call: &Call<'_>, service: ServiceKey, ip: &str, port: i32) -> Instance
     InstanceKey { service, cluster: call.cluster().into(), ip: ip.into(), port, ephemeral }
 }
 
+/// Reads which instance a request names, and who asks.
+fn addressed(call: &Call<'_>, service: &RequestedService<'_>, dialect: Dialect) -> Result<Request> {
+    let request = Request::new(key_of(call, service.key(), call.ip()?, call.integer("port")?), dialect);
+    Ok(Request { names_kind: call.word("ephemeral").is_some(), is_of_library: call.is_from_sdk(), ..request })
+}
+
 /// Reads the instance that a `POST` or `PUT` request describes. The parameters are checked in the same order as in
 /// Nacos, because the client only gets the first error.
-fn described(call: &Call<'_>) -> Result<(InstanceKey, Instance)> {
-    let named = call.service()?;
-    let (ip, port) = (call.ip()?, call.integer("port")?);
-    let weight = call.decimal("weight")?.unwrap_or(1.0);
-    let metadata = texts::parse(call.params.optional("metadata", ""))?;
-    let instance = Instance {
-        weight,
-        healthy: call.word("healthy").unwrap_or(true),
-        enabled: enabled(call).unwrap_or(true),
-        metadata,
-        id: None,
+fn described(call: &Call<'_>) -> Result<Request> {
+    let request = addressed(call, &call.service()?, call.dialect())?;
+    let named = Patch {
+        weight: call.decimal("weight")?,
+        metadata: call.params.given("metadata").map(texts::parse).transpose()?,
+        healthy: call.word("healthy"),
+        enabled: enabled(call),
         app: call.params.given("app").map(Into::into),
-        ..Instance::default()
     };
-    Ok((key_of(call, named.key(), ip, port), instance))
+    Ok(request.naming(named))
 }
 
 fn enabled(call: &Call<'_>) -> Option<bool> {
@@ -72,31 +70,7 @@ pub(in crate::http) fn is_ephemeral(call: &Call<'_>) -> bool {
 
 /// Handles `POST instance`: registers an instance (`spec/instance-api.md` 5.1).
 pub fn register(call: &Call<'_>) -> Result<Step> {
-    let (key, instance) = described(call)?;
-    let key = call.app.registry.key_for_client(key);
-    if is_update(call, &key, instance.weight) {
-        return replace(call);
-    }
-    Step::write(naming::register(&*call.admitted()?, key, instance)?)
-}
-
-/// Whether a registration comes from a deploy script that drains the instance of a gRPC client or puts it back. No
-/// heartbeats follow such a request.
-fn is_update(call: &Call<'_>, key: &InstanceKey, weight: f64) -> bool {
-    let (registry, enabled, names_weight) = (&call.app.registry, enabled(call), call.params.given("weight").is_some());
-    if (enabled.is_none() && !names_weight) || call.is_from_sdk() {
-        return false;
-    }
-    let meant = registry.updated_key(key.clone());
-    let Some(known) = registry.fact(&meant).filter(|known| known.is_detached() || registry.is_connected(&meant)) else {
-        return false;
-    };
-    let has_left = known.connected_client().is_some_and(|client| {
-        !known.is_listed() || (client.node == call.app.commit.time().node() && !registry.held().contains(&meant))
-    });
-    let is_bare = call.params.given("metadata").is_none() && meant.ephemeral == key.ephemeral;
-    let only_switches = enabled.is_some() || weight == 0.0 || known.weight == 0.0;
-    enabled.is_some_and(|to| !(to && known.enabled)) || (is_bare && only_switches && !has_left)
+    Step::write(instances::register(call.app, &*call.admitted()?, described(call)?)?)
 }
 
 /// Whether a request may be an operator's change of the one instance that it names.
@@ -112,73 +86,53 @@ pub(in crate::http) fn may_be_update(call: &Call<'_>) -> bool {
 /// Handles `DELETE instance`: removes an instance (`spec/instance-api.md` 5.2). The answer is the same if the instance
 /// doesn't exist.
 pub fn deregister(call: &Call<'_>) -> Result<Step> {
-    let (ip, port) = (call.ip()?, call.integer("port")?);
-    call.decimal("weight")?;
-    let named = call.service()?;
-    let remove = if call.is_from_sdk() { naming::withdraw } else { naming::deregister };
-    let key = call.app.registry.key_for_change(key_of(call, named.key(), ip, port));
-    Step::write(remove(&*call.admitted()?, key)?)
+    // Nacos checks these first.
+    call.ip().and_then(|_| call.integer("port")).and_then(|_| call.decimal("weight"))?;
+    let request = addressed(call, &call.service()?, call.dialect())?;
+    Step::write(instances::deregister(call.app, &*call.admitted()?, request)?)
 }
 
 /// Handles `PUT instance`: replaces an instance (`spec/instance-api.md` 5.3). If the instance doesn't exist, Java
 /// clients from version 1.0.0 on get an error. For all other clients the request creates the instance. Services of
-/// connected clients have the rules of `naming::update`.
+/// connected clients, and the dialect of Nacos 2, have other rules.
 pub fn replace(call: &Call<'_>) -> Result<Step> {
-    let (key, instance) = described(call)?;
-    let instance = naming::registration(&*call.admitted()?, &key, instance)?;
-    let named = Patch {
-        weight: call.decimal("weight")?.map(|_| instance.weight),
-        enabled: enabled(call),
-        metadata: Some(instance.metadata.clone()),
-        ..Patch::default()
-    };
-    if let Some(command) = naming::update_persistent(call.app, &key, call.word("ephemeral").is_some(), &named) {
-        return Step::write(command);
-    }
-    let named = Patch { healthy: call.word("healthy"), ..named };
-    let as_in_1x = if call.agent().is_modern_java() { replacement } else { Command::Register };
-    Step::write(naming::update(call.app, &*call.admitted()?, key, named, |key| as_in_1x(key, instance))?)
-}
-
-fn replacement(key: InstanceKey, instance: Instance) -> Command {
-    let mut weight = Vec::new();
-    number::java_decimal(instance.weight, &mut weight);
-    let weight = String::from_utf8_lossy(&weight);
-    let text = format!("{}_{weight}_{}_{}_{}", key.printed(), instance.healthy, instance.is_marked(), key.cluster);
-    Command::Replace(key, instance, text)
+    let request = Request { may_create: !call.agent().is_modern_java(), ..described(call)? };
+    Step::write(instances::update(call.app, &*call.admitted()?, request, Verb::Put)?)
 }
 
 /// Handles `DELETE instance/override`: takes back all that operators have set for the instance of a connected client.
 pub(in crate::http) fn reset_override(call: &Call<'_>) -> Result<Step> {
-    Step::write(Command::ResetOverride(ephemeral_key(call)?))
+    Step::write(instances::reset_override(call.app, &*call.admitted()?, named_key(call)?))
+}
+
+fn named_key(call: &Call<'_>) -> Result<InstanceKey> {
+    Ok(key_of(call, call.service()?.key(), call.ip()?, call.integer("port")?))
 }
 
 /// Returns the key of the ephemeral instance at the address that a request names.
 pub(in crate::http) fn ephemeral_key(call: &Call<'_>) -> Result<InstanceKey> {
-    let key = key_of(call, call.service()?.key(), call.ip()?, call.integer("port")?);
-    Ok(call.app.registry.key_for_change(InstanceKey { ephemeral: true, ..key }))
+    named_key(call).map(|key| instances::ephemeral_key(call.app, key))
 }
 
 /// Handles `PATCH instance`: changes the given properties of an instance and keeps all others (`spec/instance-api.md`
 /// 5.4).
 pub fn patch(call: &Call<'_>) -> Result<Step> {
-    let named = call.service()?;
-    let (ip, port, cluster) = (call.ip()?, call.integer("port")?, call.cluster());
-    let address = call.address(named.key(), cluster, ip, port);
-    let known = |ephemeral| naming::exists(call.app, &address.instance_key(ephemeral));
-    if !known(false) && !known(true) {
-        return Err(Refusal::UnknownInstance.about(""));
-    }
-    let metadata = call.params.given("metadata").map(texts::parse).transpose()?;
-    let weight = call.decimal("weight")?;
-    let patch = Patch {
-        metadata,
+    patch_in(call, call.dialect())
+}
+
+/// Changes the given properties of an instance by the rules of `dialect`.
+pub(in crate::http) fn patch_in(call: &Call<'_>, dialect: Dialect) -> Result<Step> {
+    let (request, admitted) = (addressed(call, &call.service()?, dialect)?, call.admitted()?);
+    // As in Nacos, an unknown instance is reported before an unreadable value.
+    instances::require(call.app, &admitted, request.key.clone())?;
+    let named = Patch {
+        metadata: call.params.given("metadata").map(texts::parse).transpose()?,
+        weight: call.decimal("weight")?,
         app: call.params.given("app").map(Into::into),
-        weight,
         healthy: call.word("healthy"),
         enabled: call.word("enabled"),
     };
-    Step::write(naming::patch(call.app, &*call.admitted()?, address, call.word("ephemeral") == Some(true), patch)?)
+    Step::write(instances::update(call.app, &admitted, request.naming(named), Verb::Patch)?)
 }
 
 /// Handles `GET instance`: answers with the properties of one instance (`spec/instance-api.md` 5.5).
@@ -197,7 +151,7 @@ pub(in crate::http) fn named_instance<'c>(call: &'c Call<'_>) -> Result<(Request
     let name = &named.name;
     let no_service = || Error::Refused(format!("no service {name} found!"));
     let service = call.find(&named)?.ok_or_else(no_service)?;
-    let Some(slot) = find(call, &service, cluster, ip, port) else {
+    let Some(slot) = lists::find(call.app, &service, (cluster, ip, port), None) else {
         let populated = service.slots().iter().any(|slot| **slot.cluster() == *cluster);
         return Err(Error::Refused(match populated {
             true => "no matched ip found!".into(),
@@ -211,15 +165,10 @@ pub(in crate::http) fn named_instance<'c>(call: &'c Call<'_>) -> Result<(Request
 pub(in crate::http) fn is_about_ephemeral(call: &Call<'_>) -> bool {
     let slot = || {
         let (service, cluster) = (call.service().ok()?, call.params.optional("clusterName", DEFAULT_CLUSTER));
-        find(call, &*service.find(&call.app.registry)?, cluster, call.ip().ok()?, call.integer("port").ok()?)
+        let place = (cluster, call.ip().ok()?, call.integer("port").ok()?);
+        lists::find(call.app, &*services::find(call.app, service.namespace, &service.name)?, place, None)
     };
     slot().map_or_else(|| call.boolean("ephemeral", false) == Ok(true), |slot| slot.is_ephemeral())
-}
-
-/// Finds the instance at an address in any spelling. A heartbeat in the registered spelling takes a single look-up.
-fn find(call: &Call<'_>, service: &Service, cluster: &str, ip: &str, port: i32) -> Option<Arc<Slot>> {
-    let at = |ip: &str| service.find_either(cluster, ip, port);
-    at(ip).or_else(|| at(&call.address(service.key().clone(), cluster, ip, port).ip))
 }
 
 /// Handles `GET instance/statuses`: answers with the health of all instances of a service (`spec/instance-api.md`
@@ -234,7 +183,7 @@ pub fn statuses(call: &Call<'_>) -> Result<Step> {
         (None, _) => (DEFAULT_NAMESPACE, ""),
     };
     check_format(name)?;
-    let service = naming::service(call.app, &*call.admitted()?, namespace, name);
+    let service = call.find(&RequestedService { namespace, name: name.into() })?;
     let service = service.ok_or_else(|| Error::Refused(format!("service: {name} not found.")))?;
     Step::json(status_shape::statuses(service.view().instances().iter().map(host)))
 }
@@ -263,7 +212,7 @@ pub fn beat_of<'c>(
         (None, Some(beat)) => register_by_beat(call, &named, &cluster, beat),
         (None, None) => {
             call.app.traffic.note_unknown_beat();
-            let light_enabled = call.route.is_wrapped.then_some(call.switches.light_beat_enabled);
+            let light_enabled = (call.route.is_wrapped || call.is_like_2()).then_some(call.switches.light_beat_enabled);
             Step::json(beats::unknown_answer_with(usual_interval_ms(call), light_enabled))
         }
     }
@@ -274,21 +223,13 @@ pub fn beat_of<'c>(
 pub(in crate::http) fn beat_known(
     call: &Call<'_>,
     named: &RequestedService<'_>,
-    (cluster, ip, port): (&str, &str, i32),
+    place: (&str, &str, i32),
     answer: impl FnOnce(&Slot) -> Reply,
 ) -> Result<Option<Step>> {
-    let admitted = call.admitted()?;
-    let service = naming::service(call.app, &admitted, named.namespace, &named.name);
-    let Some(slot) = service.and_then(|service| find(call, &service, cluster, ip, port)) else { return Ok(None) };
-    let Some(heals) = naming::beat(call.app, &admitted, &slot) else { return Ok(None) };
-    let reply = answer(&slot);
-    if let Some(cluster) = call.app.cluster.as_ref().filter(|_| slot.is_ephemeral()) {
-        cluster.note_beat(&named.name, || slot.key(&named.key()));
-    }
-    Ok(Some(if heals {
-        Step::Write(Command::TurnHealthy(slot.key(&named.key())), Then::Answer(reply))
-    } else {
-        Step::Answer(reply)
+    let heard = instances::beats::beat(call.app, &*call.admitted()?, (named.namespace, &named.name), place);
+    Ok(heard.map(|Heard { slot, healing }| match healing {
+        Some(command) => Step::Write(*command, Then::Answer(answer(&slot))),
+        None => Step::Answer(answer(&slot)),
     }))
 }
 
@@ -328,16 +269,7 @@ pub(in crate::http) fn hear<'c>(
 ) {
     let Ok(BeatTarget { named, ip, port, cluster, .. }) = beat_target(call, service) else { return };
     let Ok(admitted) = call.admitted() else { return };
-    let slot = naming::service(call.app, &admitted, named.namespace, &named.name).and_then(|service| {
-        service.find(&cluster, &ip, port, true).or_else(|| find(call, &service, &cluster, &ip, port))
-    });
-    if let Some(slot) = slot
-        && naming::beat(call.app, &admitted, &slot) == Some(true)
-    {
-        // This fails if the queue of commands is full. That does no harm: the heartbeat is also forwarded to the owner
-        // of the service. The owner makes the instance healthy as well, and replicates the change to this node.
-        let _ = call.app.commit.post(Command::TurnHealthy(slot.key(&named.key())));
-    }
+    instances::beats::hear(call.app, &admitted, (named.namespace, &named.name), (&cluster, &ip, port));
 }
 
 /// Returns the time between two heartbeats in ms, for instances whose metadata set no other time. An operator can
@@ -356,9 +288,10 @@ fn answer_beat(call: &Call<'_>, own_interval_ms: Option<u64>) -> Bytes {
 
 /// Registers an unknown instance. Its client has sent the heartbeat `beat`, which contains all data of the instance.
 fn register_by_beat(call: &Call<'_>, named: &RequestedService<'_>, cluster: &str, beat: &Beat<'_>) -> Result<Step> {
-    let instance =
-        Instance { weight: bounded_weight(beat.weight), metadata: beat.metadata.clone(), ..Instance::default() };
-    let answer = answer_beat(call, instance.beat_interval_ms());
+    let described = Instance { metadata: beat.metadata.clone(), ..Instance::default() };
+    let answer = answer_beat(call, described.beat_interval_ms());
+    let fields =
+        Patch { weight: Some(bounded_weight(beat.weight)), metadata: Some(described.metadata), ..Patch::default() };
     let key = InstanceKey {
         service: named.key(),
         cluster: cluster.into(),
@@ -366,7 +299,8 @@ fn register_by_beat(call: &Call<'_>, named: &RequestedService<'_>, cluster: &str
         port: beat.port,
         ephemeral: beat.ephemeral,
     };
-    Ok(Step::Write(naming::register(&*call.admitted()?, key, instance)?, Then::Answer(Reply::json(answer))))
+    let request = Request::new(key, call.dialect()).naming(fields).of_library();
+    Ok(Step::Write(instances::register(call.app, &*call.admitted()?, request)?, Then::Answer(Reply::json(answer))))
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 
 use super::instance;
-use crate::api::naming;
+use crate::api::services;
 use crate::error::Result;
 use crate::http::call::{Call, Step};
 use crate::http::paging::answer_json;
@@ -42,7 +42,7 @@ pub fn all_names(call: &Call<'_>) -> Result<Step> {
     // The router has checked that the user may read the namespace in `namespaceId`. So the answer must not contain any
     // other namespace. If the parameter is missing, the router has checked that the user may read all namespaces.
     let selected = call.params.given("namespaceId").or(is_old_dns.then_some(DEFAULT_NAMESPACE));
-    let namespaces = naming::namespaces(call.app, &*call.admitted()?, selected).into_iter();
+    let namespaces = call.admitted().map(|_| services::namespaces(call.app, selected))?.into_iter();
     let services: Vec<_> = namespaces.map(|namespace| (namespace.name().clone(), namespace.services())).collect();
     let mut doms = BTreeMap::new();
     for (namespace, services) in &services {

@@ -5,12 +5,12 @@
 pub mod members;
 pub mod switches;
 
+use crate::api::{App, services};
 use crate::error::{Error, Result};
 use crate::http::call::{Call, Step};
 use crate::http::cors;
 use crate::http::reply::Reply;
 use crate::model::status::ServerStatus;
-use crate::registry::Registry;
 use crate::telemetry::{host, levels};
 use crate::wire::push as shape;
 
@@ -21,22 +21,16 @@ const MANY_SERVICES: usize = 512;
 /// Handles `GET metrics`: answers with the status of this node, the number of services and instances, and the load of
 /// the machine. Clients use this request to check whether a node works.
 pub fn metrics(call: &Call<'_>) -> Result<Step> {
-    let (app, status, distro) = (call.app.clone(), call.app.status(call.switches), call.switches.distro_enabled);
-    let registry = &call.app.registry;
-    if call.app.cluster.is_none() || !distro {
-        return metrics_of(registry, status, (registry.service_count(), registry.instance_count()));
+    let (app, status) = (call.app.clone(), call.app.status(call.switches));
+    if !app.is_member() || services::count(&app).services <= MANY_SERVICES {
+        return metrics_of(&app, status);
     }
-    let count = move || {
-        let view = app.members.ownership();
-        metrics_of(&app.registry, status, app.registry.tally(|name| view.is_owner(name)))
-    };
-    if registry.service_count() <= MANY_SERVICES { count() } else { Ok(Step::Blocking(Box::new(count))) }
+    Ok(Step::Blocking(Box::new(move || metrics_of(&app, status))))
 }
 
-/// Builds the answer with the metrics of this node. `owned` contains the number of services that this node owns, and
-/// the number of their instances.
-fn metrics_of(registry: &Registry, status: ServerStatus, owned: (usize, usize)) -> Result<Step> {
-    let (services, instances) = (registry.service_count(), registry.instance_count());
+/// Builds the answer with the metrics of this node.
+fn metrics_of(app: &App, status: ServerStatus) -> Result<Step> {
+    let (services::Count { services, instances }, owned) = (services::count(app), services::count_owned(app));
     let host = host::read();
     let cpu = host.cpu.map_or_else(|| "\"NaN\"".to_owned(), |share| share.to_string());
     Step::json(format!(
@@ -44,8 +38,8 @@ fn metrics_of(registry: &Registry, status: ServerStatus, owned: (usize, usize)) 
          \"responsibleServiceCount\":{},\"responsibleInstanceCount\":{},\
          \"cpu\":{cpu},\"load\":{},\"mem\":{}}}",
         status.name(),
-        owned.0,
-        owned.1,
+        owned.services,
+        owned.instances,
         host.load,
         host.memory
     ))

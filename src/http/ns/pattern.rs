@@ -16,7 +16,7 @@ const MAX_COMPILED_BYTES: usize = 256 << 10;
 /// example with `DEFAULT_GROUP@@orders:[]`. In Nacos, `[]` is a list of owners that is always empty. nacre appends it
 /// too, so that the same services match.
 #[derive(Debug)]
-pub(super) struct Pattern {
+pub(in crate::http) struct Pattern {
     /// The compiled expression. `None` if every service matches.
     whole: Option<Regex>,
 }
@@ -24,7 +24,7 @@ pub(super) struct Pattern {
 impl Pattern {
     /// Creates a pattern that selects all services whose full name, such as `DEFAULT_GROUP@@orders`, contains a match
     /// for `expression`. An empty expression selects every service.
-    pub(super) fn containing(expression: &str) -> Result<Self> {
+    pub(in crate::http) fn containing(expression: &str) -> Result<Self> {
         match expression {
             "" => Ok(Self { whole: None }),
             other => Self::of(&format!(".*{other}.*")),
@@ -33,7 +33,7 @@ impl Pattern {
 
     /// Creates a pattern from two expressions. It selects a service if `group` matches a part of its group and `name`
     /// matches a part of its name. A blank expression matches everything.
-    pub(super) fn of_parts(group: &str, name: &str) -> Result<Self> {
+    pub(in crate::http) fn of_parts(group: &str, name: &str) -> Result<Self> {
         let or_any = |text| if str::trim(text).is_empty() { ".*" } else { text };
         match group.trim().is_empty() && name.trim().is_empty() {
             true => Ok(Self { whole: None }),
@@ -51,13 +51,13 @@ impl Pattern {
     }
 
     /// Whether every service matches.
-    pub(super) fn matches_all(&self) -> bool {
+    pub(in crate::http) fn matches_all(&self) -> bool {
         self.whole.is_none()
     }
 
     /// Whether the pattern selects the service with the full name `grouped`, such as `DEFAULT_GROUP@@orders`. Like
     /// Nacos, this first appends `:[]` to the name.
-    pub(super) fn matches(&self, grouped: &str) -> bool {
+    pub(in crate::http) fn matches(&self, grouped: &str) -> bool {
         self.whole.as_ref().is_none_or(|whole| whole.is_match(&[grouped.as_bytes(), b":[]"].concat()))
     }
 }

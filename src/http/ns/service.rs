@@ -8,11 +8,10 @@ pub use list::{list, names, subscribers};
 pub use status::{checksum, status};
 
 use super::argument;
-use crate::api::naming;
+use crate::api::services;
 use crate::error::{Error, Refusal, Result};
 use crate::http::call::{Call, RequestedService, Step};
 use crate::http::percent::unescape;
-use crate::model::command::Command;
 use crate::model::{Selector, ServiceSettings};
 use crate::wire::{metadata, number, selector, service as shape};
 
@@ -21,15 +20,12 @@ pub fn create(call: &Call<'_>) -> Result<Step> {
     let named = argument::service(call)?;
     let protect_threshold = threshold(call)?;
     let settings = settings_of(call, protect_threshold);
-    if is_sure(call, &settings) && call.find(&named)?.is_some() {
-        return Err(Refusal::ServiceExists.about(&named.name));
-    }
-    Step::write(Command::CreateService(named.key(), settings?))
+    Step::write(services::create(call.app, &*call.admitted()?, named.key(), settings)?)
 }
 
 /// Handles `DELETE service`: removes a service with its clusters and instances.
 pub fn delete(call: &Call<'_>) -> Result<Step> {
-    Step::write(naming::delete_service(call.app, &*call.admitted()?, argument::service(call)?.key()))
+    Step::write(services::delete(call.app, &*call.admitted()?, argument::service(call)?.key()))
 }
 
 /// Handles `PUT service`: replaces the protect threshold, the metadata and the selector of a service. The request must
@@ -38,19 +34,7 @@ pub fn update(call: &Call<'_>) -> Result<Step> {
     let named = call.service_unchecked()?;
     let protect_threshold = lenient_threshold(call.params.required("protectThreshold")?)?;
     let settings = settings_of(call, protect_threshold);
-    if is_sure(call, &settings) && call.find(&named)?.is_none() {
-        return Err(Refusal::NoServiceToUpdate.about(&named.name));
-    }
-    Step::write(Command::UpdateService(named.key(), settings?))
-}
-
-/// Whether this node may rely on its own registry to find out if a service exists.
-///
-/// In a cluster this registry may be out of date, so the Raft leader has to decide. But a request with invalid settings
-/// fails in any case. Only its error message depends on whether the service exists, and for this the registry of this
-/// node is good enough.
-fn is_sure(call: &Call<'_>, settings: &Result<ServiceSettings>) -> bool {
-    settings.is_err() || call.app.consensus.is_none()
+    Step::write(services::update(call.app, &*call.admitted()?, named.key(), settings)?)
 }
 
 /// Handles `GET service`: answers with the settings of a service and of its clusters.

@@ -11,7 +11,7 @@ pub(super) enum Charset {
     /// ISO-8859-1 as Java defines it, where the bytes 80 to 9F are control characters. Browsers use the same name for
     /// windows-1252, so the crate `encoding_rs` can't be used for it.
     Latin1,
-    /// Other bytes count as invalid. They are read as windows-1252 all the same, as browsers do.
+    /// A byte above 127 marks the text as garbled. It is decoded as windows-1252, as in browsers.
     Ascii,
     Other(&'static Encoding),
 }

@@ -2,6 +2,7 @@
 //! some forms are multipart bodies.
 
 use std::borrow::Cow;
+use std::ops::Range;
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};
 
@@ -9,6 +10,7 @@ use bytes::Bytes;
 use http_body_util::{BodyDataStream, Full};
 use hyper::Method;
 use hyper::header::{CONTENT_TYPE, HeaderValue};
+use memchr::{memchr, memchr2};
 use multer::{Constraints, Multipart, SizeLimit};
 
 use super::charset::Charset;
@@ -16,90 +18,61 @@ use super::{BodyParams, MAX_PARAMS, Params};
 use crate::error::{Error, Result};
 use crate::http::percent::unescape;
 
-/// The range of bytes in a query or form that contains one encoded name or value.
-#[derive(Default, Clone, Copy)]
-struct Raw {
-    from: usize,
-    to: usize,
-    /// Whether the name or value contains a `%` or `+`, which has to be decoded.
-    coded: bool,
-}
-
-impl Raw {
-    fn is_empty(self) -> bool {
-        self.from == self.to
-    }
-}
-
 /// The encoded text of a whole query or form.
-struct Source<'a> {
+pub(super) struct Source<'a> {
     bytes: &'a [u8],
     charset: Charset,
     /// The content of `bytes` as a string, if it is valid UTF-8. Checking the whole text once is faster than checking
     /// every name and value.
     text: Option<&'a str>,
+    /// The index of the next `%` or `+`. Names and values before it need no decoding.
+    next_escape: usize,
 }
 
 impl<'a> Source<'a> {
-    fn new(bytes: &'a [u8], charset: Charset) -> Self {
-        let text = if charset == Charset::Utf8 { std::str::from_utf8(bytes).ok() } else { None };
-        Self { bytes, charset, text }
+    pub(super) fn query(text: &'a str) -> Self {
+        Self { bytes: text.as_bytes(), charset: Charset::Utf8, text: Some(text), next_escape: 0 }
     }
 
-    /// Returns a name or value, and whether it had bytes that are invalid in the charset.
-    fn decode(&self, raw: Raw) -> Option<(Cow<'a, str>, bool)> {
-        let plain = self.text.filter(|_| !raw.coded).and_then(|text| text.get(raw.from..raw.to));
-        if let Some(plain) = plain {
-            return Some((Cow::Borrowed(plain), false));
+    pub(super) fn form(bytes: &'a [u8], charset: Charset) -> Self {
+        let text = if charset == Charset::Utf8 { std::str::from_utf8(bytes).ok() } else { None };
+        Self { bytes, charset, text, next_escape: 0 }
+    }
+
+    /// Returns the index of the first byte at or after `from` that `search` finds, or the end of the text.
+    #[inline]
+    fn find(&self, from: usize, search: impl Fn(&[u8]) -> Option<usize>) -> usize {
+        self.bytes.get(from..).and_then(search).map_or(self.bytes.len(), |found| from + found)
+    }
+
+    /// Returns a name or value, and whether it had bytes that are invalid in the charset. Call this from left to right.
+    #[inline(always)]
+    fn decode(&mut self, range: Range<usize>) -> Option<(Cow<'a, str>, bool)> {
+        if self.next_escape <= range.start {
+            self.next_escape = self.find(range.start, |rest| memchr2(b'%', b'+', rest));
         }
-        let (text, is_garbled) = self.charset.decode(unescape(self.bytes.get(raw.from..raw.to)?, true)?);
+        if let Some(plain) = self.text.filter(|_| range.end <= self.next_escape) {
+            return Some((Cow::Borrowed(plain.get(range)?), false));
+        }
+        let (text, is_garbled) = self.charset.decode(unescape(self.bytes.get(range)?, true)?);
         Some((Cow::Owned(text), is_garbled))
     }
 }
 
 /// Parses a URL-encoded text and adds its names and values to `params`, up to [`MAX_PARAMS`]. Parameters without a name
 /// or with an invalid percent escape are left out.
-pub(super) fn urlencoded<'a>(text: &'a [u8], charset: Charset, params: &mut Params<'a>) {
-    let source = Source::new(text, charset);
+pub(super) fn urlencoded<'a>(mut source: Source<'a>, params: &mut Params<'a>) {
     let mut at = 0;
-    while at < text.len() && params.pairs.len() < MAX_PARAMS {
-        let (name, value, after) = next_pair(text, at);
-        at = after;
-        if name.is_empty() {
-            continue;
-        }
-        if let (Some((name, _)), Some((value, is_garbled))) = (source.decode(name), source.decode(value)) {
+    while at < source.bytes.len() && params.pairs.len() < MAX_PARAMS {
+        let middle = source.find(at, |rest| memchr2(b'=', b'&', rest));
+        let end = source.find(middle, |rest| memchr(b'&', rest));
+        if at < middle
+            && let Some((name, _)) = source.decode(at..middle)
+            && let Some((value, is_garbled)) = source.decode(end.min(middle + 1)..end)
+        {
             params.push(name, value, is_garbled);
         }
-    }
-}
-
-/// Finds the name and value of the parameter that begins at `from`, and the start of the next parameter. This runs
-/// several times for every request, so it reads each byte only once.
-fn next_pair(text: &[u8], from: usize) -> (Raw, Raw, usize) {
-    let mut name = None;
-    let mut coded = false;
-    let mut start = from;
-    let mut to = from;
-    // All bytes with a meaning are below the letters, so most bytes take one comparison.
-    while let Some(skipped) = text.get(to..).and_then(|rest| rest.iter().position(|byte| *byte <= b'=')) {
-        to += skipped;
-        match text.get(to) {
-            Some(b'&') => break,
-            Some(b'=') if name.is_none() => {
-                name = Some(Raw { from, to, coded: std::mem::take(&mut coded) });
-                start = to + 1;
-            }
-            Some(b'%' | b'+') => coded = true,
-            _ => {}
-        }
-        to += 1;
-    }
-    let to = if text.get(to) == Some(&b'&') { to } else { text.len() };
-    let last = Raw { from: start, to, coded };
-    match name {
-        Some(name) => (name, last, to + 1),
-        None => (last, Raw::default(), to + 1),
+        at = end + 1;
     }
 }
 

@@ -72,6 +72,11 @@ impl Reply {
         Self { standard, headers, ..Self::new(StatusCode::OK, Some(content_type(content.kind)), text) }
     }
 
+    /// Like [`configuration`](Self::configuration), but labelled as plain text whatever its kind is, as in Nacos 2.
+    pub(crate) fn plain_configuration(configuration: &Configuration, text: Bytes) -> Self {
+        Self { content_type: Some(TEXT), ..Self::configuration(configuration, text) }
+    }
+
     /// Tells a client that a configuration doesn't exist. It then deletes its local copy.
     pub fn no_config() -> Self {
         Self::new(StatusCode::NOT_FOUND, Some(FORWARDED), "config data not exist\n").never_stored()

@@ -49,7 +49,7 @@ impl Failure {
     pub(crate) fn of(error: &Error, usual: Failure) -> Self {
         Refusal::of(error).map_or(usual, |refusal| match refusal {
             Refusal::Weight => Failure::Weight,
-            Refusal::Conflict => Failure::Conflict,
+            Refusal::Conflict | Refusal::OutdatedPlan => Failure::Conflict,
             Refusal::MissingPiece => Failure::Server,
             Refusal::Metadata => Failure::Metadata,
             Refusal::UnknownInstance => Failure::UnknownInstance,

@@ -1,11 +1,11 @@
-//! Lists the routes for accounts, namespaces and probes.
+//! Lists the routes for accounts, namespaces, the journal and probes.
 
 use super::{Route, delete, get, post, put};
-use crate::auth::access::{ADMIN, LOGGED_IN, OPEN, OWN, READ_ACCOUNTS, READ_ALL, WRITE_ACCOUNTS};
+use crate::auth::access::{ADMIN, LOGGED_IN, OPEN, OWN, READ, READ_ACCOUNTS, READ_ALL, WRITE, WRITE_ACCOUNTS};
 use crate::http::auth::{login::login, permissions, roles, session, users};
 use crate::http::console::{self, namespaces};
 use crate::http::v2::namespace;
-use crate::http::{actuator, discovery, v3};
+use crate::http::{actuator, discovery, journal, like_2, v3};
 use crate::wire::configuration::Api;
 
 /// Returns the routes for logins, and for the administration of users, roles and permissions.
@@ -60,12 +60,12 @@ pub(super) fn newer_namespaces() -> Vec<Route> {
     ]
 }
 
-/// Returns the routes for the console of Nacos, and for health checks and metrics.
+/// Returns the routes for the console of Nacos, the journal, health checks and metrics.
 pub(super) fn console_and_probes() -> Vec<Route> {
     vec![
         get("/v1/console/health/liveness", console::liveness, OPEN),
         get("/v1/console/health/readiness", console::readiness, OPEN),
-        get("/v1/console/server/state", console::state, OPEN),
+        get("/v1/console/server/state", console::state, OPEN).or_like_2(like_2::node::state),
         get("/v2/console/health/liveness", v3::liveness, OPEN),
         get("/v2/console/health/readiness", v3::readiness, OPEN),
         get("/v3/admin/core/state", v3::state, OPEN),
@@ -77,6 +77,9 @@ pub(super) fn console_and_probes() -> Vec<Route> {
         post("/v1/console/namespaces", namespaces::create, ADMIN),
         put("/v1/console/namespaces", namespaces::rename, ADMIN),
         delete("/v1/console/namespaces", namespaces::remove, ADMIN),
+        get("/v1/journal", journal::entries, LOGGED_IN),
+        get("/v1/journal/instances", journal::instances, READ),
+        delete("/v1/journal/outage", journal::dismiss, WRITE),
         get("/actuator", actuator::links, OPEN),
         get("/actuator/health", actuator::health, OPEN),
         get("/actuator/info", actuator::info, LOGGED_IN),

@@ -1,6 +1,7 @@
 //! Lists the routes for configurations.
 
 use super::{Route, delete, get, post};
+use crate::api::configurations::transfer::BODY_FACTOR;
 use crate::auth::access::{ADMIN, LOGGED_IN, OPEN};
 use crate::http::v3::configurations as admin;
 use crate::http::{cs, v2, v3};
@@ -9,7 +10,8 @@ use crate::wire::configuration::Api;
 /// The configuration APIs of all versions. Their use cases check the rights for each key.
 pub(super) fn configurations() -> Vec<Route> {
     let mixed = |route: Route| Route { is_administration: Some(cs::is_administration), ..route.for_clients() };
-    let with_text = |route| Route { takes_text: true, ..route };
+    let with_text = |route| Route { text_factor: Some(BODY_FACTOR), ..route };
+    let with_source = |route| Route { text_factor: Some(2 * BODY_FACTOR), ..route };
     vec![
         mixed(get("/v1/cs/configs", cs::show, LOGGED_IN)),
         with_text(mixed(post("/v1/cs/configs", cs::publish, LOGGED_IN))),
@@ -18,8 +20,15 @@ pub(super) fn configurations() -> Vec<Route> {
         get("/v1/cs/configs/listener", cs::listener::of_key, LOGGED_IN),
         get("/v1/cs/listener", cs::listener::at_address, LOGGED_IN),
         get("/v1/cs/history", cs::history::show, LOGGED_IN),
+        get("/v1/cs/history/configs", cs::history::of_namespace, LOGGED_IN),
         get("/v1/cs/history/previous", cs::history::show_previous, LOGGED_IN),
         post("/v1/cs/history/rollback", cs::history::roll_back, LOGGED_IN),
+        with_source(post("/v1/cs/plan", cs::change_sets::plan, LOGGED_IN)),
+        with_source(post("/v1/cs/change-sets", cs::change_sets::apply, LOGGED_IN)),
+        get("/v1/cs/change-sets", cs::change_sets::list, LOGGED_IN),
+        post("/v1/cs/source", cs::change_sets::source, LOGGED_IN),
+        post("/v1/cs/audience", cs::change_sets::audience, LOGGED_IN),
+        with_text(post("/v1/cs/syntax", cs::syntax::check, LOGGED_IN)),
         get("/v1/cs/health", cs::health, OPEN),
         delete("/v1/cs/doubt", cs::end_doubt, ADMIN),
         get("/v2/cs/config", v2::configuration::read, LOGGED_IN).for_clients().wrapped(),

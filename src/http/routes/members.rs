@@ -1,7 +1,7 @@
 //! Lists the routes for the members of a cluster.
 
 use super::{Route, delete, get, post, put};
-use crate::api::survey;
+use crate::api::{accounts, survey};
 use crate::auth::access::{ADMIN, LOGGED_IN, OPEN, PEER, PEER_OR_ADMIN};
 use crate::cluster::peer::{pulse, relay};
 use crate::http::core;
@@ -36,6 +36,7 @@ pub(super) fn members() -> Vec<Route> {
         get(pulse::PATH, core::links::pulse, PEER),
         post(relay::PATH, core::links::relay, PEER),
         post(survey::PATH, core::survey::answer, PEER),
+        post(accounts::KEYS_PATH, core::token_keys::exchange, PEER),
         post("/v1/core/cluster/server/leave", core::cluster::leave, PEER_OR_ADMIN),
         post("/v1/core/cluster/switch/lookup", core::cluster::switch_lookup, PEER_OR_ADMIN),
         put("/v1/core/ops/log", core::ops::log, ADMIN),

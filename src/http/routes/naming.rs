@@ -6,49 +6,66 @@ use crate::auth::access::{
     READ_NAMESPACE, WRITE, WRITE_DOM, WRITE_SWITCHES,
 };
 use crate::http::ns::{catalog, cluster, health, instance, legacy, operator, service};
-use crate::http::{v2, v3};
+use crate::http::{like_2, v2, v3};
 
 /// The naming API of Nacos 1.x.
 pub(super) fn naming() -> Vec<Route> {
     vec![
         post("/v1/ns/instance", instance::register, WRITE).for_clients().by_owner_if_ephemeral(find_service),
         delete("/v1/ns/instance", instance::deregister, WRITE).for_clients().by_owner_if_ephemeral(find_service),
-        put("/v1/ns/instance", instance::replace, WRITE).for_clients().by_owner_if_ephemeral(find_service),
-        patch("/v1/ns/instance", instance::patch, WRITE).for_clients().by_owner(find_service),
-        get("/v1/ns/instance", instance::detail, READ).for_clients().agreed_unless_ephemeral(),
-        get("/v1/ns/instance/list", instance::list, READ).for_clients(),
+        put("/v1/ns/instance", instance::replace, WRITE)
+            .or_like_2(like_2::instance::update)
+            .for_clients()
+            .by_owner_if_ephemeral(find_service),
+        patch("/v1/ns/instance", instance::patch, WRITE)
+            .or_like_2(like_2::instance::patch)
+            .for_clients()
+            .by_owner(find_service),
+        get("/v1/ns/instance", instance::detail, READ)
+            .or_like_2(like_2::instance::detail)
+            .for_clients()
+            .agreed_unless_ephemeral(),
+        get("/v1/ns/instance/list", instance::list, READ).or_like_2(like_2::instance::list).for_clients(),
         put("/v1/ns/instance/beat", instance::beat, WRITE)
             .for_clients()
             .by_owner(find_service)
             .with_heartbeats(Heartbeats::All),
         delete("/v1/ns/instance/override", instance::reset_override, WRITE),
         get("/v1/ns/instance/statuses", instance::statuses, PEER),
-        put("/v1/ns/instance/metadata/batch", instance::merge_metadata, WRITE).by_owner(find_service),
-        delete("/v1/ns/instance/metadata/batch", instance::remove_metadata, WRITE).by_owner(find_service),
+        put("/v1/ns/instance/metadata/batch", instance::merge_metadata, WRITE)
+            .or_like_2(like_2::instance::merge_metadata)
+            .by_owner(find_service),
+        delete("/v1/ns/instance/metadata/batch", instance::remove_metadata, WRITE)
+            .or_like_2(like_2::instance::remove_metadata)
+            .by_owner(find_service),
         get("/v1/ns/api/srvIPXT", legacy::list, READ_DOM).for_clients(),
         get("/v1/ns/api/clientBeat", legacy::beat, WRITE_DOM)
             .for_clients()
             .by_owner(find_dom)
             .with_heartbeats(Heartbeats::All),
         get("/v1/ns/api/allDomNames", legacy::all_names, READ_ALL).for_clients(),
-        put("/v1/ns/health", health::set, WRITE).by_owner(find_service),
-        put("/v1/ns/health/instance", health::set, WRITE).by_owner(find_service),
+        put("/v1/ns/health", health::set, WRITE).or_like_2(like_2::instance::set_health).by_owner(find_service),
+        put("/v1/ns/health/instance", health::set, WRITE)
+            .or_like_2(like_2::instance::set_health)
+            .by_owner(find_service),
         get("/v1/ns/health/server", health::server, OPEN),
         post("/v1/ns/service", service::create, WRITE),
-        delete("/v1/ns/service", service::delete, WRITE),
+        delete("/v1/ns/service", service::delete, WRITE).or_like_2(like_2::service::delete),
         put("/v1/ns/service", service::update, WRITE),
-        get("/v1/ns/service", service::detail, READ),
+        get("/v1/ns/service", service::detail, READ).or_like_2(like_2::service::detail),
         get("/v1/ns/service/list", service::list, READ_GROUP).for_clients().agreed_if_possible(),
-        get("/v1/ns/service/names", service::names, READ_ALL),
+        get("/v1/ns/service/names", service::names, READ_ALL).or_like_2(like_2::service::names),
         get("/v1/ns/service/subscribers", service::subscribers, READ_NAMESPACE),
         put("/v1/ns/service/checksum", service::checksum, PEER),
         post("/v1/ns/service/status", service::status, PEER),
         put("/v1/ns/cluster", cluster::update, WRITE),
-        get("/v1/ns/catalog/service", catalog::service, READ),
-        get("/v1/ns/catalog/instances", catalog::instances, READ),
-        get("/v1/ns/catalog/services", catalog::services, READ_NAMESPACE).agreed_if_possible(),
+        get("/v1/ns/catalog/service", catalog::service, READ).or_like_2(like_2::service::catalog_service),
+        get("/v1/ns/catalog/instances", catalog::instances, READ).or_like_2(like_2::service::catalog_instances),
+        get("/v1/ns/catalog/services", catalog::services, READ_NAMESPACE)
+            .or_like_2(like_2::service::catalog_services)
+            .agreed_if_possible(),
         get("/v1/ns/catalog/rt/service", catalog::response_times, READ),
-        get("/v1/ns/operator/metrics", operator::metrics, OPEN).metrics(),
+        get("/v1/ns/operator/metrics", operator::metrics, OPEN).or_like_2(like_2::node::metrics).metrics(),
         get("/v1/ns/operator/restore", operator::restore, LOGGED_IN),
         get("/v1/ns/operator/switches", operator::switches::show, OPEN),
         put("/v1/ns/operator/switches", operator::switches::change, WRITE_SWITCHES),

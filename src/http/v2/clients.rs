@@ -124,7 +124,7 @@ fn with_one(call: &Call<'_>, answer: fn(Api, &ClientId, &Client) -> Reply) -> Re
 }
 
 /// Finds the `wanted` clients in the whole cluster, and answers about them.
-pub(super) fn with_clients(
+pub(in crate::http) fn with_clients(
     call: &Call<'_>,
     wanted: Wanted,
     answer: impl FnOnce(Clients) -> Reply + Send + 'static,

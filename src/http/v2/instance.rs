@@ -1,13 +1,12 @@
 //! Handles requests to `/v2/ns/instance`, `/v2/ns/catalog` and `/v2/ns/health`.
 
 use super::{answer, handle, lacks};
-use crate::api::naming;
+use crate::api::instances::lists::{self, ListForm};
 use crate::error::{Error, Result};
 use crate::http::call::{Call, Step, Then};
 use crate::http::ns::{catalog, health, instance};
 use crate::http::reply::{Failure, Reply};
-use crate::push::list::{host, with_further_entries};
-use crate::registry::ListForm;
+use crate::push::list::host;
 use crate::wire::answer::check_hosts;
 use crate::wire::instance::Host;
 use crate::wire::v2::{self as shape, HostJson};
@@ -56,7 +55,7 @@ pub(in crate::http) fn catalog(call: &Call<'_>) -> Result<Step> {
     handle(call, &["serviceName", "pageNo", "pageSize"], |call| {
         let (named, page_no, page_size) = (call.service()?, call.integer("pageNo")?, call.integer("pageSize")?);
         let (healthy, enabled) = (flag(call, "healthyOnly")?, flag(call, "enabledOnly")?);
-        let mut all = with_further_entries(call.find(&named)?.map(|one| one.view().instances()).unwrap_or_default());
+        let mut all = call.find(&named)?.map(|one| lists::list(&one, "")).unwrap_or_default();
         all.retain(|(_, one)| healthy != Some(!one.healthy) && enabled != Some(!one.enabled));
         let page = all.get(catalog::cut(page_no.max(1).into(), page_size.into(), all.len())?).unwrap_or_default();
         check_hosts(0, &named.name, page.iter().map(host))?;
@@ -82,14 +81,13 @@ pub(in crate::http) fn list_of(call: &Call<'_>, form: ListForm, usual_clusters: 
     let healthy_only = call.word("healthyOnly").unwrap_or(false);
     let clusters = call.params.optional("clusterName", usual_clusters);
     let service = call.service()?.key();
-    let list = naming::instances(call.app, &*call.admitted()?, &service, form, healthy_only, clusters)?;
+    let list = lists::since_2x(call.app, &*call.admitted()?, &service, form, healthy_only, clusters)?;
     Ok(Step::Answer(list.with_text(|pieces| Reply::success_of(&pieces))))
 }
 
 /// Handles `PUT health` and `PUT health/instance`: marks an instance as healthy or unhealthy.
 pub fn set_health(call: &Call<'_>) -> Result<Step> {
-    handle(call, &["healthy", "serviceName", "ip", "port"], |call| match health::set(call)? {
-        Step::Write(command, _) => Ok(Step::Write(command, Then::Confirm(Failure::HealthNotSet))),
-        step => Ok(step),
+    handle(call, &["healthy", "serviceName", "ip", "port"], |call| {
+        health::set_then(call, Then::Confirm(Failure::HealthNotSet))
     })
 }

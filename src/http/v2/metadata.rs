@@ -4,10 +4,10 @@
 //! instances of the service. Nacos also changes all of them if the list is unreadable. Here that is an error.
 
 use super::handle;
-use crate::api::naming;
+use crate::api::instances::{self, Among, Dialect};
 use crate::error::{Error, Result};
 use crate::http::call::{Call, Step, Then};
-use crate::model::command::{Command, MetadataChange, Scope};
+use crate::model::command::MetadataChange;
 use crate::model::{Metadata, ServiceKey};
 use crate::wire::{batch, metadata};
 
@@ -21,14 +21,17 @@ pub(in crate::http) fn remove(call: &Call<'_>) -> Result<Step> {
     handle(call, &["serviceName", "metadata"], |call| change(call, MetadataChange::Remove))
 }
 
-fn change(call: &Call<'_>, make: fn(Metadata) -> MetadataChange) -> Result<Step> {
+/// Changes the metadata of the instances that the request selects.
+pub(in crate::http) fn change(call: &Call<'_>, make: fn(Metadata) -> MetadataChange) -> Result<Step> {
     let service = call.service()?.key();
     let pairs = metadata::parse(call.params.required("metadata")?)?.unwrap_or_default();
-    let scope = scope(call, &service)?;
-    Ok(Step::Write(Command::ChangeMetadata(service, scope, make(pairs)), Then::Updated))
+    let among = among(call, &service)?;
+    let command =
+        instances::change_metadata(call.app, &*call.admitted()?, (service, among), Dialect::Nacos3, make(pairs));
+    Ok(Step::Write(command, Then::Updated))
 }
 
-fn scope(call: &Call<'_>, service: &ServiceKey) -> Result<Scope> {
+fn among(call: &Call<'_>, service: &ServiceKey) -> Result<Among> {
     let ephemeral = match call.params.given("consistencyType") {
         None => None,
         Some("ephemeral") => Some(true),
@@ -38,9 +41,8 @@ fn scope(call: &Call<'_>, service: &ServiceKey) -> Result<Scope> {
     let unreadable = || Error::Input("instances must be a JSON list of objects with an ip and a port".into());
     let entries = batch::parse(call.params.optional("instances", "[]"))?.ok_or_else(unreadable)?;
     if entries.is_empty() {
-        let admitted = call.admitted()?;
-        return Ok(ephemeral.map_or_else(|| naming::whole_service(call.app, &admitted, service), Scope::All));
+        return Ok(ephemeral.map_or(Among::All, Among::Kind));
     }
     let keys = entries.into_iter().map(|entry| entry.key(service, ephemeral.unwrap_or(true)).ok_or_else(unreadable));
-    keys.map(|key| Ok(naming::key_of_any_kind(call.app, key?))).collect::<Result<_>>().map(Scope::Instances)
+    keys.collect::<Result<_>>().map(Among::Listed)
 }

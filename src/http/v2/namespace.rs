@@ -10,7 +10,7 @@ use crate::http::cs::search::slowly;
 use crate::http::cs::wait;
 use crate::http::reply::Reply;
 use crate::model::DEFAULT_NAMESPACE;
-use crate::model::command::{Command, LabelChange, LabelText, Outcome};
+use crate::model::command::{LabelChange, LabelText, Outcome};
 use crate::wire::configuration::Api;
 use crate::wire::{json, namespace};
 
@@ -33,16 +33,15 @@ fn with_label(call: &Call<'_>, handler: impl FnOnce(LabelText) -> Result<Step>) 
     handler(namespaces::label(call.present(NAME)?, call.params.raw("namespaceDesc"))?)
 }
 
-fn write(change: LabelChange) -> Result<Step> {
-    Ok(Step::Write(Command::Label(change), Then::Answer(Reply::success(b"true"))))
+fn write(call: &Call<'_>, change: LabelChange) -> Result<Step> {
+    Ok(Step::Write(namespaces::change(&*call.admitted()?, change), Then::Answer(Reply::success(b"true"))))
 }
 
 /// Handles `GET list`: answers with the public namespace and all that somebody has created.
 pub(in crate::http) fn list(call: &Call<'_>, api: Api) -> Result<Step> {
     slowly(call, move |app, admitted| {
-        let (labels, count) = (app.registry.settings().namespaces(), namespaces::configuration_counts(app, admitted));
-        let all = [None].into_iter().chain(labels.iter().map(|(id, label)| Some((&**id, label))));
-        answer(&json::to_vec(&all.map(|created| namespace::since_2x(api, created, &count)).collect::<Vec<_>>()))
+        let (labels, count) = (namespaces::all(app), namespaces::configuration_counts(app, admitted));
+        answer(&namespace::list_since_2x(api, labels.iter().map(|(id, label)| (&**id, label)), count))
     })
 }
 
@@ -51,7 +50,7 @@ pub(in crate::http) fn show(call: &Call<'_>, api: Api) -> Result<Step> {
     with_id(call, |id| {
         let id = id.unwrap_or(DEFAULT_NAMESPACE).to_owned();
         slowly(call, move |app, admitted| {
-            let label = app.registry.settings().namespace(&id);
+            let label = namespaces::find(app, &id);
             if label.is_none() && id != DEFAULT_NAMESPACE {
                 return Ok(Step::Answer(Reply::unknown_namespace(&format!("the namespace {id} doesn't exist"))));
             }
@@ -82,7 +81,7 @@ pub(in crate::http) fn create(call: &Call<'_>, api: Api) -> Result<Step> {
         };
         with_label(call, |label| {
             wait(call, |app, by| async move {
-                let command = Command::Label(LabelChange::Create(id.clone(), label));
+                let command = namespaces::change(&by.admitted, LabelChange::Create(id.clone(), label));
                 if api::change(&app, &by.admitted, command, None).await? == Outcome::Exists {
                     return Ok(Step::Answer(refuse_taken(&format!("the namespace {id} exists already"))));
                 }
@@ -96,10 +95,10 @@ pub(in crate::http) fn create(call: &Call<'_>, api: Api) -> Result<Step> {
 
 /// Handles `PUT`: changes the name and the description. As in Nacos, it is no error if the namespace doesn't exist.
 pub(in crate::http) fn rename(call: &Call<'_>) -> Result<Step> {
-    with_id(call, |id| with_label(call, |label| write(LabelChange::Rename(id.unwrap_or_default().into(), label))))
+    with_id(call, |id| with_label(call, |label| write(call, LabelChange::Rename(id.unwrap_or_default().into(), label))))
 }
 
 /// Handles `DELETE`: removes the name and the description. As in Nacos, it is no error if the namespace doesn't exist.
 pub(in crate::http) fn remove(call: &Call<'_>) -> Result<Step> {
-    with_id(call, |id| write(LabelChange::Remove(id.unwrap_or_default().into())))
+    with_id(call, |id| write(call, LabelChange::Remove(id.unwrap_or_default().into())))
 }

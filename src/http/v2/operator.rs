@@ -22,7 +22,7 @@ pub(in crate::http) fn switches(call: &Call<'_>) -> Result<Step> {
 pub(in crate::http) fn change_switch(call: &Call<'_>) -> Result<Step> {
     handle(call, &["entry", "value"], |call| {
         let unknown = || Error::Input(format!("no switch '{}' can be changed", call.params.optional("entry", "")));
-        Step::write(operator::switches::command(call)?.ok_or_else(unknown)?)
+        operator::switches::write(call)?.ok_or_else(unknown)
     })
 }
 

@@ -1,12 +1,11 @@
 //! Handles requests to `/v2/ns/service`.
 
 use super::{answer, handle};
+use crate::api::services::{self, Service, ServiceView};
 use crate::error::{Error, Result};
 use crate::http::call::{Call, Step};
 use crate::http::ns::service;
 use crate::model::ServiceSettings;
-use crate::model::command::Command;
-use crate::registry::{Service, ServiceView};
 use crate::wire::json;
 use crate::wire::v2::{self as shape, Api, ServiceJson};
 
@@ -22,19 +21,28 @@ fn settings(call: &Call<'_>) -> Result<ServiceSettings> {
 /// has no effect, because a service can have ephemeral and persistent instances at the same time.
 pub fn create(call: &Call<'_>) -> Result<Step> {
     handle(call, &["serviceName"], |call| {
-        Step::write(Command::CreateService(call.service_unchecked()?.key(), settings(call)?))
+        Step::write(services::create(
+            call.app,
+            &*call.admitted()?,
+            call.service_unchecked()?.key(),
+            Ok(settings(call)?),
+        )?)
     })
 }
 
 /// Handles `DELETE service`: removes a service. Unlike the 1.x API, this refuses to remove a service with instances.
 pub fn delete(call: &Call<'_>) -> Result<Step> {
-    handle(call, &["serviceName"], |call| Step::write(Command::DeleteEmptyService(call.service_unchecked()?.key())))
+    handle(call, &["serviceName"], |call| {
+        Step::write(services::delete_if_empty(&*call.admitted()?, call.service_unchecked()?.key()))
+    })
 }
 
 /// Handles `PUT service`: replaces the protect threshold, the metadata and the selector of a service. What the request
 /// doesn't contain gets its default value.
 pub fn update(call: &Call<'_>) -> Result<Step> {
-    handle(call, &["serviceName"], |call| Step::write(Command::UpdateService(call.service()?.key(), settings(call)?)))
+    handle(call, &["serviceName"], |call| {
+        Step::write(services::update(call.app, &*call.admitted()?, call.service()?.key(), Ok(settings(call)?))?)
+    })
 }
 
 /// Handles `GET service`: answers with the settings of a service and of its clusters.

@@ -6,7 +6,7 @@
 use super::place;
 use serde::Serialize;
 
-use crate::api::naming;
+use crate::api::instances::{Dialect, lists};
 use crate::api::survey::Question;
 use crate::error::Result;
 use crate::http::call::{Call, Step};
@@ -16,7 +16,7 @@ use crate::http::reply::{Failure, Reply};
 use crate::http::v2::clients::with_survey;
 use crate::http::v2::instance::{ADDRESS, flag};
 use crate::http::v2::{self, handle};
-use crate::push::list::{chosen, host, with_further_entries};
+use crate::push::list::{host, with_further_entries};
 use crate::wire::v2::{Api, HostJson};
 use crate::wire::{clients, json};
 
@@ -78,19 +78,15 @@ pub(in crate::http) fn instances(call: &Call<'_>) -> Result<Step> {
         let Some(found) = call.find(&named)? else {
             return Ok(Step::Answer(Reply::failure(Failure::NotFound, service::not_found(&named).message())));
         };
-        let all = with_further_entries(found.view().instances());
-        let shown = chosen(&all, call.params.optional("clusterName", "")).into_iter();
-        let shown = shown.filter(|(_, instance)| instance.healthy || !healthy_only);
+        let all = lists::list(&found, call.params.optional("clusterName", ""));
+        let shown = all.iter().filter(|(_, instance)| instance.healthy || !healthy_only);
         Reply::printed(&shown.map(|one| HostJson::of(host(one), &named.name)).collect::<Vec<_>>()).map(Step::Answer)
     })
 }
 
 /// Handles `PUT instance` and `PUT instance/partial`: changes the given properties of an instance.
 pub(in crate::http) fn update_instance(call: &Call<'_>) -> Result<Step> {
-    handle(call, &ADDRESS, |call| match instance::patch(call)? {
-        Step::Write(command, then) => Ok(Step::Write(naming::as_in_3x(call.app, command), then)),
-        step => Ok(step),
-    })
+    handle(call, &ADDRESS, |call| instance::patch_in(call, Dialect::Nacos3))
 }
 
 /// Handles `PUT cluster`: replaces the settings of a cluster within a service.

@@ -4,7 +4,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Content, Key, NumberedPiece, RecordKey, Signature, TextId, detail};
+use super::{Content, Key, NumberedPiece, RecordKey, Signature, Terms, TextId, detail};
 
 /// A change of configurations. It takes effect wholly or not at all.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -37,6 +37,9 @@ pub enum ConfigurationChange {
     EndDoubt,
     /// Removes these entries of the history, and the texts that nothing points at afterwards. No entry occurs twice.
     Trim(Vec<(Key, u64)>),
+    /// Like `Publish`, but it leaves out the drafts that change nothing, and notes the rest as a change set.
+    #[allow(missing_docs, reason = "the fields are those of Publish")]
+    Apply { pieces: Vec<NumberedPiece>, drafts: Vec<Draft>, condition: Condition, by: Signature, terms: Box<Terms> },
 }
 
 /// A configuration that is to be published.

@@ -37,7 +37,7 @@ impl Key {
                 return Err(IllegalName::Other(format!("invalid {what} : {name}")));
             }
         }
-        Ok(Self([namespace, "/", group, "/", data_id].concat().into()))
+        Ok(Self(crate::model::joined([namespace, "/", group, "/", data_id]).into()))
     }
 
     /// Returns the namespace that a client means by `tenant`. The public one has two spellings, empty and `public`.

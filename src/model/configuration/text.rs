@@ -36,6 +36,11 @@ impl<const N: usize> Digest<N> {
         String::from_utf8(self.digits().as_flattened().to_vec()).unwrap_or_default()
     }
 
+    /// Returns the first eight bytes as a number.
+    pub(crate) fn start(&self) -> u64 {
+        self.0.first_chunk().copied().map_or(0, u64::from_be_bytes)
+    }
+
     /// Whether `hex` is this checksum. As in Nacos, upper-case digits don't match.
     pub(crate) fn is(&self, hex: &str) -> bool {
         self.digits().as_flattened() == hex.as_bytes()

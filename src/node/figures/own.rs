@@ -20,7 +20,7 @@ pub(super) fn show(metrics: &NodeMetrics, page: &mut Page) {
     let build = [("version", VERSION), ("nacos", NACOS_VERSION), ("commit", COMMIT), ("format_level", &level)];
     page.gauge("nacre_build_info", "The release of nacre, and the version of Nacos that it reports to clients.")
         .put(&build, 1.0);
-    let is_fit = metrics.console.unfit.read().is_none() && metrics.commit.status().failure().is_none();
+    let is_fit = metrics.state.unfit.read().is_none() && metrics.commit.status().failure().is_none();
     page.gauge("nacre_fit", "1 while the node is fit to serve clients, otherwise 0.").put(&[], flag(is_fit));
     store(metrics, page);
     disk(metrics, page);
@@ -64,7 +64,7 @@ fn store(metrics: &NodeMetrics, page: &mut Page) {
 }
 
 fn disk(metrics: &NodeMetrics, page: &mut Page) {
-    let (room, given_way) = (metrics.commit.room(), &metrics.console.given_way);
+    let (room, given_way) = (metrics.commit.room(), &metrics.state.given_way);
     let survey = room.survey().unwrap_or_default();
     page.gauge("nacre_disk_capacity_bytes", "The node's own files plus the free space.").count(&[], survey.capacity());
     page.gauge("nacre_disk_used_bytes", "The node's own files: its data, and damaged files that it keeps.")
@@ -84,7 +84,7 @@ fn disk(metrics: &NodeMetrics, page: &mut Page) {
 
 fn configurations(metrics: &NodeMetrics, page: &mut Page) {
     let (table, listeners) = (metrics.registry.configurations(), metrics.push.listeners());
-    let (usage, setting) = (table.usage(), metrics.console.configurations.settings.quota_bytes);
+    let (usage, setting) = (table.usage(), metrics.state.configurations.settings.quota_bytes);
     let quota = Quota::new(setting, metrics.commit.room(), metrics.cluster.as_deref()).bytes;
     page.gauge("nacre_configurations", "Current texts, beta texts and entries of the history.")
         .count(&[("kind", "current")], usage.current as u64)

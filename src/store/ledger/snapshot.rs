@@ -8,22 +8,27 @@
 //! Members send each other the body. A new file replaces the previous one only when it is complete and on disk. An
 //! open [`Body`] stays readable after its file has been replaced.
 
+mod draft;
+
 use std::fs::{self, File};
-use std::io::{self, ErrorKind, Write};
+use std::io::{self, ErrorKind};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 
 use crate::model::format::{self, Level};
 use crate::model::{MAX_ROW_BYTES, Row};
 use crate::store::codec;
-use crate::store::folder::{replace_file, sync_dir};
+use crate::store::folder::sync_dir;
 use crate::store::room::Room;
+pub(crate) use draft::Draft;
 
 pub(in crate::store) const SNAPSHOT: &str = "snapshot";
+/// The file has this name until it is complete.
+const UNFINISHED: &str = "snapshot.new";
 /// Version of the format of the snapshot file.
 const VERSION: u8 = 1;
 /// The head begins after the version and its own length.
@@ -31,8 +36,6 @@ const HEAD_START: u64 = 9;
 const CHECKSUM_BYTES: u64 = 4;
 /// A snapshot is read in pieces of this size. Each has room for the largest row.
 pub(crate) const PIECE_BYTES: usize = 2 * MAX_ROW_BYTES;
-/// A new file is synced after this many bytes, because one large sync would hold up the syncs of registrations.
-const SYNC_BYTES: usize = 128 << 10;
 /// The longest pause between two pieces.
 const MAX_REST: Duration = Duration::from_millis(5);
 
@@ -44,7 +47,7 @@ pub(crate) fn rest_after(took: Duration) -> Duration {
 /// Removes the part of a snapshot that a killed node has left in `dir`.
 pub(in crate::store) fn remove_unfinished(dir: &Path) {
     // The file is usually missing, and the next snapshot replaces it in any case.
-    let _ = fs::remove_file(dir.join(SNAPSHOT).with_extension("new"));
+    let _ = fs::remove_file(dir.join(UNFINISHED));
 }
 
 /// Takes the next bytes of a body that is being stored.
@@ -61,33 +64,9 @@ pub(crate) enum SnapshotStore {
 impl SnapshotStore {
     /// Stores a snapshot durably, whose body `fill` provides. If this fails, the previous snapshot remains.
     pub(crate) fn save(&self, head: &[u8], fill: impl FnOnce(&mut Sink<'_>) -> io::Result<()>) -> io::Result<Body> {
-        let path = match self {
-            Self::Folder(dir) => dir.join(SNAPSHOT),
-            Self::Memory(kept) => {
-                let mut body = self.scratch()?;
-                fill(&mut |bytes| body.write(body.size, bytes))?;
-                *kept.lock() = Some((head.to_vec(), body.clone()));
-                return Ok(body);
-            }
-        };
-        replace_file(&path, |file| {
-            let (mut checksum, mut unsynced, mut since) = (crc32fast::Hasher::new(), 0, Instant::now());
-            let mut write = |bytes: &[u8]| -> io::Result<()> {
-                checksum.update(bytes);
-                file.write_all(bytes)?;
-                unsynced += bytes.len();
-                if unsynced >= SYNC_BYTES {
-                    file.sync_data()?;
-                    std::thread::sleep(rest_after(since.elapsed()));
-                    (unsynced, since) = (0, Instant::now());
-                }
-                Ok(())
-            };
-            write(&[&[VERSION][..], &(head.len() as u64).to_be_bytes(), head].concat())?;
-            fill(&mut write)?;
-            file.write_all(&checksum.finalize().to_be_bytes())
-        })?;
-        Ok(Body::of(File::open(path)?)?.split_file()?.1)
+        let mut draft = self.draft(head)?;
+        fill(&mut |bytes| draft.append(bytes))?;
+        draft.finish()
     }
 
     /// Verifies and opens the snapshot. A damaged snapshot counts as missing, which is logged as an error.
@@ -117,18 +96,10 @@ impl SnapshotStore {
         }
         Ok(())
     }
-
-    /// Creates an empty body that can be written. Its file has no name, so a crash leaves nothing behind.
-    pub(crate) fn scratch(&self) -> io::Result<Body> {
-        match self {
-            Self::Memory(_) => Ok(Body { medium: Medium::Memory(Arc::default()), start: 0, size: 0 }),
-            Self::Folder(dir) => Body::of(tempfile::tempfile_in(dir)?),
-        }
-    }
 }
 
 /// A range of bytes that ends with its checksum, normally the encoded rows of a snapshot. Clones share the bytes.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Body {
     medium: Medium,
     start: u64,
@@ -137,8 +108,14 @@ pub(crate) struct Body {
 
 #[derive(Debug, Clone)]
 enum Medium {
-    Memory(Arc<Mutex<io::Cursor<Vec<u8>>>>),
+    Memory(Arc<Mutex<Vec<u8>>>),
     File(Arc<File>),
+}
+
+impl Default for Medium {
+    fn default() -> Self {
+        Self::Memory(Arc::default())
+    }
 }
 
 fn damaged() -> io::Error {
@@ -186,29 +163,10 @@ impl Body {
         match &self.medium {
             Medium::File(file) => file.read_exact_at(&mut bytes, self.start + offset)?,
             Medium::Memory(memory) => {
-                let mut memory = memory.lock();
-                memory.set_position(offset);
-                io::Read::read_exact(&mut *memory, &mut bytes)?;
+                io::Read::read_exact(&mut memory.lock().get(offset as usize..).unwrap_or_default(), &mut bytes)?;
             }
         }
         Ok(bytes)
-    }
-
-    /// Writes to a body from [`SnapshotStore::scratch`]. A write that would leave a gap is refused.
-    pub(crate) fn write(&mut self, offset: u64, bytes: &[u8]) -> io::Result<()> {
-        if offset > self.size {
-            return Err(io::Error::other("a piece of the snapshot is missing"));
-        }
-        match &self.medium {
-            Medium::File(file) => file.write_all_at(bytes, offset)?,
-            Medium::Memory(memory) => {
-                let mut memory = memory.lock();
-                memory.set_position(offset);
-                memory.write_all(bytes)?;
-            }
-        }
-        self.size = self.size.max(offset + bytes.len() as u64);
-        Ok(())
     }
 
     /// Passes all bytes to `sink`, piece by piece.

@@ -7,7 +7,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::{Survey, UNLIMITED};
+use super::{JOURNAL_FILES, Survey, UNLIMITED};
 use crate::store::folder::{Folder, sum_of_files};
 use crate::store::ledger::snapshot::SNAPSHOT;
 use crate::store::{LEDGER_FOLDER, log};
@@ -27,6 +27,7 @@ pub(super) fn measure(dir: &Path, open: &[Arc<File>], survey: &mut Survey) {
     // If the free space is unknown, nothing has to give way. Writes then show whether they fit.
     survey.free = log::free_bytes(dir).unwrap_or(u64::MAX).min(UNLIMITED);
     survey.kept = kept(dir).iter().map(|path| taken(path)).sum();
+    survey.journal = JOURNAL_FILES.iter().map(|name| taken(&dir.join(name))).sum();
     survey.is_member = ledger.exists();
     survey.snapshot = fs::metadata(ledger.join(SNAPSHOT)).map_or(0, |file| file.len());
 }

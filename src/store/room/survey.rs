@@ -15,7 +15,7 @@ const BASE_BYTES: u64 = 100 << 20;
 /// The shares of the store, and those that a member has in addition.
 const SHARES: (u64, u64) = (3, 2);
 /// No allowance is smaller than this, and a copy leaves this many bytes free.
-const LEAST_BYTES: u64 = 2 << 20;
+pub(super) const LEAST_BYTES: u64 = 2 << 20;
 
 /// How much of an allowance may be used, in percent.
 pub(crate) mod strain {
@@ -75,7 +75,9 @@ pub(crate) struct Survey {
     pub(crate) used: u64,
     /// The damaged files that earlier starts have kept.
     pub(crate) kept: u64,
-    /// The part of `used` that belongs to snapshots on their way from or to another member.
+    /// The files of the journal. They give way when the live data need their space.
+    pub(crate) journal: u64,
+    /// The part of `used` that belongs to replaced snapshots that are still being sent to other members.
     pub(super) unnamed: u64,
     pub(super) free: u64,
     pub(super) is_member: bool,
@@ -90,7 +92,7 @@ pub(in crate::store) fn on_disk(row_bytes: u64) -> u64 {
 impl Survey {
     /// Returns the node's own files plus the free space.
     pub(crate) fn capacity(&self) -> u64 {
-        self.used + self.kept + self.free
+        self.used + self.kept + self.journal + self.free
     }
 
     /// Returns the capacity that carries this many bytes of live data.
@@ -99,12 +101,12 @@ impl Survey {
         shares + BASE_BYTES.min(shares / 3)
     }
 
-    fn shares(&self) -> u64 {
+    pub(super) fn shares(&self) -> u64 {
         if self.is_member { SHARES.0 + SHARES.1 } else { SHARES.0 }
     }
 
     fn share(&self, bound: Bound) -> u64 {
-        let of_disk = (self.used + self.free) / self.shares();
+        let of_disk = (self.used - self.unnamed + self.free) / self.shares();
         if bound == Bound::Disk || self.is_lavish {
             return of_disk;
         }
@@ -117,14 +119,14 @@ impl Survey {
 
     /// Whether the disk carries the live data beside the kept files.
     pub(super) fn carries_kept(&self) -> bool {
-        self.live.all() <= self.planned(self.used + self.free)
+        self.live.all() <= self.planned(self.capacity() - self.kept)
     }
 
     /// Returns the limits, or `None` if no compaction would fit even after the history has given way to them.
     pub(super) fn limits(&self, is_copying: bool) -> Option<DiskLimits> {
         let planned = self.planned(self.capacity());
         let remaining = self.live.all().min(planned).max(self.live.texts + self.live.others);
-        let spare = self.free + self.kept + self.copy + self.unnamed;
+        let spare = self.free + self.kept + self.journal + self.copy + self.unnamed;
         let fits = is_copying || on_disk(remaining) + LEAST_BYTES <= spare;
         fits.then_some(DiskLimits { planned, most: planned + planned / 8 })
     }

@@ -1,5 +1,6 @@
 //! Imports rows into a store, either from an [`export`](super::export()) or from the persistent data of a Nacos server.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::fs::File;
 use std::io::{self, BufRead, Read, Write};
@@ -113,6 +114,14 @@ pub(super) fn read(job: &Job<'_>, from: Option<&Path>) -> Result<(Rows, Option<H
         }
     };
     Ok((incoming.rows, header))
+}
+
+/// Reads and checks the rows of an export.
+pub(crate) fn rows_of_export(export: impl Read) -> Result<BTreeMap<RowKey, Row>> {
+    let job = Job { dir: PathBuf::new(), progress: &|_, _, _| {} };
+    let mut incoming = IncomingRows { rows: Rows::default(), job: &job };
+    read_export(&mut saved::lines(export).map_err(|error| Error::Input(error.to_string()))?, &mut incoming)?;
+    Ok(incoming.rows.0)
 }
 
 /// Adds `new` to the `rows` of `store` as one batch. Returns the number of all its rows. If a store had no rows, it has

@@ -19,6 +19,8 @@ const AUTHOR: &str = "nacre store import";
 /// Prepares `incoming` for a merge into `stored` at the time `now_us`. Returns one line for each change that an operator
 /// must know of.
 pub(super) fn prepare(stored: &Rows, incoming: &mut Rows, now_us: u64) -> Vec<String> {
+    // Two stores give the same numbers to different change sets. The entries of their keys come along in the history.
+    incoming.0.retain(|key, _| !matches!(key, RowKey::Configuration(RecordKey::ChangeSet(_))));
     incoming.0.retain(|key, row| stored.0.get(key).is_none_or(|old| is_change(old, row)));
     let lines = incoming.0.keys().filter_map(|key| describe(stored, key)).map(|line| one_line(&line)).collect();
     let by = Signature { time_us: now_us, user: Some(AUTHOR.into()), address: Ipv4Addr::LOCALHOST.into() };
@@ -106,7 +108,8 @@ fn describe(stored: &Rows, key: &RowKey) -> Option<String> {
         RowKey::Instance(_)
         | RowKey::Subscription(_)
         | RowKey::Setting(SettingKey::RaftPosition)
-        | RowKey::Configuration(RecordKey::Piece(..) | RecordKey::History(..) | RecordKey::Doubt) => return None,
+        | RowKey::Configuration(RecordKey::Piece(..) | RecordKey::History(..) | RecordKey::Doubt)
+        | RowKey::Configuration(RecordKey::ChangeSet(_)) => return None,
     };
     if stored.0.contains_key(key) {
         Some(format!("replaced the {name}"))

@@ -111,6 +111,11 @@ pub(super) fn read(job: &Job<'_>) -> Result<StoreContent> {
     }
 }
 
+/// Returns all valid rows of the store of `job`.
+pub(crate) fn stored_rows(job: &Job<'_>) -> Result<Vec<Row>> {
+    Ok(read(job)?.rows.0.into_values().collect())
+}
+
 /// Whether the store in `dir` has a user with this name.
 pub(crate) fn has_user(dir: &Path, name: &str) -> Result<bool> {
     let content = read(&Job { dir: dir.to_owned(), progress: &|_, _, _| {} })?;

@@ -148,7 +148,7 @@ impl Session {
         if let Some(token) = &*self.token.lock() {
             let _ = write!(out, "Authorization: Bearer {token}\r\n");
         }
-        if !body.is_empty() {
+        if !body.is_empty() && !headers.contains("Content-Type:") {
             out.extend_from_slice(FORM.as_bytes());
         }
         let _ = write!(out, "Content-Length: {}\r\n\r\n{body}", body.len());

@@ -13,6 +13,7 @@ use std::time::{Duration, Instant};
 
 use tempfile::TempPath;
 
+use super::guard::Guard;
 use crate::config::flags::DrillFlags;
 use crate::error::{Error, Result};
 use crate::tools::report::Progress;
@@ -23,7 +24,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(2);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The server that `nacre drill` tests. Dropping this value kills all processes that `nacre drill` has started, unless
-/// [`ServerProcess::release`] was called.
+/// [`ServerProcess::release`] or [`ServerProcess::guard`] was called.
 pub(super) struct ServerProcess {
     start: String,
     /// The command that stops the server. If it is `None`, the server gets the signal `signal` instead.
@@ -34,6 +35,10 @@ pub(super) struct ServerProcess {
     pid_file: Option<PathBuf>,
     /// The shell that runs the start command. Its id is also the id of the process group.
     shell: Option<Child>,
+    /// The shell that waits to run the next start command.
+    guard: Option<Guard>,
+    /// Whether the server has to outlive the drill, however that ends.
+    is_guarded: bool,
     /// Whether the server ran before the drill.
     pub(super) was_running: bool,
     leave_running: bool,
@@ -66,6 +71,8 @@ impl ServerProcess {
             pid: flags.pid,
             pid_file: flags.pid_file.clone(),
             shell: None,
+            guard: None,
+            is_guarded: false,
             was_running: flags.running || flags.pid.is_some() || flags.pid_file.is_some(),
             leave_running: flags.leave_running,
             address,
@@ -113,12 +120,31 @@ impl ServerProcess {
         self.keep_log()
     }
 
+    /// Makes sure that a start follows the next stop, even if the drill is killed in between.
+    pub(super) fn guard(&mut self, patience: Duration) -> Result<()> {
+        let guard = Guard::post(&self.start, self.id()?, self.address.port(), patience, &self.log);
+        self.guard = Some(guard.map_err(|error| Error::Setup(format!("no shell can be started: {error}")))?);
+        self.is_guarded = true;
+        Ok(())
+    }
+
+    /// Lets the guard start the server without a wait, because the old one has ended.
+    pub(super) fn tell_guard_of_end(&mut self) {
+        self.guard.iter_mut().for_each(Guard::note_end);
+    }
+
+    /// Gives up the start after a stop that has had no effect.
+    pub(super) fn dismiss_guard(&mut self) {
+        self.guard.take().into_iter().for_each(Guard::dismiss);
+    }
+
     /// Runs the start command.
     pub(super) fn start(&mut self) -> Result<()> {
         // Forget the process that the user named with `--pid`, because it has been stopped. From now on, the server to
         // stop is the one that is started here.
         self.pid = None;
-        self.shell = Some(self.spawn(&self.start)?);
+        let guard = self.guard.take().and_then(Guard::start);
+        self.shell = Some(guard.map_or_else(|| self.spawn(&self.start), Ok)?);
         Ok(())
     }
 
@@ -151,6 +177,7 @@ impl ServerProcess {
             (None, None) => return Err(Error::Input("use --pid, --pid-file or --stop to stop the server".into())),
         };
         let mut stopping = self.spawn(&command)?;
+        self.guard.iter_mut().for_each(|guard| guard.note_stop(&stopping));
         let command = without_secrets(&command);
         loop {
             let stopped = stopping.try_wait().map_err(|error| Error::Setup(format!("{command}: {error}")))?;
@@ -211,7 +238,7 @@ impl ServerProcess {
 
 impl Drop for ServerProcess {
     fn drop(&mut self) {
-        if let Some(mut shell) = self.shell.take() {
+        if let Some(mut shell) = self.shell.take().filter(|_| !self.is_guarded) {
             // Ignore errors here, because `drop` can't return them.
             let _ = self.spawn(&format!("kill -s KILL -- -{}", shell.id())).and_then(|mut kill| {
                 kill.wait().and_then(|_| shell.wait()).map_err(|error| Error::Setup(error.to_string()))

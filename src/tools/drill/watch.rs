@@ -12,7 +12,7 @@
 //! These rules always hold:
 //! - Apart from the login, the server and the applications only get GET requests.
 //! - The server is not stopped unless there is something to watch and all probes succeed.
-//! - A server that ran before the drill is started again and left running, even after an error or an interruption.
+//! - A server that ran before the drill is started again and left running, however the drill ends.
 
 mod history;
 mod inventory;
@@ -189,13 +189,25 @@ impl Drill<'_> {
     /// Stops and starts the server. Returns whether all lists became complete in time and stayed so.
     fn restart(&mut self, name: &str, history: &Mutex<History>) -> Result<bool> {
         self.progress.show(format!("{name}: stopping the server"));
+        if self.server.was_running {
+            self.server.guard(self.flags.patience)?;
+        }
+        let began = Instant::now();
         if let Err(error) = self.runtime.block_on(self.server.stop(self.flags.patience)) {
+            let is_slow = began.elapsed() >= self.flags.patience;
             if self.server.was_running && self.server.ends_within(self.flags.patience.min(LATE_END)) {
                 self.server.start()?;
                 return Err(Error::Setup(format!("{error}; it has ended all the same, and was started again")));
             }
+            // A server that is only slow to end still needs its start, which the guard sees to.
+            if self.server.was_running && is_slow {
+                let patience = self.flags.patience;
+                return Err(Error::Setup(format!("{error}; if it ends within {patience:?}, it is started again")));
+            }
+            self.server.dismiss_guard();
             return Err(error);
         }
+        self.server.tell_guard_of_end();
         history.lock().server_is_gone();
         // The applications need their server, so it is also started after an interruption.
         let waited = self.pause(self.flags.down);

@@ -6,26 +6,28 @@ use icu_normalizer::ComposingNormalizerBorrowed;
 use zip::ZipArchive;
 
 use crate::error::{Error, Result};
-use crate::model::configuration::MAX_TEXT_BYTES;
+use crate::model::configuration::{Kind, MAX_TEXT_BYTES};
 
 /// The most bytes that all files of an archive may have together when they are unpacked.
 pub(crate) const MAX_UNPACKED_BYTES: usize = 64 << 20;
 /// The length of the longest path in bytes. The names of a configuration are shorter.
 const MAX_PATH_BYTES: usize = 4096;
-/// The files and folders that Windows and macOS add, in lower case. macOS also adds files that begin with `._`.
-const LITTER: [&str; 4] = ["__macosx", ".ds_store", "thumbs.db", "desktop.ini"];
+/// The files and folders that Windows, macOS and git add, in lower case. macOS also adds files that begin with `._`.
+const LITTER: [&str; 5] = [".git", "__macosx", ".ds_store", "thumbs.db", "desktop.ini"];
 /// Some programs on Windows write this private character for a colon, which file names can't have there.
 const ESCAPED_COLON: char = '\u{f03a}';
 
 /// A file of an archive.
 pub(super) struct File {
     pub(super) path: String,
-    bytes: Vec<u8>,
+    pub(super) bytes: Vec<u8>,
+    /// The bytes of a link are the path that it leads to.
+    pub(super) is_link: bool,
 }
 
 impl File {
     pub(super) fn into_text(self) -> Result<String> {
-        let Self { path, bytes } = self;
+        let Self { path, bytes, .. } = self;
         String::from_utf8(bytes)
             .map_err(|_| Error::Input(format!("{path} in the archive is not UTF-8; save it as UTF-8")))
     }
@@ -51,7 +53,7 @@ pub(super) fn unpack(bytes: &[u8], max_files: usize) -> Result<Vec<File>> {
             return Err(Error::Input(format!("an archive may have {max_files} configurations")));
         }
         // The sizes that an archive states may be wrong, so only the bytes that come out count.
-        let (limit, mut bytes) = (room.min(MAX_TEXT_BYTES), Vec::new());
+        let (limit, is_link, mut bytes) = (room.min(MAX_TEXT_BYTES), entry.is_symlink(), Vec::new());
         entry.take(limit as u64 + 1).read_to_end(&mut bytes).map_err(|error| damaged(&error))?;
         if bytes.len() > limit {
             return Err(Error::Input(format!(
@@ -60,7 +62,7 @@ pub(super) fn unpack(bytes: &[u8], max_files: usize) -> Result<Vec<File>> {
             )));
         }
         room -= bytes.len();
-        files.push(File { path, bytes });
+        files.push(File { path, bytes, is_link });
     }
     remove_outer_folders(&mut files);
     Ok(files)
@@ -68,7 +70,7 @@ pub(super) fn unpack(bytes: &[u8], max_files: usize) -> Result<Vec<File>> {
 
 /// Returns the path of an entry with slashes, or `None` for a folder and for litter. `in_cp437` is the name as the ZIP
 /// standard reads it.
-fn path_of(raw: &[u8], in_cp437: &str) -> Option<String> {
+pub(super) fn path_of(raw: &[u8], in_cp437: &str) -> Option<String> {
     // Windows writes names in the code page of the user. Common Chinese characters have two bytes from 0xA1 on, and
     // the letters of Western code pages mostly lie below.
     let is_chinese = raw.iter().all(|byte| byte.is_ascii() || *byte >= 0xa1);
@@ -81,16 +83,23 @@ fn path_of(raw: &[u8], in_cp437: &str) -> Option<String> {
     (!name.ends_with('/') && !is_litter && !parts.is_empty()).then(|| parts.join("/"))
 }
 
+/// Whether a folder that contains everything is a group with subfolders, and not a folder around the groups. `paths`
+/// are those of the files in it. The names of the folders decide if they can, because most groups end with `GROUP`.
+fn is_group(folder: &str, paths: &[&str]) -> bool {
+    let is_group_name = |name: &str| name.to_ascii_uppercase().ends_with("GROUP");
+    let has_group = paths.iter().any(|path| path.split_once('/').is_some_and(|(inner, _)| is_group_name(inner)));
+    let has_text = paths.iter().any(|path| !path.contains('/') && Kind::of_file(path) != Kind::Text);
+    !has_group && (is_group_name(folder) || has_text)
+}
+
 /// Removes the folders that contain everything, until the manifest or the groups are at the top.
 fn remove_outer_folders(files: &mut [File]) {
-    let is_deep = |file: &File| {
-        let is_manifest =
-            [super::MANIFEST, super::OLD_MANIFEST].iter().any(|name| file.path.ends_with(&["/", name].concat()));
-        is_manifest || file.path.matches('/').count() > 1
-    };
-    while let Some((outer, _)) = files.first().and_then(|file| file.path.split_once('/')) {
-        let outer = [outer, "/"].concat();
-        if !files.iter().all(|file| file.path.starts_with(&outer)) || !files.iter().any(is_deep) {
+    while let Some((folder, _)) = files.first().and_then(|file| file.path.split_once('/')) {
+        let outer = [folder, "/"].concat();
+        let inner: Vec<&str> = files.iter().map_while(|file| file.path.strip_prefix(&outer)).collect();
+        let has_manifest = inner.iter().any(|path| [super::MANIFEST, super::OLD_MANIFEST].contains(path));
+        let is_outer = has_manifest || inner.iter().any(|path| path.contains('/')) && !is_group(folder, &inner);
+        if inner.len() < files.len() || !is_outer {
             return;
         }
         files.iter_mut().for_each(|file| drop(file.path.drain(..outer.len())));

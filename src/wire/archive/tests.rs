@@ -77,6 +77,19 @@ fn what_is_no_configuration_is_named() {
 }
 
 #[test]
+fn the_only_top_folder_is_a_group_or_lies_around_the_groups() {
+    for (paths, expected) in [
+        (["DEFAULT_GROUP/a", "DEFAULT_GROUP/bak/a"], "DEFAULT_GROUP/a"),
+        (["shop/a.yml", "shop/bak/a.yml"], "shop/a.yml"),
+        (["export/import.sh", "export/shop/a.yml"], "shop/a.yml"),
+        (["export/compose.yml", "export/DEFAULT_GROUP/a"], "DEFAULT_GROUP/a"),
+    ] {
+        let found = read(&zip_of(&paths.map(|path| (path, &b"1"[..]))), 9).unwrap().configurations;
+        assert_eq!(found.iter().map(|one| format!("{}/{}", one.group, one.data_id)).collect::<Vec<_>>(), [expected]);
+    }
+}
+
+#[test]
 fn large_damaged_and_odd_archives_are_refused() {
     let refusal = |bytes: &[u8]| read(bytes, 1).unwrap_err().message().to_owned();
     assert!(refusal(&zip_of(&[("G/a", &vec![b'a'; MAX_TEXT_BYTES + 1][..])])).contains("too large at G/a"));

@@ -2,14 +2,11 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Answer, server_request, success};
+use super::{server_request, success};
 use crate::model::Metadata;
 use crate::model::configuration::{Configuration, Key, detail};
 use crate::wire::json;
 use crate::wire::lenient::{self, Lenient, or_default};
-
-/// The `resultCode` of every failure.
-const FAILED: u16 = 500;
 
 /// A request about configurations. It has the fields of all four types.
 #[derive(Default, Deserialize)]
@@ -109,21 +106,6 @@ fn open_content(mut object: Vec<u8>) -> Vec<u8> {
     object.pop();
     object.extend_from_slice(br#","content":"#);
     object
-}
-
-/// Returns a failure. The Rust client needs `lastModified` and `beta` in every answer to a query.
-pub(crate) fn failure(request_id: &str, error_code: u16, message: &str, is_query: bool) -> Vec<u8> {
-    #[derive(Serialize)]
-    #[serde(rename_all = "camelCase")]
-    struct Fields<'a> {
-        message: &'a str,
-        #[serde(skip_serializing_if = "Option::is_none")]
-        last_modified: Option<u8>,
-        #[serde(skip_serializing_if = "Option::is_none")]
-        beta: Option<bool>,
-    }
-    let fields = Fields { message, last_modified: is_query.then_some(0), beta: is_query.then_some(false) };
-    json::to_vec(&Answer { result_code: FAILED, error_code, success: false, request_id, fields })
 }
 
 #[derive(Serialize)]

@@ -59,12 +59,13 @@ impl Head {
             check_row_text("an instance", instance.get().as_bytes())?;
         }
         check_row_text("a set of labels", fields.labels.map_or("", RawValue::get).as_bytes())?;
-        let names = [request_id, r#type, namespace, group_name, service_name, cluster, clusters];
-        let names = names.map(|name| name.0.unwrap_or_default());
-        if names.iter().map(|name| name.len()).sum::<usize>() > MAX_NAMES_BYTES {
+        let names = [&request_id, &r#type, &namespace, &group_name, &service_name, &cluster, &clusters];
+        if names.iter().filter_map(|name| name.0.as_deref()).map(str::len).sum::<usize>() > MAX_NAMES_BYTES {
             return Err(Error::Input(format!("the id and the names may have {MAX_NAMES_BYTES} bytes together")));
         }
-        let [request_id, action, namespace, group_name, service_name, ..] = names.map(Cow::into_owned);
+        let owned = |name: Text<'_>| name.0.map(Cow::into_owned).unwrap_or_default();
+        let (request_id, action, namespace) = (owned(request_id), owned(r#type), owned(namespace));
+        let (group_name, service_name) = (owned(group_name), owned(service_name));
         let request = Request { request_id, action, namespace, group_name, service_name, ..Request::default() };
         Ok(Some(Self { request, text_bytes: text.len(), values, instances: instances.len() }))
     }

@@ -10,6 +10,7 @@ With --batch, a fourth client has registered two instances at once.
 """
 
 import asyncio
+import contextlib
 import json
 import socket
 import sys
@@ -115,6 +116,16 @@ class Story:
         await self.checks.wait_for("an_operator_changes_an_instance", self.change(changed))
         self.expected.remove(PROVIDERS["three"])
         await self.checks.wait_for("an_operator_disables_an_instance", self.change(PROVIDERS["three"], enabled=False))
+        await self.checks.wait_for("a_client_finds_the_changes", self.finds_all_soon("reader"))
+
+    async def finds_all_soon(self, client):
+        """A client may answer from its cache. A push that the kill overtakes would leave it with the previous list."""
+        end = time.monotonic() + CHANGE_LIMIT_S
+        while time.monotonic() < end:
+            with contextlib.suppress(Exception):
+                return await self.finds_all(client)
+            await asyncio.sleep(LIST_PERIOD_S)
+        return await self.finds_all(client)
 
     async def change(self, to, enabled=True):
         """Changes an instance as an operator does, and waits until the subscriber knows it."""

@@ -90,9 +90,9 @@ fn callers(site: &Site) -> Vec<Caller> {
 
 /// The access that the table of routes requires for a request, or `None` if there is no such route.
 fn need(method: &str, path: &str) -> Option<Access> {
-    let method = if method == "HEAD" && !path.starts_with("/v1/ns") { "GET" } else { method };
-    let route = ROUTES.iter().find(|route| route.method.as_str() == method && route.path == path);
-    route.map(|route| route.access)
+    let wanted = if ["HEAD", "OPTIONS"].contains(&method) && !path.starts_with("/v1/ns") { "GET" } else { method };
+    let route = ROUTES.iter().find(|route| route.method.as_str() == wanted && route.path == path);
+    route.map(|route| route.access).filter(|access| method != "OPTIONS" || *access == Access::Open)
 }
 
 #[test]
@@ -130,6 +130,9 @@ fn every_route_and_method_requires_the_access_of_the_table() {
                         (answer.status == 403) != (caller.expected_refusal)(access).is_some()
                     }
                     Some(access) => came.as_deref() != (caller.expected_refusal)(access),
+                    None if *method == "OPTIONS" && !path.starts_with("/v1/ns") => {
+                        answer.header("Allow").is_none() || !answer.body.is_empty()
+                    }
                     None => ![405, 500, 501].contains(&answer.status),
                 };
                 if fault {

@@ -38,6 +38,13 @@ fn a_member_is_fit_as_long_as_one_of_its_links_works() {
 
     lan.cut(0, 2);
     lan.cut(2, 0);
+    // A client library that leaves is sent to another member, also before this one has noticed the cut.
+    let leave = |node: usize| {
+        let java = [("User-Agent".to_owned(), "Nacos-Java-Client:v1.4.8".to_owned())];
+        let target = "/nacos/v1/ns/instance?serviceName=left&ip=127.0.0.2&port=1";
+        lan.trio.servers[node].client().send("DELETE", target, &java, None).expect("an answer").status
+    };
+    assert_eq!([leave(0), leave(1)], [503, 200]);
     expect(0, "GET", "console/health/readiness", "most members don't answer");
     expect(0, "GET", "console/health/readiness?lastResort=true", "OK");
     expect(0, "GET", "ns/instance/list?serviceName=db", "127.0.0.3");

@@ -160,3 +160,29 @@ fn the_health_of_a_persistent_instance_is_replicated_at_once() {
         });
     }
 }
+
+#[test]
+fn keys_that_are_added_at_once_through_all_members_are_all_kept() {
+    let trio = ready();
+    let addresses = trio.addresses();
+    for round in 0..ROUNDS {
+        let at = format!("serviceName=keys-{round}&ip=127.9.0.1&port=80&ephemeral={}", round % 2 == 0);
+        let target = format!("/nacos/v3/admin/ns/instance?{at}");
+        assert_eq!(ask(&mut Client::new(addresses[0]), "POST", &format!("{target}&metadata=first=x")).0, 200);
+        let seen = |address| Client::new(address).get(&target).expect("an answer").text();
+        let all_show = |keys: &[&str]| {
+            wait_until(Duration::from_secs(20), "the keys", || {
+                let mut texts = addresses.into_iter().map(seen);
+                texts.find(|text| !keys.iter().all(|key| text.contains(key))).map_or(Ok(()), Err)
+            })
+        };
+        all_show(&["first"]);
+        std::thread::scope(|scope| {
+            for (number, address) in addresses.into_iter().enumerate() {
+                let add = format!("{target}&metadata=key{number}=x");
+                scope.spawn(move || assert_eq!(ask(&mut Client::new(address), "PUT", &add).0, 200));
+            }
+        });
+        all_show(&["first", "key0", "key1", "key2"]);
+    }
+}

@@ -182,6 +182,14 @@ fn texts_survive_a_kill_and_a_backup_and_appear_in_no_log() {
             assert_eq!(history(node.server.address(), name)["totalCount"], 2);
         }
     };
+    let logs_of = |node: &Node| -> String {
+        let files = files_in(&node.server.home().join("logs"));
+        files.iter().map(|file| fs::read_to_string(file).unwrap()).chain([node.server.whole_log()]).collect()
+    };
+    // A thread of its own writes the logs, so a kill may lose their last lines.
+    crate::wait::wait_until(std::time::Duration::from_secs(30), "both publications are logged", || {
+        (logs_of(&node).matches("public/G/large was published").count() >= 2).then_some(()).ok_or_else(String::new)
+    });
     node.crash();
     check(&node);
     let mut restored = Node::stopped("");
@@ -192,10 +200,7 @@ fn texts_survive_a_kill_and_a_backup_and_appear_in_no_log() {
     restored.server.restart();
     check(&restored);
     assert!(node.server.term().success());
-    let logs = files_in(&node.server.home().join("logs"));
-    let logs: String =
-        logs.iter().map(|file| fs::read_to_string(file).unwrap()).chain([node.server.whole_log()]).collect();
-    assert!(logs.contains("public/G/large was published") && !logs.contains("geheim"));
+    assert!(!logs_of(&node).contains("geheim"));
 }
 
 /// Runs `nacre store` on the folder of a node.

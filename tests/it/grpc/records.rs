@@ -79,7 +79,7 @@ async fn logs_show_requests_and_users_but_no_tokens() {
     wait_for_line(server, "naming-server", &["GRPC /ServiceQueryRequest", "from 127.0.0.1 answered 403: token"]);
     wait_for_line(server, "naming-event", &["IP-NEW", "user=\"<b>\""]);
     assert!(log_files(server).values().all(|text| !text.contains(&token) && !text.contains(FORGED)));
-    wait_for_page(server, &format!("?events=all&q=%3Cb&accessToken={}", site.admin), "by &lt;b&gt;");
+    wait_for_page(server, &format!("journal?user=%3Cb%3E&accessToken={}", site.admin), "by &lt;b&gt;");
     settings_name_their_user(&site);
 }
 

@@ -94,7 +94,7 @@ async fn successful_answers_have_the_right_type_and_codes_and_no_null() {
 async fn requests_of_the_server_have_an_id_and_headers() {
     let node = Node::start();
     let mut client = Client::open(node.port).await;
-    client.set_up(json!({"abilityTable": {}})).await;
+    client.set_up(json!({"clientVersion": "Nacos-Rust-Client:0.8.3", "abilityTable": {}})).await;
     client.subscribe("s").await;
     let mut ids = Vec::new();
     for expected in ["SetupAckRequest", "NotifySubscriberRequest", "ClientDetectionRequest"] {

@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::net::SocketAddr;
+use std::os::unix::process::CommandExt as _;
 use std::process::{Command, Stdio};
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
@@ -220,4 +221,27 @@ fn an_interrupted_drill_starts_the_server_of_the_user_again() {
     let output = drill.wait_with_output().unwrap();
     assert!(output.status.code() == Some(3) && shown(&output).contains("interrupted"), "{}", shown(&output));
     target.send("GET", STOCK);
+}
+
+#[test]
+fn the_server_of_the_user_comes_back_however_the_drill_ends() {
+    // The last stop command ends the drill itself, while the server still runs.
+    let slow_stop = "--running --stop kill${IFS}-9${IFS}$PPID;sleep${IFS}1;kill${IFS}PID";
+    for (signals, stop) in [("HUP", "--pid PID"), ("KILL", "--pid PID"), ("INT TERM", "--pid PID"), ("", slow_stop)] {
+        let mut target = Target(Server::start(&["--durability", "written"]));
+        target.send("POST", STOCK);
+        let stop =
+            stop.replace(" PID", &format!(" {}", target.0.pid())).replace("}PID", &format!("}}{}", target.0.pid()));
+        let mut drill = Command::new(env!("CARGO_BIN_EXE_nacre"));
+        drill.args(target.flags("written", &format!("{stop} --down 10m"))).env("TMPDIR", target.0.home());
+        let mut drill = drill.process_group(0).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
+        target.0.wait_end(Duration::from_secs(20));
+        // The last signal ends a drill that has inherited the order to ignore one of the others.
+        for signal in signals.split_whitespace().chain(["KILL"]) {
+            let kill = format!("kill -s {signal} -- -{}", drill.id());
+            Command::new("sh").args(["-c", &kill]).stderr(Stdio::null()).status().unwrap();
+        }
+        drill.wait().unwrap();
+        target.send("GET", STOCK);
+    }
 }

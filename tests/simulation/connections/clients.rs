@@ -1,10 +1,10 @@
 //! Plays the clients that register instances. They start, move between nodes, change what they register, and end.
 
-use nacre::grpc::keeper::by_address;
+use nacre::api::instances::keeper::{by_address, is_known_reachable};
+use nacre::api::instances::{self, Dialect, record_beat};
 use nacre::model::Instance;
-use nacre::model::command::Command;
+use nacre::model::command::{Command, Patch};
 use nacre::model::lifetime::{ConnectedClient, Lifetime};
-use nacre::registry::Arrival;
 
 use super::history::{Client, Connection, Request, Revision, Tenure};
 use super::node::Origin;
@@ -130,7 +130,7 @@ impl World {
         let Revision { values, entries, .. } = self.history.revisions[revision];
         self.note(format_args!("address {address}: client {client} sends {values:?} to node {node} ({connection})"));
         let (key, one) = (&self.keys[address], &mut self.nodes[node]);
-        let known = one.registry.find(key).and_then(|slot| Some(slot.instance().connected_client()?.is_reachable));
+        let known = is_known_reachable(&one.registry, key);
         let is_open = !self.history.places[address].is_behind_nat && self.history.listens(address, self.now_ms);
         let (return_ms, is_reachable) = (RETURN_MS as u32, known.unwrap_or(is_open));
         let sender = ConnectedClient { node: node as u32, return_ms, is_reachable, registered: None };
@@ -153,13 +153,26 @@ impl World {
         let is_answered = self.history.places[address].registrations.iter().any(|one| one.revision == revision);
         let key = self.keys[address].clone();
         let slot = self.nodes[node].registry.find(&key).filter(|_| is_answered);
-        if slot.is_some_and(|slot| slot.beat(self.now_ms) != Arrival::TooLate) {
+        if let Some(heals) = slot.and_then(|slot| record_beat(&slot, self.now_ms)) {
             self.replicate(node, &key);
-            return self.enqueue(node, Command::TurnHealthy(key), Origin::Node);
+            if heals {
+                self.enqueue(node, Command::TurnHealthy(key), Origin::Node);
+            }
+            return;
         }
         self.note(format_args!("address {address}: client {client} registers over HTTP at node {node}"));
-        let instance = Shown { revision, values: self.history.revisions[revision].values }.entry(0);
-        self.enqueue(node, Command::Register(key, instance), Origin::Registration(revision, None));
+        let Instance { weight, healthy, enabled, metadata, app, .. } =
+            Shown { revision, values: self.history.revisions[revision].values }.entry(0);
+        let named = Patch {
+            weight: Some(weight),
+            healthy: Some(healthy),
+            enabled: Some(enabled),
+            metadata: Some(metadata),
+            app,
+        };
+        let request = instances::Request::new(key, Dialect::Nacos1).naming(named).of_library();
+        let command = request.registration(&self.nodes[node].registry, node as u32).unwrap();
+        self.enqueue(node, command, Origin::Registration(revision, None));
     }
 
     /// Ends a client, which deregisters first if it reaches a node.
@@ -173,7 +186,9 @@ impl World {
         self.history.clients[client].has_deregistered = true;
         let key = self.keys[address].clone();
         let Some(connection) = connection else {
-            return self.enqueue(node, Command::Withdraw(vec![key]), Origin::Node);
+            let removal =
+                instances::Request::new(key, Dialect::Nacos1).of_library().removal(&self.nodes[node].registry);
+            return self.enqueue(node, removal.unwrap(), Origin::Node);
         };
         let stamp = self.stamp(node);
         match self.nodes[node].keeper.deregister(connection as u64, key, self.now_ms).unwrap().pop() {

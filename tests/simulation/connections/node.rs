@@ -3,8 +3,8 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use nacre::api::instances::keeper::{self, Contacts, Keeper, Pending, Port, Task};
 use nacre::commit::direct::{self, Done};
-use nacre::grpc::keeper::{self, Contacts, Keeper, Pending, Port, Task};
 use nacre::health::expiry::Expiry;
 use nacre::model::command::{Cause, Command, Outcome};
 use nacre::model::fact::Stamp;

@@ -1,5 +1,6 @@
 //! Plays the operators, who send their requests to any member, and checks the rules 4 and 6 about those requests.
 
+use nacre::api::instances::{self, Dialect, Verb};
 use nacre::commit::direct;
 use nacre::model::command::{Command, MetadataChange, Patch, Scope};
 use nacre::model::{Instance, InstanceKey};
@@ -33,7 +34,10 @@ impl World {
             _ if is_beating[address] == Some(true) || !is_beating.contains(&Some(false)) => return,
             2 => (Wish::Reset, Command::ResetOverride(key)),
             3..=5 if !is_listed || !self.nodes[node].queue.is_empty() => return,
-            3 => (Wish::Remove, Command::Deregister(key)),
+            3 => (
+                Wish::Remove,
+                instances::Request::new(key, Dialect::Nacos1).removal(&self.nodes[node].registry).unwrap(),
+            ),
             4 | 5 => {
                 let change = MetadataChange::Remove(metadata([(FIELDS[field], 0)]));
                 (Wish::Set(field, 0), Command::ChangeMetadata(key.service.clone(), Scope::Instances(vec![key]), change))
@@ -56,9 +60,14 @@ impl World {
             _ => named.metadata = Some(Some(metadata([(FIELDS[field], value.into())]))),
         }
         let key = InstanceKey { ephemeral: self.rng.bool(), ..self.keys[address].clone() };
-        let (registry, as_in_1x) = (&self.nodes[node].registry, |key| Command::Register(key, Instance::default()));
-        let is_spoiled = self.breach == Some(Breach::UpdateRegisters) && registry.find(&key).is_none();
-        let planned = if is_spoiled { Ok(as_in_1x(key)) } else { registry.plan_update(key, named, as_in_1x) };
+        // The later dialects never set the health, and their choice of the instance is the same.
+        let dialect = if field == HEALTHY || key.ephemeral { Dialect::Nacos1 } else { Dialect::Nacos3 };
+        let registry = &self.nodes[node].registry;
+        let planned = if self.breach == Some(Breach::UpdateRegisters) && registry.find(&key).is_none() {
+            Ok(Command::Register(key, Instance::default()))
+        } else {
+            instances::Request::new(key, dialect).naming(named).update(registry, Verb::Put)
+        };
         match planned {
             Ok(command) => self.enqueue(node, command, Origin::Operator(address, Wish::Set(field, value))),
             Err(_) if self.nodes[node].shown[address].is_none() => {}

@@ -1,6 +1,6 @@
 //! Carries messages between the nodes: copies of instances, and the question whether a peer holds an instance.
 
-use nacre::grpc::keeper::Intent;
+use nacre::api::instances::keeper::Intent;
 use nacre::model::InstanceKey;
 use nacre::model::clock::Now;
 use nacre::model::command::{Command, Facts};
@@ -71,26 +71,33 @@ impl World {
         self.nodes[node].registry.known(key, Now { awake_ms: self.now_ms, cluster_us: 0, wall_ms: 0 })
     }
 
+    /// Returns the copy of `node` as its peers receive it.
+    fn sent(&self, node: usize, key: &InstanceKey) -> Option<Fact> {
+        let mut fact = self.fact(node, key)?;
+        fact.note_sender(node as u32);
+        Some(fact)
+    }
+
     fn compare(&mut self, from: usize, to: usize) {
         let differs = |fact: &Fact| {
             let theirs = self.nodes[to].registry.fact(&fact.key);
             theirs.is_none_or(|theirs| theirs.version != fact.instance.version || theirs != fact.instance)
         };
-        let facts = self.keys.iter().filter_map(|key| self.fact(from, key)).filter(differs).collect();
+        let facts = self.keys.iter().filter_map(|key| self.sent(from, key)).filter(differs).collect();
         self.later(to, DELAY_MS, Event::Facts(None, facts));
     }
 
     pub(super) fn replicate(&mut self, from: usize, key: &InstanceKey) {
         for to in 0..self.nodes.len() {
             if self.reaches(from, to) {
-                self.later(to, DELAY_MS, Event::Facts(Some(from), Vec::from_iter(self.fact(from, key))));
+                self.later(to, DELAY_MS, Event::Facts(Some(from), Vec::from_iter(self.sent(from, key))));
             }
         }
     }
 
     pub(super) fn receive(&mut self, node: usize, from: Option<usize>, instances: Vec<Fact>) {
         if let Some(from) = from.filter(|from| self.is_linked(node, *from)) {
-            let later = |theirs: &Fact| self.fact(node, &theirs.key).filter(|mine| mine.is_later_than(theirs));
+            let later = |theirs: &Fact| self.sent(node, &theirs.key).filter(|mine| mine.is_later_than(theirs));
             let answer: Vec<_> = instances.iter().filter_map(later).collect();
             if !answer.is_empty() {
                 self.later(from, DELAY_MS, Event::Facts(None, answer));

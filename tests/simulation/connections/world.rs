@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Arguments;
 
 use fastrand::Rng;
-use nacre::grpc::keeper::{Port, Probe};
+use nacre::api::instances::keeper::{Port, Probe};
 use nacre::model::InstanceKey;
 use nacre::model::fact::{Fact, Stamp};
 

@@ -4,13 +4,12 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use crate::api::naming;
 use crate::api::selection::Selection;
+use crate::api::services::{Service, select};
 use crate::error::Result;
 use crate::http::call::{Call, Step};
 use crate::http::ns::{argument, pattern::Pattern};
 use crate::push::list::host;
-use crate::registry::Service;
 use crate::wire::answer::check_hosts;
 use crate::wire::catalog::{self as shape, ServiceSummary};
 
@@ -23,7 +22,7 @@ pub fn services(call: &Call<'_>) -> Result<Step> {
     let mut services = matching(call)?;
     if with_instances {
         let page = services.page(cut(page_no.into(), page_size.into(), services.len()));
-        return Step::json(in_full(&page)?);
+        return Step::json(in_full(&page, false)?);
     }
     if instances_only {
         services = services.filter(|service| !service.is_empty());
@@ -42,7 +41,7 @@ pub fn services(call: &Call<'_>) -> Result<Step> {
 pub(in crate::http) fn matching(call: &Call<'_>) -> Result<Selection> {
     let filter = |name| call.params.raw(name).unwrap_or_default();
     let pattern = Pattern::of_parts(filter("groupNameParam"), filter("serviceNameParam"))?;
-    let services = naming::services(call.app, &*call.admitted()?, call.namespace(), None);
+    let services = select(call.app, &*call.admitted()?, call.namespace(), None);
     Ok(if pattern.matches_all() { services } else { services.filter(|service| pattern.matches(&service.key().name)) })
 }
 
@@ -83,8 +82,9 @@ pub(in crate::http) fn summary(service: &Service) -> ServiceSummary<'_> {
     }
 }
 
-/// Returns a page in JSON that shows the instances of each service, grouped by cluster.
-fn in_full(page: &[Arc<Service>]) -> Result<Vec<u8>> {
+/// Returns a page in JSON that shows the instances of each service, grouped by cluster. Nacos 2 leaves out the
+/// clusters without instances.
+pub(in crate::http) fn in_full(page: &[Arc<Service>], is_like_2: bool) -> Result<Vec<u8>> {
     let mut out = vec![b'['];
     for (at, service) in page.iter().enumerate() {
         if at > 0 {
@@ -100,7 +100,8 @@ fn in_full(page: &[Arc<Service>]) -> Result<Vec<u8>> {
             held.get(start..end).unwrap_or_default().iter().map(host)
         };
         let clusters = view.clusters.iter().map(|(name, _)| (&**name, of(name)));
-        shape::write_with_instances(service.key(), &view.settings.metadata, clusters, &mut out);
+        let clusters = clusters.filter(|(_, hosts)| !is_like_2 || hosts.len() > 0);
+        shape::write_in_full(service.key(), &view.settings.metadata, clusters, is_like_2, &mut out);
     }
     out.push(b']');
     Ok(out)

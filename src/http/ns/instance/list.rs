@@ -4,15 +4,13 @@
 //! If the request contains a UDP port, it also subscribes the client: from then on, this node sends it a UDP message
 //! whenever the list changes.
 
-use crate::api::naming::now_ms;
+use crate::api::instances::lists::{self, ListForm, ListKey};
 use crate::api::subscriptions::subscribe_udp;
 use crate::error::Result;
 use crate::http::call::{Call, RequestedService, Step};
 use crate::http::reply::Reply;
-use crate::push::list::{build, check_size, chosen};
+use crate::push::SubscribeRequest;
 use crate::push::pushable::is_pushable;
-use crate::push::{self, SubscribeRequest};
-use crate::registry::{ListForm, ListKey};
 use crate::wire::agent::Agent;
 use crate::wire::list::unknown_service;
 use crate::wire::number;
@@ -43,15 +41,13 @@ pub fn list_of(call: &Call<'_>, named: RequestedService<'_>) -> Result<Step> {
         return Step::json(unknown_service(&named.name, key.clusters, key.cache_ms));
     };
     let env = call.params.optional("env", "");
-    if flag("isCheck") && !chosen(&service.view().instances(), key.clusters).is_empty() {
+    if flag("isCheck") && !lists::list(&service, key.clusters).is_empty() {
         return Step::json("{}");
     }
     if !env.is_empty() {
-        let view = service.view();
-        check_size(&service, &view, &key)?;
-        return Step::json(build(&service, &view, &key, env, now_ms(call.app)));
+        return Step::json(lists::printed_with_env(call.app, &service, &key, env)?);
     }
-    Ok(Step::Answer(Reply::list(push::list::dated(&service, &key, now_ms(call.app))?)))
+    Ok(Step::Answer(Reply::list(lists::printed(call.app, &service, &key)?)))
 }
 
 /// Creates or renews the subscription of a client, which is then notified when the instances of the service change.

@@ -1,10 +1,10 @@
 //! Handles requests to `instance/metadata/batch`, which change the metadata of many instances of a service at once
 //! (`spec/instance-api.md` 5.12).
 
-use crate::api::naming;
+use crate::api::instances::{self, Among};
 use crate::error::Result;
 use crate::http::call::{Call, Step, Then};
-use crate::model::command::{Command, MetadataChange, Scope};
+use crate::model::command::MetadataChange;
 use crate::model::{InstanceKey, Metadata, ServiceKey};
 use crate::wire::{batch, metadata as texts};
 
@@ -25,19 +25,20 @@ fn change(call: &Call<'_>, make: fn(Metadata) -> MetadataChange) -> Result<Step>
     let text = call.params.required("metadata")?;
     let metadata = texts::parse(text)?.unwrap_or_default();
     let service = named.key();
-    let scope = match call.params.given("consistencyType") {
-        Some("ephemeral") => Scope::All(true),
-        Some("persist") => Scope::All(false),
-        Some(_) => Scope::Instances(Vec::new()),
-        None => Scope::Instances(listed_instances(call, &service)?),
+    let among = match call.params.given("consistencyType") {
+        Some("ephemeral") => Among::Kind(true),
+        Some("persist") => Among::Kind(false),
+        Some(_) => Among::Listed(Vec::new()),
+        None => Among::Listed(listed_instances(call, &service)?),
     };
-    Ok(Step::Write(Command::ChangeMetadata(service, scope, make(metadata)), Then::Updated))
+    let command =
+        instances::change_metadata(call.app, &*call.admitted()?, (service, among), call.dialect(), make(metadata));
+    Ok(Step::Write(command, Then::Updated))
 }
 
 /// Returns the keys of the instances in the parameter `instances`. As in Nacos, a text that can't be parsed counts as
 /// an empty list.
 fn listed_instances(call: &Call<'_>, service: &ServiceKey) -> Result<Vec<InstanceKey>> {
     let entries = batch::parse(call.params.optional("instances", "[]"))?.unwrap_or_default();
-    let keys = entries.into_iter().filter_map(|entry| entry.key(service, true));
-    Ok(keys.map(|key| naming::updated_key(call.app, key)).collect())
+    Ok(entries.into_iter().filter_map(|entry| entry.key(service, true)).collect())
 }

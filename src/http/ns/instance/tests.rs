@@ -3,6 +3,7 @@ use std::sync::Arc;
 use super::*;
 use crate::http::world::World;
 use crate::model::Row;
+use crate::model::command::Command;
 
 const LIGHT: &str = "serviceName=g@@s&ip=10.0.0.9&port=80";
 const FULL: &str =

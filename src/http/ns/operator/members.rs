@@ -1,7 +1,7 @@
 //! Handles requests that show the members of the cluster or ask which member owns a service (`spec/operator-api.md` 1.2
 //! to 1.4 and 1.7).
 
-use crate::cluster::ownership::Owner;
+use crate::api::members::owners;
 use crate::error::{Error, Result};
 use crate::http::call::{Call, Step, missing};
 use crate::http::core::cluster::write_members;
@@ -42,13 +42,9 @@ pub fn distro_server(call: &Call<'_>) -> Result<Step> {
     }
     let service = named.map_or(Ok(None), |named| call.find(&named))?;
     let service = service.ok_or_else(|| Error::Input("service not found".into()))?;
-    let view = call.app.members.ownership();
-    let owner = match view.owner(&service.key().name) {
-        Owner::Peer(address) if call.switches.distro_enabled => address,
-        _ => view.own(),
-    };
+    let owner = owners(call.app)(&service.key().name);
     let mut out = b"{\"responsibleServer\":".to_vec();
-    json::string(owner, &mut out);
+    json::string(&owner, &mut out);
     out.push(b'}');
     Step::json(out)
 }

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::api::naming;
+use crate::api::services;
 use crate::api::survey::{self, Question};
 use crate::error::Result;
 use crate::http::call::{Call, Step, group};
@@ -28,12 +28,12 @@ pub fn list(call: &Call<'_>) -> Result<Step> {
 /// services on all pages.
 pub(in crate::http) fn names_of_page(call: &Call<'_>, page_no: i64, page_size: i64) -> Result<(Vec<String>, usize)> {
     let admitted = call.admitted()?;
-    if naming::namespaces(call.app, &admitted, Some(call.namespace())).is_empty() {
+    if services::namespaces(call.app, Some(call.namespace())).is_empty() {
         // As in Nacos, if the namespace has no services, the other parameters are not checked.
         return Ok((Vec::new(), 0));
     }
     let filter = filter::parse(call.params.optional("selector", ""))?;
-    naming::service_names(call.app, &admitted, (call.namespace(), group(&call.params)), &filter, (page_no, page_size))
+    services::names(call.app, &admitted, (call.namespace(), group(&call.params)), &filter, (page_no, page_size))
 }
 
 /// Parses an integer. As in Nacos, a text that is not a number counts as 0.
@@ -50,7 +50,7 @@ pub fn names(call: &Call<'_>) -> Result<Step> {
         argument::boolean(call, "responsibleOnly")?;
     }
     let pattern = Pattern::containing(call.params.raw("expr").unwrap_or_default())?;
-    let namespaces = naming::namespaces(call.app, &*call.admitted()?, call.params.given("namespaceId"));
+    let namespaces = call.admitted().map(|_| services::namespaces(call.app, call.params.given("namespaceId")))?;
     let found: Vec<_> = namespaces
         .iter()
         .map(|namespace| {
@@ -70,9 +70,10 @@ pub fn subscribers(call: &Call<'_>) -> Result<Step> {
     let named = call.service_unchecked()?.key();
     let page = (call.params.given("pageNo"), call.params.given("pageSize"));
     let page = (page.0.map_or(1, number_or_0), page.1.map_or(SUBSCRIBERS_OF_PAGE, number_or_0));
-    if call.app.cluster.is_none() || !call.params.given("aggregation").is_none_or(number::strict_bool) {
+    let is_like_2 = call.is_like_2();
+    if !call.app.is_member() || !call.params.given("aggregation").is_none_or(number::strict_bool) {
         let found = call.app.push.subscribers(&named.namespace, named.group(), named.plain_name());
-        return page_of_subscribers(&named.namespace, &found, page, &[]);
+        return page_of_subscribers(&named.namespace, &found, page, &[], is_like_2);
     }
     let (app, admitted) = (call.app.clone(), call.admitted()?.into_owned());
     Ok(Step::Wait(Box::pin(async move {
@@ -81,7 +82,7 @@ pub fn subscribers(call: &Call<'_>) -> Result<Step> {
             let survey = replies.join(&app);
             let found: Vec<_> = survey.subscribers.into_iter().map(|(_, one)| one).collect();
             let missing: Vec<_> = survey.gaps.iter().map(|(member, _)| &**member).collect();
-            page_of_subscribers(&named.namespace, &found, page, &missing)
+            page_of_subscribers(&named.namespace, &found, page, &missing, is_like_2)
         })))
     })))
 }
@@ -91,12 +92,14 @@ fn page_of_subscribers(
     found: &[Subscriber],
     (page_no, page_size): (i64, i64),
     missing_members: &[&str],
+    is_like_2: bool,
 ) -> Result<Step> {
     let start = usize::try_from((page_no - 1).saturating_mul(page_size)).unwrap_or_default();
     if start > found.len() || page_size < 0 {
-        return Step::json(subscribers_without(missing_members, namespace, &[], 0));
+        let count = if is_like_2 { found.len() } else { 0 };
+        return Step::json(subscribers_without(missing_members, namespace, &[], count, is_like_2));
     }
     let end = start.saturating_add(usize::try_from(page_size).unwrap_or_default()).min(found.len());
     let shown = found.get(start..end).unwrap_or_default();
-    Step::json(subscribers_without(missing_members, namespace, shown, found.len()))
+    Step::json(subscribers_without(missing_members, namespace, shown, found.len(), is_like_2))
 }

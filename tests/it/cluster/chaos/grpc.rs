@@ -41,10 +41,15 @@ pub(super) fn start(members: [SocketAddr; 3], rng: &mut Rng) -> Vec<JoinHandle<(
             times: BTreeMap::new(),
             rng: rng.fork(),
         };
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
-        threads.push(thread::spawn(move || runtime.block_on(application.run(members))));
+        threads.push(spawn(application.run(members)));
     }
     threads
+}
+
+/// Runs a client on a thread of its own.
+pub(super) fn spawn(client: impl Future<Output = ()> + Send + 'static) -> JoinHandle<()> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
+    thread::spawn(move || runtime.block_on(client))
 }
 
 pub(super) async fn request(client: &mut Client, kind: &str, content: Value) -> Option<Value> {

@@ -18,6 +18,7 @@ use crate::cluster::trio::owned_by;
 const NOT_FOUND: u32 = 20_404;
 /// With these parameters, an ephemeral instance outlives a round without beats.
 const LASTING: &str = "&metadata=preserved.heart.beat.timeout=900000,preserved.ip.delete.timeout=900000";
+const JAVA: &str = "Nacos-Java-Client:v1.4.8";
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// Starts the clients, and an observer for each member.
@@ -70,9 +71,9 @@ struct Caller {
 impl Caller {
     /// Returns the first successful answer. `tried` learns of each attempt that may have reached a member.
     fn call(&mut self, method: &str, target: &str, tried: impl Fn(&mut Record, usize, bool)) -> Option<Vec<u8>> {
-        let first = self.rng.usize(..3);
+        let (first, agent) = (self.rng.usize(..3), [("User-Agent".to_owned(), JAVA.to_owned())]);
         for number in (first..first + 3).map(|number| number % 3) {
-            match Client::with_timeout(self.members[number], REQUEST_TIMEOUT).send(method, target, &[], None) {
+            match Client::with_timeout(self.members[number], REQUEST_TIMEOUT).send(method, target, &agent, None) {
                 Ok(answer) if answer.status == 200 => {
                     tried(&mut record(), number, true);
                     return Some(answer.body);

@@ -12,7 +12,7 @@ use fastrand::Rng;
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
-use super::grpc::{connect, request};
+use super::grpc::{connect, request, spawn};
 use super::history::{KEYS, Kind, TEXTS, Text, now};
 use super::record::{Turn, record};
 use super::{BEAT, REQUEST_TIMEOUT};
@@ -40,11 +40,6 @@ pub(super) fn start(members: [SocketAddr; 3], rng: &mut Rng) -> Vec<JoinHandle<(
         threads.push(spawn(listener.listen()));
     }
     threads
-}
-
-fn spawn(client: impl Future<Output = ()> + Send + 'static) -> JoinHandle<()> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
-    thread::spawn(move || runtime.block_on(client))
 }
 
 fn name(key: usize) -> String {
@@ -217,7 +212,7 @@ impl Wanderer {
             let content = json!({"listen": true, "configListenContexts": (0..KEYS).map(context).collect::<Value>()});
             let changed = request(client, "ConfigBatchListenRequest", content).await?["changedConfigs"].to_string();
             due.extend((0..KEYS).filter(|key| changed.contains(&name(*key))));
-            // Only a notification leads to the next comparison, so a missing one shows as a disagreement.
+            // The client doesn't poll. If a notification is lost, it keeps its old text, and the round reports that.
             while due.is_empty() {
                 match timeout(BEAT, client.receive()).await.map(|received| received.map(|(kind, _)| kind)) {
                     Ok(kind) if kind.as_ref()? == "ConfigChangeNotifyRequest" => break,

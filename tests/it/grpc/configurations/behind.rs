@@ -1,4 +1,4 @@
-//! What members answer while they are not current, and how soon they are current again.
+//! What members answer while they are not current.
 
 use std::net::Ipv4Addr;
 

@@ -8,7 +8,8 @@ import org.springframework.boot.logging.LoggingSystem;
 /**
  * Two providers and a consumer, which are all Spring applications. The registry is killed and started again. Then both
  * providers are redeployed, and {@code nacre drill} restarts the registry with and without storage. One provider stops,
- * and finally the others. The consumer also takes values from configurations.
+ * and finally the others. The consumer also takes values from configurations. A gateway calls the providers during the
+ * first restart.
  */
 final class Story {
     /** If a client has not registered its instance again 15 s after a restart, the server removes the instance. */
@@ -20,23 +21,25 @@ final class Story {
     private final SpringConfigs configs;
     private final Restart restart;
     private final Drills drills;
+    private final Gateway gateway;
 
-    private Story(Checks checks, int port, File work) throws IOException {
+    private Story(Checks checks, int port, File work, String gatewayClassPath) throws IOException {
         this.checks = checks;
         this.port = port;
         applications = new SpringApplications(checks, port, port, work);
         configs = new SpringConfigs(checks, port, applications);
         restart = new Restart(checks, new ServerProcess(), applications.greeters, applications.callers);
         drills = new Drills(port, work, applications);
+        gateway = new Gateway(checks, port, work, gatewayClassPath);
     }
 
-    /** The arguments are the server's port and a folder. */
+    /** The arguments are the server's port, a folder, and the class path of the gateway. */
     public static void main(String[] args) {
         // The operator's client would write its log between the results.
         LoggingSystem.get(Story.class.getClassLoader()).setLogLevel(LoggingSystem.ROOT_LOGGER_NAME, LogLevel.ERROR);
         Checks checks = new Checks();
         checks.check("story_reaches_its_end",
-                () -> new Story(checks, Integer.parseInt(args[0]), new File(args[1])).tell());
+                () -> new Story(checks, Integer.parseInt(args[0]), new File(args[1]), args[2]).tell());
         System.exit(checks.finish());
     }
 
@@ -45,6 +48,7 @@ final class Story {
         applications.start("--spring.cloud.loadbalancer.cache.ttl=1s",
                 "--spring.config.import=nacos:" + SpringConfigs.OWN + ",optional:nacos:" + SpringConfigs.LATER);
         applications.find();
+        gateway.findRoute();
         configs.beforeKill();
         checks.check("no_call_failed", () -> applications.calls.wentWell(0, Clock.nowMs(), 1));
 
@@ -54,6 +58,7 @@ final class Story {
         long now = Clock.nowMs();
         restart.judge(now);
         applications.callsWentWell(restart, now);
+        gateway.judgeAndStop(restart, now);
         applications.findProviders("_after_restart");
         configs.afterRestart();
 

@@ -11,7 +11,9 @@ import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
 import java.io.PrintStream;
+import java.net.ServerSocket;
 import java.nio.charset.StandardCharsets;
+import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collections;
 import java.util.HashMap;
@@ -19,11 +21,16 @@ import java.util.List;
 import java.util.Map;
 import java.util.Properties;
 
-/** Real Nacos clients that carry out commands from standard input. See {@code tests/interop/witness/program.py}. */
+/**
+ * Real Nacos clients that carry out commands from standard input. See {@code tests/interop/witness/program.py}. The
+ * additional command {@code listen} opens the port of an instance until the process ends. The variable
+ * INTEROP_SERVER_HOST names the server's host, if that is not 127.0.0.1.
+ */
 final class Clients {
     private static final ObjectMapper JSON = new ObjectMapper();
 
     private final Map<String, NamingService> clients = new HashMap<>();
+    private final List<ServerSocket> ports = new ArrayList<>();
     private final Properties properties = new Properties();
     private final String group;
     private final String service;
@@ -31,7 +38,8 @@ final class Clients {
 
     private Clients(String[] arguments) throws IOException {
         // The ports of a cluster are separated by commas.
-        properties.setProperty(PropertyKeyConst.SERVER_ADDR, "127.0.0.1:" + arguments[0].replace(",", ",127.0.0.1:"));
+        String host = System.getenv().getOrDefault("INTEROP_SERVER_HOST", "127.0.0.1") + ":";
+        properties.setProperty(PropertyKeyConst.SERVER_ADDR, host + arguments[0].replace(",", "," + host));
         properties.setProperty(PropertyKeyConst.NAMESPACE, arguments[1]);
         group = arguments[2];
         service = arguments[3];
@@ -71,6 +79,9 @@ final class Clients {
                 break;
             case "deregister":
                 client.deregisterInstance(service, group, JSON.readValue(words[2], Instance.class));
+                break;
+            case "listen":
+                ports.add(new ServerSocket(JSON.readValue(words[2], Instance.class).getPort()));
                 break;
             case "subscribe":
                 client.subscribe(service, group, event -> print("notified", ((NamingEvent) event).getInstances()));

@@ -26,6 +26,12 @@ final class Child {
 
     /** The additional {@code options} are for the JVM. The home folder of the process is WORK/NAME. */
     Child(File work, String name, Class<?> main, List<String> options, String... arguments) throws IOException {
+        this(work, name, System.getProperty("java.class.path"), main.getName(), options, arguments);
+    }
+
+    /** Starts an application that has a class path of its own. */
+    Child(File work, String name, String classPath, String main, List<String> options, String... arguments)
+            throws IOException {
         this.name = name;
         File home = new File(work, name);
         that(home.mkdirs(), "no folder " + home);
@@ -38,7 +44,7 @@ final class Child {
         }
         command.addAll(Arrays.asList("-Duser.home=" + home, "-DJM.LOG.PATH=" + home, "-DJM.SNAPSHOT.PATH=" + home));
         command.addAll(options);
-        command.addAll(Arrays.asList("-cp", System.getProperty("java.class.path"), main.getName()));
+        command.addAll(Arrays.asList("-cp", classPath, main));
         command.addAll(Arrays.asList(arguments));
         process = new ProcessBuilder(command).directory(home).redirectError(new File(work, name + ".log")).start();
         input = new PrintStream(process.getOutputStream(), true, "UTF-8");

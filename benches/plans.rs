@@ -1,0 +1,100 @@
+//! Measures how the time of `nacre configs` grows with the number of texts.
+//!
+//! ```text
+//! cargo bench --bench plans
+//! ```
+//!
+//! `cargo test` runs this program without `--bench`. Then it only checks with few texts that everything works.
+
+#![allow(clippy::print_stdout, reason = "a program whose output is its purpose")]
+
+use std::error::Error;
+use std::fs;
+use std::net::TcpListener;
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+use std::time::{Duration, Instant};
+
+type Result<T> = std::result::Result<T, Box<dyn Error>>;
+
+const PROGRAM: &str = env!("CARGO_BIN_EXE_nacre");
+const STEPS: [&str; 4] = ["plan, all new", "plan, none changed", "plan, all changed", "apply, all changed"];
+
+/// A running node.
+struct Node {
+    process: Child,
+    address: String,
+}
+
+impl Drop for Node {
+    fn drop(&mut self) {
+        let _ = self.process.kill().and_then(|()| self.process.wait());
+    }
+}
+
+impl Node {
+    fn start(home: &Path) -> Result<Self> {
+        let port = TcpListener::bind("127.0.0.1:0")?.local_addr()?.port().to_string();
+        let mut command = Command::new(PROGRAM);
+        command.args(["--bind", "127.0.0.1", "--port", &port, "--home"]).arg(home).env("NACRE_GRPC_PORT", "off");
+        let node = Self { process: command.stderr(Stdio::null()).spawn()?, address: format!("127.0.0.1:{port}") };
+        for _ in 0..600 {
+            if node.time(&["log"], 0).is_ok() {
+                return Ok(node);
+            }
+            std::thread::sleep(Duration::from_millis(50));
+        }
+        Err("the node doesn't start".into())
+    }
+
+    /// Returns how long a command takes, which must end with `code`.
+    fn time(&self, arguments: &[&str], code: i32) -> Result<Duration> {
+        let began = Instant::now();
+        let done =
+            Command::new(PROGRAM).args(["configs", "--yes", "--server", &self.address]).args(arguments).output()?;
+        if done.status.code() == Some(code) { Ok(began.elapsed()) } else { Err(String::from_utf8(done.stderr)?.into()) }
+    }
+}
+
+/// Writes texts of about 1 KB, which differ from those of another `version` in one line.
+fn write(folder: &Path, count: usize, version: usize) -> Result<()> {
+    fs::create_dir_all(folder.join("DEFAULT_GROUP"))?;
+    for number in 0..count {
+        let lines: String = (0..40).map(|line| format!("setting-{line}: value-{number}\n")).collect();
+        fs::write(folder.join(format!("DEFAULT_GROUP/service-{number}.yaml")), format!("{lines}version: {version}\n"))?;
+    }
+    Ok(())
+}
+
+/// Returns the time of each of the [`STEPS`]. That of a plan is the median of several `rounds`.
+fn measure(count: usize, rounds: usize) -> Result<[Duration; 4]> {
+    let scratch = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
+    let (node, folder) = (Node::start(&scratch.path().join("home"))?, scratch.path().join("texts"));
+    let source = folder.to_string_lossy();
+    let plan = |code| -> Result<Duration> {
+        let mut times = (0..rounds).map(|_| node.time(&["diff", &source], code)).collect::<Result<Vec<_>>>()?;
+        times.sort();
+        Ok(times.get(rounds / 2).copied().unwrap_or_default())
+    };
+    write(&folder, count, 1)?;
+    let new = plan(1)?;
+    node.time(&["apply", &source], 0)?;
+    let unchanged = plan(0)?;
+    write(&folder, count, 2)?;
+    Ok([new, unchanged, plan(1)?, node.time(&["apply", &source], 0)?])
+}
+
+fn main() -> Result<()> {
+    let has = |flag| std::env::args().any(|argument| argument == flag);
+    // Test runners call every test program with `--list`. This one has no tests to list.
+    if has("--list") {
+        return Ok(());
+    }
+    let (few, rounds) = if has("--bench") { (2_000, 5) } else { (5, 1) };
+    let (small, large) = (measure(few, rounds)?, measure(10 * few, rounds)?);
+    println!("{:20} {few:>10} {:>10}  ratio", "texts", 10 * few);
+    for (step, (small, large)) in STEPS.iter().zip(small.into_iter().zip(large)) {
+        println!("{step:20} {small:>10.0?} {large:>10.0?}  {:5.1}", large.div_duration_f64(small));
+    }
+    Ok(())
+}

@@ -1,0 +1,185 @@
+//! Finds out what a request wants of each key, whatever its origin is. This is slow work.
+
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+
+use super::publish::copies;
+use super::search::{Query, search};
+use super::{change_sets, has_doubt, may};
+use crate::api::{Admitted, App, namespaces};
+use crate::auth::access::Action;
+use crate::error::{Error, Result};
+use crate::model::DEFAULT_NAMESPACE;
+use crate::model::command::LabelText;
+use crate::model::configuration::{Content, Key, Operation};
+use crate::sources;
+use crate::wire::change_set::{Options, Origin, Upload};
+use crate::wire::source::{self, Choice, DOUBT, Reach, Source, Wanted};
+
+/// What is wanted of one key.
+pub(super) enum Goal {
+    Text(Wanted),
+    /// The key gets a text that the node has already, or none.
+    Stored(Key, Option<Content>),
+    /// The key can't get what is wanted, for this reason.
+    Barred(Key, String),
+}
+
+/// All that a request wants.
+#[derive(Default)]
+pub(super) struct Goals {
+    pub(super) all: Vec<Goal>,
+    pub(super) labels: BTreeMap<String, LabelText>,
+    pub(super) remarks: Vec<String>,
+    pub(super) undoes: Option<u64>,
+    reach: Reach,
+}
+
+pub(super) fn of(app: &App, admitted: &Admitted, origin: Origin, choice: &Choice, options: &Options) -> Result<Goals> {
+    let target = choice.namespace.as_deref().unwrap_or(DEFAULT_NAMESPACE);
+    let mut goals = match origin {
+        Origin::Texts(source) => of_source(source, target)?,
+        Origin::Files(files) => of_source(sources::of_files(decoded(files)?, choice)?, target)?,
+        Origin::Namespace(from) => {
+            let mut goals = Goals::default();
+            for (key, found) in app.registry.configurations().list(Some(&readable(app, admitted, &from)?)) {
+                if !may(app, admitted, Action::Read, &key) {
+                    goals.reach.spared.insert([key.group(), key.data_id()].join("/"));
+                } else if choice.takes(key.group(), key.data_id()) {
+                    let copy = Key::new(target, key.group(), key.data_id())?;
+                    goals.all.push(Goal::Stored(copy, Some(found.content.clone())));
+                }
+            }
+            goals.reach.gap = has_doubt(app).then(|| DOUBT.to_owned());
+            goals.remarks.extend(goals.reach.gap.clone());
+            goals
+        }
+        Origin::Copies(originals) => {
+            let drafts = copies(app, admitted, target, &originals)?;
+            if drafts.len() < originals.len() {
+                return Err(Error::Input("a configuration to copy doesn't exist any more".into()));
+            }
+            let all = drafts.into_iter().map(|draft| Goal::Stored(draft.key, Some(draft.content))).collect();
+            Goals { all, ..Goals::default() }
+        }
+        Origin::Undo(_) if options.prune => return Err(Error::Input("an undo can't prune".into())),
+        Origin::Undo(number) => before(app, admitted, number, choice, options.force)?,
+    };
+    let is_known = goals.labels.contains_key(target) || is_namespace(app, target);
+    if choice.namespace.is_some() && !is_known {
+        return Err(unknown(target));
+    }
+    if options.prune {
+        goals.reach.check_pruning()?;
+        add_removals(app, admitted, &mut goals.all, &goals.reach, choice);
+    }
+    if goals.all.is_empty() {
+        return Err(Error::Input("no configuration of the source is chosen; check the patterns of --only".into()));
+    }
+    source::check_size(goals.all.len(), 0).map(|()| goals)
+}
+
+/// Clients can use a namespace that nobody has created.
+pub(super) fn is_namespace(app: &App, id: &str) -> bool {
+    namespaces::exists(app, id) || app.registry.configurations().counts().contains_key(id)
+}
+
+pub(super) fn unknown(namespace: &str) -> Error {
+    Error::Input(format!("there is no namespace {namespace}; create it first, in the console or by the API"))
+}
+
+/// Returns the id of a namespace in which the caller may read some configurations.
+pub(super) fn readable(app: &App, admitted: &Admitted, namespace: &str) -> Result<String> {
+    let namespace = Key::namespace_of(namespace)?.to_owned();
+    if !search(app, admitted, &Query { tenant: namespace.clone(), ..Query::default() })?.is_empty() {
+        return Ok(namespace);
+    }
+    let is_empty = Error::Input(format!("there are no configurations in the namespace {namespace}"));
+    Err(if is_namespace(app, &namespace) {
+        is_empty
+    } else {
+        Error::Input(format!("there is no namespace {namespace}"))
+    })
+}
+
+fn decoded(files: Vec<Upload>) -> Result<Vec<(String, Vec<u8>)>> {
+    let decode = |Upload { name, base64 }| match STANDARD.decode(base64) {
+        Ok(bytes) => Ok((name, bytes)),
+        Err(_) => Err(Error::Input(format!("{name} is not sent in Base64"))),
+    };
+    files.into_iter().map(decode).collect()
+}
+
+fn of_source(Source { mut texts, labels, remarks, reach }: Source, target: &str) -> Result<Goals> {
+    source::check_size(texts.len(), texts.iter().map(|one| one.text.len()).sum())?;
+    texts.iter_mut().for_each(|one| _ = one.namespace.get_or_insert_with(|| target.to_owned()));
+    Ok(Goals { all: texts.into_iter().map(Goal::Text).collect(), labels, remarks, undoes: None, reach })
+}
+
+/// Returns the state before a change set.
+fn before(app: &App, admitted: &Admitted, number: u64, choice: &Choice, force: bool) -> Result<Goals> {
+    let table = app.registry.configurations();
+    let set = table.change_set(number).filter(|set| change_sets::is_visible(app, admitted, set));
+    let set = set.ok_or_else(|| Error::Input(format!("there is no change set {number}")))?;
+    let mut entries = table.entries_of(&set);
+    if entries.len() < set.size() {
+        let (gone, all) = (set.size() - entries.len(), set.size());
+        let why = format!("the history has lost {gone} of its {all} entries to age or to the quota");
+        return Err(Error::Input(format!("change set {number} can't be undone, because {why}")));
+    }
+    if let Some(namespace) = choice.namespace.as_ref().filter(|namespace| !set.namespaces.contains(namespace)) {
+        return Err(Error::Input(format!("change set {number} has changed nothing in the namespace {namespace}")));
+    }
+    entries.retain(|(key, _)| choice.namespace.as_deref().is_none_or(|namespace| namespace == key.namespace()));
+    // The answer must not show whether a pattern matches a hidden key.
+    if choice.only.is_empty() && entries.iter().any(|(key, _)| !may(app, admitted, Action::Read, key)) {
+        return Err(Error::Denied(format!(
+            "change set {number} has keys that you may not read; choose others with --only"
+        )));
+    }
+    entries.retain(|(key, _)| choice.takes(key.group(), key.data_id()) && may(app, admitted, Action::Read, key));
+    let mut goals = Goals { undoes: Some(number), ..Goals::default() };
+    for (key, entry) in entries {
+        let earlier = (entry.operation != Operation::Create).then(|| entry.content.clone());
+        let now = table.current(&key).map(|current| current.content.clone());
+        let why = if now != earlier && now != table.content_after(&key, set.revision) {
+            format!("it was {} after this change set", change_sets::last_change(app, &key))
+        } else if now.is_some() && earlier.is_none() && table.beta(&key).is_some() {
+            "its beta text would be lost".to_owned()
+        } else {
+            String::new()
+        };
+        let is_free = force || why.is_empty();
+        goals.all.push(if is_free {
+            Goal::Stored(key, earlier)
+        } else {
+            Goal::Barred(key, why + "; --force undoes it anyway")
+        });
+    }
+    Ok(goals)
+}
+
+/// Adds the chosen keys that the source lacks. With a group for loose files, only the groups of the source count.
+fn add_removals(app: &App, admitted: &Admitted, goals: &mut Vec<Goal>, reach: &Reach, choice: &Choice) {
+    let key_of = |goal: &Goal| match goal {
+        Goal::Text(one) => Key::new(one.namespace.as_deref().unwrap_or_default(), &one.group, &one.data_id).ok(),
+        Goal::Stored(key, _) | Goal::Barred(key, _) => Some(key.clone()),
+    };
+    let named: HashSet<Key> = goals.iter().filter_map(key_of).collect();
+    let mut namespaces: BTreeSet<&str> = named.iter().map(Key::namespace).collect();
+    namespaces.extend(reach.namespaces.iter().map(String::as_str));
+    if namespaces.is_empty() {
+        namespaces.insert(choice.namespace.as_deref().unwrap_or(DEFAULT_NAMESPACE));
+    }
+    let groups: HashSet<&str> = named.iter().map(Key::group).chain(choice.group.as_deref()).collect();
+    for (key, _) in namespaces.into_iter().flat_map(|namespace| app.registry.configurations().list(Some(namespace))) {
+        let is_chosen =
+            choice.takes(key.group(), key.data_id()) && (choice.group.is_none() || groups.contains(key.group()));
+        let is_spared = || reach.spared.contains(&[key.group(), key.data_id()].join("/"));
+        if is_chosen && !named.contains(&key) && !is_spared() && may(app, admitted, Action::Read, &key) {
+            goals.push(Goal::Stored(key, None));
+        }
+    }
+}

@@ -1,0 +1,112 @@
+//! Fills an empty node or cluster with the texts of `--preload`, as its first change set.
+//!
+//! The newest change set is never removed, so a node is filled only once, even if somebody removes all its texts later.
+//! Several members of a new cluster may try at once. The guards of the change set let one of them win.
+
+use std::net::Ipv4Addr;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use super::publish::Publisher;
+use super::{change_sets, plan, shared};
+use crate::api::current::is_current;
+use crate::api::{Admitted, App};
+use crate::error::{Error, Result};
+use crate::model::Row;
+use crate::model::account::{ADMIN_ROLE, ADMIN_USER};
+use crate::model::command::Command;
+use crate::model::configuration::RecordKey;
+use crate::model::format;
+use crate::model::settings::SettingKey;
+use crate::wire::change_set::{Options, Origin};
+use crate::wire::source::{Choice, Source};
+
+/// The history shows this user for the change set.
+const AUTHOR: &str = "nacre --preload";
+/// A member looks this often whether its cluster can take the texts, and tries again this long after a failure.
+const LOOK: Duration = Duration::from_millis(100);
+const RETRY: Duration = Duration::from_secs(2);
+
+/// The texts for an empty node.
+#[derive(Clone)]
+pub(crate) struct Preload {
+    pub(crate) path: String,
+    pub(crate) source: Source,
+}
+
+/// Whether the node has anything that a client or an operator has given it. The first administrator doesn't count, nor
+/// do pieces that an interrupted attempt has left. A new cluster may get instances before it can agree on anything.
+pub(crate) fn has_data(app: &App) -> bool {
+    let is_given = |row: &Row| match row {
+        Row::Setting(SettingKey::User(user), _) => **user != *ADMIN_USER,
+        Row::Setting(SettingKey::Role { role, user }, _) => (&**role, &**user) != (ADMIN_ROLE, ADMIN_USER),
+        Row::Configuration(key, _) => !matches!(key, RecordKey::Piece(..)),
+        Row::Setting(..) | Row::Instance(..) | Row::Service(..) | Row::Cluster(..) | Row::Subscription(..) => true,
+    };
+    !app.has_group() && app.registry.instance_count() > 0 || app.registry.agreed_rows().iter().any(is_given)
+}
+
+/// Returns why the node serves no configurations yet, if it is waiting for its first ones.
+pub(in crate::api) fn obstacle(app: &App) -> Option<String> {
+    shared(app).awaits_preload.load(Ordering::Acquire).then(|| "the texts of --preload are not stored yet".to_owned())
+}
+
+/// Fails if a client's change would make the cluster count as filled before it is.
+#[inline]
+pub(in crate::api) fn check_change(app: &App, admitted: &Admitted, command: &Command) -> Result<()> {
+    let Some(group) = &app.consensus else { return Ok(()) };
+    let reason = obstacle(app).filter(|_| !admitted.is_member() && group.is_agreed(command));
+    reason.map_or(Ok(()), |reason| Err(Error::Unavailable(reason)))
+}
+
+/// Returns the work that fills a new cluster. This member is not ready until that work has ended well. A source that
+/// can't be read only matters if the cluster turns out to be empty.
+pub(crate) fn of_cluster(app: Arc<App>, preload: Result<Preload>) -> impl Future<Output = Result<()>> {
+    shared(&app).awaits_preload.store(true, Ordering::Release);
+    async move {
+        let knows = |level| app.members.require_level(level).is_ok();
+        loop {
+            if !is_current(&app).await {
+                tokio::time::sleep(LOOK).await;
+            } else if has_data(&app) || knows(format::CONFIGURATIONS) && !knows(format::CHANGE_SETS) {
+                tracing::info!(
+                    "--preload is not used here, because the cluster has data or members of an earlier release"
+                );
+                break;
+            } else if !knows(format::CHANGE_SETS) {
+                tracing::info!("--preload waits until all members have been reached");
+                tokio::time::sleep(RETRY).await;
+            } else {
+                match fill(&app, preload.clone()?).await {
+                    Ok(()) => break,
+                    // Another member may have been faster, and its texts may have filled the quota.
+                    Err(error) if error.is_refusal() && is_current(&app).await && !has_data(&app) => return Err(error),
+                    Err(error) if error.is_refusal() => {}
+                    Err(error) => {
+                        tracing::warn!(%error, "the cluster can't be filled yet; trying again");
+                        tokio::time::sleep(RETRY).await;
+                    }
+                }
+            }
+        }
+        shared(&app).awaits_preload.store(false, Ordering::Release);
+        Ok(())
+    }
+}
+
+/// Stores the texts. In a cluster, [`of_cluster`] does this.
+pub(crate) async fn fill(app: &Arc<App>, Preload { path, source }: Preload) -> Result<()> {
+    let own = Ipv4Addr::LOCALHOST.into();
+    let by = Publisher { admitted: Admitted::of_node(), peer: own, address: own, named_user: Some(AUTHOR.into()) };
+    let options = Options { message: path.chars().take(200).collect(), keep_existing: true, ..Options::default() };
+    let (node, admitted) = (Arc::clone(app), by.admitted.clone());
+    let work = move || plan::make(&node, &admitted, Origin::Texts(source), Choice::default(), &options);
+    let plan = change_sets::carry_out(app, &by, shared(app).workers.run(own, work).await??).await?;
+    plan.remarks.iter().for_each(|remark| tracing::warn!("--preload: {}", crate::error::one_line(remark)));
+    for entry in &plan.entries {
+        entry.warnings.iter().for_each(|warning| tracing::warn!("--preload: {}: {warning}", entry.name()));
+    }
+    tracing::info!(path, configurations = plan.entries.len(), "the texts of --preload are stored");
+    Ok(())
+}

@@ -1,0 +1,276 @@
+//! The use cases of instances, and the one home of every rule about them.
+//!
+//! A transport makes a [`Request`], and calls `register`, `update` or `deregister`. These return the command that
+//! carries the request out. The rules are methods of the request that only read the registry, so a test or a simulation
+//! needs no node for them.
+//!
+//! - `meant` says which instance a request means.
+//! - `updates` has the table of what an update does for each dialect and kind of instance.
+//! - `beats` and `lists` answer heartbeats and readers, who never wait.
+//! - `connected` and `keeper` have the life of instances whose clients keep a connection instead of sending heartbeats.
+
+pub(crate) mod beats;
+pub(crate) mod connected;
+#[doc(hidden)]
+pub mod holders;
+#[doc(hidden)]
+pub mod keeper;
+pub(crate) mod lists;
+mod meant;
+mod updates;
+
+pub use beats::record_beat;
+pub use updates::Verb;
+
+use super::services::check_format;
+use super::{Admitted, App};
+use crate::error::{Error, Refusal, Result};
+use crate::model::command::{Address, Command, MetadataChange, Patch, Scope};
+use crate::model::lifetime::Lifetime;
+use crate::model::weight::{MAX_WEIGHT, bounded_weight, is_weight};
+use crate::model::{Instance, InstanceKey, MAX_ROW_BYTES, Metadata, ServiceKey, format};
+use crate::registry::Registry;
+use meant::{Choice, meant};
+
+/// Says whose rules a request follows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Dialect {
+    /// The HTTP API of Nacos 1.4.
+    Nacos1,
+    /// The routes below `/v1` of Nacos 2.5.
+    Nacos2,
+    /// The HTTP API of Nacos 3.x.
+    Nacos3,
+    /// A request over a connection.
+    Connection,
+}
+
+/// What a request says about one instance.
+#[derive(Debug, Clone)]
+pub struct Request {
+    /// The address as the request spells it. The kind is the usual one, unless the request `names_kind`.
+    pub(crate) key: InstanceKey,
+    pub(crate) names_kind: bool,
+    pub(crate) named: Patch,
+    /// The id that a connected client has chosen.
+    pub(crate) id: Option<Box<str>>,
+    pub(crate) dialect: Dialect,
+    /// Whether a client library of Nacos speaks for its own instance. Otherwise the request is an operator's.
+    pub(crate) is_of_library: bool,
+    /// Whether an update of an unknown instance creates it, as Nacos 1.4 does for all but its Java client.
+    pub(crate) may_create: bool,
+}
+
+impl Request {
+    /// Creates a request of an operator that names the kind of the instance, and no fields.
+    pub fn new(key: InstanceKey, dialect: Dialect) -> Self {
+        Self {
+            key,
+            names_kind: true,
+            named: Patch::default(),
+            id: None,
+            dialect,
+            is_of_library: false,
+            may_create: true,
+        }
+    }
+
+    /// Adds the fields that the request names.
+    #[must_use]
+    pub fn naming(self, named: Patch) -> Self {
+        Self { named, ..self }
+    }
+
+    /// Makes this the request of a client library.
+    #[must_use]
+    pub fn of_library(self) -> Self {
+        Self { is_of_library: true, ..self }
+    }
+
+    /// Checks the request, and returns the instance that it describes. What it doesn't name has its usual value.
+    fn described(&self) -> Result<Instance> {
+        check_key(&self.key)?;
+        let (Patch { metadata, app, weight, healthy, enabled }, usual) = (self.named.clone(), Instance::default());
+        let instance = Instance {
+            healthy: healthy.unwrap_or(usual.healthy),
+            enabled: enabled.unwrap_or(usual.enabled),
+            metadata: metadata.unwrap_or_else(|| Some(Metadata::default())),
+            id: self.id.clone(),
+            app,
+            ..usual
+        };
+        check_room(&self.key, &instance)?;
+        Ok(Instance { weight: weight.map_or(Ok(instance.weight), checked_weight)?, ..instance })
+    }
+
+    /// Returns the command that registers the instance at the node with the number `node`.
+    ///
+    /// # Errors
+    /// A refusal if a field is invalid.
+    pub fn registration(self, registry: &Registry, node: u32) -> Result<Command> {
+        let request = Self { key: meant(registry, self.key, Choice::Own), ..self };
+        if request.is_switch(registry, node) {
+            return Self { dialect: Dialect::Nacos1, ..request }.update(registry, Verb::Put);
+        }
+        let instance = request.described()?;
+        Ok(Command::Register(request.key, instance))
+    }
+
+    /// Whether a registration comes from a deploy script that drains the instance of a gRPC client or puts it back. No
+    /// heartbeats follow such a request.
+    fn is_switch(&self, registry: &Registry, node: u32) -> bool {
+        let Patch { enabled, weight, ref metadata, .. } = self.named;
+        if self.is_of_library || (enabled.is_none() && weight.is_none()) {
+            return false;
+        }
+        let key = meant(registry, self.key.clone(), Choice::AsIn14 { names_kind: true });
+        let Some(known) = registry.fact(&key).filter(|known| known.is_detached() || registry.is_connected(&key)) else {
+            return false;
+        };
+        let has_left = known
+            .connected_client()
+            .is_some_and(|client| !known.is_listed() || (client.node == node && !registry.held().contains(&key)));
+        let is_bare = metadata.is_none() && key.ephemeral == self.key.ephemeral;
+        let only_switches = enabled.is_some() || weight == Some(0.0) || known.weight == 0.0;
+        enabled.is_some_and(|to| !(to && known.enabled)) || (is_bare && only_switches && !has_left)
+    }
+
+    /// Returns the command that removes the instance, if it exists. A library that sends heartbeats only removes its own
+    /// instance, and a connected client at its address is another one.
+    ///
+    /// # Errors
+    /// A refusal if the request names no service or no address.
+    pub fn removal(self, registry: &Registry) -> Result<Command> {
+        check_key(&self.key)?;
+        let choice = if self.dialect == Dialect::Connection { Choice::Own } else { Choice::Named };
+        let key = meant(registry, self.key, choice);
+        Ok(if self.is_of_library && key.ephemeral { Command::Withdraw(vec![key]) } else { Command::Deregister(key) })
+    }
+}
+
+/// Registers an instance that belongs to no connection.
+pub(crate) fn register(app: &App, _: &Admitted, request: Request) -> Result<Command> {
+    let is_of_connection = request.dialect == Dialect::Connection;
+    let mut command = request.registration(&app.registry, app.commit.time().node())?;
+    if is_of_connection && let Command::Register(_, instance) = &mut command {
+        if app.members.require_level(format::LAYERS).is_ok() {
+            instance.lifetime = Lifetime::Detached;
+        } else if !app.registry.has_layers() {
+            // Members of level 2 would drop the id, and all must store the same.
+            instance.id = None;
+        }
+    }
+    Ok(updates::for_all_members(app, command))
+}
+
+/// Changes an instance, see [`Request::update`].
+pub(crate) fn update(app: &App, _: &Admitted, request: Request, verb: Verb) -> Result<Command> {
+    request.update(&app.registry, verb).map(|command| updates::for_all_members(app, command))
+}
+
+/// Fails unless an instance of any kind has the address of `key`.
+pub(crate) fn require(app: &App, _: &Admitted, key: InstanceKey) -> Result<()> {
+    let is_known = meant::exists(&app.registry, &meant(&app.registry, key, Choice::NamedFirst));
+    if is_known { Ok(()) } else { Err(Refusal::UnknownInstance.about("")) }
+}
+
+/// Removes an instance that belongs to no connection of the caller.
+pub(crate) fn deregister(app: &App, _: &Admitted, request: Request) -> Result<Command> {
+    request.removal(&app.registry)
+}
+
+/// Takes back all that operators have set for the instance of a connected client.
+pub(crate) fn reset_override(app: &App, _: &Admitted, key: InstanceKey) -> Command {
+    Command::ResetOverride(ephemeral_key(app, key))
+}
+
+/// Returns the key of the ephemeral instance at the address of `key`.
+pub(crate) fn ephemeral_key(app: &App, key: InstanceKey) -> InstanceKey {
+    meant(&app.registry, InstanceKey { ephemeral: true, ..key }, Choice::Named)
+}
+
+/// Sets the health of an instance that has no health checks. For a persistent instance this goes through Raft while
+/// there is a majority, because no check would tell a member that is away.
+pub(crate) fn set_health(app: &App, _: &Admitted, key: InstanceKey, healthy: bool) -> Command {
+    let address = address_of(meant(&app.registry, key, Choice::PersistentFirst));
+    let can_agree = app.consensus.as_ref().is_some_and(|group| group.takes_commands());
+    if can_agree && app.registry.is_unchecked(&address.instance_key(false)) {
+        Command::Patch(address, Patch { healthy: Some(healthy), ..Patch::default() })
+    } else {
+        Command::SetHealth(address, healthy)
+    }
+}
+
+/// Returns what this node does alone if the members can't agree on `command`. Only a change of health has such a way.
+pub(super) fn without_majority(app: &App, command: &Command) -> Option<Command> {
+    let Command::Patch(address, patch) = command else { return None };
+    let Patch { healthy: Some(healthy), metadata: None, app: None, weight: None, enabled: None } = patch else {
+        return None;
+    };
+    app.registry.is_unchecked(&address.instance_key(false)).then(|| Command::SetHealth(address.clone(), *healthy))
+}
+
+/// The instances of a service whose metadata a request changes.
+pub(crate) enum Among {
+    All,
+    /// All ephemeral ones (`true`), or all persistent ones.
+    Kind(bool),
+    Listed(Vec<InstanceKey>),
+}
+
+/// Changes the metadata of several instances of a service.
+pub(crate) fn change_metadata(
+    app: &App,
+    _: &Admitted,
+    (service, among): (ServiceKey, Among),
+    dialect: Dialect,
+    change: MetadataChange,
+) -> Command {
+    let choice = if dialect == Dialect::Nacos1 { Choice::AsIn14 { names_kind: true } } else { Choice::NamedFirst };
+    let scope = match among {
+        Among::Kind(ephemeral) => Scope::All(ephemeral),
+        Among::Listed(keys) => {
+            Scope::Instances(keys.into_iter().map(|key| meant(&app.registry, key, choice)).collect())
+        }
+        Among::All => match app.registry.find_service(&service).filter(|found| found.has_persistent()) {
+            None => Scope::All(true),
+            Some(found) if !found.has_ephemeral() => Scope::All(false),
+            Some(found) => Scope::Instances(found.view().slots.iter().map(|slot| slot.key(&service)).collect()),
+        },
+    };
+    Command::ChangeMetadata(service, scope, change)
+}
+
+fn address_of(InstanceKey { service, cluster, ip, port, .. }: InstanceKey) -> Address {
+    Address { service, cluster, ip, port }
+}
+
+fn checked_weight(asked: f64) -> Result<f64> {
+    check_weight(asked).map(|()| bounded_weight(asked))
+}
+
+/// Returns an error if a weight is outside of the allowed range. This applies to registrations. A wrong weight in a
+/// heartbeat is corrected instead.
+pub fn check_weight(weight: f64) -> Result<()> {
+    if is_weight(weight) { Ok(()) } else { Err(Refusal::Weight.about(&format!("0.0 to {MAX_WEIGHT:.1}"))) }
+}
+
+/// Fails unless `key` names a service and an address.
+fn check_key(key: &InstanceKey) -> Result<()> {
+    check_format(&key.service.name)?;
+    if key.ip.trim().is_empty() { Err(Error::Input("Param 'ip' is required.".into())) } else { Ok(()) }
+}
+
+/// Returns an error if an instance is too large for the store. The store would refuse the instance too, but until then
+/// the instance would wait in a queue and take megabytes of memory.
+pub fn check_room(key: &InstanceKey, instance: &Instance) -> Result<()> {
+    let names = [&key.service.namespace, &key.service.name, &key.cluster, &key.ip].map(|name| name.len());
+    let pairs = instance.metadata.iter().flat_map(Metadata::iter).map(|(key, value)| key.len() + value.len());
+    let bytes = names.into_iter().chain(pairs).sum::<usize>() + instance.app.as_deref().map_or(0, str::len);
+    if bytes > MAX_ROW_BYTES {
+        return Err(Error::Input(format!(
+            "an instance of {bytes} bytes is more than the {MAX_ROW_BYTES} that can be stored"
+        )));
+    }
+    Ok(())
+}

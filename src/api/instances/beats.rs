@@ -1,0 +1,57 @@
+//! Records the heartbeats of instances.
+//!
+//! Heartbeats are by far the most frequent requests, so they usually only update a time in memory. One needs a command
+//! only if it makes an unhealthy instance healthy again.
+
+use std::sync::Arc;
+
+use super::meant::{Place, listed};
+use crate::api::{Admitted, App};
+use crate::model::command::Command;
+use crate::registry::{Arrival, Slot};
+
+/// The instance of a heartbeat that has been recorded.
+pub(crate) struct Heard {
+    pub(crate) slot: Arc<Slot>,
+    /// The command that makes it healthy again, if it needs one.
+    pub(crate) healing: Option<Box<Command>>,
+}
+
+/// Records the heartbeat of a listed instance at `now_ms`. Returns whether a command has to make it healthy again, or
+/// `None` if it is just being removed because its heartbeats were missing for too long.
+#[inline]
+pub fn record_beat(slot: &Slot, now_ms: u64) -> Option<bool> {
+    if !slot.is_ephemeral() {
+        return Some(false);
+    }
+    match slot.beat(now_ms) {
+        Arrival::InTime => Some(slot.with(|known| !known.healthy && !known.is_marked() && known.may_be_healthy())),
+        Arrival::Late => Some(true),
+        Arrival::TooLate => None,
+    }
+}
+
+/// Records a heartbeat for the service `name`. Returns `None` if the client has to register its instance.
+#[inline]
+pub(crate) fn beat(app: &App, _: &Admitted, (namespace, name): (&str, &str), place: Place<'_>) -> Option<Heard> {
+    let service = app.registry.service(namespace, name)?;
+    let slot = listed(&app.registry, &service, place)?;
+    let heals = record_beat(&slot, app.clock.now_ms())?;
+    if let Some(cluster) = app.cluster.as_ref().filter(|_| slot.is_ephemeral()) {
+        cluster.note_beat(name, || slot.key(service.key()));
+    }
+    let healing = heals.then(|| Box::new(Command::TurnHealthy(slot.key(service.key()))));
+    Some(Heard { slot, healing })
+}
+
+/// Records a heartbeat that this node forwards to the owner of the service. So this node knows that the client is alive,
+/// even if the owner fails before it has replicated the heartbeat.
+pub(crate) fn hear(app: &App, _: &Admitted, (namespace, name): (&str, &str), place: Place<'_>) {
+    let Some(service) = app.registry.service(namespace, name) else { return };
+    let (cluster, ip, port) = place;
+    let slot = service.find(cluster, ip, port, true).or_else(|| listed(&app.registry, &service, place));
+    if let Some(slot) = slot.filter(|slot| record_beat(slot, app.clock.now_ms()) == Some(true)) {
+        // A full queue does no harm, because the owner makes the instance healthy as well and replicates that.
+        let _ = app.commit.post(Command::TurnHealthy(slot.key(service.key())));
+    }
+}

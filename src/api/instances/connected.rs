@@ -1,0 +1,290 @@
+//! Gives the [`keeper`] its clock, its committer, its peers and its attempts to connect to ports.
+//!
+//! A transport reports that a connection has opened, been heard or closed, and passes on its requests. All that follows
+//! for the instances of the connection happens here.
+//!
+//! A new registration for a service replaces all instances that the connection had registered for it before. It is one
+//! command, so it takes effect wholly or not at all.
+
+use std::collections::HashSet;
+use std::io::ErrorKind;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::net::TcpStream;
+use tokio::sync::Semaphore;
+use tokio::time::{Instant, timeout_at};
+
+use super::keeper::{self, Contacts, Intent, Keeper, Pending, Port, Probe, Task};
+use super::meant::{Choice, meant};
+use super::{Request, check_key};
+use crate::api::{self, Admitted, App};
+use crate::error::Result;
+use crate::model::address::is_within;
+use crate::model::command::Command;
+use crate::model::lifetime::{ConnectedClient, Lifetime};
+use crate::model::return_time::Rhythm;
+use crate::model::{InstanceKey, ServiceKey};
+use crate::net::budget::Charge;
+use crate::registry::check_cluster_name;
+
+/// A registration waits at most this long for the ports of all its new instances together.
+const FIRST_CONNECT_WAIT: Duration = Duration::from_millis(100);
+/// A later attempt waits this long for a port.
+const CONNECT_WAIT: Duration = Duration::from_secs(1);
+/// How many ports of orphans this node tries at the same time. New instances have as many attempts of their own.
+const MAX_ATTEMPTS: usize = 64;
+/// The largest number of instances in one question to the other members. The others come again or expire.
+const MAX_ASKED: usize = 2_000;
+
+/// How long a node waits for a client that may still be alive, in ms.
+#[derive(Clone, Copy)]
+pub(crate) struct Waits {
+    /// The wait after the end of a connection. `None` if it depends on the kind of client.
+    pub(crate) return_ms: Option<u32>,
+    /// How long an override outlasts its expired instance.
+    pub(crate) override_ms: u64,
+}
+
+/// The connection over which a request has come.
+#[derive(Clone, Copy)]
+pub(crate) struct Link {
+    pub(crate) number: u64,
+    /// The address of the client. Behind a proxy, it is not yet known when the connection opens.
+    pub(crate) ip: IpAddr,
+    /// How long its kind of client may take to return, in ms.
+    pub(crate) return_ms: u32,
+}
+
+/// What has become of a request that was not refused.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Done {
+    Yes,
+    /// The connection has ended meanwhile. Its client has to repeat the request over a new one.
+    TooLate,
+}
+
+/// The instances of all connections to this node, and those that wait for their clients.
+pub(crate) struct Connected {
+    app: Arc<App>,
+    /// Keep this locked while you queue one of its commands, so that they take effect in the order of its decisions.
+    keeper: Mutex<Keeper>,
+    waits: Waits,
+    /// The permits to try the port of an orphan, and those for a new instance.
+    attempts: (Semaphore, Semaphore),
+}
+
+impl Connected {
+    /// Call this after the registry was restored, because the restored instances wait for their clients.
+    pub(crate) fn new(app: Arc<App>, waits: Waits) -> Arc<Self> {
+        let keeper = Mutex::new(Keeper::new(Arc::clone(&app.registry), waits.override_ms, app.clock.now_ms()));
+        Arc::new(Self { app, keeper, waits, attempts: (Semaphore::new(MAX_ATTEMPTS), Semaphore::new(MAX_ATTEMPTS)) })
+    }
+
+    /// Begins to learn of deregistrations through other members.
+    pub(crate) fn listen_to_members(self: &Arc<Self>) {
+        let (Some(cluster), connected) = (&self.app.cluster, Arc::downgrade(self)) else { return };
+        cluster.on_leave(Box::new(move |keys| {
+            if let Some(connected) = connected.upgrade() {
+                connected.keeper.lock().note_leave(keys, connected.app.clock.now_ms());
+            }
+        }));
+    }
+
+    pub(crate) fn open(&self, connection: u64, ip: IpAddr) {
+        self.keeper.lock().open(connection, ip);
+    }
+
+    pub(crate) fn set_rhythm(&self, connection: u64, rhythm: Rhythm) {
+        self.keeper.lock().set_rhythm(connection, rhythm);
+    }
+
+    pub(crate) fn close(&self, connection: u64) {
+        self.keeper.lock().close(connection, self.app.clock.now_ms());
+    }
+
+    /// Returns the instances that a connection holds.
+    pub(crate) fn of(&self, connection: u64) -> Vec<InstanceKey> {
+        self.keeper.lock().of(connection)
+    }
+
+    /// Registers the instances of `requests`, and removes all others that the connection had registered for `service`.
+    /// `memory` is kept until that is done.
+    pub(crate) async fn register(
+        self: &Arc<Self>,
+        admitted: &Admitted,
+        link: Link,
+        (service, requests): (ServiceKey, impl ExactSizeIterator<Item = Request>),
+        memory: Option<Charge>,
+    ) -> Result<Done> {
+        let (mut instances, deadline) = (Vec::with_capacity(requests.len()), Instant::now() + FIRST_CONNECT_WAIT);
+        let (node, return_ms) = (self.app.commit.time().node(), self.waits.return_ms.unwrap_or(link.return_ms));
+        for request in requests {
+            check_cluster_name(&request.key.cluster)?;
+            let mut instance = request.described()?;
+            let key = meant(&self.app.registry, request.key, Choice::Own);
+            let is_reachable = self.is_reachable(link.ip, &key, deadline).await;
+            let client = ConnectedClient { node, return_ms, is_reachable, registered: None };
+            instance.lifetime = Lifetime::Connection(Box::new(client));
+            instances.push((key, instance));
+        }
+        let instances = keeper::by_address(instances)?;
+        self.keeper.lock().locate(link.number, link.ip);
+        let enqueue = |command| api::enqueue(&self.app, admitted, command, self.app.commit.time().stamp());
+        let Some((pending, outcome)) = self.keeper.lock().register(link.number, service, instances, enqueue)? else {
+            return Ok(Done::TooLate);
+        };
+        let (connected, admitted) = (Arc::clone(self), admitted.clone());
+        // The command stays in the queue if the client cancels its request. So a task of its own sees it through.
+        let settled = tokio::spawn(async move {
+            let outcome = outcome.await;
+            connected.settle(&admitted, &pending, outcome.is_ok());
+            drop(memory);
+            outcome.map(|_| Done::Yes)
+        });
+        settled.await.unwrap_or(Ok(Done::TooLate))
+    }
+
+    /// Tells the keeper the outcome of a registration.
+    fn settle(&self, admitted: &Admitted, pending: &Pending, has_succeeded: bool) {
+        let mut keeper = self.keeper.lock();
+        if let Some(removal) = keeper.settle(pending, has_succeeded, self.app.clock.now_ms()) {
+            // If the instances can't be removed now, they expire.
+            drop(api::enqueue(&self.app, admitted, removal, self.app.commit.time().stamp()));
+        }
+    }
+
+    /// Removes `named` and all instances that the connection has registered for its service, unless another connection
+    /// to any member holds them.
+    pub(crate) async fn deregister(
+        self: &Arc<Self>,
+        admitted: &Admitted,
+        link: Link,
+        named: InstanceKey,
+    ) -> Result<Done> {
+        check_key(&named)?;
+        let named = meant(&self.app.registry, named, Choice::Own);
+        let Some(mut keys) = self.keeper.lock().deregister(link.number, named, self.app.clock.now_ms()) else {
+            return Ok(Done::TooLate);
+        };
+        // The stamp is taken first, so that a registration during the question wins.
+        let (connected, admitted, stamp) = (Arc::clone(self), admitted.clone(), self.app.commit.time().stamp());
+        // A process that is ending may not wait for the answer.
+        let removed = tokio::spawn(async move {
+            let (app, held) = (&connected.app, connected.held_elsewhere(&keys, true).await);
+            keys.retain(|key| !held.contains(key));
+            let removal =
+                connected.keeper.lock().removal(keys.clone()).map(|all| api::enqueue(app, &admitted, all, stamp));
+            if let Some(outcome) = removal {
+                outcome?.await?;
+                api::spread_farewell(app, &keys, Some(stamp)).await?;
+            }
+            Ok(Done::Yes)
+        });
+        removed.await.unwrap_or(Ok(Done::TooLate))
+    }
+
+    /// Finds out whether an instance accepts connections. If it does now and refuses them later, its process has ended.
+    /// This is only checked when the instance is new. Without an answer before the `deadline`, the keeper goes on
+    /// trying.
+    ///
+    /// This node only connects to `own_ip`, the address of the client. Otherwise anybody could use this node to find open
+    /// ports on other machines.
+    async fn is_reachable(&self, own_ip: IpAddr, key: &InstanceKey, deadline: Instant) -> bool {
+        if let Some(known) = keeper::is_known_reachable(&self.app.registry, key) {
+            return known;
+        }
+        let Some(address) = keeper::address(key).filter(|address| address.ip() == own_ip.to_canonical()) else {
+            return false;
+        };
+        Instant::now() < deadline && self.try_port(address, deadline).await == Port::Open
+    }
+
+    /// Connects to a port, if the operator allows its address.
+    async fn try_port(&self, address: SocketAddr, deadline: Instant) -> Port {
+        let allowed = &self.app.state().allowed_networks;
+        if !allowed.is_empty() && !is_within(allowed, address.ip()) {
+            return Port::Unknown;
+        }
+        match timeout_at(deadline, TcpStream::connect(address)).await {
+            Ok(Ok(_)) => Port::Open,
+            Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused => Port::Refused,
+            Ok(Err(_)) | Err(_) => Port::Unknown,
+        }
+    }
+
+    /// Does what is due, and must be called several times a second. `heard_ms` returns the time of the latest message on
+    /// a connection, and `question` asks its client for a sign of life.
+    pub(crate) fn tick(self: &Arc<Self>, now_ms: u64, heard_ms: &dyn Fn(u64) -> u64, question: impl Fn(u64)) {
+        let cluster = self.app.cluster.as_ref();
+        let contacts = cluster.map(|all| Contacts { peers: all.contacts(), is_one_machine: all.is_on_one_machine() });
+        let contacts = contacts.unwrap_or_default();
+        let (mut asked, mut must_search) = (Vec::new(), false);
+        let mut keeper = self.keeper.lock();
+        for task in keeper.tick(now_ms, &contacts, heard_ms) {
+            match task {
+                Task::Run(command) => self.post(*command),
+                Task::Report(key) => cluster.iter().for_each(|all| all.note_beat(&key.service.name, || key.clone())),
+                Task::Question(connection) => question(connection),
+                Task::Probe(probe) => drop(tokio::spawn(Arc::clone(self).probe(probe))),
+                Task::Ask(key, intent) => asked.push((key, intent)),
+                Task::Search => must_search = true,
+            }
+        }
+        drop(keeper);
+        if !asked.is_empty() {
+            asked.truncate(MAX_ASKED);
+            tokio::spawn(Arc::clone(self).ask(asked));
+        }
+        if must_search {
+            let connected = Arc::clone(self);
+            tokio::task::spawn_blocking(move || {
+                let orphans = keeper::search(&connected.app.registry, &contacts);
+                connected.keeper.lock().adopt(orphans, now_ms);
+            });
+        }
+    }
+
+    fn post(&self, command: Command) {
+        if let Command::Bury(key, _) = &command
+            && self.app.registry.find(key).is_some()
+        {
+            let (service, ip, port) = (&*key.service.name, &*key.ip, key.port);
+            tracing::info!(service, ip, port, "an instance was removed, because its process has ended");
+        }
+        if self.app.commit.post(command).is_err() {
+            tracing::debug!("the commit queue is full; the instance of a connected client is looked at again later");
+        }
+    }
+
+    async fn probe(self: Arc<Self>, probe: Probe) {
+        let attempts = if probe.orphan.is_some() { &self.attempts.0 } else { &self.attempts.1 };
+        let _attempt = attempts.acquire().await;
+        let port = self.try_port(probe.address, Instant::now() + CONNECT_WAIT).await;
+        self.keeper.lock().probed(probe, port, self.app.clock.now_ms());
+    }
+
+    async fn ask(self: Arc<Self>, asked: Vec<(InstanceKey, Intent)>) {
+        for is_leaving in [false, true] {
+            let of_kind: Vec<_> = asked.iter().filter(|(_, intent)| intent.is_leaving() == is_leaving).collect();
+            let keys: Vec<_> = of_kind.iter().map(|(key, _)| key.clone()).collect();
+            let held = self.held_elsewhere(&keys, is_leaving).await;
+            let mut keeper = self.keeper.lock();
+            for (key, intent) in of_kind {
+                if let Some(command) = keeper.answered(key.clone(), *intent, held.contains(key)) {
+                    self.post(command);
+                }
+            }
+        }
+    }
+
+    /// Returns those of `keys` that a connection to another member holds.
+    async fn held_elsewhere(&self, keys: &[InstanceKey], is_leaving: bool) -> HashSet<InstanceKey> {
+        match &self.app.cluster {
+            Some(cluster) if !keys.is_empty() => cluster.held_elsewhere(keys, is_leaving).await,
+            Some(_) | None => HashSet::new(),
+        }
+    }
+}

@@ -1,0 +1,369 @@
+//! Keeps the registry equal to what the open connections have registered.
+//!
+//! A connection may look open although its client has moved on and has changed or deregistered its instance elsewhere.
+//! So a difference is only a *doubt* at first. The client is asked for a sign of life, and its registration is put back
+//! when it has given one. A client with a [slow rhythm](Rhythm::Slow) is not asked, so the doubt lasts until its next
+//! message or the end of its connection.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use super::{Connection, Hold, Intent, Keeper, Port, Probe, Retry, Task, address};
+use crate::model::command::Command;
+use crate::model::fact::Stamp;
+use crate::model::parts::{Parts, State};
+use crate::model::return_time::Rhythm;
+use crate::model::{Instance, InstanceKey};
+use crate::registry::{Arrival, Lookup};
+
+/// A deregistration takes effect if the other connections that hold the instance were asked, and stay silent for this
+/// many ms.
+const DOUBT_MS: u64 = 6_000;
+/// The longest pause between two attempts to connect to a port that has never been open, in ms.
+const LONGEST_PAUSE_MS: u64 = 30_000;
+/// A connection takes an instance back from a silent HTTP client this many ms before that client's timeout.
+const MARGIN_MS: u64 = 1_000;
+
+/// The wait for a sign of life from the clients that hold an instance.
+#[derive(Clone, Copy)]
+pub(super) struct Doubt {
+    since_ms: u64,
+    /// If another connection has deregistered the instance, this is the stamp that it had then.
+    left: Option<Stamp>,
+}
+
+/// How the registry compares with the latest registration of a held instance.
+enum Finding {
+    /// Nothing has to be done.
+    Right,
+    /// The instance, which has this stamp if it is known, is missing or differs.
+    Wrong(Option<Stamp>),
+    /// The instance has this stamp and was registered through another member.
+    Foreign(Stamp),
+    /// A client that sends heartbeats has registered the address later, and is alive.
+    Beating,
+}
+
+impl Keeper {
+    /// Records the rhythm of a client that has introduced itself.
+    pub(crate) fn set_rhythm(&mut self, connection: u64, rhythm: Rhythm) {
+        if let Some(open) = self.connections.get_mut(&connection) {
+            open.rhythm = rhythm;
+        }
+    }
+
+    /// Notes that instances which this node holds were deregistered over another connection.
+    pub fn note_leave(&mut self, keys: &[InstanceKey], now_ms: u64) {
+        for key in keys {
+            let left = self.registry.fact(key).map(|known| known.version.stamp);
+            self.doubt(key, Doubt { since_ms: now_ms, left });
+        }
+    }
+
+    /// Notes that the registration `number` of an instance has taken effect.
+    pub(super) fn confirm(&mut self, key: InstanceKey, number: u64, now_ms: u64) {
+        let Some(hold) = self.holds.get_mut(&key).into_iter().flatten().find(|hold| hold.number == number) else {
+            return;
+        };
+        hold.is_settled = true;
+        if let Some(known) = self.registry.find(&key).map(|slot| slot.instance()) {
+            // Usually the registry has the same, and one copy serves both.
+            if known == hold.sent && node_of(&known) == node_of(&hold.sent) {
+                hold.sent = known;
+            }
+        }
+        let own_ip = self.connections.get(&hold.connection).map(|open| open.ip);
+        if !is_reachable(&hold.sent) && address(&key).is_some_and(|address| Some(address.ip()) == own_ip) {
+            self.unopened.entry(key).or_insert(Retry::begin(now_ms));
+        }
+    }
+
+    /// Records a heartbeat for the instances of all clients that have sent something lately, and reviews them.
+    pub(super) fn beat(&mut self, now_ms: u64, heard_ms: &dyn Fn(u64) -> u64) {
+        for hold in self.holds.values_mut().flatten() {
+            hold.unanswered_ms.take_if(|since_ms| heard_ms(hold.connection) >= *since_ms);
+        }
+        let is_alive = |hold: &Hold| now_ms < heard_ms(hold.connection) + hold.rhythm(&self.connections).silent_ms();
+        let alive = self.holds.iter().filter(|(_, holds)| holds.iter().any(is_alive));
+        for key in alive.map(|(key, _)| key.clone()).collect::<Vec<_>>() {
+            self.review(&key, now_ms);
+            let slot = self.registry.find(&key).filter(|slot| slot.with(|known| node_of(known).is_some()));
+            let Some(slot) = slot else { continue };
+            if slot.beat(now_ms) == Arrival::Late {
+                self.tasks.push(Task::Run(Command::TurnHealthy(key.clone()).into()));
+            }
+            self.tasks.push(Task::Report(key));
+        }
+    }
+
+    /// Compares a held instance with its registration.
+    pub(super) fn review(&mut self, key: &InstanceKey, now_ms: u64) {
+        if !self.doubts.contains_key(key) && !matches!(self.finding(key, now_ms), Finding::Right) {
+            self.doubt(key, Doubt { since_ms: now_ms, left: None });
+        }
+    }
+
+    fn doubt(&mut self, key: &InstanceKey, doubt: Doubt) {
+        let asked = self.holds.get(key).into_iter().flatten().filter(|hold| hold.is_asked(&self.connections));
+        self.tasks.extend(asked.map(|hold| Task::Question(hold.connection)));
+        self.doubts.insert(key.clone(), doubt);
+    }
+
+    /// Returns the latest registration of an instance, unless a command for it is still in the queue.
+    fn standing(&self, key: &InstanceKey) -> Option<&Arc<Instance>> {
+        let is_changing = |hold: &Hold| {
+            // A later registration of the connection may be about to replace this one.
+            let latest =
+                self.connections.get(&hold.connection).and_then(|open| open.services.get(&key.service)?.last());
+            !hold.is_settled || latest.is_some_and(|(number, _)| *number != hold.number)
+        };
+        let holds = self.holds.get(key).filter(|holds| !holds.iter().any(is_changing))?;
+        holds.iter().rfind(|hold| hold.unanswered_ms.is_none()).or(holds.last()).map(|hold| &hold.sent)
+    }
+
+    fn finding(&self, key: &InstanceKey, now_ms: u64) -> Finding {
+        let Some(sent) = self.standing(key) else { return Finding::Right };
+        let Some(known) = self.registry.fact(key) else { return Finding::Wrong(None) };
+        let (stamp, has_layers) = (known.version.stamp, self.registry.has_layers());
+        match known.state() {
+            _ if Arc::ptr_eq(sent, &known) => Finding::Right,
+            Some(State::Hidden) => Finding::Right,
+            None if known.removed && self.registry.held().is_hidden(key) => Finding::Right,
+            None if self.is_beating(key, now_ms) => Finding::Beating,
+            None | Some(State::Ended) => Finding::Wrong(Some(stamp)),
+            Some(State::Registered) if !known.is_listed() => Finding::Wrong(Some(stamp)),
+            Some(State::Registered) if node_of(&known) != node_of(sent) => Finding::Foreign(stamp),
+            Some(State::Registered) => {
+                let entries = |one: &Instance| {
+                    Parts::of(one).map(|Parts { mut first, further, .. }| {
+                        // A generated number is no part of the registration.
+                        first.id.take_if(|_| sent.id.is_none() && sent.wants_number_id());
+                        (first, further)
+                    })
+                };
+                let differs = has_layers && known != *sent && entries(&known) != entries(sent);
+                let has_opened = is_reachable(sent) && !is_reachable(&known);
+                if differs || has_opened { Finding::Wrong(Some(stamp)) } else { Finding::Right }
+            }
+        }
+    }
+
+    fn is_beating(&self, key: &InstanceKey, now_ms: u64) -> bool {
+        let Lookup { service: Some(service), slot: Some(slot) } = self.registry.look_up(key) else { return false };
+        let silent_ms = now_ms.saturating_sub(self.registry.silent_from_ms(&service, &slot));
+        silent_ms + MARGIN_MS < slot.with(Instance::beat_timeout_ms)
+    }
+
+    pub(super) fn put_back(&self, key: &InstanceKey, seen: Option<Stamp>) -> Option<Command> {
+        Some(Command::PutBack(key.clone(), (**self.standing(key)?).clone(), seen))
+    }
+
+    pub(super) fn resolve_doubts(&mut self, now_ms: u64, heard_ms: &dyn Fn(u64) -> u64) {
+        let mut lost = Vec::from_iter(self.registry.held().take_lost());
+        // An operator's removal is not put back, and must not cancel a deregistration that waits.
+        lost.retain(|key| self.registry.fact(key).is_none_or(|known| known.state() != Some(State::Hidden)));
+        lost.sort();
+        for key in lost {
+            // Only a sign of life after the removal counts.
+            if self.registry.find(&key).is_none() {
+                self.doubts.remove(&key);
+            }
+            self.review(&key, now_ms);
+        }
+        for (key, mut doubt) in std::mem::take(&mut self.doubts) {
+            let mut holds = self.holds.get(&key).into_iter().flatten();
+            let (is_held, is_heard) = (self.holds(&key), holds.any(|hold| heard_ms(hold.connection) >= doubt.since_ms));
+            let mut command = None;
+            if is_heard {
+                if !matches!(self.finding(&key, now_ms), Finding::Right) {
+                    for hold in self.holds.get_mut(&key).into_iter().flatten() {
+                        let owes = hold.is_asked(&self.connections) && heard_ms(hold.connection) < doubt.since_ms;
+                        hold.unanswered_ms = owes.then_some(doubt.since_ms);
+                    }
+                }
+                match self.finding(&key, now_ms) {
+                    Finding::Right => {}
+                    Finding::Wrong(seen) => command = self.put_back(&key, seen),
+                    Finding::Foreign(seen) => self.tasks.push(Task::Ask(key, Intent::TakeOver(seen))),
+                    Finding::Beating => drop(self.doubts.insert(key, Doubt { left: None, ..doubt })),
+                }
+            } else {
+                let are_asked = self.holds.get(&key).into_iter().flatten().all(|hold| hold.is_asked(&self.connections));
+                let is_over = !is_held || (are_asked && now_ms >= doubt.since_ms + DOUBT_MS);
+                let is_current = |seen: &Stamp| {
+                    self.registry.fact(&key).is_some_and(|known| known.version.stamp == *seen || known.removed)
+                };
+                // A second client at this address may be connected to another member, and must keep its override. If a
+                // member can't be asked, the instance waits for the end of its silent connection.
+                let can_ask = self.contacts.peers.iter().all(|(_, is_up)| *is_up);
+                if let Some(seen) = doubt.left.take_if(|_| is_over).filter(|seen| can_ask && is_current(seen)) {
+                    self.tasks.push(Task::Ask(key.clone(), Intent::Leave(seen)));
+                }
+                self.doubts.extend(is_held.then_some((key, doubt)));
+            }
+            self.tasks.extend(command.map(|command| Task::Run(command.into())));
+        }
+    }
+
+    pub(super) fn probe_unopened(&mut self, now_ms: u64) {
+        for (key, retry) in self.unopened.iter_mut().filter(|(_, retry)| retry.due_ms <= now_ms) {
+            retry.due_ms = u64::MAX;
+            let probe = address(key).map(|address| Probe { key: key.clone(), address, orphan: None });
+            self.tasks.extend(probe.map(Task::Probe));
+        }
+    }
+
+    pub(super) fn unopened_probed(&mut self, key: InstanceKey, port: Port, now_ms: u64) {
+        let Some(retry) = self.unopened.get_mut(&key) else { return };
+        if port != Port::Open {
+            return retry.pause(now_ms, LONGEST_PAUSE_MS);
+        }
+        self.unopened.remove(&key);
+        let was_right = !self.doubts.contains_key(&key) && matches!(self.finding(&key, now_ms), Finding::Right);
+        for hold in self.holds.get_mut(&key).into_iter().flatten() {
+            hold.amend(|parts| parts.client.is_reachable = true);
+        }
+        // If nothing else differs or is in doubt, the open port is sign of life enough.
+        if was_right && let Finding::Wrong(seen) = self.finding(&key, now_ms) {
+            self.tasks.extend(self.put_back(&key, seen).map(|command| Task::Run(command.into())));
+        } else {
+            self.review(&key, now_ms);
+        }
+    }
+}
+
+impl Hold {
+    fn rhythm(&self, connections: &HashMap<u64, Connection>) -> Rhythm {
+        connections.get(&self.connection).map(|open| open.rhythm).unwrap_or_default()
+    }
+
+    /// Whether a doubt makes the node ask this client for a sign of life. Only then does its silence count against it.
+    fn is_asked(&self, connections: &HashMap<u64, Connection>) -> bool {
+        self.rhythm(connections) == Rhythm::Quick
+    }
+
+    /// Adds to a registration what the node has found out since.
+    fn amend(&mut self, change: impl FnOnce(&mut Parts)) {
+        if let Some(mut parts) = Parts::of(&self.sent) {
+            change(&mut parts);
+            self.sent = Arc::new(parts.into_instance(true));
+        }
+    }
+}
+
+fn node_of(instance: &Instance) -> Option<u32> {
+    instance.connected_client().map(|client| client.node)
+}
+
+pub(super) fn is_reachable(instance: &Instance) -> bool {
+    instance.connected_client().is_some_and(|client| client.is_reachable)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::{Contacts, by_address};
+    use super::*;
+    use crate::commit::direct;
+    use crate::model::ServiceKey;
+    use crate::model::lifetime::{ConnectedClient, Lifetime};
+    use crate::registry::Registry;
+
+    /// Connections that hold one instance. Each has registered its own number as the weight.
+    struct Holders {
+        keeper: Keeper,
+        key: InstanceKey,
+        stamp: Stamp,
+        now_ms: u64,
+        heard_ms: [u64; 4],
+        asked: Vec<u64>,
+        reports: usize,
+    }
+
+    impl Holders {
+        /// Lets the connections register in the order of their numbers, which begin at 1.
+        fn new(rhythms: &[Rhythm]) -> Self {
+            let service = ServiceKey::new("public", "G@@s");
+            let key = InstanceKey { service, cluster: "c".into(), ip: "10.0.0.1".into(), port: 80, ephemeral: true };
+            let (keeper, stamp) = (Keeper::new(Arc::new(Registry::default()), 60_000, 0), Stamp::default());
+            let mut all = Self { keeper, key, stamp, now_ms: 0, heard_ms: [0; 4], asked: Vec::new(), reports: 0 };
+            for (number, rhythm) in (1..).zip(rhythms) {
+                all.keeper.open(number, [10, 0, 0, 2].into());
+                all.keeper.set_rhythm(number, *rhythm);
+                let client = ConnectedClient { node: 0, return_ms: 75_000, is_reachable: false, registered: None };
+                let lifetime = Lifetime::Connection(Box::new(client));
+                let sent = Instance { weight: number as f64, lifetime, ..Instance::default() };
+                let (service, sent) = (all.key.service.clone(), by_address(vec![(all.key.clone(), sent)]).unwrap());
+                let (pending, command) = all.keeper.register(number, service, sent, Ok).unwrap().unwrap();
+                all.run(command);
+                all.keeper.settle(&pending, true, 0);
+            }
+            all.pass(1);
+            all
+        }
+
+        fn run(&mut self, command: Command) {
+            self.stamp = self.stamp.successor().successor();
+            direct::carry_out(&self.keeper.registry, command, self.stamp, self.now_ms).outcome.unwrap();
+        }
+
+        /// Lets time pass, and returns the listed weight. Every client that is asked answers.
+        fn pass(&mut self, seconds: u64) -> Option<f64> {
+            for _ in 0..seconds * 10 {
+                self.now_ms += 100;
+                let heard_ms = self.heard_ms;
+                for task in self.keeper.tick(self.now_ms, &Contacts::default(), &|number| heard_ms[number as usize]) {
+                    match task {
+                        Task::Run(command) => self.run(*command),
+                        Task::Ask(key, intent) => {
+                            self.keeper.answered(key, intent, false).into_iter().for_each(|command| self.run(command));
+                        }
+                        Task::Question(number) => {
+                            self.asked.push(number);
+                            self.heard_ms[number as usize] = self.now_ms;
+                        }
+                        Task::Report(_) => self.reports += 1,
+                        Task::Probe(_) | Task::Search => {}
+                    }
+                }
+            }
+            self.keeper.registry.find(&self.key).map(|slot| slot.instance().weight)
+        }
+
+        fn deregister(&mut self, number: u64) {
+            assert_eq!(self.keeper.deregister(number, self.key.clone(), self.now_ms), Some(Vec::new()));
+        }
+    }
+
+    #[test]
+    fn a_silent_client_counts_as_alive_for_as_long_as_its_rhythm_allows() {
+        for (rhythm, reports) in [(Rhythm::Quick, 1), (Rhythm::Slow, 3)] {
+            let mut holders = Holders::new(&[rhythm]);
+            holders.pass(30);
+            assert_eq!(holders.reports, reports, "{rhythm:?}");
+        }
+    }
+
+    #[test]
+    fn the_deregistration_of_another_client_waits_for_a_slow_one() {
+        for (is_alive, expected) in [(true, Some(1.0)), (false, None)] {
+            let mut holders = Holders::new(&[Rhythm::Slow, Rhythm::Quick]);
+            holders.deregister(2);
+            assert_eq!(holders.pass(23), Some(2.0));
+            if is_alive {
+                holders.heard_ms[1] = holders.now_ms;
+            } else {
+                holders.keeper.close(1, holders.now_ms);
+            }
+            assert_eq!(holders.pass(1), expected);
+            assert!(holders.asked.is_empty(), "{:?}", holders.asked);
+        }
+    }
+
+    #[test]
+    fn a_slow_client_is_not_passed_over_for_one_that_answers_sooner() {
+        let mut holders = Holders::new(&[Rhythm::Quick, Rhythm::Slow, Rhythm::Quick]);
+        holders.deregister(3);
+        assert_eq!(holders.pass(1), Some(2.0));
+        assert!(holders.asked.iter().all(|number| *number == 1), "{:?}", holders.asked);
+    }
+}

@@ -1,0 +1,78 @@
+//! Shows the metrics that name services, and those of the journal and the notifications.
+
+use std::collections::HashMap;
+use std::sync::atomic::Ordering::Relaxed;
+
+use crate::api::{Admitted, App, journal};
+use crate::auth::access::{Names, READ};
+use crate::model::journal::{Kind, Subject};
+use crate::model::{Instance, ServiceKey};
+use crate::telemetry::page::Page;
+
+#[derive(Default, Clone, Copy)]
+struct Figures {
+    usable: u64,
+    subscribers: u64,
+    has_outage: bool,
+}
+
+/// Returns the metrics as text. A caller who was `admitted` only gets the services that they may read. This looks at
+/// every instance.
+pub(crate) fn page(app: &App, admitted: Option<&Admitted>) -> String {
+    let mut services = HashMap::<ServiceKey, Figures>::new();
+    for service in app.registry.services() {
+        let figures = services.entry(service.key().clone()).or_default();
+        service.any(|slot| {
+            figures.usable += u64::from(slot.with(Instance::is_usable));
+            false
+        });
+    }
+    for (key, count) in app.push.counts() {
+        services.entry(key).or_default().subscribers = count as u64;
+    }
+    let mut outages = 0;
+    for (key, _) in app.state().outages.watches.lock().iter().filter(|(_, watch)| watch.is_open()) {
+        services.entry(key.clone()).or_default().has_outage = true;
+        outages += 1;
+    }
+    let may_read = |key: &ServiceKey| admitted.is_none_or(|admitted| admitted.would_have(app, READ, || Names::of(key)));
+    let mut services: Vec<_> = services.into_iter().filter(|(key, _)| may_read(key)).collect();
+    // What matters most stays within the limit. The names come last, so that the choice is the same at each scrape.
+    let rank = |figures: &Figures| (!figures.has_outage, figures.subscribers == 0, figures.usable == 0);
+    services.sort_unstable_by(|a, b| (rank(&a.1), &a.0).cmp(&(rank(&b.1), &b.0)));
+    let left_out = services.len().saturating_sub(app.state().journal_settings.metric_services);
+    services.truncate(services.len() - left_out);
+
+    let (mut page, subjects) =
+        (Page::default(), services.iter().map(|(key, _)| Subject::of_service(Kind::Service, key)));
+    let subjects: Vec<_> = subjects.collect();
+    let mut for_each = |name, help, value: fn(&Figures) -> u64| {
+        let mut family = page.gauge(name, help);
+        for (Subject { namespace, group, name, .. }, (_, figures)) in subjects.iter().zip(&services) {
+            family.count(&[("namespace_id", namespace), ("group", group), ("service_name", name)], value(figures));
+        }
+    };
+    for_each("nacre_service_usable_instances", "Instances that are healthy, enabled and have a weight.", |one| {
+        one.usable
+    });
+    for_each("nacre_service_subscribers", "Subscribers of the service on this node.", |one| one.subscribers);
+    for_each("nacre_service_outage", "Whether the service has an outage.", |one| one.has_outage.into());
+    page.gauge("nacre_services_without_metrics", "Services beyond nacre.metrics.max-services.")
+        .count(&[], left_out as u64);
+    page.gauge("nacre_outages", "Services that have an outage.").count(&[], outages);
+    show_journal(app, &mut page);
+    page.text()
+}
+
+fn show_journal(app: &App, page: &mut Page) {
+    let (journal, notifications) = (journal::condition(app), &app.state().notifications);
+    page.gauge("nacre_journal_bytes", "Size of the journal.").count(&[], journal.bytes);
+    page.gauge("nacre_journal_limit_bytes", "The journal's size limit in force.").count(&[], journal.limit_bytes);
+    page.gauge("nacre_journal_healthy", "Whether the journal can be written.")
+        .count(&[], journal.failure.is_none().into());
+    page.counter("nacre_notifications_total", "Attempts to send a notification, by result.")
+        .count(&[("result", "delivered")], notifications.delivered.load(Relaxed))
+        .count(&[("result", "failed")], notifications.failed.load(Relaxed));
+    page.gauge("nacre_notifications_waiting", "Entries that wait for their notification.")
+        .count(&[], notifications.waiting());
+}

@@ -1,0 +1,217 @@
+//! Decides what becomes of one service that has no usable instance. This reads no clock and asks nobody.
+
+use serde::{Deserialize, Serialize};
+
+use crate::model::ServiceKey;
+use crate::model::journal::{Action, Entry, Kind, Loss, Subject, Why};
+
+/// An outage ends after this many ms at the latest.
+const LONGEST_MS: u64 = 86_400_000;
+/// Two members have seen the same loss if their times differ by no more than this many ms.
+const SAME_LOSS_MS: u64 = 10_000;
+/// After this many ms, every settled member has noticed a loss.
+const NOTICED_MS: u64 = 3_000;
+/// At most this many subscribers of a service are named.
+pub(super) const NAMED_SUBSCRIBERS: usize = 3;
+
+/// A service that has lost its last usable instance.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Watch {
+    pub(crate) loss: Loss,
+    pub(super) phase: Phase,
+    /// Whether this member may have missed changes of the service, because it was down or cut off.
+    pub(super) is_hearsay: bool,
+    /// The number of subscribers on all members at the last comparison.
+    #[serde(skip)]
+    pub(crate) subscribers: usize,
+    /// The names of a few of those subscribers.
+    #[serde(skip)]
+    pub(crate) waiting: Vec<String>,
+}
+
+/// A watch only moves forward through these. Times are Unix ms.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(super) enum Phase {
+    /// An instance may yet come back in time.
+    Waiting,
+    Open {
+        at_ms: u64,
+    },
+    Dismissed {
+        at_ms: u64,
+        user: Option<String>,
+        address: Option<String>,
+    },
+}
+
+/// What one member sees of a service.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Sight {
+    pub(super) service: ServiceKey,
+    pub(super) is_settled: bool,
+    pub(super) has_usable: bool,
+    pub(super) subscribers: usize,
+    pub(super) waiting: Vec<String>,
+    pub(super) watch: Option<Watch>,
+}
+
+impl Watch {
+    pub(super) fn new(loss: Loss, is_hearsay: bool) -> Self {
+        Self { loss, phase: Phase::Waiting, is_hearsay, subscribers: 0, waiting: Vec::new() }
+    }
+
+    pub(crate) fn is_open(&self) -> bool {
+        matches!(self.phase, Phase::Open { .. })
+    }
+
+    /// Whether this is an outage, or will be one unless an instance comes back.
+    pub(super) fn is_alarming(&self) -> bool {
+        self.is_open() || (self.phase == Phase::Waiting && (!self.loss.is_orderly || self.subscribers > 0))
+    }
+
+    pub(super) fn is_due(&self, now_ms: u64, grace_ms: u64) -> bool {
+        self.phase == Phase::Waiting && now_ms.abs_diff(self.loss.at_ms) >= grace_ms
+    }
+
+    pub(super) fn is_outdated(&self, now_ms: u64) -> bool {
+        now_ms.abs_diff(self.loss.at_ms) >= LONGEST_MS
+    }
+
+    fn entry(&self, at_ms: u64, action: Action) -> Entry {
+        let subject = Subject::of_service(Kind::Outage, &self.loss.service);
+        Entry { reference: Some(self.loss.at_ms), ..Entry::new(at_ms, subject, action) }
+    }
+
+    /// Moves on to `phase`, and returns the entry about that.
+    pub(super) fn enter(&mut self, phase: Phase) -> Option<Entry> {
+        let entry = match (&self.phase, &phase) {
+            (Phase::Waiting, Phase::Open { at_ms }) => {
+                let seconds = at_ms.abs_diff(self.loss.at_ms) / 1_000;
+                let detail = format!("no usable instance for {seconds} s, subscribers: {}", self.subscribers);
+                let (instance, cause) = (Some(self.loss.instance.clone()), Some(self.loss.cause));
+                Some(Entry { instance, cause, detail, ..self.entry(*at_ms, Action::Began) })
+            }
+            (Phase::Open { .. }, Phase::Dismissed { at_ms, user, address }) => {
+                Some(Entry { user: user.clone(), address: address.clone(), ..self.entry(*at_ms, Action::Dismissed) })
+            }
+            _ => None,
+        };
+        self.phase = phase;
+        entry
+    }
+
+    /// Returns the entry for the end of the watch, if it was an outage.
+    pub(super) fn end(&self, now_ms: u64, is_back: bool) -> Option<Entry> {
+        let ended = self.is_open().then(|| self.entry(now_ms, Action::Ended))?;
+        let detail = format!("an instance is usable again after {} s", now_ms.abs_diff(self.loss.at_ms) / 1_000);
+        Some(if is_back { Entry { detail, ..ended } } else { Entry { cause: Some(Why::Age), ..ended } })
+    }
+
+    /// Takes in what all members see, this one included, and adds the new `entries`. Returns `false` if there is nothing
+    /// to watch any more.
+    pub(super) fn compare(&mut self, sights: &[Sight], now_ms: u64, is_due: bool, entries: &mut Vec<Entry>) -> bool {
+        self.subscribers = sights.iter().map(|sight| sight.subscribers).sum();
+        self.waiting = sights.iter().flat_map(|sight| sight.waiting.iter().cloned()).collect();
+        self.waiting.sort();
+        self.waiting.dedup();
+        self.waiting.truncate(NAMED_SUBSCRIBERS);
+        if sights.iter().any(|sight| sight.has_usable) {
+            return true;
+        }
+        let others = || sights.iter().filter_map(|sight| sight.watch.as_ref());
+        let is_near = |other: &Watch, own: &Watch| other.loss.at_ms.abs_diff(own.loss.at_ms) <= SAME_LOSS_MS;
+        if self.is_hearsay {
+            // What the others have seen replaces this watch. An outage that they don't have is over.
+            let witness = others().filter(|other| !other.is_hearsay).max_by_key(|other| is_near(other, self));
+            let is_over = sights.iter().any(|sight| sight.is_settled && sight.watch.is_none())
+                && now_ms.abs_diff(self.loss.at_ms) >= NOTICED_MS;
+            if witness.map_or(is_over, |witness| !is_near(witness, self)) {
+                entries.extend(self.is_open().then(|| self.entry(now_ms, Action::Ended)));
+                let Some(witness) = witness else { return false };
+                (self.loss, self.phase) = (witness.loss.clone(), Phase::Waiting);
+            }
+            self.is_hearsay = witness.is_none();
+        }
+        let is_same = |other: &&Watch| {
+            is_near(other, self) || (self.phase == Phase::Waiting && other.is_open() && !other.is_hearsay)
+        };
+        // The member that has caused a removal knows best why.
+        let rank = |watch: &&Watch| {
+            let (loss, is_dismissed) = (&watch.loss, matches!(watch.phase, Phase::Dismissed { .. }));
+            let is_guess = matches!(loss.cause, Why::Peer | Why::Downtime);
+            (!is_dismissed, !watch.is_open(), is_guess, loss.is_orderly, loss.at_ms, loss.instance.clone())
+        };
+        if let Some(best) = others().filter(is_same).chain([&*self]).min_by_key(rank).cloned() {
+            self.loss = best.loss;
+            if best.phase > self.phase {
+                entries.extend(self.enter(best.phase));
+            }
+        }
+        if is_due && self.phase == Phase::Waiting {
+            if !self.is_alarming() {
+                return false;
+            }
+            entries.extend(self.enter(Phase::Open { at_ms: now_ms }));
+        }
+        true
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn watch(at_ms: u64, cause: Why, phase: Phase) -> Watch {
+        let (service, is_orderly) = (ServiceKey::new("public", "g@@s"), cause == Why::Request);
+        Watch { phase, ..Watch::new(Loss { service, at_ms, instance: "10.0.0.1:80".into(), cause, is_orderly }, false) }
+    }
+
+    #[test]
+    fn a_member_decides_with_what_all_members_see() {
+        use Action::{Began, Dismissed, Ended};
+        let waiting = |at_s: u64, cause| watch(at_s * 1_000, cause, Phase::Waiting);
+        let open = |at_s: u64| watch(at_s * 1_000, Why::Death, Phase::Open { at_ms: at_s * 1_000 + 30_000 });
+        let dismissed =
+            |at_s: u64| Watch { phase: Phase::Dismissed { at_ms: 0, user: None, address: None }, ..open(at_s) };
+        let away = |watch| Watch { is_hearsay: true, ..watch };
+        // This node's watch, and whether it is due; the other member's watch and subscribers, and whether it has an
+        // instance; whether the watch stays, and the entries with the second of their loss.
+        let cases = [
+            (waiting(100, Why::Silence), false, (None, 0, false), true, vec![]),
+            (waiting(100, Why::Silence), true, (None, 0, false), true, vec![(Began, 100)]),
+            (waiting(100, Why::Silence), true, (None, 0, true), true, vec![]),
+            (waiting(100, Why::Request), true, (None, 0, false), false, vec![]),
+            (waiting(100, Why::Request), true, (None, 1, false), true, vec![(Began, 100)]),
+            (waiting(100, Why::Peer), true, (None, 0, false), true, vec![(Began, 100)]),
+            (waiting(100, Why::Peer), true, (Some(waiting(99, Why::Request)), 0, false), false, vec![]),
+            (waiting(100, Why::Peer), true, (Some(waiting(101, Why::Death)), 0, false), true, vec![(Began, 101)]),
+            (waiting(100, Why::Request), true, (Some(waiting(50, Why::Death)), 0, false), false, vec![]),
+            (waiting(100, Why::Peer), false, (Some(open(20)), 0, false), true, vec![(Began, 20)]),
+            (open(100), false, (Some(dismissed(100)), 0, false), true, vec![(Dismissed, 100)]),
+            (dismissed(100), false, (Some(open(100)), 0, false), true, vec![]),
+            (away(waiting(100, Why::Downtime)), true, (None, 1, false), false, vec![]),
+            (away(waiting(100, Why::Silence)), true, (Some(dismissed(20)), 0, false), true, vec![]),
+            (away(open(20)), false, (None, 0, false), false, vec![(Ended, 20)]),
+            (away(open(20)), false, (Some(open(90)), 0, false), true, vec![(Ended, 20), (Began, 90)]),
+            (open(90), false, (Some(away(open(20))), 0, false), true, vec![]),
+        ];
+        for (number, (mut own, is_due, (watch, subscribers, has_usable), stays, expected)) in
+            cases.into_iter().enumerate()
+        {
+            let (service, mut entries) = (own.loss.service.clone(), Vec::new());
+            let theirs = Sight { service, is_settled: true, has_usable, subscribers, waiting: Vec::new(), watch };
+            let mine = Sight { has_usable: false, subscribers: 0, watch: Some(own.clone()), ..theirs.clone() };
+            let is_kept = own.compare(&[mine, theirs], 130_000, is_due, &mut entries);
+            let found: Vec<_> = entries.iter().map(|entry| (entry.action, entry.reference.unwrap() / 1_000)).collect();
+            assert_eq!((is_kept, found), (stays, expected), "case {number}");
+        }
+    }
+
+    #[test]
+    fn an_outage_ends_after_a_day() {
+        let outage = watch(5, Why::Death, Phase::Open { at_ms: 30_005 });
+        assert!(!outage.is_outdated(LONGEST_MS) && outage.is_outdated(LONGEST_MS + 5));
+        assert_eq!(outage.end(LONGEST_MS + 5, false).unwrap().cause, Some(Why::Age));
+        assert_eq!(watch(5, Why::Death, Phase::Waiting).end(10, true), None);
+    }
+}

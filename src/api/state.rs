@@ -1,0 +1,76 @@
+//! Holds what the use cases of a node share, beyond the public fields of [`App`](super::App).
+//!
+//! Programs build an `App` themselves, so it can't gain a field. A new value of this kind goes here.
+
+use std::sync::{Arc, OnceLock, Weak};
+
+use ipnet::IpNet;
+use parking_lot::RwLock;
+use tokio::sync::Semaphore;
+
+use super::configurations;
+use super::current::Rounds;
+use super::fitness::Unfit;
+use super::notifications::Notifications;
+use super::outages::Outages;
+use super::room::GivenWay;
+use super::survey::MAX_SURVEYS;
+use super::survey::clients::Connections;
+use crate::config::{AddedSettings, Config, JournalSettings, Parsed, StoreSettings, V1Like};
+use crate::journal::Journal;
+
+/// The settings and the state that the use cases of a node share.
+pub(crate) struct NodeState {
+    pub(crate) store_settings: StoreSettings,
+    /// The largest number of writes that may wait for the store.
+    pub(crate) queue_len: usize,
+    pub(crate) v1_like: V1Like,
+    /// The networks in which the ports of instances may be tried. An empty list allows all.
+    pub(super) allowed_networks: Vec<IpNet>,
+    /// The quota, and what else the use cases of configurations share.
+    pub(crate) configurations: configurations::Shared,
+    /// The connected clients. This stays empty on a node without a port for gRPC.
+    pub(crate) connections: OnceLock<Weak<dyn Connections>>,
+    /// Limits the surveys that ask the other members at the same time.
+    pub(super) survey_turns: Arc<Semaphore>,
+    /// The latest verdict on this member. `None` while it is fit.
+    pub(crate) unfit: RwLock<Option<Unfit>>,
+    pub(crate) given_way: GivenWay,
+    pub(super) rounds: Arc<Rounds>,
+    /// This stays empty in an `App` that another program has built.
+    pub(super) journal: OnceLock<Journal>,
+    pub(crate) journal_settings: JournalSettings,
+    pub(super) outages: Outages,
+    pub(crate) notifications: Notifications,
+}
+
+impl NodeState {
+    pub(crate) fn with_journal(config: &Parsed, journal: Journal) -> Arc<Self> {
+        let state = Self::new(config, Some(&config.added));
+        state.journal.get_or_init(|| journal);
+        state
+    }
+
+    pub(crate) fn new(config: &Config, added: Option<&AddedSettings>) -> Arc<Self> {
+        let notifications = Notifications::default();
+        *notifications.settings.write() = added.map(|added| added.notify.clone()).unwrap_or_default();
+        Arc::new(Self {
+            store_settings: config.store.clone(),
+            queue_len: config.commit.queue_len,
+            v1_like: added.map(|added| added.api.v1_like).unwrap_or_default(),
+            allowed_networks: added.map(|added| added.checks.networks.clone()).unwrap_or_default(),
+            configurations: configurations::Shared::new(
+                added.map(|added| added.configurations.clone()).unwrap_or_default(),
+            ),
+            connections: OnceLock::new(),
+            survey_turns: Arc::new(Semaphore::new(MAX_SURVEYS)),
+            unfit: RwLock::default(),
+            given_way: GivenWay::default(),
+            rounds: Arc::default(),
+            journal: OnceLock::new(),
+            journal_settings: added.map(|added| added.journal.clone()).unwrap_or_default(),
+            outages: Outages::default(),
+            notifications,
+        })
+    }
+}

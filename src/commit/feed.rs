@@ -1,0 +1,316 @@
+//! Queues each change that the committer applies for the journal, so that the committer never waits for the journal.
+//!
+//! The committer adds a [`Note`] for each change, which only copies pointers. The journal's thread takes them a few
+//! times a second.
+//!
+//! Changes that clients and health checks cause by themselves are *routine*. They can come faster than the journal could
+//! be written, so they have a budget. When it is used up, the routine changes of a service are left out until that
+//! service has calmed down. The journal notes a gap, and later *mends* it with the present list. If too many services
+//! are left out, or too many notes wait, the gap covers everything.
+//!
+//! The committer holds the lock from reading the clock until its notes are in the queue. So whoever takes the notes has
+//! all changes up to that moment.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use parking_lot::{Mutex, MutexGuard};
+
+use super::resolve::Step;
+use super::{Author, wall_now_ms};
+use crate::model::address::with_port;
+use crate::model::command::{Cause, Command};
+use crate::model::configuration::RecordKey;
+use crate::model::journal::{Loss, Why};
+use crate::model::settings::{Setting, SettingKey};
+use crate::model::{Instance, Row, ServiceKey};
+use crate::registry::{Before, Change, Registry, Service, Slot};
+
+/// This many routine changes may come at once.
+const BURST: i64 = 10_000;
+/// The budget for routine changes grows by this much in each ms.
+const PER_MS: i64 = 1;
+/// The queue holds at most this many notes. Further changes are left out, and all lists get a gap.
+const MAX_NOTES: usize = 100_000;
+/// No more services than this have a gap of their own.
+const MAX_LEFT_OUT: usize = 10_000;
+/// At this interval in ms, the journal checks which services have calmed down.
+const CALM_MS: u64 = 2_000;
+/// A service has calmed down if it had at most this many changes since the last look.
+const CALM_CHANGES: i64 = 100;
+
+/// One change that has taken effect.
+pub(crate) struct Note {
+    /// The system time just before the change became visible, in Unix ms.
+    pub(crate) at_ms: u64,
+    pub(crate) deed: Deed,
+    pub(crate) what: Noted,
+}
+
+/// What the journal needs to know of the command behind a change.
+#[derive(Clone)]
+pub(crate) struct Deed {
+    pub(crate) cause: Why,
+    pub(crate) author: Author,
+    pub(crate) is_agreed: bool,
+    pub(crate) is_routine: bool,
+}
+
+pub(crate) enum Noted {
+    /// An instance with its content before and after the change.
+    Instance(Arc<Service>, Arc<Slot>, Option<Arc<Instance>>, Option<Arc<Instance>>),
+    /// A row that is not an instance. The flag is true for the row of a service that existed before the change.
+    Row(Box<Row>, bool),
+    /// The routine changes of this service are left out from now on.
+    Gap(ServiceKey),
+}
+
+/// What the journal takes from the feed.
+pub(crate) struct Taken {
+    pub(crate) notes: Vec<Note>,
+    /// All changes before this Unix time in ms are among the notes, or in a gap.
+    pub(crate) until_ms: u64,
+    /// The time from which the changes of all services are left out.
+    pub(crate) gap: Option<(u64, Why)>,
+    /// The services whose changes are noted again. The journal has to read their lists now.
+    pub(crate) mend: Vec<ServiceKey>,
+    /// Whether the gap of all services has ended. The journal then has to read all lists and agreed rows.
+    pub(crate) mend_all: bool,
+}
+
+/// The queue between the committer and the journal.
+#[derive(Default)]
+pub(crate) struct Feed(Mutex<State>);
+
+#[derive(Default)]
+struct State {
+    notes: Vec<Note>,
+    /// How much of the [`BURST`] was used at `budget_ms`.
+    used: i64,
+    budget_ms: u64,
+    /// The services that have a gap, by their numbers, with the count of their changes since `looked_ms`.
+    left_out: HashMap<u64, (ServiceKey, i64), foldhash::fast::RandomState>,
+    /// The gap of all services: its beginning in Unix ms, its cause, and the count of changes since `looked_ms`.
+    gap: Option<(u64, Why, i64)>,
+    looked_ms: u64,
+    /// The usable instance that each service has lost most recently. The service may still have other usable ones.
+    lost: HashMap<u64, Lost, foldhash::fast::RandomState>,
+}
+
+struct Lost {
+    service: Arc<Service>,
+    slot: Arc<Slot>,
+    at_ms: u64,
+    cause: Why,
+    is_orderly: bool,
+}
+
+impl Deed {
+    /// Stands for the unknown command behind a change that the journal has missed and then found in the store.
+    pub(crate) const FOUND: Self = Self { cause: Why::Store, author: None, is_agreed: false, is_routine: false };
+
+    pub(super) fn of(command: &Command, author: Author, is_agreed: bool) -> Self {
+        let cause = match Cause::from(command) {
+            _ if matches!(command, Command::Bury(..)) => Why::Death,
+            Cause::Beat => Why::Beat,
+            Cause::Silence => Why::Silence,
+            Cause::Check => Why::Check,
+            Cause::Empty => Why::Empty,
+            Cause::Peer => Why::Peer,
+            Cause::HealthRequest | Cause::Request => Why::Request,
+        };
+        let is_routine = match command {
+            Command::Register(key, _) | Command::Deregister(key) => key.ephemeral,
+            Command::Exchange { .. } | Command::Withdraw(_) | Command::CleanService(_) => !is_agreed,
+            _ => command.is_observed(),
+        };
+        Self { cause, author, is_agreed, is_routine }
+    }
+}
+
+impl Feed {
+    pub(super) fn recorder(&self) -> Recorder<'_> {
+        let mut state = self.0.lock();
+        let at_ms = wall_now_ms();
+        state.refill(at_ms);
+        Recorder { state, at_ms }
+    }
+
+    /// Takes the notes. Gaps only end if the journal `has_room` for the lists.
+    pub(crate) fn take(&self, registry: &Registry, has_room: bool) -> Taken {
+        let mut state = self.0.lock();
+        let until_ms = wall_now_ms();
+        state.refill(until_ms);
+        let gap = state.gap.map(|(from_ms, cause, _)| (from_ms, cause));
+        let mut taken =
+            Taken { notes: std::mem::take(&mut state.notes), until_ms, gap, mend: Vec::new(), mend_all: false };
+        let passed_ms = state.looked_ms.abs_diff(until_ms);
+        if has_room && passed_ms >= CALM_MS {
+            state.looked_ms = until_ms;
+            state.end_gaps(registry, passed_ms, &mut taken);
+        }
+        taken
+    }
+
+    /// Begins a gap of all services at `from_ms`. No routine change is noted until [`take`](Self::take) ends the gap.
+    pub(crate) fn interrupt(&self, from_ms: u64, cause: Why) {
+        self.0.lock().interrupt(from_ms, cause);
+    }
+
+    pub(crate) fn may_have_losses(&self) -> bool {
+        !self.0.lock().lost.is_empty()
+    }
+
+    /// Returns the services that have lost their last usable instance since the previous call.
+    pub(crate) fn take_losses(&self) -> Vec<Loss> {
+        let lost = std::mem::take(&mut self.0.lock().lost);
+        let last = lost.into_values().filter(|lost| !lost.service.has_usable());
+        last.map(|Lost { service, slot, at_ms, cause, is_orderly }| {
+            let instance = with_port(slot.ip(), slot.port());
+            Loss { service: service.key().clone(), at_ms, instance, cause, is_orderly }
+        })
+        .collect()
+    }
+}
+
+impl State {
+    fn refill(&mut self, now_ms: u64) {
+        let passed_ms = now_ms.saturating_sub(self.budget_ms).min(u32::MAX.into()) as i64;
+        (self.used, self.budget_ms) = ((self.used - passed_ms * PER_MS).max(0), now_ms);
+    }
+
+    fn interrupt(&mut self, from_ms: u64, cause: Why) {
+        self.gap.get_or_insert((from_ms, cause, 0));
+        self.left_out.clear();
+    }
+
+    /// Reading lists uses the budget too, so the journal's work stays bounded however often gaps begin and end.
+    fn end_gaps(&mut self, registry: &Registry, passed_ms: u64, taken: &mut Taken) {
+        if let Some((_, _, changes)) = &mut self.gap {
+            taken.mend_all = std::mem::take(changes) <= passed_ms as i64 * PER_MS && self.used <= BURST / 2;
+            self.gap.take_if(|_| taken.mend_all);
+        }
+        let mut used = self.used;
+        self.left_out.retain(|_, (key, changes)| {
+            let is_mended = std::mem::take(changes) <= CALM_CHANGES && used <= BURST / 2;
+            if is_mended {
+                used += 2 + registry.find_service(key).map_or(0, |service| service.len() as i64).min(BURST / 4);
+                taken.mend.push(key.clone());
+            }
+            !is_mended
+        });
+        self.used = used;
+    }
+}
+
+/// Notes the changes of one batch.
+pub(super) struct Recorder<'f> {
+    state: MutexGuard<'f, State>,
+    at_ms: u64,
+}
+
+impl Recorder<'_> {
+    /// Lets `apply` carry out a step, and notes what it has changed.
+    pub(super) fn watch(
+        &mut self,
+        step: Step,
+        deed: &Deed,
+        registry: &Registry,
+        apply: impl FnOnce(Step) -> Option<Change>,
+    ) -> Option<Change> {
+        let mut cause = deed.cause;
+        match &step {
+            Step::Row { row: Row::Instance(_, Some(new)), .. } if new.version.is_expired() => cause = Why::Silence,
+            Step::Row { row, .. } => self.note_row(row, deed, registry),
+            Step::OverrideSwitches(switches) => {
+                let setting = Arc::new(Setting::Switches(switches.clone()));
+                self.note_row(&Row::Setting(SettingKey::Switches, Some(setting)), deed, registry);
+            }
+            _ => {}
+        }
+        let change = apply(step);
+        match &change {
+            Some(Change::Put { service, slot, before: Before::Missing, .. }) => {
+                self.note_instance((service, slot), None, Some(slot.instance()), deed, cause);
+            }
+            Some(Change::Put { service, slot, before: Before::Other(before), .. }) => {
+                self.note_instance((service, slot), Some(before), Some(slot.instance()), deed, cause);
+            }
+            Some(Change::Removed { service, slot, .. }) => {
+                self.note_instance((service, slot), Some(&slot.instance()), None, deed, cause);
+            }
+            _ => {}
+        }
+        change
+    }
+
+    fn note_row(&mut self, row: &Row, deed: &Deed, registry: &Registry) {
+        let service = match row {
+            Row::Instance(..) | Row::Subscription(..) | Row::Setting(SettingKey::RaftPosition, _) => return,
+            Row::Configuration(RecordKey::Piece(..) | RecordKey::Current(_) | RecordKey::ChangeSet(_), _) => return,
+            Row::Configuration(RecordKey::History(..), None) => return,
+            Row::Configuration(key, record) if registry.configurations().get(key) == *record => return,
+            Row::Configuration(..) | Row::Setting(..) | Row::Cluster(..) => None,
+            Row::Service(key, _) => registry.find_service(key),
+        };
+        let is_routine = deed.is_routine && service.as_ref().is_some_and(|service| !service.is_stored());
+        if service.as_ref().is_none_or(|service| !is_routine || self.admits(service)) {
+            self.push(Deed { is_routine, ..deed.clone() }, Noted::Row(Box::new(row.clone()), service.is_some()));
+        }
+    }
+
+    fn note_instance(
+        &mut self,
+        (service, slot): (&Arc<Service>, &Arc<Slot>),
+        before: Option<&Arc<Instance>>,
+        after: Option<Arc<Instance>>,
+        deed: &Deed,
+        cause: Why,
+    ) {
+        if before.is_some_and(|before| before.is_usable()) && after.as_ref().is_none_or(|after| !after.is_usable()) {
+            // A peer's removal of a connected client looks the same after its death, until that peer says otherwise.
+            let is_unsure =
+                cause == Why::Peer && after.is_none() && slot.with(|last| last.connected_client().is_some());
+            let is_orderly = matches!(cause, Why::Request | Why::Peer)
+                && after.as_ref().is_none_or(|after| after.healthy)
+                && !is_unsure;
+            let lost = Lost { service: service.clone(), slot: slot.clone(), at_ms: self.at_ms, cause, is_orderly };
+            self.state.lost.insert(service.number(), lost);
+        }
+        // Operators also drain by a registration, and other members learn of every drain from a peer.
+        let is_drain = before.zip(after.as_ref()).is_some_and(|(before, after)| before.enabled != after.enabled);
+        let is_routine = deed.is_routine && !is_drain;
+        if !is_routine || self.admits(service) {
+            let noted = Noted::Instance(service.clone(), slot.clone(), before.cloned(), after);
+            self.push(Deed { cause, is_routine, ..deed.clone() }, noted);
+        }
+    }
+
+    /// Whether the journal takes one more routine change of `service`. If not, the service has a gap afterwards.
+    fn admits(&mut self, service: &Service) -> bool {
+        let state = &mut *self.state;
+        if let Some((_, _, changes)) = &mut state.gap {
+            *changes += 1;
+        } else if let Some((_, changes)) = state.left_out.get_mut(&service.number()) {
+            *changes += 1;
+        } else if state.used < BURST {
+            state.used += 1;
+            return true;
+        } else if state.left_out.len() < MAX_LEFT_OUT {
+            state.left_out.insert(service.number(), (service.key().clone(), 0));
+            let deed = Deed { cause: Why::Flood, author: None, is_agreed: false, is_routine: true };
+            self.push(deed, Noted::Gap(service.key().clone()));
+        } else {
+            state.interrupt(self.at_ms, Why::Flood);
+        }
+        false
+    }
+
+    fn push(&mut self, deed: Deed, what: Noted) {
+        if self.state.notes.len() < MAX_NOTES {
+            self.state.notes.push(Note { at_ms: self.at_ms, deed, what });
+        } else {
+            self.state.interrupt(self.at_ms, Why::Flood);
+        }
+    }
+}

@@ -1,0 +1,71 @@
+//! Defines the flags of `nacre journal` and `nacre notify`.
+
+use std::path::PathBuf;
+
+/// Flags of `nacre journal`.
+#[derive(Debug, Clone, PartialEq, Eq, clap::Args)]
+pub struct JournalFlags {
+    /// URL of the node, such as http://127.0.0.1:8848. Without it, the command reads the file in the data folder
+    #[arg(long, value_name = "URL", conflicts_with_all = ["home", "data_dir"])]
+    pub(crate) server: Option<String>,
+    /// User to log in as
+    #[arg(long, value_name = "NAME", requires = "password", requires = "server")]
+    pub(crate) username: Option<String>,
+    /// Password of the user. When it is given in the environment, other users of this machine can't see it
+    #[arg(long, value_name = "TEXT", env = "NACRE_PASSWORD", hide_env_values = true)]
+    pub(crate) password: Option<String>,
+    /// Home folder of the node, which may be running or stopped [env: NACOS_HOME] [default: the working directory]
+    #[arg(long, value_name = "DIR")]
+    pub(crate) home: Option<PathBuf>,
+    /// Data folder of the node [default: HOME/data]
+    #[arg(long, value_name = "DIR")]
+    pub(crate) data_dir: Option<PathBuf>,
+    /// Only entries in this namespace [default: all; with --at: public]
+    #[arg(long, value_name = "ID")]
+    pub(crate) namespace: Option<String>,
+    /// Only entries in this group [default: all; with --at: DEFAULT_GROUP]
+    #[arg(long, value_name = "NAME")]
+    pub(crate) group: Option<String>,
+    /// Only entries about this service
+    #[arg(long, value_name = "NAME")]
+    pub(crate) service: Option<String>,
+    /// Only these kinds: instance, service, configuration, namespace, account, switch, node, outage, trouble
+    #[arg(long, value_name = "KIND,...")]
+    pub(crate) kind: Option<String>,
+    /// Only entries whose service, data id, user or role has this text in its name
+    #[arg(long, value_name = "TEXT")]
+    pub(crate) name: Option<String>,
+    /// Only what this user has changed
+    #[arg(long, value_name = "NAME")]
+    pub(crate) user: Option<String>,
+    /// Only entries from this time on
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true, alias = "from")]
+    pub(crate) since: Option<String>,
+    /// Only entries up to this time
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true, alias = "to", conflicts_with = "follow")]
+    pub(crate) until: Option<String>,
+    /// Print the latest N entries [default: 50; with --since: all]
+    #[arg(long, short = 'n', value_name = "N")]
+    pub(crate) limit: Option<usize>,
+    /// Go on printing new entries
+    #[arg(long, short)]
+    pub(crate) follow: bool,
+    /// Print the list of --service as it was at this time
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true, requires = "service")]
+    #[arg(conflicts_with_all = ["kind", "name", "user", "since", "until", "limit", "follow"])]
+    pub(crate) at: Option<String>,
+    /// Print JSON, one entry in each line
+    #[arg(long)]
+    pub(crate) json: bool,
+}
+
+/// Flags of `nacre notify`.
+#[derive(Debug, Clone, PartialEq, Eq, clap::Subcommand)]
+pub enum NotifyCommand {
+    /// Send a test message to the receiver in nacre.notify.url, and say what it has answered
+    Test {
+        /// Home folder of the node [env: NACOS_HOME] [default: the working directory]
+        #[arg(long, value_name = "DIR")]
+        home: Option<PathBuf>,
+    },
+}

@@ -1,0 +1,163 @@
+//! Prints what `nacre configs` has to say, and asks its questions.
+//!
+//! Results go to standard output, as lines or as one JSON value. Remarks and questions go to standard error. No control
+//! character of a name or a text reaches the terminal.
+
+use std::io::{self, BufRead, Write};
+
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use crate::error::{Error, Result, one_line};
+use crate::wire::change_set::{Action, Entry, Field, Listed, Plan};
+
+const RED: &str = "\x1b[31m";
+const GREEN: &str = "\x1b[32m";
+const YELLOW: &str = "\x1b[33m";
+const CYAN: &str = "\x1b[36m";
+const RESET: &str = "\x1b[0m";
+/// The actions of a plan, each with its word and its mark.
+const ACTIONS: [(Action, &str, char); 5] = [
+    (Action::New, "new", '+'),
+    (Action::Changed, "changed", '~'),
+    (Action::Removed, "removed", '-'),
+    (Action::Unchanged, "unchanged", '='),
+    (Action::Refused, "refused", '!'),
+];
+
+pub(super) struct Screen {
+    is_json: bool,
+    has_colours: bool,
+    /// Whether a question will follow. Somebody has to see what it is about, even if the result is JSON.
+    will_ask: bool,
+}
+
+impl Screen {
+    pub(super) fn new(is_json: bool, has_colours: bool) -> Self {
+        Self { is_json, has_colours, will_ask: false }
+    }
+
+    pub(super) fn asks(&mut self, will_ask: bool) {
+        self.will_ask = will_ask;
+    }
+
+    /// A reader such as `head` may close the pipe. The exit code still says what has happened.
+    fn coloured(&self, colour: &str, text: &str) {
+        let text = text.split('\t').map(one_line).collect::<Vec<_>>().join("\t");
+        let line = if self.has_colours && !colour.is_empty() { format!("{colour}{text}{RESET}") } else { text };
+        let _ = match (self.is_json, self.will_ask) {
+            (false, _) => writeln!(io::stdout(), "{line}"),
+            (true, true) => writeln!(io::stderr(), "{line}"),
+            (true, false) => Ok(()),
+        };
+    }
+
+    pub(super) fn line(&self, text: &str) {
+        self.coloured("", text);
+    }
+
+    pub(super) fn marked(&self, mark: char, text: &str) {
+        let colour = match mark {
+            '+' => GREEN,
+            '~' => YELLOW,
+            _ => RED,
+        };
+        self.coloured(colour, &format!("{mark} {text}"));
+    }
+
+    pub(super) fn remark(&self, text: &str) {
+        let _ = writeln!(io::stderr(), "nacre: {}", one_line(text));
+    }
+
+    pub(super) fn json(&self, value: &impl Serialize) {
+        if self.is_json {
+            let _ = writeln!(io::stdout(), "{}", serde_json::to_string_pretty(value).unwrap_or_default());
+        }
+    }
+
+    /// Asks a question that only `yes` or `y` affirms.
+    pub(super) fn confirm(&mut self, question: &str) -> Result<bool> {
+        let _ = write!(io::stderr(), "{question} [y/N] ");
+        let mut answer = String::new();
+        self.will_ask = false;
+        match io::stdin().lock().read_line(&mut answer) {
+            Ok(1..) => Ok(["y", "yes"].contains(&&*answer.trim().to_lowercase())),
+            Ok(0) | Err(_) => {
+                let _ = writeln!(io::stderr());
+                Err(Error::Input("nothing was changed, because nobody has answered; --yes asks no question".into()))
+            }
+        }
+    }
+
+    pub(super) fn plan(&self, plan: &Plan) {
+        plan.remarks.iter().for_each(|remark| self.remark(remark));
+        plan.new_namespaces.iter().for_each(|id| self.marked('+', &format!("namespace {id}")));
+        plan.entries.iter().filter(|entry| entry.action != Action::Unchanged).for_each(|entry| self.entry(entry));
+        let shown = ACTIONS.iter().filter(|(action, ..)| *action != Action::Refused || plan.count(*action) > 0);
+        let counts: Vec<String> = shown.map(|(action, word, _)| format!("{} {word}", plan.count(*action))).collect();
+        self.line(&format!("Plan: {}.", counts.join(", ")));
+    }
+
+    fn entry(&self, entry: &Entry) {
+        let mark = ACTIONS.iter().find(|(action, ..)| *action == entry.action).map_or(' ', |(.., mark)| *mark);
+        self.marked(mark, &entry.name());
+        entry.refusal().iter().for_each(|refusal| self.coloured(RED, &format!("  refused: {refusal}")));
+        entry.warnings.iter().for_each(|warning| self.coloured(YELLOW, &format!("  warning: {warning}")));
+        for Field { name, before, after } in &entry.fields {
+            let values = before.as_ref().zip(after.as_ref()).map(|(before, after)| format!("{before:?} -> {after:?}"));
+            self.line(&format!("  {name}: {}", values.as_deref().unwrap_or("changed")));
+        }
+        for line in entry.diff.iter().flat_map(|diff| diff.split_terminator('\n')) {
+            let colour = [('+', GREEN), ('-', RED), ('@', CYAN)].into_iter().find(|(mark, _)| line.starts_with(*mark));
+            self.coloured(colour.map_or("", |(_, colour)| colour), &format!("  {line}"));
+        }
+    }
+
+    pub(super) fn applied(&self, change_set: Option<u64>) {
+        match change_set {
+            Some(number) => {
+                self.line(&format!("Applied as change set {number}. `nacre configs undo {number}` takes it back."))
+            }
+            None => self.line("Applied."),
+        }
+    }
+
+    pub(super) fn listeners(&self, count: usize, behind: &[String]) {
+        behind.iter().for_each(|sentence| self.marked('!', sentence));
+        match (count, behind.len()) {
+            (0, 0) => self.line("No client listens to these configurations."),
+            (_, behind) => self.line(&format!("Listeners: {count} up to date, {behind} not.")),
+        }
+    }
+
+    /// Prints the JSON for a plan, with the members of `more`.
+    pub(super) fn result(&self, mut plan: Plan, is_applied: bool, more: Value) {
+        if !self.is_json {
+            return;
+        }
+        // A token is made from the text, so it could confirm a guess at a secret.
+        plan.entries.iter_mut().for_each(|entry| entry.token.clear());
+        let summary: serde_json::Map<_, _> =
+            ACTIONS.iter().map(|(action, word, _)| ((*word).to_owned(), plan.count(*action).into())).collect();
+        let parts = [json!(plan), json!({ "summary": summary, "applied": is_applied }), more];
+        self.json(&parts.iter().filter_map(Value::as_object).flatten().collect::<std::collections::BTreeMap<_, _>>());
+    }
+
+    pub(super) fn change_sets(&self, sets: &[Listed]) {
+        for Listed { number, time_ms, user, address, message, undoes, namespaces, new, changed, removed } in sets {
+            let time = jiff::Timestamp::from_millisecond(time_ms.cast_signed()).unwrap_or_default();
+            let time = time.to_zoned(jiff::tz::TimeZone::system()).strftime("%Y-%m-%d %H:%M:%S").to_string();
+            let (author, undoes) =
+                (user.as_ref().unwrap_or(address), undoes.map(|undone| format!("undoes {undone}  ")));
+            let (namespaces, undoes) = (namespaces.join(","), undoes.unwrap_or_default());
+            self.line(
+                format!("{number}  {time}  {author}  {namespaces}  +{new} ~{changed} -{removed}  {undoes}{message}")
+                    .trim_end(),
+            );
+        }
+        if sets.is_empty() {
+            self.line("There are no change sets.");
+        }
+        self.json(&sets);
+    }
+}

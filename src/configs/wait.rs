@@ -1,0 +1,72 @@
+//! Waits until the listeners of a plan's keys have their texts.
+//!
+//! A client of Nacos 1.x doesn't listen between two polls, and one that fails on its new text may never poll again. So
+//! the listeners are counted before the change, and as many of each application have to come back.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use super::server::Server;
+use crate::error::Result;
+use crate::wire::change_set::{Action, Audience, Listener, Plan};
+
+const PAUSE: Duration = Duration::from_millis(250);
+
+/// A key, and the address and the application of its listeners.
+type Place = (String, String, String);
+
+pub(super) struct Watch<'s> {
+    server: &'s Server,
+    keys: Vec<String>,
+    /// The number of listeners before the change.
+    expected: BTreeMap<Place, usize>,
+}
+
+impl<'s> Watch<'s> {
+    /// Watches the keys that `plan` changes. If there are none, an earlier run may have given up, so all keys count.
+    pub(super) fn begin(server: &'s Server, plan: &Plan) -> Result<Self> {
+        let watched = plan.entries.iter().filter(|entry| entry.action != Action::Unchanged || plan.changes_nothing());
+        let keys: Vec<String> = watched.map(|entry| entry.name()).collect();
+        let expected = counts(server.audience(&keys)?.listeners.into_iter());
+        Ok(Self { server, keys, expected })
+    }
+
+    /// Returns the number of listeners that have their texts, and a sentence for each that doesn't after `timeout`.
+    pub(super) fn finish(&self, timeout: Duration) -> (usize, Vec<String>) {
+        let deadline = Instant::now() + timeout;
+        loop {
+            let (count, behind) = match self.server.audience(&self.keys) {
+                Ok(audience) => judge(&self.expected, audience),
+                Err(error) => (0, vec![format!("the listeners are not known: {error}")]),
+            };
+            if behind.is_empty() || Instant::now() >= deadline {
+                return (count, behind);
+            }
+            std::thread::sleep(PAUSE);
+        }
+    }
+}
+
+fn counts(listeners: impl Iterator<Item = Listener>) -> BTreeMap<Place, usize> {
+    let mut counts = BTreeMap::new();
+    listeners.for_each(|one| *counts.entry((one.key, one.address, one.app)).or_default() += 1);
+    counts
+}
+
+fn judge(expected: &BTreeMap<Place, usize>, Audience { listeners, missing_members }: Audience) -> (usize, Vec<String>) {
+    let (current, outdated): (Vec<_>, Vec<_>) = listeners.into_iter().partition(|one| one.is_current);
+    let (count, current, outdated) = (current.len(), counts(current.into_iter()), counts(outdated.into_iter()));
+    let is_gone =
+        |(place, before): &(&Place, &usize)| !outdated.contains_key(*place) && current.get(*place) < Some(before);
+    let name = |(_, address, app): &Place| if app.is_empty() { address.clone() } else { format!("{app} at {address}") };
+    let mut behind: Vec<String> =
+        outdated.keys().map(|place| format!("{} has an old text of {}", name(place), place.0)).collect();
+    behind.extend(
+        expected
+            .iter()
+            .filter(is_gone)
+            .map(|(place, _)| format!("{} has stopped listening to {}", name(place), place.0)),
+    );
+    behind.extend(missing_members.iter().map(|member| format!("the member {member} doesn't name its listeners")));
+    (count, behind)
+}

@@ -1,0 +1,116 @@
+//! Draws the journal: the page of all changes, and the box with the latest ones on the overview.
+
+mod lines;
+pub(super) mod outages;
+pub(super) mod timeline;
+mod words;
+
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
+use maud::{Markup, html};
+
+use super::Content;
+use super::table::{filters, search_field};
+use super::view::View;
+use super::widgets::{DATE_AND_TIME, size, time};
+use super::words::fill;
+use crate::api::journal::{self, Filter, Page};
+use crate::error::Result;
+use crate::http;
+use crate::model::journal::Kind;
+
+const PAGE_SIZE: usize = 50;
+/// The box on the overview shows at most this many lines.
+const RECENT_LINES: usize = 10;
+/// The box reads this many entries, because several entries can share a line.
+const RECENT_ENTRIES: usize = 200;
+
+fn page(view: &View, filter: Filter) -> Result<Page> {
+    journal::entries(&view.app, view.admitted()?, filter)
+}
+
+/// Draws what was read, or why it could not be read.
+fn or_reason<T>(read: Result<T>, draw: impl FnOnce(T) -> Markup) -> Markup {
+    read.map_or_else(|error| html! { div.empty { p { (error.message()) } } }, draw)
+}
+
+/// Draws a field for a moment. The script converts it between the time zone of the browser and Unix ms.
+fn time_field(label: &str, name: &str, at_ms: Option<u64>) -> Markup {
+    let at = at_ms.and_then(|ms| Timestamp::from_millisecond(i64::try_from(ms).ok()?).ok());
+    let value = at.map(|at| at.to_zoned(TimeZone::system()).strftime("%Y-%m-%dT%H:%M:%S").to_string());
+    html! { label.moment { small { (label) } input type="datetime-local" step="1" name=(name) value=[value] data-ms=[at_ms]; } }
+}
+
+pub(super) fn draw(view: &View) -> Content {
+    let (words, own, params) = (view.words, words::of(view), view.params());
+    // `namespaceId` is that of the whole console, but this page begins with all namespaces.
+    let namespace = params.given("in").map(str::to_owned);
+    let filter = http::journal::filter(&params).map(|filter| Filter { namespace, size: PAGE_SIZE, ..filter });
+    let Filter { from_ms, to_ms, .. } = filter.clone().unwrap_or_default();
+    let option = |name, value: &str, text: &str| html! { option value=(value) selected[params.given(name) == Some(value)] { (text) } };
+    let fields = html! {
+        (search_field(view, "name", 18, own.name_contains))
+        (search_field(view, "user", 10, own.user))
+        select name="kind" aria-label=(own.kind) {
+            option value="" { (own.all_kinds) }
+            @for kind in Kind::ALL { (option("kind", kind.word(), lines::kind(own, *kind))) }
+        }
+        select name="in" aria-label=(own.in_namespace) {
+            option value="" { (own.all_namespaces) }
+            @for (id, name) in view.namespaces() { (option("in", &id, &name)) }
+        }
+        (time_field(own.from, "from", from_ms)) (time_field(own.to, "to", to_ms))
+        noscript { button { (words.show) } }
+    };
+    let (condition, found) = (journal::condition(&view.app), filter.and_then(|filter| page(view, filter)));
+    let main = html! {
+        div.head { div {
+            h1 { (words.journal) }
+            p { (own.about) " " (fill(own.size_of, &[&size(condition.bytes), &size(condition.limit_bytes)])) }
+        } }
+        (filters(view, &["name", "user", "kind", "in", "from", "to", "before", "after"], fields))
+        section.card #entries { (or_reason(found, |page| listing(view, &page, from_ms.or(to_ms)))) }
+    };
+    Content::new(words.journal, main)
+}
+
+/// Draws a page of entries with the links to the others. `earliest_ms` is the earliest time that was asked for.
+fn listing(view: &View, page: &Page, earliest_ms: Option<u64>) -> Markup {
+    let (own, is_later_page) = (words::of(view), view.params().given("before").is_some());
+    let is_too_early = earliest_ms.is_some_and(|ms| ms < page.kept_from_ms);
+    html! {
+        @if page.entries.is_empty() { div.empty { p { (own.no_entries) } } } @else { (lines::table(view, &page.entries)) }
+        @if is_later_page || page.next.is_some() || is_too_early {
+            footer {
+                @if is_too_early { span { (own.kept_from) " " (time(page.kept_from_ms, DATE_AND_TIME)) } }
+                @if is_later_page { a href=(view.here(&[("before", "")])) { (own.newest) } }
+                @if let Some(next) = page.next { a href=(view.here(&[("before", &next.to_string())])) rel="next" { (own.older) } }
+            }
+        }
+    }
+}
+
+/// Draws the box "Recent events" of the overview.
+pub(super) fn recent(view: &View) -> Markup {
+    let own = words::of(view);
+    let found = page(view, Filter { size: RECENT_ENTRIES, ..Filter::default() });
+    html! {
+        section.card #events {
+            header { h2 { (own.recent) } span.end { a href=(view.href("journal", &[])) { (own.view_all) } } }
+            (or_reason(found, |page| lines::list(view, &page.entries, RECENT_LINES)))
+        }
+    }
+}
+
+/// Draws the warnings about the journal and the notifications that every page shows.
+pub(super) fn warnings(view: &View) -> Markup {
+    let own = words::of(view);
+    html! {
+        @if let Some(reason) = journal::condition(&view.app).failure {
+            p.note #journal-failed { span { b { (own.in_memory) } " " (reason) } }
+        }
+        @if view.app.state().notifications.failure().is_some() {
+            p.note #notify-failed { span { b { (own.undelivered) } " " (own.undelivered_hint) " " code { "nacre notify test" } } }
+        }
+    }
+}

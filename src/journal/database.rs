@@ -1,0 +1,317 @@
+//! Opens the journal's database, and keeps what belongs to neither entries nor lists.
+//!
+//! A transaction is not synced to the disk, so a power cut may take the last ones. The database stays whole, and its
+//! [`Marks`] say how far it reaches.
+
+use std::fs::{self, OpenOptions};
+use std::os::unix::fs::{FileExt, OpenOptionsExt};
+use std::path::Path;
+use std::time::Duration;
+
+use foldhash::HashMap;
+use rusqlite::{Connection, ErrorCode, OpenFlags, OptionalExtension, Params, Result, Row, params};
+use serde::{Deserialize, Serialize};
+
+use super::Memo;
+use super::describe::SUMMARIES;
+use crate::commit::room::JOURNAL_FILES;
+use crate::model::journal::Entry;
+
+pub(super) const FILE: &str = JOURNAL_FILES[0];
+pub(super) const LOG_FILE: &str = JOURNAL_FILES[1];
+const ALIVE_FILE: &str = JOURNAL_FILES[3];
+pub(super) const DAMAGED_FILE: &str = JOURNAL_FILES[4];
+/// The version of the tables. A file with a later one stays untouched.
+const VERSION: i64 = 1;
+/// When one database replaces another, it takes over at most this many of the latest entries.
+const MOVED_ENTRIES: i64 = 50_000;
+
+/// A `subject` is one combination of everything that a page can filter by, so one index serves all filters.
+const TABLES: &str = "
+    CREATE TABLE subjects (id INTEGER PRIMARY KEY, namespace TEXT NOT NULL, name TEXT NOT NULL, group_name TEXT NOT NULL,
+        kind TEXT NOT NULL, user TEXT NOT NULL, UNIQUE (namespace, name, group_name, kind, user));
+    CREATE TABLE entries (id INTEGER PRIMARY KEY, time_ms INTEGER NOT NULL, subject INTEGER NOT NULL, action TEXT NOT NULL,
+        instance TEXT, detail TEXT NOT NULL, cause TEXT, address TEXT, reference INTEGER, is_routine INTEGER NOT NULL);
+    CREATE INDEX entries_by_time ON entries (time_ms);
+    CREATE INDEX entries_by_subject ON entries (subject, time_ms);
+    CREATE VIEW journal AS SELECT entries.id, time_ms, kind, namespace, group_name, name, action, instance, detail, cause,
+        nullif(user, '') AS user, address, reference, is_routine FROM entries CROSS JOIN subjects ON subjects.id = subject;
+    CREATE TABLE services (id INTEGER PRIMARY KEY, namespace TEXT NOT NULL, name TEXT NOT NULL, last_ms INTEGER NOT NULL,
+        spare INTEGER NOT NULL, UNIQUE (namespace, name));
+    CREATE TABLE states (service INTEGER, at_ms INTEGER, number INTEGER, cluster TEXT, ip TEXT, port INTEGER,
+        is_ephemeral INTEGER, look TEXT, PRIMARY KEY (service, at_ms, number)) WITHOUT ROWID;
+    CREATE TABLE gaps (service INTEGER NOT NULL, from_ms INTEGER NOT NULL, to_ms INTEGER, cause TEXT NOT NULL);
+    CREATE INDEX gaps_by_service ON gaps (service, from_ms);
+    CREATE TABLE memos (topic TEXT, key TEXT, value TEXT NOT NULL, PRIMARY KEY (topic, key)) WITHOUT ROWID;";
+
+/// Says how far the journal reaches. All times are Unix ms.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Marks {
+    pub(super) transactions: u64,
+    pub(super) last_id: i64,
+    /// The number of the last row of the table `states`.
+    pub(super) last_state: i64,
+    /// The journal has all changes before this time. It is 0 until the first transaction.
+    pub(super) until_ms: u64,
+    /// When this journal was begun. Of the time before, it only has the history of configurations.
+    pub(super) begun_ms: u64,
+    /// Earlier entries have been removed.
+    pub(super) entries_from_ms: u64,
+    /// Earlier lists and routine entries have been removed, or were never there.
+    pub(super) lists_from_ms: u64,
+    /// No entry has ever had a higher reference.
+    #[serde(default = "unknown_reference")]
+    pub(super) last_reference: u64,
+}
+
+fn unknown_reference() -> u64 {
+    u64::MAX
+}
+
+/// An open journal.
+pub(crate) struct Database {
+    pub(super) connection: Connection,
+    pub(super) marks: Marks,
+    /// What is earlier than this Unix time in ms is beyond the retention, even if it has not been removed yet.
+    pub(super) horizon_ms: u64,
+    /// The ids of the subjects that the present transaction has used, by their joined names.
+    pub(super) subjects: HashMap<Vec<u8>, i64>,
+}
+
+/// What moves from one database to the next.
+#[derive(Default)]
+pub(super) struct Baggage {
+    pub(super) last_id: i64,
+    /// The next database can't have the entries after this id, even if it has others with the same ids.
+    pub(super) new_after: Option<i64>,
+    pub(super) entries: Vec<(Entry, bool)>,
+    pub(super) memos: Option<Vec<[String; 3]>>,
+}
+
+/// Whether `error` shows that the file is not what this program has written.
+pub(super) fn is_damage(error: &rusqlite::Error) -> bool {
+    use ErrorCode::{ConstraintViolation, DatabaseCorrupt, NotADatabase, Unknown};
+    use rusqlite::Error::{FromSqlConversionFailure, IntegralValueOutOfRange, InvalidColumnType, Utf8Error};
+    matches!(error.sqlite_error_code(), Some(DatabaseCorrupt | NotADatabase | ConstraintViolation | Unknown))
+        || matches!(
+            error,
+            FromSqlConversionFailure(..) | InvalidColumnType(..) | IntegralValueOutOfRange(..) | Utf8Error(..)
+        )
+}
+
+/// Returns the error for a stored value that makes no sense.
+pub(super) fn damage(what: &str) -> rusqlite::Error {
+    failure(rusqlite::ffi::SQLITE_CORRUPT, format!("{what} is damaged"))
+}
+
+fn failure(code: i32, text: String) -> rusqlite::Error {
+    rusqlite::Error::SqliteFailure(rusqlite::ffi::Error::new(code), Some(text))
+}
+
+/// Reads a column that holds a time or a number.
+pub(super) fn unsigned(row: &Row<'_>, column: usize) -> Result<u64> {
+    row.get::<_, i64>(column).map(|number| number.max(0) as u64)
+}
+
+/// Returns a time or a number as SQLite can store it.
+pub(super) fn signed(number: u64) -> i64 {
+    i64::try_from(number).unwrap_or(i64::MAX)
+}
+
+impl Database {
+    /// Opens or creates the journal in the data folder `dir`, or one in memory.
+    pub(super) fn open(dir: Option<&Path>) -> Result<Self> {
+        let connection = match dir {
+            Some(dir) => {
+                // SQLite gives its other files the rights of this one.
+                let created = OpenOptions::new().append(true).create(true).mode(0o640).open(dir.join(FILE));
+                drop(created.map_err(|error| failure(rusqlite::ffi::SQLITE_CANTOPEN, error.to_string()))?);
+                Connection::open_with_flags(
+                    dir.join(FILE),
+                    OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_NO_MUTEX,
+                )?
+            }
+            None => Connection::open_in_memory()?,
+        };
+        connection.busy_timeout(Duration::from_millis(200))?;
+        connection.set_prepared_statement_cache_capacity(48);
+        let is_new = is_new(&connection)?;
+        if is_new {
+            connection.execute_batch("PRAGMA auto_vacuum = INCREMENTAL")?;
+        }
+        connection.execute_batch(
+            "PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL; PRAGMA cache_size = -512;
+             PRAGMA wal_autocheckpoint = 64; PRAGMA journal_size_limit = 400000; PRAGMA temp_store = MEMORY;",
+        )?;
+        if is_new {
+            connection.execute_batch(&format!("BEGIN; {TABLES} PRAGMA user_version = {VERSION}; COMMIT;"))?;
+        }
+        Self::with_marks(connection, dir)
+    }
+
+    /// Opens the journal in the data folder `dir` for reading. Its node may be running or not.
+    pub(crate) fn open_to_read(dir: &Path) -> Result<Self> {
+        let path = fs::canonicalize(dir.join(FILE));
+        let path = path.map_err(|error| failure(rusqlite::ffi::SQLITE_CANTOPEN, error.to_string()))?;
+        // A node that has stopped in order leaves no log. SQLite would create one, and fail if the folder takes no file.
+        let is_closed = !fs::metadata(dir.join(LOG_FILE)).is_ok_and(|log| log.len() > 0);
+        let path =
+            percent_encoding::percent_encode(path.as_os_str().as_encoded_bytes(), percent_encoding::NON_ALPHANUMERIC);
+        let uri = format!("file:{path}?immutable={}", u8::from(is_closed));
+        let connection =
+            Connection::open_with_flags(uri, OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_URI)?;
+        is_new(&connection)?;
+        connection.execute_batch("BEGIN")?;
+        Self::with_marks(connection, Some(dir))
+    }
+
+    fn with_marks(connection: Connection, dir: Option<&Path>) -> Result<Self> {
+        let mut database = Self { connection, marks: Marks::default(), horizon_ms: 0, subjects: HashMap::default() };
+        if let Some(json) = database.memo("journal", "marks")? {
+            database.marks = serde_json::from_str(&json).map_err(|_| damage("the head of the journal"))?;
+        }
+        let alive = dir.and_then(|dir| fs::read_to_string(dir.join(ALIVE_FILE)).ok()).unwrap_or_default();
+        if let Some((state, until_ms)) = alive.trim_end().rsplit_once(' ')
+            && state == database.state_name()
+        {
+            database.marks.until_ms = until_ms.parse().unwrap_or(database.marks.until_ms);
+        }
+        Ok(database)
+    }
+
+    /// Identifies this journal and its last transaction, so that a time that was noted for another one is not believed.
+    fn state_name(&self) -> String {
+        format!("{:020} {:020}", self.marks.lists_from_ms, self.marks.transactions)
+    }
+
+    /// Writes the time up to which the journal is complete to a small file beside the database. After a kill, the gap
+    /// begins at that time. A transaction could store it too, but several in each second would wear the disk of an idle node.
+    pub(super) fn note_alive(&self, dir: &Path) -> std::io::Result<()> {
+        let file =
+            OpenOptions::new().write(true).create(true).truncate(false).mode(0o640).open(dir.join(ALIVE_FILE))?;
+        file.write_all_at(format!("{} {:020}\n", self.state_name(), self.marks.until_ms).as_bytes(), 0)
+    }
+
+    /// Runs `work` wholly or not at all.
+    pub(super) fn transaction<T>(&mut self, work: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
+        let before = self.marks;
+        let done = self.run("BEGIN IMMEDIATE", []).and_then(|_| work(self)).and_then(|value| {
+            self.marks.transactions += 1;
+            self.keep("journal", "marks", serde_json::to_string(&self.marks).ok().as_deref())?;
+            self.run("COMMIT", []).map(|_| value)
+        });
+        self.subjects = HashMap::default();
+        if done.is_err() {
+            self.marks = before;
+            // After some errors, SQLite has ended the transaction by itself.
+            let _ = self.run("ROLLBACK", []);
+        }
+        done
+    }
+
+    /// Runs a statement, and returns the number of rows that it has changed.
+    pub(super) fn run(&self, sql: &str, values: impl Params) -> Result<usize> {
+        self.connection.prepare_cached(sql)?.execute(values)
+    }
+
+    pub(super) fn first<T>(
+        &self,
+        sql: &str,
+        values: impl Params,
+        read: impl FnOnce(&Row<'_>) -> Result<T>,
+    ) -> Result<Option<T>> {
+        self.connection.prepare_cached(sql)?.query_row(values, read).optional()
+    }
+
+    pub(super) fn all<T>(
+        &self,
+        sql: &str,
+        values: impl Params,
+        read: impl FnMut(&Row<'_>) -> Result<T>,
+    ) -> Result<Vec<T>> {
+        self.connection.prepare_cached(sql)?.query_map(values, read)?.collect()
+    }
+
+    /// Returns the time up to which the journal is complete, in Unix ms.
+    pub(crate) fn until_ms(&self) -> u64 {
+        self.marks.until_ms
+    }
+
+    pub(crate) fn memo(&self, topic: &str, key: &str) -> Result<Option<String>> {
+        self.first("SELECT value FROM memos WHERE topic = ? AND key = ?", [topic, key], |row| row.get(0))
+    }
+
+    /// Returns the keys and values of the memos about `topic`.
+    pub(crate) fn memos(&self, topic: &str) -> Result<Vec<(String, String)>> {
+        self.all("SELECT key, value FROM memos WHERE topic = ?", [topic], |row| Ok((row.get(0)?, row.get(1)?)))
+    }
+
+    pub(super) fn keep_memo(&self, Memo { topic, key, value }: &Memo) -> Result<()> {
+        self.keep(topic, key, value.as_deref())
+    }
+
+    pub(super) fn keep(&self, topic: &str, key: &str, value: Option<&str>) -> Result<()> {
+        match value {
+            Some(value) => self.run("INSERT OR REPLACE INTO memos VALUES (?, ?, ?)", params![topic, key, value]),
+            None => self.run("DELETE FROM memos WHERE topic = ? AND key = ?", [topic, key]),
+        }
+        .map(drop)
+    }
+
+    /// Moves the log of SQLite into the database. That fails while another program is in the middle of reading.
+    pub(super) fn empty_log(&self) -> Result<()> {
+        match self.first("PRAGMA wal_checkpoint(TRUNCATE)", [], |row| row.get(0))? {
+            Some(true) => Err(failure(rusqlite::ffi::SQLITE_BUSY, "another program keeps reading it".into())),
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns the bytes that hold data, and those of the whole file.
+    pub(super) fn size(&self) -> Result<(u64, u64)> {
+        let number = |pragma| self.first(pragma, [], |row| unsigned(row, 0)).map(Option::unwrap_or_default);
+        let (page, all, free) =
+            (number("PRAGMA page_size")?, number("PRAGMA page_count")?, number("PRAGMA freelist_count")?);
+        Ok((page * all.saturating_sub(free), page * all))
+    }
+
+    /// Packs what can still be read. The entries after `after_id` go along, because some may wait for their notification.
+    pub(super) fn pack(&self, after_id: i64) -> Baggage {
+        let memo = |row: &Row<'_>| Ok([row.get(0)?, row.get(1)?, row.get(2)?]);
+        let memos = self.all("SELECT topic, key, value FROM memos WHERE topic != 'journal'", [], memo).ok();
+        let entries = self.entries_after(after_id.max(self.marks.last_id - MOVED_ENTRIES), MOVED_ENTRIES);
+        Baggage { last_id: self.marks.last_id, new_after: None, entries: entries.unwrap_or_default(), memos }
+    }
+
+    /// Takes over what another database has packed.
+    pub(super) fn unpack(&mut self, baggage: &Baggage) -> Result<()> {
+        let last_id = self.marks.last_id;
+        for (entry, is_routine) in &baggage.entries {
+            if entry.id > baggage.new_after.unwrap_or(last_id).min(last_id) {
+                self.marks.last_id = self.marks.last_id.max(entry.id - 1);
+                self.add(entry, *is_routine)?;
+            }
+        }
+        self.marks.last_id = self.marks.last_id.max(baggage.last_id);
+        if let Some(memos) = &baggage.memos {
+            // A stand-in that began with nothing has never seen the memos of other modules, so those stay.
+            let is_stranger = baggage.new_after == Some(0);
+            self.run(
+                "DELETE FROM memos WHERE topic = ? OR NOT (? OR topic = 'journal')",
+                params![SUMMARIES, is_stranger],
+            )?;
+            memos.iter().try_for_each(|memo| {
+                self.run("INSERT OR IGNORE INTO memos VALUES (?, ?, ?)", memo.each_ref()).map(drop)
+            })?;
+        }
+        Ok(())
+    }
+}
+
+/// Whether the tables have yet to be made. Fails for those of a later release.
+fn is_new(connection: &Connection) -> Result<bool> {
+    match connection.query_row("PRAGMA user_version", [], |row| row.get(0))? {
+        0 => Ok(true),
+        VERSION => Ok(false),
+        _ => Err(failure(rusqlite::ffi::SQLITE_CANTOPEN, "a later release of nacre has written it".into())),
+    }
+}

@@ -1,0 +1,315 @@
+//! Turns changes into entries.
+//!
+//! A change of a configuration has a row in its history, which says all that the entry needs. For each other agreed
+//! row, the journal keeps a *summary* without secrets, and an entry is the difference between two summaries. So a
+//! request, a snapshot from the leader and the comparison after a crash all give their entries in the same way.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+
+use rusqlite::Result;
+use serde_json::{Value, json};
+
+use super::database::{Database, damage};
+use super::lists::{Look, Place};
+use crate::commit::feed::Deed;
+use crate::model::address::with_port;
+use crate::model::configuration::{Operation, Record, RecordKey, Signature};
+use crate::model::journal::{Action, Entry, Kind, Subject, Why};
+use crate::model::restart::RestoreReport;
+use crate::model::settings::{Setting, SettingKey, Switches};
+use crate::model::{ClusterSettings, HealthChecker, Metadata, Row, Selector, ServiceSettings, release};
+use crate::registry::Registry;
+
+/// The topic of the memos that hold the summaries.
+pub(super) const SUMMARIES: &str = "summary";
+/// The detail of an entry is cut off after this many characters, and each value in it after a quarter of them.
+const MAX_DETAIL_CHARS: usize = 400;
+/// Fields with these names are said to have changed, but their values are not shown.
+const HIDDEN: [&str; 2] = ["password", "headers"];
+
+/// The fields of a row by their names.
+type Summary = BTreeMap<String, String>;
+
+/// Returns the entries of a start at `at_ms`.
+pub(super) fn start(at_ms: u64, restored: &RestoreReport, registry: &Registry) -> Vec<Entry> {
+    let (version, instances, services) = (release::VERSION, registry.instance_count(), registry.service_count());
+    let detail = if restored.created {
+        format!("nacre {version} with a new store")
+    } else {
+        format!("nacre {version} has restored {instances} instances of {services} services")
+    };
+    let started = Entry { detail, ..Entry::new(at_ms, Subject::named(Kind::Node, ""), Action::Started) };
+    let damage =
+        restored.damage.as_ref().map(|damage| trouble(at_ms, "store", format!("the store was damaged: {damage}")));
+    [started].into_iter().chain(damage).collect()
+}
+
+pub(super) fn trouble(at_ms: u64, name: &str, detail: String) -> Entry {
+    Entry { detail, ..Entry::new(at_ms, Subject::named(Kind::Trouble, name), Action::Began) }
+}
+
+/// Returns an entry with the time, cause and author of a change.
+pub(super) fn entry(at_ms: u64, deed: &Deed, subject: Subject, action: Action) -> Entry {
+    let author = deed.author.as_ref();
+    let time_ms = author.filter(|_| deed.is_agreed).map_or(at_ms, Signature::time_ms);
+    let user = author.and_then(|author| author.user.as_deref()).map(str::to_owned);
+    let address = author.map(|author| author.address.to_string());
+    Entry { cause: Some(deed.cause), user, address, ..Entry::new(time_ms, subject, action) }
+}
+
+/// Fills in what has happened to an instance.
+pub(super) fn instance(entry: Entry, at: &Place, before: Option<&Look>, after: Option<&Look>) -> Entry {
+    let action = match (before, after) {
+        (None, _) => Action::Registered,
+        (Some(_), None) => match entry.cause {
+            Some(Why::Silence) => Action::Expired,
+            Some(Why::Request) => Action::Deregistered,
+            _ => Action::Removed,
+        },
+        (Some(before), Some(after)) => match (before.enabled, after.enabled, before.healthy, after.healthy) {
+            (true, false, ..) => Action::Drained,
+            (false, true, ..) => Action::Enabled,
+            (.., true, false) => Action::Unhealthy,
+            (.., false, true) => Action::Recovered,
+            _ => Action::Updated,
+        },
+    };
+    let summary = |look: &Look| {
+        let metadata = look.metadata.iter().flatten().map(|(key, value)| (format!("metadata.{key}"), value.clone()));
+        metadata.chain([("weight".to_owned(), look.weight.to_string())]).collect()
+    };
+    let detail = before.zip(after).map(|(before, after)| difference(&summary(before), &summary(after)));
+    Entry { action, instance: Some(with_port(&at.ip, at.port)), detail: detail.unwrap_or_default(), ..entry }
+}
+
+/// Names the fields that differ, such as `weight: 1 → 0.2`.
+fn difference(before: &Summary, after: &Summary) -> String {
+    let shown = |value: Option<&String>| value.map_or("–".to_owned(), |value| shortened(value, MAX_DETAIL_CHARS / 4));
+    let names: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
+    let differing = names.into_iter().filter(|name| before.get(*name) != after.get(*name));
+    let parts = differing.take(MAX_DETAIL_CHARS).map(|name| match (before.get(name), after.get(name)) {
+        _ if HIDDEN.contains(&name.as_str()) => name.clone(),
+        (None, new) => format!("{name}: {}", shown(new)),
+        (old, new) => format!("{name}: {} → {}", shown(old), shown(new)),
+    });
+    shortened(&parts.collect::<Vec<_>>().join(", "), MAX_DETAIL_CHARS)
+}
+
+fn shortened(text: &str, max_chars: usize) -> String {
+    let end = text.char_indices().nth(max_chars).and_then(|(end, _)| text.get(..end));
+    end.map_or_else(|| text.to_owned(), |start| format!("{start}…"))
+}
+
+/// Flattens JSON to fields such as `metadata.zone`.
+fn summary(value: Value) -> Summary {
+    let (mut summary, mut open) = (Summary::new(), vec![(String::new(), value)]);
+    while let Some((name, value)) = open.pop() {
+        match value {
+            Value::Object(fields) => {
+                let path = |key| if name.is_empty() { key } else { format!("{name}.{key}") };
+                open.extend(fields.into_iter().map(|(key, value)| (path(key), value)));
+            }
+            Value::Null => {}
+            Value::String(text) => drop(summary.insert(name, text)),
+            other => drop(summary.insert(name, other.to_string())),
+        }
+    }
+    summary
+}
+
+/// Returns `value` as it is printed. Taken directly, a number with single precision would gain digits.
+fn printed(value: &impl serde::Serialize) -> Value {
+    serde_json::to_string(value).and_then(|json| serde_json::from_str(&json)).unwrap_or_default()
+}
+
+/// Returns a byte or two that usually change with a secret, and are too few to find it by.
+fn trace_of(secret: &str) -> u16 {
+    crc32fast::hash(secret.as_bytes()) as u16
+}
+
+fn pairs(metadata: &Metadata) -> BTreeMap<&str, &str> {
+    metadata.iter().collect()
+}
+
+fn of_service(settings: &ServiceSettings) -> Summary {
+    let selector = match &settings.selector {
+        Selector::None => None,
+        Selector::Label { expression, .. } => Some(expression),
+    };
+    let threshold = Some(settings.protect_threshold).filter(|threshold| *threshold != 0.0);
+    summary(
+        json!({ "protectThreshold": printed(&threshold), "selector": selector, "metadata": pairs(&settings.metadata) }),
+    )
+}
+
+fn of_cluster(settings: &ClusterSettings) -> Summary {
+    let mut fields = summary(match &settings.checker {
+        HealthChecker::Tcp => json!({ "checker": "TCP" }),
+        HealthChecker::None => json!({ "checker": "NONE" }),
+        HealthChecker::Http { path, headers, expected_code } => {
+            let path = path.split('?').next();
+            json!({ "checker": "HTTP", "path": path, "headers": trace_of(headers) as u8, "code": expected_code })
+        }
+        HealthChecker::Mysql { user, pwd, cmd } => {
+            json!({ "checker": "MYSQL", "user": user, "password": pwd.as_deref().map(|pwd| trace_of(pwd) as u8), "cmd": cmd })
+        }
+    });
+    let (port, use_own, metadata) = (settings.check_port, settings.use_instance_port, pairs(&settings.metadata));
+    fields.extend(summary(json!({ "checkPort": port, "useInstancePort": use_own, "metadata": metadata })));
+    fields
+}
+
+/// An agreed row as the journal sees it.
+struct Item {
+    subject: Subject,
+    /// Tells the rows of one subject apart, such as `role ops`.
+    part: String,
+    /// `None` if the row is removed.
+    summary: Option<Summary>,
+}
+
+impl Item {
+    fn of(row: &Row) -> Option<Self> {
+        let account = |name: &str| Subject::named(Kind::Account, name);
+        let (subject, part, summary) = match row {
+            Row::Service(key, settings) => {
+                (Subject::of_service(Kind::Service, key), String::new(), settings.as_deref().map(of_service))
+            }
+            Row::Cluster(key, settings) => {
+                let part = format!("cluster {}", key.name);
+                (Subject::of_service(Kind::Service, &key.service), part, settings.as_deref().map(of_cluster))
+            }
+            Row::Setting(key, setting) => {
+                let (subject, part) = match key {
+                    SettingKey::Switches => (Subject::named(Kind::Switch, ""), String::new()),
+                    SettingKey::Namespace(id) => {
+                        (Subject { namespace: id.to_string(), ..Subject::named(Kind::Namespace, "") }, String::new())
+                    }
+                    SettingKey::User(user) => (account(user), String::new()),
+                    SettingKey::Role { role, user } => (account(user), format!("role {role}")),
+                    SettingKey::Permission { role, resource, action } => {
+                        (account(role), format!("permission {action} for {resource}"))
+                    }
+                    SettingKey::RaftPosition => return None,
+                };
+                (subject, part, setting.as_deref().map(of_setting))
+            }
+            Row::Instance(..) | Row::Subscription(..) | Row::Configuration(..) => return None,
+        };
+        Some(Self { subject, part, summary })
+    }
+
+    fn key(&self) -> String {
+        serde_json::to_string(&(&self.subject, &self.part)).unwrap_or_default()
+    }
+
+    /// Returns the summary that holds while there is no row. Such a row is never created or removed, only changed.
+    fn default_summary(&self) -> Option<Summary> {
+        match self.subject.kind {
+            Kind::Switch => Some(summary(printed(&Switches::default()))),
+            Kind::Service if !self.part.is_empty() => Some(of_cluster(&ClusterSettings::default())),
+            _ => None,
+        }
+    }
+}
+
+fn of_setting(setting: &Setting) -> Summary {
+    summary(match setting {
+        Setting::Switches(switches) => printed(switches),
+        Setting::Namespace(namespace) => json!({ "name": namespace.name, "description": namespace.description }),
+        Setting::User(user) => json!({ "password": trace_of(&user.password_hash) }),
+        Setting::Role(_) | Setting::Permission(_) | Setting::RaftPosition(_) => json!({}),
+    })
+}
+
+/// Returns the entry for a row about configurations, if it has one.
+fn of_configuration(key: &RecordKey, record: Option<&Record>, at_ms: u64, deed: &Deed) -> Option<Entry> {
+    let beta =
+        |key, action| Entry { detail: "beta".into(), ..entry(at_ms, deed, Subject::of_configuration(key), action) };
+    let (entry, by) = match (key, record) {
+        (RecordKey::History(key, number), Some(Record::History(revision))) => {
+            let action = match revision.operation {
+                Operation::Create => Action::Created,
+                Operation::Update => Action::Updated,
+                Operation::Remove => Action::Removed,
+            };
+            (
+                Entry { reference: Some(*number), ..entry(at_ms, deed, Subject::of_configuration(key), action) },
+                &revision.by,
+            )
+        }
+        (RecordKey::Beta(key), Some(Record::Beta(text))) => {
+            (beta(key, if text.created == text.modified { Action::Created } else { Action::Updated }), &text.modified)
+        }
+        (RecordKey::Beta(key), None) => return Some(beta(key, Action::Removed)),
+        (RecordKey::Doubt, None) => {
+            return Some(entry(at_ms, deed, Subject::named(Kind::Node, "doubt"), Action::Dismissed));
+        }
+        _ => return None,
+    };
+    let entry = Entry { time_ms: by.time_ms(), ..entry };
+    // As in Nacos, the history has the address that the client claims, and without a login also the user.
+    let (user, address) = (by.user.as_deref().map(str::to_owned), Some(by.address.to_string()));
+    Some(if deed.author.is_some() { entry } else { Entry { cause: Some(Why::Store), user, address, ..entry } })
+}
+
+impl Database {
+    /// Adds the entry for a row that is no instance. `had_service` says whether its service was there, stored or not.
+    pub(super) fn note_row(&mut self, row: &Row, had_service: bool, at_ms: u64, deed: &Deed) -> Result<()> {
+        if let Row::Configuration(key, record) = row {
+            return of_configuration(key, record.as_ref(), at_ms, deed).map_or(Ok(()), |entry| self.add_once(&entry));
+        }
+        let Some(item) = Item::of(row) else { return Ok(()) };
+        let known = self.memo(SUMMARIES, &item.key())?;
+        let unstored = had_service.then(|| of_service(&ServiceSettings::default()));
+        self.change_item(item, known.as_deref(), unstored, Some((at_ms, deed)))
+    }
+
+    /// Replaces the `known` summary of an item. The difference becomes an entry if the change has a time and a `deed`.
+    fn change_item(
+        &mut self,
+        item: Item,
+        known: Option<&str>,
+        unstored: Option<Summary>,
+        deed: Option<(u64, &Deed)>,
+    ) -> Result<()> {
+        let json = item.summary.as_ref().and_then(|summary| serde_json::to_string(summary).ok());
+        if json.as_deref() != known {
+            self.keep(SUMMARIES, &item.key(), json.as_deref())?;
+        }
+        let Some((at_ms, deed)) = deed else { return Ok(()) };
+        let known = known.map(|json| serde_json::from_str(json).map_err(|_| damage("a summary"))).transpose()?;
+        let (default, none) = (item.default_summary(), Summary::new());
+        let (before, after) = (known.or(unstored).or(default.clone()), item.summary.or(default));
+        let (action, fields) = match (&before, &after) {
+            _ if before == after => return Ok(()),
+            (None, Some(after)) if item.subject.kind != Kind::Account => (Action::Created, difference(&none, after)),
+            (None, _) => (Action::Created, String::new()),
+            (Some(_), None) => (Action::Removed, String::new()),
+            (Some(before), Some(after)) => (Action::Updated, difference(before, after)),
+        };
+        let detail = [item.part, fields].into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(", ");
+        self.add(&Entry { detail, ..entry(at_ms, deed, item.subject, action) }, deed.is_routine)
+    }
+
+    /// Compares the journal with all agreed `rows`, and adds the entries that it has missed. A journal that `is_new`
+    /// can't know what has changed, so it only gets those of the history of configurations.
+    pub(super) fn fill_in(&mut self, rows: &[Row], at_ms: u64, is_new: bool) -> Result<()> {
+        let mut known: HashMap<String, String> = self.memos(SUMMARIES)?.into_iter().collect();
+        let (found, mut published) = ((!is_new).then_some((at_ms, &Deed::FOUND)), Vec::new());
+        for row in rows {
+            if let Row::Configuration(key, record) = row {
+                published.extend(of_configuration(key, record.as_ref(), at_ms, &Deed::FOUND));
+            } else if let Some(item) = Item::of(row) {
+                let known = known.remove(&item.key());
+                self.change_item(item, known.as_deref(), None, found)?;
+            }
+        }
+        for (key, known) in known {
+            let (subject, part) = serde_json::from_str(&key).map_err(|_| damage("a summary"))?;
+            self.change_item(Item { subject, part, summary: None }, Some(&known), None, found)?;
+        }
+        published.sort_by_key(|entry| (entry.time_ms, entry.reference));
+        published.iter().try_for_each(|entry| self.add_once(entry))
+    }
+}

@@ -1,0 +1,288 @@
+//! Writes entries, and finds a page of them.
+//!
+//! Every filter but the time is a test of the *subject* of an entry. A page is first sought among the latest entries,
+//! which is enough for a filter that many pass. Otherwise each subject that passes is asked for its latest entries. So
+//! the time for a page grows with the number of subjects, and not with that of entries.
+
+use std::collections::{BTreeSet, HashMap};
+
+use rusqlite::{Result, Row, params};
+use serde::{Deserialize, Serialize};
+
+use super::database::{Database, damage, signed, unsigned};
+use crate::model::journal::{Action, Entry, Kind, Subject, Why};
+
+/// The largest number of entries on one page.
+pub(crate) const MAX_PAGE: usize = 1_000;
+/// This many of the latest entries are looked at before the subjects are.
+const LATEST: i64 = 2_000;
+/// One page of a reader that follows the journal looks at no more entries than this.
+const FOLLOWED: i64 = 10_000;
+
+/// Says whether the reader may see the entries of a subject.
+pub(crate) type Visible = Box<dyn Fn(&Subject) -> bool + Send>;
+
+/// The entries that a reader wants.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Filter {
+    /// An empty list allows all.
+    pub(crate) kinds: Vec<Kind>,
+    pub(crate) namespace: Option<String>,
+    pub(crate) group: Option<String>,
+    /// The whole name.
+    pub(crate) exact_name: Option<String>,
+    /// A part of the name, in any case.
+    pub(crate) name: Option<String>,
+    pub(crate) user: Option<String>,
+    /// The first and the last time, in Unix ms.
+    pub(crate) from_ms: Option<u64>,
+    pub(crate) to_ms: Option<u64>,
+    /// The page begins behind the entry with this id.
+    pub(crate) before: Option<i64>,
+    /// Asks for the entries that were written after this one instead, the first written first.
+    pub(crate) after: Option<i64>,
+    pub(crate) size: usize,
+}
+
+/// Some entries, the newest first.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Page {
+    pub(crate) entries: Vec<Entry>,
+    /// The value of `before` for the next page, if there is one.
+    pub(crate) next: Option<i64>,
+    /// The value of `after` for the entries that will follow.
+    pub(crate) last: i64,
+    /// Entries before this Unix time in ms may be missing, because they were removed or the journal is younger.
+    pub(crate) kept_from_ms: u64,
+    /// The journal has no lists and no routine changes of instances before this Unix time in ms.
+    pub(crate) instances_from_ms: u64,
+}
+
+/// The time and the id of an entry, by which pages are ordered.
+type Position = (i64, i64);
+
+const SUBJECT: &str = "SELECT id, kind, namespace, group_name, name, user FROM subjects";
+const ENTRY: &str = "SELECT id, kind, namespace, group_name, name, user, time_ms, action, instance, detail, cause, address, \
+    reference, is_routine FROM journal";
+
+fn text<'r>(row: &'r Row<'_>, column: usize) -> Result<&'r str> {
+    Ok(row.get_ref(column)?.as_str_or_null()?.unwrap_or_default())
+}
+
+fn subject(row: &Row<'_>) -> Result<Subject> {
+    let kind = Kind::named(text(row, 1)?).ok_or_else(|| damage("the kind of an entry"))?;
+    Ok(Subject { kind, namespace: row.get(2)?, group: row.get(3)?, name: row.get(4)? })
+}
+
+fn entry(row: &Row<'_>) -> Result<Entry> {
+    Ok(Entry {
+        id: row.get(0)?,
+        subject: subject(row)?,
+        user: row.get(5)?,
+        time_ms: unsigned(row, 6)?,
+        action: Action::named(text(row, 7)?).ok_or_else(|| damage("the action of an entry"))?,
+        instance: row.get(8)?,
+        detail: row.get(9)?,
+        cause: Why::named(text(row, 10)?),
+        address: row.get(11)?,
+        reference: row.get::<_, Option<i64>>(12)?.map(|number| number as u64),
+    })
+}
+
+/// A filter together with the rights of its reader.
+struct Search<'s> {
+    filter: &'s Filter,
+    part: Option<String>,
+    visible: &'s Visible,
+    /// The results for the subjects that were tested already.
+    known: HashMap<i64, bool>,
+}
+
+impl Search<'_> {
+    fn passes(&self, row: &Row<'_>) -> Result<bool> {
+        let Filter { kinds, namespace, group, exact_name, user, .. } = self.filter;
+        for (column, wanted) in [(2, namespace), (3, group), (4, exact_name), (5, user)] {
+            if wanted.is_some() && wanted.as_deref() != Some(text(row, column)?) {
+                return Ok(false);
+            }
+        }
+        let (kind, name) = (text(row, 1)?, text(row, 4)?);
+        Ok((kinds.is_empty() || kinds.iter().any(|wanted| wanted.word() == kind))
+            && self.part.as_ref().is_none_or(|part| name.to_lowercase().contains(part))
+            && (self.visible)(&subject(row)?))
+    }
+
+    fn wants(&mut self, database: &Database, subject: i64) -> Result<bool> {
+        if let Some(known) = self.known.get(&subject) {
+            return Ok(*known);
+        }
+        let passes = database.first(&format!("{SUBJECT} WHERE id = ?"), [subject], |row| self.passes(row))?;
+        Ok(*self.known.entry(subject).or_insert(passes == Some(true)))
+    }
+}
+
+impl Database {
+    /// Returns the id of the subject of an entry, which is added if it is new.
+    fn subject_id(&mut self, entry: &Entry) -> Result<i64> {
+        let Subject { kind, namespace, group, name } = &entry.subject;
+        let names = [namespace, name, group, kind.word(), entry.user.as_deref().unwrap_or_default()];
+        // No text has the byte 0xff.
+        let joined = names.map(str::as_bytes).join(&0xff);
+        if let Some(id) = self.subjects.get(&joined) {
+            return Ok(*id);
+        }
+        let find = "SELECT id FROM subjects WHERE (namespace, name, group_name, kind, user) = (?, ?, ?, ?, ?)";
+        let id = match self.first(find, names, |row| row.get(0))? {
+            Some(id) => id,
+            None => {
+                self.run("INSERT INTO subjects VALUES (NULL, ?, ?, ?, ?, ?)", names)?;
+                self.connection.last_insert_rowid()
+            }
+        };
+        self.subjects.insert(joined, id);
+        Ok(id)
+    }
+
+    /// Adds an entry with the next id. A routine entry gives way first when the journal is full.
+    pub(super) fn add(&mut self, entry: &Entry, is_routine: bool) -> Result<()> {
+        let subject = self.subject_id(entry)?;
+        self.marks.last_reference = self.marks.last_reference.max(entry.reference.unwrap_or_default());
+        self.marks.last_id += 1;
+        let Entry { time_ms, action, instance, detail, cause, address, reference, .. } = entry;
+        let (id, time_ms, cause, reference) =
+            (self.marks.last_id, signed(*time_ms), cause.map(Why::word), reference.map(signed));
+        let values =
+            params![id, time_ms, subject, action.word(), instance, detail, cause, address, reference, is_routine];
+        self.run("INSERT INTO entries VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)", values).map(drop)
+    }
+
+    /// Adds an entry of an agreed change that may have been seen before, unless the journal has it or has had it.
+    pub(super) fn add_once(&mut self, entry: &Entry) -> Result<()> {
+        let Entry { time_ms, subject: Subject { kind, namespace, group, name }, action, instance, reference, .. } =
+            entry;
+        let same = "SELECT 1 FROM subjects CROSS JOIN entries ON subject = subjects.id WHERE (namespace, name, group_name, kind) \
+            = (?, ?, ?, ?) AND time_ms = ? AND action = ? AND instance IS ? AND reference IS ? AND detail = ?";
+        let (at_ms, reference) = (signed(*time_ms), reference.map(signed));
+        let values =
+            params![namespace, name, group, kind.word(), at_ms, action.word(), instance, reference, entry.detail];
+        // The numbers of the history grow, so most publications need no search.
+        let may_be_known = entry.reference.is_none_or(|number| number <= self.marks.last_reference);
+        if *time_ms < self.marks.entries_from_ms || may_be_known && self.first(same, values, |_| Ok(()))?.is_some() {
+            return Ok(());
+        }
+        self.add(entry, false)
+    }
+
+    /// Returns the entries that were written after the one with this id, each with whether it is routine.
+    pub(super) fn entries_after(&self, id: i64, limit: i64) -> Result<Vec<(Entry, bool)>> {
+        self.all(&format!("{ENTRY} WHERE id > ? ORDER BY id LIMIT ?"), [id, limit], |row| {
+            Ok((entry(row)?, row.get(13)?))
+        })
+    }
+
+    /// Finds the entries that pass `filter` and are `visible`.
+    pub(crate) fn page(&self, filter: &Filter, visible: &Visible) -> Result<Page> {
+        let part = filter.name.as_deref().map(str::to_lowercase);
+        let mut search = Search { filter, part, visible, known: HashMap::new() };
+        let kept_from_ms = self.marks.entries_from_ms.max(self.marks.begun_ms).max(self.horizon_ms);
+        let instances_from_ms = self.marks.lists_from_ms.max(kept_from_ms);
+        let mut page = Page { last: self.marks.last_id, kept_from_ms, instances_from_ms, ..Page::default() };
+        let from_ms = signed(filter.from_ms.unwrap_or_default().max(self.horizon_ms));
+        let to_ms = filter.to_ms.map_or(i64::MAX, signed);
+        let mut ids = match filter.after {
+            Some(after) => self.following(&mut search, after, (from_ms, to_ms), &mut page.last)?,
+            None => self.newest(&mut search, from_ms, self.start(filter.before, to_ms)?)?,
+        };
+        if ids.len() > filter.size {
+            ids.truncate(filter.size);
+            page.next = ids.last().copied();
+        }
+        let by_id = format!("{ENTRY} WHERE id = ?");
+        for id in ids {
+            page.entries.extend(self.first(&by_id, [id], entry)?);
+        }
+        Ok(page)
+    }
+
+    /// Returns the position that a page lies before. If the entry `before` has been removed, the one that was written
+    /// before it takes its place.
+    fn start(&self, before: Option<i64>, to_ms: i64) -> Result<Position> {
+        let Some(before) = before else { return Ok((to_ms, i64::MAX)) };
+        let time_ms =
+            self.first("SELECT time_ms FROM entries WHERE id <= ? ORDER BY id DESC", [before], |row| row.get(0))?;
+        Ok((time_ms.unwrap_or(-1), before).min((to_ms, i64::MAX)))
+    }
+
+    fn following(&self, search: &mut Search<'_>, after: i64, times: (i64, i64), last: &mut i64) -> Result<Vec<i64>> {
+        let sql = "SELECT id, time_ms, subject FROM entries WHERE id > ? ORDER BY id LIMIT ?";
+        let rows: Vec<[i64; 3]> =
+            self.all(sql, [after, FOLLOWED], |row| Ok([row.get(0)?, row.get(1)?, row.get(2)?]))?;
+        let mut ids = Vec::new();
+        for [id, time_ms, subject] in rows {
+            *last = id;
+            if (times.0..=times.1).contains(&time_ms) && search.wants(self, subject)? {
+                ids.push(id);
+            }
+            if ids.len() >= search.filter.size {
+                break;
+            }
+        }
+        Ok(ids)
+    }
+
+    /// Returns the ids of a page, and one more if there is a next page.
+    fn newest(&self, search: &mut Search<'_>, from_ms: i64, (to_ms, before): Position) -> Result<Vec<i64>> {
+        let wanted = search.filter.size + 1;
+        let mut latest = self.connection.prepare_cached(
+            "SELECT id, subject FROM entries INDEXED BY entries_by_time WHERE time_ms BETWEEN ?1 AND ?2 \
+             AND (time_ms < ?2 OR id < ?3) ORDER BY time_ms DESC, id DESC LIMIT ?4",
+        )?;
+        let (mut rows, mut ids, mut seen) = (latest.query([from_ms, to_ms, before, LATEST])?, Vec::new(), 0);
+        while ids.len() < wanted
+            && let Some(row) = rows.next()?
+        {
+            seen += 1;
+            if search.wants(self, row.get(1)?)? {
+                ids.push(row.get(0)?);
+            }
+        }
+        if ids.len() == wanted || seen < LATEST {
+            return Ok(ids);
+        }
+        let mut of_subject = self.connection.prepare_cached(
+            "SELECT time_ms, id FROM entries INDEXED BY entries_by_subject WHERE subject = ?4 AND time_ms BETWEEN ?1 AND ?2 \
+             AND (time_ms < ?2 OR id < ?3) ORDER BY time_ms DESC, id DESC",
+        )?;
+        let mut best = BTreeSet::<Position>::new();
+        // Later subjects tend to have later entries, so the page is good soon, and the other subjects cost one look each.
+        for subject in self.subjects(search)?.into_iter().rev() {
+            let worst = |best: &BTreeSet<Position>| best.first().copied().filter(|_| best.len() == wanted);
+            let mut rows = of_subject.query([worst(&best).map_or(from_ms, |worst| worst.0), to_ms, before, subject])?;
+            while let Some(row) = rows.next()? {
+                let position = (row.get(0)?, row.get(1)?);
+                if worst(&best).is_some_and(|worst| position < worst) {
+                    break;
+                }
+                best.insert(position);
+                if best.len() > wanted {
+                    best.pop_first();
+                }
+            }
+        }
+        Ok(best.into_iter().rev().map(|(_, id)| id).collect())
+    }
+
+    fn subjects(&self, search: &Search<'_>) -> Result<Vec<i64>> {
+        let passing = |row: &Row<'_>| Ok(search.passes(row)?.then_some(row.get(0)?));
+        let mut found: Vec<Option<i64>> = match (&search.filter.namespace, &search.filter.exact_name) {
+            (Some(namespace), Some(name)) => {
+                self.all(&format!("{SUBJECT} WHERE namespace = ? AND name = ?"), [namespace, name], passing)
+            }
+            (Some(namespace), None) => self.all(&format!("{SUBJECT} WHERE namespace = ?"), [namespace], passing),
+            (None, _) => self.all(SUBJECT, [], passing),
+        }?;
+        found.sort_unstable();
+        Ok(found.into_iter().flatten().collect())
+    }
+}

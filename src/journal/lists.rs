@@ -1,0 +1,410 @@
+//! Records the instances of each service, and rebuilds its list for any moment.
+//!
+//! Each change of an instance is one row of the table `states`. Now and then, a row without an instance begins a
+//! *checkpoint*, after which the whole list is written again. A list is read backwards from its moment to the previous
+//! checkpoint. A checkpoint is due when the rows since the last one outnumber the instances twice, so reading a list
+//! takes as long as its size demands, however long its past is.
+//!
+//! A *gap* is a time for which the rows may be wrong. It belongs to one service or to all.
+
+use std::collections::BTreeMap;
+
+use rusqlite::{Result, Row, params};
+use serde::{Deserialize, Serialize};
+
+use super::database::{Database, damage, signed, unsigned};
+use crate::model::journal::Why;
+use crate::model::{Instance, ServiceKey};
+use crate::registry::Slot;
+
+/// The service of a gap that belongs to all of them.
+const ALL: i64 = 0;
+/// Even an empty list gets this many rows between two checkpoints.
+const LEAST_SPARE: i64 = 64;
+/// A timeline covers no more changes than this. It begins later if there are more.
+const MAX_CHANGES: i64 = 4_000;
+/// A timeline shows at most this many gaps of its service, and as many gaps of all services.
+const MAX_GAPS: i64 = 500;
+
+/// Identifies an instance within its service.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Place {
+    #[serde(rename = "clusterName")]
+    pub(crate) cluster: String,
+    pub(crate) ip: String,
+    pub(crate) port: i32,
+    pub(crate) ephemeral: bool,
+}
+
+/// What clients see of an instance. It is stored as an array, which takes less room than an object.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(from = "StoredLook", into = "StoredLook")]
+pub(crate) struct Look {
+    pub(crate) healthy: bool,
+    pub(crate) enabled: bool,
+    pub(crate) weight: f64,
+    pub(crate) metadata: Option<BTreeMap<String, String>>,
+    id: Option<String>,
+    /// The other entries that a batch has registered at the same address.
+    further: Vec<Look>,
+}
+
+type StoredLook = (u8, u8, f64, Option<BTreeMap<String, String>>, Option<String>, Vec<Look>);
+
+impl From<StoredLook> for Look {
+    fn from((healthy, enabled, weight, metadata, id, further): StoredLook) -> Self {
+        Self { healthy: healthy != 0, enabled: enabled != 0, weight, metadata, id, further }
+    }
+}
+
+impl From<Look> for StoredLook {
+    fn from(Look { healthy, enabled, weight, metadata, id, further }: Look) -> Self {
+        (healthy.into(), enabled.into(), weight, metadata, id, further)
+    }
+}
+
+pub(super) type List = BTreeMap<Place, Look>;
+
+/// An instance in a list of the past, with the names of Nacos.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Host {
+    pub(crate) instance_id: String,
+    #[serde(flatten)]
+    pub(crate) place: Place,
+    pub(crate) service_name: String,
+    pub(crate) weight: f64,
+    pub(crate) healthy: bool,
+    pub(crate) enabled: bool,
+    pub(crate) metadata: Option<BTreeMap<String, String>>,
+}
+
+/// A time for which the journal doesn't know a list, in Unix ms.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Gap {
+    pub(crate) from_ms: u64,
+    /// The first moment that is known again. It is `None` while the gap lasts.
+    pub(crate) to_ms: Option<u64>,
+    pub(crate) cause: Why,
+}
+
+/// What the journal knows of the list of a service at one moment.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(untagged)]
+pub(crate) enum Past {
+    /// Clients got the `hosts`, but not the `disabled` instances.
+    Known {
+        hosts: Vec<Host>,
+        disabled: Vec<Host>,
+    },
+    Unknown {
+        gap: Gap,
+    },
+    /// The moment is earlier than the lists that are kept.
+    Forgotten {
+        #[serde(rename = "keptFromMs")]
+        kept_from_ms: u64,
+    },
+}
+
+/// The instances of a service over some time, in Unix ms.
+#[derive(Debug, Default)]
+pub(crate) struct Timeline {
+    pub(crate) from_ms: u64,
+    pub(crate) to_ms: u64,
+    /// The changes of each instance, in order. A change without a look is a removal.
+    pub(crate) instances: BTreeMap<Place, Vec<(u64, Option<Look>)>>,
+    pub(crate) gaps: Vec<Gap>,
+}
+
+impl Place {
+    pub(super) fn of(slot: &Slot) -> Self {
+        Self {
+            cluster: slot.cluster().to_string(),
+            ip: slot.ip().to_owned(),
+            port: slot.port(),
+            ephemeral: slot.is_ephemeral(),
+        }
+    }
+}
+
+impl Look {
+    pub(super) fn of(instance: &Instance) -> Self {
+        Self { further: instance.further_entries().iter().map(Self::alone).collect(), ..Self::alone(instance) }
+    }
+
+    fn alone(Instance { healthy, enabled, weight, metadata, id, .. }: &Instance) -> Self {
+        let metadata = metadata.as_ref().map(|all| all.iter().map(|(key, value)| (key.into(), value.into())).collect());
+        let (id, further) = (id.as_deref().map(str::to_owned), Vec::new());
+        Self { healthy: *healthy, enabled: *enabled, weight: *weight, metadata, id, further }
+    }
+
+    /// Whether clients would send requests to the instance.
+    pub(crate) fn is_usable(&self) -> bool {
+        self.healthy && self.enabled && self.weight > 0.0
+    }
+
+    fn into_host(self, place: &Place, service: &str) -> Host {
+        let Self { healthy, enabled, weight, metadata, id, .. } = self;
+        let instance_id = id.unwrap_or_else(|| format!("{}#{}#{}#{service}", place.ip, place.port, place.cluster));
+        Host { instance_id, place: place.clone(), service_name: service.to_owned(), weight, healthy, enabled, metadata }
+    }
+}
+
+impl Past {
+    /// Says why the list is not known, with the times as `shown` prints them.
+    pub(crate) fn excuse(&self, shown: impl Fn(u64) -> String) -> Option<String> {
+        match self {
+            Self::Known { .. } => None,
+            Self::Unknown { gap: Gap { from_ms, to_ms, cause } } => {
+                let (from, to) = (shown(*from_ms), to_ms.map_or("now".to_owned(), &shown));
+                Some(format!("the journal has a gap from {from} to {to}: {}", cause.explained()))
+            }
+            Self::Forgotten { kept_from_ms } => Some(format!(
+                "the time is before the retention: the journal has no lists before {}",
+                shown(*kept_from_ms)
+            )),
+        }
+    }
+}
+
+const STATE: &str = "SELECT at_ms, cluster, ip, port, is_ephemeral, look FROM states";
+
+/// Reads the instance of a row. A checkpoint has none.
+fn place(row: &Row<'_>) -> Result<Option<Place>> {
+    let Some(ip) = row.get(2)? else { return Ok(None) };
+    Ok(Some(Place { cluster: row.get(1)?, ip, port: row.get(3)?, ephemeral: row.get(4)? }))
+}
+
+fn look(row: &Row<'_>) -> Result<Option<Look>> {
+    let json = row.get_ref(5)?.as_str_or_null()?;
+    json.map(|json| serde_json::from_str(json).map_err(|_| damage("an instance"))).transpose()
+}
+
+fn gap(row: &Row<'_>) -> Result<Gap> {
+    let cause = Why::named(&row.get::<_, String>(2)?).ok_or_else(|| damage("a gap"))?;
+    Ok(Gap { from_ms: unsigned(row, 0)?, to_ms: row.get::<_, Option<i64>>(1)?.map(|ms| ms as u64), cause })
+}
+
+/// A row of the table `services`.
+pub(super) struct Recorded {
+    pub(super) id: i64,
+    /// The time of its last row. No later row gets an earlier one.
+    last_ms: i64,
+    /// How many more rows it gets before the next checkpoint.
+    spare: i64,
+}
+
+impl Database {
+    pub(super) fn find_service(&self, key: &ServiceKey) -> Result<Option<Recorded>> {
+        let sql = "SELECT id, last_ms, spare FROM services WHERE namespace = ? AND name = ?";
+        self.first(sql, [&*key.namespace, &*key.name], |row| {
+            Ok(Recorded { id: row.get(0)?, last_ms: row.get(1)?, spare: row.get(2)? })
+        })
+    }
+
+    /// Finds or adds a service, for rows at `at_ms`.
+    fn service_at(&self, key: &ServiceKey, at_ms: u64) -> Result<Recorded> {
+        if let Some(service) = self.find_service(key)? {
+            return Ok(Recorded { last_ms: service.last_ms.max(signed(at_ms)), ..service });
+        }
+        let (last_ms, spare) = (signed(at_ms), LEAST_SPARE);
+        self.run(
+            "INSERT INTO services VALUES (NULL, ?, ?, ?, ?)",
+            params![&*key.namespace, &*key.name, last_ms, spare],
+        )?;
+        Ok(Recorded { id: self.connection.last_insert_rowid(), last_ms, spare })
+    }
+
+    pub(super) fn services(&self) -> Result<Vec<ServiceKey>> {
+        let key = |row: &Row<'_>| Ok(ServiceKey::new(row.get_ref(0)?.as_str()?, row.get_ref(1)?.as_str()?));
+        self.all("SELECT namespace, name FROM services", [], key)
+    }
+
+    /// Records changes of the instances of one service. A change without a look is a removal.
+    pub(super) fn change_list<'c>(
+        &mut self,
+        key: &ServiceKey,
+        at_ms: u64,
+        changes: impl IntoIterator<Item = (&'c Place, Option<&'c Look>)>,
+    ) -> Result<()> {
+        let mut service = self.service_at(key, at_ms)?;
+        for (place, look) in changes {
+            self.add_state(&service, Some(place), look)?;
+            service.spare -= 1;
+        }
+        if service.spare <= 0 {
+            let (list, rows) = self.replay(service.id, i64::MAX)?;
+            let allowed = 3 * list.len() as i64 + LEAST_SPARE;
+            service.spare = allowed - rows;
+            if service.spare < allowed / 4 {
+                self.add_state(&service, None, None)?;
+                list.iter().try_for_each(|(place, look)| self.add_state(&service, Some(place), Some(look)))?;
+                service.spare = allowed - list.len() as i64;
+            }
+        }
+        let values = [service.last_ms, service.spare, service.id];
+        self.run("UPDATE services SET last_ms = ?, spare = ? WHERE id = ?", values).map(drop)
+    }
+
+    fn add_state(&mut self, service: &Recorded, place: Option<&Place>, look: Option<&Look>) -> Result<()> {
+        self.marks.last_state += 1;
+        let (cluster, ip) = place.map(|place| (&place.cluster, &place.ip)).unzip();
+        let (port, ephemeral) = place.map(|place| (place.port, place.ephemeral)).unzip();
+        let look = look.and_then(|look| serde_json::to_string(look).ok());
+        let values = params![service.id, service.last_ms, self.marks.last_state, cluster, ip, port, ephemeral, look];
+        self.run("INSERT INTO states VALUES (?, ?, ?, ?, ?, ?, ?, ?)", values).map(drop)
+    }
+
+    /// Returns the list that the rows give for a moment, and the number of rows that it took.
+    pub(super) fn replay(&self, service: i64, at_ms: i64) -> Result<(List, i64)> {
+        let sql = format!("{STATE} WHERE service = ? AND at_ms <= ? ORDER BY at_ms DESC, number DESC");
+        let mut statement = self.connection.prepare_cached(&sql)?;
+        let (mut rows, mut latest, mut count) = (statement.query([service, at_ms])?, BTreeMap::new(), 0);
+        while let Some(row) = rows.next()?
+            && let Some(place) = place(row)?
+        {
+            count += 1;
+            if let std::collections::btree_map::Entry::Vacant(unseen) = latest.entry(place) {
+                unseen.insert(look(row)?);
+            }
+        }
+        Ok((latest.into_iter().filter_map(|(place, look)| Some((place, look?))).collect(), count))
+    }
+
+    /// Records that the service has the list `now`, and returns the list that it had according to the journal.
+    pub(super) fn set_list(&mut self, key: &ServiceKey, at_ms: u64, now: &List) -> Result<List> {
+        let known = self.find_service(key)?.map(|service| self.replay(service.id, i64::MAX)).transpose()?;
+        let (known, _) = known.unwrap_or_default();
+        let gone = known.keys().filter(|place| !now.contains_key(place)).map(|place| (place, None));
+        let changed = now.iter().filter(|(place, look)| known.get(place) != Some(look));
+        let changes: Vec<_> = gone.chain(changed.map(|(place, look)| (place, Some(look)))).collect();
+        if !changes.is_empty() {
+            self.change_list(key, at_ms, changes)?;
+        }
+        Ok(known)
+    }
+
+    /// Begins a gap of one service, or of all. Returns `false` if there is one already.
+    pub(super) fn begin_gap(&self, key: Option<&ServiceKey>, from_ms: u64, cause: Why) -> Result<bool> {
+        let service = key.map(|key| self.service_at(key, from_ms)).transpose()?.map_or(ALL, |service| service.id);
+        let last = self.last_gap(service, i64::MAX)?;
+        let Some(free_ms) = last.map_or(Some(0), |last| last.to_ms) else { return Ok(false) };
+        self.run(
+            "INSERT INTO gaps VALUES (?, ?, NULL, ?)",
+            params![service, signed(from_ms.max(free_ms)), cause.word()],
+        )?;
+        Ok(true)
+    }
+
+    /// Ends the gap of one service, or all gaps.
+    pub(super) fn end_gap(&self, key: Option<&ServiceKey>, to_ms: u64) -> Result<()> {
+        match key {
+            Some(key) => {
+                let service = self.service_at(key, to_ms)?;
+                let sql = "UPDATE gaps SET to_ms = max(from_ms, ?1) WHERE to_ms IS NULL AND rowid = \
+                    (SELECT rowid FROM gaps WHERE service = ?2 ORDER BY from_ms DESC, rowid DESC)";
+                self.run(sql, [service.last_ms, service.id])
+            }
+            None => self.run("UPDATE gaps SET to_ms = max(from_ms, ?) WHERE to_ms IS NULL", [signed(to_ms)]),
+        }
+        .map(drop)
+    }
+
+    pub(super) fn last_gap(&self, service: i64, at_ms: i64) -> Result<Option<Gap>> {
+        let sql = "SELECT from_ms, to_ms, cause FROM gaps WHERE service = ? AND from_ms <= ? ORDER BY from_ms DESC, rowid DESC";
+        self.first(sql, [service, at_ms], gap)
+    }
+
+    /// Notes that the clock has leapt to `to_ms` since the last transaction.
+    pub(super) fn add_leap(&self, to_ms: u64) -> Result<()> {
+        if self.begin_gap(None, self.marks.until_ms, Why::Clock)? {
+            self.run("UPDATE gaps SET to_ms = ? WHERE rowid = last_insert_rowid()", [signed(to_ms)])?;
+        }
+        Ok(())
+    }
+
+    /// Whether lists are recorded at present. They aren't while there is no room for them.
+    pub(super) fn has_lists(&self) -> Result<bool> {
+        Ok(self.last_gap(ALL, i64::MAX)?.is_none_or(|gap| gap.to_ms.is_some() || gap.cause != Why::Room))
+    }
+
+    fn lists_from_ms(&self) -> u64 {
+        self.marks.lists_from_ms.max(self.horizon_ms)
+    }
+
+    /// Forgets the lists from `at_ms` on, because the clock will pass those times again.
+    pub(super) fn rewind(&mut self, at_ms: u64) -> Result<()> {
+        let at = [signed(at_ms)];
+        self.run("DELETE FROM states WHERE at_ms >= ?", at)?;
+        self.run("UPDATE services SET last_ms = ?1 WHERE last_ms > ?1", at)?;
+        self.run("DELETE FROM gaps WHERE from_ms >= ?", at)?;
+        self.run("UPDATE gaps SET to_ms = ?1 WHERE to_ms > ?1", at)?;
+        let marks = &mut self.marks;
+        for mark in [&mut marks.until_ms, &mut marks.lists_from_ms, &mut marks.entries_from_ms, &mut marks.begun_ms] {
+            *mark = at_ms.min(*mark);
+        }
+        self.begin_gap(None, at_ms, Why::Clock).map(drop)
+    }
+
+    /// Returns the list of a service as it was at `at_ms`.
+    pub(crate) fn past(&self, key: &ServiceKey, at_ms: u64) -> Result<Past> {
+        if at_ms < self.lists_from_ms() {
+            return Ok(Past::Forgotten { kept_from_ms: self.lists_from_ms() });
+        }
+        if at_ms > self.marks.until_ms {
+            return Ok(Past::Unknown { gap: Gap { from_ms: self.marks.until_ms, to_ms: None, cause: Why::Downtime } });
+        }
+        let service = self.find_service(key)?.map(|service| service.id);
+        for id in [ALL].into_iter().chain(service) {
+            if let Some(gap) =
+                self.last_gap(id, signed(at_ms))?.filter(|gap| gap.to_ms.is_none_or(|to_ms| at_ms < to_ms))
+            {
+                return Ok(Past::Unknown { gap });
+            }
+        }
+        let (list, _) = service.map(|service| self.replay(service, signed(at_ms))).transpose()?.unwrap_or_default();
+        let hosts = list.into_iter().flat_map(|(place, mut look)| {
+            let further = std::mem::take(&mut look.further);
+            [look].into_iter().chain(further).map(move |look| look.into_host(&place, &key.name))
+        });
+        let (hosts, disabled) = hosts.partition(|host| host.enabled);
+        Ok(Past::Known { hosts, disabled })
+    }
+
+    /// Returns the changes of a service between two times. The timeline begins later if the earlier lists are gone, or
+    /// if there are too many changes.
+    pub(crate) fn timeline(&self, key: &ServiceKey, from_ms: u64, to_ms: u64) -> Result<Timeline> {
+        let (mut from, to) = (signed(from_ms.max(self.lists_from_ms()).min(to_ms)), signed(to_ms));
+        let mut timeline = Timeline { to_ms, ..Timeline::default() };
+        let service = self.find_service(key)?.map(|service| service.id);
+        if let Some(service) = service {
+            let beyond = "SELECT at_ms FROM states WHERE service = ? AND at_ms <= ? ORDER BY at_ms DESC, number DESC LIMIT 1 OFFSET ?";
+            from = from.max(self.first(beyond, [service, to, MAX_CHANGES], |row| row.get(0))?.unwrap_or_default());
+            let first = self.replay(service, from)?.0.into_iter();
+            timeline.instances = first.map(|(place, look)| (place, vec![(from as u64, Some(look))])).collect();
+            let sql = format!(
+                "{STATE} WHERE service = ? AND at_ms > ? AND at_ms <= ? AND ip NOT NULL ORDER BY at_ms, number"
+            );
+            for (place, change) in
+                self.all(&sql, [service, from, to], |row| Ok((place(row)?, (unsigned(row, 0)?, look(row)?))))?
+            {
+                timeline.instances.entry(place.ok_or_else(|| damage("an instance"))?).or_default().push(change);
+            }
+        }
+        for id in [ALL].into_iter().chain(service) {
+            let sql = "SELECT from_ms, to_ms, cause FROM gaps WHERE service = ? AND from_ms <= ? ORDER BY from_ms DESC LIMIT ?";
+            let gaps = self.all(sql, [id, to, MAX_GAPS], gap)?;
+            if let Some(first) = gaps.last().filter(|_| gaps.len() as i64 == MAX_GAPS) {
+                from = from.max(signed(first.from_ms));
+            }
+            timeline.gaps.extend(gaps);
+        }
+        // A checkpoint repeats what has not changed.
+        timeline.instances.values_mut().for_each(|changes| changes.dedup_by(|later, earlier| later.1 == earlier.1));
+        timeline.from_ms = from as u64;
+        timeline.gaps.retain(|gap| gap.to_ms.is_none_or(|to_ms| to_ms > from as u64));
+        Ok(timeline)
+    }
+}

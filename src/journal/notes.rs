@@ -1,0 +1,144 @@
+//! Writes the notes of the feed to the database, and ends gaps with what the registry has at present.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+use std::time::Instant;
+
+use rusqlite::Result;
+
+use super::database::Database;
+use super::describe;
+use super::lists::{List, Look, Place};
+use crate::commit::feed::{Deed, Note, Noted};
+use crate::commit::wall_now_ms;
+use crate::model::address::with_port;
+use crate::model::configuration::RecordKey;
+use crate::model::journal::{Action, Entry, Kind, Loss, Subject, Why};
+use crate::model::{Instance, Row, ServiceKey};
+use crate::registry::{Registry, Slot};
+
+/// A note adds about this many bytes to the journal, besides the metadata of an instance.
+const NOTE_BYTES: u64 = 250;
+
+type Instances = Vec<(Arc<Slot>, Arc<Instance>)>;
+
+/// What the registry has at one moment. It shares its values with the registry.
+pub(super) struct Present {
+    pub(super) at_ms: u64,
+    /// A reading of the monotonic clock just before `at_ms`. It helps to notice that the system clock was set.
+    pub(super) at: Instant,
+    /// The instances of each service. This is `None` if the journal has no room for lists.
+    pub(super) lists: Option<Vec<(ServiceKey, Instances)>>,
+    /// The agreed rows. This is `None` if only the lists of single services were read, to end their gaps.
+    pub(super) rows: Option<Vec<Row>>,
+}
+
+impl Present {
+    pub(super) fn of(registry: &Registry) -> Self {
+        let mut rows = registry.agreed_rows();
+        rows.retain(|row| !matches!(row, Row::Instance(..) | Row::Configuration(RecordKey::Piece(..), _)));
+        let keys = registry.services().iter().map(|service| service.key().clone()).collect();
+        Self { rows: Some(rows), ..Self::of_lists(registry, keys) }
+    }
+
+    pub(super) fn of_lists(registry: &Registry, keys: Vec<ServiceKey>) -> Self {
+        let instances = |key: &ServiceKey| {
+            let slots = registry.find_service(key).map(|service| service.slots()).unwrap_or_default();
+            slots.into_iter().map(|slot| (slot.clone(), slot.instance())).collect()
+        };
+        let lists = Some(keys.into_iter().map(|key| (key.clone(), instances(&key))).collect());
+        // The time is read last, so that no change in the lists is later.
+        Self { lists, rows: None, at: Instant::now(), at_ms: wall_now_ms() }
+    }
+}
+
+/// Returns about how many bytes a note adds to the journal.
+pub(super) fn bytes(note: &Note) -> u64 {
+    let metadata = match &note.what {
+        Noted::Instance(_, _, _, Some(after)) => after.metadata.as_ref(),
+        Noted::Instance(..) | Noted::Row(..) | Noted::Gap(_) => None,
+    };
+    let pairs = metadata.iter().flat_map(|metadata| metadata.iter());
+    NOTE_BYTES + pairs.map(|(key, value)| (key.len() + value.len()) as u64).sum::<u64>()
+}
+
+impl Database {
+    pub(super) fn write_note(
+        &mut self,
+        Note { at_ms, deed, what }: &Note,
+        started_ms: u64,
+        has_lists: bool,
+    ) -> Result<()> {
+        match what {
+            Noted::Instance(service, slot, before, after) => {
+                let (before, after) = (before.as_deref().map(Look::of), after.as_deref().map(Look::of));
+                if before == after {
+                    return Ok(());
+                }
+                let (key, place) = (service.key(), Place::of(slot));
+                if has_lists {
+                    self.change_list(key, *at_ms, [(&place, after.as_ref())])?;
+                }
+                let entry = describe::entry(*at_ms, deed, Subject::of_service(Kind::Instance, key), Action::Updated);
+                let entry = describe::instance(entry, &place, before.as_ref(), after.as_ref());
+                // After a crash, Raft may apply an entry of its log once more.
+                if deed.is_agreed && entry.time_ms < started_ms {
+                    self.add_once(&entry)
+                } else {
+                    self.add(&entry, deed.is_routine)
+                }
+            }
+            Noted::Row(row, had_service) => self.note_row(row, *had_service, *at_ms, deed),
+            Noted::Gap(key) => self.write_gap(Some(key), *at_ms, deed.cause),
+        }
+    }
+
+    pub(super) fn write_gap(&mut self, key: Option<&ServiceKey>, from_ms: u64, cause: Why) -> Result<()> {
+        // A downtime has the entry of the next start.
+        if !self.begin_gap(key, from_ms, cause)? || cause == Why::Downtime {
+            return Ok(());
+        }
+        let subject =
+            key.map_or_else(|| Subject::named(Kind::Node, ""), |key| Subject::of_service(Kind::Instance, key));
+        self.add(&Entry { cause: Some(cause), ..Entry::new(from_ms, subject, Action::Gap) }, true)
+    }
+
+    /// Ends gaps with the present state. Returns the services that have lost their last usable instance in the gap.
+    pub(super) fn catch_up(&mut self, Present { at_ms, lists, rows, .. }: &Present) -> Result<Vec<Loss>> {
+        let is_new = self.memo("journal", "compared")?.is_none();
+        // While the lists had no room, they fell behind entries that were written all the same.
+        let fills_in = !is_new && self.has_lists()?;
+        if let Some(rows) = rows {
+            self.fill_in(rows, *at_ms, is_new)?;
+            self.keep("journal", "compared", Some(""))?;
+            self.end_gap(None, *at_ms)?;
+        }
+        let Some(lists) = lists else { return self.write_gap(None, *at_ms, Why::Room).map(|()| Vec::new()) };
+        let mut gone = Vec::new();
+        if rows.is_some() {
+            let there: HashSet<_> = lists.iter().map(|(key, _)| key).collect();
+            gone.extend(self.services()?.into_iter().filter(|key| !there.contains(key)).map(|key| (key, Vec::new())));
+        }
+        let mut losses = Vec::new();
+        for (key, instances) in lists.iter().chain(&gone) {
+            let now: List = instances.iter().map(|(slot, instance)| (Place::of(slot), Look::of(instance))).collect();
+            let known = self.set_list(key, *at_ms, &now)?;
+            if rows.is_none() {
+                self.end_gap(Some(key), *at_ms)?;
+            }
+            let places = known.keys().chain(now.keys().filter(|place| !known.contains_key(place)));
+            for place in places.filter(|place| !place.ephemeral && fills_in && known.get(place) != now.get(place)) {
+                let entry =
+                    describe::entry(*at_ms, &Deed::FOUND, Subject::of_service(Kind::Instance, key), Action::Updated);
+                self.add(&describe::instance(entry, place, known.get(place), now.get(place)), false)?;
+            }
+            if let Some((last, _)) = known.iter().find(|(_, look)| look.is_usable())
+                && !now.values().any(Look::is_usable)
+            {
+                let (instance, is_orderly) = (with_port(&last.ip, last.port), now.values().all(|look| look.healthy));
+                losses.push(Loss { service: key.clone(), at_ms: *at_ms, instance, cause: Why::Downtime, is_orderly });
+            }
+        }
+        Ok(losses)
+    }
+}

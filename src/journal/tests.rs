@@ -1,0 +1,217 @@
+//! Tests the journal's database against plain models, with time as a parameter.
+
+use std::sync::Arc;
+
+use super::lists::{List, Look, Place};
+use super::*;
+use crate::model::journal::{Action, Kind, Subject, Why};
+use crate::model::settings::{Namespace, Setting, SettingKey, User};
+use crate::model::{ClusterKey, ClusterSettings, HealthChecker, Instance, Row, ServiceKey};
+
+fn database() -> Database {
+    let mut database = Database::open(None).unwrap();
+    database.marks.until_ms = u64::MAX >> 2;
+    database
+}
+
+fn place(port: i32) -> Place {
+    Place { cluster: "DEFAULT".into(), ip: "10.0.0.1".into(), port, ephemeral: true }
+}
+
+fn look(weight: u32) -> Look {
+    Look::of(&Instance { weight: weight.into(), ..Instance::default() })
+}
+
+fn sweep(database: &mut Database, mut step: Option<trim::Sweep>) {
+    while let Some(next) = step {
+        step = database.sweep(next).unwrap();
+    }
+}
+
+fn count(database: &Database, table: &str) -> i64 {
+    database.first(&format!("SELECT count(*) FROM {table}"), [], |row| row.get(0)).unwrap().unwrap()
+}
+
+fn all(database: &Database) -> Vec<String> {
+    let page = database.page(
+        &Filter { after: Some(0), size: MAX_PAGE, ..Filter::default() },
+        &(Box::new(|_: &Subject| true) as Visible),
+    );
+    page.unwrap().entries.iter().map(Entry::to_string).collect()
+}
+
+#[test]
+fn every_kept_moment_has_its_list_and_old_rows_go() {
+    let (mut database, mut rng) = (database(), fastrand::Rng::with_seed(1));
+    let keys = ["g@@a", "g@@b"].map(|name| ServiceKey::new("public", name));
+    let (mut lists, mut history) = ([List::new(), List::new()], Vec::new());
+    for at_ms in 1..=6_000 {
+        let (service, place, look) =
+            (rng.usize(..2), place(rng.i32(..20).rem_euclid(20)), rng.bool().then(|| look(rng.u32(1..4))));
+        database.change_list(&keys[service], at_ms, [(&place, look.as_ref())]).unwrap();
+        match look {
+            Some(look) => lists[service].insert(place, look),
+            None => lists[service].remove(&place),
+        };
+        history.push(lists.clone());
+    }
+    let step = database.keep_from(5_000);
+    sweep(&mut database, Some(step));
+    assert!(count(&database, "states") < 1_700, "{} rows", count(&database, "states"));
+    assert_eq!(database.past(&keys[0], 4_999).unwrap(), Past::Forgotten { kept_from_ms: 5_000 });
+    for (at_ms, service) in (5_000..=6_000).flat_map(|at_ms| [(at_ms, 0), (at_ms, 1)]) {
+        let id = database.find_service(&keys[service]).unwrap().unwrap().id;
+        let (list, rows) = database.replay(id, at_ms).unwrap();
+        assert!(list == history[at_ms as usize - 1][service] && rows <= 3 * 20 + 64, "{rows} rows at {at_ms}");
+    }
+    database.set_list(&keys[0], 7_000, &List::new()).unwrap();
+    let step = database.keep_from(8_000);
+    sweep(&mut database, Some(step));
+    assert_eq!(database.services().unwrap(), keys[1..], "only a service with instances outlasts the retention");
+}
+
+#[test]
+fn gaps_and_a_clock_that_was_set_back_hide_the_list() {
+    let (mut database, key, other) = (database(), ServiceKey::new("public", "g@@a"), ServiceKey::new("public", "g@@b"));
+    database.change_list(&key, 10, [(&place(1), Some(&look(1)))]).unwrap();
+    assert!(
+        database.begin_gap(Some(&key), 20, Why::Flood).unwrap()
+            && !database.begin_gap(Some(&key), 25, Why::Flood).unwrap()
+    );
+    database.end_gap(Some(&key), 30).unwrap();
+    database.change_list(&key, 90, [(&place(2), Some(&look(1)))]).unwrap();
+    database.rewind(50).unwrap();
+    database.end_gap(None, 60).unwrap();
+    database.marks.until_ms = 100;
+    let size = |key, at_ms| match database.past(key, at_ms).unwrap() {
+        Past::Known { hosts, .. } => Ok(hosts.len()),
+        Past::Unknown { gap } => Err(gap.cause),
+        Past::Forgotten { .. } => panic!("{at_ms}"),
+    };
+    let expected = [Ok(0), Ok(1), Err(Why::Flood), Ok(1), Err(Why::Clock), Ok(1), Err(Why::Downtime)];
+    assert_eq!([9, 19, 29, 30, 55, 95, 101].map(|at_ms| size(&key, at_ms)), expected);
+    assert_eq!(size(&other, 25), Ok(0));
+}
+
+#[test]
+fn pages_have_what_a_search_of_all_entries_finds() {
+    let (mut database, mut rng, mut entries) = (database(), fastrand::Rng::with_seed(2), Vec::new());
+    for id in 1..=8_000 {
+        // Some subjects are rare, and some entries are late, as on a member that was away.
+        let name = if rng.u8(..100) == 0 { format!("Rare{}", rng.u8(..4)) } else { format!("usual{}", rng.u8(..20)) };
+        let kind = if rng.bool() { Kind::Instance } else { Kind::Configuration };
+        let subject = Subject { namespace: ["dev", "prod"][rng.usize(..2)].into(), ..Subject::named(kind, &name) };
+        let (time_ms, user) = (id as u64 / 3 + rng.u64(..2) * 50, (rng.u8(..150) == 0).then(|| "ann".to_owned()));
+        entries.push(Entry { id, user, ..Entry::new(time_ms, subject, Action::Updated) });
+        database.add(entries.last().unwrap(), false).unwrap();
+    }
+    entries.sort_by_key(|entry| std::cmp::Reverse((entry.time_ms, entry.id)));
+    let visible: Visible = Box::new(|subject| subject.name != "Rare3");
+    for _ in 0..40 {
+        let mut maybe = |text: &str| rng.bool().then(|| text.to_owned());
+        let (name, user, namespace) = (maybe("rARe"), maybe("ann"), maybe("dev"));
+        let (from_ms, to_ms, kinds) =
+            (Some(rng.u64(..300)), Some(rng.u64(1_500..3_000)), vec![Kind::Instance; rng.usize(..2)]);
+        let size = if name.is_some() || user.is_some() { 7 } else { 900 };
+        let mut filter = Filter { name, user, namespace, kinds, from_ms, to_ms, size, ..Filter::default() };
+        let passes = |entry: &&Entry| {
+            let Subject { kind, namespace, name, .. } = &entry.subject;
+            (filter.name.is_none() || name.starts_with("Rare"))
+                && (filter.user.is_none() || entry.user.is_some())
+                && (filter.namespace.is_none() || namespace == "dev")
+                && (filter.kinds.is_empty() || *kind == Kind::Instance)
+                && (from_ms..=to_ms).contains(&Some(entry.time_ms))
+                && name != "Rare3"
+        };
+        let (expected, mut found): (Vec<_>, _) = (entries.iter().filter(passes).cloned().collect(), Vec::new());
+        loop {
+            let page = database.page(&filter, &visible).unwrap();
+            found.extend(page.entries);
+            filter.before = page.next;
+            if page.next.is_none() {
+                break;
+            }
+        }
+        assert!(found == expected, "{} for {} with {filter:?}", found.len(), expected.len());
+    }
+}
+
+#[test]
+fn lists_give_way_before_what_operators_did_even_if_their_changes_are_few() {
+    let (mut database, key) = (database(), ServiceKey::new("public", "g@@a"));
+    let large = |time_ms: u64| {
+        Look::of(&Instance {
+            metadata: Some([("a", time_ms.to_string().repeat(500))].into_iter().collect()),
+            ..Instance::default()
+        })
+    };
+    for time_ms in 0..3_000 {
+        let is_routine = time_ms % 3 == 0;
+        database.add(&Entry::new(time_ms, Subject::named(Kind::Service, ""), Action::Updated), is_routine).unwrap();
+        database.change_list(&key, time_ms, is_routine.then_some((&place(1), Some(&large(time_ms))))).unwrap();
+    }
+    let mut shrink_to = |bytes| {
+        while database.size().unwrap().0 > bytes {
+            let step = database.give_way().unwrap();
+            assert!(step.is_some());
+            sweep(&mut database, step);
+        }
+        count(&database, "entries WHERE NOT is_routine")
+    };
+    assert_eq!(shrink_to(1_000_000), 2_000);
+    assert!(shrink_to(400_000) < 2_000);
+}
+
+#[test]
+fn a_leap_of_the_clock_is_a_gap() {
+    let (mut database, key) = (database(), ServiceKey::new("public", "g@@a"));
+    database.marks.until_ms = 100;
+    database.add_leap(5_000).unwrap();
+    database.marks.until_ms = 6_000;
+    let is_known = |at_ms| matches!(database.past(&key, at_ms).unwrap(), Past::Known { .. });
+    assert_eq!([99, 100, 4_999, 5_000].map(is_known), [true, false, false, true]);
+}
+
+#[test]
+fn a_stand_in_that_knew_nothing_adds_its_entries_and_leaves_the_memos() {
+    let [mut file, mut memory] = ["file", "memory"].map(|name| {
+        let mut database = database();
+        database.add(&Entry::new(1, Subject::named(Kind::Account, name), Action::Created), false).unwrap();
+        database.keep("notify", "cursor", Some(name)).unwrap();
+        database
+    });
+    memory.add(&Entry::new(2, Subject::named(Kind::Account, "more"), Action::Created), false).unwrap();
+    file.unpack(&database::Baggage { new_after: Some(0), ..memory.pack(0) }).unwrap();
+    assert_eq!(all(&file), ["account file created", "account memory created", "account more created"]);
+    assert_eq!(file.memo("notify", "cursor").unwrap().unwrap(), "file");
+}
+
+#[test]
+fn missed_changes_are_filled_in_without_their_secrets() {
+    let setting = |key, value| Row::Setting(key, Some(Arc::new(value)));
+    let user = |hash: &str| {
+        setting(SettingKey::User("ann".into()), Setting::User(User { password_hash: hash.into(), created: 1 }))
+    };
+    let namespace = |id: &str| {
+        setting(
+            SettingKey::Namespace(id.into()),
+            Setting::Namespace(Namespace { name: "N".into(), description: None, created: 1 }),
+        )
+    };
+    let checker = HealthChecker::Mysql { user: None, pwd: Some("secret-3".into()), cmd: None };
+    let key = ClusterKey { service: ServiceKey::new("public", "g@@s"), name: "c".into() };
+    let cluster = Row::Cluster(key, Some(Arc::new(ClusterSettings { checker, ..ClusterSettings::default() })));
+    let mut database = database();
+    database.fill_in(&[user("secret-1"), namespace("old")], 1, true).unwrap();
+    for _ in 0..2 {
+        database.fill_in(&[user("secret-2"), namespace("new"), cluster.clone()], 2, false).unwrap();
+    }
+    let expected = [
+        "account ann updated: found in the store afterwards, password",
+        "namespace new created: found in the store afterwards, name: N",
+        "service public/g/s updated: found in the store afterwards, cluster c, checker: TCP → MYSQL, password",
+        "namespace old removed: found in the store afterwards",
+    ];
+    assert_eq!(all(&database), expected);
+    assert!(!format!("{:?}", database.memos("summary")).contains("secret"));
+}

@@ -1,0 +1,262 @@
+//! Defines the entries of the journal, which says what has happened on a node.
+//!
+//! An entry has a time, a [`Subject`], an [`Action`], the reason [`Why`], and the user with their address. It never
+//! holds the text of a configuration, a password or a token. The words of the enums are part of the API and of the
+//! journal's file, so they never change.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use super::configuration::Key;
+use super::{GROUP_SEPARATOR, Instance, ServiceKey};
+
+/// Defines an enum whose variants each have one word.
+macro_rules! worded {
+    ($(#[$about:meta])* $name:ident { $($(#[$meaning:meta])* $variant:ident = $word:literal,)* }) => {
+        $(#[$about])*
+        #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
+        pub(crate) enum $name { $($(#[$meaning])* #[serde(rename = $word)] $variant,)* }
+
+        impl $name {
+            pub(crate) const ALL: &[Self] = &[$(Self::$variant),*];
+
+            pub(crate) fn word(self) -> &'static str {
+                match self { $(Self::$variant => $word,)* }
+            }
+
+            pub(crate) fn named(word: &str) -> Option<Self> {
+                Self::ALL.iter().copied().find(|one| one.word() == word)
+            }
+        }
+    };
+}
+
+worded! {
+    /// The sort of thing that an entry is about.
+    Kind {
+        Instance = "instance",
+        Service = "service",
+        Configuration = "configuration",
+        Namespace = "namespace",
+        Account = "account",
+        Switch = "switch",
+        /// A start, a stop or an unfit spell of the node, or a gap in all lists.
+        Node = "node",
+        /// A time in which a service has no usable instance.
+        Outage = "outage",
+        /// A condition of the node that needs an operator.
+        Trouble = "trouble",
+    }
+}
+
+worded! {
+    /// What has happened to the subject of an entry.
+    Action {
+        Registered = "registered",
+        Unhealthy = "unhealthy",
+        Recovered = "recovered",
+        Drained = "drained",
+        Enabled = "enabled",
+        Expired = "expired",
+        Deregistered = "deregistered",
+        Created = "created",
+        Updated = "updated",
+        Removed = "removed",
+        Started = "started",
+        Stopped = "stopped",
+        Unfit = "unfit",
+        Fit = "fit",
+        /// Changes of instances are left out from here on.
+        Gap = "gap",
+        Began = "began",
+        Ended = "ended",
+        Dismissed = "dismissed",
+    }
+}
+
+worded! {
+    /// The cause of an entry.
+    Why {
+        Request = "request",
+        Beat = "beat",
+        /// The client gave no sign of life within its timeout.
+        Silence = "silence",
+        /// The connection of the client has ended, and its port is closed.
+        Death = "death",
+        Check = "check",
+        /// Another member has sent the change.
+        Peer = "peer",
+        /// The service had no instances for a while.
+        Empty = "empty",
+        /// The journal has missed the change, and has found it in the store.
+        Store = "store",
+        /// The node was not running.
+        Downtime = "downtime",
+        /// There were more changes than the journal takes.
+        Flood = "flood",
+        /// The journal had no room, or could not be written.
+        Room = "room",
+        /// The system clock was set.
+        Clock = "clock",
+        /// The outage has lasted for a day.
+        Age = "age",
+    }
+}
+
+impl Kind {
+    /// The kinds whose subject is a service or belongs to one.
+    pub(crate) const OF_SERVICES: [Self; 3] = [Self::Instance, Self::Service, Self::Outage];
+
+    /// Reads a list such as `outage,trouble`. The error says what is allowed.
+    pub(crate) fn list(text: &str) -> Result<Vec<Self>, String> {
+        let words = text.split(',').map(str::trim).filter(|word| !word.is_empty());
+        words.map(|word| Self::named(&word.to_lowercase())).collect::<Option<_>>().ok_or_else(Self::allowed)
+    }
+
+    /// Describes a valid list of kinds, for an error message.
+    pub(crate) fn allowed() -> String {
+        let all: Vec<_> = Self::ALL.iter().map(|kind| kind.word()).collect();
+        format!("a list of {}", all.join(", "))
+    }
+}
+
+impl Why {
+    /// Returns the cause as the end of a sentence.
+    pub(crate) fn explained(self) -> &'static str {
+        match self {
+            Self::Request => "on request",
+            Self::Beat => "a heartbeat came",
+            Self::Silence => "its client was silent",
+            Self::Death => "its process has ended",
+            Self::Check => "found by a health check",
+            Self::Peer => "reported by another member",
+            Self::Empty => "it was empty",
+            Self::Store => "found in the store afterwards",
+            Self::Downtime => "the node was down",
+            Self::Flood => "there were too many changes at once",
+            Self::Room => "the journal had no room",
+            Self::Clock => "the clock was set",
+            Self::Age => "a day has passed",
+        }
+    }
+}
+
+/// The thing that an entry is about. Names that it doesn't have are empty.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Subject {
+    pub(crate) kind: Kind,
+    #[serde(rename = "namespaceId")]
+    pub(crate) namespace: String,
+    #[serde(rename = "groupName")]
+    pub(crate) group: String,
+    /// The name of a service, user or role, or the data id of a configuration.
+    pub(crate) name: String,
+}
+
+impl Subject {
+    pub(crate) fn named(kind: Kind, name: &str) -> Self {
+        Self { kind, namespace: String::new(), group: String::new(), name: name.to_owned() }
+    }
+
+    pub(crate) fn of_service(kind: Kind, key: &ServiceKey) -> Self {
+        let (group, name) = key.name.split_once(GROUP_SEPARATOR).unwrap_or(("", &key.name));
+        Self { kind, namespace: key.namespace.to_string(), group: group.to_owned(), name: name.to_owned() }
+    }
+
+    pub(crate) fn of_configuration(key: &Key) -> Self {
+        let (namespace, group, name) = (key.namespace().into(), key.group().into(), key.data_id().into());
+        Self { kind: Kind::Configuration, namespace, group, name }
+    }
+
+    /// Returns the service, if the subject is one or belongs to one.
+    pub(crate) fn service(&self) -> Option<ServiceKey> {
+        let name = || [&self.group, GROUP_SEPARATOR, &self.name].concat();
+        Kind::OF_SERVICES.contains(&self.kind).then(|| ServiceKey::new(&self.namespace, &name()))
+    }
+
+    pub(crate) fn configuration(&self) -> Option<Key> {
+        (self.kind == Kind::Configuration).then(|| Key::new(&self.namespace, &self.group, &self.name).ok()).flatten()
+    }
+}
+
+impl fmt::Display for Subject {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let names = [&self.namespace, &self.group, &self.name].map(String::as_str);
+        let names: Vec<_> = names.into_iter().filter(|name| !name.is_empty()).collect();
+        f.write_str(format!("{} {}", self.kind.word(), names.join("/")).trim_end())
+    }
+}
+
+/// One line of the journal.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Entry {
+    /// The entries of one node are numbered in the order in which they were written. This is 0 before that.
+    pub(crate) id: i64,
+    /// Unix time in ms. An agreed change has the same time on all members.
+    pub(crate) time_ms: u64,
+    #[serde(flatten)]
+    pub(crate) subject: Subject,
+    pub(crate) action: Action,
+    /// The instance as `ip:port`.
+    pub(crate) instance: Option<String>,
+    /// What has changed, such as `weight: 1 → 0.2`. It may be empty.
+    pub(crate) detail: String,
+    pub(crate) cause: Option<Why>,
+    pub(crate) user: Option<String>,
+    /// The IP address that the request came from.
+    pub(crate) address: Option<String>,
+    /// For a configuration, the number of the change in its history. For an outage, the time of its [`Loss`].
+    pub(crate) reference: Option<u64>,
+}
+
+impl Entry {
+    pub(crate) fn new(time_ms: u64, subject: Subject, action: Action) -> Self {
+        let (instance, detail, user, address) = (None, String::new(), None, None);
+        Self { id: 0, time_ms, subject, action, instance, detail, cause: None, user, address, reference: None }
+    }
+
+    /// Returns the cause if people need to be told. Most changes come from a request, so that is only said of an outage.
+    pub(crate) fn notable_cause(&self) -> Option<Why> {
+        self.cause.filter(|cause| *cause != Why::Request || self.subject.kind == Kind::Outage)
+    }
+}
+
+/// Prints the entry without its time. The names in it come from users, and may contain any characters.
+impl fmt::Display for Entry {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {}", self.subject, self.action.word())?;
+        let parts = [self.instance.as_deref(), self.notable_cause().map(Why::explained), Some(&self.detail)];
+        let parts: Vec<_> = parts.into_iter().flatten().filter(|part| !part.is_empty()).collect();
+        if !parts.is_empty() {
+            write!(f, ": {}", parts.join(", "))?;
+        }
+        match (&self.user, &self.address) {
+            (Some(user), Some(address)) => write!(f, " (by {user} from {address})"),
+            (Some(user), None) => write!(f, " (by {user})"),
+            (None, Some(address)) => write!(f, " (from {address})"),
+            (None, None) => Ok(()),
+        }
+    }
+}
+
+/// Says that a service has lost its last usable instance.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Loss {
+    pub(crate) service: ServiceKey,
+    /// Unix time in ms.
+    pub(crate) at_ms: u64,
+    /// The last instance as `ip:port`.
+    pub(crate) instance: String,
+    pub(crate) cause: Why,
+    /// Whether the instance was deregistered or drained, as far as this node knows.
+    pub(crate) is_orderly: bool,
+}
+
+impl Instance {
+    /// Whether clients would send requests to the instance.
+    pub(crate) fn is_usable(&self) -> bool {
+        self.healthy && self.enabled && self.weight > 0.0
+    }
+}

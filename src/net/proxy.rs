@@ -1,0 +1,196 @@
+//! Finds out the address of a client, which may be behind a proxy.
+//!
+//! From a trusted proxy, it is the address in a PROXY header, else the last untrusted one in `X-Forwarded-For`, else the
+//! one that a gRPC client reports. From anybody else, it is the address of the connection.
+
+use std::net::{IpAddr, SocketAddr, UdpSocket};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use ipnet::IpNet;
+use parking_lot::{Mutex, RwLock};
+use proxy_header::{ParseConfig, ProxyHeader};
+use tokio::io::{self, AsyncReadExt, Interest};
+use tokio::net::TcpStream;
+use tokio::time::sleep;
+
+use crate::model::address::{ip_of, is_within};
+
+#[cfg(test)]
+mod tests;
+
+/// The name of the HTTP header to which each proxy adds the address that it has got the request from.
+pub(crate) const FORWARDED_FOR: &str = "x-forwarded-for";
+/// The first bytes of a PROXY header of version 1 and of version 2. No request begins with them.
+const SIGNATURES: [&[u8]; 2] = [b"PROXY ", b"\r\n\r\n\0"];
+/// The pause between two looks at a connection that has only sent a part of a signature.
+const PEEK_PAUSE: Duration = Duration::from_millis(20);
+
+/// The proxies that a node trusts.
+#[derive(Debug, Default)]
+pub(crate) struct Proxies {
+    networks: RwLock<Arc<[IpNet]>>,
+    /// Whether the log has named a proxy that is not among them.
+    has_warned: AtomicBool,
+}
+
+impl Proxies {
+    /// Replaces the trusted networks for all connections that are accepted from now on.
+    pub(crate) fn set(&self, networks: &[IpNet]) {
+        let mut known = self.networks.write();
+        if **known != *networks {
+            *known = networks.into();
+            self.has_warned.store(false, Ordering::Relaxed);
+        }
+    }
+}
+
+/// Where a connection comes from.
+#[derive(Debug)]
+pub(crate) struct Origin {
+    socket: SocketAddr,
+    proxies: Arc<Proxies>,
+    /// `None` unless `socket` is a trusted proxy.
+    trust: Option<Box<Trust>>,
+    /// Whether a request has arrived. A proxy gives itself away with its first one.
+    has_request: AtomicBool,
+}
+
+#[derive(Debug)]
+struct Trust {
+    networks: Arc<[IpNet]>,
+    claims: Mutex<Claims>,
+}
+
+/// The addresses that have been named for the client, the most reliable one first.
+#[derive(Debug, Default, Clone, Copy)]
+struct Claims {
+    header: Option<SocketAddr>,
+    /// This is that of the latest request, because a proxy may send the requests of many clients over one connection.
+    forwarded: Option<IpAddr>,
+    reported: Option<IpAddr>,
+}
+
+impl Origin {
+    pub(crate) fn new(socket: SocketAddr, proxies: &Arc<Proxies>) -> Self {
+        let networks = Arc::clone(&proxies.networks.read());
+        let trust = is_within(&networks, socket.ip()).then(|| Box::new(Trust { networks, claims: Mutex::default() }));
+        Self { socket, proxies: Arc::clone(proxies), trust, has_request: AtomicBool::new(false) }
+    }
+
+    /// Returns the address of the client.
+    #[inline]
+    pub(crate) fn client(&self) -> SocketAddr {
+        self.named().unwrap_or(self.socket)
+    }
+
+    /// Returns the address of the client if a trusted proxy has named one.
+    #[inline]
+    pub(crate) fn named(&self) -> Option<SocketAddr> {
+        let Claims { header, forwarded, reported } = *self.trust.as_ref()?.claims.lock();
+        header.or_else(|| Some(SocketAddr::new(forwarded.or(reported)?, self.socket.port())))
+    }
+
+    /// Records that a request has arrived. `lines` returns the values of its headers [`FORWARDED_FOR`].
+    #[inline]
+    pub(crate) fn note_request<'a, L: DoubleEndedIterator<Item = &'a [u8]>>(&self, lines: impl FnOnce() -> L) {
+        if let Some(trust) = &self.trust {
+            trust.claims.lock().forwarded = last_untrusted(&trust.networks, lines());
+        } else if !self.has_request.load(Ordering::Relaxed) {
+            self.has_request.store(true, Ordering::Relaxed);
+            if lines().next().is_some() {
+                self.warn("it sends X-Forwarded-For");
+            }
+        }
+    }
+
+    /// Records the address that a gRPC client reports for itself. Only the first one counts.
+    pub(crate) fn note_reported(&self, reported: IpAddr) {
+        let from = self.socket.ip().to_canonical();
+        // A client on this machine connects from the loopback address, and reports that of a network interface.
+        let is_local = || from.is_loopback() && !reported.is_loopback() && UdpSocket::bind((reported, 0)).is_ok();
+        if let Some(trust) = &self.trust {
+            trust.claims.lock().reported.get_or_insert(reported);
+        } else if reported != from && !self.proxies.has_warned.load(Ordering::Relaxed) && !is_local() {
+            self.warn(&format!("its client reports the address {reported}"));
+        }
+    }
+
+    /// Takes the PROXY header from the beginning of a new connection, if a trusted proxy sends one. Call this after
+    /// [`has_header`].
+    pub(super) async fn take_header(&self, stream: &mut TcpStream) -> io::Result<()> {
+        let Some(trust) = &self.trust else {
+            self.warn("it sends a PROXY header, so its connections fail");
+            return Ok(());
+        };
+        let source = read_header(stream).await.inspect_err(|error| {
+            tracing::warn!(proxy = %self.socket, %error, "a PROXY header can't be read; the connection is closed");
+        });
+        trust.claims.lock().header = source?;
+        Ok(())
+    }
+
+    #[cold]
+    fn warn(&self, sign: &str) {
+        if !self.proxies.has_warned.swap(true, Ordering::Relaxed) {
+            let from = self.socket.ip().to_canonical();
+            tracing::warn!(
+                "{from} seems to be a proxy, because {sign}; if it is yours, add it to nacre.trusted-proxies, or all of \
+                 its clients count as one"
+            );
+        }
+    }
+}
+
+/// Waits for the first bytes of a connection, and returns whether they begin a PROXY header.
+pub(super) async fn has_header(stream: &TcpStream) -> bool {
+    let mut space = [0; 8];
+    loop {
+        let Ok(length @ 1..) = stream.peek(&mut space).await else { return false };
+        let first = space.get(..length).unwrap_or_default();
+        if SIGNATURES.iter().any(|signature| first.starts_with(signature)) {
+            return true;
+        }
+        let has_ended =
+            || async { stream.ready(Interest::READABLE).await.map_or(true, |ready| ready.is_read_closed()) };
+        if !SIGNATURES.iter().any(|signature| signature.starts_with(first)) || has_ended().await {
+            return false;
+        }
+        sleep(PEEK_PAUSE).await;
+    }
+}
+
+/// Reads a PROXY header and no byte more. Returns `None` for a connection of the proxy itself, such as a health check.
+async fn read_header(stream: &mut TcpStream) -> io::Result<Option<SocketAddr>> {
+    let (mut header, mut space) = (Vec::new(), [0; 512]);
+    loop {
+        let (taken, arrived) = (header.len(), stream.peek(&mut space).await?);
+        header.extend(space.iter().take(arrived));
+        let (source, length) = match ProxyHeader::parse(&header, ParseConfig::default()) {
+            Ok((whole, length)) => (Some(whole.proxied_address().map(|both| both.source)), length),
+            Err(proxy_header::Error::BufferTooShort) if arrived > 0 => (None, header.len()),
+            Err(error) => return Err(io::Error::new(io::ErrorKind::InvalidData, error)),
+        };
+        stream.read_exact(space.get_mut(..length - taken).unwrap_or_default()).await?;
+        if let Some(source) = source {
+            return Ok(source);
+        }
+    }
+}
+
+/// Follows the addresses from the last one, which the nearest proxy has added, up to the first that is no trusted proxy.
+/// What stands before that, or before a text that is no address, may be invented.
+fn last_untrusted<'a>(trusted: &[IpNet], lines: impl DoubleEndedIterator<Item = &'a [u8]>) -> Option<IpAddr> {
+    let mut client = None;
+    for entry in lines.rev().flat_map(|line| line.rsplit(|byte| *byte == b',')) {
+        let text = str::from_utf8(entry.trim_ascii()).unwrap_or_default();
+        let with_port = || text.parse().ok().map(|address: SocketAddr| address.ip().to_canonical());
+        let Some(ip) = ip_of(text).or_else(with_port) else { break };
+        client = Some(ip);
+        if !is_within(trusted, ip) {
+            break;
+        }
+    }
+    client
+}

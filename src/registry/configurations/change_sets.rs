@@ -1,0 +1,45 @@
+//! Finds change sets, and in the history what they have changed.
+
+use std::sync::Arc;
+
+use super::Configurations;
+use crate::model::configuration::{ChangeSet, Configuration, Content, Key, Operation, Revision};
+
+impl Configurations {
+    /// Returns all change sets with their numbers, the newest first.
+    pub(crate) fn change_sets(&self) -> Vec<(u64, Arc<ChangeSet>)> {
+        self.0.read().change_sets.iter().rev().map(|(number, set)| (*number, set.clone())).collect()
+    }
+
+    pub(crate) fn change_set(&self, number: u64) -> Option<Arc<ChangeSet>> {
+        self.0.read().change_sets.get(&number).cloned()
+    }
+
+    /// Returns a number that differs after each change of the current text or the beta text. It is 0 without either.
+    pub(crate) fn version(&self, key: &Key) -> u64 {
+        // The clocks of two members can give the same time.
+        let of =
+            |text: Option<Arc<Configuration>>| text.map_or(0, |one| one.modified.time_us ^ one.content.text.id.start());
+        of(self.current(key)) ^ of(self.beta(key)).rotate_left(1)
+    }
+
+    /// Returns the entries of a change set that the history still has, in the order of their keys.
+    pub(crate) fn entries_of(&self, set: &ChangeSet) -> Vec<(Key, Arc<Revision>)> {
+        let tables = self.0.read();
+        let numbered =
+            tables.by_age.range((set.revision, Key::start_of(""))..(set.revision.saturating_add(1), Key::start_of("")));
+        let entries =
+            numbered.filter_map(|(number, key)| Some((key.clone(), tables.entries.get(key)?.revision(*number)?)));
+        entries.filter(|(_, revision)| revision.by == set.by).collect()
+    }
+
+    /// Returns what a key had right after the entry `number` of its history.
+    pub(crate) fn content_after(&self, key: &Key, number: u64) -> Option<Content> {
+        let tables = self.0.read();
+        let entry = tables.entries.get(key)?;
+        match entry.history.get(entry.place_of(number).ok()? + 1) {
+            Some((_, next)) => (next.operation != Operation::Create).then(|| next.content.clone()),
+            None => entry.current.as_ref().map(|current| current.content.clone()),
+        }
+    }
+}

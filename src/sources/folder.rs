@@ -1,0 +1,111 @@
+//! Reads the files of a folder, and never follows a link out of it.
+
+use std::fs::{self, File};
+use std::io::{self, Read};
+use std::path::{Path, PathBuf};
+
+use crate::error::{Error, Result};
+use crate::model::configuration::MAX_TEXT_BYTES;
+use crate::wire::archive::layout;
+use crate::wire::source::{self, Choice, Source};
+
+/// The most files that a folder may have, including those that are not chosen.
+const MAX_FILES: usize = 10 * source::MAX_TEXTS;
+
+pub(super) fn read(root: &Path, choice: &Choice) -> Result<Source> {
+    let root = fs::canonicalize(root).map_err(|error| Error::Input(error.to_string()))?;
+    check_submodules(&root)?;
+    let files = list(&root)?.into_iter().map(|(name, path)| (name.clone(), (name, path))).collect();
+    layout::of_files(files, choice, |(name, path)| read_file(&root, &name, &path))
+}
+
+/// Returns the dump, archive or backup in a folder that has nothing else. Containers often get a file in this way.
+pub(super) fn lone_collection(root: &Path) -> Option<PathBuf> {
+    let root = fs::canonicalize(root).ok()?;
+    let mut files =
+        entries(&root, "").ok()?.into_iter().filter(|(name, _)| !name.starts_with('.') && !layout::is_note(name));
+    let (name, path) = files.next().filter(|(name, path)| layout::is_collection(name) && path.is_file())?;
+    (files.next().is_none() && inside(&root, &name, &path).is_ok()).then_some(path)
+}
+
+/// Fails if a group is a submodule of git that was not checked out. It would look like a group without configurations.
+fn check_submodules(root: &Path) -> Result<()> {
+    for repository in root.ancestors() {
+        let modules = fs::read_to_string(repository.join(".gitmodules")).unwrap_or_default();
+        let paths = modules.lines().filter_map(|line| line.split_once('=')).filter(|(name, _)| name.trim() == "path");
+        for (_, path) in paths {
+            let folder = repository.join(path.trim());
+            if folder.parent() == Some(root) && fs::read_dir(&folder).is_ok_and(|mut files| files.next().is_none()) {
+                return Err(Error::Input(format!(
+                    "the submodule {} is empty; run git submodule update --init",
+                    path.trim()
+                )));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Lists the files in `root` and in its folders, each with its name in the layout. A name that ends with a slash is a
+/// folder that lies too deep. `root` must have no links in it.
+pub(crate) fn list(root: &Path) -> Result<Vec<(String, PathBuf)>> {
+    let mut files = Vec::new();
+    for (name, path) in entries(root, "the folder")? {
+        if !path.is_dir() {
+            files.push((name, path));
+            continue;
+        }
+        // A folder of some tool may lead anywhere, and be closed.
+        let inner = inside(root, &name, &path).and_then(|folder| entries(&folder, &name));
+        for (inner, path) in if name.starts_with('.') { inner.unwrap_or_default() } else { inner? } {
+            files.push((format!("{name}/{inner}{}", if path.is_dir() { "/" } else { "" }), path));
+        }
+        if files.len() > MAX_FILES {
+            return Err(too_many());
+        }
+    }
+    Ok(files)
+}
+
+fn entries(folder: &Path, name: &str) -> Result<Vec<(String, PathBuf)>> {
+    let mut found = Vec::new();
+    for entry in fs::read_dir(folder).map_err(|error| unreadable(name, &error))? {
+        let entry = entry.map_err(|error| unreadable(name, &error))?;
+        found.extend(layout::path_of(entry.file_name().as_encoded_bytes()).map(|name| (name, entry.path())));
+        if found.len() > MAX_FILES {
+            return Err(too_many());
+        }
+    }
+    Ok(found)
+}
+
+/// Returns where `path` really is, if that is in `root`.
+pub(crate) fn inside(root: &Path, name: &str, path: &Path) -> Result<PathBuf> {
+    let real = fs::canonicalize(path).map_err(|error| unreadable(name, &error))?;
+    if real.starts_with(root) {
+        Ok(real)
+    } else {
+        Err(Error::Input(format!("{name} is a link that leaves the folder")))
+    }
+}
+
+pub(crate) fn read_file(root: &Path, name: &str, path: &Path) -> Result<Vec<u8>> {
+    let (real, mut bytes) = (inside(root, name, path)?, Vec::new());
+    // Opening a pipe would wait for ever.
+    if !real.is_file() {
+        return Err(Error::Input(format!("{name} is no ordinary file")));
+    }
+    let read = File::open(real).and_then(|file| file.take(MAX_TEXT_BYTES as u64 + 1).read_to_end(&mut bytes));
+    if read.map_err(|error| unreadable(name, &error))? > MAX_TEXT_BYTES {
+        return Err(Error::Input(format!("{name} is too large: a text may have {} MiB", MAX_TEXT_BYTES >> 20)));
+    }
+    Ok(bytes)
+}
+
+fn unreadable(name: &str, error: &io::Error) -> Error {
+    Error::Input(format!("{name} can't be read: {error}"))
+}
+
+fn too_many() -> Error {
+    Error::Input(format!("a folder may have {MAX_FILES} files"))
+}

@@ -1,0 +1,181 @@
+//! Defines the JSON in which the command line and the console ask for plans and change sets. Nacos has none of it.
+
+use serde::{Deserialize, Serialize};
+
+use super::configuration::Original;
+use super::source::{Choice, Source};
+
+/// Asks for a plan, or for applying one.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Request {
+    pub(crate) source: Origin,
+    #[serde(flatten)]
+    pub(crate) choice: Choice,
+    #[serde(flatten)]
+    pub(crate) options: Options,
+    /// The fields that nobody knows. A misspelled one must not be passed over.
+    #[serde(flatten)]
+    pub(crate) unknown: serde_json::Map<String, serde_json::Value>,
+}
+
+/// Where the wanted texts come from.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) enum Origin {
+    /// A source that the caller has read and aimed.
+    Texts(Source),
+    /// One archive, dump or backup, or loose files.
+    Files(Vec<Upload>),
+    /// All configurations of another namespace.
+    Namespace(String),
+    Copies(Vec<Original>),
+    /// The state before the change set with this number.
+    Undo(u64),
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Upload {
+    pub(crate) name: String,
+    pub(crate) base64: String,
+}
+
+#[derive(Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub(crate) struct Options {
+    /// Removes the configurations that the source lacks.
+    pub(crate) prune: bool,
+    /// Leaves existing configurations alone.
+    pub(crate) keep_existing: bool,
+    /// Lets an undo replace what was changed again later.
+    pub(crate) force: bool,
+    /// Refuses a file whose syntax is wrong.
+    pub(crate) strict: bool,
+    /// Makes a plan that nobody will apply, so it needs no right to write.
+    pub(crate) read_only: bool,
+    /// Shows texts and the values of details.
+    pub(crate) diffs: bool,
+    pub(crate) message: String,
+    /// The tokens of the plan that was shown. Without them, the present plan is applied.
+    pub(crate) seen: Option<Vec<String>>,
+}
+
+/// What an apply would change, or has changed.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Plan {
+    pub(crate) entries: Vec<Entry>,
+    pub(crate) new_namespaces: Vec<String>,
+    pub(crate) remarks: Vec<String>,
+    /// The number of the change set, after an apply that has changed a configuration.
+    pub(crate) change_set: Option<u64>,
+}
+
+/// What a plan does with one key.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub(crate) struct Entry {
+    pub(crate) namespace: String,
+    pub(crate) group: String,
+    pub(crate) data_id: String,
+    pub(crate) action: Action,
+    /// Differs as soon as the key or what is wanted of it changes.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub(crate) token: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub(crate) place: String,
+    /// Why the key is refused.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) reason: Option<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) warnings: Vec<String>,
+    /// The type and the details that change.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) fields: Vec<Field>,
+    /// The hunks of a unified diff.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) diff: Option<String>,
+}
+
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Action {
+    New,
+    Changed,
+    Unchanged,
+    Removed,
+    #[default]
+    Refused,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Field {
+    pub(crate) name: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) before: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) after: Option<String>,
+}
+
+/// One line in the list of change sets.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Listed {
+    pub(crate) number: u64,
+    pub(crate) time_ms: u64,
+    pub(crate) user: Option<String>,
+    pub(crate) address: String,
+    pub(crate) message: String,
+    pub(crate) undoes: Option<u64>,
+    pub(crate) namespaces: Vec<String>,
+    pub(crate) new: u32,
+    pub(crate) changed: u32,
+    pub(crate) removed: u32,
+}
+
+/// The clients that listen to some keys, on all members.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Audience {
+    pub(crate) listeners: Vec<Listener>,
+    /// The members whose listeners are not known.
+    pub(crate) missing_members: Vec<String>,
+}
+
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Listener {
+    /// The configuration, as `NAMESPACE/GROUP/DATAID`.
+    pub(crate) key: String,
+    pub(crate) address: String,
+    pub(crate) app: String,
+    /// Whether the client has the text that it would read now.
+    pub(crate) is_current: bool,
+}
+
+impl Request {
+    pub(crate) fn new(source: Origin, choice: Choice, options: Options) -> Self {
+        Self { source, choice, options, unknown: serde_json::Map::new() }
+    }
+}
+
+impl Plan {
+    pub(crate) fn count(&self, action: Action) -> usize {
+        self.entries.iter().filter(|entry| entry.action == action).count()
+    }
+
+    pub(crate) fn changes_nothing(&self) -> bool {
+        self.count(Action::Unchanged) == self.entries.len() && self.new_namespaces.is_empty()
+    }
+}
+
+impl Entry {
+    pub(crate) fn name(&self) -> String {
+        format!("{}/{}/{}", self.namespace, self.group, self.data_id)
+    }
+
+    /// Says where a refused key comes from, and why it is refused.
+    pub(crate) fn refusal(&self) -> Option<String> {
+        let place = if self.place.is_empty() { self.name() } else { self.place.clone() };
+        self.reason.as_ref().map(|reason| format!("{place}: {reason}"))
+    }
+}

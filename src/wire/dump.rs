@@ -1,0 +1,152 @@
+//! Reads the configurations, namespaces and user names in an SQL dump of Nacos' database.
+//!
+//! A dump is a file for MySQL or PostgreSQL, as mysqldump, Navicat, pg_dump or a person has written it. No database is
+//! involved. `tokens` splits the file as the database's own client would, `statements` and `rows` work out what each
+//! statement does to the tables of Nacos, and `tables` keeps the result.
+//!
+//! The result has the bytes that the database would store. If that is not certain, for example because a text is
+//! computed, the dump is refused. An error names the line and never quotes a value, because dumps contain passwords.
+//! Time and memory are linear in the size of the dump.
+
+mod rows;
+mod statements;
+mod tables;
+#[cfg(test)]
+mod tests;
+mod tokens;
+
+use memchr::{memchr_iter, memmem};
+
+use self::tokens::{Token, Tokens};
+use crate::error::{Error, Result};
+
+/// What a dump contains.
+#[derive(Debug, Default, Clone, PartialEq, Eq)]
+pub(crate) struct Dump {
+    pub(crate) texts: Vec<Dumped>,
+    pub(crate) namespaces: Vec<DumpedNamespace>,
+    /// The names of the users.
+    pub(crate) users: Vec<String>,
+    /// A sentence for each thing that has rows and is not taken.
+    pub(crate) left_out: Vec<String>,
+}
+
+/// One row of `config_info`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Dumped {
+    /// The line in which the row begins.
+    pub(crate) line: usize,
+    /// The column `tenant_id` as it is, or empty.
+    pub(crate) namespace: String,
+    pub(crate) group: String,
+    pub(crate) data_id: String,
+    pub(crate) text: String,
+    /// The column `type`.
+    pub(crate) kind: Option<String>,
+    /// The details that are not empty.
+    pub(crate) details: Vec<(&'static str, String)>,
+}
+
+/// One row of `tenant_info`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct DumpedNamespace {
+    pub(crate) id: String,
+    pub(crate) name: String,
+    pub(crate) description: String,
+}
+
+/// The words with which a file of SQL begins.
+const FIRST_WORDS: [&str; 16] = [
+    "alter", "begin", "copy", "create", "delete", "drop", "flush", "grant", "insert", "lock", "replace", "select",
+    "set", "start", "truncate", "update",
+];
+
+/// A tool that writes all of the first texts before its tables writes the last one after them.
+const TRAILERS: [(&[&str], &str); 5] = [
+    (&["-- MySQL dump"], "-- Dump completed"),
+    (&["-- MariaDB dump"], "-- Dump completed"),
+    (&["SET @OLD_SQL_MODE="], "@OLD_SQL_MODE"),
+    (&["-- PostgreSQL database dump", "SET statement_timeout"], "-- PostgreSQL database dump complete"),
+    (&["Navicat Premium", "SET FOREIGN_KEY_CHECKS = 0"], "SET FOREIGN_KEY_CHECKS = 1"),
+];
+
+/// The start of pg_dump's binary format.
+const POSTGRES_ARCHIVE: &[u8] = b"PGDMP";
+
+/// Whether a file is SQL with the table `config_info`. It is also true of dumps in a form that [`read`] refuses, so
+/// that the user learns the reason.
+pub(crate) fn is_dump(bytes: &[u8]) -> bool {
+    let decoded = utf16_unit(bytes).map(|unit| {
+        let units: Vec<u16> = bytes.as_chunks().0.iter().copied().map(unit).collect();
+        String::from_utf16_lossy(&units)
+    });
+    let bytes = decoded.as_ref().map_or(bytes, String::as_bytes);
+    (bytes.starts_with(POSTGRES_ARCHIVE) || begins_as_sql(bytes)) && first_mention(bytes).is_some()
+}
+
+/// Reads a dump. An error begins with `line N: `.
+pub(crate) fn read(bytes: &[u8]) -> Result<Dump> {
+    if utf16_unit(bytes).is_some() {
+        return Err(fault(1, "the dump is in UTF-16; save it as UTF-8"));
+    }
+    if bytes.starts_with(POSTGRES_ARCHIVE) {
+        return Err(fault(1, "this is an archive of pg_dump; turn it into SQL with pg_restore --file"));
+    }
+    let tables = statements::follow(bytes)?;
+    check_trailer(bytes)?;
+    tables.into_dump()
+}
+
+/// Takes all steps of reading a dump, and returns whether it has configurations. It is for the fuzzer.
+pub fn dump_has_texts(bytes: &[u8]) -> bool {
+    let has_texts = read(bytes).is_ok_and(|dump| !dump.texts.is_empty());
+    is_dump(bytes) && has_texts
+}
+
+fn fault(line: usize, what: &str) -> Error {
+    Error::Input(format!("line {line}: {what}"))
+}
+
+/// Returns the function that reads two bytes of the file, if it is in UTF-16.
+fn utf16_unit(bytes: &[u8]) -> Option<fn([u8; 2]) -> u16> {
+    match bytes {
+        [0xFF, 0xFE, ..] | [_, 0, ..] => Some(u16::from_le_bytes),
+        [0xFE, 0xFF, ..] | [0, _, ..] => Some(u16::from_be_bytes),
+        _ => None,
+    }
+}
+
+fn begins_as_sql(bytes: &[u8]) -> bool {
+    let mut tokens = Tokens::new(bytes, false);
+    if !tokens.next_statement() {
+        return false;
+    }
+    match tokens.take() {
+        Token::Command(_) => true,
+        // A key of YAML or of properties may be one of the words too.
+        first => first.is_any(&FIRST_WORDS) && !matches!(tokens.peek(), Token::Sign(b':' | b'=' | b'.' | b'-')),
+    }
+}
+
+/// Returns where `config_info` first stands as a whole name. No configuration can come before this place.
+fn first_mention(bytes: &[u8]) -> Option<usize> {
+    let is_border = |at: Option<usize>| !at.and_then(|at| bytes.get(at)).is_some_and(|byte| tokens::is_word(*byte));
+    let find = |name: &str| {
+        memmem::find_iter(bytes, name).find(|at| is_border(at.checked_sub(1)) && is_border(Some(at + name.len())))
+    };
+    find("config_info").into_iter().chain(find("CONFIG_INFO")).min()
+}
+
+/// Finds out whether a dump is cut off between two statements.
+fn check_trailer(bytes: &[u8]) -> Result<()> {
+    let head = first_mention(bytes).and_then(|end| bytes.get(..end)).unwrap_or(bytes);
+    for (header, trailer) in TRAILERS {
+        // Several dumps may have been joined, so the header that counts is the last one before the configurations.
+        let end = header.iter().try_fold(0, |_, text| Some(memmem::rfind(head, text.as_bytes())? + text.len()));
+        if end.and_then(|end| bytes.get(end..)).is_some_and(|rest| memmem::find(rest, trailer.as_bytes()).is_none()) {
+            let line = memchr_iter(b'\n', bytes.trim_ascii_end()).count() + 1;
+            return Err(fault(line, &format!("the dump is cut off: its tool writes \"{trailer}\" at the end")));
+        }
+    }
+    Ok(())
+}

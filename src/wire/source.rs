@@ -1,0 +1,328 @@
+//! Defines a *source*: the texts that somebody wants a server to have, whichever file or server they come from.
+
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+
+use serde::{Deserialize, Serialize};
+
+use super::configuration::limits;
+use super::dump::{Dump, Dumped};
+use super::syntax;
+use crate::error::{Error, Result};
+use crate::model::command::LabelText;
+use crate::model::configuration::{Content, Key, Kind, detail};
+use crate::model::pattern::matches;
+use crate::model::{DEFAULT_NAMESPACE, Metadata};
+
+/// The largest number of texts in a source, and of keys in a plan.
+pub(crate) const MAX_TEXTS: usize = 25_000;
+/// The size of all texts of a source, in bytes.
+pub(crate) const MAX_BYTES: usize = 40 << 20;
+/// The gap of a source after damage.
+pub(crate) const DOUBT: &str = "the source is from a store that was damaged, so it may lack configurations";
+/// The largest number of patterns in a choice, and their length in bytes.
+const MAX_PATTERNS: usize = 1_000;
+const MAX_PATTERN_BYTES: usize = 1_024;
+
+/// The texts of a source.
+#[derive(Default, Clone, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct Source {
+    pub(crate) texts: Vec<Wanted>,
+    /// The namespaces that the source brings along, by their ids.
+    pub(crate) labels: BTreeMap<String, LabelText>,
+    /// Sentences about what was left out.
+    pub(crate) remarks: Vec<String>,
+    pub(crate) reach: Reach,
+}
+
+/// Says where the lack of a text means that it should be removed.
+#[derive(Default, Clone, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct Reach {
+    /// The namespaces that the source goes to, also if none of their texts is chosen.
+    pub(crate) namespaces: BTreeSet<String>,
+    /// The files that were left out, as `GROUP/DATAID`.
+    pub(crate) spared: BTreeSet<String>,
+    /// Why the source may lack texts that it should have. It can't prune then.
+    pub(crate) gap: Option<String>,
+}
+
+impl Reach {
+    pub(crate) fn check_pruning(&self) -> Result<()> {
+        self.gap.as_ref().map_or(Ok(()), |gap| Err(Error::Input(format!("{gap}; leave out --prune"))))
+    }
+}
+
+/// What a source says about one configuration. What it doesn't name stays as it is.
+#[derive(Default, Clone, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default, deny_unknown_fields)]
+pub(crate) struct Wanted {
+    /// The file, with the line if the file has several texts.
+    pub(crate) place: String,
+    /// Folders and archives name none.
+    pub(crate) namespace: Option<String>,
+    pub(crate) group: String,
+    pub(crate) data_id: String,
+    pub(crate) text: String,
+    #[serde(rename = "type")]
+    pub(crate) kind: Option<Kind>,
+    /// An empty value removes a detail.
+    pub(crate) details: BTreeMap<String, String>,
+    /// Whether the text is a file that people edit, and not a copy of what a server has had.
+    pub(crate) is_file: bool,
+}
+
+/// Which texts of a source are meant, and where they go.
+#[derive(Default, Clone, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub(crate) struct Choice {
+    /// The target. Without one, each text keeps its namespace, or goes to the public one.
+    pub(crate) namespace: Option<String>,
+    pub(crate) from_namespace: Option<String>,
+    /// The group of loose files.
+    pub(crate) group: Option<String>,
+    /// Patterns for `DATAID` or `GROUP/DATAID`. An empty list takes all.
+    pub(crate) only: Vec<String>,
+}
+
+/// Returns a text without what Windows and git may have added to it: a byte order mark, and a CR before each LF.
+pub(crate) fn plain(text: &str) -> Cow<'_, str> {
+    let text = text.strip_prefix('\u{feff}').unwrap_or(text);
+    if text.contains("\r\n") { text.replace("\r\n", "\n").into() } else { text.into() }
+}
+
+impl Choice {
+    /// Checks the choice, and gives its namespaces their usual spelling.
+    pub(crate) fn checked(mut self) -> Result<Self> {
+        for namespace in self.namespace.iter_mut().chain(&mut self.from_namespace) {
+            let illegal = |_| Error::Input(format!("{namespace} can't be the id of a namespace"));
+            *namespace = Key::namespace_of(namespace).map_err(illegal)?.to_owned();
+        }
+        if self.only.len() > MAX_PATTERNS || self.only.iter().any(|pattern| pattern.len() > MAX_PATTERN_BYTES) {
+            return Err(Error::Input(format!(
+                "there may be {MAX_PATTERNS} patterns of {MAX_PATTERN_BYTES} bytes each"
+            )));
+        }
+        Ok(self)
+    }
+
+    pub(crate) fn takes(&self, group: &str, data_id: &str) -> bool {
+        let fits = |pattern: &String| match pattern.split_once('/') {
+            Some((of_group, of_id)) => matches(of_group, group) && matches(of_id, data_id),
+            None => matches(pattern, data_id),
+        };
+        self.only.is_empty() || self.only.iter().any(fits)
+    }
+
+    /// Returns the only namespace of a source that is meant, or `None` for all. `present` are those that it has.
+    pub(crate) fn among<'s>(&self, present: &BTreeSet<&'s str>) -> Result<Option<&'s str>> {
+        let listed = || present.iter().take(20).copied().collect::<Vec<_>>().join(", ");
+        match (self.from_namespace.as_deref(), self.namespace.as_deref()) {
+            (Some(_), _) if present.is_empty() => {
+                Err(Error::Input("the source has no namespaces to choose from".into()))
+            }
+            (Some(from), _) => present.get(from).copied().map(Some).ok_or_else(|| {
+                Error::Input(format!("the source has no configurations in the namespace {from}, only in {}", listed()))
+            }),
+            (None, Some(target)) if present.len() > 1 => present.get(target).copied().map(Some).ok_or_else(|| {
+                Error::Input(format!(
+                    "the source has the namespaces {}; choose one for {target} with --from-namespace",
+                    listed()
+                ))
+            }),
+            (None, _) => Ok(None),
+        }
+    }
+}
+
+impl Wanted {
+    /// Returns the copy of a configuration, which names everything.
+    pub(crate) fn copy(key: &Key, content: &Content, text: String) -> Self {
+        let details =
+            detail::PUBLISHED.map(|name| (name.to_owned(), content.detail(name).unwrap_or_default().to_owned()));
+        let (group, data_id) = (key.group().to_owned(), key.data_id().to_owned());
+        let (namespace, kind) = (Some(key.namespace().to_owned()), Some(content.kind));
+        Self { place: String::new(), namespace, group, data_id, text, kind, details: details.into(), is_file: false }
+    }
+
+    /// Returns the key, unless no server would take this text.
+    pub(crate) fn key(&self) -> Result<Key> {
+        let key = Key::new(self.namespace.as_deref().unwrap_or_default(), &self.group, &self.data_id)?;
+        if self.text.trim().is_empty() {
+            return Err(Error::Input("the text is blank".into()));
+        }
+        limits::check_text(&key, &self.text)?;
+        if let Some(name) = self.details.keys().find(|name| !detail::PUBLISHED.contains(&name.as_str())) {
+            return Err(Error::Input(format!("a configuration has no detail {name}")));
+        }
+        limits::check_storable(&self.details.iter().map(|(name, value)| (&**name, &**value)).collect::<Metadata>())?;
+        Ok(key)
+    }
+
+    /// Returns the file of the text, and its name if the file doesn't show that.
+    pub(crate) fn shown_place(&self) -> String {
+        match (self.is_file, self.place.is_empty()) {
+            (true, _) => self.place.clone(),
+            (false, true) => format!("{}/{}", self.group, self.data_id),
+            (false, false) => format!("{} ({}/{})", self.place, self.group, self.data_id),
+        }
+    }
+
+    /// Describes the first mistake in the text. `kind` is the type that it has unless the source names one.
+    pub(crate) fn mistake(&self, kind: Kind) -> Option<String> {
+        // An encrypted text is no YAML, whatever its name says.
+        let is_encrypted = self.details.get(detail::ENCRYPTED_KEY).is_some_and(|key| !key.is_empty());
+        let language = syntax::language(self.kind.unwrap_or(kind), &self.data_id);
+        let mistake = syntax::check(language, &self.text).filter(|_| !is_encrypted)?;
+        Some(format!("line {}, column {}: {}", mistake.line, mistake.column, mistake.message))
+    }
+}
+
+impl Source {
+    /// Returns the texts of a dump, which is in the file `name`.
+    pub(crate) fn of_dump(name: &str, Dump { texts, namespaces, users, left_out }: Dump) -> Self {
+        let mut source = Self { remarks: left_out, ..Self::default() };
+        if !users.is_empty() {
+            source.remarks.push(format!("These users of the dump are not taken over: {}.", users.join(", ")));
+        }
+        for label in namespaces {
+            let description = Some(label.description).filter(|text| !text.is_empty());
+            source.labels.insert(label.id, LabelText { name: label.name, description });
+        }
+        // Nacos 3 keeps a copy of each public text under the empty tenant, for older servers.
+        let is_public = |one: &&Dumped| one.namespace == DEFAULT_NAMESPACE;
+        let originals: BTreeMap<_, _> = texts
+            .iter()
+            .filter(is_public)
+            .map(|one| ((one.group.clone(), one.data_id.clone()), one.text.clone()))
+            .collect();
+        for Dumped { line, namespace, group, data_id, text, kind, details } in texts {
+            let place = format!("{name}, line {line}");
+            let original = originals.get(&(group.clone(), data_id.clone())).filter(|_| namespace.is_empty());
+            if text.trim().is_empty() {
+                source.remarks.push(format!("{place}: {group}/{data_id} is left out, because its text is blank"));
+            } else if let Some(original) = original {
+                let remark = format!("{place}: {group}/{data_id} is left out, because the tenant `public` has it too");
+                source.remarks.extend((*original != text).then_some(remark));
+            } else {
+                let namespace =
+                    Some(if namespace.trim().is_empty() { DEFAULT_NAMESPACE.to_owned() } else { namespace });
+                let kind = kind.filter(|name| !name.trim().is_empty()).map(|name| Kind::named(&name));
+                let details = details.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
+                source.texts.push(Wanted { place, namespace, group, data_id, text, kind, details, is_file: false });
+            }
+        }
+        source
+    }
+
+    /// Notes why the source may lack texts.
+    pub(crate) fn note_gap(&mut self, gap: &str) {
+        self.reach.gap = Some(gap.to_owned());
+        self.remarks.push(gap.to_owned());
+    }
+
+    /// Returns the place of each text that no server would take, with the reason.
+    pub(crate) fn refusals(&self) -> impl Iterator<Item = (String, String)> {
+        let mut places = HashMap::new();
+        self.texts.iter().filter_map(move |one| {
+            let why = match one.key() {
+                Ok(key) => twice(&key, places.insert(key.clone(), &one.place)?),
+                Err(error) => error,
+            };
+            Some((one.shown_place(), why.message().to_owned()))
+        })
+    }
+
+    /// Keeps the texts that `choice` means, and gives each the namespace that it goes to. A source that goes to its own
+    /// namespaces has a label for each of them afterwards.
+    pub(crate) fn aim(mut self, choice: &Choice) -> Result<Self> {
+        let present: BTreeSet<&str> = self.texts.iter().filter_map(|one| one.namespace.as_deref()).collect();
+        let meant = choice.among(&present)?.map(str::to_owned);
+        self.reach.namespaces = match choice.namespace.as_ref().or(meant.as_ref()) {
+            Some(only) => [only.clone()].into(),
+            None if present.is_empty() => [DEFAULT_NAMESPACE.to_owned()].into(),
+            None => present.iter().map(|namespace| (*namespace).to_owned()).collect(),
+        };
+        if let Some(meant) = meant.as_deref().filter(|_| choice.from_namespace.is_none()) {
+            let others: Vec<&str> = present.into_iter().filter(|other| *other != meant).collect();
+            self.remarks.push(format!("these namespaces of the source are left out: {}", others.join(", ")));
+        }
+        self.texts.retain(|one| (meant.is_none() || one.namespace == meant) && choice.takes(&one.group, &one.data_id));
+        let mut own = BTreeSet::new();
+        for one in &mut self.texts {
+            match (one.namespace.as_ref(), &choice.namespace) {
+                (Some(namespace), None) => drop(own.insert(namespace.clone())),
+                (Some(namespace), Some(target)) if namespace == target => drop(own.insert(namespace.clone())),
+                (_, target) => one.namespace = Some(target.clone().unwrap_or_else(|| DEFAULT_NAMESPACE.to_owned())),
+            }
+        }
+        let takes_all = meant.is_none() && choice.namespace.is_none() && choice.only.is_empty();
+        self.labels.retain(|id, _| takes_all || own.contains(id));
+        for id in own {
+            self.labels.entry(id.clone()).or_insert(LabelText { name: id, description: None });
+        }
+        check_size(self.texts.len(), self.texts.iter().map(|one| one.text.len()).sum())?;
+        Ok(self)
+    }
+}
+
+/// Returns the error for a key that a source has at the place `other` too.
+pub(crate) fn twice(key: &Key, other: &str) -> Error {
+    Error::Input(if other.is_empty() { format!("{key} occurs twice") } else { format!("{key} is also in {other}") })
+}
+
+/// Fails if a source of this many texts and bytes is too large.
+pub(crate) fn check_size(texts: usize, bytes: usize) -> Result<()> {
+    if texts <= MAX_TEXTS && bytes <= MAX_BYTES {
+        return Ok(());
+    }
+    let limits = format!("{MAX_TEXTS} configurations and {} MiB of texts", MAX_BYTES >> 20);
+    Err(Error::Input(format!("the source is too large: it may have {limits}; take it in parts with --only")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns where the texts of the namespaces `present` go, and the labels that come along.
+    fn aimed(present: &[&str], from: &str, to: &str) -> String {
+        let given = |name: &str| Some(name.to_owned()).filter(|name| !name.is_empty());
+        let texts = present.iter().map(|name| Wanted { namespace: given(name), ..Wanted::default() }).collect();
+        let choice = Choice { from_namespace: given(from), namespace: given(to), ..Choice::default() };
+        match (Source { texts, ..Source::default() }).aim(&choice) {
+            Ok(Source { texts, labels, .. }) => {
+                let targets: Vec<_> = texts.into_iter().filter_map(|one| one.namespace).collect();
+                format!("{} +{}", targets.join(" "), labels.into_keys().collect::<Vec<_>>().join(" "))
+            }
+            Err(error) => error.to_string(),
+        }
+    }
+
+    #[test]
+    fn texts_keep_their_namespaces_unless_a_target_is_named() {
+        for (present, from, to, expected) in [
+            (&[""][..], "", "", "public +"),
+            (&[""], "", "prod", "prod +"),
+            (&[""], "dev", "prod", "no namespaces to choose from"),
+            (&["dev"], "", "prod", "prod +"),
+            (&["dev", "test"], "", "", "dev test +dev test"),
+            (&["dev", "test"], "", "test", "test +test"),
+            (&["dev", "test"], "dev", "test", "test +"),
+            (&["dev", "test"], "dev", "", "dev +dev"),
+            (&["dev", "test"], "", "prod", "choose one for prod with --from-namespace"),
+            (&["dev", "test"], "prod", "", "only in dev, test"),
+        ] {
+            let found = aimed(present, from, to);
+            assert!(found.ends_with(expected), "{present:?} from {from:?} to {to:?}: {found}");
+        }
+    }
+
+    #[test]
+    fn a_pattern_is_about_the_data_id_unless_it_names_a_group() {
+        let takes =
+            |pattern: &str| Choice { only: vec![pattern.into()], ..Choice::default() }.takes("SHOP", "cart.yaml");
+        assert!(["cart.yaml", "*.yaml", "SHOP/*", "*/c*"].into_iter().all(takes));
+        assert!(!["cart", "SHOP", "SHOP*", "OTHER/*", "cart_yaml"].into_iter().any(takes));
+    }
+}

@@ -1,0 +1,53 @@
+//! Judges the syntax of a configuration's text, for the console and the command line alike.
+//!
+//! YAML and properties are judged as Spring Boot reads them, and JSON, XML and TOML by their standards. Only the first
+//! mistake is found. A check takes time in proportion to the length of the text, and no text can exhaust the stack.
+
+mod formats;
+pub(crate) mod messages;
+#[cfg(test)]
+mod tests;
+mod tokens;
+mod yaml;
+
+use serde::Serialize;
+
+use crate::model::configuration::Kind;
+
+/// The first place at which a text breaks the rules of its language.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub(crate) struct Mistake {
+    /// Counted from 1. A line ends with LF, CRLF or CR.
+    pub(crate) line: usize,
+    /// Counted from 1, in characters.
+    pub(crate) column: usize,
+    /// One of [`messages`]. It never quotes the text, because it goes into the logs of pipelines.
+    pub(crate) message: String,
+}
+
+/// The result of a step of a check. The error is the offset of a mistake in bytes, and its message.
+type Checked<T = ()> = Result<T, (usize, &'static str)>;
+
+/// Returns the language of a text. Many publishers name no type, so the extension decides where the type is `text`.
+pub(crate) fn language(kind: Kind, data_id: &str) -> Kind {
+    if kind == Kind::Text { Kind::of_file(data_id) } else { kind }
+}
+
+/// Returns the first mistake in `text`. A blank JSON or XML text has none, because an editor begins with one.
+pub(crate) fn check(language: Kind, text: &str) -> Option<Mistake> {
+    let text = text.strip_prefix('\u{feff}').unwrap_or(text);
+    let checked = match language {
+        Kind::Text | Kind::Html => Ok(()),
+        Kind::Json | Kind::Xml if text.trim().is_empty() => Ok(()),
+        Kind::Json => formats::json(text),
+        Kind::Xml => formats::xml(text),
+        Kind::Yaml => yaml::check(text),
+        Kind::Properties => formats::properties(text),
+        Kind::Toml => formats::toml(text),
+    };
+    let (offset, message) = checked.err()?;
+    let (before, _) = text.split_at(text.floor_char_boundary(offset));
+    let line = 1 + before.matches(['\n', '\r']).count() - before.matches("\r\n").count();
+    let column = 1 + before.chars().rev().take_while(|c| !matches!(c, '\n' | '\r')).count();
+    Some(Mistake { line, column, message: message.to_owned() })
+}

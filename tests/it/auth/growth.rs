@@ -1,0 +1,109 @@
+//! Tests of the tokens of a node that has made its own key and then grows to a cluster.
+
+use std::fs;
+use std::net::Ipv4Addr;
+use std::time::Duration;
+
+use super::{json, start_with_logins};
+use crate::cluster::trio::{Trio, name_members};
+use crate::server::Server;
+use crate::wait::wait_until;
+
+const LOGINS: &str = "nacos.core.auth.enabled=true\nnacre.auth.admin.password=correct-horse\n";
+const IDENTITY: &str =
+    "nacos.core.auth.server.identity.key=x-member\nnacos.core.auth.server.identity.value=maple-river-stone-42\n";
+const KEY: &str = "nacos.core.auth.default.token.secret.key";
+const PATIENCE: Duration = Duration::from_secs(30);
+
+fn with_key(name: &str, letters: &str) -> String {
+    format!("{LOGINS}{IDENTITY}{name}={}\n", letters.repeat(11))
+}
+
+fn log_in(server: &Server) -> String {
+    let target = "/nacos/v1/auth/login?username=nacos&password=correct-horse";
+    json(&server.client().send("POST", target, &[], None).unwrap())["accessToken"].as_str().unwrap().to_owned()
+}
+
+fn status(server: &Server, token: &str) -> u16 {
+    server.client().get(&format!("/nacos/v1/auth/users?pageNo=1&pageSize=1&accessToken={token}")).unwrap().status
+}
+
+fn wait_for_status(trio: &Trio, token: &str, wanted: u16) {
+    wait_until(PATIENCE, "all members judge the token alike", || {
+        let found = trio.servers.each_ref().map(|server| status(server, token));
+        if found == [wanted; 3] { Ok(()) } else { Err(format!("{found:?}")) }
+    });
+}
+
+/// Returns a cluster with these properties, and a token from the time when its first member stood alone.
+fn grown(properties: &str) -> (Trio, String) {
+    grown_after(properties, |_| {})
+}
+
+fn grown_after(properties: &str, meanwhile: impl FnOnce(&Server)) -> (Trio, String) {
+    let mut trio = Trio::stopped(properties, |_, _| Ipv4Addr::LOCALHOST);
+    let (addresses, first) = (trio.addresses(), &mut trio.servers[0]);
+    name_members(first, &[]);
+    first.configure(LOGINS);
+    first.restart();
+    let token = log_in(first);
+    meanwhile(first);
+    first.term();
+    name_members(first, &addresses);
+    first.configure(properties);
+    start_with_logins(&mut trio);
+    (trio, token)
+}
+
+#[test]
+fn tokens_outlast_the_growth_and_end_with_a_later_key() {
+    let later_name = "nacos.core.auth.plugin.nacos.token.secret.key";
+    for properties in [format!("{LOGINS}{IDENTITY}"), with_key(KEY, "YWJj"), with_key(later_name, "YWJj")] {
+        let (mut trio, token) = grown(&properties);
+        assert_eq!(trio.servers.each_ref().map(|server| status(server, &token)), [200; 3], "{properties}");
+        trio.servers.iter().for_each(|server| wait_for_status(&trio, &log_in(server), 200));
+
+        wait_until(PATIENCE, "the loan is stored", || {
+            let stored = fs::read_to_string(trio.servers[1].home().join("data/token.loans")).unwrap_or_default();
+            if stored.contains(&trio.addresses()[0].to_string()) { Ok(()) } else { Err(String::new()) }
+        });
+        trio.kill9(&[0, 1]);
+        trio.servers[1].restart();
+        assert_eq!(status(&trio.servers[1], &token), 200, "the lender is down: {properties}");
+        trio.servers[0].restart();
+
+        for server in &trio.servers {
+            server.configure(&with_key(KEY, "ZGVm"));
+            server.signal("HUP");
+        }
+        wait_for_status(&trio, &token, 403);
+    }
+}
+
+#[test]
+fn the_address_of_a_member_is_not_enough_to_get_or_lend_a_key() {
+    let (trio, token) = grown(LOGINS);
+    let offer = format!(r#"{{"from":"{}","loan":null}}"#, trio.addresses()[1]);
+    let headers = [("Content-Type".to_owned(), "application/json".to_owned())];
+    let path = "/nacos/v1/core/cluster/token-keys";
+    let answer = trio.servers[0].client().send("POST", path, &headers, Some(offer.as_bytes())).unwrap();
+    assert!(answer.text().contains("only exchanged with the server identity"), "{}", answer.text());
+    assert_eq!(status(&trio.servers[1], &token), 403);
+    trio.servers[1].wait_for_output("a login is valid on one node only");
+}
+
+#[test]
+fn a_key_that_was_replaced_before_the_growth_is_not_lent() {
+    // A backup has the replaced key, but not the record of which key signs.
+    for is_restored in [false, true] {
+        let (trio, token) = grown_after(&with_key(KEY, "YWJj"), |alone| {
+            alone.configure(&with_key(KEY, "YWJj"));
+            alone.signal("HUP");
+            alone.wait_for_output("changed settings are now in effect");
+            if is_restored {
+                fs::remove_file(alone.home().join("data/token.loans")).unwrap();
+            }
+        });
+        assert_eq!(trio.servers.each_ref().map(|server| status(server, &token)), [403; 3]);
+    }
+}

@@ -1,0 +1,314 @@
+//! Tests of `nacre configs` against real nodes: plans, applies and undos.
+
+mod cluster;
+mod preload;
+mod sources;
+
+use std::fs;
+use std::io::{BufRead, BufReader, Write};
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+use std::thread;
+
+use serde_json::Value;
+use tempfile::TempDir;
+
+use crate::auth::{PROPERTIES, Site};
+use crate::client::{Client, form};
+use crate::server::Server;
+
+/// What a command has printed, and its exit code.
+struct Done {
+    code: i32,
+    out: String,
+    err: String,
+}
+
+impl Done {
+    /// Fails unless the command has ended with `code`, and has said all `words`.
+    #[track_caller]
+    fn is(self, code: i32, words: &[&str]) -> Self {
+        let all = format!("{}{}", self.out, self.err);
+        assert!(self.code == code && words.iter().all(|word| all.contains(word)), "exit code {}:\n{all}", self.code);
+        self
+    }
+
+    fn json(&self) -> Value {
+        serde_json::from_str(&self.out).expect(&self.out)
+    }
+}
+
+fn start(server: &Server, arguments: &[&str]) -> Child {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_nacre"));
+    command.args(["configs", "--server", &server.address().to_string()]).args(arguments);
+    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("the program")
+}
+
+fn finish(mut child: Child, answer: &str) -> Done {
+    child.stdin.take().unwrap().write_all(answer.as_bytes()).unwrap();
+    let done = child.wait_with_output().unwrap();
+    let [out, err] = [done.stdout, done.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
+    Done { code: done.status.code().expect("an exit code"), out, err }
+}
+
+fn configs(server: &Server, arguments: &[&str]) -> Done {
+    finish(start(server, arguments), "")
+}
+
+/// Starts an apply, and returns when it has shown its plan.
+fn shown(server: &Server, arguments: &[&str]) -> Child {
+    let mut child = start(server, arguments);
+    let lines = BufReader::new(child.stdout.as_mut().unwrap()).lines();
+    assert!(lines.map(Result::unwrap).any(|line| line.starts_with("Plan:")));
+    child
+}
+
+/// A folder with files.
+struct Folder(TempDir);
+
+impl Folder {
+    fn of(files: &[(&str, &str)]) -> Self {
+        let folder = Self(tempfile::tempdir().unwrap());
+        files.iter().for_each(|(name, text)| folder.write(name, text));
+        folder
+    }
+
+    fn write(&self, name: &str, bytes: impl AsRef<[u8]>) {
+        fs::create_dir_all(Path::new(&self.file(name)).parent().unwrap()).unwrap();
+        fs::write(self.file(name), bytes).unwrap();
+    }
+
+    fn path(&self) -> &str {
+        self.0.path().to_str().unwrap()
+    }
+
+    fn file(&self, name: &str) -> String {
+        format!("{}/{name}", self.path())
+    }
+}
+
+/// Returns the parameters for a key `NAMESPACE/GROUP/DATAID`, and `more`.
+fn parameters(key: &str, more: &[(&str, &str)]) -> String {
+    form(&["tenant", "group", "dataId"].into_iter().zip(key.split('/')).chain(more.iter().copied()).collect::<Vec<_>>())
+}
+
+fn post(server: &Server, target: &str) -> String {
+    let answer = server.client().send("POST", &format!("/nacos/v1/{target}"), &[], None).unwrap();
+    assert_eq!(answer.status, 200, "{}", answer.text());
+    answer.text()
+}
+
+fn publish(server: &Server, key: &str, more: &[(&str, &str)]) {
+    post(server, &format!("cs/configs?{}", parameters(key, more)));
+}
+
+fn create_namespace(server: &Server, id: &str) {
+    post(server, &format!("console/namespaces?customNamespaceId={id}&namespaceName={id}"));
+}
+
+fn text(server: &Server, key: &str) -> Option<String> {
+    let answer = server.client().get(&format!("/nacos/v1/cs/configs?{}", parameters(key, &[]))).unwrap();
+    assert!([200, 404].contains(&answer.status), "{}", answer.text());
+    (answer.status == 200).then(|| answer.text())
+}
+
+fn get(server: &Server, path: &str, key: &str, more: &[(&str, &str)]) -> Value {
+    let answer = server.client().get(&format!("/nacos/v1/cs/{path}?{}", parameters(key, more))).unwrap();
+    serde_json::from_slice(&answer.body).unwrap()
+}
+
+fn history(server: &Server, key: &str) -> Vec<Value> {
+    get(server, "history", key, &[("search", "accurate")])["pageItems"].as_array().unwrap().clone()
+}
+
+#[test]
+fn an_apply_writes_only_what_differs_and_an_undo_takes_it_back_after_a_kill() {
+    let mut server = Server::start(&[]);
+    publish(&server, "/G/same.yml", &[("content", "a: 1\r\n"), ("desc", "kept")]);
+    publish(&server, "/G/edited.yml", &[("content", "secret: old\n"), ("desc", "kept"), ("config_tags", "t")]);
+    publish(&server, "/G/stray", &[("content", "x\u{1b}[2J")]);
+    let files = [("G/same.yml", "\u{feff}a: 1\n"), ("G/edited.yml", "secret: new\r\n"), ("H/new.json", "{}")];
+    let folder = Folder::of(&files);
+
+    let diff = configs(&server, &["diff", folder.path(), "--prune"])
+        .is(1, &["-secret: old", "+secret: new\n", "- public/G/stray"]);
+    assert!(!diff.out.contains('\u{1b}'));
+    configs(&server, &["diff", folder.path(), "--color=always"]).is(1, &["\u{1b}[32m  +secret: new"]);
+    let quiet = configs(&server, &["diff", folder.path(), "--no-texts", "--json"]).is(1, &[]);
+    assert!(!quiet.out.contains("secret") && quiet.json()["summary"]["changed"] == 1, "{}", quiet.out);
+    configs(&server, &["diff", folder.path(), "--only", "same.*"]).is(0, &["1 unchanged"]);
+    configs(&server, &["apply", folder.path()]).is(2, &["--yes"]);
+    finish(start(&server, &["apply", folder.path()]), "n\n").is(1, &["nothing was applied"]);
+    assert_eq!(text(&server, "/H/new.json"), None);
+
+    configs(&server, &["apply", folder.path(), "--prune", "--yes", "--message", "why"]).is(0, &["change set 1"]);
+    let edited = get(&server, "configs", "/G/edited.yml", &[("show", "all")]);
+    assert_eq!([&edited["content"], &edited["desc"], &edited["configTags"]], ["secret: new\n", "kept", "t"]);
+    assert_eq!((history(&server, "/G/same.yml").len(), text(&server, "/G/stray")), (1, None));
+    configs(&server, &["apply", folder.path(), "--prune"]).is(0, &["3 unchanged"]);
+
+    server.kill9();
+    server.restart();
+    configs(&server, &["log"]).is(0, &["+1 ~1 -1  why"]);
+    publish(&server, "/H/new.json", &[("content", "[]"), ("src_user", "later")]);
+    configs(&server, &["undo", "1", "--yes"]).is(2, &["public/H/new.json", "by later", "--force"]);
+    assert_eq!(text(&server, "/G/stray"), None);
+    configs(&server, &["undo", "1", "--yes", "--force"]).is(0, &["change set 2"]);
+    let texts = ["/G/edited.yml", "/G/stray", "/H/new.json"].map(|key| text(&server, key));
+    assert_eq!(texts, [Some("secret: old\n".into()), Some("x\u{1b}[2J".into()), None]);
+    configs(&server, &["undo", "2", "--yes"]).is(0, &[]);
+    assert_eq!(text(&server, "/H/new.json").unwrap(), "[]");
+    assert_eq!(configs(&server, &["log", "--json"]).json()[0]["undoes"], 2);
+}
+
+#[test]
+fn a_plan_is_not_applied_after_any_of_its_keys_or_its_source_has_changed() {
+    let server = Server::start(&[]);
+    create_namespace(&server, "prod");
+    let folder = Folder::of(&[("G/a", "1"), ("G/b", "1")]);
+    publish(&server, "/G/a", &[("content", "1")]);
+    let waiting = shown(&server, &["apply", folder.path()]);
+    publish(&server, "/G/a", &[("content", "2"), ("src_user", "faster")]);
+    finish(waiting, "yes\n").is(1, &["nothing was applied", "public/G/a (last changed by faster"]);
+
+    let waiting = shown(&server, &["apply", folder.path(), "--prune"]);
+    publish(&server, "/G/unseen", &[("content", "1")]);
+    finish(waiting, "y\n").is(1, &["public/G/unseen"]);
+
+    let waiting = shown(&server, &["apply", "namespace:public", "--namespace", "prod"]);
+    publish(&server, "/G/a", &[("content", "3")]);
+    finish(waiting, "y\n").is(1, &["prod/G/a (changed in the source)"]);
+    assert_eq!(["/G/b", "prod/G/unseen"].map(|key| text(&server, key)), [None, None]);
+}
+
+#[test]
+fn no_beta_text_is_removed_unseen() {
+    let server = Server::start(&[]);
+    configs(&server, &["apply", Folder::of(&[("G/a", "1")]).path(), "--yes"]).is(0, &[]);
+    let waiting = shown(&server, &["undo", "1"]);
+    publish(&server, "/G/a", &[("content", "beta"), ("betaIps", "127.0.0.1")]);
+    finish(waiting, "y\n").is(2, &["its beta text would be lost"]);
+    let waiting = shown(&server, &["undo", "1", "--force"]);
+    publish(&server, "/G/a", &[("content", "later"), ("betaIps", "127.0.0.1")]);
+    finish(waiting, "y\n").is(1, &["public/G/a"]);
+    assert_eq!(text(&server, "/G/a").unwrap(), "later");
+}
+
+#[test]
+fn a_full_quota_allows_an_apply_that_frees_as_much_as_it_takes() {
+    let server = Server::configured(&[], "nacre.configurations.quota-bytes=256KB\n");
+    let noise = |seed| {
+        let mut random = fastrand::Rng::with_seed(seed);
+        std::iter::repeat_with(|| random.alphanumeric()).take(200_000).collect::<String>()
+    };
+    configs(&server, &["apply", Folder::of(&[("G/old", &noise(1))]).path(), "--yes"]).is(0, &[]);
+    let folder = Folder::of(&[("G/new", &noise(2))]);
+    configs(&server, &["apply", folder.path(), "--yes", "--no-texts"]).is(2, &["quota"]);
+    configs(&server, &["apply", folder.path(), "--yes", "--no-texts", "--prune"]).is(0, &["1 removed"]);
+}
+
+#[test]
+fn imports_clones_and_rollbacks_are_change_sets_that_skip_unchanged_texts() {
+    let server = Server::start(&[]);
+    create_namespace(&server, "prod");
+    publish(&server, "/G/a", &[("content", "1")]);
+    publish(&server, "/G/a", &[("content", "2")]);
+    let id = &get(&server, "configs", "/G/a", &[("show", "all")])["id"];
+    for _ in 0..2 {
+        let (json, body) = ([("Content-Type".into(), "application/json".into())], format!(r#"[{{"cfgId":{id}}}]"#));
+        let target = "/nacos/v1/cs/configs?clone=true&tenant=prod&policy=OVERWRITE";
+        let answer = server.client().send("POST", target, &json, Some(body.as_bytes())).unwrap();
+        assert!(answer.text().contains(r#""succCount":1"#), "{}", answer.text());
+    }
+    assert_eq!(history(&server, "prod/G/a").len(), 1);
+    let number = history(&server, "/G/a")[0]["id"].as_str().unwrap().to_owned();
+    post(&server, &format!("cs/history/rollback?{}", parameters("/G/a", &[("nid", &number)])));
+    configs(&server, &["log"]).is(0, &["public  +0 ~1 -0  rollback of G/a", "prod  +1 ~0 -0  clone"]);
+    ["1", "2"].iter().for_each(|number| drop(configs(&server, &["undo", number, "--yes"]).is(0, &[])));
+    assert_eq!(["/G/a", "prod/G/a"].map(|key| text(&server, key)), [Some("2".into()), None]);
+}
+
+#[test]
+fn a_change_set_whose_history_has_given_way_is_not_undone_in_part() {
+    let server = Server::configured(&[], "nacre.configurations.quota-bytes=256KB\n");
+    configs(&server, &["apply", Folder::of(&[("G/busy", "1"), ("G/calm", "1")]).path(), "--yes"]).is(0, &[]);
+    for version in 0..60 {
+        publish(&server, "/G/busy", &[("content", &version.to_string()), ("schema", &"x".repeat(6_000))]);
+    }
+    configs(&server, &["undo", "1", "--yes", "--force"]).is(2, &["has lost 1 of its 2 entries"]);
+    assert!(text(&server, "/G/calm").is_some());
+}
+
+#[test]
+fn a_user_sees_and_changes_only_what_the_rights_allow() {
+    let site = Site::of(Server::configured(&[], PROPERTIES));
+    site.user("reader", "a-long-password", &[(":*:*", "r")]);
+    site.user("writer", "a-long-password", &[(":OWN:*", "rw"), ("dev:*:*", "rw")]);
+    let by = |user: &str, arguments: &[&str]| {
+        let password = if user == "nacos" { user } else { "a-long-password" };
+        configs(&site.server, &[arguments, &["--username", user, "--password", password, "--yes"]].concat())
+    };
+    by("nacos", &["apply", Folder::of(&[("OTHER/a", "secret")]).path(), "--message", "secret"]).is(0, &[]);
+    let folder = Folder::of(&[("OTHER/a", "guess"), ("OWN/a", "1")]);
+    configs(&site.server, &["diff", folder.path()]).is(2, &["--username"]);
+    by("reader", &["diff", folder.path()]).is(1, &["-secret"]);
+    by("reader", &["apply", folder.path()]).is(2, &["OWN/a: you lack the right to write public:OWN:config/a"]);
+    let refused = by("writer", &["apply", folder.path()]).is(2, &["OTHER/a: you lack the right to read"]);
+    assert!(!refused.out.contains("secret"));
+    by("writer", &["undo", "1"]).is(2, &["no change set 1"]);
+    by("writer", &["apply", folder.path(), "--only", "OWN/*"]).is(0, &["1 new"]);
+    by("writer", &["apply", Folder::of(&[("OWN/b", "1")]).path(), "--prune"]).is(0, &["1 removed"]);
+    by("nacos", &["apply", Folder::of(&[("OTHER/hidden", "1"), ("OWN/b", "2")]).path()]).is(0, &["change set 4"]);
+    by("writer", &["undo", "4"]).is(2, &["keys that you may not read"]);
+    let [right, wrong] = ["h*", "x*"].map(|guess| by("writer", &["undo", "4", "--only", guess]).is(2, &[]).err);
+    assert_eq!(right, wrong);
+    assert!(!by("writer", &["log"]).is(0, &["writer"]).out.contains("secret"));
+    by("writer", &["pull", Folder::of(&[]).path()]).is(0, &["Pulled: 1 new"]);
+    by("writer", &["pull", Folder::of(&[]).path(), "--prune"]).is(2, &["leave out --prune"]);
+    let dump = Folder::of(&[("dump.sql", sources::DUMP)]);
+    by("writer", &["apply", &dump.file("dump.sql")]).is(2, &["only an admin may create it"]);
+}
+
+/// Holds a long poll for `public/G/a` with this MD5, and returns when the text differs.
+fn listen(server: &Server, md5: &str) -> thread::JoinHandle<()> {
+    let headers = [
+        ("Long-Pulling-Timeout", "120000"),
+        ("Content-Type", "application/x-www-form-urlencoded"),
+        ("Client-AppName", "shop"),
+    ];
+    let headers = headers.map(|(name, value)| (name.to_owned(), value.to_owned()));
+    let mut client = Client::with_timeout(server.address(), std::time::Duration::from_secs(130));
+    let body = form(&[("Listening-Configs", format!("a\u{2}G\u{2}{md5}\u{1}"))]);
+    let listener = thread::spawn(move || {
+        drop(client.send("POST", "/nacos/v1/cs/configs/listener", &headers, Some(body.as_bytes())))
+    });
+    crate::wait::wait_until(std::time::Duration::from_secs(30), "the listener", || {
+        let listed = get(server, "configs/listener", "/G/a", &[]).to_string();
+        if listed.contains(md5) { Ok(()) } else { Err(listed) }
+    });
+    listener
+}
+
+/// The MD5 of the texts `1` and `2`.
+const MD5S: [&str; 2] = ["c4ca4238a0b923820dcc509a6f75849b", "c81e728d9d4c2f636f067f89cc14862c"];
+
+/// Applies at `server` while a client listens at `other`.
+fn wait_for_a_listener(server: &Server, other: &Server) {
+    publish(other, "/G/a", &[("content", "1")]);
+    let (listener, folder) = (listen(other, MD5S[0]), Folder::of(&[("G/a", "2")]));
+    let mut waiting = start(server, &["apply", folder.path(), "--yes", "--wait", "--timeout", "100s"]);
+    listener.join().unwrap();
+    assert!(waiting.try_wait().unwrap().is_none());
+    let listener = listen(other, MD5S[1]);
+    finish(waiting, "").is(0, &["Listeners: 1 up to date, 0 not"]);
+    folder.write("G/a", "3");
+    configs(server, &["apply", folder.path(), "--yes", "--wait", "--timeout", "1s"])
+        .is(1, &["! shop at 127.0.0.1", "public/G/a"]);
+    listener.join().unwrap();
+}
+
+#[test]
+fn an_apply_waits_for_its_listeners_and_names_one_that_does_not_come_back() {
+    let server = Server::start(&[]);
+    wait_for_a_listener(&server, &server);
+}

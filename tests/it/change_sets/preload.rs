@@ -1,0 +1,45 @@
+//! Tests of `--preload` on a node that runs alone.
+
+use std::time::Duration;
+
+use super::sources::{DUMP, DUMPED};
+use super::*;
+
+#[test]
+fn an_empty_node_is_filled_once() {
+    let folder = Folder::of(&[("dump.sql", DUMP)]);
+    let mut server = Server::start(&["--preload", &folder.file("dump.sql")]);
+    assert_eq!(["/G/shop.yml", "dev/G/shop.yml"].map(|key| text(&server, key).unwrap()), [DUMPED, "name: test"]);
+    configs(&server, &["undo", "1", "--yes"]).is(0, &["2 removed"]);
+    fs::remove_file(folder.file("dump.sql")).unwrap();
+    server.kill9();
+    server.restart();
+    assert_eq!(text(&server, "/G/shop.yml"), None);
+}
+
+#[test]
+fn a_node_with_only_an_instance_is_not_touched() {
+    let (mut server, folder) = (Server::start(&[]), Folder::of(&[("G/a", "1")]));
+    post(&server, "ns/instance?serviceName=s&ip=127.0.0.1&port=1&metadata=preserved.ip.delete.timeout=600000");
+    server.kill9();
+    server.set_variable("NACRE_PRELOAD", folder.path());
+    server.restart();
+    assert_eq!(text(&server, "/G/a"), None);
+}
+
+#[test]
+fn a_bad_source_stops_the_start_and_leaves_the_node_empty() {
+    let folder = Folder::of(&[("a.yml", "a: 1"), ("b c.yml", "b: 1")]);
+    let mut server = Server::stopped(&["--preload", folder.path(), "--preload-namespace", "dev", "--auth"], |_| {});
+    server.configure("nacre.auth.admin.password=nacos\n");
+    server.spawn();
+    assert_eq!(server.wait_end(Duration::from_secs(60)).code(), Some(1));
+    assert!(server.log().contains("b c.yml: invalid dataId"), "{}", server.log());
+    fs::remove_file(folder.file("b c.yml")).unwrap();
+    server.restart();
+    let site = Site::of(server);
+    assert_eq!(
+        site.by(&site.admin, "GET", "/v1/cs/configs?tenant=dev&group=DEFAULT_GROUP&dataId=a.yml").text(),
+        "a: 1"
+    );
+}

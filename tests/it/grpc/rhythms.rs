@@ -1,0 +1,73 @@
+//! A client that may be unable to answer a question for a sign of life has as much time as in Nacos (`spec/grpc.md` 4.1).
+
+use std::time::{Duration, Instant};
+
+use serde_json::json;
+
+use super::client::Client;
+use super::cluster::Cluster;
+use super::query;
+
+const HYPERF: &str = "Nacos-Hyperf-Client:v3.1";
+
+/// Connects a client that answers nothing, and registers an instance of the service `G@@name`.
+async fn mute(port: u16, version: &str, name: &str) -> Client {
+    let mut client = Client::connect_as(port, version).await;
+    client.answers = false;
+    client.register(name, "10.0.0.1").await;
+    client
+}
+
+/// Lets a second client register the same instance through the member `node`, and deregister it. The first client only
+/// sends a health check after 17 s, which is later than the second one's instance would expire.
+async fn outlast_a_second_client(cluster: &Cluster, node: usize, name: &str) {
+    let began = Instant::now();
+    let (mut slow, mut second) = (mute(cluster.port(0), HYPERF, name).await, cluster.connect(node).await);
+    second.register_with(name, json!({"ip": "10.0.0.1", "port": 80, "weight": 2})).await;
+    let mut readers = Vec::new();
+    for node in 0..3 {
+        let mut reader = Client::connect_lively(cluster.port(node)).await;
+        while reader.succeed("ServiceQueryRequest", query(name)).await["serviceInfo"]["hosts"][0]["weight"] != 2.0 {
+            assert!(began.elapsed() < Duration::from_secs(15), "{name} has not reached member {node}");
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+        readers.push(reader);
+    }
+    second.deregister(name, "10.0.0.1").await;
+    let mut weights = Vec::new();
+    while weights != [1.0; 3] {
+        assert!(began.elapsed() < Duration::from_secs(60), "{name} still has the weights {weights:?}");
+        if began.elapsed() > Duration::from_secs(17) {
+            slow.succeed("HealthCheckRequest", json!({})).await;
+        }
+        let asked = slow.next_within(Duration::from_millis(250)).await;
+        assert!(asked.is_none() || began.elapsed() > Duration::from_millis(19_900), "{name}: {asked:?}");
+        weights.clear();
+        for reader in &mut readers {
+            let answer = reader.succeed("ServiceQueryRequest", query(name)).await;
+            let host = &answer["serviceInfo"]["hosts"][0];
+            assert_eq!(host["healthy"], true, "after {:?}: {answer}", began.elapsed());
+            weights.extend(host["weight"].as_f64());
+        }
+    }
+}
+
+async fn fall_silent(cluster: &Cluster) {
+    let began = Instant::now();
+    let mut silent = mute(cluster.port(0), "a client that nobody knows", "silent").await;
+    assert_eq!(silent.next().await.0, "ClientDetectionRequest");
+    assert!(began.elapsed() > Duration::from_millis(19_900), "it was asked after {:?}", began.elapsed());
+    silent.stream_end().await;
+    assert!(began.elapsed() > Duration::from_millis(24_900), "it was closed after {:?}", began.elapsed());
+}
+
+/// The cases run at the same time, because each of them mostly waits.
+#[tokio::test]
+async fn a_slow_client_is_not_asked_early_and_keeps_its_instances() {
+    let cluster = Cluster::start_with(&[]);
+    tokio::join!(
+        outlast_a_second_client(&cluster, 0, "same-member"),
+        outlast_a_second_client(&cluster, 1, "other-member"),
+        fall_silent(&cluster),
+    );
+}

@@ -1,0 +1,317 @@
+//! Tests the journal of a real node: its entries, the lists of the past, and what happens to its file.
+
+mod outages;
+mod past;
+
+use std::fs;
+use std::io::{BufRead, BufReader, Write};
+use std::process::{Command, Stdio};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use serde_json::Value;
+
+use crate::auth::{PROPERTIES, Site, start_with_logins};
+use crate::client::Answer;
+use crate::cluster::trio::{Trio, owned_by};
+use crate::server::Server;
+use crate::wait::wait_until;
+
+const PATIENCE: Duration = Duration::from_secs(30);
+/// An instance with these metadata needs no beats during a test.
+const KEEP: &str = "metadata=preserved.heart.beat.timeout=600000,preserved.ip.delete.timeout=900000";
+
+fn now_ms() -> u64 {
+    SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_millis() as u64
+}
+
+fn send(server: &Server, method: &str, target: &str) -> Answer {
+    server.client().send(method, &format!("/nacos/v1/{target}"), &[], None).unwrap()
+}
+
+fn change(server: &Server, method: &str, target: &str) {
+    let answer = send(server, method, target);
+    assert_eq!(answer.status, 200, "{method} {target}: {}", answer.text());
+}
+
+fn json(answer: &Answer) -> Value {
+    serde_json::from_slice(&answer.body).unwrap_or_else(|_| panic!("{}: {}", answer.status, answer.text()))
+}
+
+/// Returns the entries of a query, the oldest first.
+fn entries(server: &Server, query: &str) -> Vec<Value> {
+    let page = json(&send(server, "GET", &format!("journal?pageSize=1000&{query}")));
+    page["entries"].as_array().unwrap().iter().rev().cloned().collect()
+}
+
+/// Prints the named fields of each entry.
+fn lines(entries: &[Value], fields: &str) -> Vec<String> {
+    let line = |entry: &Value| {
+        let values = fields.split(' ').filter_map(|field| entry[field].as_str()).filter(|value| !value.is_empty());
+        values.collect::<Vec<_>>().join(" ")
+    };
+    entries.iter().map(line).collect()
+}
+
+fn wait_for_lines(server: &Server, query: &str, fields: &str, expected: &[&str]) {
+    wait_until(PATIENCE, query, || {
+        let found = lines(&entries(server, query), fields);
+        if found == expected { Ok(()) } else { Err(format!("{found:#?}")) }
+    });
+}
+
+fn nacre(arguments: &[&str]) -> (Option<i32>, String) {
+    let output = Command::new(env!("CARGO_BIN_EXE_nacre")).args(arguments).output().unwrap();
+    (output.status.code(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
+}
+
+#[test]
+fn every_change_has_its_author_and_each_user_sees_what_they_may_read() {
+    let mut site = Site::of(Server::configured(&[], PROPERTIES));
+    let ann = site.user("ann", "secret-password", &[("dev:*:*", "rw")]);
+    let changes = [
+        (&site.admin, "POST", "console/namespaces?customNamespaceId=dev&namespaceName=Dev"),
+        (&ann, "POST", "ns/instance?namespaceId=dev&serviceName=s&ip=127.0.0.9&port=1"),
+        (&ann, "PATCH", "ns/instance?namespaceId=dev&serviceName=s&ip=127.0.0.9&port=1&weight=0.5&enabled=false"),
+        (&ann, "PUT", "ns/service?namespaceId=dev&serviceName=s&protectThreshold=0.3"),
+        (&ann, "POST", "cs/configs?tenant=dev&group=G&dataId=d&content=secret-text"),
+        (&site.admin, "POST", "cs/configs?group=G&dataId=hidden&content=secret-text"),
+        (&site.admin, "PUT", "ns/operator/switches?entry=pushEnabled&value=false"),
+        (&ann, "DELETE", "ns/instance?namespaceId=dev&serviceName=s&ip=127.0.0.9&port=1"),
+    ];
+    for (token, method, target) in changes {
+        assert_eq!(site.by(token, method, &format!("/v1/{target}")).status, 200, "{target}");
+    }
+    site.server.term();
+    site.server.restart();
+    let fields = "kind namespaceId name action instance detail user address";
+    let seen = |token: &str, kinds| lines(&entries(&site.server, &format!("accessToken={token}&kind={kinds}")), fields);
+    let expected = [
+        "namespace dev created name: Dev nacos 127.0.0.1",
+        "instance dev s registered 127.0.0.9:1 ann 127.0.0.1",
+        "instance dev s drained 127.0.0.9:1 weight: 1 → 0.5 ann 127.0.0.1",
+        "service dev s updated protectThreshold: 0.3 ann 127.0.0.1",
+        "configuration dev d created ann 127.0.0.1",
+        "switch updated pushEnabled: true → false nacos 127.0.0.1",
+        "instance dev s deregistered 127.0.0.9:1 ann 127.0.0.1",
+    ];
+    assert_eq!(seen(&ann, "namespace,instance,service,configuration,switch,account"), expected);
+    assert_eq!(seen(&site.admin, "configuration").len(), 2);
+    assert!(seen(&site.admin, "account").contains(&"account ann created role ann nacos 127.0.0.1".to_owned()));
+    assert_eq!(
+        lines(&entries(&site.server, &format!("accessToken={ann}&kind=node")), "action"),
+        ["started", "stopped", "started"]
+    );
+    for (token, target) in [("", "/v1/journal"), (&ann, "/v1/journal/instances?serviceName=s")] {
+        assert_eq!(site.by(token, "GET", target).status, 403, "{target}");
+    }
+    site.server.term();
+    let file = fs::read(site.server.home().join("data/journal.db")).unwrap();
+    assert!(["secret-", "$2a$"].iter().all(|secret| !String::from_utf8_lossy(&file).contains(secret)));
+}
+
+#[test]
+fn an_import_has_an_entry_and_a_log_line_for_each_text_even_after_a_kill() {
+    let mut server = Server::start(&[]);
+    let mut archive = zip::ZipWriter::new(std::io::Cursor::new(Vec::new()));
+    for number in 0..200 {
+        archive.start_file(format!("G/text-{number}"), zip::write::SimpleFileOptions::default()).unwrap();
+        archive.write_all(b"a=1").unwrap();
+    }
+    let head = b"--b\r\nContent-Disposition: form-data; name=\"file\"; filename=\"a.zip\"\r\n\r\n";
+    let body = [head, &archive.finish().unwrap().into_inner()[..], b"\r\n--b--\r\n"].concat();
+    let headers = [("Content-Type".to_owned(), "multipart/form-data; boundary=b".to_owned())];
+    let answer = server.client().send("POST", "/nacos/v1/cs/configs?import=true", &headers, Some(&body)).unwrap();
+    assert_eq!(json(&answer)["data"]["succCount"], 200);
+    wait_until(PATIENCE, "a log line for each text", || {
+        let log = fs::read_to_string(server.home().join("logs/naming-server.log")).unwrap_or_default();
+        if log.matches("was published").count() == 200 { Ok(()) } else { Err(log) }
+    });
+    assert_eq!(entries(&server, "kind=configuration").len(), 200);
+    // An earlier copy of the journal stands for one whose last entries were lost.
+    server.term();
+    let file = server.home().join("data/journal.db");
+    let earlier = fs::read(&file).unwrap();
+    server.restart();
+    change(&server, "POST", "cs/configs?group=G&dataId=text-7&content=b");
+    change(&server, "POST", "ns/instance?serviceName=p&ip=127.0.0.9&port=1&ephemeral=false");
+    server.term();
+    fs::write(&file, earlier).unwrap();
+    server.restart();
+    assert_eq!(lines(&entries(&server, "dataId=text-7"), "action address"), ["created 127.0.0.1", "updated 127.0.0.1"]);
+    assert_eq!(
+        lines(&entries(&server, "serviceName=p"), "kind action cause")[..2],
+        ["service created store", "instance registered store"]
+    );
+}
+
+#[test]
+fn all_members_have_the_same_entry_for_an_agreed_change_also_one_that_was_away() {
+    let mut trio = Trio::stopped(PROPERTIES, |_, _| std::net::Ipv4Addr::LOCALHOST);
+    start_with_logins(&mut trio);
+    let token =
+        json(&send(&trio.servers[0], "POST", "auth/login?username=nacos&password=nacos"))["accessToken"].clone();
+    let token = format!("accessToken={}", token.as_str().unwrap());
+    wait_until(PATIENCE, "all know their format levels", || {
+        let mut nodes =
+            trio.servers.iter().map(|server| send(server, "GET", &format!("core/cluster/nodes?{token}")).text());
+        nodes.try_for_each(|nodes| if nodes.matches("nacreFormatLevel").count() == 3 { Ok(()) } else { Err(nodes) })
+    });
+    let service = owned_by(1, 3, "forwarded");
+    change(&trio.servers[0], "POST", &format!("ns/instance?serviceName={service}&ip=10.0.0.1&port=1&{token}"));
+    let of_instance = |server| lines(&entries(server, &format!("kind=instance&{token}")), "action user address");
+    assert!(trio.servers.iter().any(|server| of_instance(server) == ["registered nacos 127.0.0.1"]));
+    trio.kill9(&[2]);
+    for target in
+        ["cs/configs?group=G&dataId=d&content=a", "console/namespaces?customNamespaceId=dev&namespaceName=Dev"]
+    {
+        wait_until(PATIENCE, target, || {
+            let answer = send(&trio.servers[0], "POST", &format!("{target}&{token}"));
+            if answer.status == 200 { Ok(()) } else { Err(answer.text()) }
+        });
+    }
+    trio.servers[2].restart();
+    let agreed = |server| {
+        let mut found = entries(server, &format!("kind=configuration,namespace&user=nacos&{token}"));
+        found.iter_mut().for_each(|entry| entry["id"] = Value::Null);
+        found
+    };
+    wait_until(PATIENCE, "the same entries", || {
+        let found: Vec<_> = trio.servers.iter().map(agreed).collect();
+        if found[0].len() >= 2 && found[0] == found[1] && found[0] == found[2] {
+            Ok(())
+        } else {
+            Err(format!("{found:#?}"))
+        }
+    });
+}
+
+#[test]
+fn a_damaged_or_removed_journal_is_reported_and_harms_nothing() {
+    let mut server = Server::start(&[]);
+    let (data, garbage) = (server.home().join("data"), vec![0x5A; 60_000]);
+    change(&server, "POST", &format!("ns/instance?serviceName=s&ip=10.0.0.1&port=1&{KEEP}"));
+    let has_list = |server: &Server| {
+        wait_until(PATIENCE, "the present list", || {
+            let answer = send(server, "GET", "journal/instances?serviceName=s");
+            if answer.text().contains("10.0.0.1") { Ok(()) } else { Err(answer.text()) }
+        });
+    };
+    for kept_bytes in [0, 4_096] {
+        server.term();
+        let start = fs::read(data.join("journal.db")).unwrap()[..kept_bytes].to_vec();
+        fs::write(data.join("journal.db"), [start, garbage.clone()].concat()).unwrap();
+        let before_ms = now_ms() - 1;
+        server.restart();
+        wait_for_lines(&server, "kind=trouble", "name action", &["journal began"]);
+        assert!(fs::read(data.join("journal.db-damaged")).unwrap().ends_with(&garbage[..100]));
+        assert_eq!(send(&server, "GET", &format!("journal/instances?serviceName=s&at={before_ms}")).status, 404);
+        has_list(&server);
+    }
+    fs::remove_file(data.join("journal.db")).unwrap();
+    wait_for_lines(
+        &server,
+        "kind=trouble",
+        "detail",
+        &["a new journal was begun, because the old one can't be used: the file was removed"],
+    );
+    has_list(&server);
+
+    // A folder with the name of the file can't be written, as on a full disk.
+    server.term();
+    fs::remove_file(data.join("journal.db")).unwrap();
+    fs::create_dir(data.join("journal.db")).unwrap();
+    server.restart();
+    // The node serves before its journal has tried the file, so an earlier change could come before the trouble.
+    wait_for_lines(&server, "kind=trouble", "action", &["began"]);
+    change(&server, "POST", "console/namespaces?customNamespaceId=dev&namespaceName=Dev");
+    wait_for_lines(&server, "kind=trouble,namespace", "kind action", &["trouble began", "namespace created"]);
+    fs::remove_dir(data.join("journal.db")).unwrap();
+    let all = ["trouble began", "namespace created", "trouble ended"];
+    wait_for_lines(&server, "kind=trouble,namespace", "kind action", &all);
+    server.term();
+    server.restart();
+    wait_for_lines(&server, "kind=trouble,namespace", "kind action", &all);
+}
+
+#[test]
+fn a_reader_that_never_ends_does_not_let_the_journal_grow() {
+    let server = Server::configured(&["--durability", "written"], "nacre.journal.max-bytes=1MB");
+    let (data, filler) = (server.home().join("data"), "x".repeat(10_000));
+    wait_for_lines(&server, "kind=node", "action", &["started"]);
+    let reader =
+        rusqlite::Connection::open_with_flags(data.join("journal.db"), rusqlite::OpenFlags::SQLITE_OPEN_READ_ONLY)
+            .unwrap();
+    reader.execute_batch("BEGIN; SELECT count(*) FROM journal").unwrap();
+    for number in 0..150 {
+        change(&server, "POST", &format!("ns/instance?serviceName=s&ip=10.0.0.1&port=1&{KEEP},a={number}{filler}"));
+    }
+    wait_for_lines(&server, "kind=trouble", "action", &["began"]);
+    drop(reader);
+    wait_for_lines(&server, "kind=trouble", "action", &["began", "ended"]);
+    assert!(fs::metadata(data.join("journal.db-wal")).unwrap().len() <= 1 << 20);
+}
+
+#[test]
+fn a_full_journal_keeps_its_size_and_what_operators_did() {
+    let server = Server::configured(&["--durability", "written"], "nacre.journal.max-bytes=1MB");
+    let (mut client, filler, first_ms) = (server.client(), "x".repeat(1_000), now_ms());
+    change(&server, "POST", "console/namespaces?customNamespaceId=dev&namespaceName=Dev");
+    for number in 0..3_000 {
+        let target = format!("/nacos/v1/ns/instance?serviceName=s&ip=10.0.0.1&port=1&{KEEP},a={number}{filler}");
+        assert_eq!(client.send("POST", &target, &[], None).unwrap().status, 200);
+    }
+    wait_until(PATIENCE, "the journal is trimmed", || {
+        let bytes = fs::metadata(server.home().join("data/journal.db")).unwrap().len();
+        let answer = send(&server, "GET", &format!("journal/instances?serviceName=s&at={first_ms}")).text();
+        if bytes <= 1 << 20 && answer.contains("before the retention") {
+            Ok(())
+        } else {
+            Err(format!("{bytes}: {answer:.200}"))
+        }
+    });
+    assert_eq!(lines(&entries(&server, "kind=namespace,trouble"), "action"), ["created"]);
+    assert!(send(&server, "GET", "journal/instances?serviceName=s").text().contains("\"2999x"));
+}
+
+#[test]
+fn the_command_prints_follows_and_reads_a_stopped_node() {
+    let mut server = Server::start(&[]);
+    let (address, home) = (server.address().to_string(), server.home().display().to_string());
+    let mut follower = Command::new(env!("CARGO_BIN_EXE_nacre"));
+    let mut follower =
+        follower.args(["journal", "--server", &address, "--follow"]).stdout(Stdio::piped()).spawn().unwrap();
+    let mut followed = BufReader::new(follower.stdout.take().unwrap()).lines().map(Result::unwrap);
+    let first = followed.next();
+    change(&server, "POST", &format!("ns/instance?serviceName=orders&ip=10.0.0.1&port=80&{KEEP},a=%1B[31m"));
+    let (second, then) = (followed.next(), now_ms().to_string());
+    follower.kill().unwrap();
+    follower.wait().unwrap();
+    assert!(first.unwrap().contains("node started"));
+    assert!(second.unwrap().ends_with("instance public/DEFAULT_GROUP/orders registered: 10.0.0.1:80 (from 127.0.0.1)"));
+    std::thread::sleep(Duration::from_millis(2));
+    change(&server, "DELETE", "ns/instance?serviceName=orders&ip=10.0.0.1&port=80");
+    let cases = [
+        (
+            &["--service", "orders", "--at", &then][..],
+            0,
+            "1 instance\n10.0.0.1:80           healthy   weight 1    DEFAULT a=\\u{1b}[31m",
+        ),
+        (&["--service", "orders", "--at", "-2h"], 1, "before the retention"),
+        (&["--service", "orders", "--at", "+1h"], 2, "is in the future"),
+        (&["--service", "orders", "--at", "soon"], 2, "must be a time such as"),
+        (&["--kind", "instance", "-n", "1", "--json"], 0, "\"action\":\"deregistered\""),
+        (&["--kind", "instances"], 2, "must be a list of instance, service"),
+        (&["--until", "-40d"], 1, "only complete from"),
+    ];
+    for source in [["--server", &address], ["--home", &home]] {
+        for (flags, code, text) in &cases {
+            let (status, output) = nacre(&[&["journal"], &source[..], flags].concat());
+            assert!(status == Some(*code) && output.contains(text), "{source:?} {flags:?}: {status:?} {output}");
+        }
+        if source[0] == "--server" {
+            server.term();
+        }
+    }
+    assert!(nacre(&["journal", "--home", &home, "--service", "orders", "--at", "now"]).1.contains("the node was down"));
+    assert_eq!(nacre(&["journal", "--server", &address]).0, Some(3));
+}

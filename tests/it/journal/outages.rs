@@ -1,0 +1,200 @@
+//! Tests outages and their notifications, with a receiver on the loopback interface.
+
+use std::collections::HashMap;
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::TcpListener;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use base64::Engine as _;
+use hmac::{Hmac, KeyInit, Mac};
+use serde_json::Value;
+
+use super::{KEEP, PATIENCE, change, entries, lines, nacre, send, wait_for_lines};
+use crate::cluster::trio::Trio;
+use crate::metrics::OPENED;
+use crate::server::Server;
+use crate::wait::wait_until;
+
+/// An instance with these metadata is gone a second after its registration.
+const DYING: &str =
+    "metadata=preserved.heart.beat.interval=500,preserved.heart.beat.timeout=1000,preserved.ip.delete.timeout=1000";
+
+/// Takes notifications, or refuses them with status 200 as chats do.
+#[derive(Clone, Default)]
+struct Receiver {
+    url: String,
+    refuses: Arc<AtomicBool>,
+    /// The body of each request, and whether it was taken.
+    requests: Arc<Mutex<Vec<(Value, bool)>>>,
+}
+
+impl Receiver {
+    fn start() -> Self {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let receiver = Self { url: format!("http://{}/hook", listener.local_addr().unwrap()), ..Self::default() };
+        let shared = receiver.clone();
+        // A sender that is killed may leave a request unfinished.
+        std::thread::spawn(move || {
+            listener.incoming().flatten().for_each(|stream| _ = shared.answer(BufReader::new(stream)))
+        });
+        receiver
+    }
+
+    fn answer(&self, mut stream: BufReader<std::net::TcpStream>) -> Option<()> {
+        let head = stream.by_ref().lines().map_while(Result::ok).take_while(|line| !line.is_empty());
+        let headers: HashMap<_, _> =
+            head.filter_map(|line| line.split_once(": ").map(|(a, b)| (a.to_lowercase(), b.to_owned()))).collect();
+        let mut body = vec![0; headers.get("content-length")?.parse().ok()?];
+        stream.read_exact(&mut body).ok()?;
+        let signed =
+            format!("{}.{}.{}", headers["webhook-id"], headers["webhook-timestamp"], String::from_utf8_lossy(&body));
+        let mac = Hmac::<sha2::Sha256>::new_from_slice(b"key").unwrap().chain_update(signed).finalize().into_bytes();
+        let is_signed =
+            headers["webhook-signature"] == format!("v1,{}", base64::engine::general_purpose::STANDARD.encode(mac));
+        let is_taken = is_signed && !self.refuses.load(Relaxed);
+        self.requests.lock().unwrap().push((serde_json::from_slice(&body).ok()?, is_taken));
+        write!(stream.get_mut(), "HTTP/1.1 200 OK\r\nContent-Length: 13\r\n\r\n{{\"errcode\":{}}}", u8::from(!is_taken))
+            .ok()
+    }
+
+    fn properties(&self, outage_ms: u64) -> String {
+        format!(
+            "{OPENED}\nnacre.journal.outage-ms={outage_ms}\nnacre.notify.url={}\nnacre.notify.secret=key\n",
+            self.url
+        )
+    }
+
+    /// Returns the entries of each message that was taken.
+    fn taken(&self) -> Vec<Vec<String>> {
+        let requests = self.requests.lock().unwrap();
+        let taken = requests.iter().filter(|(_, is_taken)| *is_taken);
+        taken.map(|(body, _)| lines(body["entries"].as_array().unwrap(), "kind name action")).collect()
+    }
+
+    fn wait_for(&self, line: &str) {
+        wait_until(2 * PATIENCE, line, || {
+            let taken = self.taken();
+            if taken.concat().iter().any(|one| one == line) { Ok(()) } else { Err(format!("{taken:?}")) }
+        });
+    }
+
+    fn wait_for_refusals(&self, count: usize) {
+        wait_until(2 * PATIENCE, "attempts", || {
+            let refused = self.requests.lock().unwrap().iter().filter(|(_, is_taken)| !is_taken).count();
+            if refused >= count { Ok(()) } else { Err(format!("{refused} were refused")) }
+        });
+    }
+}
+
+fn register(server: &Server, service: &str, metadata: &str) {
+    change(server, "POST", &format!("ns/instance?serviceName={service}&ip=10.0.0.1&port=80&{metadata}"));
+}
+
+#[test]
+fn an_outage_is_shown_and_sent_once_and_outlasts_a_restart() {
+    let receiver = Receiver::start();
+    let mut server = Server::configured(&[], &receiver.properties(2_000));
+    let home = server.home().display().to_string();
+    receiver.refuses.store(true, Relaxed);
+    for service in ["retired", "needed"] {
+        register(&server, service, KEEP);
+    }
+    let agent = [("User-Agent".to_owned(), "Nacos-Java-Client:v1.4.2".to_owned())];
+    let subscription = "/nacos/v1/ns/instance/list?serviceName=needed&udpPort=9&clientIP=127.0.0.1&app=shop";
+    assert_eq!(server.client().send("GET", subscription, &agent, None).unwrap().status, 200);
+    for service in ["retired", "needed"] {
+        change(&server, "DELETE", &format!("ns/instance?serviceName={service}&ip=10.0.0.1&port=80"));
+    }
+    wait_for_lines(&server, "kind=outage", "name action cause", &["needed began request"]);
+    let overview = server.client().get("/nacos/").unwrap().text();
+    assert!(overview.contains("No usable instance since") && !overview.contains("All services are well"), "{overview}");
+    register(&server, "dead", DYING);
+    let began = ["needed began request", "dead began silence"];
+    wait_for_lines(&server, "kind=outage", "name action cause", &began);
+    let metrics = server.client().get("/nacos/actuator/prometheus").unwrap().text();
+    assert!(
+        metrics.contains(r#"nacre_service_outage{namespace_id="public",group="DEFAULT_GROUP",service_name="dead""#),
+        "{metrics}"
+    );
+    receiver.wait_for_refusals(2);
+    let (code, output) = nacre(&["notify", "test", "--home", &home]);
+    assert!(code == Some(1) && output.contains("errcode"), "{output}");
+
+    server.kill9();
+    receiver.refuses.store(false, Relaxed);
+    server.restart();
+    receiver.wait_for("outage dead began");
+    register(&server, "dead", KEEP);
+    change(&server, "DELETE", "journal/outage?serviceName=needed");
+    assert_eq!(send(&server, "DELETE", "journal/outage?serviceName=retired").status, 400);
+    receiver.wait_for("outage dead ended");
+    receiver.wait_for("outage needed dismissed");
+    assert_eq!(receiver.taken()[0], ["outage needed began", "outage dead began"]);
+    assert_eq!(receiver.taken().concat().len(), 4);
+    assert!(server.client().get("/nacos/").unwrap().text().contains("All services are well"));
+    assert_eq!(nacre(&["notify", "test", "--home", &home]).0, Some(0));
+}
+
+#[test]
+fn instances_that_die_while_the_node_is_down_are_an_outage_and_those_that_return_are_none() {
+    let mut server = Server::configured(&[], "nacre.journal.outage-ms=4000\nnacre.restore.max-downtime-ms=0");
+    for service in ["dead", "alive"] {
+        register(&server, service, KEEP);
+    }
+    server.term();
+    std::thread::sleep(Duration::from_millis(20));
+    server.restart();
+    change(&server, "PUT", "ns/instance/beat?serviceName=alive&ip=10.0.0.1&port=80");
+    wait_for_lines(&server, "kind=outage", "name action cause", &["dead began downtime"]);
+}
+
+#[test]
+fn a_member_that_gets_no_answers_begins_no_outage() {
+    let trio = Trio::start("nacre.journal.outage-ms=10000");
+    register(&trio.servers[2], "elsewhere", &DYING.replace("delete.timeout=1000", "delete.timeout=3000"));
+    trio.servers[..2].iter().for_each(|server| server.signal("STOP"));
+    // This takes longer than the outage would.
+    wait_until(2 * PATIENCE, "a trouble", || {
+        let troubles = lines(&entries(&trio.servers[2], "kind=trouble&name=unfit"), "action");
+        if troubles == ["began"] { Ok(()) } else { Err(format!("{troubles:?}")) }
+    });
+    let outages = entries(&trio.servers[2], "kind=outage");
+    trio.servers[..2].iter().for_each(|server| server.signal("CONT"));
+    assert_eq!(outages, [] as [Value; 0]);
+}
+
+#[test]
+fn a_cluster_sends_an_outage_once_although_its_sender_dies_and_none_for_a_rolling_restart() {
+    let receiver = Receiver::start();
+    let mut trio = Trio::start(&receiver.properties(15_000));
+    register(&trio.servers[0], "steady", KEEP);
+    receiver.refuses.store(true, Relaxed);
+    register(&trio.servers[1], "dead", DYING);
+    receiver.wait_for_refusals(1);
+    let sender = receiver.requests.lock().unwrap()[0].0["node"].as_str().unwrap().to_owned();
+    let sender = trio.addresses().iter().position(|address| address.to_string() == sender).unwrap();
+    trio.kill9(&[sender]);
+    receiver.refuses.store(false, Relaxed);
+    receiver.wait_for("outage dead began");
+    trio.start_again(&[sender]);
+    for member in 0..3 {
+        trio.servers[member].term();
+        trio.start_again(&[member]);
+        trio.wait_up();
+    }
+    change(&trio.servers[2], "DELETE", "journal/outage?serviceName=dead");
+    receiver.wait_for("outage dead dismissed");
+    for server in &trio.servers {
+        wait_for_lines(server, "kind=outage", "name action", &["dead began", "dead dismissed"]);
+        wait_until(PATIENCE, "nothing waits", || {
+            let metrics = server.client().get("/nacos/actuator/prometheus").unwrap().text();
+            let line = metrics.lines().find(|line| line.starts_with("nacre_notifications_waiting")).unwrap();
+            if line.ends_with(" 0") || line.ends_with(" 0.0") { Ok(()) } else { Err(line.to_owned()) }
+        });
+        assert_eq!(entries(server, "kind=trouble"), [] as [Value; 0]);
+    }
+    assert_eq!(receiver.taken().concat(), ["outage dead began", "outage dead dismissed"]);
+}

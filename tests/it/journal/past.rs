@@ -1,0 +1,119 @@
+//! Compares the journal's lists of the past with those that the node had really served.
+
+use std::thread::sleep;
+use std::time::Duration;
+
+use serde_json::Value;
+
+use super::{KEEP, PATIENCE, change, entries, json, lines, now_ms, send};
+use crate::server::Server;
+use crate::wait::wait_until;
+
+const SERVICES: usize = 3;
+
+/// Returns what the list of Nacos 2 and that of the journal both say about each instance.
+fn hosts(list: &Value) -> Vec<String> {
+    let fields = ["ip", "port", "clusterName", "weight", "ephemeral", "metadata"];
+    let host = |host: &Value| fields.map(|field| host[field].to_string()).join(" ");
+    let mut hosts: Vec<_> = list["hosts"].as_array().unwrap_or_else(|| panic!("{list}")).iter().map(host).collect();
+    hosts.sort();
+    hosts
+}
+
+fn served(server: &Server, service: &str) -> Vec<String> {
+    hosts(&json(&send(server, "GET", &format!("ns/instance/list?serviceName={service}"))))
+}
+
+fn random_change(server: &Server, rng: &mut fastrand::Rng) {
+    let (service, host) = (rng.usize(..SERVICES), rng.u8(1..6));
+    let named = format!("ns/instance?serviceName=s{service}&ip=127.0.0.{host}&port=9&ephemeral={}", host != 1);
+    // Some of these are refused, because the instance or the service is not there.
+    match rng.u8(..20) {
+        0..8 => send(server, "POST", &format!("{named}&weight={}&{KEEP},v={}", rng.u8(1..4), rng.u8(..3))),
+        8..13 => send(server, "DELETE", &named),
+        13..19 => send(server, "PATCH", &format!("{named}&enabled={}", rng.bool())),
+        _ => send(server, "DELETE", &format!("ns/service?serviceName=s{service}")),
+    };
+}
+
+#[test]
+fn the_list_of_any_moment_is_the_one_that_was_served_or_a_gap() {
+    let seed = std::env::var("JOURNAL_SEED").map_or(1, |seed| seed.parse().unwrap());
+    let (mut server, mut rng) = (Server::start(&["--durability", "written"]), fastrand::Rng::with_seed(seed));
+    // The times in which nothing changed, each with the lists, and those from a kill to the next start.
+    let (mut quiet, mut downtimes) = (Vec::new(), Vec::new());
+    for life in 0..6 {
+        for _ in 0..120 {
+            random_change(&server, &mut rng);
+            let (from_ms, lists) = (now_ms(), [0, 1, 2].map(|service| served(&server, &format!("s{service}"))));
+            sleep(Duration::from_millis(rng.u64(2..25)));
+            quiet.push((from_ms..now_ms(), lists));
+        }
+        let killed_ms = now_ms();
+        if life == 3 {
+            assert!(server.term().success())
+        } else {
+            server.kill9()
+        }
+        server.restart();
+        downtimes.push((killed_ms, now_ms()));
+    }
+    let mut known = 0;
+    for _ in 0..1_000 {
+        let ((span, lists), service) = (&quiet[rng.usize(..quiet.len())], rng.usize(..SERVICES));
+        let at_ms = rng.u64(span.clone());
+        let past = json(&send(&server, "GET", &format!("journal/instances?serviceName=s{service}&at={at_ms}")));
+        if let Some((from_ms, to_ms)) = past["gap"]["fromMs"].as_u64().zip(past["gap"]["toMs"].as_u64()) {
+            let is_short =
+                downtimes.iter().any(|(killed_ms, back_ms)| from_ms + 1_000 >= *killed_ms && to_ms <= *back_ms);
+            assert!(is_short && (from_ms..to_ms).contains(&at_ms), "seed {seed}: {past} at {at_ms} with {downtimes:?}");
+        } else {
+            assert_eq!(hosts(&past), lists[service], "seed {seed}: s{service} at {at_ms}");
+            known += 1;
+        }
+    }
+    assert!(known > 500, "only {known} lists were known");
+    let in_downtime = send(&server, "GET", &format!("journal/instances?serviceName=s0&at={}", downtimes[0].0 + 1));
+    assert!(in_downtime.status == 404 && in_downtime.text().contains("has a gap"), "{}", in_downtime.text());
+    let future = send(&server, "GET", &format!("journal/instances?serviceName=s0&at={}", now_ms() + 60_000));
+    assert!(future.status == 400 && future.text().contains("in the future"), "{}", future.text());
+}
+
+#[test]
+fn a_flood_makes_a_gap_in_its_service_and_hides_no_change_of_an_operator() {
+    let server = Server::start(&["--durability", "written"]);
+    for service in ["flooded", "calm"] {
+        change(&server, "POST", &format!("ns/instance?serviceName={service}&ip=10.0.0.1&port=1&{KEEP}"));
+    }
+    let is_over = std::sync::atomic::AtomicBool::new(false);
+    let flood = |thread: u32| {
+        let mut client = server.client();
+        // The bound ends the threads of a test that has failed.
+        for number in (0..200_000).take_while(|_| !is_over.load(std::sync::atomic::Ordering::Relaxed)) {
+            let target =
+                format!("/nacos/v1/ns/instance?serviceName=flooded&ip=10.0.1.{thread}&port=1&{KEEP},n={number}");
+            assert_eq!(client.send("POST", &target, &[], None).unwrap().status, 200);
+        }
+    };
+    let during_ms = std::thread::scope(|scope| {
+        (0..8).for_each(|thread| drop(scope.spawn(move || flood(thread))));
+        wait_until(4 * PATIENCE, "a gap", || {
+            let answer = send(&server, "GET", "journal/instances?serviceName=flooded");
+            sleep(Duration::from_millis(200));
+            if answer.text().contains("\"flood\"") { Ok(()) } else { Err(answer.text()) }
+        });
+        change(&server, "PATCH", "ns/instance?serviceName=flooded&ip=10.0.0.1&port=1&weight=3");
+        change(&server, "POST", &format!("ns/instance?serviceName=calm&ip=10.0.0.2&port=1&{KEEP}"));
+        is_over.store(true, std::sync::atomic::Ordering::Relaxed);
+        now_ms()
+    });
+    let calm = json(&send(&server, "GET", &format!("journal/instances?serviceName=calm&at={during_ms}")));
+    assert_eq!(hosts(&calm), served(&server, "calm"));
+    assert!(
+        lines(&entries(&server, "serviceName=flooded"), "action detail").contains(&"updated weight: 1 → 3".to_owned())
+    );
+    wait_until(PATIENCE, "the gap ends with the present list", || {
+        let now = json(&send(&server, "GET", "journal/instances?serviceName=flooded"));
+        if now["gap"].is_null() && hosts(&now) == served(&server, "flooded") { Ok(()) } else { Err(now.to_string()) }
+    });
+}
