@@ -22,7 +22,6 @@ final class Story {
     private static final int PORT_A = 20881;
     private static final int PORT_B = 20882;
 
-    private static final long BOOT_LIMIT_MS = 60_000;
     private static final long TOLD_LIMIT_MS = 30_000;
     /** Without a rule, the consumer picks a provider at random. So many calls to one provider are no coincidence. */
     private static final int CALLS_IN_A_ROW = 40;
@@ -92,7 +91,7 @@ final class Story {
     private void startProviders() throws Exception {
         Child[] providers = {provider("a", PORT_A, "remote"), provider("b", PORT_B, "local")};
         for (Child provider : providers) {
-            provider.await("done export", BOOT_LIMIT_MS);
+            provider.await("done export", Child.BOOT_LIMIT_MS);
         }
         String[] addresses = {host + ":" + PORT_A, host + ":" + PORT_B};
         checks.check("only_the_application_is_registered", () -> {
@@ -126,7 +125,7 @@ final class Story {
     private Calls startConsumer(String name) throws Exception {
         Child consumer = new Child(work, name, DubboConsumer.class, Arrays.asList(registryOption()), registry);
         consumer.say("refer");
-        consumer.await("done refer", BOOT_LIMIT_MS);
+        consumer.await("done refer", Child.BOOT_LIMIT_MS);
         Calls calls = new Calls();
         Tap.daemon("calls", () -> calls.follow(consumer));
         return calls;

@@ -44,7 +44,7 @@ final class Gateway {
 
     /** Waits until a call reaches a provider, and then goes on calling. */
     void findRoute() throws InterruptedException {
-        port = Integer.parseInt(process.await("serving on ", LIMIT_MS));
+        port = Integer.parseInt(process.await("serving on ", Child.BOOT_LIMIT_MS));
         checks.check("gateway_routes_by_the_name_of_the_service", () -> eventually(LIMIT_MS, () -> {
             String result = call();
             return result.startsWith("called ") ? null : result;

@@ -23,7 +23,6 @@ final class Greeters {
     private static final int PORT_A = 20881;
     private static final int PORT_B = 20882;
 
-    private static final long BOOT_LIMIT_MS = 60_000;
     /**
      * The consumer usually gets a push within a second. Otherwise it polls every 10 s, and less often after failed
      * polls.
@@ -72,7 +71,7 @@ final class Greeters {
 
     private static void order(Child child, String what) throws InterruptedException {
         child.say(what);
-        child.await("done " + what, BOOT_LIMIT_MS);
+        child.await("done " + what, Child.BOOT_LIMIT_MS);
     }
 
     /** Starts all applications. Provider B doesn't offer its service yet. */
@@ -112,7 +111,7 @@ final class Greeters {
     /** Replaces the process of a provider by one that has this pair in its metadata. */
     void replace(String name, String key, String value) throws Exception {
         boolean isA = name.equals("a");
-        (isA ? providerA : providerB).stop(BOOT_LIMIT_MS);
+        (isA ? providerA : providerB).stop(Child.BOOT_LIMIT_MS);
         String port = Integer.toString(isA ? PORT_A : PORT_B);
         Child next = child("new-" + name, DubboProvider.class, name, registry, host, port, key, value);
         if (isA) {

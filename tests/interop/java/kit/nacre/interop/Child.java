@@ -19,6 +19,9 @@ import java.util.concurrent.TimeUnit;
  * to standard output. Its standard error goes to the file WORK/NAME.log.
  */
 final class Child {
+    /** How long an application may take to start. No story checks that time, and a busy machine needs minutes. */
+    static final long BOOT_LIMIT_MS = 300_000;
+
     private final String name;
     private final Process process;
     private final PrintStream input;

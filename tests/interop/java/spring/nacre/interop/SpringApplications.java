@@ -19,7 +19,6 @@ final class SpringApplications {
     static final String GROUP = "INTEROP_GROUP";
     private static final String METADATA = "Grüße, 你好 & a=b";
 
-    private static final long BOOT_LIMIT_MS = 90_000;
     /**
      * The consumer usually gets a push within a second. Otherwise it polls every 10 s, and less often after failed
      * polls.
@@ -72,7 +71,7 @@ final class SpringApplications {
     }
 
     private static String address(Child child) throws InterruptedException {
-        return "127.0.0.1:" + child.await("serving on ", BOOT_LIMIT_MS);
+        return "127.0.0.1:" + child.await("serving on ", Child.BOOT_LIMIT_MS);
     }
 
     /**
@@ -161,14 +160,14 @@ final class SpringApplications {
     /** Replaces the process of a provider by one that has this pair in its metadata. */
     void replace(String name, String key, String value) throws Exception {
         boolean isOne = name.equals("one");
-        (isOne ? one : two).stop(BOOT_LIMIT_MS);
+        (isOne ? one : two).stop(Child.BOOT_LIMIT_MS);
         Child next = provider("new-" + name, name, port(isOne ? addressOne : addressTwo), key + "=" + value);
         if (isOne) {
             one = next;
         } else {
             two = next;
         }
-        next.await("serving on ", BOOT_LIMIT_MS);
+        next.await("serving on ", Child.BOOT_LIMIT_MS);
     }
 
     void providerTwoEnds() {
