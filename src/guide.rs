@@ -72,6 +72,12 @@ pub mod limits {}
 #[doc = include_str!("guide/configurations.md")]
 pub mod configurations {}
 
+/// Gray releases: texts for the clients with some labels, tags or addresses.
+///
+#[doc = include_str!("guide/links.md")]
+#[doc = include_str!("guide/variants.md")]
+pub mod variants {}
+
 /// Checking, comparing and applying configurations from files, and undoing that.
 ///
 #[doc = include_str!("guide/links.md")]

@@ -67,7 +67,7 @@ Examples:
   nacre migrate --from nacos.example --home /srv/nacre --verify       name what has changed since the copy
   NACRE_PASSWORD=... nacre migrate --from nacos.example --username nacos
 
-The command copies namespaces, configurations with their beta texts, services, clusters, persistent and ephemeral \
+The command copies namespaces, configurations with their variants, services, clusters, persistent and ephemeral \
 instances, users with their passwords, roles, permissions and switches. It changes nothing in Nacos. The data folder \
 gets the whole copy or nothing.
 

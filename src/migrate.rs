@@ -53,7 +53,7 @@ pub fn run(
     let job = Job { dir: config.data_dir.clone(), progress };
     tools::check_vacant(&job)?;
     let source = Source::open(flags, progress)?;
-    let (harvest, created) = read(&source, config)?;
+    let (harvest, created) = read(&source, flags, config)?;
     let fingerprints = harvest.fingerprints();
     let advice = config.advice_after_nacos_2().filter(|_| source.generation != Generation::One);
     let (rows, mut report) = harvest.finish(&source, &created, (!flags.dry_run).then(|| job.dir.clone()), advice);
@@ -78,13 +78,13 @@ pub fn verify(
     progress: &(dyn Fn(&str, u64, Option<u64>) + Sync),
 ) -> Result<Changes> {
     let copy = Fingerprints::read(&config.data_dir)?;
-    let (harvest, _) = read(&Source::open(flags, progress)?, config)?;
+    let (harvest, _) = read(&Source::open(flags, progress)?, flags, config)?;
     let stored = tools::stored_rows(&Job { dir: config.data_dir.clone(), progress })?;
     Ok(Changes::since(&copy, &harvest.fingerprints(), &Fingerprints::of(stored.iter())))
 }
 
 /// Reads all data of the server. Also returns the ids of the namespaces that somebody has created.
-fn read(source: &Source<'_>, config: &Config) -> Result<(Harvest, BTreeSet<String>)> {
+fn read(source: &Source<'_>, flags: &MigrateFlags, config: &Config) -> Result<(Harvest, BTreeSet<String>)> {
     let began_us = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |time| time.as_micros() as u64);
     let mut harvest = Harvest::default();
     settings::copy_accounts(source, &mut harvest)?;
@@ -93,7 +93,7 @@ fn read(source: &Source<'_>, config: &Config) -> Result<(Harvest, BTreeSet<Strin
         harvest.remark(ONE_PART, &"configurations");
     } else {
         let quota_bytes = crate::config::AddedSettings::of(config)?.configurations.quota_bytes;
-        configurations::copy(source, quota_bytes, &mut harvest)?;
+        configurations::copy(source, &flags.tags, quota_bytes, &mut harvest)?;
     }
     if source.only_runs("config", settings::switches_route(source)) {
         harvest.remark(ONE_PART, &"services, instances and switches");

@@ -463,8 +463,16 @@ impl Row {
 
     /// Returns the lowest format level that can read this row.
     pub(crate) fn level(&self) -> format::Level {
-        let has_layers = matches!(self, Row::Instance(_, Some(instance)) if instance.needs_layers());
-        if has_layers { format::LAYERS } else { kind::RowKind::of(self).level() }
+        match self {
+            Row::Instance(_, Some(instance)) if instance.needs_layers() => format::LAYERS,
+            // An earlier release would roll such an entry back for all clients. It does know those of beta texts.
+            Row::Configuration(_, Some(configuration::Record::History(entry)))
+                if entry.content.variant().is_some_and(|name| name != configuration::variant::BETA) =>
+            {
+                format::VARIANTS
+            }
+            _ => kind::RowKind::of(self).level(),
+        }
     }
 
     /// Returns whether this row removes something, which means that its value is `None`.

@@ -24,8 +24,8 @@ pub(crate) mod search;
 pub(crate) mod syntax;
 pub(crate) mod texts;
 pub(crate) mod transfer;
+pub(crate) mod variants;
 
-use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize};
 
@@ -36,6 +36,7 @@ use super::{Admitted, App};
 use crate::auth::access::{Access, Action, Names};
 use crate::config::ConfigurationSettings;
 use crate::error::{Error, Result};
+use crate::model::configuration::variant::Reader;
 use crate::model::configuration::{Configuration, Key, Revision};
 use crate::net::work_queue::{WorkQueue, spare_threads};
 use crate::registry::Usage;
@@ -129,32 +130,39 @@ fn find<T>(app: &App, admitted: &Admitted, key: &Key, look: impl Fn() -> Option<
     Ok(None)
 }
 
-/// Returns what the client at `address` reads under a key.
-pub(crate) fn read(app: &App, admitted: &Admitted, key: &Key, address: IpAddr) -> Result<Option<Arc<Configuration>>> {
-    find(app, admitted, key, || app.registry.configurations().visible(key, || address))
+/// Returns what a client reads under a key. As in Nacos, one that asks for a `tag` never gets the current text, and its
+/// labels don't count.
+pub(crate) fn read(
+    app: &App,
+    admitted: &Admitted,
+    key: &Key,
+    tag: Option<&str>,
+    reader: impl Fn() -> Reader,
+) -> Result<Option<Arc<Configuration>>> {
+    let table = app.registry.configurations();
+    find(app, admitted, key, || match tag {
+        None => table.visible(key, &reader),
+        Some(_) => {
+            table.visible(key, || Reader::with_tag(reader().address, tag)).filter(|one| one.content.variant().is_some())
+        }
+    })
 }
 
-/// Returns the same as [`read`] if the node is current, and that wouldn't fail or find nothing.
+/// Returns the same as [`read`] without a tag if the node is current, and that wouldn't fail or find nothing.
 #[inline]
 pub(crate) fn read_at_once(
     app: &App,
     admitted: &Admitted,
     key: &Key,
-    address: impl FnOnce() -> IpAddr,
+    reader: impl FnOnce() -> Reader,
 ) -> Option<Arc<Configuration>> {
     let is_at_once = admitted.standing() == Standing::Current && may(app, admitted, Action::Read, key);
-    is_at_once.then(|| app.registry.configurations().visible(key, address))?
+    is_at_once.then(|| app.registry.configurations().visible(key, reader))?
 }
 
-/// Returns the current text of a key, whatever beta text it has.
+/// Returns the current text of a key, whatever variants it has.
 pub(crate) fn current(app: &App, admitted: &Admitted, key: &Key) -> Result<Option<Arc<Configuration>>> {
     find(app, admitted, key, || app.registry.configurations().current(key))
-}
-
-/// Returns the beta text of a key, as far as this node knows.
-pub(crate) fn beta(app: &App, admitted: &Admitted, key: &Key) -> Result<Option<Arc<Configuration>>> {
-    check_readable(app, admitted, key)?;
-    Ok(app.registry.configurations().beta(key))
 }
 
 /// Returns the history of a key with the numbers of its entries, the newest first.
@@ -186,8 +194,4 @@ pub(crate) fn usage(app: &App) -> Usage {
 /// Whether configurations may have been lost by damage to the store.
 pub(crate) fn has_doubt(app: &App) -> bool {
     app.registry.configurations().doubt_us().is_some()
-}
-
-pub(crate) fn has_beta(app: &App, key: &Key) -> bool {
-    app.registry.configurations().beta(key).is_some()
 }

@@ -21,6 +21,7 @@ use super::{Author, wall_now_ms};
 use crate::model::address::with_port;
 use crate::model::command::{Cause, Command};
 use crate::model::configuration::RecordKey;
+use crate::model::configuration::variant::BETA;
 use crate::model::journal::{Loss, Why};
 use crate::model::settings::{Setting, SettingKey};
 use crate::model::{Instance, Row, ServiceKey};
@@ -248,7 +249,13 @@ impl Recorder<'_> {
         let service = match row {
             Row::Instance(..) | Row::Subscription(..) | Row::Setting(SettingKey::RaftPosition, _) => return,
             Row::Configuration(RecordKey::Piece(..) | RecordKey::Current(_) | RecordKey::ChangeSet(_), _) => return,
-            Row::Configuration(RecordKey::History(..), None) => return,
+            Row::Configuration(RecordKey::History(..), None) | Row::Configuration(RecordKey::Variant(..), _) => return,
+            // The entry in the history stands for this removal.
+            Row::Configuration(RecordKey::Beta(key), None)
+                if registry.configurations().text(key, Some(BETA)).is_some_and(|old| old.content.has_history()) =>
+            {
+                return;
+            }
             Row::Configuration(key, record) if registry.configurations().get(key) == *record => return,
             Row::Configuration(..) | Row::Setting(..) | Row::Cluster(..) => None,
             Row::Service(key, _) => registry.find_service(key),

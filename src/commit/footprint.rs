@@ -111,7 +111,9 @@ fn reach(command: &Command) -> Reach<'_> {
             ConfigurationChange::Store(pieces) => Reach::Texts(pieces, &[]),
             ConfigurationChange::Publish { pieces, drafts, .. } => Reach::Texts(pieces, drafts),
             ConfigurationChange::Remove(keys, _) => Reach::Configurations(keys),
-            ConfigurationChange::StopBeta(key) => Reach::Configurations(std::slice::from_ref(key)),
+            ConfigurationChange::StopBeta(key)
+            | ConfigurationChange::EndVariant(key, ..)
+            | ConfigurationChange::Promote(key, ..) => Reach::Configurations(std::slice::from_ref(key)),
             ConfigurationChange::Prune { .. } | ConfigurationChange::Trim(_) => Reach::Everything,
             ConfigurationChange::EndDoubt | ConfigurationChange::Apply { .. } => Reach::Everything,
         },

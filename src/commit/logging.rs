@@ -148,6 +148,7 @@ fn configuration_line(step: &Step) -> Option<String> {
     match key {
         RecordKey::Current(key) => Some(format!("configuration {key} was {what}")),
         RecordKey::Beta(key) => Some(format!("the beta text of configuration {key} was {what}")),
+        RecordKey::Variant(key, name) => Some(format!("the variant {name} of configuration {key} was {what}")),
         RecordKey::Doubt => Some("the doubt about lost configurations was ended".to_owned()),
         RecordKey::ChangeSet(number) => record.as_ref().map(|_| format!("change set {number} was applied")),
         RecordKey::Piece(..) | RecordKey::History(..) => None,

@@ -16,7 +16,7 @@ use crate::model::account::AccountChange;
 use crate::model::command::{
     Address, Command, LabelChange, MetadataChange, Outcome, Patch, Scope, Switch, SwitchChange,
 };
-use crate::model::configuration::{ConfigurationChange, Key, Signature};
+use crate::model::configuration::{ConfigurationChange, Key, Signature, detail};
 use crate::model::fact::Stamp;
 use crate::model::format::{self, Level};
 use crate::model::{ClusterKey, ClusterSettings, Instance, InstanceKey, ServiceKey, ServiceSettings};
@@ -105,6 +105,14 @@ impl LoggedCommand {
             Self::DeleteServiceAsOf(..) => format::LAYERS,
             Self::Configuration(ConfigurationChange::Trim(_)) => format::TRIM,
             Self::Configuration(ConfigurationChange::Apply { .. }) => format::CHANGE_SETS,
+            Self::Configuration(ConfigurationChange::EndVariant(..) | ConfigurationChange::Promote(..)) => {
+                format::VARIANTS
+            }
+            Self::Configuration(ConfigurationChange::Publish { drafts, .. })
+                if drafts.iter().any(|draft| draft.content.detail(detail::VARIANT).is_some()) =>
+            {
+                format::VARIANTS
+            }
             Self::Configuration(_) => format::CONFIGURATIONS,
             Self::Amend(..) => format::AMEND,
             Self::Signed(_, command) => command.level().max(format::AUTHORS),

@@ -15,7 +15,6 @@
 //! The routes of these pages only require a login. The use cases of [`crate::api::configurations`] check the rights for
 //! each key.
 
-mod beta;
 mod change_sets;
 mod compare;
 pub(super) mod editor;
@@ -28,6 +27,7 @@ mod plan;
 pub(super) mod stored;
 pub(super) mod text;
 mod transfer;
+mod variants;
 mod words;
 
 use maud::{Markup, html};

@@ -22,12 +22,14 @@ pub(crate) enum Refusal {
     MissingPiece,
     /// Keys of a plan have changed since it was made.
     OutdatedPlan,
+    TooManyVariants,
+    UnknownVariant,
 }
 
 /// A refusal, the class of its error, and the texts before and after the subject.
 type Form = (Refusal, fn(String) -> Error, &'static str, &'static str);
 
-const FORMS: [Form; 11] = [
+const FORMS: [Form; 13] = [
     (Refusal::Weight, Error::Refused, "instance format invalid: The weights range from ", ""),
     (Refusal::Metadata, Error::Refused, "metadata format incorrect:", ""),
     (Refusal::UnknownInstance, Error::Input, "instance not found", ""),
@@ -39,6 +41,8 @@ const FORMS: [Form; 11] = [
     (Refusal::Conflict, Error::Refused, "Cas publish fail, server md5 may have changed.", ""),
     (Refusal::MissingPiece, Error::Refused, "a piece of the text is missing; publish it again", ""),
     (Refusal::OutdatedPlan, Error::Input, "nothing was applied, because the plan is outdated: ", ""),
+    (Refusal::TooManyVariants, Error::Input, "a configuration may have ", " variants; end or promote one first"),
+    (Refusal::UnknownVariant, Error::Input, "the configuration has no variant ", ""),
 ];
 
 impl Refusal {

@@ -12,6 +12,7 @@ use tokio::time::timeout;
 use super::configuration::Listening;
 use super::payload::Payload;
 use crate::api::Admitted;
+use crate::model::Metadata;
 use crate::model::address::ip_of;
 use crate::net::conn::Conn;
 use crate::push::streams::Outbox;
@@ -49,6 +50,8 @@ pub struct Client {
     pub(super) since_ms: u64,
     /// The address that the client has reported in its first message.
     pub(super) reported: OnceLock<IpAddr>,
+    /// The labels in its first message that the rules of variants can see.
+    pub(super) labels: OnceLock<Metadata>,
     pub(super) listening: Mutex<Listening>,
     introduction: SetOnce<Introduction>,
     /// The caller of the latest admitted request that had a login. Its rights decide which lists the client gets.
@@ -73,6 +76,7 @@ impl Client {
             list_turn: Arc::default(),
             since_ms: UNIX_EPOCH.elapsed().map_or(0, |time| time.as_millis() as u64),
             reported: OnceLock::new(),
+            labels: OnceLock::new(),
             listening: Mutex::new(Listening::Not(None)),
             introduction: SetOnce::new(),
             caller: Mutex::default(),

@@ -12,10 +12,11 @@ use crate::api::Admitted;
 use crate::api::configurations::listen::{self, Held};
 use crate::api::configurations::publish::{self, Publication, Publisher};
 use crate::api::configurations::texts::{self, Form};
-use crate::api::configurations::{may, read};
+use crate::api::configurations::{may, read, variants};
 use crate::api::current::Standing;
 use crate::auth::access::Action;
 use crate::error::Result;
+use crate::model::configuration::variant::{Reader, TAG_LABEL, name_for_tag};
 use crate::model::configuration::{Key, Kind};
 use crate::push::listeners::Listener;
 use crate::wire::answer::Envelope;
@@ -53,6 +54,12 @@ impl Call<'_> {
         Ok(Key::new(&self.request.tenant, &self.request.group, &self.request.data_id)?)
     }
 
+    fn reader(&self) -> Reader {
+        let Reader { address, labels: tag } = Reader::with_tag(self.client.address(), self.payload.header(TAG_LABEL));
+        let labels = self.client.labels.get().into_iter().chain([&tag]).flat_map(|labels| labels.iter());
+        Reader { address, labels: labels.collect() }
+    }
+
     fn publisher(&self) -> Publisher {
         let (peer, address) = (self.client.conn.peer().ip(), self.client.address());
         let named_user = self.request.addition("src_user").map(str::to_owned);
@@ -86,12 +93,13 @@ impl Grpc {
 
     async fn query_text(&self, call: Call<'_>) -> Result<Message> {
         let (key, client) = (call.key()?, call.client);
-        let found = read(&self.app, &call.admitted, &key, client.address())?;
-        let note_read = |md5: &str| client.listener().inspect(|listener| listener.note_read(&key, md5));
-        // No text can be published for a tag, so there is none to read.
-        let is_tagged = !call.request.tag.trim().is_empty();
-        let Some(found) = found.filter(|_| !is_tagged) else {
-            (!is_tagged).then(|| note_read(""));
+        let tag = call.request.tag();
+        let found = read(&self.app, &call.admitted, &key, tag, || call.reader())?;
+        // What a client reads for a tag says nothing about the text that it listens to.
+        let note_read =
+            |md5: &str| client.listener().filter(|_| tag.is_none()).inspect(|listener| listener.note_read(&key, md5));
+        let Some(found) = found else {
+            note_read("");
             return Ok(call.answer(typed_failure(call.answer_kind, call.id, NOT_FOUND, "config data not exist")));
         };
         let md5 = found.content.text.md5.hex();
@@ -120,14 +128,15 @@ impl Grpc {
         Ok(call.answer(configuration::changed(call.id, changed.iter().map(|watch| (watch.tenant(), &watch.key)))))
     }
 
-    fn listener_of(&self, Call { client, admitted, .. }: &Call<'_>) -> Arc<Listener> {
+    fn listener_of(&self, call: &Call<'_>) -> Arc<Listener> {
+        let Call { client, admitted, .. } = call;
         let mut listening = client.listening.lock();
         let listener = match &mut *listening {
             Listening::Yes(listener, _) => Arc::clone(listener),
             Listening::Not(waker) => {
                 waker.take().into_iter().for_each(Waker::wake);
                 let names = client.outbox.client().map_or(["", ""], |info| [&*info.app, &*info.agent]);
-                Arc::new(listen::open(&self.app, client.conn.peer().ip(), client.address(), names))
+                Arc::new(listen::open(&self.app, client.conn.peer().ip(), call.reader(), names))
             }
         };
         *listening = Listening::Yes(Arc::clone(&listener), admitted.clone());
@@ -135,18 +144,19 @@ impl Grpc {
     }
 
     async fn publish(&self, mut call: Call<'_>) -> Result<Message> {
-        publish::refuse_tag(call.request.addition("tag"))?;
         let (key, text, request) = (call.key()?, std::mem::take(&mut call.request.content), &call.request);
         let kind = Kind::named(request.addition("type").unwrap_or_default());
-        let publication = Publication { key, text, kind, details: request.details() };
+        let publication = Publication { key, text, kind, details: request.details()? };
         let condition = publish::condition_of(Some(&request.cas_md5));
         publish::publish(&self.app, &call.publisher(), vec![publication], condition).await?;
         Ok(call.answer(done(call.id)))
     }
 
     async fn remove_text(&self, call: Call<'_>) -> Result<Message> {
-        publish::refuse_tag(Some(&call.request.tag))?;
-        publish::remove(&self.app, &call.publisher(), [call.key()?].into()).await?;
+        match call.request.tag() {
+            Some(tag) => variants::end(&self.app, &call.publisher(), call.key()?, &name_for_tag(tag)).await?,
+            None => publish::remove(&self.app, &call.publisher(), [call.key()?].into()).await?,
+        }
         Ok(call.answer(done(call.id)))
     }
 

@@ -24,6 +24,7 @@ use crate::model::DEFAULT_APP;
 use crate::model::return_time::return_ms;
 use crate::net::proxy::FORWARDED_FOR;
 use crate::push::streams::ClientInfo;
+use crate::wire::configuration::rule::labels_of;
 use crate::wire::grpc::{self as messages, server_request};
 
 /// The largest message that a client may send on its stream, in bytes. Clients only send short messages there.
@@ -123,6 +124,7 @@ fn introduce(client: &Client, content: messages::Request) {
     let app = content.labels.as_ref().and_then(|labels| labels.get("AppName"));
     // A Java application without a name sends "unknown".
     let app = app.filter(|name| !name.is_empty() && *name != "unknown").map(Box::from);
+    client.labels.get_or_init(|| labels_of(&content.labels.clone().unwrap_or_default(), &content.client_version));
     let return_ms = return_ms(&content.client_version);
     client.outbox.introduce(ClientInfo {
         address: client.conn.peer(),

@@ -9,6 +9,7 @@ pub(super) mod listener;
 pub(super) mod search;
 pub(super) mod syntax;
 pub(super) mod transfer;
+pub(super) mod variants;
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -24,15 +25,17 @@ use crate::api::configurations::texts::{self, Form, SMALL_BYTES};
 use crate::api::{App, configurations};
 use crate::error::Result;
 use crate::model::address::ip_of;
+use crate::model::configuration::variant::{BETA, Reader, Rule, name_for_tag};
 use crate::model::configuration::{Condition, Configuration, Key, Kind, detail};
 use crate::wire::answer::{self, Envelope};
-use crate::wire::configuration::{self, Api};
+use crate::wire::configuration::{self, Api, rule};
 use crate::wire::wrapped;
 pub use listener::listen;
 
 const REAL_IP: HeaderName = HeaderName::from_static("x-real-ip");
 const CAS_MD5: HeaderName = HeaderName::from_static("casmd5");
 const BETA_ADDRESSES: HeaderName = HeaderName::from_static("betaips");
+const TAG: HeaderName = HeaderName::from_static("vipserver-tag");
 /// Nacos 1.4 has this message in all answers about beta texts.
 const BETA_STOPPED: &str = "stop beta ok";
 
@@ -68,6 +71,22 @@ pub(super) fn address(call: &Call<'_>) -> IpAddr {
     let forwarded = header(call, FORWARDED_FOR).and_then(|all| all.split(',').next());
     let claimed = forwarded.or_else(|| header(call, REAL_IP)).filter(|_| !proxied::is_marked(call.headers));
     claimed.and_then(|one| ip_of(one.trim())).unwrap_or(call.peer)
+}
+
+/// Returns what the rules of variants can know about the client.
+fn reader(call: &Call<'_>) -> Reader {
+    Reader::with_tag(address(call), header(call, TAG))
+}
+
+fn tag<'c>(call: &'c Call<'_>) -> Option<&'c str> {
+    call.params.given("tag").map(str::trim)
+}
+
+/// Returns the rule that a request names. Nacos only reads the header `betaIps`, and the parameters of gray texts only
+/// at their own route. But a publication that has one of them is never meant for everybody.
+fn rule<'c>(call: &'c Call<'_>) -> Result<Option<Rule<'c>>> {
+    let addresses = |name: &str| header(call, BETA_ADDRESSES).filter(|_| name == detail::BETA_ADDRESSES);
+    rule::read(|name| addresses(name).or_else(|| call.params.given(name)))
 }
 
 pub(super) fn publisher(call: &Call<'_>) -> Result<Publisher> {
@@ -117,7 +136,7 @@ fn read(call: &Call<'_>) -> Result<Step> {
     let key = Key::new(call.params.raw("tenant").unwrap_or_default(), group, data_id)?;
     let is_tagged = call.params.given("tag").is_some();
     let answer = if call.is_like_2() { Reply::plain_configuration } else { Reply::configuration };
-    if let Some(found) = configurations::read_at_once(call.app, &*call.admitted()?, &key, || address(call))
+    if let Some(found) = configurations::read_at_once(call.app, &*call.admitted()?, &key, || reader(call))
         && found.content.text.size() <= SMALL_BYTES
         && !is_tagged
     {
@@ -135,14 +154,11 @@ pub(super) fn read_then(
     missing: fn() -> Reply,
     answer: fn(&Configuration, bytes::Bytes) -> Reply,
 ) -> Result<Step> {
-    // No text can be published for a tag, so there is none to read.
-    let is_tagged = call.params.given("tag").is_some();
+    let (tag, reader) = (tag(call).map(str::to_owned), reader(call));
     wait(call, |app, by| async move {
-        Ok(Step::Answer(match configurations::read(&app, &by.admitted, &key, by.address)? {
-            Some(found) if !is_tagged => {
-                answer(&found, texts::load(&app, by.peer, found.content.text, form(&found)).await?)
-            }
-            Some(_) | None => missing(),
+        Ok(Step::Answer(match configurations::read(&app, &by.admitted, &key, tag.as_deref(), || reader.clone())? {
+            Some(found) => answer(&found, texts::load(&app, by.peer, found.content.text, form(&found)).await?),
+            None => missing(),
         }))
     })
 }
@@ -166,8 +182,8 @@ fn show_beta(call: &Call<'_>) -> Result<Step> {
     let (key, api) = (key(call)?, api(call));
     let message = if api == Api::V1 { BETA_STOPPED } else { "query beta ok" };
     wait(call, |app, by| async move {
-        let Some(beta) = configurations::beta(&app, &by.admitted, &key)? else {
-            return by.admitted.require_current().and_then(|()| about_beta(message, &()));
+        let Some(beta) = configurations::variants::named(&app, &by.admitted, &key, BETA)? else {
+            return about_beta(message, &());
         };
         Ok(Step::Blocking(Box::new(move || {
             about_beta(message, &configuration::beta(api, &key, &beta, texts::string(&app, &beta.content.text)?))
@@ -189,13 +205,11 @@ pub fn publish(call: &Call<'_>) -> Result<Step> {
 
 /// Publishes the text of a request, and then sends `answer`.
 pub(super) fn publish_then(call: &Call<'_>, key: Key, answer: Reply) -> Result<Step> {
-    publish::refuse_tag(call.params.raw("tag"))?;
     let named = detail::PUBLISHED.into_iter().filter_map(|name| Some((name, call.params.raw(name)?)));
-    // Nacos 2.x has this second name for the tags. It only reads the header `betaIps`, but a publication with the
-    // parameter is not meant for everybody either.
+    // Nacos 2.x has this second name for the tags.
     let tags = call.params.raw("configTags").map(|tags| (detail::TAGS, tags));
-    let addresses = header(call, BETA_ADDRESSES).or(call.params.given(detail::BETA_ADDRESSES));
-    let details = tags.into_iter().chain(named).chain(addresses.map(|all| (detail::BETA_ADDRESSES, all))).collect();
+    let details = tags.into_iter().chain(named).map(|(name, value)| (name, value.to_owned()));
+    let details = details.chain(rule(call)?.into_iter().flat_map(Rule::details)).collect();
     let kind = Kind::named(call.params.raw("type").unwrap_or_default());
     let publication = Publication { key, text: call.present("content")?.to_owned(), kind, details };
     let condition = condition(call);
@@ -214,14 +228,20 @@ pub(super) fn remove(call: &Call<'_>) -> Result<Step> {
         return remove_then(call, key, Reply::json("true"));
     }
     wait(call, |app, by| async move {
-        publish::stop_beta(&app, &by, key).await.and_then(|()| about_beta(BETA_STOPPED, &true))
+        configurations::variants::end(&app, &by, key, BETA).await.and_then(|()| about_beta(BETA_STOPPED, &true))
     })
 }
 
-/// Removes a configuration, and then sends `answer`.
+/// Removes a configuration, or only its variant if the request names one, and then sends `answer`.
 pub(super) fn remove_then(call: &Call<'_>, key: Key, answer: Reply) -> Result<Step> {
-    publish::refuse_tag(call.params.raw("tag"))?;
-    wait(call, |app, by| async move { publish::remove(&app, &by, [key].into()).await.map(|()| Step::Answer(answer)) })
+    let variant = tag(call).map(name_for_tag).or_else(|| call.params.given(detail::VARIANT).map(str::to_owned));
+    wait(call, |app, by| async move {
+        match variant {
+            Some(name) => configurations::variants::end(&app, &by, key, &name).await?,
+            None => publish::remove(&app, &by, [key].into()).await?,
+        }
+        Ok(Step::Answer(answer))
+    })
 }
 
 /// Handles `GET /v1/cs/health`: answers `UP`, or `DOWN` with the reason. The status is 200 either way, as in Nacos.

@@ -233,12 +233,10 @@ fn of_configuration(key: &RecordKey, record: Option<&Record>, at_ms: u64, deed: 
                 Operation::Update => Action::Updated,
                 Operation::Remove => Action::Removed,
             };
-            (
-                Entry { reference: Some(*number), ..entry(at_ms, deed, Subject::of_configuration(key), action) },
-                &revision.by,
-            )
+            let (reference, detail) = (Some(*number), revision.content.variant().unwrap_or_default().into());
+            (Entry { reference, detail, ..entry(at_ms, deed, Subject::of_configuration(key), action) }, &revision.by)
         }
-        (RecordKey::Beta(key), Some(Record::Beta(text))) => {
+        (RecordKey::Beta(key), Some(Record::Beta(text))) if !text.content.has_history() => {
             (beta(key, if text.created == text.modified { Action::Created } else { Action::Updated }), &text.modified)
         }
         (RecordKey::Beta(key), None) => return Some(beta(key, Action::Removed)),

@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 use super::services::name_of;
 use crate::error::{Error, Result, one_line};
 use crate::model::address::{canonical, with_port};
-use crate::model::configuration::{Record, RecordKey};
+use crate::model::configuration::RecordKey;
 use crate::model::kind::RowKind;
 use crate::model::settings::{Setting, SettingKey};
 use crate::model::{Instance, Row};
@@ -86,10 +86,12 @@ fn describe(row: &Row) -> Option<(String, Value)> {
         Row::Service(key, settings) => (name_of(key), json!(settings)),
         Row::Cluster(key, settings) => (format!("{} in {}", key.name, name_of(&key.service)), json!(settings)),
         Row::Setting(key, setting) => (name_of_setting(key)?, content_of_setting(setting.as_deref()?)),
-        Row::Configuration(
-            RecordKey::Current(key) | RecordKey::Beta(key),
-            Some(Record::Current(one) | Record::Beta(one)),
-        ) => (key.to_string(), json!(one.content)),
+        Row::Configuration(RecordKey::Current(key) | RecordKey::Beta(key), Some(record)) => {
+            (key.to_string(), json!(record.content()))
+        }
+        Row::Configuration(RecordKey::Variant(key, name), Some(record)) => {
+            (format!("{key} ({name})"), json!(record.content()))
+        }
         Row::Configuration(..) | Row::Subscription(..) => return None,
     })
 }

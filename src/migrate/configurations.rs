@@ -1,7 +1,9 @@
-//! Copies configurations and their beta texts.
+//! Copies configurations and their variants.
 //!
 //! Listeners compare texts by their MD5, so each text must arrive byte for byte. It is taken from the details of its
 //! configuration. The lists lack members, and the route for clients may return a beta text instead.
+
+mod variants;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -15,6 +17,7 @@ use super::source::{Found, Generation, Listed, Source, member, text};
 use crate::config::flags::TargetFlags;
 use crate::error::{Error, Result};
 use crate::model::address::ip_of;
+use crate::model::configuration::variant::Rule;
 use crate::model::configuration::{
     Configuration, Content, IllegalName, Key, Kind, MAX_TEXT_BYTES, NumberedPiece, Record, RecordKey, Signature, Text,
     detail,
@@ -23,6 +26,7 @@ use crate::model::kind::RowKind;
 use crate::model::{DEFAULT_NAMESPACE, Row};
 use crate::tools::client::encoded;
 use crate::wire;
+use crate::wire::configuration::rule;
 use crate::wire::source::{Choice, Wanted};
 
 /// The size of a page of configurations. Before Nacos 3, a page holds all of its texts.
@@ -63,11 +67,15 @@ struct Packed {
 struct Texts {
     current: Result<Packed, String>,
     beta: Option<Result<Packed, String>>,
+    /// The variants by tag or by labels.
+    others: Vec<Result<Packed, String>>,
 }
 
-pub(super) fn copy(source: &Source<'_>, quota_bytes: usize, harvest: &mut Harvest) -> Result<()> {
-    let settled =
-        source.settle("reading configurations", || list(source, list_route(source)), |name| read(source, name))?;
+/// Copies all configurations. It looks for a variant for each of the `tags`, beside those that the history names.
+pub(super) fn copy(source: &Source<'_>, tags: &[String], quota_bytes: usize, harvest: &mut Harvest) -> Result<()> {
+    tags.iter().try_for_each(|tag| rule::check(Rule::Tag(tag)))?;
+    let all = || list(source, list_route(source));
+    let settled = source.settle("reading configurations", all, |name| read(source, name, Some(tags)))?;
     settled.restless.iter().for_each(|name| harvest.remark(RESTLESS, name));
     let mut sizes = BTreeMap::new();
     let mut earlier: BTreeMap<Key, Option<Text>> = BTreeMap::new();
@@ -94,14 +102,15 @@ pub(super) fn copy(source: &Source<'_>, quota_bytes: usize, harvest: &mut Harves
         if name.tenant == DEFAULT_NAMESPACE && source.generation != Generation::Three {
             harvest.remark(OTHER_PUBLIC, &name);
         }
-        for (kind, packed) in [(RowKind::Configurations, Some(texts.current)), (RowKind::BetaTexts, texts.beta)] {
+        let variants = texts.beta.into_iter().map(|beta| (RowKind::BetaTexts, beta));
+        let variants = variants.chain(texts.others.into_iter().map(|other| (RowKind::Variants, other)));
+        for (kind, packed) in [(RowKind::Configurations, texts.current)].into_iter().chain(variants) {
             match packed {
-                Some(Ok(packed)) => {
+                Ok(packed) => {
                     sizes.extend(packed.pieces.iter().map(|(id, index, piece)| ((*id, *index), piece.size())));
                     add(harvest, &key, packed);
                 }
-                Some(Err(why)) => harvest.leave_out(kind, &name, &why),
-                None => {}
+                Err(why) => harvest.leave_out(kind, &name, &why),
             }
         }
     }
@@ -129,7 +138,7 @@ pub(crate) fn read_namespace(target: &TargetFlags, choice: &Choice) -> Result<wi
         listed.retain(|(name, _)| choice.takes(&name.group, &name.data_id));
         Ok(listed)
     };
-    let settled = source.settle("", chosen, |name| read(&source, name))?;
+    let settled = source.settle("", chosen, |name| read(&source, name, None))?;
     texts.remarks.extend(settled.restless.iter().map(|name| format!("{RESTLESS}: {name}")));
     for (name, found) in settled.items {
         let failed = |why: String| Error::Unavailable(format!("{name} can't be read: {why}"));
@@ -144,12 +153,11 @@ pub(crate) fn read_namespace(target: &TargetFlags, choice: &Choice) -> Result<wi
 }
 
 fn add(harvest: &mut Harvest, key: &Key, Packed { configuration, pieces, remarks }: Packed) {
-    let (name, record_key, record) = if configuration.content.detail(detail::BETA_ADDRESSES).is_some() {
-        (format!("{key} (beta)"), RecordKey::Beta(key.clone()), Record::Beta(Arc::new(configuration)))
-    } else {
-        (key.to_string(), RecordKey::Current(key.clone()), Record::Current(Arc::new(configuration)))
-    };
-    if harvest.add(&name, Row::Configuration(record_key, Some(record))) {
+    let configuration = Arc::new(configuration);
+    let variant = configuration.content.variant();
+    let name = variant.map_or_else(|| key.to_string(), |variant| format!("{key} ({variant})"));
+    let record = Record::of_text(Arc::clone(&configuration), variant);
+    if harvest.add(&name, Row::Configuration(RecordKey::of_text(key.clone(), variant), Some(record))) {
         remarks.into_iter().for_each(|remark| harvest.remark(remark, &name));
         for (id, index, piece) in pieces {
             harvest.add(&name, Row::Configuration(RecordKey::Piece(id, index), Some(Record::Piece(piece))));
@@ -175,7 +183,8 @@ fn list(source: &Source<'_>, route: &str) -> Result<Vec<Listed<Name>>> {
     })
 }
 
-fn read(source: &Source<'_>, name: &Name) -> Result<Found<Texts>> {
+/// Reads the texts of a configuration. Without `tags`, the only variant that is read is the beta text.
+fn read(source: &Source<'_>, name: &Name, tags: Option<&[String]>) -> Result<Found<Texts>> {
     let [tenant, group, data_id] = [&name.tenant, &name.group, &name.data_id].map(|part| encoded(part));
     let query = source.either(
         format!("dataId={data_id}&group={group}&tenant={tenant}"),
@@ -191,9 +200,14 @@ fn read(source: &Source<'_>, name: &Name) -> Result<Found<Texts>> {
         }
         let beta = match source.find(&format!("{beta}{query}"))? {
             Found::Gone => None,
-            found => Some(found.shown().and_then(|beta| pack(name, &details, Some(&beta)))),
+            found => Some(found.shown().and_then(|beta| {
+                let addresses = beta_addresses(&beta).ok_or("Nacos names no addresses for it")?;
+                pack(name, &details, Some((&beta, Rule::Addresses(&addresses))))
+            })),
         };
-        Ok(Texts { current: pack(name, &details, None), beta })
+        let beta_text = beta.iter().flatten().map(|packed| packed.configuration.content.text).next();
+        let others = tags.map(|tags| variants::read(source, (name, &query), &details, beta_text, tags)).transpose()?;
+        Ok(Texts { current: pack(name, &details, None), beta, others: others.unwrap_or_default() })
     })
 }
 
@@ -212,28 +226,26 @@ fn take_stored_text(source: &Source<'_>, query: &str, details: &mut Value) {
     }
 }
 
-/// Packs the text of a configuration with these `details`, or its `beta` text.
-fn pack(name: &Name, details: &Value, beta: Option<&Value>) -> Result<Packed, String> {
-    let (shown, mut remarks) = (beta.unwrap_or(details), Vec::new());
+/// Packs the text of a configuration with these `details`, or that of a `variant`.
+fn pack(name: &Name, details: &Value, variant: Option<(&Value, Rule<'_>)>) -> Result<Packed, String> {
+    let (shown, mut remarks) = (variant.map_or(details, |(shown, _)| shown), Vec::new());
     let content = member(shown, &["content"]).as_str().ok_or("Nacos shows no text")?;
     if content.len() > MAX_TEXT_BYTES {
         return Err(format!("the text has {} bytes, and nacre keeps up to {MAX_TEXT_BYTES}", content.len()));
     }
     let mut kept = BTreeMap::from(detail::PUBLISHED.map(|name| (name, text(shown, name).to_owned())));
     kept.insert(detail::TAGS, text(shown, "configTags").to_owned());
-    if let Some(beta) = beta {
-        kept.insert(detail::BETA_ADDRESSES, beta_addresses(beta).ok_or("Nacos names no addresses for it")?);
-    }
+    kept.extend(variant.into_iter().flat_map(|(_, rule)| rule.details()));
     if !has_right_md5(shown) {
         // With the key, clients would try to decrypt the clear text.
         let is_decrypted = name.data_id.starts_with(ENCRYPTED);
         kept.retain(|name, _| !is_decrypted || *name != detail::ENCRYPTED_KEY);
         remarks.push(if is_decrypted { DECRYPTED } else { WRONG_MD5 });
     }
-    // Nacos serves a beta text with the type of its configuration.
+    // Nacos serves a variant with the type of its configuration.
     let kind_name = text(details, "type").trim();
     let kind = Kind::named(kind_name);
-    if beta.is_none() && !kind_name.is_empty() && !kind_name.eq_ignore_ascii_case(kind.name()) {
+    if variant.is_none() && !kind_name.is_empty() && !kind_name.eq_ignore_ascii_case(kind.name()) {
         remarks.push(UNKNOWN_TYPE);
     }
     let (text, pieces) = Text::pack(content);

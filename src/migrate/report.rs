@@ -14,10 +14,11 @@ use crate::store::tools::check_row;
 use crate::tools::report::Table;
 
 /// The lines of the table, in their order.
-const KINDS: [RowKind; 11] = [
+const KINDS: [RowKind; 12] = [
     RowKind::Namespaces,
     RowKind::Configurations,
     RowKind::BetaTexts,
+    RowKind::Variants,
     RowKind::Services,
     RowKind::Clusters,
     RowKind::PersistentInstances,
@@ -30,8 +31,10 @@ const KINDS: [RowKind; 11] = [
 
 /// What every result says. Except for the history, Nacos has no route that lists these things.
 const NEVER_COPIED: &str = "\
-Never copied: the history of configurations, texts for a tag, beta texts of configurations that have no other text, and
-from Nacos 2.x and 3.x the settings of clusters without instances.
+Never copied: the history of configurations, variants of configurations that have no other text, and from Nacos 2.x and
+3.x the settings of clusters without instances.
+Nacos lists no texts for a tag or for labels. Only those are copied that its history names (since Nacos 2.5), and those
+for a tag that --tag names. Readers of any other get the text for all, or none.
 ";
 
 /// The rows that have been read so far, and what the user has to know about them.

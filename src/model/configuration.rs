@@ -1,12 +1,12 @@
 //! Defines configurations, the texts that clients publish and read (`spec/config-service.md` 1).
 //!
 //! A [`Text`] never changes. It is stored once, in compressed pieces, under its SHA-256. Everything else only points at
-//! a text: the current [`Configuration`] of a [`Key`], its beta text for some addresses, and each [`Revision`] in its
+//! a text: the current [`Configuration`] of a [`Key`], its variants for some clients, and each [`Revision`] in its
 //! history. Each piece and each pointer is one row, a [`Record`].
 //!
 //! ```text
 //!  key -> current ---> text -> pieces
-//!      -> beta ------> text -> pieces
+//!      -> variants --> text -> pieces
 //!      -> history ---> text -> pieces
 //! ```
 //!
@@ -16,6 +16,7 @@ mod change;
 mod change_set;
 mod key;
 mod text;
+pub(crate) mod variant;
 
 use core::net::IpAddr;
 use std::sync::Arc;
@@ -23,7 +24,6 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::Metadata;
-use super::address::ip_of;
 pub use change::{Condition, ConfigurationChange, Draft};
 pub use change_set::{ChangeSet, Terms};
 pub(crate) use key::IllegalName;
@@ -44,6 +44,12 @@ pub(crate) mod detail {
     pub(crate) const ENCRYPTED_KEY: &str = "encryptedDataKey";
     /// The addresses of the clients that read a beta text, separated by commas.
     pub(crate) const BETA_ADDRESSES: &str = "betaIps";
+    /// The name of a variant, and for one by labels its expression and its priority.
+    pub(crate) const VARIANT: &str = "grayName";
+    pub(crate) const EXPRESSION: &str = "grayRuleExp";
+    pub(crate) const PRIORITY: &str = "grayPriority";
+    /// The details that say who reads a variant.
+    pub(crate) const RULE: [&str; 4] = [BETA_ADDRESSES, VARIANT, EXPRESSION, PRIORITY];
     /// The details that a publication can name in its parameters.
     pub(crate) const PUBLISHED: [&str; 7] = [APP, TAGS, DESCRIPTION, USE, EFFECT, SCHEMA, ENCRYPTED_KEY];
 }
@@ -106,12 +112,6 @@ impl Content {
     pub(crate) fn detail(&self, name: &str) -> Option<&str> {
         self.details.get(name)
     }
-
-    /// Whether this is a beta text for the client at `address`.
-    pub(crate) fn is_beta_for(&self, address: IpAddr) -> bool {
-        let mut listed = self.detail(detail::BETA_ADDRESSES).unwrap_or_default().split(',');
-        listed.any(|one| ip_of(one.trim()).is_some_and(|one| one.to_canonical() == address.to_canonical()))
-    }
 }
 
 /// Says who has made a change, from where and when.
@@ -130,7 +130,7 @@ impl Signature {
     }
 }
 
-/// The current text of a key, or its beta text.
+/// The current text of a key, or one of its variants.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Configuration {
     pub(crate) content: Content,
@@ -147,7 +147,7 @@ pub(crate) enum Operation {
     Remove,
 }
 
-/// One entry in the history of a key.
+/// One entry in the history of a key. It is about a variant if its content is one.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Revision {
     pub(crate) operation: Operation,
@@ -172,6 +172,29 @@ pub enum RecordKey {
     Doubt,
     /// The change set with this number.
     ChangeSet(u64),
+    /// The variant with this name, which is not that of the beta text.
+    Variant(Key, Box<str>),
+}
+
+impl RecordKey {
+    /// Returns the key of a variant, or without a name that of the current text.
+    pub(crate) fn of_text(key: Key, variant: Option<&str>) -> Self {
+        match variant {
+            None => Self::Current(key),
+            Some(variant::BETA) => Self::Beta(key),
+            Some(name) => Self::Variant(key, name.into()),
+        }
+    }
+
+    /// Is the reverse of [`of_text`](Self::of_text). Returns `None` unless this is the key of a text that clients read.
+    pub(crate) fn text(&self) -> Option<(&Key, Option<&str>)> {
+        match self {
+            Self::Current(key) => Some((key, None)),
+            Self::Beta(key) => Some((key, Some(variant::BETA))),
+            Self::Variant(key, name) => Some((key, Some(name))),
+            Self::Piece(..) | Self::History(..) | Self::Doubt | Self::ChangeSet(_) => None,
+        }
+    }
 }
 
 /// The value of a row about configurations. Each variant belongs to the [`RecordKey`] of the same name.
@@ -186,9 +209,19 @@ pub enum Record {
     /// The time in µs at which the node found its store damaged.
     Doubt(u64),
     ChangeSet(Arc<ChangeSet>),
+    Variant(Arc<Configuration>),
 }
 
 impl Record {
+    /// Returns the value for the key that [`RecordKey::of_text`] returns.
+    pub(crate) fn of_text(text: Arc<Configuration>, variant: Option<&str>) -> Self {
+        match variant {
+            None => Self::Current(text),
+            Some(variant::BETA) => Self::Beta(text),
+            Some(_) => Self::Variant(text),
+        }
+    }
+
     /// Whether this value has the right type for `key`.
     pub(crate) fn fits(&self, key: &RecordKey) -> bool {
         match key {
@@ -198,13 +231,24 @@ impl Record {
             RecordKey::History(..) => matches!(self, Self::History(_)),
             RecordKey::Doubt => matches!(self, Self::Doubt(_)),
             RecordKey::ChangeSet(_) => matches!(self, Self::ChangeSet(_)),
+            RecordKey::Variant(_, name) => {
+                matches!(self, Self::Variant(one) if **name != *variant::BETA && one.content.variant() == Some(name))
+            }
+        }
+    }
+
+    /// Returns the text that clients read, if this record is one.
+    pub(crate) fn text(&self) -> Option<&Arc<Configuration>> {
+        match self {
+            Self::Current(text) | Self::Beta(text) | Self::Variant(text) => Some(text),
+            Self::Piece(_) | Self::History(_) | Self::Doubt(_) | Self::ChangeSet(_) => None,
         }
     }
 
     /// Returns the content, if this record points at a text.
     pub(crate) fn content(&self) -> Option<&Content> {
         match self {
-            Self::Current(configuration) | Self::Beta(configuration) => Some(&configuration.content),
+            Self::Current(text) | Self::Beta(text) | Self::Variant(text) => Some(&text.content),
             Self::History(revision) => Some(&revision.content),
             Self::Piece(_) | Self::Doubt(_) | Self::ChangeSet(_) => None,
         }

@@ -36,6 +36,8 @@ pub(crate) const LOANS: Level = TRIM;
 pub(crate) const AUTHORS: Level = TRIM;
 /// The level that has change sets.
 pub(crate) const CHANGE_SETS: Level = TRIM;
+/// The level that has variants by tag and by labels, and variants in the history.
+pub(crate) const VARIANTS: Level = TRIM;
 /// The highest level that this program knows.
 pub(crate) const KNOWN: Level = TRIM;
 

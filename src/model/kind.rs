@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use super::Row;
 use super::configuration::RecordKey;
-use super::format::{BASE, CHANGE_SETS, CONFIGURATIONS, Level};
+use super::format::{BASE, CHANGE_SETS, CONFIGURATIONS, Level, VARIANTS};
 use super::settings::SettingKey;
 
 /// Defines the enum and the list of its variants from the same names, so that the list can't lack one.
@@ -46,6 +46,7 @@ row_kinds! {
     TextPieces,
     Doubt,
     ChangeSets,
+    Variants,
 }
 
 impl RowKind {
@@ -68,6 +69,7 @@ impl RowKind {
             Row::Configuration(RecordKey::Piece(..), _) => RowKind::TextPieces,
             Row::Configuration(RecordKey::Doubt, _) => RowKind::Doubt,
             Row::Configuration(RecordKey::ChangeSet(_), _) => RowKind::ChangeSets,
+            Row::Configuration(RecordKey::Variant(..), _) => RowKind::Variants,
         }
     }
 
@@ -91,6 +93,7 @@ impl RowKind {
             RowKind::TextPieces => "pieces of texts",
             RowKind::Doubt => "notes that configurations may be lost",
             RowKind::ChangeSets => "change sets",
+            RowKind::Variants => "texts by tag or labels",
         }
     }
 
@@ -100,7 +103,7 @@ impl RowKind {
             Self::PersistentInstances | Self::Services | Self::Clusters => true,
             Self::Switches | Self::Namespaces | Self::Users | Self::Roles | Self::Permissions => true,
             Self::Configurations | Self::BetaTexts | Self::Revisions | Self::TextPieces | Self::Doubt => true,
-            Self::ChangeSets => true,
+            Self::ChangeSets | Self::Variants => true,
             Self::EphemeralInstances | Self::RaftPosition | Self::Subscriptions => false,
         }
     }
@@ -113,6 +116,7 @@ impl RowKind {
             Self::RaftPosition | Self::Subscriptions => BASE,
             Self::Configurations | Self::BetaTexts | Self::Revisions | Self::TextPieces | Self::Doubt => CONFIGURATIONS,
             Self::ChangeSets => CHANGE_SETS,
+            Self::Variants => VARIANTS,
         }
     }
 }

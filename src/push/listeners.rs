@@ -17,6 +17,7 @@ use parking_lot::Mutex;
 
 use crate::error::{Error, Result};
 use crate::model::configuration::Key;
+use crate::model::configuration::variant::Reader;
 use crate::registry::Change;
 
 /// The largest number of keys of one listener. The Java client opens another connection for each 3,000.
@@ -60,8 +61,8 @@ impl Watch {
 pub(crate) struct Identity {
     /// The address that the connection comes from. The limits count by it.
     pub(crate) peer: IpAddr,
-    /// The address that the client or its proxy has named. It decides about beta texts.
-    pub(crate) address: IpAddr,
+    /// The labels of the client, and the address that it or its proxy has named. They decide about variants.
+    pub(crate) reader: Reader,
     pub(crate) app: Box<str>,
     pub(crate) agent: Box<str>,
 }
@@ -326,7 +327,7 @@ mod tests {
 
     fn listener(all: &Arc<Listeners>) -> Listener {
         let address = [127, 0, 0, 1].into();
-        all.open(Identity { peer: address, address, app: "".into(), agent: "".into() })
+        all.open(Identity { peer: address, reader: Reader::with_tag(address, None), app: "".into(), agent: "".into() })
     }
 
     fn watch(tenant: &str, data_id: &str) -> (Watch, String) {

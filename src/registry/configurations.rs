@@ -1,4 +1,4 @@
-//! Keeps the configurations in memory, with their beta texts, their history and the pieces of their texts.
+//! Keeps the configurations in memory, with their variants, their history and the pieces of their texts.
 //!
 //! Rows may arrive in any order. A text is *complete* when all its pieces are there, which is only in question after
 //! damage to the store. The table also counts its bytes, because there is a quota for them.
@@ -8,13 +8,14 @@ mod pruning;
 mod removed;
 mod texts;
 
+use std::borrow::Borrow;
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
 
-use core::net::IpAddr;
 use parking_lot::RwLock;
 
 use crate::model::Row;
+use crate::model::configuration::variant::{BETA, Reader, Rule};
 use crate::model::configuration::{
     ChangeSet, Configuration, Content, Draft, Key, NumberedPiece, Piece, Record, RecordKey, Revision, Text, TextId,
 };
@@ -36,6 +37,8 @@ struct Tables {
     /// The number of current texts in each namespace that has any.
     counts: HashMap<Box<str>, usize>,
     betas: usize,
+    /// The number of variants that are no beta texts.
+    variants: usize,
     /// The size of all rows that point at texts, and of those among them that are history.
     pointer_bytes: usize,
     history_bytes: usize,
@@ -48,7 +51,8 @@ struct Tables {
 #[derive(Default)]
 struct Entry {
     current: Option<Arc<Configuration>>,
-    beta: Option<Arc<Configuration>>,
+    /// The variants with their names, in the order of their ranks.
+    variants: Box<[(Box<str>, Arc<Configuration>)]>,
     /// The entries with their numbers, the oldest first.
     history: VecDeque<(u64, Arc<Revision>)>,
 }
@@ -58,6 +62,8 @@ struct Entry {
 pub(crate) struct Usage {
     pub(crate) current: usize,
     pub(crate) betas: usize,
+    /// The number of variants that are no beta texts.
+    pub(crate) variants: usize,
     pub(crate) revisions: usize,
     pub(crate) bytes: usize,
     /// The part of `bytes` that would be free without any history.
@@ -81,7 +87,8 @@ impl Configurations {
         match key {
             RecordKey::Piece(id, index) => tables.texts.piece(id, *index).map(Record::Piece),
             RecordKey::Current(key) => tables.entries.get(key)?.current.clone().map(Record::Current),
-            RecordKey::Beta(key) => tables.entries.get(key)?.beta.clone().map(Record::Beta),
+            RecordKey::Beta(key) => tables.entries.get(key)?.text(Some(BETA)).cloned().map(Record::Beta),
+            RecordKey::Variant(key, name) => tables.entries.get(key)?.text(Some(name)).cloned().map(Record::Variant),
             RecordKey::History(key, number) => tables.entries.get(key)?.revision(*number).map(Record::History),
             RecordKey::Doubt => tables.doubt_us.map(Record::Doubt),
             RecordKey::ChangeSet(number) => tables.change_sets.get(number).cloned().map(Record::ChangeSet),
@@ -92,15 +99,27 @@ impl Configurations {
         self.0.read().entries.get(key)?.current.clone()
     }
 
-    pub(crate) fn beta(&self, key: &Key) -> Option<Arc<Configuration>> {
-        self.0.read().entries.get(key)?.beta.clone()
+    /// Returns the variant with this name, or without a name the current text.
+    pub(crate) fn text(&self, key: &Key, variant: Option<&str>) -> Option<Arc<Configuration>> {
+        self.0.read().entries.get(key)?.text(variant).cloned()
     }
 
-    /// Returns what the client at `address` reads, which is the beta text if there is one for it.
-    pub(crate) fn visible(&self, key: &Key, address: impl FnOnce() -> IpAddr) -> Option<Arc<Configuration>> {
+    /// Returns the variants of a key in the order in which their rules are tried.
+    pub(crate) fn variants(&self, key: &Key) -> Vec<Arc<Configuration>> {
+        self.0.read().entries.get(key).iter().flat_map(|entry| &entry.variants).map(|(_, one)| one.clone()).collect()
+    }
+
+    /// Returns what a client reads: the first variant whose rule it matches, or else the current text. Most keys have
+    /// no variant, and then `reader` is not called.
+    pub(crate) fn visible<R: Borrow<Reader>>(
+        &self,
+        key: &Key,
+        reader: impl FnOnce() -> R,
+    ) -> Option<Arc<Configuration>> {
         let tables = self.0.read();
         let entry = tables.entries.get(key)?;
-        entry.beta.as_ref().filter(|beta| beta.content.is_beta_for(address())).or(entry.current.as_ref()).cloned()
+        let variant = if entry.variants.is_empty() { None } else { entry.variant_for(reader().borrow()) };
+        variant.or(entry.current.as_ref()).cloned()
     }
 
     /// Returns the current texts of one namespace or of all, in the order of their keys.
@@ -133,6 +152,11 @@ impl Configurations {
         self.0.read().entries.get(key)?.history.back().map(|(number, _)| *number)
     }
 
+    /// Returns the newest entry about the current text of a key, with its number.
+    pub(crate) fn last_change(&self, key: &Key) -> Option<(u64, Arc<Revision>)> {
+        self.0.read().entries.get(key)?.last_change().cloned()
+    }
+
     /// Whether the history of any key has an entry with this number.
     pub(crate) fn has_number(&self, number: u64) -> bool {
         self.0.read().by_age.range((number, Key::start_of(""))..).next().is_some_and(|(found, _)| *found == number)
@@ -141,7 +165,7 @@ impl Configurations {
     /// Whether a key has or had a text with this MD5, as far as its history goes.
     pub(crate) fn has_had(&self, key: &Key, md5: &str) -> bool {
         self.0.read().entries.get(key).is_some_and(|entry| {
-            let present = entry.current.iter().chain(&entry.beta).map(|one| &one.content);
+            let present = entry.texts().map(|one| &one.content);
             present.chain(entry.history.iter().rev().map(|(_, one)| &one.content)).any(|one| one.text.md5.is(md5))
         })
     }
@@ -168,7 +192,8 @@ impl Configurations {
     /// Whether damage may have taken the latest change of a key. A later change removes that doubt.
     pub(crate) fn doubts(&self, key: &Key) -> bool {
         let Some(doubt_us) = self.doubt_us() else { return false };
-        self.last_number(key).max(self.current(key).map(|current| current.modified.time_us)) < Some(doubt_us)
+        let last_number = self.last_change(key).map(|(number, _)| number);
+        last_number.max(self.current(key).map(|current| current.modified.time_us)) < Some(doubt_us)
     }
 
     /// Whether publishing `content` under a key would change nothing. After damage, the same text can be a repair.
@@ -188,6 +213,7 @@ impl Configurations {
         Usage {
             current: tables.counts.values().sum(),
             betas: tables.betas,
+            variants: tables.variants,
             revisions: tables.by_age.len(),
             bytes: tables.pointer_bytes + tables.texts.bytes(),
             history_bytes: tables.history_bytes + tables.texts.history_bytes(),
@@ -202,13 +228,13 @@ impl Configurations {
         let mut added: usize = pieces.iter().map(|(.., piece)| texts::weight(piece)).sum();
         added += ids.iter().map(|id| tables.texts.bytes_of_history(id)).sum::<usize>();
         added += drafts.iter().map(|draft| weight(&draft.key, &draft.content)).sum::<usize>();
-        let replaced = drafts.iter().filter(|_| replaces).map(|draft| (&draft.key, draft.is_beta()));
+        let replaced = drafts
+            .iter()
+            .filter(|_| replaces)
+            .filter_map(|Draft { key, content }| Some((key, tables.entries.get(key)?.text(content.variant())?)));
+        let removed = removals.iter().filter_map(|key| tables.entries.get_key_value(key));
         let mut freed = 0;
-        for (key, is_beta) in replaced.chain(removals.iter().flat_map(|key| [(key, false), (key, true)])) {
-            let entry = tables.entries.get(key);
-            let Some(old) = entry.and_then(|one| if is_beta { one.beta.as_ref() } else { one.current.as_ref() }) else {
-                continue;
-            };
+        for (key, old) in replaced.chain(removed.flat_map(|(key, entry)| entry.texts().map(move |old| (key, old)))) {
             freed += weight(key, &old.content);
             if !ids.contains(&old.content.text.id) {
                 freed += tables.texts.bytes_of_one_reader(&old.content.text.id);
@@ -220,7 +246,7 @@ impl Configurations {
     pub(super) fn row_count(&self) -> usize {
         let (usage, tables) = (self.usage(), self.0.read());
         let notes = tables.doubt_us.iter().count() + tables.change_sets.len();
-        usage.current + usage.betas + usage.revisions + tables.texts.piece_count() + notes
+        usage.current + usage.betas + usage.variants + usage.revisions + tables.texts.piece_count() + notes
     }
 
     /// Returns the keys of all rows. The pieces come first, so a node that applies them in order has no incomplete text.
@@ -230,7 +256,7 @@ impl Configurations {
         for (key, entry) in &tables.entries {
             keys.extend(entry.history.iter().map(|(number, _)| RecordKey::History(key.clone(), *number)));
             keys.extend(entry.current.as_ref().map(|_| RecordKey::Current(key.clone())));
-            keys.extend(entry.beta.as_ref().map(|_| RecordKey::Beta(key.clone())));
+            keys.extend(entry.variants.iter().map(|(name, _)| RecordKey::of_text(key.clone(), Some(name))));
         }
         keys.extend(tables.doubt_us.map(|_| RecordKey::Doubt));
         keys.extend(tables.change_sets.keys().copied().map(RecordKey::ChangeSet));
@@ -249,10 +275,14 @@ impl Configurations {
         match (key, record) {
             (RecordKey::Piece(id, index), Some(Record::Piece(piece))) => tables.texts.put(id, index, Some(piece)),
             (RecordKey::Piece(id, index), _) => tables.texts.put(id, index, None),
-            (RecordKey::Current(key), Some(Record::Current(new))) => return tables.put(key, false, Some(new)),
-            (RecordKey::Current(key), _) => return tables.put(key, false, None),
-            (RecordKey::Beta(key), Some(Record::Beta(new))) => return tables.put(key, true, Some(new)),
-            (RecordKey::Beta(key), _) => return tables.put(key, true, None),
+            (RecordKey::Current(key), Some(Record::Current(new))) => return tables.put(key, Some(new)),
+            (RecordKey::Current(key), _) => return tables.put(key, None),
+            (RecordKey::Beta(key), Some(Record::Beta(new))) => return tables.put_variant(key, BETA, Some(new)),
+            (RecordKey::Beta(key), _) => return tables.put_variant(key, BETA, None),
+            (RecordKey::Variant(key, name), Some(Record::Variant(new))) => {
+                return tables.put_variant(key, &name, Some(new));
+            }
+            (RecordKey::Variant(key, name), _) => return tables.put_variant(key, &name, None),
             (RecordKey::History(key, number), Some(Record::History(new))) => tables.note(key, number, Some(new)),
             (RecordKey::History(key, number), _) => tables.note(key, number, None),
             (RecordKey::Doubt, Some(Record::Doubt(time_us))) => tables.doubt_us = Some(time_us),
@@ -267,6 +297,24 @@ impl Configurations {
 }
 
 impl Entry {
+    fn text(&self, variant: Option<&str>) -> Option<&Arc<Configuration>> {
+        let Some(wanted) = variant else { return self.current.as_ref() };
+        self.variants.iter().find(|(name, _)| **name == *wanted).map(|(_, one)| one)
+    }
+
+    /// Returns all texts that clients can read.
+    fn texts(&self) -> impl Iterator<Item = &Arc<Configuration>> {
+        self.current.iter().chain(self.variants.iter().map(|(_, one)| one))
+    }
+
+    fn variant_for(&self, reader: &Reader) -> Option<&Arc<Configuration>> {
+        self.variants.iter().map(|(_, one)| one).find(|one| one.content.rule().is_some_and(|rule| rule.matches(reader)))
+    }
+
+    fn last_change(&self) -> Option<&(u64, Arc<Revision>)> {
+        self.history.iter().rev().find(|(_, revision)| revision.content.variant().is_none())
+    }
+
     fn place_of(&self, number: u64) -> Result<usize, usize> {
         self.history.binary_search_by_key(&number, |(number, _)| *number)
     }
@@ -281,24 +329,35 @@ impl Tables {
     fn edit<T>(&mut self, key: &Key, change: impl FnOnce(&mut Entry) -> T) -> T {
         let entry = self.entries.entry(key.clone()).or_default();
         let result = change(entry);
-        if entry.current.is_none() && entry.beta.is_none() && entry.history.is_empty() {
+        if entry.current.is_none() && entry.variants.is_empty() && entry.history.is_empty() {
             self.entries.remove(key);
         }
         result
     }
 
-    /// Replaces the current or the beta text. Returns the key if a client may now read another text.
-    fn put(&mut self, key: Key, is_beta: bool, new: Option<Arc<Configuration>>) -> Option<Key> {
+    /// Replaces a variant. Returns the key if a client may now read another text.
+    fn put_variant(&mut self, key: Key, name: &str, new: Option<Arc<Configuration>>) -> Option<Key> {
         let old = self.edit(&key, |entry| {
-            std::mem::replace(if is_beta { &mut entry.beta } else { &mut entry.current }, new.clone())
+            let mut all = std::mem::take(&mut entry.variants).into_vec();
+            let old = all.iter().position(|(known, _)| **known == *name).map(|at| all.remove(at).1);
+            all.extend(new.clone().map(|new| (name.into(), new)));
+            all.sort_by_cached_key(|(_, one)| one.content.rule().map(Rule::rank));
+            entry.variants = all.into();
+            old
         });
         let [old, new] = [&old, &new].map(|one| one.as_ref().map(|one| &one.content));
         self.count(&key, Pointer::Readable, old, new);
+        let count = if name == BETA { &mut self.betas } else { &mut self.variants };
+        *count = *count + usize::from(new.is_some()) - usize::from(old.is_some());
+        (old != new).then_some(key)
+    }
+
+    /// Replaces the current text. Returns the key if a client may now read another text.
+    fn put(&mut self, key: Key, new: Option<Arc<Configuration>>) -> Option<Key> {
+        let old = self.edit(&key, |entry| std::mem::replace(&mut entry.current, new.clone()));
+        let [old, new] = [&old, &new].map(|one| one.as_ref().map(|one| &one.content));
+        self.count(&key, Pointer::Readable, old, new);
         let (gone, come) = (usize::from(old.is_some()), usize::from(new.is_some()));
-        if is_beta {
-            self.betas = self.betas + come - gone;
-            return (old != new).then_some(key);
-        }
         match self.counts.remove_entry(key.namespace()).unwrap_or_else(|| (key.namespace().into(), 0)) {
             (_, count) if count + come == gone => {}
             (namespace, count) => drop(self.counts.insert(namespace, count + come - gone)),

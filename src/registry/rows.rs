@@ -41,7 +41,7 @@ impl Table {
             RowKind::Users | RowKind::Roles | RowKind::Permissions => &[Self::Settings],
             RowKind::Subscriptions => &[Self::Subscriptions],
             RowKind::Configurations | RowKind::BetaTexts | RowKind::Revisions => &[Self::Configurations],
-            RowKind::TextPieces | RowKind::Doubt | RowKind::ChangeSets => &[Self::Configurations],
+            RowKind::TextPieces | RowKind::Doubt | RowKind::ChangeSets | RowKind::Variants => &[Self::Configurations],
         }
     }
 }

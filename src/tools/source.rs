@@ -187,6 +187,19 @@ impl<'a> Source<'a> {
 
     /// Sends a request until it gets a clear answer. An answer that is too large gives [`Error::Limit`].
     pub(crate) fn find(&self, target: &str) -> Result<Found<Value>> {
+        self.find_as(target, interpret)
+    }
+
+    /// Like [`find`](Self::find), for a route that answers with a plain text.
+    pub(crate) fn find_text(&self, target: &str) -> Result<Found<Value>> {
+        self.find_as(target, |reply| match reply.text() {
+            _ if !reply.is_ok() => interpret(reply),
+            Some(text) => Ok(Found::Here(text.into())),
+            None => Ok(Found::Refused("the text is not in UTF-8".into())),
+        })
+    }
+
+    fn find_as(&self, target: &str, interpret: fn(&Reply) -> Result<Found<Value>, String>) -> Result<Found<Value>> {
         let (mut pauses, mut has_new_token) = (self.manner.pauses_ms.iter().copied(), false);
         loop {
             let why = match self.reader.get(target) {

@@ -3,11 +3,13 @@
 
 pub(crate) mod admin;
 pub(crate) mod limits;
+pub(crate) mod rule;
 
 use core::net::IpAddr;
 use std::borrow::Cow;
 
 use serde::{Deserialize, Serialize};
+use serde_json::json;
 
 use super::lenient::Lenient;
 use crate::error::{Error, Result};
@@ -195,17 +197,21 @@ pub(crate) struct HistoryEntry<'a> {
 #[serde(rename_all = "camelCase")]
 struct HistorySince2x<'a> {
     publish_type: &'static str,
-    gray_name: &'static str,
+    gray_name: &'a str,
     ext_info: String,
     encrypted_data_key: Option<&'a str>,
 }
 
 impl<'a> HistorySince2x<'a> {
     fn of(content: &'a Content, has_text: bool) -> Self {
+        let mut more = json!({"type": content.kind.name()});
+        if let Some((fields, rule)) = more.as_object_mut().zip(content.rule()) {
+            fields.extend([("gray_name".into(), rule.name().into()), ("gray_rule".into(), rule::print(rule).into())]);
+        }
         Self {
-            publish_type: "formal",
-            gray_name: "",
-            ext_info: format!(r#"{{"type":"{}"}}"#, content.kind.name()),
+            publish_type: if content.variant().is_some() { "gray" } else { "formal" },
+            gray_name: content.variant().unwrap_or_default(),
+            ext_info: more.to_string(),
             encrypted_data_key: has_text.then(|| content.detail(detail::ENCRYPTED_KEY).unwrap_or_default()),
         }
     }

@@ -1,4 +1,4 @@
-// Tests the editor for configurations: publishing, exact bytes, syntax warnings, conflicts and beta texts.
+// Tests the editor for configurations: publishing, exact bytes, syntax warnings, conflicts and variants.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { accessibilityFaults } from "./browser.mjs";
@@ -167,30 +167,56 @@ test("a new configuration doesn't replace one that appears under its name", asyn
   assert.equal(await api().read("taken"), "theirs");
 });
 
-test("a beta text is published for some addresses, stopped, and published for all", async (t) => {
+async function publishFor(tab, text, audience, label, rule) {
+  await paste(tab, text);
+  await review(tab);
+  await tab.getByLabel("Publish for").selectOption({ label: audience });
+  await tab.getByRole("dialog").getByLabel(label).fill(rule);
+}
+
+test("a beta text is published for some addresses, ended, and published for all", async (t) => {
   const tab = await edit(t, "trial", "old");
   const publishBeta = async (text) => {
-    await paste(tab, text);
-    await review(tab);
-    await tab.getByLabel("Only for these addresses").fill("127.0.0.1, 10.0.0.9");
-    await publish(tab, "Publish as beta");
+    await publishFor(tab, text, "Clients at addresses (beta)", /^Addresses/, "127.0.0.1, 10.0.0.9");
+    await publish(tab, "Publish as variant");
     await becomes(() => changedLines(tab), ["−old", `+${text}`]);
     assert.deepEqual([await api().read("trial"), (await api().details("trial")).content], [text, "old"]);
   };
   await publishBeta("first");
-  await tab.getByText("127.0.0.1, 10.0.0.9").waitFor();
-  await tab.getByRole("button", { name: "Stop the beta" }).click();
-  await tab.getByRole("dialog").getByRole("button", { name: "Stop the beta" }).click();
-  await textOf(tab).getByText("old").waitFor();
+  await tab.getByText("127.0.0.1,10.0.0.9").waitFor();
+  await tab.getByRole("button", { name: "End" }).click();
+  await tab.locator("#current").waitFor();
   assert.equal(await api().read("trial"), "old");
 
   await tab.getByRole("link", { name: "Edit" }).click();
   await tab.waitForURL(/editor/);
   await publishBeta("second");
-  await tab.getByRole("link", { name: "Edit or publish for all" }).click();
+  await tab.locator("#variants").getByRole("link", { name: "Edit" }).click();
   await review(tab);
-  await tab.getByLabel("Only for these addresses").fill("");
+  await tab.getByLabel("Publish for").selectOption({ label: "All clients" });
   await publish(tab);
   assert.equal((await api().details("trial")).content, "second");
   assert.equal(JSON.parse(await api().read({ dataId: "trial", beta: true })).data, null);
+});
+
+test("a rule shows whom it would reach, and one click promotes its variant", async (t) => {
+  const tab = await edit(t, "canary", "old"), stop = new AbortController();
+  t.after(() => stop.abort());
+  const polls = (async () => {
+    while (!stop.signal.aborted) await api().listen("canary", await api().read("canary"), stop.signal);
+  })();
+  const rule = tab.getByRole("dialog").getByLabel(/^Rule/);
+  await publishFor(tab, "new", "Clients with labels", /^Rule/, "zone=a");
+  await tab.getByText("It would reach none of the 1 listeners.").waitFor();
+  await rule.fill("zone=a||ClientIp=127.0.0.1");
+  await tab.getByText("It would reach 1 of 1 listeners: 127.0.0.1 (web-shop)").waitFor();
+  await publish(tab, "Publish as variant");
+  await tab.locator("#variants").getByText("1 of 1").waitFor();
+  await tab.getByRole("button", { name: "Promote" }).click();
+  await tab.locator("#current").waitFor();
+  assert.equal((await api().details("canary")).content, "new");
+  await tab.getByRole("link", { name: "History" }).click();
+  await becomes(() => tab.locator("#history tbody tr").count(), 4);
+  stop.abort();
+  await polls;
 });

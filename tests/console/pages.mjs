@@ -16,7 +16,7 @@ export const PAGES = [
   { name: "configuration", address: "configuration?dataId=order-service.yaml", shows: ".cm-line span" },
   { name: "history", address: "configuration?dataId=order-service.yaml&part=history", shows: ".diff table" },
   { name: "listeners", address: "configuration?dataId=order-service.yaml&part=listeners" },
-  { name: "beta", address: "configuration?dataId=order-service.yaml&part=beta", shows: ".diff table" },
+  { name: "variants", address: "configuration?dataId=order-service.yaml&part=variants", shows: ".diff table" },
   { name: "editor", address: "editor?dataId=order-service.yaml", shows: ".cm-line span" },
   { name: "restart", address: "restart" },
   { name: "users", address: "access" },

@@ -37,7 +37,8 @@ fn migrate(url: &str, home: &Path, flags: &[&str]) -> (i32, String) {
 /// Copies `source` as its administrator into a new node, and starts that. Also returns what the command has printed.
 fn moved(source: &StandIn, flags: &[&str], code: i32) -> (Server, String) {
     let mut printed = (0, String::new());
-    let server = Server::start_with(flags, |home| printed = migrate(&source.url, home, &ROOT));
+    let server =
+        Server::start_with(flags, |home| printed = migrate(&source.url, home, &[ROOT, ["--tag", "green"]].concat()));
     assert_eq!(printed.0, code, "{}", printed.1);
     (server, printed.1)
 }
@@ -108,6 +109,14 @@ fn check_configurations(version: Version, root: &Visitor<'_>, printed: &str) {
     let beta = root.text("dev", "tried");
     assert_eq!((beta.text(), beta.header("Config-Type")), ("new".to_owned(), Some("yaml")));
     assert_eq!(root.details("dev", "tried")["content"], "old");
+    let variant = |name: &str| {
+        let route = format!("/nacos/v3/admin/cs/config/gray?namespaceId=dev&groupName=G&dataId=tried&grayName={name}");
+        let answer = root.0.client().get(&format!("{route}&accessToken={}", root.1)).unwrap();
+        serde_json::from_slice::<Value>(&answer.body).unwrap()["data"]["content"].as_str().map(str::to_owned)
+    };
+    let found: Vec<String> = ["tag_green", "tag_blue", "canary", "ended"].into_iter().filter_map(variant).collect();
+    assert_eq!(found, ["for green", "for blue", "for canary"][..=version as usize]);
+    assert_eq!(counts(printed, "texts by tag or labels"), [found.len(), found.len(), 0]);
 
     let encrypted = |data_id| {
         let answer = root.text("dev", data_id);

@@ -232,6 +232,17 @@ def roll_back(node):
     return target("cs/change-sets")
 
 
+def vary(node):
+    """Promotes one variant and leaves two. Returns the requests that read them."""
+    key = config_key(LATE, "varied")
+    publish(node, LATE, key["dataId"], "for all")
+    for tag in ("blue", "green"):
+        publish(node, LATE, key["dataId"], f"for {tag}", tag=tag)
+    publish(node, LATE, key["dataId"], "for near clients", grayName="near", grayRuleExp="ClientIp=127.0.0.1", grayPriority=1)
+    node.call("POST", "cs/variants/promote", **key, grayName="tag_green")
+    return [target("cs/configs", **key, **more) for more in ({}, {"tag": "blue"}, {"show": "all"})]
+
+
 def change_switches(node):
     switches = {**node.get("ns/operator/switches"), "adWeightMap": {"a": 3}, "healthCheckWhiteList": ["b"]}
     for entry, value in {"batch": switches, **SWITCHES}.items():

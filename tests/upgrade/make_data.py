@@ -112,7 +112,7 @@ def fill(release, program, nodes, stack):
         for namespace in NAMESPACES:
             content.change_configurations(first, namespace)
     uses_of_level_5 = (content.exceed_quota, content.amend, content.roll_back) if release.level >= 5 else ()
-    of_level_5 = [use(first) for use in uses_of_level_5]
+    of_level_5 = [use(first) for use in uses_of_level_5] + (content.vary(first) if release.level >= 5 else [])
     time.sleep(SETTLE_S)
     subscribers = record(first, content.questions_about_subscribers())
     that(all(answer["count"] == 2 for answer in subscribers.values()), f"subscribers are missing: {subscribers}")

@@ -96,9 +96,9 @@ fn some_of(all: impl ExactSizeIterator<Item = String>) -> String {
 /// Says who has last changed a key, and when.
 pub(super) fn last_change(app: &App, key: &Key) -> String {
     let table = app.registry.configurations();
-    let (verb, by) = match (table.current(key), table.last_number(key).and_then(|number| table.revision(key, number))) {
+    let (verb, by) = match (table.current(key), table.last_change(key)) {
         (Some(current), _) => ("last changed", current.modified.clone()),
-        (None, Some(revision)) => ("removed", revision.by.clone()),
+        (None, Some((_, revision))) => ("removed", revision.by.clone()),
         (None, None) => return "changed in the source".into(),
     };
     let time = jiff::Timestamp::from_second((by.time_ms() / 1_000).cast_signed()).unwrap_or_default();
@@ -192,7 +192,7 @@ pub(crate) async fn ask_who_listens(app: &App, admitted: &Admitted, keys: Vec<Ke
 pub(crate) fn audience(app: &App, replies: Replies) -> Audience {
     let survey = replies.join(app);
     let listeners = survey.listeners.into_iter().map(|(_, one)| {
-        let visible = app.registry.configurations().visible(&one.key, || one.address);
+        let visible = app.registry.configurations().visible(&one.key, || one.reader());
         let is_current = visible.map_or(one.md5.is_empty(), |found| found.content.text.md5.is(&one.md5));
         Listener { key: one.key.to_string(), address: one.address.to_string(), app: one.app, is_current }
     });

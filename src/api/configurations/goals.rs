@@ -13,6 +13,7 @@ use crate::auth::access::Action;
 use crate::error::{Error, Result};
 use crate::model::DEFAULT_NAMESPACE;
 use crate::model::command::LabelText;
+use crate::model::configuration::variant::title_of;
 use crate::model::configuration::{Content, Key, Operation};
 use crate::sources;
 use crate::wire::change_set::{Options, Origin, Upload};
@@ -146,8 +147,11 @@ fn before(app: &App, admitted: &Admitted, number: u64, choice: &Choice, force: b
         let now = table.current(&key).map(|current| current.content.clone());
         let why = if now != earlier && now != table.content_after(&key, set.revision) {
             format!("it was {} after this change set", change_sets::last_change(app, &key))
-        } else if now.is_some() && earlier.is_none() && table.beta(&key).is_some() {
-            "its beta text would be lost".to_owned()
+        } else if now.is_some()
+            && earlier.is_none()
+            && let Some(variant) = table.variants(&key).first()
+        {
+            format!("its {} would be lost", title_of(&variant.content))
         } else {
             String::new()
         };

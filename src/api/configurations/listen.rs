@@ -13,7 +13,9 @@ use crate::api::survey::{self, Question, Replies};
 use crate::api::{Admitted, App};
 use crate::auth::access::Action;
 use crate::error::{Error, Result, one_line};
+use crate::model::Metadata;
 use crate::model::configuration::Key;
+use crate::model::configuration::variant::Reader;
 use crate::push::listeners::{Identity, Listener, MAX_KEYS, Watch, too_many_keys};
 
 /// Clients choose the names of their application and library. Longer ones are cut after this number of characters.
@@ -23,10 +25,11 @@ const MAX_NAME_CHARS: usize = 200;
 pub(crate) type Held = (Watch, String);
 
 /// Creates a listener without any keys. `names` are those of the client's application and library.
-pub(crate) fn open(app: &App, peer: IpAddr, address: IpAddr, names: [&str; 2]) -> Listener {
+pub(crate) fn open(app: &App, peer: IpAddr, reader: Reader, names: [&str; 2]) -> Listener {
     let [application, agent] = names.map(|name| name.chars().take(MAX_NAME_CHARS).collect::<String>().into());
-    let (peer, address) = (crate::net::connections::network_of(peer), address.to_canonical());
-    app.push.listeners().open(Identity { peer, address, app: application, agent })
+    let peer = crate::net::connections::network_of(peer);
+    let reader = Reader { address: reader.address.to_canonical(), ..reader };
+    app.push.listeners().open(Identity { peer, reader, app: application, agent })
 }
 
 /// Fails if one request names more keys than a listener may have.
@@ -63,7 +66,7 @@ fn outdated<'h>(
     held: impl Iterator<Item = &'h Held>,
 ) -> Result<Vec<Watch>> {
     let table = app.registry.configurations();
-    let is_outdated = |(watch, md5): &&Held| match table.visible(&watch.key, || listener.identity().address) {
+    let is_outdated = |(watch, md5): &&Held| match table.visible(&watch.key, || &listener.identity().reader) {
         // The client couldn't read an incomplete text, and would ask again without a pause.
         Some(found) if found.content.text.md5.is(md5) || !table.is_complete(&found.content.text) => false,
         // After damage, only the history shows that the client's text is an earlier one.
@@ -108,6 +111,15 @@ pub(crate) struct Listening {
     pub(crate) md5: String,
     /// Whether that is the text that the client would read now.
     pub(crate) is_current: bool,
+    /// Members of earlier releases send none.
+    #[serde(default)]
+    pub(crate) labels: Metadata,
+}
+
+impl Listening {
+    pub(crate) fn reader(&self) -> Reader {
+        Reader { address: self.address, labels: self.labels.clone() }
+    }
 }
 
 /// Asks all members who listens to a key.
@@ -119,11 +131,12 @@ pub(crate) async fn ask_who_listens(app: &App, admitted: &Admitted, key: Key) ->
 /// Describes the listeners of this node, of one key or at one address. This is slow work.
 pub(in crate::api) fn describe(app: &App, key: Option<&Key>, address: Option<IpAddr>) -> Vec<Listening> {
     app.push.listeners().describe(key, |key, identity, md5| {
-        address.is_none_or(|address| address.to_canonical() == identity.address).then(|| {
-            let visible = app.registry.configurations().visible(key, || identity.address);
+        address.is_none_or(|address| address.to_canonical() == identity.reader.address).then(|| {
+            let visible = app.registry.configurations().visible(key, || &identity.reader);
             Listening {
                 key: key.clone(),
-                address: identity.address,
+                address: identity.reader.address,
+                labels: identity.reader.labels.clone(),
                 app: identity.app.to_string(),
                 agent: identity.agent.to_string(),
                 md5: md5.to_owned(),

@@ -17,6 +17,7 @@ use crate::api::{Admitted, App, namespaces};
 use crate::auth::access::{ADMIN, Action as Right, Names};
 use crate::error::{Error, Result};
 use crate::model::command::LabelText;
+use crate::model::configuration::variant::title_of;
 use crate::model::configuration::{Content, Draft, Key, Kind, Terms, Text, detail};
 use crate::model::{DEFAULT_NAMESPACE, Metadata};
 use crate::wire::change_set::{Action, Entry, Field, Options, Origin, Plan};
@@ -205,9 +206,9 @@ impl Planner<'_> {
 
     /// Adds what people need to know about a change.
     fn describe(&mut self, entry: &mut Entry, key: &Key, (before, after): Sides<'_>, wanted: Option<&Wanted>) {
-        if self.app.registry.configurations().beta(key).is_some() {
+        for variant in self.app.registry.configurations().variants(key) {
             let fate = if after.is_some() { "some clients go on reading it" } else { "it is removed too" };
-            entry.warnings.push(format!("there is a beta text, and {fate}"));
+            entry.warnings.push(format!("there is a {}, and {fate}", title_of(&variant.content)));
         }
         if let Some((before, after)) = before.zip(after) {
             let details =
@@ -293,9 +294,9 @@ impl Planner<'_> {
 /// What a key has before and after a change.
 type Sides<'a> = (Option<&'a Content>, Option<&'a Content>);
 
-/// Returns `content` as a current text has it: without empty details, and without the addresses of a beta text.
+/// Returns `content` as a current text has it: without empty details, and without the rule of a variant.
 fn without_empty(content: &Content) -> Content {
-    let details = content.details.iter().filter(|(name, value)| !value.is_empty() && *name != detail::BETA_ADDRESSES);
+    let details = content.details.iter().filter(|(name, value)| !value.is_empty() && !detail::RULE.contains(name));
     Content { details: details.collect(), ..*content }
 }
 

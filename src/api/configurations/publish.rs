@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use tokio::time::Instant;
 
 use super::texts::SMALL_BYTES;
-use super::{prune, require, revision, search, shared};
+use super::{prune, require, revision, search, shared, variants};
 use crate::api::room::{self, Quota};
 use crate::api::{self, Admitted, App};
 use crate::auth::access::{ADMIN, Action, Names};
@@ -50,7 +50,7 @@ pub(crate) struct Publisher {
     pub(crate) named_user: Option<String>,
 }
 
-/// A text that a caller wants to publish. It is a beta text if the details have addresses.
+/// A text that a caller wants to publish. It is a variant if the details have a rule.
 pub(crate) struct Publication {
     pub(crate) key: Key,
     pub(crate) text: String,
@@ -59,14 +59,14 @@ pub(crate) struct Publication {
 }
 
 impl Publisher {
-    fn signature(&self, app: &App) -> Signature {
+    pub(super) fn signature(&self, app: &App) -> Signature {
         let named = self.named_user.as_deref().map(str::trim).filter(|name| !name.is_empty());
         let named = named.map(|name| name.chars().take(MAX_USER_CHARS).collect::<String>().into());
         let (user, address) = (self.admitted.user().cloned().or(named), self.address.to_canonical());
         Signature { time_us: app.commit.time().stamp().time_us, user, address }
     }
 
-    async fn run(&self, app: &App, change: ConfigurationChange) -> Result<Outcome> {
+    pub(super) async fn run(&self, app: &App, change: ConfigurationChange) -> Result<Outcome> {
         api::change(app, &self.admitted, Command::Configuration(change), None).await
     }
 }
@@ -76,14 +76,6 @@ impl Publication {
         limits::check_text(&self.key, &self.text)?;
         limits::check_as_nacos(&self.details)?;
         limits::check_storable(&self.details)
-    }
-}
-
-/// Fails unless `tag` is blank. Ignoring a tag would change the text of every client.
-pub(crate) fn refuse_tag(tag: Option<&str>) -> Result<()> {
-    match tag.filter(|tag| !tag.trim().is_empty()) {
-        Some(_) => Err(Error::Input("texts for a tag are not supported; use a beta text or another group".into())),
-        None => Ok(()),
     }
 }
 
@@ -107,6 +99,7 @@ pub(crate) async fn publish(
     }
     let (drafts, pieces) = packed(app, by, publications).await?;
     check_drafts(&drafts)?;
+    let drafts = drafts.into_iter().map(|draft| variants::for_members(app, draft)).collect::<Result<_>>()?;
     commit(app, by, drafts, pieces, condition, None).await.map(taken)
 }
 
@@ -137,11 +130,15 @@ fn pack(publications: Vec<Publication>) -> (Vec<Draft>, Vec<NumberedPiece>) {
     (drafts, pieces)
 }
 
-/// Publishes the content that an entry of the history has.
+/// Publishes the content that an entry of the history has. That of a variant becomes this variant again.
 pub(crate) async fn roll_back(app: &App, by: &Publisher, key: Key, number: u64, condition: Condition) -> Result<()> {
     require(app, &by.admitted, Action::Write, &key)?;
     let revision = revision(app, &by.admitted, &key, number)?;
     let revision = revision.ok_or_else(|| Error::Input(format!("the history of {key} has no entry {number}")))?;
+    if revision.content.variant().is_some() {
+        let draft = variants::for_members(app, copy_of(key, &revision.content))?;
+        return commit(app, by, vec![draft], Vec::new(), condition, None).await.map(drop);
+    }
     let terms = Terms { message: format!("rollback of {}/{}", key.group(), key.data_id()), ..Terms::default() };
     apply_unseen(app, by, (vec![copy_of(key, &revision.content)], Vec::new()), condition, terms).await.map(drop)
 }
@@ -330,7 +327,7 @@ impl Drop for Promise<'_> {
     }
 }
 
-/// Removes configurations with their beta texts. It is no error if one doesn't exist.
+/// Removes configurations with their variants. It is no error if one doesn't exist.
 pub(crate) async fn remove(app: &App, by: &Publisher, keys: BTreeSet<Key>) -> Result<()> {
     keys.iter().try_for_each(|key| require(app, &by.admitted, Action::Write, key))?;
     if lacks_level(app) {
@@ -339,15 +336,9 @@ pub(crate) async fn remove(app: &App, by: &Publisher, keys: BTreeSet<Key>) -> Re
     by.run(app, ConfigurationChange::Remove(keys.into_iter().collect(), by.signature(app))).await.map(drop)
 }
 
-/// Removes the beta text of a key, so that all clients read the current one.
-pub(crate) async fn stop_beta(app: &App, by: &Publisher, key: Key) -> Result<()> {
-    require(app, &by.admitted, Action::Write, &key)?;
-    if lacks_level(app) { Ok(()) } else { by.run(app, ConfigurationChange::StopBeta(key)).await.map(drop) }
-}
-
 /// Whether a member of an earlier release keeps the cluster from having configurations. A removal then succeeds, as it
 /// does on that member.
-fn lacks_level(app: &App) -> bool {
+pub(super) fn lacks_level(app: &App) -> bool {
     app.consensus.as_ref().is_some_and(|group| group.has_caught_up() && group.has_leader())
         && !app.registry.configurations().is_used()
         && app.members.require_level(format::CONFIGURATIONS).is_err()

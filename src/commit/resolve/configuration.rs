@@ -8,9 +8,10 @@ use super::{Resolved, label};
 use crate::error::{Refusal, Result};
 use crate::model::Row;
 use crate::model::command::Outcome;
+use crate::model::configuration::variant::MAX_VARIANTS;
 use crate::model::configuration::{
-    ChangeSet, Condition, Configuration, ConfigurationChange, Content, Draft, Key, NumberedPiece, Operation, Record,
-    RecordKey, Revision, Signature, Terms, detail,
+    ChangeSet, Condition, Configuration, ConfigurationChange, Content, Draft, Key, Kind, NumberedPiece, Operation,
+    Record, RecordKey, Revision, Signature, Terms, detail,
 };
 use crate::registry::{Configurations, Registry};
 
@@ -30,6 +31,13 @@ struct Act<'a> {
     revision: Option<u64>,
 }
 
+impl Act<'_> {
+    /// Returns the number of the entry that this change gets in the history of `key`.
+    fn number(self, table: &Configurations, key: &Key) -> u64 {
+        self.revision.unwrap_or_else(|| next_number(table, key, self.by))
+    }
+}
+
 pub(super) fn resolve(registry: &Registry, change: &ConfigurationChange) -> Result<Resolved> {
     let table = registry.configurations();
     match change {
@@ -45,6 +53,11 @@ pub(super) fn resolve(registry: &Registry, change: &ConfigurationChange) -> Resu
             Resolved::rows(keys.iter().flat_map(|key| remove(table, key, Act { by, revision: None })).collect())
         }
         ConfigurationChange::StopBeta(key) => drop_record(table, RecordKey::Beta(key.clone())),
+        ConfigurationChange::EndVariant(key, name, by) => {
+            let old = table.text(key, Some(name));
+            Resolved::rows(old.iter().flat_map(|old| end(key, old, next_number(table, key, by), by)).collect())
+        }
+        ConfigurationChange::Promote(key, name, condition, by) => promote(table, key, name, condition, by),
         ConfigurationChange::EndDoubt => drop_record(table, RecordKey::Doubt),
         ConfigurationChange::Prune { up_to, unused } => {
             removals(table.pruned(&table.oldest(*up_to, PRUNED_AT_ONCE), unused))
@@ -112,6 +125,9 @@ fn describe(rows: &[Row], by: &Signature, revision: u64, Terms { message, undoes
     let (mut namespaces, [mut created, mut updated, mut removed]) = (BTreeSet::new(), [0; 3]);
     for row in rows {
         let Row::Configuration(RecordKey::History(key, _), Some(Record::History(entry))) = row else { continue };
+        if entry.content.variant().is_some() {
+            continue;
+        }
         namespaces.insert(key.namespace());
         match entry.operation {
             Operation::Create => created += 1,
@@ -143,7 +159,10 @@ fn publish(
     }
     let (mut rows, mut taken, mut counts) = (Vec::new(), Vec::new(), HashMap::new());
     for draft in drafts {
-        let old = if draft.is_beta() { table.beta(&draft.key) } else { table.current(&draft.key) };
+        let old = table.text(&draft.key, draft.content.variant());
+        if old.is_none() && draft.content.variant().is_some() && table.variants(&draft.key).len() >= MAX_VARIANTS {
+            return Err(Refusal::TooManyVariants.about(&MAX_VARIANTS.to_string()));
+        }
         match (&old, condition) {
             (Some(old), Condition::Md5(md5)) if !old.content.text.md5.is(md5) => {
                 return Err(Refusal::Conflict.about(""));
@@ -154,7 +173,7 @@ fn publish(
             }
             (None, _) | (Some(_), Condition::Overwrite | Condition::Md5(_)) => {}
         }
-        let (content, text) = (content_of(draft, old.as_deref()), &draft.content.text);
+        let (content, text) = (content_of(table, draft, old.as_deref()), &draft.content.text);
         if act.revision.is_some() && table.has_intact(&draft.key, &content) {
             continue;
         }
@@ -164,42 +183,71 @@ fn publish(
             return Err(Refusal::MissingPiece.about(""));
         }
         rows.extend(new_pieces);
-        rows.extend(pointers(table, draft, content, old.as_deref(), act));
+        rows.extend(pointers(&draft.key, content, old.as_deref(), act.number(table, &draft.key), act.by));
     }
     Ok((rows, taken))
 }
 
 /// Returns what a draft makes of the configuration `old`.
-fn content_of(draft: &Draft, old: Option<&Configuration>) -> Content {
+fn content_of(table: &Configurations, draft: &Draft, old: Option<&Configuration>) -> Content {
     let kept = old.iter().flat_map(|old| old.content.details.iter());
     let kept =
         kept.filter(|(name, _)| [detail::APP, detail::TAGS].contains(name) && draft.content.detail(name).is_none());
     let details = kept.chain(draft.content.details.iter()).filter(|(_, value)| !value.is_empty()).collect();
-    Content { details, ..draft.content }
+    // As in Nacos, a variant is served with the type of its configuration, unless it names one.
+    let follows = draft.content.kind == Kind::Text && draft.content.detail(detail::VARIANT).is_some();
+    let current = follows.then(|| table.current(&draft.key)).flatten();
+    Content { details, kind: current.map_or(draft.content.kind, |one| one.content.kind), ..draft.content }
 }
 
-/// Returns the rows that publish the `content` of a draft in place of `old`. As in Nacos, a beta text leaves no history.
-fn pointers(
-    table: &Configurations,
-    draft: &Draft,
-    content: Content,
-    old: Option<&Configuration>,
-    act: Act<'_>,
-) -> Vec<Row> {
-    let created = old.map_or(act.by, |old| &old.created).clone();
-    let new = Arc::new(Configuration { content, created, modified: act.by.clone() });
-    if draft.is_beta() {
-        return vec![Row::Configuration(draft.record_key(), Some(Record::Beta(new)))];
-    }
+/// Returns the rows that publish `content` in place of `old`. The entry in the history gets this `number`.
+fn pointers(key: &Key, content: Content, old: Option<&Configuration>, number: u64, by: &Signature) -> Vec<Row> {
+    let created = old.map_or(by, |old| &old.created).clone();
+    let new = Arc::new(Configuration { content, created, modified: by.clone() });
     let (operation, noted) = old.map_or((Operation::Create, &*new), |old| (Operation::Update, old));
-    let revision = revision(table, &draft.key, operation, noted, act);
-    vec![revision, Row::Configuration(draft.record_key(), Some(Record::Current(new)))]
+    let revision = new.content.has_history().then(|| revision(key, number, operation, noted, by));
+    let variant = new.content.variant();
+    let text =
+        Row::Configuration(RecordKey::of_text(key.clone(), variant), Some(Record::of_text(new.clone(), variant)));
+    revision.into_iter().chain([text]).collect()
 }
 
-fn remove(table: &Configurations, key: &Key, act: Act<'_>) -> impl Iterator<Item = Row> + use<> {
-    let revision = table.current(key).map(|old| revision(table, key, Operation::Remove, &old, act));
-    let [beta, current] = [RecordKey::Beta, RecordKey::Current].map(|record| removal(table, record(key.clone())));
-    [revision, current, beta].into_iter().flatten()
+/// Returns the rows that remove one text of a key. The entry in the history gets this `number`.
+fn end(key: &Key, old: &Configuration, number: u64, by: &Signature) -> Vec<Row> {
+    let revision = old.content.has_history().then(|| revision(key, number, Operation::Remove, old, by));
+    revision
+        .into_iter()
+        .chain([Row::Configuration(RecordKey::of_text(key.clone(), old.content.variant()), None)])
+        .collect()
+}
+
+/// Returns the rows that remove all texts of a key. The variants go last, so their readers never get the current text.
+fn remove(table: &Configurations, key: &Key, act: Act<'_>) -> Vec<Row> {
+    let first = act.number(table, key);
+    let mut rows = table.current(key).map(|old| end(key, &old, first, act.by)).unwrap_or_default();
+    for (old, number) in table.variants(key).iter().rev().zip(first + 1..) {
+        rows.extend(end(key, old, number, act.by));
+    }
+    rows
+}
+
+/// The current text is replaced before the variant goes, so the readers of the variant never get the older text.
+fn promote(table: &Configurations, key: &Key, name: &str, condition: &Condition, by: &Signature) -> Result<Resolved> {
+    let variant = table.text(key, Some(name)).ok_or_else(|| Refusal::UnknownVariant.about(name))?;
+    if matches!(condition, Condition::Md5(md5) if !variant.content.text.md5.is(md5)) {
+        return Err(Refusal::Conflict.about(""));
+    }
+    if !table.is_complete(&variant.content.text) {
+        return Err(Refusal::MissingPiece.about(""));
+    }
+    let (old, own) = (table.current(key), variant.content.without_rule());
+    // The key of an encrypted text is of no use for another one.
+    let kept = old.iter().flat_map(|old| old.content.details.iter()).filter(|(name, _)| *name != detail::ENCRYPTED_KEY);
+    let content = Content { details: kept.chain(own.details.iter()).collect(), ..own };
+    let number = next_number(table, key, by);
+    let mut rows = pointers(key, content, old.as_deref(), number, by);
+    rows.extend(end(key, &variant, number + 1, by));
+    Resolved::rows(rows)
 }
 
 /// The clocks of the members differ a little, but the history must keep the order of the log.
@@ -207,8 +255,7 @@ fn next_number(table: &Configurations, key: &Key, by: &Signature) -> u64 {
     table.last_number(key).map_or(by.time_us, |last| by.time_us.max(last + 1))
 }
 
-fn revision(table: &Configurations, key: &Key, operation: Operation, noted: &Configuration, act: Act<'_>) -> Row {
-    let number = act.revision.unwrap_or_else(|| next_number(table, key, act.by));
-    let revision = Revision { operation, content: noted.content.clone(), by: act.by.clone() };
+fn revision(key: &Key, number: u64, operation: Operation, noted: &Configuration, by: &Signature) -> Row {
+    let revision = Revision { operation, content: noted.content.clone(), by: by.clone() };
     Row::Configuration(RecordKey::History(key.clone(), number), Some(Record::History(Arc::new(revision))))
 }

@@ -21,6 +21,11 @@ fn example(kind: RowKind) -> Row {
     match kind {
         RowKind::Configurations => record(RecordKey::Current(name), Record::Current(current)),
         RowKind::BetaTexts => record(RecordKey::Beta(name), Record::Beta(current)),
+        RowKind::Variants => {
+            let content = Content { details: [("grayName", "tag_a")].into_iter().collect(), ..content };
+            let variant = Arc::new(Configuration { content, created: by.clone(), modified: by });
+            record(RecordKey::Variant(name, "tag_a".into()), Record::Variant(variant))
+        }
         RowKind::Revisions => {
             let revision = Revision { operation: Operation::Create, content, by };
             record(RecordKey::History(name, 5), Record::History(Arc::new(revision)))

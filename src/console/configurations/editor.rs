@@ -1,16 +1,17 @@
-//! Draws the editor, in which a user writes a new configuration or changes one. With `start=beta` in the address, it
-//! begins with the beta text.
+//! Draws the editor, in which a user writes a new configuration or changes one. With `start=NAME` in the address, it
+//! begins with the variant of this name.
 
 use maud::{Markup, html};
 
 use super::stored::{self, Stored};
 use super::text::{self, Version};
-use super::{beta, breadcrumbs, href, key_fields, refusal, words};
-use crate::console::form::{field, hidden};
+use super::{breadcrumbs, href, key_fields, refusal, variants, words};
+use crate::console::form::{field, field_values, hidden};
 use crate::console::view::View;
 use crate::console::words::fill;
 use crate::console::{Content, login};
 use crate::model::DEFAULT_GROUP;
+use crate::model::configuration::variant::Rule;
 use crate::model::configuration::{Configuration, Kind, detail};
 use crate::wire::syntax::language;
 
@@ -28,16 +29,18 @@ pub(in crate::console) fn draw(view: &View) -> Content {
         return login::not_allowed(view);
     }
     let key = stored.map(|stored| &stored.key);
-    let beta = stored.and_then(|stored| stored.beta.as_deref());
-    let start = beta.filter(|_| view.params().raw("start") == Some("beta"));
+    let start = stored.and_then(|stored| stored.variant(view.params().raw("start")?));
+    let md5s = stored.iter().flat_map(|stored| &stored.variants);
+    let md5s: Vec<_> = md5s.filter_map(|one| Some((one.content.variant()?, one.content.text.md5.hex()))).collect();
     let title = key.map_or_else(|| own.new.to_owned(), |key| fill(own.edit_one, &[&key.data_id()]));
     let back = key.map_or_else(|| view.href("configurations", &[]), |key| href(view, "configuration", key, &[]));
     let main = html! {
         div.head { div { (breadcrumbs(view, key.map(|key| key.group()))) h1.long { (title) } } }
-        @if let Some(stored) = stored.filter(|_| start.is_none()) { (beta::notice(view, stored)) }
+        @if let Some(stored) = stored.filter(|_| start.is_none()) { (variants::notice(view, stored)) }
         form.card #draft data-kept data-stored=[key.map(|key| href(view, text::PATH, key, &[]))] data-md5=[stored.map(Stored::md5)]
-            data-start=[key.zip(start).map(|(key, beta)| text::address(view, key, Version::Beta, &beta.content))]
-            data-beta-md5=[beta.map(|beta| beta.content.text.md5.hex())] {
+            data-start=[key.zip(start).map(|(key, start)| text::address(view, key, Version::Variant, &start.content))]
+            data-start-name=[start.and_then(|start| start.content.variant())]
+            data-variant-md5s=(field_values(md5s.iter().map(|(name, md5)| (*name, &**md5)))) {
             (fields(view, stored, start))
             div.text {}
             noscript { p.note { (own.needs_script) } }
@@ -82,22 +85,51 @@ fn fields(view: &View, stored: Option<&Stored>, start: Option<&Configuration>) -
 }
 
 /// Draws the dialog that shows the differences and publishes the text. The script `texts.js` fills and sends it.
-fn review(view: &View, offers_beta: bool, start: Option<&Configuration>) -> Markup {
+fn review(view: &View, offers_variants: bool, start: Option<&Configuration>) -> Markup {
     let own = words::of(view);
-    let addresses = html! { input name="betaIps" value=[start.map(beta::addresses)] autocomplete="off"; };
     html! {
         dialog #review aria-labelledby="review-h" data-kept {
             form data-api="POST v1/cs/configs" {
                 div { h2 #review-h tabindex="-1" { (own.review_title) } p.soft.long #reviewed {} }
                 p.note.bad #conflict hidden {}
                 p.note #broken hidden {}
-                @if offers_beta {
-                    (field(own.beta_addresses, addresses, if start.is_some() { own.beta_ends_hint } else { own.beta_hint }))
-                }
+                @if offers_variants { (audience(view, start.and_then(|start| start.content.rule()))) }
                 div.diff {}
                 p.note.bad role="alert" hidden {}
                 menu { button type="button" data-closes { (view.words.cancel) } button.main { (own.publish) } }
             }
         }
+    }
+}
+
+/// Draws the fields that say who gets the text. The script shows those of the chosen kind of rule.
+fn audience(view: &View, start: Option<Rule<'_>>) -> Markup {
+    let own = words::of(view);
+    let (chosen, name, priority) = match start {
+        None => ("", "canary", 0),
+        Some(Rule::Addresses(_)) => ("beta", "canary", 0),
+        Some(Rule::Tag(_)) => ("tag", "canary", 0),
+        Some(Rule::Labels { name, priority, .. }) => ("labels", name, priority),
+    };
+    let kinds = [("", own.everybody), ("labels", own.by_labels), ("tag", own.by_tag), ("beta", own.by_addresses)];
+    let kinds = html! {
+        select name="audience" { @for (kind, title) in kinds { option value=(kind) selected[kind == chosen] { (title) } } }
+    };
+    let rule = |kind: &str, name: &str, example: &str| {
+        let value = start.filter(|_| kind == chosen).map(Rule::text);
+        html! { input name=(name) value=[value] placeholder=(example) required autocomplete="off"; }
+    };
+    html! {
+        (field(own.publish_for, kinds, if start.is_some() { own.promotion_hint } else { "" }))
+        div data-audience="labels" hidden {
+            (field(own.rule, rule("labels", detail::EXPRESSION, "nacos.config.gray.label=canary"), own.rule_hint))
+            div.details {
+                (field(own.variant_name, html! { input name=(detail::VARIANT) value=(name) required autocomplete="off"; }, ""))
+                (field(own.priority, html! { input name=(detail::PRIORITY) type="number" value=(priority); }, ""))
+            }
+        }
+        div data-audience="tag" hidden { (field(own.tag, rule("tag", "tag", ""), own.tag_hint)) }
+        div data-audience="beta" hidden { (field(own.addresses, rule("beta", detail::BETA_ADDRESSES, ""), own.addresses_hint)) }
+        p.note #reach role="status" hidden {}
     }
 }

@@ -1,8 +1,10 @@
 //! Draws the history of a configuration, and the differences between two of its versions.
 //!
 //! As in Nacos, a stored entry has the text *before* an update or a removal. People ask what a change has published, so
-//! this page pairs each change with the text that the following entry has kept, or with the current text.
+//! this page pairs each change with the text that the following entry has kept, or with the current text. Each
+//! variant is followed in the same way.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use maud::{Markup, html};
@@ -23,27 +25,30 @@ struct Step<'a> {
     number: u64,
     /// It is `None` for the text that was there before the oldest entry of the history.
     change: Option<(Operation, &'a Signature)>,
+    /// The name of the variant that has changed, unless it was the current text.
+    variant: Option<&'a str>,
     /// It is `None` after a removal.
     text: Option<(Version, &'a Content)>,
 }
 
-/// Returns the steps of a history, the newest first.
-fn steps<'a>(history: &'a [(u64, Arc<Revision>)], current: Option<&'a Content>) -> Vec<Step<'a>> {
+/// Returns the steps of a history, the newest first. `present` has the current text and the variants.
+fn steps<'a>(history: &'a [(u64, Arc<Revision>)], present: impl Iterator<Item = &'a Content>) -> Vec<Step<'a>> {
+    let version = |content: &Content| if content.variant().is_some() { Version::Variant } else { Version::Current };
+    let mut later: BTreeMap<_, _> = present.map(|content| (content.variant(), (version(content), content))).collect();
     let mut steps = Vec::new();
-    let mut after = current.map(|content| (Version::Current, content));
     for (number, revision) in history {
-        let kept = Some((Version::History(*number), &revision.content));
+        let (kept, variant) = ((Version::History(*number), &revision.content), revision.content.variant());
+        let after = later.remove(&variant);
         let text = match revision.operation {
-            Operation::Create => after.or(kept),
+            Operation::Create => after.or(Some(kept)),
             Operation::Update => after,
             Operation::Remove => None,
         };
-        steps.push(Step { number: *number, change: Some((revision.operation, &revision.by)), text });
-        after = kept.filter(|_| revision.operation != Operation::Create);
+        steps.push(Step { number: *number, change: Some((revision.operation, &revision.by)), variant, text });
+        later.extend((revision.operation != Operation::Create).then_some((variant, kept)));
     }
-    if after.is_some() {
-        steps.push(Step { number: 0, change: None, text: after });
-    }
+    let earlier = later.into_iter().zip(0..);
+    steps.extend(earlier.map(|((variant, text), number)| Step { number, change: None, variant, text: Some(text) }));
     steps
 }
 
@@ -52,12 +57,16 @@ pub(super) fn draw(view: &View, stored: &Stored) -> Markup {
     if stored.history.is_empty() {
         return html! { section.card #history { div.empty { p { (own.no_history) } } } };
     }
-    let steps = steps(&stored.history, stored.current.as_ref().map(|current| &current.content));
+    let steps = steps(&stored.history, stored.current.iter().chain(&stored.variants).map(|one| &one.content));
     let params = view.params();
     let place =
         |name| steps.iter().position(|step| params.raw(name).and_then(|raw| raw.parse().ok()) == Some(step.number));
     let to_at = place("to").unwrap_or(0);
-    let (from, to) = (steps.get(place("from").unwrap_or(to_at + 1)), steps.get(to_at));
+    let to = steps.get(to_at);
+    // A change is compared with the previous state of the same text, and a new variant with the text for all.
+    let previous = |variant| steps.iter().skip(to_at + 1).find(|step| step.variant == variant);
+    let usual = || previous(to?.variant).filter(|step| step.text.is_some()).or_else(|| previous(None));
+    let from = place("from").map_or_else(usual, |at| steps.get(at));
     let address = |step: Option<&Step<'_>>| {
         step?.text.map(|(version, content)| text::address(view, &stored.key, version, content))
     };
@@ -102,6 +111,8 @@ fn row(view: &View, stored: &Stored, step: &Step<'_>, chosen: [Option<u64>; 2]) 
     let (words, own, number) = (view.words, words::of(view), step.number.to_string());
     let [from, to] = chosen.map(|number| number.map(|number| number.to_string()).unwrap_or_default());
     let link = |from: &str, to: &str| view.here(&[("from", from), ("to", to)]) + "#compared";
+    let replaced = step.variant.map_or(stored.current.as_deref(), |name| stored.variant(name));
+    let replaced_md5 = replaced.map(|one| one.content.text.md5.hex()).unwrap_or_default();
     let pick = |label: &str, is_chosen: bool, from: &str, to: &str| {
         html! { td.tick { a.dot href=(link(from, to)) aria-label=(label) title=(label) aria-current=[is_chosen.then_some("true")] {} } }
     };
@@ -115,14 +126,15 @@ fn row(view: &View, stored: &Stored, step: &Step<'_>, chosen: [Option<u64>; 2]) 
                     Some((one, _)) => (operation(view, one)),
                     None => (words.unknown),
                 }
+                @if let Some(name) = step.variant { " " (badge(Severity::Warn, name)) }
             }
             td.when { (step.change.map_or_else(|| words.unknown.to_owned(), |(_, by)| author(by))) }
             td.num { (step.text.map_or_else(|| words.unknown.to_owned(), |(_, content)| size(content.text.size() as u64))) }
             td.act {
                 @match step.text {
-                    Some((Version::Current, _)) => (badge(Severity::Good, own.is_current)),
+                    Some((Version::Current | Version::Variant, _)) => (badge(Severity::Good, own.is_current)),
                     Some((version @ Version::History(entry), content)) if stored.may_write => {
-                        button.small type="button" data-opens="rollback" data-fills=(field_values([("nid", &*entry.to_string())]))
+                        button.small type="button" data-opens="rollback" data-fills=(field_values([("nid", &*entry.to_string()), ("casMd5", &*replaced_md5)]))
                             data-restores=(text::address(view, &stored.key, version, content)) { (own.roll_back_more) }
                     },
                     _ => {},
@@ -136,7 +148,7 @@ fn rollback(view: &View, stored: &Stored) -> Markup {
     let (own, key) = (words::of(view), &stored.key);
     // The element `output` makes `console.js` fill the fields with the values of the row.
     let fields = html! {
-        (key_fields(key)) (hidden([("nid", ""), ("casMd5", &*stored.md5())])) output hidden {}
+        (key_fields(key)) (hidden([("nid", ""), ("casMd5", "")])) output hidden {}
         p { (own.roll_back_effect) }
         div.diff data-kept data-before=[text::current_address(view, stored)] {}
     };
@@ -169,7 +181,7 @@ mod tests {
             (6, Operation::Update, 1),
         ];
         let (history, current) = (history.map(entry), content(4));
-        let steps = steps(&history, Some(&current));
+        let steps = steps(&history, [&current].into_iter());
         let texts: Vec<_> =
             steps.iter().map(|step| step.text.map(|(version, one)| (version, one.text.size()))).collect();
         let kept = |number, size| Some((Version::History(number), size));

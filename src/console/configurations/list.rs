@@ -128,7 +128,7 @@ fn row(view: &View, key: &Key, Configuration { content, modified, .. }: &Configu
             }
             td.long {
                 a href=(href(view, "configuration", key, &[])) { (key.data_id()) }
-                @if api::configurations::has_beta(&view.app, key) { " " (badge(Severity::Warn, own.beta)) }
+                @for name in api::configurations::variants::names(&view.app, key) { " " (badge(Severity::Warn, &name)) }
                 @if let Some(description) = content.detail(detail::DESCRIPTION) { small { (description) } }
             }
             td { small { (key.group()) } }

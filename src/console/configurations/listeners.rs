@@ -4,7 +4,7 @@ use maud::{Markup, html};
 
 use super::stored::{Stored, key_in};
 use super::words;
-use crate::api::configurations::{self, listen::Listening};
+use crate::api::configurations::{self, listen::Listening, variants};
 use crate::api::survey::Question;
 use crate::auth::access::Action;
 use crate::console::gaps;
@@ -12,6 +12,7 @@ use crate::console::table::{paginate, table};
 use crate::console::view::View;
 use crate::console::widgets::{Severity, number, status};
 use crate::console::words::fill;
+use crate::wire::configuration::rule::IMPLIED_LABELS;
 
 pub(in crate::console) fn question(view: &View) -> Option<Question> {
     let key = key_in(&view.params()).ok()?;
@@ -29,7 +30,7 @@ pub(super) fn summary(view: &View) -> Markup {
     status(severity, &fill(words::of(view).up_to_date, &[&number(current), &number(all)]))
 }
 
-pub(super) fn draw(view: &View, stored: &Stored) -> Markup {
+pub(super) fn draw(view: &View, _: &Stored) -> Markup {
     let (words, own) = (view.words, words::of(view));
     let mut all: Vec<_> = view.survey.listeners.iter().collect();
     all.sort_by_key(|(_, one)| one.is_current);
@@ -44,8 +45,8 @@ pub(super) fn draw(view: &View, stored: &Stored) -> Markup {
         @for (member, one) in shown {
             tr.warn[!one.is_current] {
                 td.mono { (one.address) }
-                td.state { (state(view, stored, one)) }
-                td.long { (or_dash(&one.app)) }
+                td.state { (state(view, one)) }
+                td.long { (or_dash(&one.app)) @for (name, value) in one.labels.iter().filter(|(name, _)| !IMPLIED_LABELS.contains(name)) { small { (name) "=" (value) } } }
                 td.long { (or_dash(&one.agent)) }
                 td.mono.soft { (or_dash(&one.md5)) }
                 @if has_members { td.mono { (member) } }
@@ -60,12 +61,13 @@ pub(super) fn draw(view: &View, stored: &Stored) -> Markup {
     }
 }
 
-fn state(view: &View, stored: &Stored, listener: &Listening) -> Markup {
+fn state(view: &View, listener: &Listening) -> Markup {
     let own = words::of(view);
-    let reads_beta = stored.beta.as_ref().is_some_and(|beta| beta.content.is_beta_for(listener.address));
+    let variant = variants::read_by(&view.app, listener);
+    let has_own = variant.map_or_else(|| own.has_newest.to_owned(), |name| fill(own.has_variant, &[&name]));
     match (listener.is_current, listener.md5.is_empty()) {
         (true, true) => status(Severity::Idle, own.has_none),
-        (true, false) => status(Severity::Good, if reads_beta { own.has_beta } else { own.has_newest }),
+        (true, false) => status(Severity::Good, &has_own),
         (false, true) => status(Severity::Warn, own.has_none),
         (false, false) => status(Severity::Warn, own.has_other),
     }

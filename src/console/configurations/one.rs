@@ -1,9 +1,9 @@
-//! Draws the page of one configuration. Its tabs show the text, the history, the listeners and the beta text.
+//! Draws the page of one configuration. Its tabs show the text, the history, the listeners and the variants.
 
 use maud::{Markup, html};
 
 use super::stored::Stored;
-use super::{absent, author, beta, breadcrumbs, history, href, listeners, refusal, text, transfer, words};
+use super::{absent, author, breadcrumbs, history, href, listeners, refusal, text, transfer, variants, words};
 use crate::console::Content;
 use crate::console::tabs::{Tab, tabs};
 use crate::console::view::View;
@@ -30,8 +30,9 @@ pub(in crate::console) fn draw(view: &View) -> Content {
             draw: listeners::draw,
         },
     ];
-    if stored.beta.is_some() {
-        others.push(Tab { name: "beta", title: own.beta, count: None, draw: beta::draw });
+    if !stored.variants.is_empty() {
+        let count = Some(stored.variants.len());
+        others.push(Tab { name: variants::PART, title: own.variants, count, draw: variants::draw });
     }
     let (draw_tab, links) = tabs(view, &first, &others);
     let exists = stored.current.is_some();
@@ -51,7 +52,7 @@ pub(in crate::console) fn draw(view: &View) -> Content {
             }
         }
         @if !exists { p.note #is-deleted { (own.is_deleted) } }
-        @if view.params().raw("part") != Some("beta") { (beta::notice(view, &stored)) }
+        @if view.params().raw("part") != Some(variants::PART) { (variants::notice(view, &stored)) }
         (links)
         (draw_tab(view, &stored))
     };

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::api::configurations::search::{self, Found, Query};
-use crate::api::configurations::{self, browse};
+use crate::api::configurations::{self, browse, variants};
 use crate::auth::access::Action;
 use crate::console::view::View;
 use crate::error::Result;
@@ -18,7 +18,8 @@ const MAX_DELETED: usize = 10;
 pub(super) struct Stored {
     pub(super) key: Key,
     pub(super) current: Option<Arc<Configuration>>,
-    pub(super) beta: Option<Arc<Configuration>>,
+    /// The variants in the order in which their rules are tried.
+    pub(super) variants: Vec<Arc<Configuration>>,
     /// The entries with their numbers, the newest first.
     pub(super) history: Vec<(u64, Arc<Revision>)>,
     pub(super) may_write: bool,
@@ -29,7 +30,7 @@ impl Stored {
         let (app, admitted, key) = (&view.app, view.admitted()?, key_in(&view.params())?);
         Ok(Self {
             current: browse::current(app, admitted, &key)?,
-            beta: configurations::beta(app, admitted, &key)?,
+            variants: variants::all(app, admitted, &key)?,
             history: configurations::history(app, admitted, &key)?,
             may_write: configurations::may(app, admitted, Action::Write, &key),
             key,
@@ -37,7 +38,11 @@ impl Stored {
     }
 
     pub(super) fn is_unknown(&self) -> bool {
-        self.current.is_none() && self.beta.is_none() && self.history.is_empty()
+        self.current.is_none() && self.variants.is_empty() && self.history.is_empty()
+    }
+
+    pub(super) fn variant(&self, name: &str) -> Option<&Configuration> {
+        self.variants.iter().map(|one| &**one).find(|one| one.content.variant() == Some(name))
     }
 
     /// Returns the MD5 of the current text. It is empty if there is none.

@@ -8,14 +8,14 @@ use serde_json::{Map, Value, json};
 
 use super::stored::{Stored, key_in};
 use super::{author, href, words};
-use crate::api::configurations::{self, browse, texts};
+use crate::api::configurations::{self, browse, texts, variants};
 use crate::console::view::View;
 use crate::console::widgets::duration;
 use crate::console::words::fill;
 use crate::error::Result;
 use crate::http::call::{Call, Step};
 use crate::http::reply::Reply;
-use crate::model::configuration::{Content, Key, Signature, detail};
+use crate::model::configuration::{Configuration, Content, Key, Signature, detail};
 use crate::wire::answer::print;
 use crate::wire::syntax::language;
 
@@ -25,19 +25,20 @@ pub(super) const PATH: &str = "configuration-text";
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Version {
     Current,
-    Beta,
+    /// The variant that the content names.
+    Variant,
     /// The text that the entry of the history with this number has kept.
     History(u64),
 }
 
 /// Returns the address of a text. The node ignores the MD5 in it, which makes the script fetch a changed text again.
 pub(super) fn address(view: &View, key: &Key, version: Version, content: &Content) -> String {
-    let version = match version {
-        Version::Current => "current".to_owned(),
-        Version::Beta => "beta".to_owned(),
-        Version::History(number) => number.to_string(),
+    let (name, value) = match version {
+        Version::Current => ("version", "current".to_owned()),
+        Version::Variant => ("variant", content.variant().unwrap_or_default().to_owned()),
+        Version::History(number) => ("version", number.to_string()),
     };
-    href(view, PATH, key, &[("version", &version), ("md5", &content.text.md5.hex())])
+    href(view, PATH, key, &[(name, &value), ("md5", &content.text.md5.hex())])
 }
 
 pub(super) fn current_address(view: &View, stored: &Stored) -> Option<String> {
@@ -54,26 +55,24 @@ pub(super) fn viewer(view: &View, key: &Key, version: Version, content: &Content
 
 /// Answers `GET configuration-text` with a text, its MD5, its details and who has published it, or with `null`.
 ///
-/// The API of Nacos can't serve this purpose. It gives the beta text to a browser at one of its addresses, and a node in
+/// The API of Nacos can't serve this purpose. It gives a variant to a browser that matches its rule, and a node in
 /// doubt refuses to say that a text is missing, which the editor must know to publish it again.
 pub(in crate::console) fn answer(call: &Call<'_>) -> Result<Step> {
     let (key, admitted) = (key_in(&call.params)?, call.admitted()?.into_owned());
-    let version = match call.params.optional("version", "") {
-        "beta" => Version::Beta,
-        other => other.parse().map_or(Version::Current, Version::History),
-    };
+    let variant = call.params.given("variant").map(str::to_owned);
+    let number = call.params.optional("version", "").parse().ok();
     let view = View::of(call, PATH);
     Ok(Step::Wait(Box::pin(async move {
         let app = Arc::clone(&view.app);
-        let found = match version {
-            Version::Current => {
-                browse::current(&app, &admitted, &key)?.map(|one| (one.content.clone(), one.modified.clone()))
+        let published = |one: Arc<Configuration>| (one.content.clone(), one.modified.clone());
+        let found = match (variant, number) {
+            (Some(name), _) => {
+                let all = variants::all(&app, &admitted, &key)?;
+                all.into_iter().find(|one| one.content.variant() == Some(&name)).map(published)
             }
-            Version::Beta => {
-                configurations::beta(&app, &admitted, &key)?.map(|one| (one.content.clone(), one.modified.clone()))
-            }
-            Version::History(number) => configurations::revision(&app, &admitted, &key, number)?
+            (None, Some(number)) => configurations::revision(&app, &admitted, &key, number)?
                 .map(|one| (one.content.clone(), one.by.clone())),
+            (None, None) => browse::current(&app, &admitted, &key)?.map(published),
         };
         Ok(Step::Draw(Box::new(move || {
             let body = found.map(|(content, by)| describe(&view, &content, &by)).transpose()?;

@@ -146,6 +146,13 @@ drawTexts();
 
 // ---- The editor ----------------------------------------------------------------------------------------------------
 
+function describeReach(answer) {
+  const { listeners, missingMembers } = JSON.parse(answer);
+  const names = listeners.filter(({ reached }) => reached).map(({ ip, appName }) => appName ? `${ip} (${appName})` : ip);
+  const reach = names.length ? fill(words.reaches, names.length, listeners.length, listed(names)) : fill(words.reachesNobody, listeners.length);
+  return missingMembers.length ? `${reach} ${fill(words.reachIsPartial, listed(missingMembers))}` : reach;
+}
+
 /** The form in which a text is written, together with the dialog that shows the differences and publishes it. */
 class Draft {
   #form; #dialog = document.querySelector("#review"); #editor; #typing; #checks = 0; #isPublished = false;
@@ -153,8 +160,9 @@ class Draft {
   #pauseMs = TYPING_MS;
   /** The stored text that the user knows about, or null. Publishing succeeds only while it is still the stored one. */
   #base = null;
-  /** The same for the beta text, of which only the MD5 is needed. */
-  #betaMd5;
+  /** The same for the variants, of which only the MD5s are needed. */
+  #variantMd5s;
+  #previews = 0;
   /** The values of the form when it was opened. */
   #firstFields;
   /** Says what somebody else has done since the editor was opened. It is empty if nobody has done anything. */
@@ -162,8 +170,8 @@ class Draft {
 
   async open(form) {
     this.#form = form;
-    const { stored, start, betaMd5 } = form.dataset, { type, dataId } = form.elements;
-    this.#betaMd5 = betaMd5;
+    const { stored, start, variantMd5s } = form.dataset, { type, dataId } = form.elements;
+    this.#variantMd5s = new Map(Object.entries(JSON.parse(variantMd5s)));
     this.#firstFields = parameters(form);
     const [base, other] = await Promise.all([stored, start].map((address) => address ? fetchText(address) : null));
     this.#base = base;
@@ -178,7 +186,7 @@ class Draft {
     type.addEventListener("change", setType);
     dataId.addEventListener("input", followName);
     form.addEventListener("submit", (event) => { event.preventDefault(); this.#review().catch(({ message }) => say(message, "bad", NOTICE_MS)); });
-    this.#dialog.addEventListener("input", () => this.#nameAction());
+    this.#dialog.addEventListener("input", () => this.#followAudience());
     senders.review = (review) => this.#publish(review);
     addEventListener("beforeunload", (event) => { if (this.#editor.isChanged && !this.#isPublished) event.preventDefault(); });
     document.addEventListener("refreshed", () => this.#noticeOthers());
@@ -222,12 +230,13 @@ class Draft {
     const text = this.#editor.text, part = (name) => this.#dialog.querySelector(name);
     if (!text.trim()) throw { message: words.blank };
     if (new Blob([text]).size > MAX_TEXT_BYTES) throw { message: words.tooLong };
-    const [now, beta] = await Promise.all([{}, { version: "beta" }].map((more) => fetchText(this.#address("configuration-text", more))));
-    if (beta && beta.md5 !== this.#betaMd5) this.#conflict = fill(words.betaConflict, beta.origin);
+    const now = await fetchText(this.#address("configuration-text")), name = this.#variantName;
+    const variant = name ? await fetchText(this.#address("configuration-text", { variant: name })) : null;
+    if (variant && variant.md5 !== this.#variantMd5s.get(name)) this.#conflict = fill(words.variantConflict, variant.origin);
     if (!this.#form.dataset.stored) this.#conflict = now ? fill(words.exists, now.origin) : "";
     else if (now?.md5 !== this.#base?.md5) this.#conflict = now ? fill(words.conflict, now.origin) : words.deleted;
     this.#base = now;
-    this.#betaMd5 = beta?.md5;
+    this.#variantMd5s.set(name, variant?.md5);
     this.#noticeOthers();
     const [warning, elements] = await Promise.all([this.#check(), differences(now?.content ?? "", text)]);
     part("#reviewed").textContent = ["tenant", "group", "dataId"].map((name) => this.#form.elements[name].value).join(" / ");
@@ -235,40 +244,76 @@ class Draft {
     show(part("#broken"), warning);
     show(part("[role=alert]"), "");
     part(".diff").replaceChildren(...elements);
-    this.#nameAction();
+    this.#followAudience();
     if (!this.#dialog.open) this.#dialog.showModal();
     part("h2").focus(); // A long table must start at its top, and a second Enter must not publish unseen differences.
   }
 
-  get #betaIps() {
-    return this.#dialog.querySelector("[name=betaIps]")?.value.split(/[\s,]+/).filter(Boolean).join(",") ?? "";
+  get #audience() {
+    return this.#dialog.querySelector("[name=audience]")?.value ?? "";
   }
 
-  #nameAction() {
-    const replaces = this.#conflict && this.#base;
-    this.#dialog.querySelector("button.main").textContent = this.#betaIps ? words.publishBeta : replaces ? words.replace : words.publish;
+  /** The parameters that say who gets the text. There are none if it is for all clients. */
+  get #rule() {
+    const inputs = this.#dialog.querySelectorAll(`[data-audience="${this.#audience}"] input`);
+    const clean = ({ name, value }) => name === "betaIps" ? value.split(/[\s,]+/).filter(Boolean).join(",") : value.trim();
+    return Object.fromEntries([...inputs].map((input) => [input.name, clean(input)]));
+  }
+
+  /** The name of the variant that is published, or an empty text. */
+  get #variantName() {
+    const { grayName, tag } = this.#rule;
+    return { labels: grayName, tag: `tag_${tag}`, beta: "beta" }[this.#audience] ?? "";
+  }
+
+  /** Returns the parameters that name the configuration in a call of the API, and `more`. */
+  #named(more) {
+    const { tenant, dataId, group } = this.#form.elements;
+    return new URLSearchParams({ tenant: tenant.value, dataId: dataId.value, group: group.value, ...more });
+  }
+
+  /** Shows the fields of the chosen kind of rule, and names the action. */
+  #followAudience() {
+    for (const part of this.#dialog.querySelectorAll("[data-audience]")) {
+      part.hidden = part.dataset.audience !== this.#audience;
+      for (const input of part.querySelectorAll("input")) input.disabled = part.hidden;
+    }
+    const forAll = this.#conflict && this.#base ? words.replace : words.publish;
+    this.#dialog.querySelector("button.main").textContent = this.#audience ? words.publishVariant : forAll;
+    this.#preview();
+  }
+
+  /** Says which listeners the rule would reach, or what is wrong with it. */
+  async #preview() {
+    const number = ++this.#previews, note = this.#dialog.querySelector("#reach"), rule = this.#rule;
+    if (!note) return;
+    if (!this.#audience || !(rule.grayRuleExp || rule.tag || rule.betaIps)) return show(note, "");
+    await new Promise((resolve) => setTimeout(resolve, TYPING_MS));
+    if (number !== this.#previews) return; // The user has continued to type.
+    const text = await call(`GET v1/cs/variants/reach?${this.#named(rule)}`).then(describeReach, ({ message }) => message);
+    if (number === this.#previews) show(note, text);
   }
 
   async #publish() {
-    const fields = parameters(this.#form), betaIps = this.#betaIps;
+    const fields = parameters(this.#form), name = this.#variantName, { startName } = this.#form.dataset;
+    if (this.#audience && !(this.#rule.grayRuleExp || this.#rule.tag || this.#rule.betaIps)) throw { message: words.noRule };
+    for (const [part, value] of Object.entries(this.#rule)) fields.set(part, value);
     fields.set("content", this.#editor.text);
     // A publication replaces all details, so those that the user hasn't changed are sent as they are stored.
     for (const [name, value] of Object.entries(this.#base?.details ?? {})) {
       if (fields.get(name) === this.#firstFields.get(name)) fields.set(name, value);
     }
-    const casMd5 = (betaIps ? this.#betaMd5 : this.#base?.md5) ?? NO_TEXT;
+    const casMd5 = (name ? this.#variantMd5s.get(name) : this.#base?.md5) ?? NO_TEXT;
     try {
-      await call(`POST ${CONFIGS}`, fields, { headers: betaIps ? { casMd5, betaIps } : { casMd5 } });
+      await call(`POST ${CONFIGS}`, fields, { headers: { casMd5 } });
     } catch (fault) {
       if (fault.message.includes("Cas publish fail")) return this.#review();
       throw fault;
     }
-    if (!betaIps && this.#form.dataset.start) { // The text began as the beta text, and now all clients get it.
-      const key = [...fields].filter(([name]) => ["tenant", "group", "dataId"].includes(name));
-      await call(`DELETE ${CONFIGS}`, new URLSearchParams([...key, ["beta", "true"]]));
-    }
+    // The text began as a variant, and now it is for all clients or has another name.
+    if (startName && startName !== name) await call(`DELETE ${CONFIGS}`, this.#named({ grayName: startName }));
     this.#isPublished = true;
-    location.href = this.#address("configuration", betaIps ? { part: "beta" } : {});
+    location.href = this.#address("configuration", name ? { part: "variants", variant: name } : {});
   }
 }
 

@@ -65,7 +65,7 @@ words! {
     archive_form: "Form of the archive" / "压缩包格式";
     new_form: "New, with formats and descriptions" / "新版，包含配置格式和描述";
     old_form: "Old, for every version of Nacos" / "旧版，适用于所有 Nacos 版本";
-    export_hint: "The archive is not encrypted. It contains neither history nor beta texts." / "压缩包未加密，不包含历史版本和 Beta 内容。";
+    export_hint: "The archive is not encrypted. It contains neither history nor variants." / "压缩包未加密，不包含历史版本和灰度版本。";
     clone: "Clone" / "克隆";
     clone_title: "Clone configurations" / "克隆配置";
     clone_one: "Clone {}" / "克隆 {}";
@@ -129,30 +129,42 @@ words! {
     roll_back_more: "Roll back …" / "回滚……";
     roll_back: "Roll back" / "回滚";
     roll_back_one: "Roll back {}" / "回滚 {}";
-    roll_back_effect: "The chosen version is published again, as a new entry of the history. This changes:" / "所选版本将重新发布，并产生一条新的历史记录。变更如下：";
+    roll_back_effect: "The chosen version is published again, as a new entry of the history. A variant stays a variant. It differs from the text for all:" / "所选版本将重新发布，并产生一条新的历史记录。灰度版本仍为灰度版本。与正式内容的差异：";
 
     // Listeners
     listeners: "Listeners" / "监听查询";
     up_to_date: "{} of {} have the newest text" / "{} / {} 个已获得最新内容";
     has_newest: "has the newest text" / "已是最新内容";
-    has_beta: "has the beta text" / "已是 Beta 内容";
+    has_variant: "has the variant {}" / "已是灰度版本 {}";
     has_other: "has another text" / "内容不是最新";
     has_none: "has no text" / "尚无内容";
     no_listeners: "No client listens to this configuration." / "没有客户端监听此配置。";
 
-    // Beta texts
-    beta: "Beta" / "Beta";
-    beta_for: "Addresses" / "Beta 地址";
-    beta_running: "Some clients get a beta text instead:" / "以下客户端获得的是 Beta 内容：";
-    beta_differences: "Differences to the text for all" / "与正式内容的差异";
-    beta_text: "Beta text" / "Beta 内容";
-    beta_edit: "Edit or publish for all" / "编辑或正式发布";
-    beta_stop_more: "Stop the beta …" / "停止 Beta……";
-    beta_stop: "Stop the beta" / "停止 Beta";
-    beta_stop_effect: "Its clients get the text for all again. The beta text is not kept in the history." / "这些客户端将重新获得正式内容。Beta 内容不会保留在历史版本中。";
-    beta_addresses: "Only for these addresses (beta)" / "仅发布给这些地址（Beta）";
-    beta_hint: "IP addresses of clients, separated by commas. Leave it empty to publish for all." / "客户端的 IP 地址，用逗号分隔。留空则正式发布给所有客户端。";
-    beta_ends_hint: "Empty this field to publish for all and end the beta." / "清空此项即正式发布给所有客户端，并结束 Beta。";
+    // Variants
+    variants: "Variants" / "灰度版本";
+    variant: "Variant" / "灰度版本";
+    variants_running: "Some clients get a variant instead:" / "部分客户端获得的是灰度版本：";
+    variant_differences: "How {} differs from the text for all" / "{} 与正式内容的差异";
+    variant_text: "Text of {}" / "{} 的内容";
+    variant_effects: "A client gets the first variant whose rule it matches. Promoting one publishes it for all. The history keeps every text." / "客户端获得第一个与其匹配的灰度版本。转为正式即发布给所有客户端。所有内容都保留在历史版本中。";
+    variant_name: "Name of the variant" / "灰度版本名称";
+    audience: "Who gets it" / "灰度范围";
+    reaches_nobody: "no listener" / "无监听者";
+    promote: "Promote" / "转为正式";
+    end_variant: "End" / "停止";
+    publish_for: "Publish for" / "发布范围";
+    promotion_hint: "Publishing for all clients ends this variant." / "发布给所有客户端即结束此灰度版本。";
+    everybody: "All clients" / "所有客户端";
+    by_labels: "Clients with labels" / "带指定标签的客户端";
+    by_tag: "Clients with a tag" / "带指定 Tag 的客户端";
+    by_addresses: "Clients at addresses (beta)" / "指定地址的客户端（Beta）";
+    rule: "Rule" / "规则";
+    rule_hint: "For example zone=a,b&&stage=canary. Use || for alternatives." / "例如 zone=a,b&&stage=canary。用 || 表示“或”。";
+    priority: "Priority" / "优先级";
+    tag: "Tag" / "Tag";
+    tag_hint: "Clients name it in the parameter tag or the header Vipserver-Tag." / "客户端通过参数 tag 或请求头 Vipserver-Tag 指定。";
+    addresses: "Addresses" / "地址";
+    addresses_hint: "IP addresses of clients, separated by commas." / "客户端的 IP 地址，用逗号分隔。";
 
     // The editor
     edit_one: "Edit {}" / "编辑 {}";
@@ -196,9 +208,9 @@ const SCRIPT: &[[&str; 3]] = &[
         "此配置已在此期间被删除，发布将重新创建。",
     ],
     [
-        "betaConflict",
-        "Somebody else has published a beta text meanwhile ({}). Your text is not published yet.",
-        "其他人已在此期间发布了 Beta 内容（{}）。你的内容尚未发布。",
+        "variantConflict",
+        "Somebody else has published this variant meanwhile ({}). Your text is not published yet.",
+        "其他人已在此期间发布了此灰度版本（{}）。你的内容尚未发布。",
     ],
     [
         "rollbackConflict",
@@ -206,7 +218,11 @@ const SCRIPT: &[[&str; 3]] = &[
         "其他人已在此期间发布，因此没有回滚。请关闭对话框查看新版本。",
     ],
     ["publish", "Publish", "发布"],
-    ["publishBeta", "Publish as beta", "发布 Beta"],
+    ["publishVariant", "Publish as variant", "灰度发布"],
+    ["noRule", "Say which clients get the variant.", "请指定灰度范围。"],
+    ["reaches", "It would reach {} of {} listeners: {}", "将影响 {} 个监听者（共 {} 个）：{}"],
+    ["reachesNobody", "It would reach none of the {} listeners.", "不会影响现有的 {} 个监听者。"],
+    ["reachIsPartial", "These members have not answered: {}", "以下节点未响应：{}"],
     ["replace", "Publish anyway", "仍然发布"],
     ["ticked", "Ticked ({}): {}", "已选 {} 个：{}"],
     ["planOf", "Plan: {}", "变更预览：{}"],

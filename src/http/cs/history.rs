@@ -98,13 +98,14 @@ fn with_text(app: &App, form: Form, key: &Key, found: Option<(u64, &Revision)>) 
     answer(form, Some(entry(form.0, key, number, revision, Some(text))))
 }
 
-/// Answers with a page of the history, the newest entry first.
+/// Answers with a page of the history, the newest entry first. The form of Nacos 1.4 can't mark a variant, so it has none.
 pub(in crate::http) fn list(call: &Call<'_>, api: Api, key: Key) -> Result<Step> {
     let optional = |name, usual| call.params.given(name).map_or(Ok(usual), |text| number(text, "java.lang.Integer"));
     let place = ListPage::<()>::place(optional("pageNo", 1)?, optional("pageSize", PAGE_SIZE)?.min(MAX_PAGE_SIZE))?;
     let form = (api, call.route.is_wrapped);
     slowly(call, move |app, admitted| {
-        let history = configurations::history(app, admitted, &key)?;
+        let mut history = configurations::history(app, admitted, &key)?;
+        history.retain(|(_, one)| api != Api::V1 || one.content.variant().is_none());
         let page =
             ListPage::of(history.iter(), place).try_map(|(number, one)| Ok(entry(api, &key, *number, one, None)))?;
         answer(form, Some(page))
@@ -120,12 +121,12 @@ pub(in crate::http) fn one(call: &Call<'_>, api: Api, key: Key) -> Result<Step> 
     })
 }
 
-/// Answers with the newest entry and its text, if `id` is the number of the configuration.
+/// Answers with the newest entry about the current text, if `id` is the number of the configuration.
 pub(in crate::http) fn previous(call: &Call<'_>, api: Api, key: Key) -> Result<Step> {
     let (id, form) = (long(call, "id")?, (api, call.route.is_wrapped));
     slowly(call, move |app, admitted| {
         let history = configurations::history(app, admitted, &key)?;
-        let newest = history.first().filter(|_| key.id() == id);
+        let newest = history.iter().find(|(_, one)| one.content.variant().is_none()).filter(|_| key.id() == id);
         admitted.vouch(newest.is_some())?;
         with_text(app, form, &key, newest.map(|(number, revision)| (*number, &**revision)))
     })

@@ -8,7 +8,7 @@ use hyper::header::{HeaderName, HeaderValue};
 use percent_encoding::percent_decode_str;
 use serde_json::json;
 
-use super::{address, header, key, wait};
+use super::{header, key, reader, wait};
 use crate::api::App;
 use crate::api::configurations::listen::{self, Held, Listening};
 use crate::api::configurations::may;
@@ -42,7 +42,7 @@ pub fn listen(call: &Call<'_>) -> Result<Step> {
     let asked = header(call, TIMEOUT).map(waiting_time).transpose()?;
     let may_wait = header(call, NO_WAITING) != Some("true");
     let names = [header(call, APPLICATION).unwrap_or_default(), call.agent_text()];
-    let listener = listen::open(call.app, call.peer, address(call), names);
+    let listener = listen::open(call.app, call.peer, reader(call), names);
     wait(call, |app, by| async move {
         let changed = listen::listen(&app, &by.admitted, &listener, &held)?;
         Ok(match asked {

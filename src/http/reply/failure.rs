@@ -51,6 +51,8 @@ impl Failure {
             Refusal::Weight => Failure::Weight,
             Refusal::Conflict | Refusal::OutdatedPlan => Failure::Conflict,
             Refusal::MissingPiece => Failure::Server,
+            Refusal::TooManyVariants => Failure::InvalidParameter,
+            Refusal::UnknownVariant => Failure::NotFound,
             Refusal::Metadata => Failure::Metadata,
             Refusal::UnknownInstance => Failure::UnknownInstance,
             Refusal::ServiceExists => Failure::ServiceExists,

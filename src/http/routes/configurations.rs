@@ -3,7 +3,7 @@
 use super::{Route, delete, get, post};
 use crate::api::configurations::transfer::BODY_FACTOR;
 use crate::auth::access::{ADMIN, LOGGED_IN, OPEN};
-use crate::http::v3::configurations as admin;
+use crate::http::v3::configurations::{self as admin, variants};
 use crate::http::{cs, v2, v3};
 use crate::wire::configuration::Api;
 
@@ -23,6 +23,8 @@ pub(super) fn configurations() -> Vec<Route> {
         get("/v1/cs/history/configs", cs::history::of_namespace, LOGGED_IN),
         get("/v1/cs/history/previous", cs::history::show_previous, LOGGED_IN),
         post("/v1/cs/history/rollback", cs::history::roll_back, LOGGED_IN),
+        post("/v1/cs/variants/promote", cs::variants::promote, LOGGED_IN),
+        get("/v1/cs/variants/reach", cs::variants::reach, LOGGED_IN),
         with_source(post("/v1/cs/plan", cs::change_sets::plan, LOGGED_IN)),
         with_source(post("/v1/cs/change-sets", cs::change_sets::apply, LOGGED_IN)),
         get("/v1/cs/change-sets", cs::change_sets::list, LOGGED_IN),
@@ -45,8 +47,11 @@ pub(super) fn configurations() -> Vec<Route> {
         delete("/v3/admin/cs/config", admin::remove, LOGGED_IN).wrapped(),
         delete("/v3/admin/cs/config/batch", admin::remove_by_ids, LOGGED_IN).wrapped(),
         get("/v3/admin/cs/config/list", admin::list, LOGGED_IN).wrapped(),
-        get("/v3/admin/cs/config/beta", admin::show_beta, LOGGED_IN).wrapped(),
-        delete("/v3/admin/cs/config/beta", admin::stop_beta, LOGGED_IN).wrapped(),
+        get("/v3/admin/cs/config/beta", variants::show_beta, LOGGED_IN).wrapped(),
+        delete("/v3/admin/cs/config/beta", variants::end_beta, LOGGED_IN).wrapped(),
+        get("/v3/admin/cs/config/gray", variants::show, LOGGED_IN).wrapped(),
+        with_text(post("/v3/admin/cs/config/gray", variants::publish, LOGGED_IN).wrapped()),
+        delete("/v3/admin/cs/config/gray", variants::end, LOGGED_IN).wrapped(),
         get("/v3/admin/cs/config/listener", admin::listeners_of_key, LOGGED_IN).wrapped(),
         get("/v3/admin/cs/listener", admin::listeners_at_address, LOGGED_IN).wrapped(),
         get("/v3/admin/cs/history", admin::revision, LOGGED_IN).wrapped(),

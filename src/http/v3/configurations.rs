@@ -1,9 +1,11 @@
 //! Handles requests to `/v3/admin/cs`, by which the tools of Nacos 3.x manage configurations
 //! (`spec/config-service-2x.md` 7). The work is done by the same functions as for [`cs`].
 
+pub(in crate::http) mod variants;
+
 use super::place;
 use crate::api::configurations::search;
-use crate::api::configurations::{self, publish, texts};
+use crate::api::configurations::{self, texts};
 use crate::error::{Error, Result};
 use crate::http::call::{Call, Step};
 use crate::http::cs::search::slowly;
@@ -69,23 +71,6 @@ pub(in crate::http) fn list(call: &Call<'_>) -> Result<Step> {
     slowly(call, move |app, admitted| {
         let found = search::search(app, admitted, &query)?;
         private(&ListPage::of(found.iter(), place).try_map(|(key, one)| Ok(admin::Basic::of(key, one)))?)
-    })
-}
-
-/// Handles `GET config/beta`.
-pub(in crate::http) fn show_beta(call: &Call<'_>) -> Result<Step> {
-    with_key(call, (GROUP, &[]), |key| {
-        slowly(call, move |app, admitted| match configurations::beta(app, admitted, &key)? {
-            Some(beta) => private(&admin::beta(&key, &beta, texts::string(app, &beta.content.text)?)),
-            None => missing("the configuration has no beta text"),
-        })
-    })
-}
-
-/// Handles `DELETE config/beta`.
-pub(in crate::http) fn stop_beta(call: &Call<'_>) -> Result<Step> {
-    with_key(call, (GROUP, &[]), |key| {
-        cs::wait(call, |app, by| async move { publish::stop_beta(&app, &by, key).await.map(|()| Step::Answer(done())) })
     })
 }
 

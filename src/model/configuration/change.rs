@@ -4,7 +4,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Content, Key, NumberedPiece, RecordKey, Signature, Terms, TextId, detail};
+use super::{Content, Key, NumberedPiece, Signature, Terms, TextId};
 
 /// A change of configurations. It takes effect wholly or not at all.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -22,9 +22,9 @@ pub enum ConfigurationChange {
         /// The publisher.
         by: Signature,
     },
-    /// Removes configurations with their beta texts. Their history stays. No key occurs twice.
+    /// Removes configurations with their variants. Their history stays. No key occurs twice.
     Remove(Vec<Key>, Signature),
-    /// Removes a beta text.
+    /// Removes a beta text without an entry in the history, as members of format level 4 do.
     StopBeta(Key),
     /// Removes old history, and the texts that nothing points at afterwards.
     Prune {
@@ -40,6 +40,10 @@ pub enum ConfigurationChange {
     /// Like `Publish`, but it leaves out the drafts that change nothing, and notes the rest as a change set.
     #[allow(missing_docs, reason = "the fields are those of Publish")]
     Apply { pieces: Vec<NumberedPiece>, drafts: Vec<Draft>, condition: Condition, by: Signature, terms: Box<Terms> },
+    /// Removes the variant with this name, if there is one.
+    EndVariant(Key, Box<str>, Signature),
+    /// Makes the variant with this name the current text, and removes it. The condition is about the variant's text.
+    Promote(Key, Box<str>, Condition, Signature),
 }
 
 /// A configuration that is to be published.
@@ -48,17 +52,6 @@ pub struct Draft {
     pub(crate) key: Key,
     /// An empty detail removes the previous value. The application and the tags stay if they are not named.
     pub(crate) content: Content,
-}
-
-impl Draft {
-    pub(crate) fn is_beta(&self) -> bool {
-        self.content.detail(detail::BETA_ADDRESSES).is_some()
-    }
-
-    /// Returns the key of the row that the publication writes.
-    pub(crate) fn record_key(&self) -> RecordKey {
-        if self.is_beta() { RecordKey::Beta(self.key.clone()) } else { RecordKey::Current(self.key.clone()) }
-    }
 }
 
 /// What a publication does if a key has a text already.

@@ -86,9 +86,10 @@ fn configurations(metrics: &NodeMetrics, page: &mut Page) {
     let (table, listeners) = (metrics.registry.configurations(), metrics.push.listeners());
     let (usage, setting) = (table.usage(), metrics.state.configurations.settings.quota_bytes);
     let quota = Quota::new(setting, metrics.commit.room(), metrics.cluster.as_deref()).bytes;
-    page.gauge("nacre_configurations", "Current texts, beta texts and entries of the history.")
+    page.gauge("nacre_configurations", "Current texts, beta texts, other variants and entries of the history.")
         .count(&[("kind", "current")], usage.current as u64)
         .count(&[("kind", "beta")], usage.betas as u64)
+        .count(&[("kind", "variant")], usage.variants as u64)
         .count(&[("kind", "history")], usage.revisions as u64);
     page.gauge("nacre_configuration_bytes", "Size of the configurations as stored. Only history goes by itself.")
         .count(&[("kind", "current")], usage.text_bytes() as u64)

@@ -15,12 +15,12 @@ impl Configurations {
         self.0.read().change_sets.get(&number).cloned()
     }
 
-    /// Returns a number that differs after each change of the current text or the beta text. It is 0 without either.
+    /// Returns a number that differs after each change of the current text or of a variant. It is 0 without any.
     pub(crate) fn version(&self, key: &Key) -> u64 {
         // The clocks of two members can give the same time.
-        let of =
-            |text: Option<Arc<Configuration>>| text.map_or(0, |one| one.modified.time_us ^ one.content.text.id.start());
-        of(self.current(key)) ^ of(self.beta(key)).rotate_left(1)
+        let of = |text: &Arc<Configuration>| text.modified.time_us ^ text.content.text.id.start();
+        let variants = self.variants(key).iter().fold(0, |all, one| (all ^ of(one)).rotate_left(1));
+        self.current(key).as_ref().map_or(0, of) ^ variants
     }
 
     /// Returns the entries of a change set that the history still has, in the order of their keys.
@@ -37,7 +37,8 @@ impl Configurations {
     pub(crate) fn content_after(&self, key: &Key, number: u64) -> Option<Content> {
         let tables = self.0.read();
         let entry = tables.entries.get(key)?;
-        match entry.history.get(entry.place_of(number).ok()? + 1) {
+        let mut later = entry.history.iter().skip(entry.place_of(number).ok()? + 1);
+        match later.find(|(_, next)| next.content.variant().is_none()) {
             Some((_, next)) => (next.operation != Operation::Create).then(|| next.content.clone()),
             None => entry.current.as_ref().map(|current| current.content.clone()),
         }

@@ -11,7 +11,7 @@ impl Configurations {
         let (tables, start) = (self.0.read(), Key::start_of(namespace));
         let inside = tables.entries.range(&start..).take_while(|(key, _)| key.as_str().starts_with(start.as_str()));
         let gone = inside.filter(|(_, entry)| entry.current.is_none());
-        let mut found: Vec<_> = gone.filter_map(|(key, entry)| Some((entry.history.back()?.0, key.clone()))).collect();
+        let mut found: Vec<_> = gone.filter_map(|(key, entry)| Some((entry.last_change()?.0, key.clone()))).collect();
         drop(tables);
         found.sort_by_key(|(number, _)| Reverse(*number));
         found.into_iter().map(|(_, key)| key).collect()

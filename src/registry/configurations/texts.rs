@@ -10,7 +10,7 @@ const PIECE_ROW_BYTES: usize = 128;
 /// The kind of row that points at a text.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Pointer {
-    /// A current or a beta text, which clients can read.
+    /// A current text or a variant, which clients can read.
     Readable,
     History,
 }

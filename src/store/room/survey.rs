@@ -30,7 +30,7 @@ pub(crate) mod strain {
 /// The size of the live rows in bytes.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Live {
-    /// Current and beta texts, as the quota counts them.
+    /// Current texts and variants, as the quota counts them.
     pub(crate) texts: u64,
     pub(crate) history: u64,
     /// Instances, services, subscriptions and settings.

@@ -248,11 +248,10 @@ fn check(row: &Row) -> Result<(), &'static str> {
         }
         Row::Setting(key, Some(setting)) if !setting.fits(key) => Err("the setting doesn't match its key"),
         Row::Configuration(key, Some(record)) if !record.fits(key) => Err("the record doesn't match its key"),
-        Row::Configuration(RecordKey::Current(key) | RecordKey::Beta(key) | RecordKey::History(key, _), _)
-            if !key.is_valid() =>
-        {
-            Err("this is no name of a configuration")
-        }
+        Row::Configuration(
+            RecordKey::Current(key) | RecordKey::Beta(key) | RecordKey::Variant(key, _) | RecordKey::History(key, _),
+            _,
+        ) if !key.is_valid() => Err("this is no name of a configuration"),
         Row::Configuration(..) => Ok(()),
         Row::Instance(..) | Row::Service(..) | Row::Cluster(..) | Row::Setting(..) | Row::Subscription(..) => Ok(()),
     }

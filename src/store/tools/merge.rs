@@ -1,8 +1,8 @@
 //! Decides what `nacre store import --merge` writes on top of the imported rows, and what it tells the operator.
 //!
 //! An imported row replaces the stored one with the same key. For a text, that counts as a publication: the replaced
-//! text gets an entry in the history of its key, from which it can be rolled back. This includes a beta text, whose
-//! entry keeps its addresses, so that a rollback makes it a beta text again.
+//! text gets an entry in the history of its key, from which it can be rolled back. This includes a variant, whose
+//! entry keeps its rule, so that a rollback makes it a variant again.
 
 use std::net::Ipv4Addr;
 use std::sync::Arc;
@@ -25,7 +25,7 @@ pub(super) fn prepare(stored: &Rows, incoming: &mut Rows, now_us: u64) -> Vec<St
     let lines = incoming.0.keys().filter_map(|key| describe(stored, key)).map(|line| one_line(&line)).collect();
     let by = Signature { time_us: now_us, user: Some(AUTHOR.into()), address: Ipv4Addr::LOCALHOST.into() };
     let texts: Vec<Row> = incoming.0.values().filter(|row| text_of(row).is_some()).cloned().collect();
-    // In this order, the entry of a beta text precedes that of the current text of its key.
+    // In this order, the entry of a variant precedes that of the current text of its key.
     for row in texts.iter().rev() {
         publish(stored, incoming, row, &by);
     }
@@ -45,11 +45,10 @@ fn is_change(old: &Row, new: &Row) -> bool {
     }
 }
 
-/// Returns the current or beta text that `row` points at.
+/// Returns the current text or the variant that `row` points at.
 fn text_of(row: &Row) -> Option<(&Key, &Configuration)> {
-    let Row::Configuration(RecordKey::Current(key) | RecordKey::Beta(key), Some(record)) = row else { return None };
-    let (Record::Current(text) | Record::Beta(text)) = record else { return None };
-    Some((key, text))
+    let Row::Configuration(key, Some(record)) = row else { return None };
+    Some((key.text()?.0, record.text()?))
 }
 
 /// Returns the number of the newest entry in the history of `key`.
@@ -66,22 +65,18 @@ fn last_number(rows: &Rows, key: &Key) -> Option<u64> {
 /// Adds the entry of the history for an imported text that replaces a stored one or follows its removal.
 fn publish(stored: &Rows, incoming: &mut Rows, row: &Row, by: &Signature) {
     let Some((key, new)) = text_of(row) else { return };
-    let is_beta = matches!(row, Row::Configuration(RecordKey::Beta(_), _));
+    let variant = new.content.variant();
     let (operation, noted) = match stored.0.get(&row.key()).and_then(text_of) {
         Some((_, old)) => (Operation::Update, old),
-        None if !is_beta && last_number(stored, key).is_some() => (Operation::Create, new),
+        None if variant.is_none() && last_number(stored, key).is_some() => (Operation::Create, new),
         None => return,
     };
     let last = last_number(stored, key).max(last_number(incoming, key));
     let number = last.map_or(by.time_us, |last| by.time_us.max(last.saturating_add(1)));
     let revision = Arc::new(Revision { operation, content: noted.content.clone(), by: by.clone() });
     incoming.apply(Row::Configuration(RecordKey::History(key.clone(), number), Some(Record::History(revision))));
-    let (key, new) = (key.clone(), Arc::new(Configuration { modified: by.clone(), ..new.clone() }));
-    incoming.apply(if is_beta {
-        Row::Configuration(RecordKey::Beta(key), Some(Record::Beta(new)))
-    } else {
-        Row::Configuration(RecordKey::Current(key), Some(Record::Current(new)))
-    });
+    let new = Arc::new(Configuration { modified: by.clone(), ..new.clone() });
+    incoming.apply(Row::Configuration(RecordKey::of_text(key.clone(), variant), Some(Record::of_text(new, variant))));
 }
 
 /// Describes the change of the row with this key. A replaced row is named unless clients renew it by themselves. An added
@@ -93,6 +88,7 @@ fn describe(stored: &Rows, key: &RowKey) -> Option<String> {
             (format!("configuration {key}"), last_number(stored, key).is_some())
         }
         RowKey::Configuration(RecordKey::Beta(key)) => (format!("beta text of {key}"), true),
+        RowKey::Configuration(RecordKey::Variant(key, name)) => (format!("variant {name} of {key}"), true),
         RowKey::Setting(SettingKey::User(name)) => (format!("user {name}, with the password in the backup"), true),
         RowKey::Setting(SettingKey::Role { role, user }) => (format!("role {role} of {user}"), true),
         RowKey::Setting(SettingKey::Permission { role, resource, action }) => {

@@ -111,7 +111,8 @@ fn broken_texts(rows: &Rows) -> Vec<String> {
         text.unpack(&pieces).is_some_and(|bytes| Text::of(&bytes) == *text)
     };
     let broken = rows.0.values().filter_map(|row| {
-        let Row::Configuration(RecordKey::Current(key) | RecordKey::Beta(key), Some(record)) = row else { return None };
+        let Row::Configuration(key, Some(record)) = row else { return None };
+        let (key, _) = key.text()?;
         (!is_whole(&record.content()?.text)).then(|| format!("the text of the configuration {key} is not whole"))
     });
     broken.take(MAX_PLACES).collect()

@@ -3,9 +3,8 @@
 use core::net::IpAddr;
 
 use serde::Serialize;
-use serde_json::json;
 
-use super::{HistorySince2x, op_type};
+use super::{HistorySince2x, op_type, rule};
 use crate::model::configuration::{Configuration, Content, Key, Revision, detail};
 
 /// The fields that all forms begin with. Alone, they are an item of a list.
@@ -72,19 +71,18 @@ pub(crate) fn details<'a>(key: &'a Key, configuration: &'a Configuration, text: 
     }
 }
 
-/// Returns a beta text. Its addresses are in a rule, which is JSON inside a string.
-pub(crate) fn beta<'a>(key: &'a Key, beta: &'a Configuration, text: String) -> impl Serialize + 'a {
+/// Returns a variant. Its rule is JSON inside a string.
+pub(crate) fn variant<'a>(key: &'a Key, variant: &'a Configuration, text: String) -> impl Serialize + 'a {
     #[derive(Serialize)]
     #[serde(rename_all = "camelCase")]
     struct Gray<'a> {
         #[serde(flatten)]
         details: Details<'a>,
-        gray_name: &'static str,
-        gray_rule: String,
+        gray_name: Option<&'a str>,
+        gray_rule: Option<String>,
     }
-    let addresses = beta.content.detail(detail::BETA_ADDRESSES);
-    let rule = json!({"type": "beta", "version": "1.0.0", "expr": addresses, "priority": i32::MAX});
-    Gray { details: details(key, beta, text), gray_name: "beta", gray_rule: rule.to_string() }
+    let (gray_name, gray_rule) = (variant.content.variant(), variant.content.rule().map(rule::print));
+    Gray { details: details(key, variant, text), gray_name, gray_rule }
 }
 
 /// An entry of the history.

@@ -3,8 +3,11 @@
 use serde::{Deserialize, Serialize};
 
 use super::{server_request, success};
+use crate::error::Result;
 use crate::model::Metadata;
+use crate::model::configuration::variant::Rule;
 use crate::model::configuration::{Configuration, Key, detail};
+use crate::wire::configuration::rule;
 use crate::wire::json;
 use crate::wire::lenient::{self, Lenient, or_default};
 
@@ -19,7 +22,7 @@ pub(crate) struct Request {
     #[serde(deserialize_with = "or_default")]
     pub(crate) data_id: String,
     #[serde(deserialize_with = "or_default")]
-    pub(crate) tag: String,
+    tag: String,
     #[serde(deserialize_with = "or_default")]
     pub(crate) content: String,
     #[serde(deserialize_with = "or_default")]
@@ -59,9 +62,15 @@ impl Request {
         self.addition_map.as_ref()?.get(name)?.0.as_deref().filter(|value| !value.trim().is_empty())
     }
 
-    pub(crate) fn details(&self) -> Metadata {
-        let names = detail::PUBLISHED.into_iter().chain([detail::BETA_ADDRESSES]);
-        names.filter_map(|name| Some((name, self.addition(name)?))).collect()
+    /// Returns the details of a publication, with the rule if it is a variant.
+    pub(crate) fn details(&self) -> Result<Metadata> {
+        let named = detail::PUBLISHED.into_iter().filter_map(|name| Some((name, self.addition(name)?.to_owned())));
+        Ok(named.chain(rule::read(|name| self.addition(name))?.into_iter().flat_map(Rule::details)).collect())
+    }
+
+    /// Returns the tag of a query or a removal.
+    pub(crate) fn tag(&self) -> Option<&str> {
+        Some(self.tag.trim()).filter(|tag| !tag.is_empty())
     }
 }
 

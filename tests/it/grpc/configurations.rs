@@ -7,6 +7,7 @@ mod limits;
 mod odd;
 mod rights;
 mod secrets;
+mod variants;
 
 use std::fs;
 use std::net::SocketAddr;
@@ -148,7 +149,6 @@ async fn compare_and_set_beta_texts_and_rollback_work_over_both_transports() {
     let (kind, answer) = client.request("ConfigPublishRequest", with("2", &md5("0"), json!(null))).await;
     assert_eq!((&*kind, &answer["errorCode"]), ("ConfigPublishResponse", &json!(500)));
     assert_eq!(try_publish(address, "a", "2", &[("casMd5", &md5("0"))]).unwrap().status, 500);
-    assert_eq!(client.request("ConfigPublishRequest", with("2", "", json!({"tag": "x"}))).await.1["errorCode"], 400);
     assert_eq!(try_publish(address, "a", "2", &[("casMd5", &md5("1"))]).unwrap().text(), "true");
 
     client.succeed("ConfigPublishRequest", with("few", "", json!({"betaIps": "10.0.0.9, ::1"}))).await;

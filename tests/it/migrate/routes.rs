@@ -11,6 +11,21 @@ fn plain(value: &Value) -> Answer {
     (200, value.to_string())
 }
 
+/// The configuration `tried` has texts for two tags. The one for `green` is older than the history.
+fn tagged(params: &Params) -> Answer {
+    match (params.get("dataId"), params.get("tag")) {
+        ("tried", tag @ ("blue" | "green")) => (200, format!("for {tag}")),
+        _ => (404, "config data not exist".to_owned()),
+    }
+}
+
+/// The history of `tried` names these variants, and one that has ended.
+fn history(params: &Params, variants: &[&str]) -> Value {
+    let all = variants.iter().map(|name| (*name, "I ")).chain([("ended", "D "), ("ended", "I "), ("", "I ")]);
+    let all = all.filter(|_| params.get("dataId") == "tried");
+    json!({"pageItems": all.map(|(name, operation)| json!({"grayName": name, "opType": operation})).collect::<Vec<_>>()})
+}
+
 impl Data {
     /// Answers like Nacos 1.4.8 or 2.5.1. Returns `None` for an unknown route.
     pub(super) fn before_3(&self, route: &str, params: &Params) -> Option<Answer> {
@@ -37,6 +52,8 @@ impl Data {
                     beta.map(|text| json!({"content": text, "md5": is_2.then(|| md5(text)), "betaIps": "127.0.0.1"}));
                 plain(&json!({"code": 200, "data": beta}))
             }
+            "/v1/cs/configs" if !params.get("tag").is_empty() => tagged(params),
+            "/v1/cs/history" if is_2 => plain(&history(params, &["tag_blue"])),
             "/v1/cs/configs" => (200, configuration?.beta.unwrap_or(&configuration?.text).to_owned()),
             "/v1/ns/service/names" => {
                 let names: BTreeMap<_, _> = self.services.iter().map(|one| (one.namespace, [one.name])).collect();
@@ -78,6 +95,12 @@ impl Data {
             "/v3/admin/cs/config/beta" => or_missing(configuration.and_then(|one| one.beta).map(|text| {
                 let rule = json!({"type": "beta", "version": "1.0.0", "expr": "127.0.0.1"});
                 json!({"content": text, "md5": md5(text), "grayName": "beta", "grayRule": rule.to_string()})
+            })),
+            "/v1/cs/configs" => tagged(params),
+            "/v3/admin/cs/history/list" => wrapped(&history(params, &["tag_blue", "canary"])),
+            "/v3/admin/cs/config/gray" => or_missing((params.get("grayName") == "canary").then(|| {
+                let rule = json!({"type": "tagv2", "version": "1.0.0", "expr": "stage=canary", "priority": 3});
+                json!({"content": "for canary", "md5": md5("for canary"), "grayRule": rule.to_string()})
             })),
             "/v3/client/cs/config" => or_missing(configuration.map(|one| {
                 let text = one.beta.unwrap_or(&one.text);

@@ -29,7 +29,8 @@ fn publish_beta(server: &Server, name: &str, text: &str) {
 
 #[test]
 fn a_merge_keeps_replaced_texts_in_the_history_and_names_its_changes() {
-    let mut server = Server::start(&[]);
+    // The history of Nacos 1.4 has no beta texts.
+    let mut server = Server::configured(&[], "nacre.v1.like=2\n");
     let [data, backup] = ["data", "backup"].map(|name| path(&server, name));
     for name in ["changed", "removed", "same"] {
         publish(&server, name, "old");
@@ -55,7 +56,7 @@ fn a_merge_keeps_replaced_texts_in_the_history_and_names_its_changes() {
     assert_eq!(merge(), [""; 0]);
     server.restart();
     assert_eq!(["changed", "removed"].map(|name| read(&server, name)), ["old", "old"]);
-    assert_eq!(history(&server, "changed"), ["U new", "U new-beta", "U old", "I old"]);
+    assert_eq!(history(&server, "changed"), ["U new", "U new-beta", "U old-beta", "U old", "I old-beta", "I old"]);
     assert_eq!(history(&server, "removed"), ["I old", "D new", "U old", "I old"]);
     assert_eq!(history(&server, "same"), ["I old"]);
 }
