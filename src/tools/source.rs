@@ -193,6 +193,7 @@ impl<'a> Source<'a> {
     /// Like [`find`](Self::find), for a route that answers with a plain text.
     pub(crate) fn find_text(&self, target: &str) -> Result<Found<Value>> {
         self.find_as(target, |reply| match reply.text() {
+            _ if reply.status() == 410 => Ok(Found::Refused("Nacos has switched off the route that serves it".into())),
             _ if !reply.is_ok() => interpret(reply),
             Some(text) => Ok(Found::Here(text.into())),
             None => Ok(Found::Refused("the text is not in UTF-8".into())),

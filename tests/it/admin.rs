@@ -125,7 +125,10 @@ fn a_configuration_is_published_found_and_removed() {
     tool.with("casMd5", MD5_OF_ONE).data("POST", CONFIG, &next);
 
     let (id, numbers) = (shown["id"].as_str().unwrap(), tool.column("/v3/admin/cs/history/list", key, "id"));
-    assert_eq!(numbers.as_array().unwrap().len(), 2);
+    assert_eq!(
+        tool.column("/v3/admin/cs/history/list", key, "publishType"),
+        json!(["formal", "gray", "gray", "formal"])
+    );
     let entry = tool.data("GET", "/v3/admin/cs/history", &format!("{key}&nid={}", numbers[0].as_str().unwrap()));
     assert_has(&entry, &json!({"content": "one", "opType": "U         ", "publishType": "formal", "groupName": "G"}));
     assert_eq!(tool.data("GET", "/v3/admin/cs/history/previous", &format!("{key}&id={id}")), entry);

@@ -23,7 +23,7 @@ pub struct MigrateFlags {
     /// Folder of the store, which must have no data yet [default: data/ in the home folder]
     #[arg(long, visible_alias = "dir", value_name = "DIR")]
     pub data_dir: Option<String>,
-    /// Also copy the texts for this tag, which Nacos can't list. Give the flag once for each tag
+    /// Also copy the texts for this tag, which Nacos can't list. Give the flag once for each tag, also with --verify
     #[arg(long = "tag", value_name = "TAG")]
     pub tags: Vec<String>,
     /// Read and check everything and print the result, but write nothing

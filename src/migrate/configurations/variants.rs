@@ -26,8 +26,8 @@ pub(super) fn read(
     beta: Option<Text>,
     tags: &[String],
 ) -> Result<Vec<Result<Packed, String>>> {
-    let mut names = in_history(source, query)?;
-    names.extend(tags.iter().map(|tag| name_for_tag(tag)));
+    let known = in_history(source, query)?;
+    let names: BTreeSet<String> = known.iter().cloned().chain(tags.iter().map(|tag| name_for_tag(tag))).collect();
     let mut found = Vec::new();
     for variant in names {
         let route = format!("/v3/admin/cs/config/gray?{query}&grayName={}", encoded(&variant));
@@ -35,7 +35,7 @@ pub(super) fn read(
         let packed = match (shown, tag_in(&variant)) {
             (Found::Here(shown), _) => with_rule(name, details, &variant, &shown),
             (_, Some(tag)) => match served(source, name, tag)? {
-                Found::Gone => continue,
+                Found::Gone if !known.contains(&variant) => continue,
                 served => served.shown().and_then(|content| for_tag(name, details, tag, &content, beta)),
             },
             (Found::Gone, None) => Err("the history names it, but Nacos doesn't show it".into()),

@@ -67,7 +67,9 @@ pub(super) fn read(text: &str, is_strict: bool) -> Result<Vec<Item>> {
             Event::Scalar(value, style, ..) if depth == ITEM_DEPTH => {
                 let is_null = style == TScalarStyle::Plain && ["null", "~"].contains(&&*value);
                 let value = if is_null { String::new() } else { value };
-                oddity(&scalars, &value).filter(|_| is_strict).map_or(Ok(()), |why| Err(illegal(at.line(), why)))?;
+                if is_strict && let Some(why) = oddity(&scalars, &value) {
+                    return Err(illegal(at.line(), why));
+                }
                 scalars.push(value);
             }
             Event::Scalar(value, ..) if is_strict && !["metadata", "", "~"].contains(&&*value) => {

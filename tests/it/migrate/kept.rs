@@ -118,7 +118,7 @@ fn verify_names_the_changes_of_each_server_since_the_copy() {
     for version in [Version::V1, Version::V2, Version::V3] {
         let source = StandIn::start(Data::tricky(version));
         let (server, _) = moved(&source, &[], 1);
-        let verify = |home: &Path| migrate(&source.url, home, &["--username", "root", "--verify"]);
+        let verify = |home: &Path| migrate(&source.url, home, &["--username", "root", "--tag", "green", "--verify"]);
         source.state().data.services[0].hosts[0].1["healthy"] = false.into();
         assert_eq!(verify(&server.home()), (0, "Nothing has changed in Nacos since the copy.\n".to_owned()));
 

@@ -144,7 +144,7 @@ impl State {
             ("/v1/console/server/state", false) => (200, state.to_string()),
             ("/v3/admin/core/state", true) => wrapped(&state),
             ("/v1/auth/users/login", _) | ("/v3/auth/user/login", true) => self.log_in(&params),
-            (_, true) if route.starts_with("/v1/") => (410, String::new()),
+            (_, true) if route.starts_with("/v1/") && params.get("tag").is_empty() => (410, String::new()),
             (_, is_3) => {
                 match if is_3 { self.data.since_3(route, &params) } else { self.data.before_3(route, &params) } {
                     None => missing,
