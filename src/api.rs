@@ -5,9 +5,10 @@
 //! ```
 //!
 //! A *use case* is one thing that a caller can ask for, such as a registration. Each is one function in `instances`,
-//! `services`, `subscriptions`, `configurations`, `namespaces`, `accounts`, `members` or `journal`. It takes an [`Admitted`], which
-//! only `admit` can make. A use case that changes something returns a command, and `change` carries it out; a transport
-//! never makes or opens one. Conditions on the state, such as "only if the service is empty", are part of the command.
+//! `services`, `subscriptions`, `watches`, `configurations`, `namespaces`, `accounts`, `members` or `journal`. It takes an
+//! [`Admitted`], which only `admit` can make. A use case that changes something returns a command, and `change` carries it
+//! out; a transport never makes or opens one. Conditions on the state, such as "only if the service is empty", are part of
+//! the command.
 //!
 //! `answered` counts and logs every request after its answer. `outages` and `notifications` are tasks that work with the
 //! journal.
@@ -39,6 +40,7 @@ pub(crate) mod state;
 pub(crate) mod subscriptions;
 pub(crate) mod survey;
 pub mod traffic;
+pub(crate) mod watches;
 
 pub use admit::Admitted;
 pub(crate) use admit::admit;

@@ -33,6 +33,7 @@ mod referral;
 mod requests;
 mod stream;
 mod subscriptions;
+mod watches;
 
 use std::collections::HashMap;
 use std::future::poll_fn;

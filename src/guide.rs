@@ -60,6 +60,12 @@ pub mod monitoring {}
 #[doc = include_str!("guide/instances.md")]
 pub mod instances {}
 
+/// Watching which services or configurations match a pattern.
+///
+#[doc = include_str!("guide/links.md")]
+#[doc = include_str!("guide/watches.md")]
+pub mod watches {}
+
 /// The limits on connections, sizes and memory.
 ///
 #[doc = include_str!("guide/links.md")]

@@ -84,7 +84,7 @@
 //! | [`store`] | the state on disk: a log of rows that is replayed at the start |
 //! | [`commit`] | the write path: every change of the store and the registry goes through it |
 //! | [`health`] | removes instances whose beats are missing, and checks persistent instances actively |
-//! | [`push`] | remembers subscribers of services and listeners of configurations, and tells them of changes |
+//! | [`push`] | remembers subscribers of services, listeners of configurations and watchers of patterns, and tells them of changes |
 //! | [`cluster`] | the members, the owner of each service, and the replication of ephemeral instances |
 //! | [`consensus`] | the replication of persistent instances, configurations, settings and users with Raft |
 //! | `journal` | what has happened: entries, and the past lists of services, in SQLite |

@@ -31,6 +31,7 @@ pub(crate) mod return_time;
 pub mod settings;
 pub mod status;
 pub mod subscription;
+pub(crate) mod watch;
 pub(crate) mod weight;
 
 use std::sync::Arc;

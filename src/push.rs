@@ -44,6 +44,7 @@ mod tests;
 pub mod throttle;
 pub mod unacknowledged;
 pub mod unstored;
+pub(crate) mod watches;
 
 use std::any::Any;
 use std::collections::HashSet;
@@ -96,6 +97,7 @@ struct Shared {
     /// The subscribers that keep a connection open. They get no datagrams.
     streams: Streams,
     listeners: Arc<listeners::Listeners>,
+    watchers: watches::Watchers,
     /// Services that have changed since the sender thread last took them from here.
     changed: Mutex<HashSet<ServiceKey>>,
     /// Wakes the thread that sends the datagrams, after a service was added to `changed`.
@@ -139,6 +141,7 @@ impl Push {
             state: Mutex::default(),
             streams: Streams::default(),
             listeners: Arc::default(),
+            watchers: watches::Watchers::default(),
             changed: Mutex::default(),
             wake: Notify::new(),
             count: AtomicUsize::new(0),
@@ -252,10 +255,16 @@ impl Push {
         &self.0.listeners
     }
 
+    /// The clients that watch patterns.
+    pub(crate) fn watchers(&self) -> &watches::Watchers {
+        &self.0.watchers
+    }
+
     /// Notes which services have changed, and wakes the threads that notify their subscribers (`spec/push.md` 2).
     pub fn note(&self, changes: &[Change]) {
         self.0.streams.note(changes);
         self.0.listeners.note(changes);
+        self.0.watchers.note(changes);
         if self.0.count.load(Ordering::SeqCst) == 0 {
             return;
         }

@@ -18,6 +18,7 @@ use super::survey::MAX_SURVEYS;
 use super::survey::clients::Connections;
 use crate::config::{AddedSettings, Config, JournalSettings, Parsed, StoreSettings, V1Like};
 use crate::journal::Journal;
+use crate::net::work_queue::WorkQueue;
 
 /// The settings and the state that the use cases of a node share.
 pub(crate) struct NodeState {
@@ -37,6 +38,7 @@ pub(crate) struct NodeState {
     pub(crate) unfit: RwLock<Option<Unfit>>,
     pub(crate) given_way: GivenWay,
     pub(super) rounds: Arc<Rounds>,
+    pub(super) searches_of_watches: WorkQueue,
     /// This stays empty in an `App` that another program has built.
     pub(super) journal: OnceLock<Journal>,
     pub(crate) journal_settings: JournalSettings,
@@ -67,6 +69,7 @@ impl NodeState {
             unfit: RwLock::default(),
             given_way: GivenWay::default(),
             rounds: Arc::default(),
+            searches_of_watches: super::watches::queue(),
             journal: OnceLock::new(),
             journal_settings: added.map(|added| added.journal.clone()).unwrap_or_default(),
             outages: Outages::default(),

@@ -11,6 +11,7 @@ use tokio::time::timeout;
 
 use super::configuration::Listening;
 use super::payload::Payload;
+use super::watches::Watching;
 use crate::api::Admitted;
 use crate::model::address::ip_of;
 use crate::net::conn::Conn;
@@ -50,6 +51,7 @@ pub struct Client {
     /// The address that the client has reported in its first message.
     pub(super) reported: OnceLock<IpAddr>,
     pub(super) listening: Mutex<Listening>,
+    pub(super) watching: Mutex<Watching>,
     introduction: SetOnce<Introduction>,
     /// The caller of the latest admitted request that had a login. Its rights decide which lists the client gets.
     caller: Mutex<Option<Admitted>>,
@@ -74,6 +76,7 @@ impl Client {
             since_ms: UNIX_EPOCH.elapsed().map_or(0, |time| time.as_millis() as u64),
             reported: OnceLock::new(),
             listening: Mutex::new(Listening::Not(None)),
+            watching: Mutex::new(Watching::Not(None)),
             introduction: SetOnce::new(),
             caller: Mutex::default(),
             heard_ms: AtomicU64::new(now_ms),

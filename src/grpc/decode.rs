@@ -14,6 +14,7 @@ use super::client::Client;
 use super::payload::Payload;
 use super::requests::Refusal;
 use crate::error::Result;
+use crate::model::watch::{Kind, Pattern};
 use crate::net::budget::Charge;
 use crate::net::work_queue::{WorkQueue, spare_threads};
 use crate::wire::grpc::Request;
@@ -74,6 +75,12 @@ pub fn names_a_service(message: &[u8]) -> bool {
     let Ok(payload) = Payload::read(Bytes::copy_from_slice(message)) else { return false };
     let Ok(Some(head)) = Head::read(payload.json()) else { return false };
     drop(crate::wire::grpc::configuration::Request::read(payload.json()));
+    if let Some(request) = crate::wire::grpc::watch::Request::read(payload.json()) {
+        for kind in [Kind::Services, Kind::Configurations] {
+            drop(Pattern::read(kind, &request.group_key_pattern));
+            request.names(kind).for_each(drop);
+        }
+    }
     let Some(request) = head.decoded_bytes("").ok().and_then(|_| Request::read(payload.json())) else { return false };
     assert_eq!(head.request.service(), request.service(), "the admitted service is the one that is used");
     !request.service().name.is_empty()

@@ -12,12 +12,14 @@ use super::client::{Client, Introduction};
 use super::configuration::{self, LISTEN, PUBLISH, QUERY, REMOVE};
 use super::frames::Message;
 use super::payload::Payload;
+use super::watches::{WATCH_CONFIGURATIONS, WATCH_SERVICES};
 use crate::api;
 use crate::api::admit::{self, Admitted, Credentials, Denial, Need};
 use crate::auth::Area;
 use crate::auth::access::{Access, LOGGED_IN, Names, READ, READ_GROUP, Target, WRITE};
 use crate::error::{self, Error};
 use crate::model::client::ClientId;
+use crate::model::watch::Kind;
 use crate::net::budget::Charge;
 use crate::wire::grpc::head::Head;
 use crate::wire::grpc::{self as messages, Request, done, failure, success};
@@ -29,8 +31,8 @@ pub(super) const FAILED: u16 = 500;
 const DENIED: u16 = 403;
 
 /// The types of requests that have to be admitted, each with the type of its answer and the rights that it needs. The
-/// use cases of configurations check the rights for each key.
-const KINDS: [(&str, &str, Access); 10] = [
+/// use cases of configurations and of watches check the rights for each name.
+const KINDS: [(&str, &str, Access); 12] = [
     ("InstanceRequest", "InstanceResponse", WRITE),
     ("BatchInstanceRequest", "BatchInstanceResponse", WRITE),
     ("PersistentInstanceRequest", "InstanceResponse", WRITE),
@@ -41,6 +43,14 @@ const KINDS: [(&str, &str, Access); 10] = [
     (LISTEN, "ConfigChangeBatchListenResponse", LOGGED_IN),
     (PUBLISH, "ConfigPublishResponse", LOGGED_IN),
     (REMOVE, "ConfigRemoveResponse", LOGGED_IN),
+    (WATCH_SERVICES, "NamingFuzzyWatchResponse", LOGGED_IN),
+    (WATCH_CONFIGURATIONS, "ConfigFuzzyWatchResponse", LOGGED_IN),
+];
+
+/// The features of Nacos 3 that nacre lacks, each with the words by which the types of its requests are known.
+const LEFT_OUT: [(&str, &[&str]); 2] = [
+    ("distributed locks", &["LockOperation"]),
+    ("registry for AI tools (MCP servers, agents and prompts)", &["Mcp", "AgentCard", "AgentEndpoint", "Prompt"]),
 ];
 
 /// Returns the type of the answer to a request of the type `kind`, and the rights that the request needs.
@@ -65,7 +75,7 @@ pub(super) struct Refusal {
 }
 
 impl Refusal {
-    fn new(code: u16, message: &str) -> Self {
+    pub(super) fn new(code: u16, message: &str) -> Self {
         Self { code, message: message.to_owned() }
     }
 
@@ -81,7 +91,11 @@ impl Refusal {
     }
 
     fn unknown_type(kind: &str) -> Self {
-        Self::new(302, &format!("nacre has no handler for the request {kind}"))
+        let message = match LEFT_OUT.iter().find(|(_, words)| words.iter().any(|word| kind.contains(word))) {
+            Some((feature, _)) => format!("nacre has no {feature}, so it refuses the request {kind}"),
+            None => format!("nacre has no handler for the request {kind}"),
+        };
+        Self::new(302, &message)
     }
 
     pub(super) fn unreadable() -> Self {
@@ -95,6 +109,8 @@ impl Refusal {
         let is_typed = match kind {
             QUERY | LISTEN => matches!(self.code, 400 | DENIED),
             PUBLISH | REMOVE => matches!(self.code, 400 | DENIED | FAILED | 503),
+            // After the general type, a Java client would give up its connection with everything else that it carries.
+            WATCH_SERVICES | WATCH_CONFIGURATIONS => self.code != 301,
             // A Java client logs in again after a denial, but only if the answer has the type that it expects.
             _ => self.code == DENIED,
         };
@@ -198,8 +214,9 @@ impl Grpc {
     ) -> Result<Message, Refusal> {
         let (kind, request) = (payload.kind(), &head.request);
         let (answer_kind, access) = look_up(kind).ok_or_else(|| Refusal::unknown_type(kind))?;
-        let is_agreed =
-            matches!(kind, QUERY | LISTEN | PUBLISH | REMOVE | "PersistentInstanceRequest" | "ServiceListRequest");
+        let is_watch = matches!(kind, WATCH_SERVICES | WATCH_CONFIGURATIONS);
+        let is_agreed = is_watch
+            || matches!(kind, QUERY | LISTEN | PUBLISH | REMOVE | "PersistentInstanceRequest" | "ServiceListRequest");
         let decide = || self.admit(access, payload, request);
         let admitted = match decide() {
             decision if !admit::needs_leader(&self.app, &decision, is_agreed) => decision?,
@@ -214,6 +231,13 @@ impl Grpc {
             let id = &request.request_id;
             let call = configuration::Call { client, id, request: whole, admitted, answer_kind, payload };
             return Box::pin(self.answer_configuration(kind, call)).await;
+        }
+        if is_watch {
+            let read = messages::watch::Request::read;
+            let (whole, _memory) = self.decode_request(client, payload, decoded_bytes, read).await?;
+            let kind = if kind == WATCH_SERVICES { Kind::Services } else { Kind::Configurations };
+            Box::pin(self.answer_watch(client, &admitted, kind, whole)).await?;
+            return Ok(Payload::new(answer_kind, done(&request.request_id)).into());
         }
         let _turn = if kind == "BatchInstanceRequest" { Some(client.batch_turn.lock().await) } else { None };
         let (request, memory) = self.decode_request(client, payload, decoded_bytes, Request::read).await?;

@@ -113,6 +113,10 @@ async fn read(grpc: Arc<Grpc>, client: &Client, mut incoming: Reader) {
                 client.outbox.acknowledged(number);
                 client.listener().inspect(|listener| listener.acknowledged(number));
             }
+            kind if kind.contains("FuzzyWatch") && content.is_success() => {
+                let Ok(number) = content.request_id.parse() else { continue };
+                client.watches().inspect(|watches| watches.watcher().acknowledged(number));
+            }
             _ => {}
         }
     }
@@ -132,7 +136,7 @@ fn introduce(client: &Client, content: messages::Request) {
     // The answer to `ServerCheckRequest` has promised this message. Newer Java clients don't connect without it.
     if content.ability_table.is_some() {
         let id = client.next_request().to_string();
-        let abilities = [("abilityTable", [("supportPersistentInstanceByGrpc", true)])];
+        let abilities = [("abilityTable", [("supportPersistentInstanceByGrpc", true), ("fuzzyWatch", true)])];
         let abilities = abilities.map(|(name, table)| (name, std::collections::BTreeMap::from(table)));
         let message = server_request(&id, "internal", std::collections::BTreeMap::from(abilities));
         client.send(Payload::new("SetupAckRequest", message));
@@ -157,6 +161,9 @@ impl Stream for Outgoing {
         }
         if let Poll::Ready(change) = self.grpc.poll_change(&self.client, cx) {
             return Poll::Ready(Some(change));
+        }
+        if let Poll::Ready(notice) = self.client.poll_notice(cx) {
+            return Poll::Ready(Some(notice));
         }
         let topic = ready!(self.client.outbox.poll_next(cx));
         if let Some(list) = self.grpc.notification(&self.client, &topic) {

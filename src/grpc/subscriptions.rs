@@ -33,14 +33,14 @@ impl Grpc {
         }
     }
 
-    /// Closes the connections that have subscribed before logins were required, and have shown none since. They would
-    /// never get a list again. Their clients connect again and repeat their subscriptions with their tokens.
+    /// Closes the connections that have subscribed or watched before logins were required, and have shown none since.
+    /// They would never hear of a change again. Their clients connect again and repeat their requests with their tokens.
     pub(super) fn close_anonymous_subscribers(&self) {
         if !self.app.auth.is_enabled() {
             return;
         }
         for client in self.all_clients() {
-            if client.outbox.has_subscriptions() && client.caller().is_none() {
+            if (client.outbox.has_subscriptions() || client.watches().is_some()) && client.caller().is_none() {
                 tracing::info!(peer = %client.conn.peer(), "a subscriber has shown no login; its connection is closed");
                 client.conn.close();
             }

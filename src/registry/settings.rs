@@ -7,6 +7,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::RwLock;
 
@@ -21,6 +22,7 @@ pub struct Settings {
     /// that is only for debugging, see [`override_switches`](Self::override_switches).
     switches: RwLock<Arc<Switches>>,
     stored: RwLock<BTreeMap<SettingKey, Arc<Setting>>>,
+    account_changes: AtomicU64,
 }
 
 impl Settings {
@@ -129,6 +131,11 @@ impl Settings {
         permissions.any(|(resource, action)| fits(resource, action))
     }
 
+    /// Returns how often users, roles or permissions have changed since this process began.
+    pub(crate) fn account_changes(&self) -> u64 {
+        self.account_changes.load(Ordering::SeqCst)
+    }
+
     /// Returns the number for the next new namespace, user, role or permission. It is greater than all existing
     /// numbers. So sorting by number gives the order of creation.
     pub fn next_number(&self) -> u64 {
@@ -155,6 +162,9 @@ impl Settings {
             };
         }
         let mut stored = self.stored.write();
+        if matches!(key, SettingKey::User(_) | SettingKey::Role { .. } | SettingKey::Permission { .. }) {
+            self.account_changes.fetch_add(1, Ordering::SeqCst);
+        }
         match setting {
             Some(setting) => stored.insert(key, setting),
             None => stored.remove(&key),

@@ -6,6 +6,7 @@
 
 pub(crate) mod configuration;
 pub(crate) mod head;
+pub(crate) mod watch;
 
 use std::collections::BTreeMap;
 

@@ -19,6 +19,7 @@ mod revoked;
 mod rhythms;
 mod rights;
 mod spellings;
+mod watches;
 
 use std::time::{Duration, Instant};
 

@@ -216,7 +216,7 @@ fn files_in(folder: &Path) -> Vec<std::path::PathBuf> {
 }
 
 /// Overwrites the rows of a stopped node, and leaves its other files.
-fn destroy_rows(home: &Path) {
+pub(super) fn destroy_rows(home: &Path) {
     for file in files_in(&home.join("data")) {
         if file.to_string_lossy().contains("/data/store-") && !file.ends_with("conf") {
             fs::write(&file, vec![0x55; fs::read(&file).unwrap().len()]).unwrap();

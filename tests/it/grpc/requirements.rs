@@ -52,7 +52,7 @@ async fn promised_abilities_are_sent_to_clients_that_wait_for_them() {
     new.set_up(json!({"clientVersion": "Nacos-Java-Client:v2.5.1", "abilityTable": {}})).await;
     let (kind, abilities) = new.next_within(CLIENT_PATIENCE).await.expect("the client would never connect");
     assert_eq!(kind, "SetupAckRequest");
-    assert_eq!(abilities["abilityTable"], json!({"supportPersistentInstanceByGrpc": true}));
+    assert_eq!(abilities["abilityTable"], json!({"supportPersistentInstanceByGrpc": true, "fuzzyWatch": true}));
     old.set_up(json!({"clientVersion": "Nacos-Go-Client:v2.3.5"})).await;
     old.succeed("HealthCheckRequest", json!({})).await;
     assert_eq!(old.next_within(Duration::from_millis(300)).await, None, "it has no table of abilities");

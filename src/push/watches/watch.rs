@@ -1,0 +1,166 @@
+//! Keeps the names that one client has for one pattern, and compares them with what exists.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use super::Share;
+use crate::model::watch::{Name, Notice, Pattern};
+
+/// The largest number of names of one watch. A client repeats all of them in one request, which may have 10 MiB.
+pub(crate) const MAX_NAMES: usize = 5_000;
+/// The memory of a watch with its pattern and its path in the index, and that of a name without its text, in bytes.
+const WATCH_BYTES: usize = 8 << 10;
+const NAME_BYTES: usize = 200;
+/// One round looks at no more names than this.
+const ROUND_NAMES: usize = 100;
+
+/// What a node can say to one client about a name.
+#[derive(Clone, Copy)]
+pub(crate) enum Finding {
+    Exists,
+    Missing,
+    /// The node doesn't have the name, but can't be sure that it has all data.
+    SeemsMissing,
+    /// The client may not read the name, or the node has it and may be wrong.
+    Withheld,
+}
+
+/// Whether the client has a name.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Held {
+    No,
+    /// The client has brought the name along, and this node has not found it yet.
+    Claimed,
+    Yes,
+    /// A notice about the name is not answered, or may have crossed a request. The client is told in any case.
+    Maybe,
+}
+
+/// One pattern of one client.
+pub(super) struct Watch {
+    share: Share,
+    names: BTreeMap<Name, Held>,
+    /// Those of `names` that have to be looked at.
+    due: BTreeSet<Name>,
+    /// Whether the client waits for the notice that it has all its first names.
+    is_initializing: bool,
+    is_searched: bool,
+    /// Whether a name has found no room since the last search.
+    is_cut: bool,
+    /// Whether room has become free for such a name.
+    wants_search: bool,
+}
+
+impl Watch {
+    /// Returns `None` if there is no memory for another watch.
+    pub(super) fn new(mut share: Share) -> Option<Self> {
+        let (names, due) = Default::default();
+        let (is_initializing, is_searched, is_cut, wants_search) = Default::default();
+        share.grow(WATCH_BYTES).then(|| Self { share, names, due, is_initializing, is_searched, is_cut, wants_search })
+    }
+
+    /// Notes the names that the client says it has. A search has to follow.
+    pub(super) fn claim(&mut self, mut claimed: BTreeSet<Name>, is_initializing: bool) {
+        for (name, held) in &mut self.names {
+            match (*held, claimed.remove(name)) {
+                (Held::No, true) | (Held::Yes | Held::Claimed, false) => *held = Held::Maybe,
+                _ => {}
+            }
+        }
+        // Once this node has kept track of all names, the client can only have further ones from this node.
+        let held = if self.is_searched && !self.is_cut { Held::Maybe } else { Held::Claimed };
+        for name in claimed {
+            self.make_due(name, held);
+        }
+        self.is_initializing |= is_initializing;
+    }
+
+    /// Makes all names due, and adds those that a search has `found`. Returns whether there is room for all.
+    pub(super) fn compare(&mut self, found: Vec<Name>) -> bool {
+        self.due = self.names.keys().cloned().collect();
+        (self.is_searched, self.is_cut, self.wants_search) = (true, false, false);
+        for name in found {
+            self.note(name);
+        }
+        !self.is_cut
+    }
+
+    /// Notes that a name may have appeared or gone.
+    pub(super) fn note(&mut self, name: Name) {
+        self.make_due(name, Held::No);
+    }
+
+    /// `held` only counts if the name is new.
+    fn make_due(&mut self, name: Name, held: Held) {
+        if !self.names.contains_key(&name) {
+            if self.names.len() >= MAX_NAMES || !self.share.grow(NAME_BYTES + name.bytes()) {
+                self.is_cut = true;
+                return;
+            }
+            self.names.insert(name.clone(), held);
+        }
+        self.due.insert(name);
+    }
+
+    fn forget(&mut self, name: &Name) {
+        if self.names.remove(name).is_some() {
+            self.share.shrink(NAME_BYTES + name.bytes());
+            self.wants_search = self.is_cut;
+        }
+    }
+
+    pub(super) fn wants_search(&self) -> bool {
+        self.wants_search
+    }
+
+    pub(super) fn has_work(&self) -> bool {
+        self.is_searched && (self.is_initializing || !self.due.is_empty())
+    }
+
+    /// Looks at some of the due names, and returns what the client has to hear. The second argument of `find` says
+    /// whether these are the client's first names.
+    pub(super) fn round(&mut self, pattern: &Arc<Pattern>, find: impl Fn(&Name, bool) -> Finding) -> Vec<Notice> {
+        let (mut notices, mut first) = (Vec::new(), Vec::new());
+        for _ in 0..ROUND_NAMES {
+            let Some(name) = self.due.pop_first() else { break };
+            let Some(held) = self.names.get_mut(&name) else { continue };
+            match (find(&name, self.is_initializing), *held) {
+                (Finding::Exists, Held::Yes | Held::Claimed) => *held = Held::Yes,
+                (Finding::Exists, Held::No | Held::Maybe) => {
+                    *held = Held::Maybe;
+                    if self.is_initializing { first.push(name) } else { notices.push(Notice::Added(name)) }
+                }
+                (_, Held::No) => self.forget(&name),
+                (Finding::Withheld, _) | (Finding::SeemsMissing, Held::Claimed) => {}
+                (Finding::Missing | Finding::SeemsMissing, _) => {
+                    *held = Held::Maybe;
+                    notices.push(Notice::Removed(name));
+                }
+            }
+        }
+        if !first.is_empty() {
+            notices.push(Notice::First(Arc::clone(pattern), first));
+        } else if self.is_initializing && self.due.is_empty() {
+            // All first names were answered in earlier rounds.
+            notices.push(Notice::Complete(Arc::clone(pattern)));
+        }
+        notices
+    }
+
+    /// Notes that the client has carried out a notice.
+    pub(super) fn answered(&mut self, notice: &Notice) {
+        for name in notice.names() {
+            let Some(held) = self.names.get_mut(name) else { continue };
+            *held = if matches!(notice, Notice::Removed(_)) { Held::No } else { Held::Yes };
+            if *held == Held::No && !self.due.contains(name) {
+                self.forget(name);
+            }
+        }
+        self.is_initializing &= !matches!(notice, Notice::Complete(_));
+    }
+
+    /// Notes that the client may have missed a notice.
+    pub(super) fn lost(&mut self, notice: &Notice) {
+        notice.names().iter().for_each(|name| self.make_due(name.clone(), Held::Maybe));
+    }
+}

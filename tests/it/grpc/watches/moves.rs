@@ -1,0 +1,94 @@
+//! Watchers that bring their names along to a restarted node or to another member.
+
+use super::super::cluster::Cluster;
+use super::super::configurations::destroy_rows;
+use super::*;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn after_a_crash_a_watcher_hears_only_what_it_has_missed() {
+    let mut node = Node::start();
+    let address = node.server.address();
+    let mut provider = Client::connect_lively(node.port).await;
+    provider.register("connected", "127.0.0.2").await;
+    Kind::Configurations.create(address, "connected");
+    for kind in KINDS {
+        ["gone", "kept", "new"].iter().for_each(|name| kind.create(address, name));
+        kind.remove(address, "gone");
+    }
+    node.crash();
+    for kind in KINDS {
+        let mut watcher = Watcher::connect(node.port, kind).await;
+        assert_eq!(watcher.resume(ALL, &["connected", "gone", "kept"]).await, 0);
+        assert_eq!([watcher.event().await, watcher.event().await], ["-gone", "+new"]);
+        kind.remove(address, "kept");
+        assert_eq!(watcher.event().await, "-kept");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_damaged_node_reports_no_removal_until_an_operator_allows_it() {
+    let mut node = Node::start();
+    let address = node.server.address();
+    KINDS.iter().for_each(|kind| kind.create(address, "lost"));
+    node.server.kill9();
+    destroy_rows(&node.server.home());
+    node.server.restart();
+    node.crash();
+    let mut watchers = Vec::new();
+    for kind in KINDS {
+        let mut watcher = Watcher::connect(node.port, kind).await;
+        assert_eq!(watcher.resume(ALL, &["lost"]).await, 0);
+        kind.create(address, "new");
+        assert_eq!(watcher.event().await, "+new");
+        kind.remove(address, "new");
+        assert_eq!(watcher.event().await, "-new");
+        watchers.push(watcher);
+    }
+    crate::client::Client::new(address).send("DELETE", "/nacos/v1/cs/doubt", &[], None).unwrap();
+    for watcher in &mut watchers {
+        assert_eq!(watcher.event().await, "-lost");
+    }
+}
+
+impl Watcher {
+    /// Asks again, as clients do, until the member is current.
+    async fn resume_at_last(&mut self, names: &[&str]) {
+        let deadline = std::time::Instant::now() + std::time::Duration::from_secs(60);
+        while self.resume(ALL, names).await != 0 {
+            assert!(std::time::Instant::now() < deadline, "the member refuses the watch");
+            tokio::time::sleep(std::time::Duration::from_millis(100)).await;
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_member_that_has_missed_changes_causes_no_wrong_event() {
+    let mut cluster = Cluster::start_with(&[]);
+    let [first, _, late] = cluster.trio.addresses();
+    let persistent = Kind::Services.target("agreed") + "&ephemeral=false";
+    Kind::Configurations.create(late, "old");
+    cluster.trio.kill9(&[2]);
+    Kind::Configurations.remove(first, "old");
+    Kind::Configurations.create(first, "agreed");
+    let answer = crate::client::Client::new(first).send("POST", &format!("/nacos{persistent}"), &[], None).unwrap();
+    assert_eq!(answer.status, 200, "{}", answer.text());
+    cluster.trio.kill9(&[0, 1]);
+    cluster.trio.servers[2].spawn();
+    cluster.trio.servers[2].wait_ready().unwrap();
+
+    let mut of_texts = Watcher::connect(cluster.port(2), Kind::Configurations).await;
+    assert_eq!(of_texts.resume(ALL, &["agreed"]).await, 500);
+    let mut of_services = Watcher::connect(cluster.port(2), Kind::Services).await;
+    of_services.resume_at_last(&["agreed", "never"]).await;
+    let mut provider = Client::connect_lively(cluster.port(2)).await;
+    provider.register("new", "127.0.0.2").await;
+    assert_eq!(of_services.event().await, "+new", "ephemeral instances need no majority");
+
+    cluster.trio.start_again(&[0, 1]);
+    of_texts.resume_at_last(&["agreed"]).await;
+    Kind::Configurations.create(first, "z");
+    assert_eq!(of_texts.event().await, "+z");
+    assert_eq!(of_services.event().await, "-never");
+    Kind::Services.create(first, "z");
+    assert_eq!(of_services.event().await, "+z");
+}
