@@ -15,7 +15,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use tokio::task::{AbortHandle, yield_now};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::admit::{self, Credentials, Denial, Need, would_admit};
 use super::configurations::{has_doubt, preload};
@@ -125,7 +125,7 @@ pub(crate) async fn watch(
     check_serving(app, admitted, pattern.kind)?;
     was_current.fetch_or(admitted.standing() == Standing::Current, Ordering::Relaxed);
     let (mut names, mut strangers) = (BTreeSet::new(), 0);
-    for name in claimed.take(MAX_NAMES) {
+    for name in claimed.take(MAX_NAMES + 1) {
         match name.filter(|name| is_matched(pattern, name)) {
             Some(name) => drop(names.insert(name)),
             None => strangers += 1,
@@ -206,7 +206,7 @@ impl Session {
                 self.watcher.end_round();
                 yield_now().await;
             } else {
-                let _ = tokio::time::timeout_at(next_look, self.watcher.has_work.notified()).await;
+                let _ = timeout_at(next_look, self.watcher.has_work.notified()).await;
             }
         }
     }
@@ -230,11 +230,9 @@ impl Session {
         let has_all_services = if app.is_member() {
             // The member that the client has left may have died before it could pass on its latest instances.
             was_current && has_compared && app.unfit().is_none() && has_waited(self.since_ms)
-        } else if report.damage.is_some() && !app.registry.configurations().is_used() {
-            // A store that has never had a configuration can't hold the row for a doubt.
-            false
         } else {
-            !report.created || has_waited(app.registry.silent_since_ms())
+            // The doubt alone is not enough, because only a store with configurations records it.
+            report.damage.is_none() && (!report.created || has_waited(app.registry.silent_since_ms()))
         };
         // The standing and the address of a caller don't matter for the rights.
         let caller = || (self.caller)().map(|caller| caller.with_standing(Standing::Unsure).at(self.watcher.peer));

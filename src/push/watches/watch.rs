@@ -45,6 +45,8 @@ pub(super) struct Watch {
     /// Whether the client waits for the notice that it has all its first names.
     is_initializing: bool,
     is_searched: bool,
+    /// Whether all names of the client's latest request have found room.
+    has_all_claims: bool,
     /// Whether a name has found no room since the last search.
     is_cut: bool,
     /// Whether room has become free for such a name.
@@ -54,9 +56,16 @@ pub(super) struct Watch {
 impl Watch {
     /// Returns `None` if there is no memory for another watch.
     pub(super) fn new(mut share: Share) -> Option<Self> {
-        let (names, due) = Default::default();
-        let (is_initializing, is_searched, is_cut, wants_search) = Default::default();
-        share.grow(WATCH_BYTES).then(|| Self { share, names, due, is_initializing, is_searched, is_cut, wants_search })
+        share.grow(WATCH_BYTES).then(|| Self {
+            share,
+            names: BTreeMap::new(),
+            due: BTreeSet::new(),
+            is_initializing: false,
+            is_searched: false,
+            has_all_claims: false,
+            is_cut: false,
+            wants_search: false,
+        })
     }
 
     /// Notes the names that the client says it has. A search has to follow.
@@ -67,11 +76,13 @@ impl Watch {
                 _ => {}
             }
         }
-        // Once this node has kept track of all names, the client can only have further ones from this node.
-        let held = if self.is_searched && !self.is_cut { Held::Maybe } else { Held::Claimed };
+        // Once this node has all names that the client has brought along, further ones can only be from this node.
+        let held = if self.has_all_claims { Held::Maybe } else { Held::Claimed };
+        let wanted = self.names.len() + claimed.len();
         for name in claimed {
             self.make_due(name, held);
         }
+        self.has_all_claims = self.names.len() == wanted;
         self.is_initializing |= is_initializing;
     }
 
@@ -82,7 +93,7 @@ impl Watch {
         for name in found {
             self.note(name);
         }
-        !self.is_cut
+        self.has_all_claims && !self.is_cut
     }
 
     /// Notes that a name may have appeared or gone.

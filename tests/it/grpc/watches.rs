@@ -5,6 +5,7 @@
 mod limits;
 mod moves;
 
+use std::collections::HashMap;
 use std::net::SocketAddr;
 
 use serde_json::{Value, json};
@@ -64,11 +65,13 @@ impl Kind {
 struct Watcher {
     client: Client,
     kind: Kind,
+    /// The latest notice about each name or pattern, without its id.
+    latest: HashMap<String, Value>,
 }
 
 impl Watcher {
     async fn connect(port: u16, kind: Kind) -> Self {
-        Self { client: Client::connect_lively(port).await, kind }
+        Self { client: Client::connect_lively(port).await, kind, latest: HashMap::new() }
     }
 
     /// Sends a request, and returns the error code of its answer. That answer never has the general type for errors.
@@ -81,6 +84,7 @@ impl Watcher {
 
     /// Begins a watch as a client does that has never had it.
     async fn begin(&mut self, pattern: &str) -> i64 {
+        self.latest.remove(pattern);
         self.ask(json!({"groupKeyPattern": pattern, "watchType": "WATCH", "initializing": true})).await
     }
 
@@ -96,10 +100,15 @@ impl Watcher {
         assert_eq!(self.ask(json!({"groupKeyPattern": pattern, "watchType": "CANCEL_WATCH"})).await, 0);
     }
 
+    /// Returns the next notice. As a real client does, it drops one that is repeated because its answer was late.
     async fn notice(&mut self) -> (String, Value) {
         loop {
-            let (kind, notice) = self.client.next().await;
-            if kind.contains("FuzzyWatch") {
+            let (kind, mut notice) = self.client.next().await;
+            notice["requestId"].take();
+            let subject = ["groupKeyPattern", "serviceKey", "groupKey"].iter().find_map(|field| notice[field].as_str());
+            let Some(subject) = subject else { continue };
+            if self.latest.insert(subject.to_owned(), notice.clone()).as_ref() != Some(&notice) || !self.client.answers
+            {
                 return (kind, notice);
             }
         }
@@ -147,10 +156,16 @@ impl Watcher {
         format!("{sign}{}", self.name_in(&notice))
     }
 
+    /// Returns the next two changes, the additions first.
+    async fn two_events(&mut self) -> [String; 2] {
+        let mut events = [self.event().await, self.event().await];
+        events.sort();
+        events
+    }
+
     /// Waits until the node has taken the answers so far. A new watch gets its turn only after them.
     async fn flush(&mut self) {
-        assert_eq!(self.watch("none>>*>>*").await, [""; 0]);
-        self.cancel("none>>*>>*").await;
+        assert_eq!(self.watch("flush>>*>>*").await, [""; 0]);
     }
 }
 
@@ -250,7 +265,7 @@ async fn a_repeated_request_repairs_what_the_client_has() {
         watcher.watch(ALL).await;
         watcher.flush().await;
         assert_eq!(watcher.resume(ALL, &["a", "c"]).await, 0);
-        assert_eq!([watcher.event().await, watcher.event().await], ["+b", "-c"]);
+        assert_eq!(watcher.two_events().await, ["+b", "-c"]);
     }
 }
 
@@ -272,7 +287,7 @@ async fn a_watcher_hears_only_of_names_that_it_may_read_at_the_time() {
         watcher.client.log_in(&token);
         assert_eq!(watcher.watch(ALL).await, ["a1"]);
         watcher.flush().await;
-        // The answers to made-up names must not show which of them exist.
+        // A made-up name must not show whether it exists.
         assert_eq!(watcher.resume(ALL, &["a1", "c1"]).await, 0);
 
         change(&site, "DELETE", &right("a"));
@@ -280,14 +295,14 @@ async fn a_watcher_hears_only_of_names_that_it_may_read_at_the_time() {
         ["a2", "b2", "z1"].iter().for_each(|name| change(&site, "POST", &kind.target(name)));
         assert_eq!(watcher.event().await, "+z1");
         change(&site, "POST", &right("a"));
-        assert_eq!([watcher.event().await, watcher.event().await], ["-a1", "+a2"]);
+        assert_eq!(watcher.two_events().await, ["+a2", "-a1"]);
 
         change(&site, "PUT", &format!("/v1/auth/users?username={user}&newPassword=other"));
         change(&site, "POST", &kind.target("z2"));
         change(&site, "DELETE", &kind.target("z2"));
         change(&site, "POST", &kind.target("z3"));
         watcher.client.log_in(&site.token(user, "other"));
-        watcher.cancel("none>>*>>*").await;
+        watcher.cancel("flush>>*>>*").await;
         assert_eq!(watcher.event().await, "+z3");
     }
 }

@@ -19,7 +19,7 @@ async fn after_a_crash_a_watcher_hears_only_what_it_has_missed() {
     for kind in KINDS {
         let mut watcher = Watcher::connect(node.port, kind).await;
         assert_eq!(watcher.resume(ALL, &["connected", "gone", "kept"]).await, 0);
-        assert_eq!([watcher.event().await, watcher.event().await], ["-gone", "+new"]);
+        assert_eq!(watcher.two_events().await, ["+new", "-gone"]);
         kind.remove(address, "kept");
         assert_eq!(watcher.event().await, "-kept");
     }
