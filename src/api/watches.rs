@@ -189,26 +189,42 @@ impl Session {
         let (mut unsearched, mut next_look) = (BTreeSet::new(), Instant::now());
         loop {
             let outlook = self.outlook();
+            if outlook.has_all_services != known.has_all_services {
+                // This only concerns names that the client has, so it needs no search.
+                known.has_all_services = outlook.has_all_services;
+                self.watcher.review();
+            }
             if outlook != known {
                 known = outlook;
                 unsearched = self.watcher.patterns().into_iter().collect();
             }
             if Instant::now() >= next_look {
-                for pattern in std::mem::take(&mut unsearched).into_iter().chain(self.watcher.patterns_with_room()) {
-                    if self.search(&pattern).await.is_err() {
-                        unsearched.insert(pattern);
-                    }
-                }
+                unsearched.extend(self.watcher.patterns_with_room());
                 next_look = Instant::now() + LOOK;
-            } else if self.watcher.begin_round(|name, is_first| known.find(&self.app, name, is_first)) {
-                let answer = || timeout(REPEAT_AFTER, self.watcher.has_answered.notified());
-                while self.watcher.awaits_answers() && answer().await.is_ok() {}
-                self.watcher.end_round();
-                yield_now().await;
-            } else {
+            }
+            // Rounds and searches take turns, so that the searches for many patterns delay no change.
+            let had_round = self.round(&known).await;
+            if let Some(pattern) = unsearched.pop_first() {
+                if self.search(&pattern).await.is_err() {
+                    unsearched.insert(pattern);
+                    sleep(LOOK).await;
+                }
+            } else if !had_round {
                 let _ = timeout_at(next_look, self.watcher.has_work.notified()).await;
             }
         }
+    }
+
+    /// Tells the client of some differences, and waits for its answers. Returns `false` if no name was due.
+    async fn round(&self, outlook: &Outlook) -> bool {
+        if !self.watcher.begin_round(|name, is_first| outlook.find(&self.app, name, is_first)) {
+            return false;
+        }
+        let answer = || timeout(REPEAT_AFTER, self.watcher.has_answered.notified());
+        while self.watcher.awaits_answers() && answer().await.is_ok() {}
+        self.watcher.end_round();
+        yield_now().await;
+        true
     }
 
     /// Compares a watch with all names that exist. Returns whether it has room for them.

@@ -189,6 +189,13 @@ impl Watcher {
         self.edit(pattern, |watch| watch.compare(found)).unwrap_or(true)
     }
 
+    /// Has all names of all watches looked at.
+    pub(crate) fn review(&self) {
+        for pattern in self.patterns() {
+            self.edit(&pattern, Watch::review);
+        }
+    }
+
     /// Begins a round for the next pattern that needs one. Returns `false` if none does.
     pub(crate) fn begin_round(&self, find: impl Fn(&Name, bool) -> Finding) -> bool {
         let state = &mut *self.state.lock();

@@ -86,9 +86,14 @@ impl Watch {
         self.is_initializing |= is_initializing;
     }
 
+    /// Makes all names due.
+    pub(super) fn review(&mut self) {
+        self.due = self.names.keys().cloned().collect();
+    }
+
     /// Makes all names due, and adds those that a search has `found`. Returns whether there is room for all.
     pub(super) fn compare(&mut self, found: Vec<Name>) -> bool {
-        self.due = self.names.keys().cloned().collect();
+        self.review();
         (self.is_searched, self.is_cut, self.wants_search) = (true, false, false);
         for name in found {
             self.note(name);
