@@ -11,6 +11,7 @@ use tokio::time::timeout;
 
 use super::configuration::Listening;
 use super::payload::Payload;
+use super::watches::Watching;
 use crate::api::Admitted;
 use crate::model::Metadata;
 use crate::model::address::ip_of;
@@ -53,6 +54,7 @@ pub struct Client {
     /// The labels in its first message that the rules of variants can see.
     pub(super) labels: OnceLock<Metadata>,
     pub(super) listening: Mutex<Listening>,
+    pub(super) watching: Mutex<Watching>,
     introduction: SetOnce<Introduction>,
     /// The caller of the latest admitted request that had a login. Its rights decide which lists the client gets.
     caller: Mutex<Option<Admitted>>,
@@ -78,6 +80,7 @@ impl Client {
             reported: OnceLock::new(),
             labels: OnceLock::new(),
             listening: Mutex::new(Listening::Not(None)),
+            watching: Mutex::new(Watching::Not(None)),
             introduction: SetOnce::new(),
             caller: Mutex::default(),
             heard_ms: AtomicU64::new(now_ms),
