@@ -14,6 +14,7 @@
 
 pub(crate) mod browse;
 pub(crate) mod change_sets;
+pub(crate) mod details;
 mod goals;
 pub(crate) mod listen;
 mod plan;

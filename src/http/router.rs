@@ -32,7 +32,7 @@ use super::long_line::LongQuery;
 use super::params::{Params, UNCOUNTED_BYTES};
 use super::path::{self, Path};
 use super::reply::{Failure, Reply};
-use super::routes::{self, Route};
+use super::routes::{self, Route, left_out};
 use super::{auth, availability, cors, discovery, like_2};
 use crate::api::admit::{Admitted, FORBIDDEN, needed_right};
 use crate::api::answered::Counter;
@@ -160,7 +160,7 @@ impl Router {
             }
             None if routes.is_some() && path.starts_with("/v3/client/cs/") => Err(Reply::method_not_allowed(sent)),
             None if routes.is_some() => Err(Reply::wrong_method(method)),
-            None => Err(Reply::not_found(sent)),
+            None => Err(left_out::reason(&path).map_or_else(|| Reply::not_found(sent), Reply::left_out)),
         };
         (index, allowed)
     }

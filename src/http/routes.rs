@@ -11,6 +11,7 @@ mod administration;
 mod configurations;
 #[cfg(test)]
 mod guide;
+pub(super) mod left_out;
 mod members;
 mod naming;
 
@@ -212,7 +213,7 @@ const AGREED: &str = "/v1/cs /v2/cs /v3/client/cs /v3/admin/cs /login /v1/auth /
 /// A route at or below these paths is only about agreed data if its row says so.
 const NOT_AGREED: &str = "/v1/cs/health /v1/cs/syntax /v1/ns/service/list /v1/ns/service/names \
     /v1/ns/service/subscribers /v1/ns/service/checksum /v1/ns/service/status /v2/ns/service/list \
-    /v3/admin/ns/service/subscribers";
+    /v3/admin/ns/service/subscribers /v3/admin/ns/service/selector /v3/admin/cs/ops/log";
 
 /// Paths that have a second name in Nacos. The second name also works for all paths below them. For example,
 /// `/v1/ns/instance/list` is the same as `/v1/ns/api/list`.

@@ -34,7 +34,7 @@ fn lacks(call: &Call<'_>, required: &[&str]) -> Option<Step> {
 }
 
 /// Returns the refusal of a request that lacks the parameter `name`.
-fn missing_parameter(name: &str) -> Step {
+pub(super) fn missing_parameter(name: &str) -> Step {
     Step::Answer(Reply::failure(Failure::MissingParameter, &format!("the parameter '{name}' is missing")))
 }
 

@@ -9,7 +9,10 @@ pub(super) mod configurations;
 
 use serde_json::json;
 
+pub(super) mod details;
 pub(super) mod naming;
+pub(super) mod operator;
+pub(super) mod transfer;
 
 use super::call::{Call, Step};
 use super::console::{NACOS_VERSION, startup_mode};

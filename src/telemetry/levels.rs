@@ -30,6 +30,8 @@ const LOGGERS: &[(&str, &str)] = &[
     ("core-cluster", "nacos-cluster"),
 ];
 
+const LEVEL_NAMES: [&str; 7] = ["OFF", "ERROR", "WARN", "INFO", "DEBUG", "TRACE", "ALL"];
+
 /// The log levels of this process; empty until logging has started.
 static LEVELS: OnceLock<Levels> = OnceLock::new();
 
@@ -53,13 +55,19 @@ pub fn core() -> Vec<Logger> {
     loggers("core")
 }
 
+/// Returns the logger that the API path `cs/ops/log` changes. Its lines are in the file `naming-server`.
+pub(crate) fn configurations() -> Logger {
+    logger("config-server", &["nacre::api::configurations"])
+}
+
+fn logger(name: &'static str, targets: &'static [&'static str]) -> Logger {
+    let level = LEVELS.get().and_then(|levels| levels.level_of(targets));
+    Logger { name, targets, level: level.map(|level| level.to_string().to_uppercase()) }
+}
+
 fn loggers(prefix: &str) -> Vec<Logger> {
-    let level_of = |targets| LEVELS.get()?.level_of(targets);
-    let logger = |(name, log): &(&'static str, &str)| {
-        let targets = LOGS.iter().find(|(name, _)| name == log).map_or(&[][..], |(_, targets)| targets);
-        Logger { name, targets, level: level_of(targets).map(|level| level.to_string().to_uppercase()) }
-    };
-    LOGGERS.iter().filter(|(name, _)| name.starts_with(prefix)).map(logger).collect()
+    let targets = |log: &str| LOGS.iter().find(|(name, _)| *name == log).map_or(&[][..], |(_, targets)| targets);
+    LOGGERS.iter().filter(|(name, _)| name.starts_with(prefix)).map(|(name, log)| logger(name, targets(log))).collect()
 }
 
 /// Sets the level of a logger whose name begins with `naming`, until the process ends. An unknown logger is ignored. An
@@ -72,6 +80,19 @@ pub fn set_naming(logger: &str, level: &str) {
 /// unknown level means `DEBUG`, as in Nacos.
 pub fn set_core(logger: &str, level: &str) {
     set(&core(), logger, level);
+}
+
+/// Sets the level of one of `loggers`, until the process ends. An unknown logger or level is an error.
+pub(crate) fn set_known(loggers: &[Logger], name: &str, level: &str) -> Result<()> {
+    let names: Vec<&str> = loggers.iter().map(|logger| logger.name).collect();
+    if !names.contains(&name) {
+        return Err(Error::Input(format!("logName must be one of: {}", names.join(", "))));
+    }
+    if !LEVEL_NAMES.iter().any(|known| known.eq_ignore_ascii_case(level)) {
+        return Err(Error::Input(format!("logLevel must be one of: {}", LEVEL_NAMES.join(", "))));
+    }
+    set(loggers, name, level);
+    Ok(())
 }
 
 fn set(loggers: &[Logger], name: &str, level: &str) {

@@ -65,6 +65,16 @@ impl<'a> CheckerJson<'a> {
     }
 }
 
+/// Returns each type of checker with the settings that it has if a request names none.
+pub(crate) fn defaults() -> impl Serialize {
+    serde_json::json!({
+        "TCP": {"type": "TCP"},
+        "HTTP": {"type": "HTTP", "path": "", "headers": "", "expectedResponseCode": 200},
+        "MYSQL": {"type": "MYSQL"},
+        "NONE": {"type": "NONE"},
+    })
+}
+
 /// Reads the parameter `healthChecker`, which is a JSON object. If the field `type` is missing or unknown, the result
 /// is [`HealthChecker::None`]. Types are case-sensitive, so `tcp` is unknown.
 pub fn parse(text: &str) -> Result<HealthChecker> {

@@ -260,18 +260,23 @@ pub(crate) struct Original {
     pub(crate) data_id: Option<String>,
 }
 
-/// Reads the body of a request to clone.
+/// Reads the body of a request to clone. Nacos 3 has other names for its fields.
 pub(crate) fn originals(body: &[u8]) -> Result<Vec<Original>> {
     #[derive(Default, Deserialize)]
     #[serde(rename_all = "camelCase", default)]
     struct Item<'a> {
-        #[serde(borrow)]
+        #[serde(borrow, alias = "configId")]
         cfg_id: Lenient<Cow<'a, str>>,
+        #[serde(alias = "targetGroupName")]
         group: Lenient<String>,
+        #[serde(alias = "targetDataId")]
         data_id: Lenient<String>,
     }
     super::bounds::count_values(body)?;
-    let malformed = || Error::Input("the body must be a JSON array of objects with cfgId, group and dataId".into());
+    let malformed = || {
+        let fields = "cfgId, group and dataId, or with configId, targetGroupName and targetDataId";
+        Error::Input(format!("the body must be a JSON array of objects with {fields}"))
+    };
     let items: Vec<Option<Item<'_>>> = serde_json::from_slice(body).map_err(|_| malformed())?;
     let read = |item: Item<'_>| {
         Some(Original { id: item.cfg_id.0?.parse().ok()?, group: item.group.0, data_id: item.data_id.0 })

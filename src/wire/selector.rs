@@ -9,6 +9,9 @@ use super::lenient::{self, Lenient};
 use crate::error::{Error, Result};
 use crate::model::Selector;
 
+/// The values that the field `type` of a selector can have.
+pub(crate) const TYPES: [&str; 2] = ["label", "none"];
+
 /// Tells serde how a [`Selector`] is printed as JSON.
 #[derive(Serialize)]
 #[serde(remote = "Selector", tag = "type", rename_all = "lowercase")]

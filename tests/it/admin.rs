@@ -1,5 +1,8 @@
 //! Tests of what the tools of Nacos 3.x use: `/v3/admin/cs`, `/v3/admin/core` and `/v3/auth`.
 
+mod node;
+mod transfer;
+
 use std::net::SocketAddr;
 use std::thread;
 use std::time::Duration;

@@ -9,6 +9,7 @@ use super::forms;
 #[doc(hidden)]
 pub use crate::api::accounts::MAX_NAME_CHARS;
 use crate::api::accounts::{self, Hashing};
+use crate::api::admit::Denial;
 use crate::error::{Error, Result};
 use crate::http::call::{Call, Step, Then};
 use crate::http::reply::Reply;
@@ -44,6 +45,16 @@ pub fn create(call: &Call<'_>) -> Result<Step> {
         forms::done(call, "create user ok!"),
         accounts::create_user(call.app, &*call.admitted()?, user, password)?,
     )
+}
+
+/// Handles `POST /v3/auth/user/admin`, by which anybody can become the first admin of a new Nacos. A node creates its
+/// admin itself when logins are switched on, so this never changes anything. Scripts that call it at every start get
+/// the answer of a Nacos that has an admin, with the status 200.
+pub(in crate::http) fn first_admin(call: &Call<'_>) -> Result<Step> {
+    if !call.app.auth.has_logins() {
+        return Err(Denial::LoginsOff.into());
+    }
+    Ok(Step::Answer(Reply::has_admin()))
 }
 
 /// Handles `PUT users`: sets a new password. Users can change their own password, and admins can change all passwords.

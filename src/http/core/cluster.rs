@@ -110,18 +110,22 @@ pub fn switch_lookup(call: &Call<'_>) -> Result<Step> {
         let message = format!("The addressing mode exists : {name}, just support : [[file, address-server]]");
         return Step::json(wrapped::failed(&message));
     };
-    let requests = call.app.switch_lookup.clone();
+    let switched = switch_to(call, to);
     Ok(Step::Wait(Box::pin(async move {
+        Step::json(switched.await.map_or_else(|error| wrapped::failed(error.message()), |()| wrapped::success(b"null")))
+    })))
+}
+
+/// Asks the node to read its members from another source, and waits for the result.
+pub(in crate::http) fn switch_to(call: &Call<'_>, to: Lookup) -> impl Future<Output = Result<()>> + use<> {
+    let requests = call.app.switch_lookup.clone();
+    async move {
         let (outcome, switched) = oneshot::channel();
         // Sending fails if the task that receives these requests has ended. In that case `outcome` is dropped as well,
         // so waiting for the result below returns an error.
         let _ = requests.send(SwitchLookup { to, outcome }).await;
-        Step::json(match switched.await {
-            Ok(Ok(())) => wrapped::success(b"null"),
-            Ok(Err(error)) => wrapped::failed(error.message()),
-            Err(_) => wrapped::failed("this node is stopping"),
-        })
-    })))
+        switched.await.unwrap_or_else(|_| Err(Error::Unavailable("this node is stopping".into())))
+    }
 }
 
 #[cfg(test)]

@@ -34,22 +34,30 @@ pub fn raft(call: &Call<'_>) -> Result<Step> {
         return Step::json(wrapped::success(b"null"));
     }
     let text = |name: &str| request.get(name).and_then(Value::as_str);
-    if let Some(other) = text("groupId").filter(|name| *name != GROUP) {
-        return Step::json(wrapped::failed(&format!("not this raft group : {other}")));
-    }
-    if !call.app.has_group() {
-        return Step::json(wrapped::failed("this node stands alone and has no raft group"));
+    if let Err(error) = check_snapshot(call, text("groupId"), text("command").unwrap_or_default()) {
+        return Step::json(wrapped::failed(error.message()));
     }
     let (app, admitted) = (call.app.clone(), call.admitted()?.into_owned());
-    match text("command").unwrap_or_default() {
-        "doSnapshot" => Ok(Step::Wait(Box::pin(async move {
-            Step::json(match make_snapshot(&app, &admitted).await {
-                Ok(()) => wrapped::success(b"null"),
-                Err(error) => wrapped::failed(&error.to_string()),
-            })
-        }))),
-        command => Step::json(wrapped::failed(&format!(
-            "Not support command : {command} (there is doSnapshot; the group follows the list of members)"
-        ))),
+    Ok(Step::Wait(Box::pin(async move {
+        Step::json(match make_snapshot(&app, &admitted).await {
+            Ok(()) => wrapped::success(b"null"),
+            Err(error) => wrapped::failed(&error.to_string()),
+        })
+    })))
+}
+
+/// Fails unless `command` asks for a snapshot of the group of this node.
+pub(in crate::http) fn check_snapshot(call: &Call<'_>, group: Option<&str>, command: &str) -> Result<()> {
+    if let Some(other) = group.filter(|name| *name != GROUP) {
+        return Err(Error::Input(format!("not this raft group : {other}")));
     }
+    if !call.app.has_group() {
+        return Err(Error::Input("this node stands alone and has no raft group".into()));
+    }
+    if command != "doSnapshot" {
+        return Err(Error::Input(format!(
+            "Not support command : {command} (there is doSnapshot; the group follows the list of members)"
+        )));
+    }
+    Ok(())
 }

@@ -1,5 +1,6 @@
 //! Handles the requests about many configurations at once: export, import, clone, and removal by numbers
-//! (`spec/config-service.md` 7). Their codes and messages are those of Nacos 1.4.
+//! (`spec/config-service.md` 7). Their codes and messages are those of Nacos 1.4, unless a handler passes another
+//! [`Form`].
 
 use hyper::header::CONTENT_TYPE;
 use serde_json::{Map, Value, json};
@@ -18,14 +19,31 @@ use crate::http::reply::Reply;
 use crate::model::configuration::{Condition, Key};
 use crate::wire::{configuration, json, wrapped};
 
-const NO_NAMESPACE: (u32, &str) = (100_001, "目标 namespace 不存在");
-const NO_DATA: (u32, &str) = (100_005, "导入的文件数据为空");
-const NOTHING_CHOSEN: (u32, &str) = (100_006, "没有选择任何配置");
-const IMPORTED: &str = "导入成功";
-const CLONED: &str = "Clone Completed Successfully";
+/// The code of an answer with its message.
+type Code = (u32, &'static str);
+
+/// What differs between the APIs in an import or a clone. All these answers have the status 200, as in Nacos.
+#[derive(Clone, Copy)]
+pub(in crate::http) struct Form {
+    /// The parameter with the namespace that gets the texts.
+    pub(in crate::http) target: &'static str,
+    pub(in crate::http) done: Code,
+    pub(in crate::http) no_namespace: Code,
+    pub(in crate::http) no_data: Code,
+    pub(in crate::http) nothing_chosen: Code,
+}
+
+const IMPORT: Form = Form {
+    target: "namespace",
+    done: (200, "导入成功"),
+    no_namespace: (100_001, "目标 namespace 不存在"),
+    no_data: (100_005, "导入的文件数据为空"),
+    nothing_chosen: (100_006, "没有选择任何配置"),
+};
+const CLONE: Form = Form { target: "tenant", done: (200, "Clone Completed Successfully"), ..IMPORT };
 
 /// Returns the numbers in the parameter `ids`, or `None` without that parameter.
-fn ids(call: &Call<'_>) -> Result<Option<Vec<u64>>> {
+pub(in crate::http) fn ids(call: &Call<'_>) -> Result<Option<Vec<u64>>> {
     let read = |list: &str| {
         let ids = list.split(',').filter(|id| !id.trim().is_empty()).take(publish::MAX_AT_ONCE + 1);
         ids.map(|id| number(id, "java.util.List").map(i64::cast_unsigned)).collect::<Result<Vec<_>>>()
@@ -35,13 +53,21 @@ fn ids(call: &Call<'_>) -> Result<Option<Vec<u64>>> {
     Ok((!lists.is_empty()).then(|| lists.concat()))
 }
 
-/// Answers with an archive of the configurations in `ids`, or else of those that the other parameters select.
+/// Answers with an archive of the configurations that the parameters select.
 pub(super) fn export(call: &Call<'_>) -> Result<Step> {
     let no_ids = || {
         Error::Refused(r#"Cannot invoke "java.util.List.removeAll(java.util.Collection)" because "ids" is null"#.into())
     };
-    let (ids, is_newer_form) = (ids(call)?.ok_or_else(no_ids)?, has(call, "exportV2", "true"));
-    let query = query(call, true);
+    export_chosen(call, ids(call)?.ok_or_else(no_ids)?, query(call, true), has(call, "exportV2", "true"))
+}
+
+/// Answers with an archive of the configurations in `ids`, or else of those that `query` finds.
+pub(in crate::http) fn export_chosen(
+    call: &Call<'_>,
+    ids: Vec<u64>,
+    query: Query,
+    is_newer_form: bool,
+) -> Result<Step> {
     // An archive has no place for the namespace.
     let query = Query { tenant: Key::namespace_of(&query.tenant)?.to_owned(), ..query };
     slowly(call, move |app, admitted| {
@@ -74,8 +100,8 @@ fn policy(call: &Call<'_>) -> Result<Condition> {
     }
 }
 
-fn no_namespace(call: &Call<'_>) -> Result<Step> {
-    call.admitted()?.require_current().and_then(|()| refuse(NO_NAMESPACE))
+fn no_namespace(call: &Call<'_>, form: Form) -> Result<Step> {
+    call.admitted()?.require_current().and_then(|()| refuse(form.no_namespace))
 }
 
 /// Returns the namespace in the parameter `name`, or `None` if nothing may be copied there. As in Nacos, somebody
@@ -85,49 +111,56 @@ fn target(call: &Call<'_>, name: &str) -> Option<String> {
     namespace.filter(|namespace| namespaces::exists(call.app, namespace)).map(str::to_owned)
 }
 
-fn refuse((code, message): (u32, &str)) -> Result<Step> {
+fn refuse((code, message): Code) -> Result<Step> {
     Step::json(wrapped::object(code, Some(message), br#"{"succCount":0}"#))
 }
 
-/// Publishes the archive in the field `file`.
 pub(super) fn import(call: &Call<'_>) -> Result<Step> {
+    import_in(call, if call.is_like_2() { Form { done: (200, "import success"), ..IMPORT } } else { IMPORT })
+}
+
+/// Publishes the archive in the field `file`.
+pub(in crate::http) fn import_in(call: &Call<'_>, form: Form) -> Result<Step> {
     let condition = policy(call)?;
     let Some(archive) = params::uploaded_file(call.body, call.headers.get(CONTENT_TYPE), "file")? else {
-        return Step::json(wrapped::object(NO_DATA.0, Some(NO_DATA.1), b"{}"));
+        return Step::json(wrapped::object(form.no_data.0, Some(form.no_data.1), b"{}"));
     };
-    let Some(namespace) = target(call, "namespace") else { return no_namespace(call) };
-    let message = if call.is_like_2() { "import success" } else { IMPORTED };
+    let Some(namespace) = target(call, form.target) else { return no_namespace(call, form) };
     wait(call, |app, by| async move {
-        report(&transfer::import(&app, &by, &namespace, archive, condition.clone()).await?, &condition, message)
+        report(&transfer::import(&app, &by, &namespace, archive, condition.clone()).await?, &condition, form)
     })
 }
 
-/// Copies the configurations that the body names into the namespace `tenant`.
 pub(super) fn clone(call: &Call<'_>) -> Result<Step> {
+    clone_in(call, CLONE)
+}
+
+/// Copies the configurations that the body names into a namespace.
+pub(in crate::http) fn clone_in(call: &Call<'_>, form: Form) -> Result<Step> {
     let (condition, by) = (policy(call)?, publisher(call)?);
-    call.present("tenant")?;
+    call.present(form.target)?;
     let originals = configuration::originals(call.body)?;
     if originals.is_empty() {
-        return refuse(NOTHING_CHOSEN);
+        return refuse(form.nothing_chosen);
     }
-    let Some(namespace) = target(call, "tenant") else { return no_namespace(call) };
+    let Some(namespace) = target(call, form.target) else { return no_namespace(call, form) };
     slowly(call, move |app, admitted| {
         let (app, copies) = (app.clone(), publish::copies(app, admitted, &namespace, &originals)?);
         let keys: Vec<Key> = copies.iter().map(|copy| copy.key.clone()).collect();
         if keys.is_empty() {
-            return refuse(NO_DATA);
+            return refuse(form.no_data);
         }
         Ok(Step::Wait(Box::pin(async move {
             let taken = publish::clone(&app, &by, copies, condition.clone()).await?;
-            report(&Transfer { keys, taken, unrecognized: Vec::new() }, &condition, CLONED)
+            report(&Transfer { keys, taken, unrecognized: Vec::new() }, &condition, form)
         })))
     })
 }
 
 /// Says what was published and what was not. After an abort, the taken keys have failed and all others are skipped.
-fn report(Transfer { keys, taken, unrecognized }: &Transfer, condition: &Condition, message: &str) -> Result<Step> {
+fn report(Transfer { keys, taken, unrecognized }: &Transfer, condition: &Condition, form: Form) -> Result<Step> {
     if keys.is_empty() {
-        return refuse(NO_DATA);
+        return refuse(form.no_data);
     }
     let taken: std::collections::HashSet<&Key> = taken.iter().collect();
     let (taken, free): (Vec<&Key>, Vec<&Key>) = keys.iter().partition(|key| taken.contains(key));
@@ -144,5 +177,5 @@ fn report(Transfer { keys, taken, unrecognized }: &Transfer, condition: &Conditi
         data.insert("unrecognizedCount".into(), unrecognized.len().into());
         data.insert("unrecognizedData".into(), unrecognized.iter().map(|name| json!({"itemName": name})).collect());
     }
-    Step::json(wrapped::object(200, Some(message), &json::to_vec(&Value::Object(data))))
+    Step::json(wrapped::object(form.done.0, Some(form.done.1), &json::to_vec(&Value::Object(data))))
 }

@@ -27,6 +27,7 @@ pub(super) fn accounts() -> Vec<Route> {
         get("/v1/auth/permissions", permissions::list, READ_ACCOUNTS),
         post("/v1/auth/permissions", permissions::permit, WRITE_ACCOUNTS),
         delete("/v1/auth/permissions", permissions::forbid, WRITE_ACCOUNTS),
+        post("/v3/auth/user/admin", users::first_admin, OPEN).wrapped(),
         get("/v3/auth/user/list", users::list, READ_ACCOUNTS).wrapped(),
         get("/v3/auth/user/search", users::search, READ_ACCOUNTS).wrapped(),
         post("/v3/auth/user", users::create, WRITE_ACCOUNTS).wrapped(),

@@ -1,6 +1,6 @@
 //! Lists the routes for configurations.
 
-use super::{Route, delete, get, post};
+use super::{Route, delete, get, post, put};
 use crate::api::configurations::transfer::BODY_FACTOR;
 use crate::auth::access::{ADMIN, LOGGED_IN, OPEN};
 use crate::http::v3::configurations as admin;
@@ -44,6 +44,10 @@ pub(super) fn configurations() -> Vec<Route> {
         with_text(post("/v3/admin/cs/config", admin::publish, LOGGED_IN).wrapped()),
         delete("/v3/admin/cs/config", admin::remove, LOGGED_IN).wrapped(),
         delete("/v3/admin/cs/config/batch", admin::remove_by_ids, LOGGED_IN).wrapped(),
+        put("/v3/admin/cs/config/metadata", v3::details::change, LOGGED_IN).wrapped(),
+        get("/v3/admin/cs/config/export", v3::transfer::export, LOGGED_IN).wrapped(),
+        with_text(post("/v3/admin/cs/config/import", v3::transfer::import, LOGGED_IN).wrapped()),
+        post("/v3/admin/cs/config/clone", v3::transfer::clone, LOGGED_IN).wrapped(),
         get("/v3/admin/cs/config/list", admin::list, LOGGED_IN).wrapped(),
         get("/v3/admin/cs/config/beta", admin::show_beta, LOGGED_IN).wrapped(),
         delete("/v3/admin/cs/config/beta", admin::stop_beta, LOGGED_IN).wrapped(),
@@ -53,5 +57,7 @@ pub(super) fn configurations() -> Vec<Route> {
         get("/v3/admin/cs/history/list", admin::history, LOGGED_IN).wrapped(),
         get("/v3/admin/cs/history/previous", admin::previous, LOGGED_IN).wrapped(),
         get("/v3/admin/cs/history/configs", |call| v2::configuration::of_namespace(call, Api::V3), LOGGED_IN).wrapped(),
+        post("/v3/admin/cs/ops/localCache", v3::operator::catch_up, ADMIN).wrapped(),
+        put("/v3/admin/cs/ops/log", v3::operator::configurations_log, ADMIN).wrapped(),
     ]
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::{env, fs};
 
+use super::left_out::LEFT_OUT;
 use super::{ALIASES, ROUTES, Route, is_at_or_below};
 use crate::auth::Area;
 use crate::auth::access::{Access, Action, Target};
@@ -85,6 +86,14 @@ fn table() -> String {
         table += &format!("| `{path}` | {} | {areas} |\n", by_methods(&routes, right));
     }
     table
+}
+
+#[test]
+fn the_guide_names_every_path_that_is_left_out() {
+    for (path, _) in LEFT_OUT {
+        assert!(include_str!("../../guide/moving.md").contains(&format!("`{path}`")), "{path}");
+        assert!(!ROUTES.iter().any(|route| is_at_or_below(&route.path, path)), "{path}");
+    }
 }
 
 #[test]

@@ -7,6 +7,7 @@ use crate::cluster::peer::{pulse, relay};
 use crate::http::core;
 use crate::http::ns::{distro, raft};
 use crate::http::v2::member;
+use crate::http::v3::operator;
 
 /// Returns the routes for requests between the members of a cluster, and for requests about the members.
 pub(super) fn members() -> Vec<Route> {
@@ -48,5 +49,9 @@ pub(super) fn members() -> Vec<Route> {
         get("/v2/core/cluster/node/list", member::list, LOGGED_IN).wrapped(),
         get("/v3/admin/core/cluster/node/self", member::own, LOGGED_IN).wrapped(),
         get("/v3/admin/core/cluster/node/list", member::list, LOGGED_IN).wrapped(),
+        put("/v3/admin/core/cluster/lookup", operator::switch_lookup, PEER_OR_ADMIN).wrapped(),
+        put("/v3/admin/core/ops/log", operator::core_log, ADMIN).wrapped(),
+        get("/v3/admin/core/ops/ids", operator::id_generators, ADMIN).wrapped(),
+        post("/v3/admin/core/ops/raft", operator::raft, ADMIN).wrapped(),
     ]
 }

@@ -140,6 +140,10 @@ fn administration_of_3x() -> Vec<Route> {
         put("/v3/admin/ns/instance/metadata/batch", v2::metadata::merge, WRITE).by_owner(find_service),
         delete("/v3/admin/ns/instance/metadata/batch", v2::metadata::remove, WRITE).by_owner(find_service),
         put("/v3/admin/ns/cluster", v3::naming::update_cluster, WRITE),
+        put("/v3/admin/ns/health/instance", v2::instance::set_health, WRITE).by_owner(find_service),
+        get("/v3/admin/ns/health/checkers", v3::naming::checkers, LOGGED_IN),
+        get("/v3/admin/ns/service/selector/types", v3::naming::selector_types, LOGGED_IN),
+        put("/v3/admin/ns/ops/log", v3::operator::naming_log, ADMIN),
     ]
 }
 

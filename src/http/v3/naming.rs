@@ -18,7 +18,7 @@ use crate::http::v2::instance::{ADDRESS, flag};
 use crate::http::v2::{self, handle};
 use crate::push::list::{host, with_further_entries};
 use crate::wire::v2::{Api, HostJson};
-use crate::wire::{clients, json};
+use crate::wire::{checker, clients, json, selector};
 
 fn success(data: &impl Serialize) -> Reply {
     Reply::success(&json::to_vec(data))
@@ -87,6 +87,16 @@ pub(in crate::http) fn instances(call: &Call<'_>) -> Result<Step> {
 /// Handles `PUT instance` and `PUT instance/partial`: changes the given properties of an instance.
 pub(in crate::http) fn update_instance(call: &Call<'_>) -> Result<Step> {
     handle(call, &ADDRESS, |call| instance::patch_in(call, Dialect::Nacos3))
+}
+
+/// Handles `GET health/checkers`: answers with the types of health checks and their default settings.
+pub(in crate::http) fn checkers(_: &Call<'_>) -> Result<Step> {
+    Ok(Step::Answer(success(&checker::defaults())))
+}
+
+/// Handles `GET service/selector/types`.
+pub(in crate::http) fn selector_types(_: &Call<'_>) -> Result<Step> {
+    Ok(Step::Answer(success(&selector::TYPES)))
 }
 
 /// Handles `PUT cluster`: replaces the settings of a cluster within a service.

@@ -22,6 +22,8 @@ pub(crate) struct Basic<'a> {
     app_name: &'a str,
     create_time: u64,
     modify_time: u64,
+    desc: Option<&'a str>,
+    config_tags: Option<&'a str>,
 }
 
 impl<'a> Basic<'a> {
@@ -40,6 +42,8 @@ impl<'a> Basic<'a> {
             app_name: content.detail(detail::APP).unwrap_or_default(),
             create_time,
             modify_time,
+            desc: content.detail(detail::DESCRIPTION),
+            config_tags: content.detail(detail::TAGS),
         }
     }
 }
@@ -51,11 +55,9 @@ pub(crate) struct Details<'a> {
     #[serde(flatten)]
     basic: Basic<'a>,
     content: String,
-    desc: Option<&'a str>,
     encrypted_data_key: &'a str,
     create_user: Option<&'a str>,
     create_ip: IpAddr,
-    config_tags: Option<&'a str>,
 }
 
 pub(crate) fn details<'a>(key: &'a Key, configuration: &'a Configuration, text: String) -> Details<'a> {
@@ -63,12 +65,10 @@ pub(crate) fn details<'a>(key: &'a Key, configuration: &'a Configuration, text: 
     Details {
         basic: Basic::of(key, configuration),
         content: text,
-        desc: content.detail(detail::DESCRIPTION),
         encrypted_data_key: content.detail(detail::ENCRYPTED_KEY).unwrap_or_default(),
         // Despite their names, these two fields describe the latest change in Nacos.
         create_user: modified.user.as_deref(),
         create_ip: modified.address,
-        config_tags: content.detail(detail::TAGS),
     }
 }
 

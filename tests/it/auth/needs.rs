@@ -75,6 +75,10 @@ const STATED: &[(&str, &str, Access)] = &[
     ("GET", "/v3/admin/ns/client*", READ_ALL),
     ("GET", "/v3/admin/ns/ops/*", LOGGED_IN),
     ("PUT", "/v3/admin/ns/ops/switches", WRITE_SWITCHES),
+    ("PUT", "/v3/admin/ns/ops/log", ADMIN),
+    // These two lists are the same on every node.
+    ("GET", "/v3/admin/ns/health/checkers", LOGGED_IN),
+    ("GET", "/v3/admin/ns/service/selector/types", LOGGED_IN),
     ("GET", "/v3/admin/ns/service/list", READ_NAMESPACE),
     ("GET", "/v3/admin/ns/*", READ),
     ("POST PUT DELETE", "/v3/admin/ns/*", WRITE),
@@ -117,6 +121,10 @@ const STATED: &[(&str, &str, Access)] = &[
     ("GET", "/v2/core/cluster/node/self/health", OPEN),
     ("GET", "/v2/core/cluster/node/*", LOGGED_IN),
     ("GET", "/v3/admin/core/cluster/node/*", LOGGED_IN),
+    ("PUT", "/v3/admin/core/cluster/lookup", PEER_OR_ADMIN),
+    ("PUT", "/v3/admin/core/ops/log", ADMIN),
+    ("GET", "/v3/admin/core/ops/ids", ADMIN),
+    ("POST", "/v3/admin/core/ops/raft", ADMIN),
     // The console and the probes.
     ("GET", "/v2/console/health/*", OPEN),
     ("GET", "/v3/admin/core/state", OPEN),
@@ -128,11 +136,12 @@ const STATED: &[(&str, &str, Access)] = &[
     ("GET", "/actuator/health", OPEN),
     ("GET", "/v1/cs/health", OPEN),
     ("DELETE", "/v1/cs/doubt", ADMIN),
+    ("POST PUT", "/v3/admin/cs/ops/*", ADMIN),
     // The use cases of configurations check the rights for each key.
     ("GET POST DELETE", "/v1/cs/*", LOGGED_IN),
     ("GET POST DELETE", "/v2/cs/*", LOGGED_IN),
     ("GET", "/v3/client/cs/config", LOGGED_IN),
-    ("GET POST DELETE", "/v3/admin/cs/*", LOGGED_IN),
+    ("GET POST PUT DELETE", "/v3/admin/cs/*", LOGGED_IN),
     // In Nacos, these routes are closed by default, and open to everybody if they are enabled.
     ("GET", "/actuator/info", LOGGED_IN),
     ("GET", "/actuator/prometheus", LOGGED_IN),
@@ -175,6 +184,8 @@ const STATED: &[(&str, &str, Access)] = &[
     ("POST", "/v1/auth/login", OPEN),
     ("POST", "/v1/auth/users/login", OPEN),
     ("POST", "/v3/auth/user/login", OPEN),
+    // This route only explains why it creates no admin.
+    ("POST", "/v3/auth/user/admin", OPEN),
     ("PUT", "/v1/auth/users", OWN),
     ("PUT", "/v1/auth", OWN),
     ("GET", "/v1/auth", READ_ACCOUNTS),

@@ -13,6 +13,7 @@ const METHODS: &[&str] = &["GET", "POST", "PUT", "DELETE", "PATCH", "HEAD", "OPT
 /// Parameters with which every operation finds its resource. They don't name a user.
 const QUERY: &str =
     "namespaceId=dev&serviceName=svc&dom=svc&ip=10.0.0.1&port=80&clusterName=DEFAULT&groupName=DEFAULT_GROUP";
+const SEARCHES: [&str; 2] = ["/v3/admin/cs/config/list", "/v3/admin/cs/config/export"];
 
 /// A type of user, and what the user may do.
 struct Caller {
@@ -119,7 +120,7 @@ fn every_route_and_method_requires_the_access_of_the_table() {
                         (caller.expected_refusal)(access).is_some() && !is_closed_page(&answer)
                     }
                     // These routes check them too, and refuse a user who may read nothing in the namespace.
-                    Some(access) if path.ends_with("/cs/history/configs") || *path == "/v3/admin/cs/config/list" => {
+                    Some(access) if path.ends_with("/cs/history/configs") || SEARCHES.contains(path) => {
                         (caller.expected_refusal)(access).is_some() && answer.status != 403
                     }
                     Some(access) if is_page(path) => {
