@@ -11,7 +11,8 @@
 //!
 //! Clients also publish, read and listen to *configurations*, which are texts. They take the same way as persistent
 //! instances: `api::configurations` makes a command, `consensus` agrees on it, and `commit` stores it. An import, a clone, a
-//! rollback or `nacre configs apply` changes several of them with one command, which becomes a *change set*.
+//! rollback or `nacre configs apply` changes several of them with one command, which becomes a *change set*. Beside its
+//! text for all clients, a configuration can have *variants* for some of them (`model::configuration::variant`).
 //!
 //! ## Flow of the data
 //! ```text
