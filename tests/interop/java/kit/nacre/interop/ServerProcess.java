@@ -23,6 +23,15 @@ final class ServerProcess {
         ask("@start");
     }
 
+    /** Kills the member of a cluster with this number. A single server has the number 0. */
+    void kill(int member) throws IOException {
+        ask("@kill " + member);
+    }
+
+    void start(int member) throws IOException {
+        ask("@start " + member);
+    }
+
     /** Returns a shell command by which another program makes this request. */
     static String command(String request) {
         return "echo " + request + " >$INTEROP_ASK; read -r done <$INTEROP_ANSWER";
