@@ -323,6 +323,14 @@ fn only_a_real_run_writes_and_only_into_a_vacant_folder() {
     let (source, home) = (StandIn::start(Data::plain(Version::V3)), tempfile::tempdir().unwrap());
     // A later Nacos 3 may only have its own route for logins.
     source.state().hook = Box::new(|target, _| target.contains("/v1/").then(|| Mishap::Answer((410, String::new()))));
+    let (code, printed) = migrate(&source.url, home.path(), &["--username", "root", "--dry-run"]);
+    assert!(code == 1 && printed.contains("dev/G/tried: tag_blue: Nacos has switched off the route"), "{printed}");
+    source
+        .state()
+        .data
+        .configurations
+        .iter_mut()
+        .for_each(|one| one.data_id = one.data_id.replace("tried", "untagged"));
     for (context, path) in [("/nacos", "/nacos/"), ("/registry", "/registry"), ("", "")] {
         source.state().context = context;
         let (code, printed) =

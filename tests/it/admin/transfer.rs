@@ -125,7 +125,11 @@ fn a_change_of_details_keeps_what_it_does_not_name() {
         assert_has(&tool.data("GET", CONFIG, key), &kept);
         assert_has(&tool.data("GET", "/v3/admin/cs/config/list", "")["pageItems"][0], &details);
     }
-    assert_eq!(tool.column("/v3/admin/cs/history/list", key, "desc"), json!(["second", "second", "first", "first"]));
+    // The entry without a description is that of the beta text.
+    assert_eq!(
+        tool.column("/v3/admin/cs/history/list", key, "desc"),
+        json!(["second", "second", "first", null, "first"])
+    );
     assert_eq!(tool.data("GET", "/v3/admin/cs/config/beta", key)["content"], "beta");
     assert_eq!(tool.codes("PUT", METADATA, &format!("{key}&configTags=1,2,3,4,5,6")), (400, 20_002));
     assert_eq!(tool.codes("PUT", METADATA, "dataId=a&desc=x"), (400, 10_000));
