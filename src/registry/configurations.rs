@@ -162,11 +162,10 @@ impl Configurations {
         self.0.read().by_age.range((number, Key::start_of(""))..).next().is_some_and(|(found, _)| *found == number)
     }
 
-    /// Whether a key has or had a text with this MD5, as far as its history goes.
-    pub(crate) fn has_had(&self, key: &Key, md5: &str) -> bool {
+    /// Whether the history shows that a variant, or the current text, has had this MD5.
+    pub(crate) fn has_had(&self, key: &Key, variant: Option<&str>, md5: &str) -> bool {
         self.0.read().entries.get(key).is_some_and(|entry| {
-            let present = entry.texts().map(|one| &one.content);
-            present.chain(entry.history.iter().rev().map(|(_, one)| &one.content)).any(|one| one.text.md5.is(md5))
+            entry.history.iter().rev().any(|(_, one)| one.content.variant() == variant && one.content.text.md5.is(md5))
         })
     }
 

@@ -220,3 +220,14 @@ test("a rule shows whom it would reach, and one click promotes its variant", asy
   stop.abort();
   await polls;
 });
+
+test("a variant is not replaced unseen", async (t) => {
+  const tab = await edit(t, "taken", "old");
+  await api().publish({ dataId: "taken", grayName: "canary", grayRuleExp: "ClientIp=127.0.0.1" }, "theirs");
+  await publishFor(tab, "mine", "Clients with labels", /^Rule/, "team=b");
+  await tab.getByRole("button", { name: "Publish as variant" }).click();
+  await tab.getByText("This would replace the variant canary").waitFor();
+  assert.equal(await api().read("taken"), "theirs");
+  await publish(tab, "Publish as variant");
+  assert.equal(await api().read("taken"), "old");
+});

@@ -70,7 +70,13 @@ fn outdated<'h>(
         // The client couldn't read an incomplete text, and would ask again without a pause.
         Some(found) if found.content.text.md5.is(md5) || !table.is_complete(&found.content.text) => false,
         // After damage, only the history shows that the client's text is an earlier one.
-        Some(_) => !table.doubts(&watch.key) || md5.is_empty() || table.has_had(&watch.key, md5),
+        Some(found) => {
+            let had = |variant| table.has_had(&watch.key, variant, md5);
+            let variant = found.content.variant();
+            // A variant takes the place of the current text, so its readers may have that.
+            let had_current = || had(None) || table.current(&watch.key).is_some_and(|one| one.content.text.md5.is(md5));
+            !table.doubts(&watch.key) || md5.is_empty() || had(variant) || variant.is_some() && had_current()
+        }
         None => !md5.is_empty() && !table.doubts(&watch.key),
     };
     let outdated: Vec<Watch> = held.filter(is_outdated).map(|(watch, _)| watch.clone()).collect();

@@ -214,11 +214,8 @@ fn pointers(key: &Key, content: Content, old: Option<&Configuration>, number: u6
 
 /// Returns the rows that remove one text of a key. The entry in the history gets this `number`.
 fn end(key: &Key, old: &Configuration, number: u64, by: &Signature) -> Vec<Row> {
-    let revision = old.content.has_history().then(|| revision(key, number, Operation::Remove, old, by));
-    revision
-        .into_iter()
-        .chain([Row::Configuration(RecordKey::of_text(key.clone(), old.content.variant()), None)])
-        .collect()
+    let text = RecordKey::of_text(key.clone(), old.content.variant());
+    vec![revision(key, number, Operation::Remove, old, by), Row::Configuration(text, None)]
 }
 
 /// Returns the rows that remove all texts of a key. The variants go last, so their readers never get the current text.
@@ -226,7 +223,11 @@ fn remove(table: &Configurations, key: &Key, act: Act<'_>) -> Vec<Row> {
     let first = act.number(table, key);
     let mut rows = table.current(key).map(|old| end(key, &old, first, act.by)).unwrap_or_default();
     for (old, number) in table.variants(key).iter().rev().zip(first + 1..) {
-        rows.extend(end(key, old, number, act.by));
+        if old.content.has_history() {
+            rows.extend(end(key, old, number, act.by));
+        } else {
+            rows.extend(removal(table, RecordKey::Beta(key.clone())));
+        }
     }
     rows
 }
@@ -243,7 +244,8 @@ fn promote(table: &Configurations, key: &Key, name: &str, condition: &Condition,
     let (old, own) = (table.current(key), variant.content.without_rule());
     // The key of an encrypted text is of no use for another one.
     let kept = old.iter().flat_map(|old| old.content.details.iter()).filter(|(name, _)| *name != detail::ENCRYPTED_KEY);
-    let content = Content { details: kept.chain(own.details.iter()).collect(), ..own };
+    let kind = old.as_ref().filter(|_| own.kind == Kind::Text).map_or(own.kind, |old| old.content.kind);
+    let content = Content { details: kept.chain(own.details.iter()).collect(), kind, ..own };
     let number = next_number(table, key, by);
     let mut rows = pointers(key, content, old.as_deref(), number, by);
     rows.extend(end(key, &variant, number + 1, by));

@@ -6,7 +6,7 @@ use maud::{Markup, html};
 use super::stored::{self, Stored};
 use super::text::{self, Version};
 use super::{breadcrumbs, href, key_fields, refusal, variants, words};
-use crate::console::form::{field, field_values, hidden};
+use crate::console::form::{field, hidden};
 use crate::console::view::View;
 use crate::console::words::fill;
 use crate::console::{Content, login};
@@ -30,8 +30,6 @@ pub(in crate::console) fn draw(view: &View) -> Content {
     }
     let key = stored.map(|stored| &stored.key);
     let start = stored.and_then(|stored| stored.variant(view.params().raw("start")?));
-    let md5s = stored.iter().flat_map(|stored| &stored.variants);
-    let md5s: Vec<_> = md5s.filter_map(|one| Some((one.content.variant()?, one.content.text.md5.hex()))).collect();
     let title = key.map_or_else(|| own.new.to_owned(), |key| fill(own.edit_one, &[&key.data_id()]));
     let back = key.map_or_else(|| view.href("configurations", &[]), |key| href(view, "configuration", key, &[]));
     let main = html! {
@@ -39,8 +37,7 @@ pub(in crate::console) fn draw(view: &View) -> Content {
         @if let Some(stored) = stored.filter(|_| start.is_none()) { (variants::notice(view, stored)) }
         form.card #draft data-kept data-stored=[key.map(|key| href(view, text::PATH, key, &[]))] data-md5=[stored.map(Stored::md5)]
             data-start=[key.zip(start).map(|(key, start)| text::address(view, key, Version::Variant, &start.content))]
-            data-start-name=[start.and_then(|start| start.content.variant())]
-            data-variant-md5s=(field_values(md5s.iter().map(|(name, md5)| (*name, &**md5)))) {
+            data-start-name=[start.and_then(|start| start.content.variant())] {
             (fields(view, stored, start))
             div.text {}
             noscript { p.note { (own.needs_script) } }

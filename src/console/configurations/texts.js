@@ -3,7 +3,7 @@
 // page as text nodes only.
 /* global call, ours, parameters, say, senders, NOTICE_MS -- defined by console.js */
 const JOB_MS = 5_000, TYPING_MS = 400, CHARS_PER_MS = 2_000, MAX_TEXT_BYTES = 8 << 20, MAX_NAMES = 10, DOWNLOAD_MS = 60_000;
-const CONFIGS = "v1/cs/configs";
+const CONFIGS = "v1/cs/configs", VARIANTS = "v1/cs/variants";
 /** No text has this MD5, so compare-and-set with it can only create a configuration. */
 const NO_TEXT = "0".repeat(32);
 
@@ -161,7 +161,9 @@ class Draft {
   /** The stored text that the user knows about, or null. Publishing succeeds only while it is still the stored one. */
   #base = null;
   /** The same for the variants, of which only the MD5s are needed. */
-  #variantMd5s;
+  #variantMd5s = new Map();
+  /** The details that a publication keeps if the draft began as a variant. */
+  #startDetails;
   #previews = 0;
   /** The values of the form when it was opened. */
   #firstFields;
@@ -170,11 +172,14 @@ class Draft {
 
   async open(form) {
     this.#form = form;
-    const { stored, start, variantMd5s } = form.dataset, { type, dataId } = form.elements;
-    this.#variantMd5s = new Map(Object.entries(JSON.parse(variantMd5s)));
+    const { stored, start, startName } = form.dataset, { type, dataId } = form.elements;
     this.#firstFields = parameters(form);
     const [base, other] = await Promise.all([stored, start].map((address) => address ? fetchText(address) : null));
     this.#base = base;
+    if (other) {
+      this.#variantMd5s.set(startName, other.md5);
+      this.#startDetails = { encryptedDataKey: "", ...other.details };
+    }
     const text = (other ?? base)?.content ?? "";
     this.#editor = await openEditor(form.querySelector(".text"), { text, type: type.value, onChange: () => this.#checkSoon() });
     const setType = () => { this.#editor.type = type.value; this.#checkSoon(); };
@@ -230,13 +235,10 @@ class Draft {
     const text = this.#editor.text, part = (name) => this.#dialog.querySelector(name);
     if (!text.trim()) throw { message: words.blank };
     if (new Blob([text]).size > MAX_TEXT_BYTES) throw { message: words.tooLong };
-    const now = await fetchText(this.#address("configuration-text")), name = this.#variantName;
-    const variant = name ? await fetchText(this.#address("configuration-text", { variant: name })) : null;
-    if (variant && variant.md5 !== this.#variantMd5s.get(name)) this.#conflict = fill(words.variantConflict, variant.origin);
+    const [now] = await Promise.all([fetchText(this.#address("configuration-text")), this.#findUnseenVariant()]);
     if (!this.#form.dataset.stored) this.#conflict = now ? fill(words.exists, now.origin) : "";
     else if (now?.md5 !== this.#base?.md5) this.#conflict = now ? fill(words.conflict, now.origin) : words.deleted;
     this.#base = now;
-    this.#variantMd5s.set(name, variant?.md5);
     this.#noticeOthers();
     const [warning, elements] = await Promise.all([this.#check(), differences(now?.content ?? "", text)]);
     part("#reviewed").textContent = ["tenant", "group", "dataId"].map((name) => this.#form.elements[name].value).join(" / ");
@@ -247,6 +249,18 @@ class Draft {
     this.#followAudience();
     if (!this.#dialog.open) this.#dialog.showModal();
     part("h2").focus(); // A long table must start at its top, and a second Enter must not publish unseen differences.
+  }
+
+  /** Looks whether publishing would replace or end a text of a variant that the user doesn't know of, and notes that conflict. */
+  async #findUnseenVariant() {
+    for (const name of [this.#variantName, this.#form.dataset.startName].filter(Boolean)) {
+      const variant = await fetchText(this.#address("configuration-text", { variant: name }));
+      if (!variant || variant.md5 === this.#variantMd5s.get(name)) continue;
+      this.#variantMd5s.set(name, variant.md5);
+      this.#conflict = fill(words.variantConflict, name, variant.origin);
+      return true;
+    }
+    return false;
   }
 
   get #audience() {
@@ -290,28 +304,29 @@ class Draft {
     if (!this.#audience || !(rule.grayRuleExp || rule.tag || rule.betaIps)) return show(note, "");
     await new Promise((resolve) => setTimeout(resolve, TYPING_MS));
     if (number !== this.#previews) return; // The user has continued to type.
-    const text = await call(`GET v1/cs/variants/reach?${this.#named(rule)}`).then(describeReach, ({ message }) => message);
+    const text = await call(`GET ${VARIANTS}/reach?${this.#named(rule)}`).then(describeReach, ({ message }) => message);
     if (number === this.#previews) show(note, text);
   }
 
   async #publish() {
     const fields = parameters(this.#form), name = this.#variantName, { startName } = this.#form.dataset;
     if (this.#audience && !(this.#rule.grayRuleExp || this.#rule.tag || this.#rule.betaIps)) throw { message: words.noRule };
+    if (await this.#findUnseenVariant()) return this.#review();
     for (const [part, value] of Object.entries(this.#rule)) fields.set(part, value);
     fields.set("content", this.#editor.text);
     // A publication replaces all details, so those that the user hasn't changed are sent as they are stored.
-    for (const [name, value] of Object.entries(this.#base?.details ?? {})) {
+    for (const [name, value] of Object.entries({ ...this.#base?.details, ...this.#startDetails })) {
       if (fields.get(name) === this.#firstFields.get(name)) fields.set(name, value);
     }
     const casMd5 = (name ? this.#variantMd5s.get(name) : this.#base?.md5) ?? NO_TEXT;
     try {
-      await call(`POST ${CONFIGS}`, fields, { headers: { casMd5 } });
+      await call(`POST ${name ? VARIANTS : CONFIGS}`, fields, { headers: { casMd5 } });
     } catch (fault) {
       if (fault.message.includes("Cas publish fail")) return this.#review();
       throw fault;
     }
     // The text began as a variant, and now it is for all clients or has another name.
-    if (startName && startName !== name) await call(`DELETE ${CONFIGS}`, this.#named({ grayName: startName }));
+    if (startName && startName !== name) await call(`DELETE ${VARIANTS}`, this.#named({ grayName: startName }));
     this.#isPublished = true;
     location.href = this.#address("configuration", name ? { part: "variants", variant: name } : {});
   }

@@ -73,7 +73,7 @@ fn row(view: &View, stored: &Stored, variant: &Configuration) -> Markup {
             td.when { (time(variant.modified.time_ms(), DATE_AND_TIME)) small { (author(&variant.modified)) } }
             td.act { @if stored.may_write { div.row {
                 a.button.small href=(href(view, "editor", key, &[("start", name(variant))])) { (view.words.edit) }
-                form data-api="DELETE v1/cs/configs" { (fields) button.small { (own.end_variant) } }
+                form data-api="DELETE v1/cs/variants" { (fields) button.small { (own.end_variant) } }
                 form data-api="POST v1/cs/variants/promote" {
                     // Only the text that the page shows is promoted.
                     (fields) (hidden([("casMd5", &*variant.content.text.md5.hex())])) button.small { (own.promote) }

@@ -146,14 +146,14 @@ words! {
     variants_running: "Some clients get a variant instead:" / "部分客户端获得的是灰度版本：";
     variant_differences: "How {} differs from the text for all" / "{} 与正式内容的差异";
     variant_text: "Text of {}" / "{} 的内容";
-    variant_effects: "A client gets the first variant whose rule it matches. Promoting one publishes it for all. The history keeps every text." / "客户端获得第一个与其匹配的灰度版本。转为正式即发布给所有客户端。所有内容都保留在历史版本中。";
+    variant_effects: "A client gets the first variant whose rule it matches. Promoting one makes it the text for all, and the other variants keep their clients. The history keeps every text." / "客户端获得第一个与其匹配的灰度版本。转为正式后，其他灰度版本仍然有效。所有内容都保留在历史版本中。";
     variant_name: "Name of the variant" / "灰度版本名称";
     audience: "Who gets it" / "灰度范围";
     reaches_nobody: "no listener" / "无监听者";
     promote: "Promote" / "转为正式";
     end_variant: "End" / "停止";
     publish_for: "Publish for" / "发布范围";
-    promotion_hint: "Publishing for all clients ends this variant." / "发布给所有客户端即结束此灰度版本。";
+    promotion_hint: "Another choice, tag or name ends the variant that you are editing." / "更改发布范围、Tag 或名称即结束正在编辑的灰度版本。";
     everybody: "All clients" / "所有客户端";
     by_labels: "Clients with labels" / "带指定标签的客户端";
     by_tag: "Clients with a tag" / "带指定 Tag 的客户端";
@@ -209,8 +209,8 @@ const SCRIPT: &[[&str; 3]] = &[
     ],
     [
         "variantConflict",
-        "Somebody else has published this variant meanwhile ({}). Your text is not published yet.",
-        "其他人已在此期间发布了此灰度版本（{}）。你的内容尚未发布。",
+        "This would replace the variant {} ({}). Your text is not published yet.",
+        "这将替换灰度版本 {}（{}）。你的内容尚未发布。",
     ],
     [
         "rollbackConflict",

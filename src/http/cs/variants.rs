@@ -1,16 +1,45 @@
 //! Handles the requests to `/v1/cs/variants`, which Nacos doesn't have.
+//!
+//! The console changes variants only here. Behind a load balancer its request may reach a member of an earlier release,
+//! and at `/v1/cs/configs` that would ignore the rule and change the text of every client.
 
 use serde_json::{Map, json};
 
-use super::{CAS_MD5, header, key, private_json, rule, wait};
+use super::{CAS_MD5, header, private_json, publish_then, rule, wait};
 use crate::api::configurations::{listen, publish, variants};
 use crate::error::{Error, Result};
 use crate::http::call::{Call, Step};
+use crate::http::reply::Reply;
 use crate::model::Metadata;
-use crate::model::configuration::detail;
 use crate::model::configuration::variant::Rule;
+use crate::model::configuration::{Key, detail};
 use crate::wire::answer::print;
 use crate::wire::configuration::limits;
+
+/// Returns the key of a request. Scripts use these routes beside those of `/v3`, so both names of the namespace count.
+fn key(call: &Call<'_>) -> Result<Key> {
+    let [tenant, namespace] = ["tenant", "namespaceId"].map(|name| call.params.given(name));
+    if tenant.zip(namespace).is_some_and(|(tenant, namespace)| tenant != namespace) {
+        return Err(Error::Input("tenant and namespaceId name different namespaces".into()));
+    }
+    Ok(Key::new(tenant.or(namespace).unwrap_or_default(), call.present("group")?, call.present("dataId")?)?)
+}
+
+fn required_rule<'c>(call: &'c Call<'_>) -> Result<Rule<'c>> {
+    rule(call)?.ok_or_else(|| Error::Input("name a rule by betaIps, tag or grayRuleExp".into()))
+}
+
+/// Handles `POST /v1/cs/variants`: publishes a text, which must have a rule.
+pub(in crate::http) fn publish(call: &Call<'_>) -> Result<Step> {
+    required_rule(call)?;
+    publish_then(call, key(call)?, Reply::json("true"))
+}
+
+/// Handles `DELETE /v1/cs/variants`: ends the variant `grayName`.
+pub(in crate::http) fn end(call: &Call<'_>) -> Result<Step> {
+    let (key, name) = (key(call)?, call.present(detail::VARIANT)?.to_owned());
+    wait(call, |app, by| async move { variants::end(&app, &by, key, &name).await.and_then(|()| Step::json("true")) })
+}
 
 /// Handles `POST /v1/cs/variants/promote`: makes the variant `grayName` the text for all clients.
 pub(in crate::http) fn promote(call: &Call<'_>) -> Result<Step> {
@@ -24,8 +53,7 @@ pub(in crate::http) fn promote(call: &Call<'_>) -> Result<Step> {
 /// Handles `GET /v1/cs/variants/reach`: says for the listeners of all members whether they would read a variant with the
 /// rule in the request.
 pub(in crate::http) fn reach(call: &Call<'_>) -> Result<Step> {
-    let (key, rule) = (key(call)?, rule(call)?);
-    let rule = rule.ok_or_else(|| Error::Input("name a rule by betaIps, tag or grayRuleExp".into()))?;
+    let (key, rule) = (key(call)?, required_rule(call)?);
     let details: Metadata = rule.details().into_iter().collect();
     limits::check_storable(&details)?;
     wait(call, |app, by| async move {

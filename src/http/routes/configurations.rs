@@ -23,6 +23,8 @@ pub(super) fn configurations() -> Vec<Route> {
         get("/v1/cs/history/configs", cs::history::of_namespace, LOGGED_IN),
         get("/v1/cs/history/previous", cs::history::show_previous, LOGGED_IN),
         post("/v1/cs/history/rollback", cs::history::roll_back, LOGGED_IN),
+        with_text(post("/v1/cs/variants", cs::variants::publish, LOGGED_IN)),
+        delete("/v1/cs/variants", cs::variants::end, LOGGED_IN),
         post("/v1/cs/variants/promote", cs::variants::promote, LOGGED_IN),
         get("/v1/cs/variants/reach", cs::variants::reach, LOGGED_IN),
         with_source(post("/v1/cs/plan", cs::change_sets::plan, LOGGED_IN)),

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
-use super::{Name, Packed, pack};
+use super::{ENCRYPTED, Name, Packed, pack};
 use crate::error::Result;
 use crate::model::configuration::Text;
 use crate::model::configuration::variant::{BETA, Rule, name_for_tag, tag_in};
@@ -65,9 +65,12 @@ fn served(source: &Source<'_>, name: &Name, tag: &str) -> Result<Found<Value>> {
 }
 
 fn for_tag(name: &Name, details: &Value, tag: &str, content: &Value, beta: Option<Text>) -> Result<Packed, String> {
+    if name.data_id.starts_with(ENCRYPTED) {
+        return Err("the text may be encrypted, and its key is not read; publish it again".into());
+    }
     let packed = pack(name, details, Some((&json!({ "content": content }), Rule::Tag(tag))))?;
     if Some(packed.configuration.content.text) == beta {
-        return Err("Nacos answers with the beta text; run the command from an address that is not in betaIps".into());
+        return Err("it equals the beta text, which Nacos serves for any tag to an address in betaIps".into());
     }
     Ok(packed)
 }

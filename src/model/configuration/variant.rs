@@ -26,7 +26,7 @@ pub(crate) const TAG_LABEL: &str = "Vipserver-Tag";
 /// No variant is for a longer tag, so a listener needn't keep one.
 const MAX_TAG_BYTES: usize = 256;
 /// Under this name, an expression finds the address of a client.
-const ADDRESS_LABEL: &str = "ClientIp";
+pub(crate) const ADDRESS_LABEL: &str = "ClientIp";
 /// The most variants that one key can have, as in Nacos. All members must use the same number.
 pub(crate) const MAX_VARIANTS: usize = 10;
 /// The highest priority that an expression may have.

@@ -4,8 +4,9 @@ use serde_json::json;
 
 use crate::error::{Error, Result, one_line};
 use crate::model::Metadata;
+use crate::model::address::ip_of;
 use crate::model::configuration::detail;
-use crate::model::configuration::variant::{BETA, MAX_PRIORITY, Rule, tag_in};
+use crate::model::configuration::variant::{ADDRESS_LABEL, BETA, MAX_PRIORITY, Rule, tag_in};
 
 /// The longest tag, as in Nacos, the longest name of a variant, and the longest expression, in characters.
 const MAX_TAG_CHARS: usize = 16;
@@ -59,7 +60,8 @@ fn is_word(text: &str) -> bool {
 pub(crate) fn check(rule: Rule<'_>) -> Result<()> {
     let is_term = |term: &str| {
         let Some((name, values)) = term.split_once('=') else { return false };
-        values.split(',').chain([name]).all(|word| is_word(word.trim()))
+        let is_value = |value: &str| if name.trim() == ADDRESS_LABEL { ip_of(value).is_some() } else { is_word(value) };
+        is_word(name.trim()) && values.split(',').map(str::trim).all(is_value)
     };
     let why = match rule {
         Rule::Tag(tag) if !is_word(tag) => "invalid tag".into(),
@@ -74,7 +76,7 @@ pub(crate) fn check(rule: Rule<'_>) -> Result<()> {
             format!("a rule may have {MAX_EXPRESSION_CHARS} characters")
         }
         Rule::Labels { expression, .. } if !expression.split("||").flat_map(|all| all.split("&&")).all(is_term) => {
-            "a rule about labels looks like zone=a,b&&stage=canary||team=qa".into()
+            "a rule about labels looks like zone=a,b&&stage=canary||ClientIp=10.0.0.7".into()
         }
         Rule::Labels { priority, .. } if priority > MAX_PRIORITY => return Err(bad_priority()),
         Rule::Addresses(_) | Rule::Tag(_) | Rule::Labels { .. } => return Ok(()),

@@ -44,6 +44,8 @@ async fn a_user_only_gets_the_keys_of_their_permissions() {
         ("DELETE", &format!("/v1/cs/configs?delType=ids&ids={id}")),
         ("DELETE", "/v1/cs/configs?tag=a&group=G&dataId=open"),
         ("POST", "/v1/cs/configs?tag=a&content=y&group=G&dataId=open"),
+        ("POST", "/v1/cs/variants?tag=a&content=y&group=G&dataId=open"),
+        ("DELETE", "/v1/cs/variants?grayName=a&group=G&dataId=open"),
         ("POST", "/v1/cs/variants/promote?grayName=a&group=G&dataId=open"),
         ("DELETE", "/v1/cs/doubt"),
         ("GET", &format!("/v1/cs/configs?export=true&ids={id}")),

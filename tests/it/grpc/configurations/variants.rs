@@ -3,7 +3,6 @@
 use super::cluster::publish_first;
 use super::*;
 use crate::grpc::cluster::Cluster;
-use crate::store_tools::store;
 
 const GRAY: &str = "/v3/admin/cs/config/gray";
 
@@ -128,6 +127,7 @@ fn a_wrong_rule_and_one_variant_too_many_publish_nothing() {
         ("x", "a=", ""),
         ("x", "a=b&&", ""),
         ("x", "a!=b", ""),
+        ("x", "ClientIp=near", ""),
         ("x", "a=b&c=d", ""),
         ("x", "a=b", "high"),
         ("x", "a=b", "2147483647"),
@@ -146,11 +146,49 @@ fn a_wrong_rule_and_one_variant_too_many_publish_nothing() {
             "{more}"
         );
     }
+    assert_eq!(ask(address, "POST", "/v1/cs/variants?dataId=a&group=G&content=few&grayName=&tag=").status, 400);
     assert_eq!(changes(address), ["I"]);
     (0..10).for_each(|number| gray(address, &format!("v{number}"), "a=b", "", "few"));
     assert!(try_gray(address, "v10", "a=b", "", "few").text().contains("may have 10 variants"));
     gray(address, "v0", "a=c", "", "fewer");
     assert_eq!(read(address, "a").text(), "all");
+}
+
+#[test]
+fn a_promotion_stays_in_its_namespace_and_keeps_the_type() {
+    let node = Node::start();
+    let address = node.server.address();
+    for namespace in ["", "prod"] {
+        let target = format!("/v1/cs/variants?dataId=a&group=G&content=new&tag=x&namespaceId={namespace}");
+        assert_eq!(ask(address, "POST", &target).text(), "true");
+        let target = format!("/v1/cs/configs?dataId=a&group=G&content=old&type=yaml&tenant={namespace}");
+        assert_eq!(ask(address, "POST", &target).text(), "true");
+    }
+    assert_eq!(promote(address, "grayName=tag_x&namespaceId=prod&tenant=dev").status, 400);
+    assert_eq!(promote(address, "grayName=tag_x&namespaceId=prod").text(), "true");
+    let promoted = read(address, "a&tenant=prod");
+    assert_eq!((&*promoted.text(), promoted.header("Config-Type")), ("new", Some("yaml")));
+    assert_eq!(read(address, "a").text(), "old");
+}
+
+/// The damage may have taken the promotion, by which the listener has got the text of the variant.
+#[test]
+fn after_damage_a_variant_does_not_prove_that_a_listener_is_behind() {
+    let [mut node, mut damaged] = [Node::start(), Node::start()];
+    for one in [&mut node, &mut damaged] {
+        ["first", "second"].into_iter().for_each(|text| publish(one.server.address(), "a", text));
+        gray(one.server.address(), "canary", "stage=canary", "", "third");
+        one.server.kill9();
+    }
+    destroy_rows(&damaged.server.home());
+    let doubt = damaged.server.home().join("backup");
+    store(&damaged, &["export", "--despite-damage"], Some(&doubt));
+    store(&node, &["import", "--merge"], Some(&doubt));
+    node.server.restart();
+    assert_eq!(
+        ["first", "third"].map(|held| compare(node.server.address(), "a", &md5(held)).text()),
+        ["a%02G%01\n", ""]
+    );
 }
 
 #[test]
@@ -164,8 +202,8 @@ fn variants_survive_a_kill_and_a_backup_and_come_back_from_the_history() {
     assert_eq!(try_publish(node.server.address(), "a", "few", &[("betaIps", "10.0.0.9")]).unwrap().text(), "true");
     node.crash();
     assert_eq!(read(node.server.address(), "a&tag=blue").text(), "blue");
-    let [data, backup] = ["data", "backup"].map(|name| node.server.home().join(name).display().to_string());
-    assert!(store(&["export", &data, &backup]).status.success());
+    let backup = node.server.home().join("backup");
+    store(&node, &["export"], Some(&backup));
 
     let address = node.server.address();
     assert_eq!(ask(address, "DELETE", "/v1/cs/configs?dataId=a&group=G").text(), "true");
@@ -176,10 +214,10 @@ fn variants_survive_a_kill_and_a_backup_and_come_back_from_the_history() {
     assert_eq!(ask(address, "POST", &format!("/v1/cs/history/rollback?dataId=a&group=G&nid={number}")).text(), "true");
     assert_eq!((read(address, "a").status, &*read(address, "a&tag=blue").text()), (404, "blue"));
 
-    let restored = crate::server::Server::start_with(&[], |home| {
-        assert!(store(&["import", &home.join("data").display().to_string(), &backup]).status.success());
-    });
-    assert_eq!(["a", "a&tag=blue"].map(|name| read(restored.address(), name).text()), ["all", "blue"]);
+    let mut restored = Node::stopped("");
+    store(&restored, &["import"], Some(&backup));
+    restored.server.restart();
+    assert_eq!(["a", "a&tag=blue"].map(|name| read(restored.server.address(), name).text()), ["all", "blue"]);
 }
 
 #[tokio::test]
