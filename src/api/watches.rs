@@ -124,10 +124,11 @@ pub(crate) async fn watch(
     let Session { app, watcher, was_current, .. } = &*watches.session;
     check_serving(app, admitted, pattern.kind)?;
     was_current.fetch_or(admitted.standing() == Standing::Current, Ordering::Relaxed);
-    let (mut names, mut strangers) = (BTreeSet::new(), 0);
+    let (mut names, mut strangers, caller) = (BTreeSet::new(), 0, (watches.session.caller)());
     for name in claimed.take(MAX_NAMES + 1) {
         match name.filter(|name| is_matched(pattern, name)) {
-            Some(name) => drop(names.insert(name)),
+            // The client would hear nothing of a name that it may not read, so that gets no memory.
+            Some(name) => names.extend(may_read(app, caller.as_ref(), &name).then_some(name)),
             None => strangers += 1,
         }
     }
@@ -135,7 +136,15 @@ pub(crate) async fn watch(
         // A refusal would not help, because the client can't drop such a name.
         tracing::info!(pattern = one_line(&pattern.text), strangers, "a watcher has names that don't fit its pattern");
     }
+    if is_initializing && pattern.has_inner_star() {
+        // Nacos accepts such a pattern, and after a refusal the application would wait for its first names for ever.
+        tracing::warn!(
+            pattern = one_line(&pattern.text),
+            "a * only works at the start or end of a watched name or group"
+        );
+    }
     if !app.push.watchers().add(watcher, pattern, names, is_initializing) {
+        tracing::warn!(peer = %watcher.peer, "a watch was refused, because there is no room for another pattern");
         return Ok(Outcome::TooManyPatterns);
     }
     Ok(if watches.session.search(pattern).await? { Outcome::Watching } else { Outcome::TooManyNames })
@@ -233,7 +242,12 @@ impl Session {
         let caller = (self.caller)();
         let work = move || {
             let is_wanted = |name: &Name| is_matched(&pattern, name) && may_read(&app, caller.as_ref(), name);
-            watcher.compare(&pattern, candidates(&app, &pattern).filter(is_wanted).take(MAX_NAMES + 1).collect())
+            let found = candidates(&app, &pattern).filter(is_wanted).take(MAX_NAMES + 1).collect();
+            let has_room = watcher.compare(&pattern, found);
+            if !has_room {
+                tracing::warn!(peer = %watcher.peer, pattern = one_line(&pattern.text), "a watch has no room for all names");
+            }
+            has_room
         };
         self.app.state().searches_of_watches.run(self.watcher.peer, work).await
     }
@@ -247,8 +261,9 @@ impl Session {
             // The member that the client has left may have died before it could pass on its latest instances.
             was_current && has_compared && app.unfit().is_none() && has_waited(self.since_ms)
         } else {
-            // The doubt alone is not enough, because only a store with configurations records it.
-            report.damage.is_none() && (!report.created || has_waited(app.registry.silent_since_ms()))
+            // The doubt alone is not enough, because only a store with configurations records it. A whole store may
+            // be new or come from a backup, so the clients get the time to register again.
+            report.damage.is_none() && has_waited(app.registry.silent_since_ms())
         };
         // The standing and the address of a caller don't matter for the rights.
         let caller = || (self.caller)().map(|caller| caller.with_standing(Standing::Unsure).at(self.watcher.peer));
@@ -262,7 +277,7 @@ impl Outlook {
     /// they could undo.
     fn find(&self, app: &App, name: &Name, is_first: bool) -> Finding {
         if self.rights.as_ref().is_some_and(|(_, caller)| !may_read(app, caller.as_ref(), name)) {
-            return Finding::Withheld;
+            return Finding::Forbidden;
         }
         let (exists, is_sure) = match name {
             Name::Service(key) => match app.registry.find_service(key).filter(|service| !service.is_empty()) {

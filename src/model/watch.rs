@@ -11,7 +11,7 @@ use super::{GROUP_SEPARATOR, ServiceKey};
 /// The maximum length of a pattern with its namespace, in bytes.
 const MAX_PATTERN_BYTES: usize = 1024;
 /// A service with a longer name, including its namespace and group, matches no pattern. Nobody could subscribe to it.
-const MAX_NAME_BYTES: usize = 2048;
+pub(crate) const MAX_NAME_BYTES: usize = 2048;
 
 /// What a pattern is about.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -99,8 +99,13 @@ impl Pattern {
         let ([namespace, group, name], false) = (&*pieces, pieces.iter().any(|piece| piece.trim().is_empty())) else {
             return Err(format!("the pattern {text:?} doesn't have the form NAMESPACE>>GROUP>>NAME"));
         };
-        let parts = [Part::read(group)?, Part::read(name)?];
+        let parts = [Part::read(group), Part::read(name)];
         Ok(Self { text: text.into(), kind, namespace: (*namespace).into(), parts })
+    }
+
+    /// Whether the group or the name has a `*` in its middle, which doesn't mean to clients what people expect.
+    pub(crate) fn has_inner_star(&self) -> bool {
+        self.text.split(">>").any(|piece| piece.trim_matches('*').contains('*'))
     }
 
     pub(crate) fn matches(&self, name: Split<'_>) -> bool {
@@ -110,12 +115,10 @@ impl Pattern {
 }
 
 impl Part {
-    fn read(text: &str) -> Result<Self, String> {
+    fn read(text: &str) -> Self {
         let (is_at_start, is_at_end) = (!text.starts_with('*'), !text.ends_with('*'));
-        if is_at_start && is_at_end && text.contains('*') {
-            return Err(format!("the pattern {text:?} can match nothing, because * only works at its start or end"));
-        }
-        Ok(Self { literal: text.replace('*', "").into(), is_at_start, is_at_end })
+        let literal = if is_at_start && is_at_end { text.into() } else { text.replace('*', "").into() };
+        Self { literal, is_at_start, is_at_end }
     }
 
     fn matches(&self, text: &str) -> bool {

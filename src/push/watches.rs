@@ -252,6 +252,13 @@ struct Memory {
     of_peer: HashMap<IpAddr, usize>,
 }
 
+impl Memory {
+    fn has_room(&self, peer: IpAddr, bytes: usize) -> bool {
+        let of_peer = self.of_peer.get(&peer).copied().unwrap_or_default();
+        self.bytes + bytes <= MAX_BYTES && of_peer + bytes <= MAX_BYTES_OF_ADDRESS
+    }
+}
+
 /// The part of the [`Memory`] that one watch has. It is given back when this value is dropped.
 struct Share {
     memory: Arc<Mutex<Memory>>,
@@ -260,14 +267,17 @@ struct Share {
 }
 
 impl Share {
+    fn could_grow(&self, bytes: usize) -> bool {
+        self.memory.lock().has_room(self.peer, bytes)
+    }
+
     /// Returns `false` and takes nothing if that would exceed a limit.
     fn grow(&mut self, bytes: usize) -> bool {
         let mut memory = self.memory.lock();
-        let of_peer = memory.of_peer.get(&self.peer).copied().unwrap_or_default() + bytes;
-        if memory.bytes + bytes > MAX_BYTES || of_peer > MAX_BYTES_OF_ADDRESS {
+        if !memory.has_room(self.peer, bytes) {
             return false;
         }
-        memory.of_peer.insert(self.peer, of_peer);
+        *memory.of_peer.entry(self.peer).or_default() += bytes;
         memory.bytes += bytes;
         self.bytes += bytes;
         true

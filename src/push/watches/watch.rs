@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::Share;
-use crate::model::watch::{Name, Notice, Pattern};
+use crate::model::watch::{MAX_NAME_BYTES, Name, Notice, Pattern};
 
 /// The largest number of names of one watch. A client repeats all of them in one request, which may have 10 MiB.
 pub(crate) const MAX_NAMES: usize = 5_000;
@@ -21,8 +21,10 @@ pub(crate) enum Finding {
     Missing,
     /// The node doesn't have the name, but can't be sure that it has all data.
     SeemsMissing,
-    /// The client may not read the name, or the node has it and may be wrong.
+    /// The node has the name and may be wrong.
     Withheld,
+    /// The client may not read the name.
+    Forbidden,
 }
 
 /// Whether the client has a name.
@@ -49,8 +51,6 @@ pub(super) struct Watch {
     has_all_claims: bool,
     /// Whether a name has found no room since the last search.
     is_cut: bool,
-    /// Whether room has become free for such a name.
-    wants_search: bool,
 }
 
 impl Watch {
@@ -64,7 +64,6 @@ impl Watch {
             is_searched: false,
             has_all_claims: false,
             is_cut: false,
-            wants_search: false,
         })
     }
 
@@ -94,7 +93,7 @@ impl Watch {
     /// Makes all names due, and adds those that a search has `found`. Returns whether there is room for all.
     pub(super) fn compare(&mut self, found: Vec<Name>) -> bool {
         self.review();
-        (self.is_searched, self.is_cut, self.wants_search) = (true, false, false);
+        (self.is_searched, self.is_cut) = (true, false);
         for name in found {
             self.note(name);
         }
@@ -110,7 +109,10 @@ impl Watch {
     fn make_due(&mut self, name: Name, held: Held) {
         if !self.names.contains_key(&name) {
             if self.names.len() >= MAX_NAMES || !self.share.grow(NAME_BYTES + name.bytes()) {
-                self.is_cut = true;
+                // Names that the client may no longer read can make room.
+                if !std::mem::replace(&mut self.is_cut, true) {
+                    self.review();
+                }
                 return;
             }
             self.names.insert(name.clone(), held);
@@ -121,12 +123,12 @@ impl Watch {
     fn forget(&mut self, name: &Name) {
         if self.names.remove(name).is_some() {
             self.share.shrink(NAME_BYTES + name.bytes());
-            self.wants_search = self.is_cut;
         }
     }
 
+    /// Whether a name was left out, and there is now room for the longest one.
     pub(super) fn wants_search(&self) -> bool {
-        self.wants_search
+        self.is_cut && self.names.len() < MAX_NAMES && self.share.could_grow(NAME_BYTES + MAX_NAME_BYTES)
     }
 
     pub(super) fn has_work(&self) -> bool {
@@ -147,7 +149,9 @@ impl Watch {
                     if self.is_initializing { first.push(name) } else { notices.push(Notice::Added(name)) }
                 }
                 (_, Held::No) => self.forget(&name),
-                (Finding::Withheld, _) | (Finding::SeemsMissing, Held::Claimed) => {}
+                // Such a name is only kept for the day when the right returns, so it makes room for readable ones.
+                (Finding::Forbidden, _) if self.is_cut => self.forget(&name),
+                (Finding::Withheld | Finding::Forbidden, _) | (Finding::SeemsMissing, Held::Claimed) => {}
                 (Finding::Missing | Finding::SeemsMissing, _) => {
                     *held = Held::Maybe;
                     notices.push(Notice::Removed(name));

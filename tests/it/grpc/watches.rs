@@ -103,7 +103,9 @@ impl Watcher {
     /// Returns the next notice. As a real client does, it drops one that is repeated because its answer was late.
     async fn notice(&mut self) -> (String, Value) {
         loop {
-            let (kind, mut notice) = self.client.next().await;
+            // A node holds back the removal of a service for 15 s.
+            let (kind, mut notice) =
+                self.client.next_within(std::time::Duration::from_secs(90)).await.expect("a notice");
             notice["requestId"].take();
             let subject = ["groupKeyPattern", "serviceKey", "groupKey"].iter().find_map(|field| notice[field].as_str());
             let Some(subject) = subject else { continue };
@@ -195,13 +197,14 @@ async fn a_watcher_hears_of_names_that_come_and_go_until_it_cancels() {
 #[tokio::test(flavor = "multi_thread")]
 async fn patterns_mean_what_they_mean_to_clients() {
     let node = Node::start();
-    let cases: [(&str, &[&str]); 9] = [
+    let cases: [(&str, &[&str]); 10] = [
         ("public>>G>>ab", &["ab"]),
         ("public>>G*>>ab*", &["ab", "abc"]),
         ("public>>*G>>*ab", &["ab", "cab"]),
         ("public>>*>>*b*", &["ab", "abc", "cab"]),
         ("public>>*G*>>*a*c", &[]),
         ("public>>G>>a*b*", &["ab", "abc"]),
+        ("public>>G>>a*c", &[]),
         ("public>>G>>.*", &[]),
         ("public>>H>>*", &[]),
         ("other>>*>>*", &[]),
@@ -213,12 +216,13 @@ async fn patterns_mean_what_they_mean_to_clients() {
             assert_eq!(watcher.watch(pattern).await, names, "{pattern}");
         }
         let long = format!("public>>G>>{}", "a".repeat(1024));
-        for pattern in ["", "public>>G", "public>>>>a", "public>>G>>a>>b", "public>>G>>a*c", &long] {
+        for pattern in ["", "public>>G", "public>>>>a", "public>>G>>a>>b", &long] {
             assert_eq!(watcher.begin(pattern).await, 400, "{pattern}");
             watcher.cancel(pattern).await;
         }
         assert_eq!(watcher.ask(json!({"groupKeyPattern": ALL, "watchType": "LOOK"})).await, 400);
     }
+    node.server.wait_for_output("a * only works at the start or end");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -289,6 +293,10 @@ async fn a_watcher_hears_only_of_names_that_it_may_read_at_the_time() {
         watcher.flush().await;
         // A made-up name must not show whether it exists.
         assert_eq!(watcher.resume(ALL, &["a1", "c1"]).await, 0);
+        // Nor do such names take room.
+        let unreadable: Vec<String> = (0..5_000).map(|number| format!("c{number}")).collect();
+        let names: Vec<&str> = ["a1"].into_iter().chain(unreadable.iter().map(String::as_str)).collect();
+        assert_eq!(watcher.resume(ALL, &names).await, 0);
 
         change(&site, "DELETE", &right("a"));
         change(&site, "DELETE", &kind.target("a1"));

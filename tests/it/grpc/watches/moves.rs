@@ -26,6 +26,18 @@ async fn after_a_crash_a_watcher_hears_only_what_it_has_missed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_service_that_the_store_lacks_has_time_to_return() {
+    let mut node = Node::start();
+    let address = node.server.address();
+    Kind::Services.create(address, "stored");
+    node.crash();
+    let mut watcher = Watcher::connect(node.port, Kind::Services).await;
+    assert_eq!(watcher.resume(ALL, &["later-than-the-backup", "stored"]).await, 0);
+    ["later-than-the-backup", "z"].iter().for_each(|name| Kind::Services.create(address, name));
+    assert_eq!(watcher.event().await, "+z");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_damaged_node_reports_no_removal_until_an_operator_allows_it() {
     let mut node = Node::start();
     let address = node.server.address();
