@@ -235,10 +235,11 @@ def roll_back(node):
 def vary(node):
     """Promotes one variant and leaves two. Returns the requests that read them."""
     key = config_key(LATE, "varied")
-    publish(node, LATE, key["dataId"], "for all")
+    publish(node, LATE, key["dataId"], '{"for": "all"}')
     for tag in ("blue", "green"):
-        publish(node, LATE, key["dataId"], f"for {tag}", tag=tag)
-    publish(node, LATE, key["dataId"], "for near clients", grayName="near", grayRuleExp="ClientIp=127.0.0.1", grayPriority=1)
+        publish(node, LATE, key["dataId"], json.dumps({"for": tag}), tag=tag)
+    rule = {"grayName": "near", "grayRuleExp": "ClientIp=127.0.0.1", "grayPriority": 1}
+    publish(node, LATE, key["dataId"], '{"for": "near"}', **rule)
     node.call("POST", "cs/variants/promote", **key, grayName="tag_green")
     return [target("cs/configs", **key, **more) for more in ({}, {"tag": "blue"}, {"show": "all"})]
 
