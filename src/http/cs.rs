@@ -134,19 +134,12 @@ pub fn show(call: &Call<'_>) -> Result<Step> {
 fn read(call: &Call<'_>) -> Result<Step> {
     let (data_id, group) = (call.present("dataId")?.trim(), call.present("group")?.trim());
     let key = Key::new(call.params.raw("tenant").unwrap_or_default(), group, data_id)?;
-    let is_tagged = call.params.given("tag").is_some();
     let answer = if call.is_like_2() { Reply::plain_configuration } else { Reply::configuration };
-    if let Some(found) = configurations::read_at_once(call.app, &*call.admitted()?, &key, || reader(call))
-        && found.content.text.size() <= SMALL_BYTES
-        && !is_tagged
-    {
-        let text = texts::unpack(call.app, &found.content.text, Form::Plain)?;
-        return Ok(Step::Answer(answer(&found, text.into())));
-    }
     read_then(call, key, |_| Form::Plain, Reply::no_config, answer)
 }
 
 /// Reads a configuration for a client, and answers with `missing` or with what `answer` makes of it and its text.
+#[inline]
 pub(super) fn read_then(
     call: &Call<'_>,
     key: Key,
@@ -154,7 +147,14 @@ pub(super) fn read_then(
     missing: fn() -> Reply,
     answer: fn(&Configuration, bytes::Bytes) -> Reply,
 ) -> Result<Step> {
-    let (tag, reader) = (tag(call).map(str::to_owned), reader(call));
+    let tag = tag(call);
+    if tag.is_none()
+        && let Some(found) = configurations::read_at_once(call.app, &*call.admitted()?, &key, || reader(call))
+        && found.content.text.size() <= SMALL_BYTES
+    {
+        return Ok(Step::Answer(answer(&found, texts::unpack(call.app, &found.content.text, form(&found))?.into())));
+    }
+    let (tag, reader) = (tag.map(str::to_owned), reader(call));
     wait(call, |app, by| async move {
         Ok(Step::Answer(match configurations::read(&app, &by.admitted, &key, tag.as_deref(), || reader.clone())? {
             Some(found) => answer(&found, texts::load(&app, by.peer, found.content.text, form(&found)).await?),

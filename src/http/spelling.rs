@@ -49,16 +49,14 @@ fn spell(mut rest: &mut [u8]) {
             let length = capitalize(line);
             line.split_at_mut(length)
         };
-        match &*name {
-            b"Content-Md5" => name.copy_from_slice(b"Content-MD5"),
-            b"Isbeta" => name.copy_from_slice(b"isBeta"),
-            _ => {}
+        if name == b"Isbeta" {
+            name.copy_from_slice(b"isBeta");
         }
         rest = after;
     }
 }
 
-/// Spells a name that every answer has, and returns its length. Replacing it whole costs a tenth of looking at its bytes.
+/// Spells a name that every answer or every text has, and returns its length. Replacing it whole costs a tenth of looking at its bytes.
 #[inline]
 fn spell_usual(line: &mut [u8]) -> Option<usize> {
     #[inline(always)]
@@ -70,6 +68,8 @@ fn spell_usual(line: &mut [u8]) -> Option<usize> {
         .or_else(|| replace(line, b"content-length:", b"Content-Length:"))
         .or_else(|| replace(line, b"content-security-policy:", b"Content-Security-Policy:"))
         .or_else(|| replace(line, b"date:", b"Date:"))
+        .or_else(|| replace(line, b"content-md5:", b"Content-MD5:"))
+        .or_else(|| replace(line, b"x-content-type-options:", b"X-Content-Type-Options:"))
 }
 
 /// Begins each word of the name at the start of `line` with a capital. Returns the length of the name.
