@@ -19,8 +19,13 @@ use crate::model::clock::LATEST_US;
 use crate::model::command::{Facts, Outcome};
 use crate::model::fact::{Fact, SAME_BEAT_MS, Version};
 use crate::model::{DEFAULT_BEAT_TIMEOUT_MS, Instance, InstanceKey, Row, ServiceKey};
-use crate::registry::{Lookup, Registry, fingerprint, is_cluster_name, is_storable_name};
+use crate::registry::{Lookup, Registry, Slot, fingerprint, is_cluster_name, is_storable_name};
 use crate::store::check_size;
+
+/// Raft does replicate the health that an operator sets for an instance without checks. A copy that arrives within this
+/// many ms after such a change may have been sent before it, so its health is ignored. If the two nodes really differ,
+/// their next comparison shows that.
+const IN_FLIGHT_MS: u64 = 3_000;
 
 /// Compares instances that another node has sent with those in the registry. Returns the steps that store the newer
 /// ones. Instances with invalid names and instances that are too large for the store are ignored. `now_ms` is the
@@ -87,7 +92,10 @@ impl Merger<'_> {
         if !key.ephemeral {
             // Raft replicates persistent instances, but not their health. So only adopt the health from the received
             // copy.
-            self.steps.extend(Step::health(found, fact.instance.healthy));
+            let is_fresh = |slot: &Arc<Slot>| self.is_recent(slot.last_beat_ms(), IN_FLIGHT_MS);
+            if !(found.slot.as_ref().is_some_and(is_fresh) && self.registry.is_unchecked(key)) {
+                self.steps.extend(Step::health(found, fact.instance.healthy));
+            }
             return;
         }
         let row = Row::Instance(key.clone(), Some(fact.instance.clone()));

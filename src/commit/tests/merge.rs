@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 
 use super::*;
-use crate::commit::direct::carry_out;
+use crate::commit::direct::{carry_out, carry_out_agreed};
 use crate::model::Row;
 use crate::model::command::Facts;
 use crate::model::fact::{Fact, Version};
@@ -241,6 +241,28 @@ fn persistent_instances_take_their_health_from_the_owner() {
     assert_eq!(node.merge(vec![Fact { key: unknown, instance: sick, age_ms: None }]).0, []);
     let command = Command::PeerHealth(ServiceKey::new("public", "g@@s"), vec![("1.1.1.1".into(), 80, true)]);
     assert_eq!(carry_out(&node.registry, command, Stamp::default(), node.now_ms).rows.len(), 1);
+}
+
+#[test]
+fn a_copy_that_was_on_its_way_does_not_undo_an_agreed_health() {
+    let mut node = Node::running_for(1_000_000);
+    let key = InstanceKey { ephemeral: false, ..key("g@@s", "1.1.1.1") };
+    let cluster = ClusterKey { service: key.service.clone(), name: key.cluster.clone() };
+    let (service, cluster_name, ip) = (key.service.clone(), key.cluster.clone(), key.ip.clone());
+    let address = Address { service, cluster: cluster_name, ip, port: key.port };
+    for command in [
+        Command::Register(key.clone(), Instance::default()),
+        Command::UpdateCluster(cluster, ClusterSettings { checker: HealthChecker::None, ..ClusterSettings::default() }),
+        Command::Patch(address, Patch { healthy: Some(false), ..Patch::default() }),
+    ] {
+        carry_out_agreed(&node.registry, command, node.now_ms).outcome.unwrap();
+    }
+    for (passed_ms, is_adopted) in [(100, false), (5_000, true)] {
+        node.now_ms += passed_ms;
+        let instance = Arc::new(Instance { healthy: true, ..Instance::default() });
+        node.merge(vec![Fact { key: key.clone(), instance, age_ms: None }]);
+        assert_eq!(node.registry.find(&key).unwrap().instance().healthy, is_adopted, "after {passed_ms} ms");
+    }
 }
 
 #[test]
