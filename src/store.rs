@@ -42,6 +42,7 @@ mod record;
 mod replay;
 mod report;
 pub(crate) mod room;
+mod runway;
 mod tail;
 #[cfg(test)]
 mod tests;
@@ -270,7 +271,8 @@ impl Store {
         }
         let (savepoint, totals) = (disk.pending.savepoint(), disk.totals);
         disk.add_pending(rows)?;
-        if disk.pending.rows() == savepoint.rows() {
+        let added = disk.pending.rows() - savepoint.rows();
+        if added == 0 {
             return Ok(());
         }
         let level = match self.options.durability {
@@ -284,7 +286,11 @@ impl Store {
             disk.totals = totals;
             StoreStats::add(&self.stats.failures, 1);
             Error::Storage(reason)
-        })
+        })?;
+        if level == WriteLevel::Synced {
+            disk.log.prepare_for_more(added as u64);
+        }
+        Ok(())
     }
 
     /// Keeps `rows` in memory and returns at once. They are written together with the next batch or at the next
@@ -413,6 +419,10 @@ impl Disk {
             self.write(if is_recorded { WriteLevel::Recorded } else { WriteLevel::Flushed }, stats)?;
         }
         if has_passed(self.last_check_ms, CHECK_INTERVAL_MS, self.wall_now_ms) {
+            if options.durability == Durability::Written && self.log.has_unsynced() {
+                // Only a sync shows that the disk has refused what the operating system had accepted.
+                self.log.record(true)?;
+            }
             self.log.check_in_place()?;
         }
         self.finish_compaction(stats);

@@ -5,6 +5,8 @@
 //!
 //! - sled's `flush()` doesn't wait for the disk. [`Engine::sync`] therefore calls `fdatasync` on a file handle of its
 //!   own.
+//! - Nevertheless `flush()` waits until the device has taken the pages, unless the database is *temporary*. So the
+//!   engine calls it that, and keeps sled from removing it (see [`open_for_writing`]).
 //! - After one failed write, sled refuses all further writes. An engine that has failed is dropped, and the log
 //!   continues in a new one.
 //! - sled moves pages to the end of its file and then reuses the old places, without a sync in between. A power cut
@@ -24,11 +26,13 @@ use std::os::unix::fs::DirBuilderExt;
 use std::panic::{self, AssertUnwindSafe};
 use std::path::{Path, PathBuf};
 use std::sync::Once;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
 use std::time::Duration;
 
 use super::folder::{DB_FILE, is_same_file, sync_dir};
+use super::runway::Runway;
 
 /// Size of sled's page cache in bytes. nacre never reads a page twice, so the cache only has to hold the pages that are
 /// being written.
@@ -57,6 +61,7 @@ pub(super) struct Engine {
     /// Number of bytes written since the last sync.
     unsynced_bytes: Cell<usize>,
     has_failed_sync: Cell<bool>,
+    runway: Runway,
     #[cfg(test)]
     pub(super) faults: InjectedFaults,
 }
@@ -80,9 +85,7 @@ impl Engine {
         }
         // The data folder itself may have to stay open to other users.
         DirBuilder::new().mode(0o770).create(dir).map_err(unable)?;
-        // Leave the interval of sled's periodic flush at its default, because that flush also frees outdated pages.
-        let config = sled::Config::new().path(dir).cache_capacity(CACHE_BYTES);
-        let db = flatten(catch_panic(|| config.open()))?;
+        let db = open_for_writing(dir).map_err(unable)??;
         flatten(catch_panic(|| (0..KEYS_AHEAD).try_for_each(|key| db.insert(key.to_be_bytes(), &[]).map(drop))))?;
         let path = dir.join(DB_FILE);
         let file = File::open(&path).map_err(unable)?;
@@ -95,6 +98,7 @@ impl Engine {
             next_key: Cell::new(0),
             unsynced_bytes: Cell::new(0),
             has_failed_sync: Cell::new(false),
+            runway: Runway::default(),
             #[cfg(test)]
             faults: InjectedFaults::default(),
         })
@@ -159,6 +163,18 @@ impl Engine {
         })
     }
 
+    /// Whether records have been inserted since the last sync.
+    pub(super) fn has_unsynced(&self) -> bool {
+        self.unsynced_bytes.get() > 0
+    }
+
+    /// Makes the syncs of further small writes cheaper. Call this after a synced write of so many `rows`.
+    pub(super) fn prepare_for_more(&mut self, rows: u64) {
+        if let Err(error) = self.runway.extend(&self.file, &self.path, rows) {
+            tracing::debug!(%error, "the file of the store can't grow ahead of its records");
+        }
+    }
+
     /// Whether the database file still exists at its path. If somebody has removed the folder or mounted another disk
     /// over it, all further writes are lost although the system reports no error.
     pub(super) fn is_in_place(&self) -> bool {
@@ -180,6 +196,22 @@ impl Drop for Engine {
         // here.
         drop(thread::Builder::new().name("nacre-store-drop".to_owned()).spawn(close));
     }
+}
+
+/// Opens a temporary database in the empty folder `dir`.
+///
+/// When sled closes such a database, it removes the folder at the path that it was given. So it gets a path that leads
+/// to `dir` through a subfolder, which only exists during this call. After opening, sled only uses its open file.
+fn open_for_writing(dir: &Path) -> std::io::Result<Result<sled::Db, String>> {
+    // A later database can have the same folder while this one is still being closed.
+    static OPENED: AtomicU64 = AtomicU64::new(0);
+    let passage = dir.join(format!("opening-{}", OPENED.fetch_add(1, Ordering::Relaxed)));
+    DirBuilder::new().create(&passage)?;
+    // Leave the interval of sled's periodic flush at its default. It also syncs the file and frees outdated pages.
+    let config = sled::Config::new().path(passage.join("..")).temporary(true).cache_capacity(CACHE_BYTES);
+    let db = flatten(catch_panic(|| config.open()));
+    std::fs::remove_dir(&passage)?;
+    Ok(db)
 }
 
 /// Passes all keys and values of the sled database in `dir` to `on_pair`, ordered by key, until it returns an error.
@@ -259,4 +291,26 @@ fn install_panic_hook() {
             before(info);
         }));
     });
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn closing_a_database_removes_neither_its_files_nor_a_later_database_in_its_place() {
+        let dir = tempfile::tempdir().unwrap();
+        let at = dir.path().join("store");
+        let open = || {
+            std::fs::create_dir(&at).unwrap();
+            open_for_writing(&at).unwrap().unwrap()
+        };
+        let first = open();
+        std::fs::remove_dir_all(&at).unwrap();
+        let second = open();
+        second.insert("key", "some value").unwrap();
+        second.flush().unwrap();
+        drop((first, second));
+        assert!(memchr::memmem::find(&std::fs::read(at.join(DB_FILE)).unwrap(), b"some value").is_some());
+    }
 }

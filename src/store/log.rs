@@ -373,6 +373,16 @@ impl Log {
         Ok(())
     }
 
+    /// Whether batches have been appended since the last sync.
+    pub(super) fn has_unsynced(&self) -> bool {
+        self.engine.as_ref().is_some_and(Engine::has_unsynced)
+    }
+
+    /// See [`Engine::prepare_for_more`].
+    pub(super) fn prepare_for_more(&mut self, rows: u64) {
+        self.engine.iter_mut().for_each(|engine| engine.prepare_for_more(rows));
+    }
+
     /// Fails when somebody has removed or replaced the files to which the log writes.
     pub(super) fn check_in_place(&mut self) -> Result<(), String> {
         let place = if self.engine()?.is_in_place() {

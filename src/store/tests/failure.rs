@@ -108,6 +108,20 @@ fn pending_rows_cost_no_sync_and_survive_a_kill_after_the_next_tick() {
     }
 }
 
+#[test]
+fn a_disk_that_loses_written_rows_is_noticed_without_further_writes() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut store = open_with(options(dir.path(), Durability::Written)).unwrap().store;
+    let rows = [instance("a", 1, 1.0)];
+    log_of(&store).faults().sync.set(true);
+    store.append(&rows).unwrap();
+    assert!(is_storage(store.tick(NOW_MS + CHECK_INTERVAL_MS, || 1)));
+    assert!(log_of(&store).needs_copy());
+    store.start_generation(&mut rows.clone().into_iter()).unwrap();
+    drop(store);
+    assert_eq!(open(dir.path()).content, content_of(&rows));
+}
+
 /// Combines the log and the tail of two different moments. A power cut may leave such a combination, because the two
 /// files are written independently.
 fn after_power_cut(store: &Path, tail: &Path) -> tempfile::TempDir {

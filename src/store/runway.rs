@@ -1,0 +1,87 @@
+//! Lets the file of a log grow ahead of its records, by a *runway* of zeros that sled overwrites later.
+//!
+//! If a write makes a file longer, its sync has to store the new length and the new blocks too. That takes about twice
+//! as long as the sync of a write into existing blocks. Reserving blocks with `fallocate` doesn't help, because the file
+//! system still has to note that they are written.
+//!
+//! The zeros are appended with `O_APPEND`, so they never replace anything, whatever sled's threads write meanwhile. The
+//! reader skips them like all bytes that are no record.
+
+use std::fs::File;
+use std::io::{self, Write};
+use std::path::Path;
+
+/// A runway has at most this many bytes, and at most this part of the file.
+const LONGEST: (u64, u64) = (256 << 10, 16);
+/// A shorter runway isn't worth its own write.
+const SHORTEST_BYTES: u64 = 32 << 10;
+/// Each stored row pays for this many zeros. Large rows would use a runway up at once and be written twice, in effect.
+const BYTES_PER_ROW: u64 = 512;
+/// The zeros are written page by page. After one large write, Linux would handle the whole runway in each sync.
+const PAGE: [u8; 4_096] = [0; 4_096];
+
+#[derive(Debug, Default)]
+pub(super) struct Runway {
+    /// The length that the file had with the latest runway.
+    end: u64,
+    /// How many zeros the rows since then have paid for.
+    credit: u64,
+}
+
+impl Runway {
+    /// Counts `rows` more rows, and appends a runway to `file` at `path` if the last one is used up.
+    pub(super) fn extend(&mut self, file: &File, path: &Path, rows: u64) -> io::Result<()> {
+        self.credit = self.credit.saturating_add(rows * BYTES_PER_ROW);
+        if self.credit < SHORTEST_BYTES {
+            return Ok(());
+        }
+        let length = file.metadata()?.len();
+        let pages = self.credit.min(LONGEST.0).min(length / LONGEST.1) / PAGE.len() as u64;
+        let bytes = pages * PAGE.len() as u64;
+        if length <= self.end || bytes < SHORTEST_BYTES {
+            return Ok(());
+        }
+        (self.end, self.credit) = (length + bytes, 0);
+        let mut appending = File::options().append(true).open(path)?;
+        (0..pages).try_for_each(|_| appending.write_all(&PAGE))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::FileExt;
+
+    use super::*;
+
+    /// Writes 4 MiB in rows of `row_bytes`. Returns how many of the rows made the file longer, and the bytes of all
+    /// runways.
+    fn write_rows(row_bytes: u64) -> (u64, u64) {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let length = || file.as_file().metadata().unwrap().len();
+        let (mut runway, mut growing, mut zeros, rows) = (Runway::default(), 0, 0, (4 << 20) / row_bytes);
+        for end in (1..=rows).map(|count| count * row_bytes) {
+            growing += u64::from(end > length());
+            file.as_file().write_all_at(&vec![7; row_bytes as usize], end - row_bytes).unwrap();
+            let before = length();
+            runway.extend(file.as_file(), file.path(), 1).unwrap();
+            zeros += length() - before;
+            assert!(length() - end <= (end / LONGEST.1).min(LONGEST.0), "{} bytes for {end}", length());
+        }
+        let content = std::fs::read(file.path()).unwrap();
+        assert_eq!(content.iter().take_while(|byte| **byte == 7).count() as u64, rows * row_bytes);
+        (growing, zeros)
+    }
+
+    #[test]
+    fn small_rows_seldom_make_a_large_file_longer() {
+        let before_first_runway = SHORTEST_BYTES * LONGEST.1 / 256;
+        let (growing, _) = write_rows(256);
+        assert!(growing < before_first_runway + 50, "{growing} rows");
+    }
+
+    #[test]
+    fn large_rows_get_few_zeros() {
+        let (_, zeros) = write_rows(16 << 10);
+        assert!(zeros <= (4 << 20) / 32, "{zeros} bytes");
+    }
+}
