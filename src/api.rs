@@ -83,5 +83,5 @@ pub(crate) fn enqueue(
 ) -> Result<impl Future<Output = Result<Outcome>> + Send + use<>> {
     names::check(app, &command)?;
     room::check_growth(app, &command)?;
-    app.commit.by(admitted.author(app)).enqueue(command, stamp)
+    app.commit.enqueue_by(command, stamp, admitted.author(app))
 }

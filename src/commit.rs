@@ -21,6 +21,7 @@
 //! When the disk fails, the commands of the batch fail too. Then the committer tries to write the whole registry to a
 //! new store. It repeats this until it succeeds, with growing pauses.
 
+mod answers;
 mod apply;
 mod author;
 mod batch;
@@ -43,8 +44,6 @@ use std::sync::{Arc, OnceLock};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use tokio::sync::oneshot;
-
 use crate::error::{Error, Result};
 use crate::model::clock::AwakeClock;
 use crate::model::command::{Command, Outcome};
@@ -54,6 +53,7 @@ use crate::registry::{Change, Registry, RowCursor};
 pub use crate::store::StoreStats;
 pub(crate) use crate::store::room;
 use crate::store::{self, Progress, RestoreReport, Store};
+use answers::Waiter;
 pub(crate) use author::Author;
 use batch::{Batch, Effects, Stored};
 use feed::Feed;
@@ -130,12 +130,6 @@ struct Request {
     author: Author,
 }
 
-/// A caller that waits for the outcome of a command.
-struct Waiter {
-    reply: oneshot::Sender<Result<Outcome>>,
-    since: Instant,
-}
-
 enum Message {
     /// The request is in a box, because the queue takes the memory for all its places at the start.
     Request(Box<Request>),
@@ -188,10 +182,19 @@ impl Commit {
         command: Command,
         stamp: Stamp,
     ) -> Result<impl Future<Output = Result<Outcome>> + Send + use<>> {
-        let (reply, answer) = oneshot::channel();
-        let waiter = Some(Waiter { reply, since: Instant::now() });
-        self.send(Request { command, stamp, waiter, agreed: None, author: self.author.clone() })?;
-        Ok(async { answer.await.unwrap_or_else(|_| Err(stopping())) })
+        self.enqueue_by(command, stamp, self.author.clone())
+    }
+
+    /// Like [`enqueue`](Self::enqueue), but the log and the journal name the `author`.
+    pub(crate) fn enqueue_by(
+        &self,
+        command: Command,
+        stamp: Stamp,
+        author: Author,
+    ) -> Result<impl Future<Output = Result<Outcome>> + Send + use<>> {
+        let (waiter, answer) = Waiter::new();
+        self.send(Request { command, stamp, waiter: Some(waiter), agreed: None, author })?;
+        Ok(answer)
     }
 
     /// Returns this node's copy of the cluster clock. The nodes adopt later times from each other. So the times of this
@@ -236,9 +239,8 @@ impl Commit {
         command: Command,
         position: Arc<str>,
     ) -> Result<impl Future<Output = Result<Outcome>> + Send + use<>> {
-        let (reply, answer) = oneshot::channel();
-        let waiter = Some(Waiter { reply, since: Instant::now() });
-        let (stamp, author) = (Stamp::default(), self.author.clone());
+        let (waiter, answer) = Waiter::new();
+        let (waiter, stamp, author) = (Some(waiter), Stamp::default(), self.author.clone());
         let mut request = Box::new(Request { command, stamp, waiter, agreed: Some(position), author });
         loop {
             match self.queue.try_send(Message::Request(request)) {
@@ -249,7 +251,7 @@ impl Commit {
             tokio::time::sleep(FULL_PAUSE).await;
         }
         self.status.count_queued();
-        Ok(async { answer.await.unwrap_or_else(|_| Err(stopping())) })
+        Ok(answer)
     }
 
     /// Installs a function that sees all commands sent with [`post`](Self::post) and can take them over. The module
@@ -515,12 +517,7 @@ impl Committer {
             // already been checked.
             tracing::error!(%error, "the store refused some rows; these changes are in memory only");
         }
-        let now = Instant::now();
-        for (waiter, outcome) in answers {
-            self.status.count_wait(now.duration_since(waiter.since));
-            // Sending fails if the caller has stopped waiting. The change takes effect nevertheless.
-            let _ = waiter.reply.send(outcome);
-        }
+        answers::deliver(answers, &self.status);
         if !changes.is_empty() {
             self.listeners.iter().for_each(|listener| listener(&changes));
         }

@@ -131,10 +131,10 @@ impl App {
 
     /// Like [`run_stamped`](Self::run_stamped), but the log and the journal name the `author`.
     pub(super) async fn run_by(&self, command: Command, stamp: Option<Stamp>, author: Author) -> Result<Outcome> {
-        match (&self.consensus, stamp) {
-            (Some(group), _) if group.is_agreed(&command) => group.run_by(command, author).await,
-            (_, Some(stamp)) => self.commit.by(author).run_stamped(command, stamp).await,
-            (_, None) => self.commit.by(author).run(command).await,
+        match &self.consensus {
+            // This future has several KiB, which every change would have to allocate and copy.
+            Some(group) if group.is_agreed(&command) => Box::pin(group.run_by(command, author)).await,
+            _ => self.commit.enqueue_by(command, stamp.unwrap_or_else(|| self.commit.time().stamp()), author)?.await,
         }
     }
 

@@ -2,8 +2,6 @@
 //!
 //! The author travels beside the command to the log and to the journal. The store never has it.
 
-use std::borrow::Cow;
-
 use super::Commit;
 use crate::model::configuration::Signature;
 
@@ -12,7 +10,7 @@ pub(crate) type Author = Option<Signature>;
 
 impl Commit {
     /// Returns a handle whose commands have this author.
-    pub(crate) fn by(&self, author: Author) -> Cow<'_, Self> {
-        if author.is_some() { Cow::Owned(Self { author, ..self.clone() }) } else { Cow::Borrowed(self) }
+    pub(crate) fn by(&self, author: Author) -> Self {
+        Self { author, ..self.clone() }
     }
 }

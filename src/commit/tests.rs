@@ -68,14 +68,9 @@ impl World {
     fn together(&self, commands: Vec<Command>) -> Vec<Result<Outcome>> {
         let waiting: Vec<_> = commands
             .into_iter()
-            .map(|command| {
-                let (reply, answer) = oneshot::channel();
-                let (stamp, waiter) = (self.commit.time().stamp(), Some(Waiter { reply, since: Instant::now() }));
-                self.commit.send(Request { command, stamp, waiter, agreed: None, author: None }).unwrap();
-                answer
-            })
+            .map(|command| self.commit.enqueue(command, self.commit.time().stamp()).unwrap())
             .collect();
-        waiting.into_iter().map(|answer| self.runtime.block_on(answer).unwrap()).collect()
+        waiting.into_iter().map(|answer| self.runtime.block_on(answer)).collect()
     }
 
     fn metadata(&self, key: &InstanceKey) -> Option<Metadata> {

@@ -100,7 +100,7 @@ impl Apply for Commit {
     }
 
     fn for_author(&self, author: &Signature) -> Option<Arc<dyn Apply>> {
-        Some(Arc::new(self.by(Some(author.clone())).into_owned()))
+        Some(Arc::new(self.by(Some(author.clone()))))
     }
 
     fn run(&self, command: Command) -> Applying {

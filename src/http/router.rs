@@ -306,7 +306,7 @@ impl Router {
     }
 
     /// Does what the handler of a request has asked for, such as storing a change, until there is an answer for the
-    /// client. Adds the keys of all changed instances to the list `changed`.
+    /// client. For a forwarded request, `changed` gets the keys of all changed instances.
     async fn take_steps(
         &self,
         mut step: Result<Step>,
@@ -334,7 +334,7 @@ impl Router {
         if !route.is_wrapped && !like_2::applies(&self.app, route, &head.headers) {
             api::names::check_for_1x(&self.app, &command)?;
         }
-        changed.extend(command.instances());
+        changed.extend(origin.forwarded.iter().flat_map(|_| command.instances()));
         let admitted = admitted.ok_or_else(|| Error::Denied("the request was not admitted".into()))?;
         let (user, address) = origin.forwarded.as_ref().map(|_| forward::caller(&head.headers)).unwrap_or_default();
         let is_believed =
@@ -413,6 +413,19 @@ mod tests {
             (status, end.send(()))
         };
         assert_eq!(tokio::join!(biased; export, scrape), (Ok(Ok(())), (200, Ok(()))));
+    }
+
+    /// Returns the size in bytes of the future that `finish` returns.
+    fn size_of_change<'a, F>(_finish: impl FnOnce(&'a Router, &'a Conn, &'a Route, &'a Parts) -> F) -> usize {
+        size_of::<F>()
+    }
+
+    #[test]
+    fn a_change_needs_little_room_while_it_waits() {
+        let step = Ok(Step::Answer(Reply::json("true")));
+        let bytes =
+            size_of_change(|router, conn, route, head| router.finish(step, conn, None, Origin::default(), route, head));
+        assert!(bytes <= 4096, "{bytes} bytes");
     }
 
     #[test]

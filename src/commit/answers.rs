@@ -1,0 +1,99 @@
+//! Brings the outcomes of a batch back to the callers that wait for them.
+//!
+//! Waking a task from a thread outside its runtime takes a lock, and often a system call. So the outcomes of a batch go
+//! to the callers' runtime together, as one task, which wakes the callers from within.
+
+use std::time::Instant;
+
+use tokio::runtime::{Handle, RuntimeFlavor};
+use tokio::sync::oneshot;
+
+use super::{Status, stopping};
+use crate::error::Result;
+use crate::model::command::Outcome;
+
+/// A caller that waits for the outcome of a command.
+pub(super) struct Waiter {
+    reply: oneshot::Sender<Result<Outcome>>,
+    since: Instant,
+    /// The runtime in which the command was queued.
+    runtime: Option<Handle>,
+}
+
+impl Waiter {
+    /// Returns a waiter, and the future that gets its outcome.
+    pub(super) fn new() -> (Self, impl Future<Output = Result<Outcome>> + Send + use<>) {
+        let (reply, answer) = oneshot::channel();
+        // A runtime without threads of its own may never run again, while its caller waits elsewhere.
+        let runtime = Handle::try_current().ok().filter(|own| own.runtime_flavor() == RuntimeFlavor::MultiThread);
+        (Self { reply, since: Instant::now(), runtime }, async { answer.await.unwrap_or_else(|_| Err(stopping())) })
+    }
+}
+
+/// Outcomes that are sent when this value is dropped. So they also arrive if their runtime is shutting down.
+struct Parcel(Vec<(Waiter, Result<Outcome>)>);
+
+impl Drop for Parcel {
+    fn drop(&mut self) {
+        for (waiter, outcome) in self.0.drain(..) {
+            // Sending fails if the caller has stopped waiting. The change takes effect nevertheless.
+            let _ = waiter.reply.send(outcome);
+        }
+    }
+}
+
+/// Sends each outcome to its waiter, and counts the waiting times in `status`.
+pub(super) fn deliver(mut answers: Vec<(Waiter, Result<Outcome>)>, status: &Status) {
+    let now = Instant::now();
+    answers.iter().for_each(|(waiter, _)| status.count_wait(now.duration_since(waiter.since)));
+    let runtime = answers.iter().skip(1).find_map(|(waiter, _)| waiter.runtime.clone());
+    let id = runtime.as_ref().map(Handle::id);
+    let others = answers.extract_if(.., |(waiter, _)| waiter.runtime.as_ref().map(Handle::id) != id);
+    drop(Parcel(others.collect()));
+    let parcel = Parcel(answers);
+    if let Some(runtime) = runtime {
+        runtime.spawn(async move { drop(parcel) });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt;
+    use tokio::runtime::{Builder, Runtime};
+
+    use super::*;
+
+    fn runtime() -> Runtime {
+        Builder::new_multi_thread().worker_threads(1).build().unwrap()
+    }
+
+    /// Delivers numbered outcomes to callers in `homes`, and returns the futures of the callers.
+    fn delivered(homes: &[Option<&Handle>]) -> Vec<impl Future<Output = Result<Outcome>> + use<>> {
+        let wait_in = |home: &Option<&Handle>| {
+            let _entered = home.map(Handle::enter);
+            Waiter::new()
+        };
+        let (waiters, answers): (Vec<_>, Vec<_>) = homes.iter().map(wait_in).unzip();
+        deliver(waiters.into_iter().zip((0..).map(|at| Ok(Outcome::Applied(at)))).collect(), &Status::default());
+        answers
+    }
+
+    #[test]
+    fn each_caller_gets_its_own_outcome_wherever_it_waits() {
+        let (one, other, idle) = (runtime(), runtime(), Builder::new_current_thread().build().unwrap());
+        let [first, second, idle] = [&one, &other, &idle].map(|runtime| Some(runtime.handle()));
+        for homes in [&[first][..], &[None, None], &[idle, idle], &[first, first, second, None, idle, first]] {
+            for (at, answer) in (0..).zip(delivered(homes)) {
+                assert_eq!(one.block_on(answer), Ok(Outcome::Applied(at)));
+            }
+        }
+    }
+
+    #[test]
+    fn outcomes_arrive_although_their_runtime_has_ended() {
+        let ended = runtime().handle().clone();
+        for (at, answer) in (0..).zip(delivered(&[Some(&ended); 3])) {
+            assert_eq!(answer.now_or_never(), Some(Ok(Outcome::Applied(at))));
+        }
+    }
+}
