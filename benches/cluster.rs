@@ -1,7 +1,8 @@
 //! Measures how fast a cluster of three nodes is, and how much processor time and network traffic it needs.
 //!
 //! ```text
-//! cargo bench --bench cluster -- [--instances 100000] [--changes 200] [--seconds 30] [--megabytes 250] [--only-agreed]
+//! cargo bench --bench cluster -- [--instances 100000] [--changes 200] [--seconds 30] [--only-agreed]
+//!     [--megabytes 250] [--rounds 1]
 //! ```
 //!
 //! The nodes run with default settings on the loopback interface and share the processor cores with this program. The
@@ -50,6 +51,8 @@ pub(crate) struct Options {
     writes: Duration,
     /// Size of the larger of the two sets of data that Raft has to replicate.
     agreed_bytes: u64,
+    /// How often both sets are measured.
+    agreed_rounds: u64,
     only_agreed: bool,
     /// Whether this is only a quick test that everything works, and not a measurement.
     smoke: bool,
@@ -78,6 +81,7 @@ fn options(args: &[String]) -> Result<Options> {
             idle: Duration::from_millis(5_500),
             writes: Duration::from_millis(200),
             agreed_bytes: 3_200_000,
+            agreed_rounds: 1,
             only_agreed: false,
             smoke: true,
         });
@@ -88,6 +92,7 @@ fn options(args: &[String]) -> Result<Options> {
         idle: Duration::from_secs(30),
         writes: Duration::from_secs(4),
         agreed_bytes: 250_000_000,
+        agreed_rounds: 1,
         only_agreed: false,
         smoke: false,
     };
@@ -103,6 +108,7 @@ fn options(args: &[String]) -> Result<Options> {
             "--changes" => options.changes = number()?,
             "--seconds" => options.idle = Duration::from_secs(number()?),
             "--megabytes" => options.agreed_bytes = number()?.saturating_mul(1_000_000),
+            "--rounds" => options.agreed_rounds = number()?,
             "--only-agreed" => options.only_agreed = true,
             _ => return Err(format!("unknown argument {arg}")),
         }

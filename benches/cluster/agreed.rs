@@ -1,7 +1,7 @@
 //! Measures how the costs of Raft grow with the data that the members agree on.
 //!
-//! A round loads persistent instances with large metadata into three nodes, and then adds an empty fourth node. All
-//! the while, another client registers ephemeral instances. The second round has ten times the data of the first one.
+//! A run loads persistent instances with large metadata into three nodes, and then adds an empty fourth node. All
+//! the while, another client registers ephemeral instances. A round has two runs, the second with ten times the data.
 //!
 //! The client also uses a second cluster that gets no data. Its latency shows how much comes from sharing one machine.
 
@@ -102,8 +102,29 @@ fn figures(servers: &[Server], file: &str, name: &str, unit: f64) -> Vec<f64> {
     servers.iter().map(|server| read(server).unwrap_or(f64::NAN) / unit).collect()
 }
 
-/// Runs one round. Returns the seconds for loading and joining, and the megabytes that all nodes wrote meanwhile.
-fn round(bytes: u64, options: &Options) -> Result<(f64, f64)> {
+/// The results of one run.
+struct Costs {
+    loading_s: f64,
+    joining_s: f64,
+    /// The bytes that a node has written for one byte of data: the mean of the four nodes, and the highest.
+    written: [f64; 2],
+    peak_mib: f64,
+    /// The p99 of the ephemeral registrations during the load, divided by that of the quiet cluster.
+    p99_factor: f64,
+}
+
+fn highest(figures: &[f64]) -> f64 {
+    figures.iter().copied().fold(f64::NAN, f64::max)
+}
+
+fn median(figures: impl Iterator<Item = f64>) -> f64 {
+    let mut figures: Vec<f64> = figures.collect();
+    figures.sort_by(f64::total_cmp);
+    figures.get(figures.len() / 2).copied().unwrap_or(f64::NAN)
+}
+
+/// Loads so many `bytes` into a new cluster, and lets a fourth node join.
+fn run_with(bytes: u64, options: &Options) -> Result<Costs> {
     let services = bytes.div_ceil(INSTANCE_BYTES * SERVICE_SIZE);
     println!("{} MB of agreed data in {services} services", bytes as f64 / 1e6);
     let folder = run::folder()?;
@@ -116,8 +137,8 @@ fn round(bytes: u64, options: &Options) -> Result<(f64, f64)> {
         thread::sleep(options.writes * 2);
         Ok(())
     })?;
-    let written_mb = |servers: &[Server]| figures(servers, "io", "write_bytes:", 1e6).iter().sum::<f64>();
-    let before = written_mb(&servers);
+    let written_per_byte = |servers: &[Server]| figures(servers, "io", "write_bytes:", bytes as f64);
+    let before = written_per_byte(&servers).into_iter().chain([0.0]);
     let (loading, load_p99) = phase("load", clusters, || load(address, services))?;
     let (joining, join_p99) = phase("join", clusters, || {
         let mut client = Client::new(servers::add(folder.path(), &mut servers)?);
@@ -125,22 +146,43 @@ fn round(bytes: u64, options: &Options) -> Result<(f64, f64)> {
     })?;
     let [load_factor, join_factor] = [load_p99, join_p99].map(|p99| p99.div_duration_f64(quiet_p99));
     println!("  p99 over its quiet value: load {load_factor:.1}, join {join_factor:.1}");
-    let written = written_mb(&servers) - before;
-    println!("  written by all nodes: {written:.0} MB");
+    let each: Vec<f64> = written_per_byte(&servers).iter().zip(before).map(|(now, before)| now - before).collect();
+    let all: f64 = each.iter().sum();
+    println!("  written by all nodes: {:.0} MB; by each for one byte of data: {each:.1?}", all * bytes as f64 / 1e6);
     let (peaks, goal) = (figures(&servers, "status", "VmHWM:", 1_024.0), 2.0 * bytes as f64 / MIB + 100.0);
     println!("  peak memory of each node: {peaks:.0?} MiB; twice the data plus 100 MiB is {goal:.0} MiB");
     let mut client = Client::new(servers.last().ok_or("no server")?.address);
     (0..services).try_for_each(|service| insist(|| check(&mut client, service)))?;
-    Ok(((loading + joining).as_secs_f64(), written))
+    Ok(Costs {
+        loading_s: loading.as_secs_f64(),
+        joining_s: joining.as_secs_f64(),
+        written: [all / each.len() as f64, highest(&each)],
+        peak_mib: highest(&peaks),
+        p99_factor: load_factor,
+    })
 }
 
-/// Runs both rounds and prints the results. A quick test only runs the first one.
+/// Runs all rounds and prints their medians. A quick test only has the smaller run.
 pub(crate) fn measure(options: &Options) -> Result<()> {
-    let (seconds, written) = round(options.agreed_bytes / 10, options)?;
-    if !options.smoke {
-        let (more_seconds, more_written) = round(options.agreed_bytes, options)?;
-        let (time, bytes) = (more_seconds / seconds, more_written / written);
-        println!("10 times the data take {time:.1} times as long and write {bytes:.1} times as much");
+    let sizes = [options.agreed_bytes / 10, options.agreed_bytes];
+    if options.smoke {
+        return run_with(sizes[0], options).map(drop);
     }
+    let round = |_| Ok([run_with(sizes[0], options)?, run_with(sizes[1], options)?]);
+    let rounds: Vec<[Costs; 2]> = (0..options.agreed_rounds).map(round).collect::<Result<_>>()?;
+    println!("medians of {} rounds, for {} MB and {} MB", rounds.len(), sizes[0] as f64 / 1e6, sizes[1] as f64 / 1e6);
+    let print = |name: &str, figure: fn(&Costs) -> f64| {
+        let small = median(rounds.iter().map(|[small, _]| figure(small)));
+        println!("  {name}: {small:.1} and {:.1}", median(rounds.iter().map(|[_, large]| figure(large))));
+    };
+    print("seconds to load", |costs| costs.loading_s);
+    print("seconds to join", |costs| costs.joining_s);
+    print("bytes written for one byte of data, mean of the nodes", |costs| costs.written[0]);
+    print("the same, highest node", |costs| costs.written[1]);
+    print("peak memory of a node in MiB", |costs| costs.peak_mib);
+    print("p99 during the load over its quiet value", |costs| costs.p99_factor);
+    let factor = |figure: fn(&Costs) -> f64| median(rounds.iter().map(|[small, large]| figure(large) / figure(small)));
+    let (time, bytes) = (factor(|costs| costs.loading_s + costs.joining_s), 10.0 * factor(|costs| costs.written[0]));
+    println!("10 times the data take {time:.1} times as long and write {bytes:.1} times as much");
     Ok(())
 }
