@@ -58,7 +58,9 @@ pub(super) struct Engine {
     path: PathBuf,
     /// The key of the next record. Keys only count, because a record itself says where it belongs.
     next_key: Cell<u64>,
-    /// Number of bytes written since the last sync.
+    /// The size of the records since the last flush.
+    buffered_bytes: Cell<usize>,
+    /// Number of bytes that flushes have written since the last sync. For small records, most of them are sled's own.
     unsynced_bytes: Cell<usize>,
     has_failed_sync: Cell<bool>,
     runway: Runway,
@@ -96,6 +98,7 @@ impl Engine {
             file,
             path,
             next_key: Cell::new(0),
+            buffered_bytes: Cell::new(0),
             unsynced_bytes: Cell::new(0),
             has_failed_sync: Cell::new(false),
             runway: Runway::default(),
@@ -119,12 +122,12 @@ impl Engine {
         let db = self.db()?;
         for record in records {
             let key = self.next_key.replace(self.next_key.get() + 1);
-            self.unsynced_bytes.update(|bytes| bytes + record.len());
+            self.buffered_bytes.update(|bytes| bytes + record.len());
             flatten(catch_panic(|| {
                 db.insert((key + KEYS_AHEAD).to_be_bytes(), &[])?;
                 db.insert(key.to_be_bytes(), record).map(drop)
             }))?;
-            if self.unsynced_bytes.get() >= MAX_UNSYNCED_BYTES {
+            if self.unsynced_bytes.get() + self.buffered_bytes.get() >= MAX_UNSYNCED_BYTES {
                 self.flush()?;
                 self.sync()?;
             }
@@ -142,7 +145,10 @@ impl Engine {
     /// cut.
     pub(super) fn flush(&self) -> Result<(), String> {
         let db = self.db()?;
-        flatten(catch_panic(|| db.flush().map(drop)))
+        // sled only reports what it hasn't written earlier by itself.
+        let written = flatten(catch_panic(|| db.flush()))?.max(self.buffered_bytes.take());
+        self.unsynced_bytes.update(|bytes| bytes + written);
+        Ok(())
     }
 
     /// Waits until everything that was flushed is on disk. After the first failure every further call fails as well,
@@ -163,7 +169,7 @@ impl Engine {
         })
     }
 
-    /// Whether records have been inserted since the last sync.
+    /// Whether anything has been flushed since the last sync.
     pub(super) fn has_unsynced(&self) -> bool {
         self.unsynced_bytes.get() > 0
     }
@@ -296,6 +302,16 @@ fn install_panic_hook() {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_bytes_of_sled_itself_count_for_the_next_sync() {
+        let dir = tempfile::tempdir().unwrap();
+        let engine = Engine::create(&dir.path().join("store")).unwrap();
+        engine.faults.sync.set(true);
+        while engine.insert(vec![vec![1; 40]]).and_then(|()| engine.flush()).is_ok() {}
+        let length = engine.file.metadata().unwrap().len() as usize;
+        assert!(engine.has_failed_sync.get() && length < MAX_UNSYNCED_BYTES * 5 / 4, "{length} bytes");
+    }
 
     #[test]
     fn closing_a_database_removes_neither_its_files_nor_a_later_database_in_its_place() {

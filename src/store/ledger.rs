@@ -17,6 +17,7 @@ use std::fs;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use super::codec;
 use super::folder::{Folder, free_name, utc};
@@ -30,6 +31,8 @@ use snapshot::{SNAPSHOT, SnapshotStore};
 const ROLL_BYTES: u64 = if cfg!(test) { 1 << 20 } else { 4 << 20 };
 /// About how many bytes a batch takes in a file beside its content.
 const BATCH_BYTES: usize = 200;
+/// In every mode, an update is synced if the last sync was this long ago. Only a sync shows that the disk fails.
+const SYNC_INTERVAL: Duration = Duration::from_secs(1);
 /// Largest size in bytes that an update of the stored Raft data can have. A larger size can only come from damaged
 /// data.
 const MAX_BYTES: usize = 1 << 30;
@@ -85,6 +88,7 @@ pub struct Ledger {
 struct Disk {
     log: Log,
     is_synced: bool,
+    synced_at: Instant,
     /// Updates that couldn't be written to disk. The next attempt writes them to a new file first, and then a copy of
     /// all data. The older files are removed only after that. So if the copy is interrupted, the older files and these
     /// updates together still contain everything.
@@ -131,7 +135,8 @@ impl Ledger {
         }
         snapshot::remove_unfinished(dir);
         let (is_synced, newest_bytes) = (durability == Durability::Synced, log.size().0);
-        let mut disk = Disk { log, is_synced, unwritten: Vec::new(), older: VecDeque::new(), newest_bytes };
+        let synced_at = Instant::now();
+        let mut disk = Disk { log, is_synced, synced_at, unwritten: Vec::new(), older: VecDeque::new(), newest_bytes };
         // The disk keeps no room for the copy of a long log, so that is only made if it frees more than it takes.
         let bytes: u64 = content.entries.values().map(|entry| entry.len() as u64).sum();
         let is_long = bytes > ROLL_BYTES.max(newest_bytes / 2);
@@ -348,7 +353,11 @@ impl Disk {
         self.log.append([bytes])?;
         self.newest_bytes += (bytes.len() + BATCH_BYTES) as u64;
         // Records are synced in every mode, because a member that forgets its vote could vote twice in one election.
-        self.log.record(self.is_synced || has_records)?;
+        let is_synced = self.is_synced || has_records || self.synced_at.elapsed() >= SYNC_INTERVAL;
+        self.log.record(is_synced)?;
+        if is_synced {
+            self.synced_at = Instant::now();
+        }
         if has_records {
             // These data may contain this member's vote in a Raft election. So also sync the file `tail`, which holds
             // the number of the last write. If a damaged disk loses the vote later, the next start notices that a write
@@ -453,6 +462,18 @@ mod tests {
             ledger.disk.as_ref().unwrap().log.faults().sync.set(true);
             let vote = LedgerUpdate { records: vec![("vote", [7].into())], ..LedgerUpdate::default() };
             assert_eq!(ledger.write(vote), Err("sync failed as asked".into()), "{durability}");
+        }
+    }
+
+    #[test]
+    fn a_failing_disk_is_soon_noticed_in_every_mode() {
+        for durability in [Durability::Written, Durability::Interval] {
+            let dir = tempfile::tempdir().unwrap();
+            let mut ledger = Ledger::open(dir.path(), durability, 0).unwrap();
+            let disk = ledger.disk.as_mut().unwrap();
+            disk.log.faults().sync.set(true);
+            disk.synced_at -= SYNC_INTERVAL;
+            assert_eq!(ledger.write(put(1..2)), Err("sync failed as asked".into()), "{durability}");
         }
     }
 

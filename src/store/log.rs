@@ -373,7 +373,7 @@ impl Log {
         Ok(())
     }
 
-    /// Whether batches have been appended since the last sync.
+    /// Whether anything has been flushed since the last sync.
     pub(super) fn has_unsynced(&self) -> bool {
         self.engine.as_ref().is_some_and(Engine::has_unsynced)
     }
