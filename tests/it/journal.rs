@@ -270,7 +270,11 @@ fn a_full_journal_keeps_its_size_and_what_operators_did() {
         }
     });
     assert_eq!(lines(&entries(&server, "kind=namespace,trouble"), "action"), ["created"]);
-    assert!(send(&server, "GET", "journal/instances?serviceName=s").text().contains("\"2999x"));
+    // Until a new store has weighed its rows, all written bytes count as lists. That can cause a short gap.
+    wait_until(PATIENCE, "the present list is known", || {
+        let answer = send(&server, "GET", "journal/instances?serviceName=s").text();
+        if answer.contains("\"2999x") { Ok(()) } else { Err(format!("{answer:.200}")) }
+    });
 }
 
 #[test]
