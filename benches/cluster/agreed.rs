@@ -9,6 +9,8 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
+use nacre::tools::stats::median;
+
 use crate::client::Client;
 use crate::figures::percentile;
 use crate::servers::{self, Server};
@@ -117,13 +119,7 @@ fn highest(figures: &[f64]) -> f64 {
     figures.iter().copied().fold(f64::NAN, f64::max)
 }
 
-fn median(figures: impl Iterator<Item = f64>) -> f64 {
-    let mut figures: Vec<f64> = figures.collect();
-    figures.sort_by(f64::total_cmp);
-    figures.get(figures.len() / 2).copied().unwrap_or(f64::NAN)
-}
-
-/// Loads so many `bytes` into a new cluster, and lets a fourth node join.
+/// Loads `bytes` bytes of persistent data into a new cluster, and then adds a fourth node.
 fn run_with(bytes: u64, options: &Options) -> Result<Costs> {
     let services = bytes.div_ceil(INSTANCE_BYTES * SERVICE_SIZE);
     println!("{} MB of agreed data in {services} services", bytes as f64 / 1e6);
