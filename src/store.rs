@@ -420,7 +420,7 @@ impl Disk {
         }
         if has_passed(self.last_check_ms, CHECK_INTERVAL_MS, self.wall_now_ms) {
             if options.durability == Durability::Written && self.log.has_unsynced() {
-                // Only a sync shows that the disk has refused what the operating system had accepted.
+                // A write succeeds even if the disk fails to store it later. Only a sync reports that failure.
                 self.log.record(true)?;
             }
             self.log.check_in_place()?;

@@ -46,9 +46,11 @@ impl Drop for Parcel {
 pub(super) fn deliver(mut answers: Vec<(Waiter, Result<Outcome>)>, status: &Status) {
     let now = Instant::now();
     answers.iter().for_each(|(waiter, _)| status.count_wait(now.duration_since(waiter.since)));
+    // The first waiter is skipped in this search, because a single outcome is sent faster without a task.
     let runtime = answers.iter().skip(1).find_map(|(waiter, _)| waiter.runtime.clone());
     let id = runtime.as_ref().map(Handle::id);
     let others = answers.extract_if(.., |(waiter, _)| waiter.runtime.as_ref().map(Handle::id) != id);
+    // Callers outside the chosen runtime get their outcomes from this thread.
     drop(Parcel(others.collect()));
     let parcel = Parcel(answers);
     if let Some(runtime) = runtime {

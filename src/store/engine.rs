@@ -174,7 +174,8 @@ impl Engine {
         self.unsynced_bytes.get() > 0
     }
 
-    /// Makes the syncs of further small writes cheaper. Call this after a synced write of so many `rows`.
+    /// Appends zeros to the file when needed, so that later syncs are faster (see [`super::runway`]). Call this after
+    /// each synced write, with the number of its `rows`.
     pub(super) fn prepare_for_more(&mut self, rows: u64) {
         if let Err(error) = self.runway.extend(&self.file, &self.path, rows) {
             tracing::debug!(%error, "the file of the store can't grow ahead of its records");

@@ -11,11 +11,14 @@ use std::fs::File;
 use std::io::{self, Write};
 use std::path::Path;
 
-/// A runway has at most this many bytes, and at most this part of the file.
-const LONGEST: (u64, u64) = (256 << 10, 16);
-/// A shorter runway isn't worth its own write.
+/// The largest size of a runway in bytes.
+const LONGEST_BYTES: u64 = 256 << 10;
+/// A runway is at most as long as the file divided by this number, so a small store gets none.
+const FILE_DIVISOR: u64 = 16;
+/// No runway is shorter than this, because writing it would cost more than it saves.
 const SHORTEST_BYTES: u64 = 32 << 10;
-/// Each stored row pays for this many zeros. Large rows would use a runway up at once and be written twice, in effect.
+/// Each stored row allows this many bytes of zeros, whatever its size. Without this limit, the zeros would double the
+/// bytes that are written for large rows.
 const BYTES_PER_ROW: u64 = 512;
 /// The zeros are written page by page. After one large write, Linux would handle the whole runway in each sync.
 const PAGE: [u8; 4_096] = [0; 4_096];
@@ -24,19 +27,20 @@ const PAGE: [u8; 4_096] = [0; 4_096];
 pub(super) struct Runway {
     /// The length that the file had with the latest runway.
     end: u64,
-    /// How many zeros the rows since then have paid for.
+    /// The most bytes that the next runway may have: [`BYTES_PER_ROW`] for each row since the latest one.
     credit: u64,
 }
 
 impl Runway {
-    /// Counts `rows` more rows, and appends a runway to `file` at `path` if the last one is used up.
+    /// Notes that `rows` further rows have been stored in `file`, whose path is `path`. Appends a new runway if sled has
+    /// written past the end of the previous one.
     pub(super) fn extend(&mut self, file: &File, path: &Path, rows: u64) -> io::Result<()> {
         self.credit = self.credit.saturating_add(rows * BYTES_PER_ROW);
         if self.credit < SHORTEST_BYTES {
             return Ok(());
         }
         let length = file.metadata()?.len();
-        let pages = self.credit.min(LONGEST.0).min(length / LONGEST.1) / PAGE.len() as u64;
+        let pages = self.credit.min(LONGEST_BYTES).min(length / FILE_DIVISOR) / PAGE.len() as u64;
         let bytes = pages * PAGE.len() as u64;
         if length <= self.end || bytes < SHORTEST_BYTES {
             return Ok(());
@@ -65,7 +69,7 @@ mod tests {
             let before = length();
             runway.extend(file.as_file(), file.path(), 1).unwrap();
             zeros += length() - before;
-            assert!(length() - end <= (end / LONGEST.1).min(LONGEST.0), "{} bytes for {end}", length());
+            assert!(length() - end <= (end / FILE_DIVISOR).min(LONGEST_BYTES), "{} bytes for {end}", length());
         }
         let content = std::fs::read(file.path()).unwrap();
         assert_eq!(content.iter().take_while(|byte| **byte == 7).count() as u64, rows * row_bytes);
@@ -74,7 +78,7 @@ mod tests {
 
     #[test]
     fn small_rows_seldom_make_a_large_file_longer() {
-        let before_first_runway = SHORTEST_BYTES * LONGEST.1 / 256;
+        let before_first_runway = SHORTEST_BYTES * FILE_DIVISOR / 256;
         let (growing, _) = write_rows(256);
         assert!(growing < before_first_runway + 50, "{growing} rows");
     }

@@ -22,9 +22,9 @@ use crate::model::{DEFAULT_BEAT_TIMEOUT_MS, Instance, InstanceKey, Row, ServiceK
 use crate::registry::{Lookup, Registry, Slot, fingerprint, is_cluster_name, is_storable_name};
 use crate::store::check_size;
 
-/// Raft does replicate the health that an operator sets for an instance without checks. A copy that arrives within this
-/// many ms after such a change may have been sent before it, so its health is ignored. If the two nodes really differ,
-/// their next comparison shows that.
+/// For this many ms after a change of a persistent instance without health checks, the health in copies from other nodes
+/// is ignored. An operator sets the health of such an instance through Raft, and a copy that was sent before would undo
+/// that. If two nodes really differ, their next comparison repairs it.
 const IN_FLIGHT_MS: u64 = 3_000;
 
 /// Compares instances that another node has sent with those in the registry. Returns the steps that store the newer
@@ -90,8 +90,8 @@ impl Merger<'_> {
         let key = &fact.key;
         let found = self.registry.look_up(key);
         if !key.ephemeral {
-            // Raft replicates persistent instances, but not their health. So only adopt the health from the received
-            // copy.
+            // Raft replicates persistent instances, but not the results of health checks. So only adopt the health from
+            // the received copy.
             let is_fresh = |slot: &Arc<Slot>| self.is_recent(slot.last_beat_ms(), IN_FLIGHT_MS);
             if !(found.slot.as_ref().is_some_and(is_fresh) && self.registry.is_unchecked(key)) {
                 self.steps.extend(Step::health(found, fact.instance.healthy));
