@@ -9,6 +9,7 @@ use super::{PROPERTIES, leader};
 use crate::client::{Answer, Client, form};
 use crate::cluster::trio::{Trio, serves};
 use crate::cluster::watch::list;
+use crate::server::Server;
 use crate::wait::wait_until;
 
 const SERVICE: &str = "lost-majority";
@@ -82,9 +83,7 @@ fn an_operator_can_let_the_last_of_three_nodes_continue_alone() {
     trio.kill9(&[0, 1, 2]);
     lose_disk(&trio, 0);
     fs::rename(trio.servers[2].home().join("data"), trio.servers[2].home().join("lost")).expect("a folder of data");
-    for server in &mut trio.servers {
-        server.spawn();
-    }
+    trio.servers.iter_mut().for_each(Server::restart_without_peers);
     wait_until(LIMIT, "the survivor serves", || serves(addresses[survivor]).then_some(()).ok_or_else(String::new));
     for server in addresses {
         let mut answer = None;
