@@ -54,6 +54,7 @@ pub use crate::store::StoreStats;
 pub(crate) use crate::store::room;
 use crate::store::{self, Progress, RestoreReport, Store};
 use answers::Waiter;
+pub(crate) use answers::take_outcomes_together;
 pub(crate) use author::Author;
 use batch::{Batch, Effects, Stored};
 use feed::Feed;

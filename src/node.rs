@@ -197,7 +197,8 @@ fn runtime() -> Result<Runtime> {
     // node also works when this call fails.
     #[cfg(target_os = "linux")]
     let _ = rustix::thread::disable_transparent_huge_pages(true);
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().thread_name("http").build();
+    let mut builder = tokio::runtime::Builder::new_multi_thread();
+    let runtime = builder.enable_all().thread_name("http").on_thread_start(commit::take_outcomes_together).build();
     runtime.map_err(|e| Error::Setup(format!("the runtime can't start: {e}")))
 }
 

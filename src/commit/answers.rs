@@ -1,22 +1,34 @@
 //! Brings the outcomes of a batch back to the callers that wait for them.
 //!
 //! Waking a task from a thread outside its runtime takes a lock, and often a system call. So the outcomes of a batch go
-//! to the callers' runtime together, as one task, which wakes the callers from within.
+//! to the node's runtime together, as one task, which wakes the callers from within. Callers elsewhere are woken one by
+//! one, because their runtime may be blocked until they have their outcomes.
 
+use std::cell::Cell;
 use std::time::Instant;
 
-use tokio::runtime::{Handle, RuntimeFlavor};
+use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 
 use super::{Status, stopping};
 use crate::error::Result;
 use crate::model::command::Outcome;
 
+thread_local! {
+    static TAKES_PARCELS: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Lets callers on this thread get their outcomes through a task in their runtime. No worker of that runtime may ever
+/// block while it waits for an outcome.
+pub(crate) fn take_outcomes_together() {
+    TAKES_PARCELS.set(true);
+}
+
 /// A caller that waits for the outcome of a command.
 pub(super) struct Waiter {
     reply: oneshot::Sender<Result<Outcome>>,
     since: Instant,
-    /// The runtime in which the command was queued.
+    /// The runtime in which the command was queued, if it takes outcomes together.
     runtime: Option<Handle>,
 }
 
@@ -24,8 +36,7 @@ impl Waiter {
     /// Returns a waiter, and the future that gets its outcome.
     pub(super) fn new() -> (Self, impl Future<Output = Result<Outcome>> + Send + use<>) {
         let (reply, answer) = oneshot::channel();
-        // A runtime without threads of its own may never run again, while its caller waits elsewhere.
-        let runtime = Handle::try_current().ok().filter(|own| own.runtime_flavor() == RuntimeFlavor::MultiThread);
+        let runtime = TAKES_PARCELS.get().then(Handle::try_current).and_then(std::result::Result::ok);
         (Self { reply, since: Instant::now(), runtime }, async { answer.await.unwrap_or_else(|_| Err(stopping())) })
     }
 }
@@ -82,9 +93,10 @@ mod tests {
 
     #[test]
     fn each_caller_gets_its_own_outcome_wherever_it_waits() {
-        let (one, other, idle) = (runtime(), runtime(), Builder::new_current_thread().build().unwrap());
-        let [first, second, idle] = [&one, &other, &idle].map(|runtime| Some(runtime.handle()));
-        for homes in [&[first][..], &[None, None], &[idle, idle], &[first, first, second, None, idle, first]] {
+        take_outcomes_together();
+        let (one, other) = (runtime(), runtime());
+        let [first, second] = [&one, &other].map(|runtime| Some(runtime.handle()));
+        for homes in [&[first][..], &[None, None], &[first, first, second, None, first]] {
             for (at, answer) in (0..).zip(delivered(homes)) {
                 assert_eq!(one.block_on(answer), Ok(Outcome::Applied(at)));
             }
@@ -92,7 +104,18 @@ mod tests {
     }
 
     #[test]
+    fn only_a_runtime_that_asks_for_it_has_to_run_a_task_for_its_outcomes() {
+        let arrived_at_once = |callers: Runtime| {
+            let blocking = async { delivered(&[None; 3]).into_iter().filter_map(FutureExt::now_or_never).count() };
+            callers.block_on(callers.spawn(blocking)).unwrap()
+        };
+        let asking = Builder::new_multi_thread().worker_threads(1).on_thread_start(take_outcomes_together).build();
+        assert_eq!([runtime(), asking.unwrap()].map(arrived_at_once), [3, 0]);
+    }
+
+    #[test]
     fn outcomes_arrive_although_their_runtime_has_ended() {
+        take_outcomes_together();
         let ended = runtime().handle().clone();
         for (at, answer) in (0..).zip(delivered(&[Some(&ended); 3])) {
             assert_eq!(answer.now_or_never(), Some(Ok(Outcome::Applied(at))));
