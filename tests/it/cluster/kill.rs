@@ -16,7 +16,7 @@ use super::churn::{self, Churner};
 use super::clients::{self, population};
 use super::raft::history::{Fate, History};
 use super::raft::writer::{Kills, Writer, everything};
-use super::raft::{PROPERTIES, leader, leader_of};
+use super::raft::{PROPERTIES, leader_of};
 use super::trio::Trio;
 use super::watch::{self, Ledger};
 use crate::population::{say, setting};
@@ -125,7 +125,6 @@ fn kills_lose_neither_living_instances_nor_acknowledged_writes() {
     say(&format!("cluster kill test: {rounds} rounds, NACRE_KILL_SEED={seed}"));
     let (began, mut rng) = (Instant::now(), Rng::with_seed(seed));
     let mut trio = Trio::start(PROPERTIES);
-    leader(&trio, &[0, 1, 2]);
     let addresses = trio.addresses();
     let instances = population(2, 6);
     let wanted = watch::wanted(&instances);

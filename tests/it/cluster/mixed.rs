@@ -325,8 +325,9 @@ fn point_4_changes_and_checksums_are_sent_and_differences_are_loaded() {
         seen.json()[key(&own)]["value"]["instanceList"].as_array().is_some_and(|list| list.len() == 3)
     });
     check_push(&pushed);
-    let sum = mixed.fake.wait_for(SOON, "PUT", CHECKSUM, |seen| seen.json().get(key(&own)).is_some());
-    assert_eq!(sum.json()[key(&own)], "0f0a6d3ac2364d4b0ae33be614a96271");
+    // An earlier checksum may cover only some of the three instances.
+    let sum =
+        mixed.fake.wait_for(SOON, "PUT", CHECKSUM, |seen| seen.json()[key(&own)] == "0f0a6d3ac2364d4b0ae33be614a96271");
     assert_eq!(sum.header("User-Agent"), Some("Nacos-Server:1.4.8"));
     for key in sum.json().as_object().expect("a map").keys() {
         let name = key.rsplit("##").next().expect("a name");

@@ -12,32 +12,13 @@ pub(super) mod writer;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use serde_json::Value;
-
-use super::trio::Trio;
-use crate::client::Client;
+use super::trio::{Trio, group_of};
 use crate::wait::wait_until;
 
 /// Empty services must not be removed during these tests.
 pub(super) const PROPERTIES: &str = "nacos.naming.empty-service.auto-clean=false\n";
 /// The nodes must agree on a leader within this time.
 const LEADER_LIMIT: Duration = Duration::from_secs(20);
-
-/// The leader and the voters, sorted by address, as the node at `asked` knows them.
-fn group_of(asked: SocketAddr) -> Option<(Option<SocketAddr>, Vec<SocketAddr>)> {
-    let answer = Client::new(asked).get("/nacos/v1/core/cluster/nodes").ok()?;
-    let body: Value = serde_json::from_slice(&answer.body).ok()?;
-    let own = body["data"].as_array()?.iter().find(|node| node["address"] == asked.to_string())?;
-    let group = &own["extendInfo"]["raftMetaData"]["metaDataMap"]["naming_persistent_service"];
-    // These addresses contain the port that Nacos uses for Raft.
-    let address = |node: &Value| {
-        let node: SocketAddr = node.as_str()?.parse().ok()?;
-        Some(SocketAddr::new(node.ip(), node.port() + 1_000))
-    };
-    let mut voters: Vec<SocketAddr> = group["raftGroupMember"].as_array()?.iter().filter_map(address).collect();
-    voters.sort_by_key(SocketAddr::to_string);
-    Some((address(&group["leader"]), voters))
-}
 
 /// The address of the leader as the node at `asked` knows it.
 pub(super) fn leader_of(asked: SocketAddr) -> Option<SocketAddr> {

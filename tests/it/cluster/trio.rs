@@ -51,6 +51,22 @@ pub(crate) fn healthy(server: SocketAddr) -> Option<Vec<String>> {
     Some(healthy)
 }
 
+/// The leader and the voters, sorted by address, as the node at `asked` knows them.
+pub(super) fn group_of(asked: SocketAddr) -> Option<(Option<SocketAddr>, Vec<SocketAddr>)> {
+    let answer = Client::new(asked).get("/nacos/v1/core/cluster/nodes").ok()?;
+    let body: Value = serde_json::from_slice(&answer.body).ok()?;
+    let own = body["data"].as_array()?.iter().find(|node| node["address"] == asked.to_string())?;
+    let group = &own["extendInfo"]["raftMetaData"]["metaDataMap"]["naming_persistent_service"];
+    // These addresses contain the port that Nacos uses for Raft.
+    let address = |node: &Value| {
+        let node: SocketAddr = node.as_str()?.parse().ok()?;
+        Some(SocketAddr::new(node.ip(), node.port() + 1_000))
+    };
+    let mut voters: Vec<SocketAddr> = group["raftGroupMember"].as_array()?.iter().filter_map(address).collect();
+    voters.sort_by_key(SocketAddr::to_string);
+    Some((address(&group["leader"]), voters))
+}
+
 /// Whether the node answers clients.
 pub(crate) fn serves(server: SocketAddr) -> bool {
     let answer = Client::new(server).get("/nacos/v1/ns/instance/list?serviceName=nobody");
@@ -65,7 +81,7 @@ pub(crate) fn owned_by(place: usize, count: usize, hint: &str) -> String {
 }
 
 impl Trio {
-    /// Starts three nodes on the loopback interface and waits until they see each other.
+    /// Starts three nodes on the loopback interface, and waits as [`started`](Self::started) does.
     pub(crate) fn start(properties: &str) -> Self {
         let trio = Self::stopped(properties, |_, _| Ipv4Addr::LOCALHOST);
         trio.started()
@@ -99,9 +115,16 @@ impl Trio {
         self.name_all();
     }
 
-    /// Starts all nodes and waits until they see each other.
+    /// Starts all nodes and waits until they see each other and have founded their Raft group. Nodes are ready before
+    /// that, but the founding needs all three, so no test may stop one earlier.
     pub(crate) fn started(mut self) -> Self {
         self.start_again(&[0, 1, 2]);
+        for address in self.addresses() {
+            wait_until(UP_LIMIT, "a leader and three voters", || match group_of(address) {
+                Some((Some(_), voters)) if voters.len() == 3 => Ok(()),
+                group => Err(format!("{address} knows {group:?}")),
+            });
+        }
         self
     }
 

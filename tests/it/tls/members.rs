@@ -171,11 +171,6 @@ fn members_may_share_one_self_signed_certificate_and_send_nothing_to_one_without
         Ipv4Addr::LOCALHOST
     })
     .started();
-    // A new Raft group needs all its members. An agreed change shows that it has been founded.
-    wait_until(PATIENCE, "the first publication", || {
-        let answer = send(&trio.servers[0], "POST /v1/cs/configs?dataId=first&group=G&content=1").text();
-        if answer == "true" { Ok(()) } else { Err(answer) }
-    });
     trio.kill9(&[2]);
     trio.servers[2].configure("");
     trio.servers[2].restart_without_peers();

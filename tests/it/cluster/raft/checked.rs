@@ -68,7 +68,6 @@ fn only_the_owner_checks_instances_and_all_nodes_show_the_results() {
     let stop = Arc::new(AtomicBool::new(false));
     let listening = listen(listener, stop.clone());
     let trio = Trio::start(&[PROPERTIES, "management.endpoints.web.exposure.include=*\n"].concat());
-    leader(&trio, &[0, 1, 2]);
     let pairs = [("serviceName", SERVICE), ("ip", "127.0.0.1"), ("port", &*port), ("ephemeral", "false")];
     let target = format!("/nacos/v1/ns/instance?{}", form(&pairs));
     let answer = Client::new(trio.addresses()[0]).send("POST", &target, &[], None).expect("an answer");
@@ -94,7 +93,6 @@ fn only_the_owner_checks_instances_and_all_nodes_show_the_results() {
 #[test]
 fn health_that_was_set_by_request_outlasts_the_return_of_the_owner() {
     let mut trio = Trio::start(PROPERTIES);
-    leader(&trio, &[0, 1, 2]);
     let owner = hash(&format!("DEFAULT_GROUP@@{SERVICE}")) as usize % 3;
     let others = [(owner + 1) % 3, (owner + 2) % 3];
     let through = trio.addresses()[others[0]];

@@ -151,6 +151,13 @@ fn one_becomes_three(earlier: Duration) {
         &[("serviceName", "kept"), ("ip", "10.6.0.3"), ("port", "80"), ("ephemeral", "false")],
     );
     trio.start_again(&[first]);
-    let list = shown(addresses[first]).expect("all of it")[0]["hosts"].as_array().map(Vec::len);
-    assert_eq!(list, Some(2), "an instance that was removed meanwhile must not come back");
+    // The node lists what it has restored until it has caught up.
+    wait_until(
+        JOINED,
+        "the instance that was removed meanwhile is gone",
+        || match shown(addresses[first])?[0]["hosts"].as_array().map(Vec::len) {
+            Some(2) => Ok(()),
+            count => Err(format!("{count:?} instances")),
+        },
+    );
 }

@@ -66,7 +66,6 @@ fn go_on_alone(trio: &Trio, number: usize) -> String {
 fn an_operator_can_let_the_last_of_three_nodes_continue_alone() {
     let mut trio = Trio::start(&[PROPERTIES, "management.endpoints.web.exposure.include=*\n"].concat());
     let addresses = trio.addresses();
-    leader(&trio, &[0, 1, 2]);
     for (server, ip) in addresses.iter().zip(["10.7.0.1", "10.7.0.2", "10.7.0.3"]) {
         let answer = register(*server, ip);
         assert_eq!(answer.status, 200, "{}", answer.text());

@@ -4,9 +4,9 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use super::{PROPERTIES, group_of, leader};
+use super::PROPERTIES;
 use crate::client::{Client, form};
-use crate::cluster::trio::{Trio, name_members};
+use crate::cluster::trio::{Trio, group_of, name_members};
 use crate::cluster::watch::list;
 use crate::wait::wait_until;
 
@@ -22,7 +22,6 @@ struct ChangingCluster {
 impl ChangingCluster {
     fn begin() -> Self {
         let trio = Trio::start(PROPERTIES);
-        leader(&trio, &[0, 1, 2]);
         let mut cluster = Self { trio, acknowledged: Vec::new() };
         cluster.write(&[0, 1, 2]);
         cluster

@@ -97,6 +97,7 @@ fn eight_writers_lose_no_increase_while_leaders_are_killed() {
 async fn no_member_says_not_found_unless_it_is_sure() {
     let mut cluster = Cluster::start_with(&[]);
     let (addresses, large) = (cluster.trio.addresses(), noise(1, 400_000));
+    wait_until(PATIENCE, "certainty", || (read(addresses[2], "a").status == 404).then_some(()).ok_or_else(String::new));
     let mut client = Client::connect_lively(cluster.port(2)).await;
     client.succeed("ConfigBatchListenRequest", listening("", "a", "")).await;
     publish_first(addresses[0], "a", &large);
