@@ -439,9 +439,8 @@ impl Committer {
             // The disk may have free space by now.
             self.mend(pause);
         }
-        let wall_ms = wall_now_ms();
-        self.store.note_ahead(self.time.ahead_ms(wall_ms));
-        self.store.close(self.registry.row_count() as u64, wall_ms)
+        self.store.note_ahead(self.time.ahead_ms());
+        self.store.close(self.registry.row_count() as u64, wall_now_ms())
     }
 
     /// Lets other threads run as long as they add commands to the queue.

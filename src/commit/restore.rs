@@ -37,7 +37,7 @@ pub(super) fn restore(
         rows.into_iter().for_each(|row| last_us = last_us.max(apply(registry, row, now_ms)));
     };
     let (mut store, mut report) = Store::open(options.store.clone(), wall_now_ms(), &mut apply, progress)?;
-    let time = ClusterTime::new(options.node, wall_now_ms(), report.ahead_ms);
+    let time = ClusterTime::ahead_by(options.node, report.ahead_ms);
     time.see(last_us);
     registry.remove_idle();
     registry.raise_ref_floor(report.last_alive_ms.unwrap_or_default());

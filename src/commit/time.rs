@@ -1,7 +1,7 @@
 //! Runs the clock that all nodes of a cluster share. The times of this clock show which of two changes was later.
 //! [`ClusterClock`] calculates them, and this module passes it the time of the system's monotonic clock.
 
-use std::time::Instant;
+use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
 use crate::model::clock::ClusterClock;
 use crate::model::fact::Stamp;
@@ -19,7 +19,16 @@ impl ClusterTime {
     /// ahead of the Unix time, because it adopts later times from other nodes. `ahead_ms` is the difference that it had
     /// before the node stopped.
     pub fn new(node: u32, wall_ms: u64, ahead_ms: u64) -> Self {
-        let time_us = wall_ms.saturating_add(ahead_ms).saturating_mul(1_000);
+        Self::showing(node, wall_ms.saturating_add(ahead_ms).saturating_mul(1_000))
+    }
+
+    /// Like [`new`](Self::new), but reads the system clock itself, to the microsecond. The journal orders the times of
+    /// both clocks, so even a part of a millisecond between them would swap changes that follow each other closely.
+    pub(super) fn ahead_by(node: u32, ahead_ms: u64) -> Self {
+        Self::showing(node, wall_now_us().saturating_add(ahead_ms.saturating_mul(1_000)))
+    }
+
+    fn showing(node: u32, time_us: u64) -> Self {
         Self { clock: ClusterClock::new(node, time_us), began: Instant::now() }
     }
 
@@ -47,9 +56,30 @@ impl ClusterTime {
         self.clock.stamp(self.steady_us())
     }
 
-    /// Returns how many ms this clock is ahead of `wall_ms`, the Unix time of the system clock. A difference arises
-    /// when this clock adopts a later time from another node.
-    pub(super) fn ahead_ms(&self, wall_ms: u64) -> u64 {
-        (self.now_us() / 1_000).saturating_sub(wall_ms)
+    /// Returns how many whole ms this clock is ahead of the system clock. A difference arises when this clock adopts a
+    /// later time from another node.
+    pub(super) fn ahead_ms(&self) -> u64 {
+        // The system clock is read last, so that the time between the readings never counts as a lead.
+        self.now_us().saturating_sub(wall_now_us()) / 1_000
+    }
+}
+
+fn wall_now_us() -> u64 {
+    SystemTime::now().duration_since(UNIX_EPOCH).map(|since| since.as_micros() as u64).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_new_clock_agrees_with_the_system_clock_and_gains_no_lead() {
+        for ahead_ms in [0, 300_000].repeat(100) {
+            let before_us = wall_now_us();
+            let time = ClusterTime::ahead_by(1, ahead_ms);
+            let shown_us = time.now_us() - ahead_ms * 1_000;
+            assert!((before_us..=wall_now_us()).contains(&shown_us), "{shown_us} after {before_us}");
+            assert!((ahead_ms / 2..=ahead_ms).contains(&time.ahead_ms()));
+        }
     }
 }

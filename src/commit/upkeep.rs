@@ -55,9 +55,8 @@ impl Committer {
         // `tick` also records on disk that the node is still running. So call it even while the store takes no other
         // writes.
         let rows = || self.registry.row_count() as u64;
-        let wall_ms = wall_now_ms();
-        self.store.note_ahead(self.time.ahead_ms(wall_ms));
-        let ticked = self.store.tick(wall_ms, rows);
+        self.store.note_ahead(self.time.ahead_ms());
+        let ticked = self.store.tick(wall_now_ms(), rows);
         let is_compaction_due = self.measure();
         let done = match self.retry {
             Some((at, pause)) if now >= at => return self.mend(pause),

@@ -110,6 +110,25 @@ fn every_change_has_its_author_and_each_user_sees_what_they_may_read() {
 }
 
 #[test]
+fn publications_and_other_changes_keep_their_order_within_a_millisecond() {
+    // The two kinds get their times from different clocks, which each start aligns anew.
+    let mut server = Server::start(&["--durability", "written"]);
+    for round in 0..3 {
+        let mut client = server.client();
+        for port in round * 50 + 1..=round * 50 + 50 {
+            let instance = format!("ns/instance?serviceName=s&ip=127.0.0.9&port={port}&{KEEP}");
+            for target in [instance, format!("cs/configs?group=G&dataId=d{port}&content=a")] {
+                assert_eq!(client.send("POST", &format!("/nacos/v1/{target}"), &[], None).unwrap().status, 200);
+            }
+        }
+        server.term();
+        server.restart();
+    }
+    let kinds = lines(&entries(&server, "kind=instance,configuration"), "kind");
+    assert_eq!(kinds, ["instance", "configuration"].repeat(150));
+}
+
+#[test]
 fn an_import_has_an_entry_and_a_log_line_for_each_text_even_after_a_kill() {
     let mut server = Server::start(&[]);
     let mut archive = zip::ZipWriter::new(std::io::Cursor::new(Vec::new()));
