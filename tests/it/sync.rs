@@ -1,5 +1,5 @@
 //! Counts with strace how often the node syncs the disk. In the durability mode `synced`, one sync covers a whole
-//! batch. In the mode `written` there are hardly any, and subscriptions never cause one.
+//! batch. In the mode `written` there is about one per second, and subscriptions never cause one.
 
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader};
@@ -14,7 +14,7 @@ use crate::population::{register, say, skip};
 use crate::server::Server;
 
 const WRITERS: u64 = 64;
-/// The number of requests is fixed, so that the limits below mean the same on a slow machine.
+/// The number of requests is fixed, so that only the duration differs on a slow machine.
 const REQUESTS: u64 = WRITERS * 64;
 
 /// Number of system calls by name.
@@ -136,10 +136,11 @@ fn synced_batches_need_one_sync_and_written_ones_hardly_any() {
     // The end of the log is also synced once per second.
     let more = took.as_secs() + 5;
     assert!((batches..=batches + more).contains(&calls.fdatasync), "{} syncs of {batches} batches", calls.fdatasync);
-    let Load { batches, calls, .. } = load("written").expect("strace attached before");
+    let Load { took, batches, calls } = load("written").expect("strace attached before");
     assert!(batches < REQUESTS, "{REQUESTS} requests in {batches} batches");
-    // Sled itself syncs once for every 512 KiB.
-    assert!(calls.fdatasync < REQUESTS / 1_000, "{} syncs of {REQUESTS} requests", calls.fdatasync);
+    // The store syncs once per second, and after every 512 KiB.
+    let most = took.as_secs() + 1 + REQUESTS / 1_000;
+    assert!(calls.fdatasync <= most, "{} syncs of {REQUESTS} requests in {took:?}", calls.fdatasync);
 }
 
 const SUBSCRIPTIONS: u16 = 1_000;
