@@ -10,6 +10,8 @@ use crate::registry::RowCursor;
 
 /// Interval at which the committer looks after the store.
 const HOUSEKEEPING: Duration = Duration::from_millis(100);
+/// The same interval until the disk has been measured once, because the journal waits for that.
+const FIRST_SURVEY_PAUSE: Duration = Duration::from_millis(1);
 /// The pause between two steps of a compaction, and the same while publications wait for its end.
 const COMPACTION_PAUSE: (Duration, Duration) = (Duration::from_millis(10), Duration::from_millis(1));
 /// If the store on disk has failed, the node tries to write all data to a new store. These are the shortest and the
@@ -25,6 +27,7 @@ impl Committer {
         match self.store.is_compacting() {
             true if self.store.room().strain(Bound::Data) >= strain::WAIT => COMPACTION_PAUSE.1,
             true => COMPACTION_PAUSE.0,
+            false if self.store.room().is_unmeasured() => FIRST_SURVEY_PAUSE,
             false => HOUSEKEEPING,
         }
     }

@@ -21,6 +21,8 @@ use crate::registry::Registry;
 
 /// The notes are written this often. A kill loses those of the last period.
 const TICK: Duration = Duration::from_millis(200);
+/// The journal waits at most this long for the first survey of the disk. A node that stops at once makes none.
+const SURVEY_WAIT: Duration = Duration::from_secs(2);
 /// The size is checked this often.
 const SIZE_CHECK: Duration = Duration::from_secs(1);
 /// The age is checked this often.
@@ -169,6 +171,11 @@ impl Writer {
 
     /// Notes the downtime, and what has changed since the journal was last written.
     fn begin(&mut self, (mut present, entries): (Present, Vec<Entry>)) {
+        // Before the survey, all lists seem to fit. They could take the room that an interrupted compaction needs.
+        let deadline = Instant::now() + SURVEY_WAIT;
+        while self.room.is_unmeasured() && Instant::now() < deadline {
+            std::thread::sleep(Duration::from_millis(1));
+        }
         let (until_ms, gap) = (present.at_ms, Some((self.database.marks.until_ms, Why::Downtime)));
         if !self.has_room_for_lists() {
             present.lists = None;

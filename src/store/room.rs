@@ -51,6 +51,7 @@ pub(crate) type CopyTurn = OwnedMutexGuard<()>;
 #[derive(Debug, Default)]
 pub(crate) struct Room {
     state: Mutex<State>,
+    is_on_disk: bool,
     turn: Arc<tokio::sync::Mutex<()>>,
     /// Whether a compaction may be waiting for the turn. It goes before snapshots, because it frees more space.
     pub(super) is_compaction_next: AtomicBool,
@@ -83,7 +84,12 @@ struct State {
 impl Room {
     /// Returns the room of a store on disk, whose first survey will show whether a compaction is due.
     pub(super) fn unmeasured() -> Self {
-        Self { is_compaction_next: true.into(), ..Self::default() }
+        Self { is_on_disk: true, is_compaction_next: true.into(), ..Self::default() }
+    }
+
+    /// Whether the first survey is still to come. Until then, nothing is known to be limited.
+    pub(crate) fn is_unmeasured(&self) -> bool {
+        self.is_on_disk && self.survey().is_none()
     }
 
     /// Returns the latest survey. There is none if nothing is stored.

@@ -297,6 +297,27 @@ fn a_full_journal_keeps_its_size_and_what_operators_did() {
 }
 
 #[test]
+fn a_start_writes_no_lists_that_are_too_large_for_the_journal() {
+    let mut server = Server::configured(&["--durability", "written"], "nacre.journal.max-bytes=1MB");
+    let filler = "x".repeat(5_000);
+    for port in 1..=600 {
+        change(&server, "POST", &format!("ns/instance?serviceName=s&ip=10.0.0.1&port={port}&{KEEP},a={filler}"));
+    }
+    server.term();
+    fs::remove_file(server.home().join("data/journal.db")).unwrap();
+    let warnings = |server: &Server| server.whole_log().matches("don't fit into the journal").count();
+    let before = warnings(&server);
+    server.restart();
+    wait_until(PATIENCE, "a gap for lack of room", || {
+        let answer = send(&server, "GET", "journal/instances?serviceName=s").text();
+        if answer.contains("\"room\"") { Ok(()) } else { Err(format!("{answer:.200}")) }
+    });
+    server.term();
+    let bytes = fs::metadata(server.home().join("data/journal.db")).unwrap().len();
+    assert!(bytes < 200_000 && warnings(&server) == before, "{bytes} bytes: {}", server.log());
+}
+
+#[test]
 fn the_command_prints_follows_and_reads_a_stopped_node() {
     let mut server = Server::start(&[]);
     let (address, home) = (server.address().to_string(), server.home().display().to_string());
