@@ -27,7 +27,7 @@ impl Committer {
         match self.store.is_compacting() {
             true if self.store.room().strain(Bound::Data) >= strain::WAIT => COMPACTION_PAUSE.1,
             true => COMPACTION_PAUSE.0,
-            false if self.store.room().is_unmeasured() => FIRST_SURVEY_PAUSE,
+            false if self.store.room().awaits_first_survey() => FIRST_SURVEY_PAUSE,
             false => HOUSEKEEPING,
         }
     }

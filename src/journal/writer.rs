@@ -21,8 +21,6 @@ use crate::registry::Registry;
 
 /// The notes are written this often. A kill loses those of the last period.
 const TICK: Duration = Duration::from_millis(200);
-/// The journal waits at most this long for the first survey of the disk. A node that stops at once makes none.
-const SURVEY_WAIT: Duration = Duration::from_secs(2);
 /// The size is checked this often.
 const SIZE_CHECK: Duration = Duration::from_secs(1);
 /// The age is checked this often.
@@ -172,12 +170,12 @@ impl Writer {
     /// Notes the downtime, and what has changed since the journal was last written.
     fn begin(&mut self, (mut present, entries): (Present, Vec<Entry>)) {
         // Before the survey, all lists seem to fit. They could take the room that an interrupted compaction needs.
-        let deadline = Instant::now() + SURVEY_WAIT;
-        while self.room.is_unmeasured() && Instant::now() < deadline {
+        while self.room.awaits_first_survey() {
             std::thread::sleep(Duration::from_millis(1));
         }
         let (until_ms, gap) = (present.at_ms, Some((self.database.marks.until_ms, Why::Downtime)));
-        if !self.has_room_for_lists() {
+        let keeps_lists = !self.must_give_up_lists() && self.database.has_lists().unwrap_or(false);
+        if !keeps_lists && !self.has_room_for_lists() {
             present.lists = None;
             self.shared.feed.interrupt(until_ms, Why::Room);
         }
@@ -291,6 +289,11 @@ impl Writer {
         self.lists_bytes() <= self.limit_bytes() / 5 && Instant::now() >= self.lists_from
     }
 
+    /// Lists that the journal has may grow a little further, so that they don't come and go.
+    fn must_give_up_lists(&self) -> bool {
+        self.lists_bytes() > self.limit_bytes() / 4
+    }
+
     fn lists_bytes(&self) -> u64 {
         self.room.live().others.max(self.registry.instance_count() as u64 * INSTANCE_BYTES)
     }
@@ -339,7 +342,7 @@ impl Writer {
             let removed = fs::remove_file(dir.join(DAMAGED_FILE));
             tracing::warn!(?removed, "the damaged journal is removed, because the new one needs its room");
         }
-        if self.lists_bytes() > limit / 4 && self.database.has_lists()? {
+        if self.must_give_up_lists() && self.database.has_lists()? {
             self.interrupt();
         }
         if used > goal {

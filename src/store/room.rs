@@ -23,7 +23,8 @@ use std::fs::File;
 use std::path::Path;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use tokio::sync::OwnedMutexGuard;
@@ -52,6 +53,8 @@ pub(crate) type CopyTurn = OwnedMutexGuard<()>;
 pub(crate) struct Room {
     state: Mutex<State>,
     is_on_disk: bool,
+    /// Since when the first survey is awaited.
+    awaited: OnceLock<Instant>,
     turn: Arc<tokio::sync::Mutex<()>>,
     /// Whether a compaction may be waiting for the turn. It goes before snapshots, because it frees more space.
     pub(super) is_compaction_next: AtomicBool,
@@ -87,9 +90,10 @@ impl Room {
         Self { is_on_disk: true, is_compaction_next: true.into(), ..Self::default() }
     }
 
-    /// Whether the first survey is still to come. Until then, nothing is known to be limited.
-    pub(crate) fn is_unmeasured(&self) -> bool {
-        self.is_on_disk && self.survey().is_none()
+    /// Whether it is worth waiting for the first survey. It may never come, for example if the node stops at once.
+    pub(crate) fn awaits_first_survey(&self) -> bool {
+        const PATIENCE: Duration = Duration::from_secs(2);
+        self.is_on_disk && self.survey().is_none() && self.awaited.get_or_init(Instant::now).elapsed() < PATIENCE
     }
 
     /// Returns the latest survey. There is none if nothing is stored.

@@ -318,6 +318,22 @@ fn a_start_writes_no_lists_that_are_too_large_for_the_journal() {
 }
 
 #[test]
+fn a_start_keeps_the_lists_that_the_running_node_kept() {
+    let mut server = Server::configured(&["--durability", "written"], "nacre.journal.max-bytes=1MB");
+    // These take between a fifth and a quarter of the limit.
+    let filler = "x".repeat(5_000);
+    for port in 1..=45 {
+        change(&server, "POST", &format!("ns/instance?serviceName=s&ip=10.0.0.1&port={port}&{KEEP},a={filler}"));
+    }
+    server.term();
+    server.restart();
+    wait_until(PATIENCE, "the present list", || {
+        let answer = send(&server, "GET", "journal/instances?serviceName=s").text();
+        if answer.matches(&filler).count() == 45 { Ok(()) } else { Err(format!("{answer:.200}")) }
+    });
+}
+
+#[test]
 fn the_command_prints_follows_and_reads_a_stopped_node() {
     let mut server = Server::start(&[]);
     let (address, home) = (server.address().to_string(), server.home().display().to_string());
