@@ -296,14 +296,19 @@ fn a_full_journal_keeps_its_size_and_what_operators_did() {
     });
 }
 
-#[test]
-fn a_start_writes_no_lists_that_are_too_large_for_the_journal() {
+/// Starts a node with a journal of 1 MB, registers `instances` of the service `s` with this metadata, and stops it.
+fn stopped_with_small_journal(instances: u16, filler: &str) -> Server {
     let mut server = Server::configured(&["--durability", "written"], "nacre.journal.max-bytes=1MB");
-    let filler = "x".repeat(5_000);
-    for port in 1..=600 {
+    for port in 1..=instances {
         change(&server, "POST", &format!("ns/instance?serviceName=s&ip=10.0.0.1&port={port}&{KEEP},a={filler}"));
     }
     server.term();
+    server
+}
+
+#[test]
+fn a_start_writes_no_lists_that_are_too_large_for_the_journal() {
+    let mut server = stopped_with_small_journal(600, &"x".repeat(5_000));
     fs::remove_file(server.home().join("data/journal.db")).unwrap();
     let warnings = |server: &Server| server.whole_log().matches("don't fit into the journal").count();
     let before = warnings(&server);
@@ -319,13 +324,10 @@ fn a_start_writes_no_lists_that_are_too_large_for_the_journal() {
 
 #[test]
 fn a_start_keeps_the_lists_that_the_running_node_kept() {
-    let mut server = Server::configured(&["--durability", "written"], "nacre.journal.max-bytes=1MB");
-    // These take between a fifth and a quarter of the limit.
+    // 45 such instances take between a fifth and a quarter of the journal's limit. The journal keeps lists of that
+    // size if it has them, but would not begin to store them.
     let filler = "x".repeat(5_000);
-    for port in 1..=45 {
-        change(&server, "POST", &format!("ns/instance?serviceName=s&ip=10.0.0.1&port={port}&{KEEP},a={filler}"));
-    }
-    server.term();
+    let mut server = stopped_with_small_journal(45, &filler);
     server.restart();
     wait_until(PATIENCE, "the present list", || {
         let answer = send(&server, "GET", "journal/instances?serviceName=s").text();
