@@ -10,7 +10,7 @@ use crate::registry::RowCursor;
 
 /// Interval at which the committer looks after the store.
 const HOUSEKEEPING: Duration = Duration::from_millis(100);
-/// The same interval until the disk has been measured once, because the journal waits for that.
+/// Replaces [`HOUSEKEEPING`] until the disk has been measured once, because the journal can't begin before that.
 const FIRST_SURVEY_PAUSE: Duration = Duration::from_millis(1);
 /// The pause between two steps of a compaction, and the same while publications wait for its end.
 const COMPACTION_PAUSE: (Duration, Duration) = (Duration::from_millis(10), Duration::from_millis(1));

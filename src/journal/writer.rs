@@ -169,7 +169,8 @@ impl Writer {
 
     /// Notes the downtime, and what has changed since the journal was last written.
     fn begin(&mut self, (mut present, entries): (Present, Vec<Entry>)) {
-        // Before the survey, all lists seem to fit. They could take the room that an interrupted compaction needs.
+        // Wait until the disk has been measured. Before that, lists of any size seem to fit, and writing them could use
+        // up the free space that the store needs for a compaction.
         while self.room.awaits_first_survey() {
             std::thread::sleep(Duration::from_millis(1));
         }
@@ -289,7 +290,8 @@ impl Writer {
         self.lists_bytes() <= self.limit_bytes() / 5 && Instant::now() >= self.lists_from
     }
 
-    /// Lists that the journal has may grow a little further, so that they don't come and go.
+    /// Whether the lists have grown too large to keep. This threshold is higher than that of `has_room_for_lists`, so
+    /// that lists near it are not dropped and stored again in turns.
     fn must_give_up_lists(&self) -> bool {
         self.lists_bytes() > self.limit_bytes() / 4
     }

@@ -52,8 +52,9 @@ pub(crate) type CopyTurn = OwnedMutexGuard<()>;
 #[derive(Debug, Default)]
 pub(crate) struct Room {
     state: Mutex<State>,
+    /// This is false if the node stores nothing. Then no survey is ever made.
     is_on_disk: bool,
-    /// Since when the first survey is awaited.
+    /// The time at which [`Self::awaits_first_survey`] first found no survey. Its time limit counts from then.
     awaited: OnceLock<Instant>,
     turn: Arc<tokio::sync::Mutex<()>>,
     /// Whether a compaction may be waiting for the turn. It goes before snapshots, because it frees more space.
@@ -90,7 +91,8 @@ impl Room {
         Self { is_on_disk: true, is_compaction_next: true.into(), ..Self::default() }
     }
 
-    /// Whether it is worth waiting for the first survey. It may never come, for example if the node stops at once.
+    /// Whether the disk has not been measured yet and callers should wait for that. The wait has a time limit, because
+    /// a node that stops right after its start never measures the disk.
     pub(crate) fn awaits_first_survey(&self) -> bool {
         const PATIENCE: Duration = Duration::from_secs(2);
         self.is_on_disk && self.survey().is_none() && self.awaited.get_or_init(Instant::now).elapsed() < PATIENCE

@@ -186,7 +186,8 @@ async fn the_time_of_a_list_grows_when_a_client_changes_to_a_node_with_a_slow_cl
         before.register_in("DEFAULT_GROUP", service, "10.0.0.1").await;
         let list = |service| json!({"serviceName": service, "groupName": "DEFAULT_GROUP"});
         let old = before.succeed("ServiceQueryRequest", list(service)).await;
-        // Times are in whole ms, and the clock of the other node trails by the delay of a message.
+        // Without this pause, both lists could get the same millisecond, because the second node's clock lags by the
+        // time that a message between the nodes takes.
         sleep(Duration::from_millis(20)).await;
         after.register_in("DEFAULT_GROUP", service, "10.0.0.2").await;
         let new = after.succeed("ServiceQueryRequest", list(service)).await;
