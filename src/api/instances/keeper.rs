@@ -15,7 +15,7 @@
 mod orphans;
 mod standing;
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
@@ -132,7 +132,6 @@ struct Hold {
     connection: u64,
     number: u64,
     sent: Arc<Instance>,
-    is_settled: bool,
     /// Since when the client has owed a sign of life that another holder has given, in ms. It is passed over meanwhile.
     unanswered_ms: Option<u64>,
 }
@@ -165,6 +164,9 @@ pub struct Keeper {
     holds: BTreeMap<InstanceKey, Vec<Hold>>,
     /// The number of the latest registration.
     registrations: u64,
+    /// The connection, service and number of each [`Pending`] registration. The holds can't tell this, because an empty
+    /// batch adds none.
+    unsettled: BTreeSet<(u64, ServiceKey, u64)>,
     doubts: BTreeMap<InstanceKey, Doubt>,
     /// Held instances whose ports have not accepted a connection yet.
     unopened: BTreeMap<InstanceKey, Retry>,
@@ -180,7 +182,7 @@ pub struct Keeper {
 impl Keeper {
     /// Creates the keeper of a node that has just restored `registry`.
     pub fn new(registry: Arc<Registry>, override_ms: u64, now_ms: u64) -> Self {
-        let (connections, holds, doubts, unopened, orphans, contacts) = Default::default();
+        let (connections, holds, unsettled, doubts, unopened, orphans, contacts) = Default::default();
         let (registrations, apart_ms, round_ms, tasks) = (0, 0, now_ms + ROUND_MS, vec![Task::Search]);
         Self {
             registry,
@@ -188,6 +190,7 @@ impl Keeper {
             connections,
             holds,
             registrations,
+            unsettled,
             doubts,
             unopened,
             orphans,
@@ -252,9 +255,10 @@ impl Keeper {
             self.doubts.remove(&key);
             self.registry.held().add(key.clone());
             held.push((number, key.clone()));
-            let hold = Hold { connection, number, sent: Arc::new(sent), is_settled: false, unanswered_ms: None };
+            let hold = Hold { connection, number, sent: Arc::new(sent), unanswered_ms: None };
             self.holds.entry(key).or_insert_with(|| Vec::with_capacity(1)).push(hold);
         }
+        self.unsettled.insert((connection, service.clone(), number));
         Ok(Some((Pending { connection, service, number }, queued)))
     }
 
@@ -262,7 +266,9 @@ impl Keeper {
     /// If those have let go since, another command is returned.
     pub fn settle(&mut self, pending: &Pending, has_succeeded: bool, now_ms: u64) -> Option<Command> {
         let Pending { connection, ref service, number } = *pending;
+        let ticket = (connection, service.clone(), number);
         if !has_succeeded {
+            self.unsettled.remove(&ticket);
             self.release_where(connection, service, |of| of == number, now_ms);
             return None;
         }
@@ -271,6 +277,8 @@ impl Keeper {
             self.tasks.push(Task::Search);
         }
         let mut replaced = self.release_where(connection, service, |of| of < number, now_ms);
+        // This follows the release, which would otherwise review the instances that have just been registered.
+        self.unsettled.remove(&ticket);
         let held = self.connections.get(&connection)?.services.get(service).cloned();
         held.into_iter().flatten().for_each(|(_, key)| self.confirm(key, number, now_ms));
         replaced.retain(|key| self.registry.is_connected(key));

@@ -65,7 +65,6 @@ impl Keeper {
         let Some(hold) = self.holds.get_mut(&key).into_iter().flatten().find(|hold| hold.number == number) else {
             return;
         };
-        hold.is_settled = true;
         if let Some(known) = self.registry.find(&key).map(|slot| slot.instance()) {
             // Usually the registry has the same, and one copy serves both.
             if known == hold.sent && node_of(&known) == node_of(&hold.sent) {
@@ -109,13 +108,12 @@ impl Keeper {
         self.doubts.insert(key.clone(), doubt);
     }
 
-    /// Returns the latest registration of an instance, unless a command for it is still in the queue.
+    /// Returns the latest registration of an instance, unless one of its holders has an unsettled registration for the
+    /// service. That may have replaced or removed the instance in the registry already.
     fn standing(&self, key: &InstanceKey) -> Option<&Arc<Instance>> {
         let is_changing = |hold: &Hold| {
-            // A later registration of the connection may be about to replace this one.
-            let latest =
-                self.connections.get(&hold.connection).and_then(|open| open.services.get(&key.service)?.last());
-            !hold.is_settled || latest.is_some_and(|(number, _)| *number != hold.number)
+            let numbered = |number| (hold.connection, key.service.clone(), number);
+            self.unsettled.range(numbered(hold.number)..=numbered(u64::MAX)).next().is_some()
         };
         let holds = self.holds.get(key).filter(|holds| !holds.iter().any(is_changing))?;
         holds.iter().rfind(|hold| hold.unanswered_ms.is_none()).or(holds.last()).map(|hold| &hold.sent)
@@ -261,7 +259,7 @@ pub(super) fn is_reachable(instance: &Instance) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::super::{Contacts, by_address};
+    use super::super::{Contacts, Pending, by_address};
     use super::*;
     use crate::commit::direct;
     use crate::model::ServiceKey;
@@ -289,16 +287,22 @@ mod tests {
             for (number, rhythm) in (1..).zip(rhythms) {
                 all.keeper.open(number, [10, 0, 0, 2].into());
                 all.keeper.set_rhythm(number, *rhythm);
-                let client = ConnectedClient { node: 0, return_ms: 75_000, is_reachable: false, registered: None };
-                let lifetime = Lifetime::Connection(Box::new(client));
-                let sent = Instance { weight: number as f64, lifetime, ..Instance::default() };
-                let (service, sent) = (all.key.service.clone(), by_address(vec![(all.key.clone(), sent)]).unwrap());
-                let (pending, command) = all.keeper.register(number, service, sent, Ok).unwrap().unwrap();
+                let (pending, command) = all.begin_batch(number, &[80]);
                 all.run(command);
                 all.keeper.settle(&pending, true, 0);
             }
             all.pass(1);
             all
+        }
+
+        /// Begins to register an instance for each of `ports` over the connection `number`.
+        fn begin_batch(&mut self, number: u64, ports: &[u16]) -> (Pending, Command) {
+            let client = ConnectedClient { node: 0, return_ms: 75_000, is_reachable: false, registered: None };
+            let lifetime = Lifetime::Connection(Box::new(client));
+            let sent = Instance { weight: number as f64, lifetime, ..Instance::default() };
+            let entry = |port: &u16| (InstanceKey { port: (*port).into(), ..self.key.clone() }, sent.clone());
+            let batch = by_address(ports.iter().map(entry).collect()).unwrap();
+            self.keeper.register(number, self.key.service.clone(), batch, Ok).unwrap().unwrap()
         }
 
         fn run(&mut self, command: Command) {
@@ -331,6 +335,32 @@ mod tests {
 
         fn deregister(&mut self, number: u64) {
             assert_eq!(self.keeper.deregister(number, self.key.clone(), self.now_ms), Some(Vec::new()));
+        }
+    }
+
+    #[test]
+    fn a_replaced_instance_is_not_put_back_before_its_batch_is_settled() {
+        for ports in [&[81][..], &[]] {
+            let mut holders = Holders::new(&[Rhythm::Quick]);
+            let (pending, command) = holders.begin_batch(1, ports);
+            holders.run(command);
+            assert_eq!(holders.pass(6), None, "{ports:?}");
+            assert!(holders.keeper.settle(&pending, true, holders.now_ms).is_none());
+            assert_eq!(holders.pass(6), None, "{ports:?}");
+        }
+    }
+
+    #[test]
+    fn a_registration_stands_again_when_all_later_batches_have_failed() {
+        for ports in [&[81][..], &[]] {
+            let mut holders = Holders::new(&[Rhythm::Quick]);
+            let batches = [holders.begin_batch(1, ports), holders.begin_batch(1, ports)];
+            holders.run(Command::Exchange { register: Vec::new(), remove: vec![holders.key.clone()] });
+            for ((pending, _), expected) in batches.iter().zip([None, Some(1.0)]) {
+                holders.keeper.settle(pending, false, holders.now_ms);
+                holders.heard_ms[1] = holders.now_ms;
+                assert_eq!(holders.pass(6), expected, "{ports:?}");
+            }
         }
     }
 
