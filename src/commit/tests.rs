@@ -426,20 +426,22 @@ fn the_committer_shows_progress_until_it_hangs() {
     });
     let (options, clock) = (Options::new(store_options), AwakeClock::starting_at(1));
     let Started { commit, thread, .. } = start(registry, clock, options, vec![listener], &|_| {}).unwrap();
-    let moves = || {
+    let moves_within = |limit_ms: u32| {
         let before = commit.status().turns();
-        std::thread::sleep(Duration::from_millis(500));
-        commit.status().turns() != before
+        (0..limit_ms / 10).any(|_| {
+            std::thread::sleep(Duration::from_millis(10));
+            commit.status().turns() != before
+        })
     };
-    assert!(moves(), "also when nothing is written");
+    assert!(moves_within(10_000), "also when nothing is written");
     let held = stuck.lock();
     commit.post(Command::Register(key("g@@s", "10.0.0.1"), Instance::default())).unwrap();
     while free.load(Ordering::SeqCst) == 0 {
         std::thread::sleep(Duration::from_millis(1));
     }
-    assert!(!moves());
+    assert!(!moves_within(500));
     drop(held);
-    assert!(moves());
+    assert!(moves_within(10_000));
     commit.stop();
     thread.join().unwrap().unwrap();
 }

@@ -21,20 +21,21 @@ fn entry_with(command: EncodedCommand) -> Entry {
     Entry { log_id, payload: EntryPayload::Normal(CommandList(vec![command])) }
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_leader_appends_no_command_that_it_cannot_decode() {
-    let (net, dirs) = (Arc::new(Net::default()), Dirs::new());
-    let server = Server::start(&net, 1, &[1], &dirs.of(1)).await;
-    led(&[&server], &[1]).await;
-    server.group.run(register(1)).await.unwrap();
+    let mut world = World::on_disk();
+    world.start(1, &[1, NACOS]).await;
+    world.led(&[1], &[1]).await;
+    world.run(1, register(1)).await.unwrap();
     for command in unreadable_commands() {
-        let answer = server.group.lead(Request::Propose(command)).await;
+        let answer = world.group(1).lead(Request::Propose(command)).await;
         let Response::Agreed(CommandOutcome::Failed(_, text), 0) = answer else { panic!("{answer:?}") };
         assert!(text.contains(&address(1)), "{text}");
     }
-    server.group.run(register(2)).await.unwrap();
-    assert_eq!(server.ports(), [1, 2]);
-    assert_eq!(check_format(&server.stop(&net).await), Ok(()));
+    world.run(1, register(2)).await.unwrap();
+    assert_eq!(world.ports(1), [1, 2].into());
+    world.close(&[1]).await;
+    assert_eq!(check_format(&world.folder(1)), Ok(()));
 }
 
 #[test]

@@ -1,23 +1,22 @@
 //! Simulates clusters in virtual time.
 //!
 //! Nodes can be killed and restarted, and their disks exist in memory only. Messages are delayed and can get lost. All
-//! random decisions come from one seed, so a failed test can be repeated exactly.
+//! random decisions come from one seed, so a failed test can be repeated exactly. A test of the files can give its nodes
+//! real folders instead ([`World::on_disk`]). The order of events then also depends on the threads that write them.
 
 mod faults;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::future::ready;
 
+use super::disk::{Committer, Direct, Disk, NOW_MS, Store};
 use super::*;
 use crate::commit::direct::carry_out;
 use crate::consensus::alone::succeed;
 use crate::consensus::group::Lineage;
-use crate::consensus::log::{ID, json};
-use crate::model::Row;
 use crate::model::fact::Stamp;
 use crate::model::format::KNOWN;
 use crate::model::member::FORMAT_LEVEL;
-use crate::model::settings::{Setting, SettingKey};
+use crate::store::ledger::LedgerUpdate;
 
 /// Maximum virtual time for any operation while a majority is available.
 const LIMIT: Duration = Duration::from_secs(60);
@@ -25,78 +24,10 @@ const LIMIT: Duration = Duration::from_secs(60);
 /// Maximum number of nodes in a cluster. They are numbered from 1.
 const NODES: usize = 5;
 
-/// The data of a node that survive when it is killed.
-struct Disk {
-    ledger: Option<Ledger>,
-    registry: Arc<Registry>,
-}
-
-impl Disk {
-    fn new(id: Id) -> Self {
-        let mut ledger = Ledger::open(Path::new(""), Durability::Off, 0).unwrap();
-        let records = vec![(ID, json(&id).unwrap())];
-        ledger.write(crate::store::ledger::LedgerUpdate { records, ..Default::default() }).unwrap();
-        Self { ledger: Some(ledger), registry: Arc::default() }
-    }
-}
-
-/// Carries out commands in place of the separate thread that a real node has for this. It does nothing after its node
-/// has been killed.
-struct Direct {
-    registry: Arc<Registry>,
-    dead: Arc<AtomicBool>,
-    /// If set, the next command panics.
-    trap: Arc<AtomicBool>,
-    store: Arc<Store>,
-}
-
-/// The faults of a node's store.
-#[derive(Default)]
-struct Store {
-    /// The store hangs while a test holds this lock.
-    busy: tokio::sync::Mutex<()>,
-    is_full: AtomicBool,
-}
-
-/// The time at which all commands are applied. It doesn't matter, because the tests only use persistent instances.
-const NOW_MS: u64 = 1_000;
-
-impl Apply for Direct {
-    fn turns(&self) -> Option<u64> {
-        self.store.busy.try_lock().is_err().then_some(0)
-    }
-
-    fn has_failed(&self) -> bool {
-        self.store.is_full.load(Ordering::Relaxed)
-    }
-
-    fn run(&self, command: Command) -> Applying {
-        Box::pin(ready(carry_out(&self.registry, command, Stamp::default(), NOW_MS).outcome))
-    }
-
-    #[allow(clippy::async_yields_async, reason = "as it is for the real one")]
-    fn run_agreed(&self, command: Command, position: Arc<str>) -> Pin<Box<dyn Future<Output = Applying> + Send>> {
-        let (registry, dead, store) = (self.registry.clone(), self.dead.clone(), self.store.clone());
-        assert!(!self.trap.swap(false, Ordering::Relaxed), "this panic is part of the story");
-        Box::pin(async move {
-            drop(store.busy.lock().await);
-            // The node may be killed during this pause.
-            tokio::time::sleep(Duration::from_millis(1)).await;
-            if dead.load(Ordering::Relaxed) {
-                return Box::pin(ready(Err(crate::error::Error::Unavailable("dead".into())))) as Applying;
-            }
-            let outcome = carry_out(&registry, command, Stamp::default(), NOW_MS).outcome;
-            let position = Row::Setting(SettingKey::RaftPosition, Some(Arc::new(Setting::RaftPosition(position))));
-            registry.apply(position, 0, false);
-            Box::pin(ready(outcome)) as Applying
-        })
-    }
-}
-
 /// The simulated network. Each message takes 1 to 20 ms.
 #[derive(Default)]
-struct Wires {
-    nodes: Mutex<BTreeMap<String, Consensus>>,
+pub(super) struct Wires {
+    pub(super) nodes: Mutex<BTreeMap<String, Consensus>>,
     /// Addresses of the nodes that are cut off. They can only reach each other.
     island: Mutex<BTreeSet<String>>,
     /// Percentage of messages that get lost.
@@ -123,7 +54,7 @@ impl Wires {
     }
 }
 
-struct Wire(Arc<Wires>, String);
+pub(super) struct Wire(pub(super) Arc<Wires>, pub(super) String);
 
 impl Transport for Wire {
     fn send(&self, to: &str, body: Bytes) -> Pin<Box<dyn Future<Output = Result<Bytes, Failure>> + Send>> {
@@ -145,18 +76,24 @@ struct Process {
     dead: Arc<AtomicBool>,
     trap: Arc<AtomicBool>,
     store: Arc<Store>,
+    /// The real committer and its thread, if the node has a real folder.
+    committer: Option<(Commit, JoinHandle<Result<()>>)>,
 }
 
 /// The simulated cluster, and the writes that it must not lose.
 pub(super) struct World {
-    wires: Arc<Wires>,
-    disks: BTreeMap<usize, Disk>,
+    pub(super) wires: Arc<Wires>,
+    pub(super) disks: BTreeMap<usize, Disk>,
+    /// The data folders of the nodes, if they are real.
+    folders: Option<Dirs>,
     running: BTreeMap<usize, Process>,
     /// For each node that has moved, the number that is part of its current address.
     places: BTreeMap<usize, usize>,
     pub(super) dice: fastrand::Rng,
     /// Whether nodes have the time limits of real ones. Longer limits need fewer messages.
     has_real_limits: bool,
+    /// Changes the options of the nodes that start from now on.
+    pub(super) tune: fn(Options) -> Options,
     ids: Id,
     port: i32,
     acknowledged: BTreeSet<i32>,
@@ -178,15 +115,36 @@ impl World {
         Self {
             wires,
             disks: BTreeMap::new(),
+            folders: None,
             running: BTreeMap::new(),
             places: BTreeMap::new(),
             dice: fastrand::Rng::with_seed(seed),
             has_real_limits: false,
+            tune: |options| options,
             ids: 0,
             port: 0,
             acknowledged: BTreeSet::new(),
             undecided: BTreeSet::new(),
         }
+    }
+
+    /// Creates a world whose nodes have the time limits of real ones. The seed is 0, unless the variable `SEED` is set.
+    pub(super) fn with_real_limits() -> Self {
+        let mut world = Self::new(std::env::var("SEED").map_or(0, |seed| seed.parse().unwrap()));
+        world.has_real_limits = true;
+        world
+    }
+
+    /// Like [`with_real_limits`](Self::with_real_limits), but each node has a real folder and a real committer. Such a
+    /// node can't be killed, so the test has to [`close`](Self::close) it.
+    pub(super) fn on_disk() -> Self {
+        let mut world = Self::with_real_limits();
+        world.folders = Some(Dirs::new());
+        world
+    }
+
+    pub(super) fn folder(&self, node: usize) -> PathBuf {
+        self.folders.as_ref().unwrap().of(node)
     }
 
     pub(super) async fn pause(&mut self, longest_ms: u64) {
@@ -224,23 +182,7 @@ impl World {
         !self.disks.contains_key(&node)
     }
 
-    /// Starts a node with this member list.
-    pub(super) async fn start(&mut self, node: usize, listed: &[usize]) {
-        let (address, dead, trap) = (self.address(node), Arc::<AtomicBool>::default(), Arc::<AtomicBool>::default());
-        let listed = listed.iter().map(|other| {
-            let mut member = member(self.place(*other));
-            member.extend.others.push((FORMAT_LEVEL.to_owned(), KNOWN.to_string()));
-            member
-        });
-        let members = Arc::new(Members::new(member(self.place(node)), listed, 3));
-        let disk = self.disks.get_mut(&node).unwrap();
-        let store = Arc::<Store>::default();
-        let apply = Arc::new(Direct {
-            registry: disk.registry.clone(),
-            dead: dead.clone(),
-            trap: trap.clone(),
-            store: store.clone(),
-        });
+    fn options(&mut self) -> Options {
         let election_ms = self.dice.u64(2_500..4_500);
         let mut options = Options {
             durability: Durability::Off,
@@ -255,10 +197,35 @@ impl World {
             let election_ms = (election_ms / 5, election_ms / 5 + 1);
             options = Options { heartbeat_ms: 200, election_ms, write_timeout_ms: 5_000, ..options };
         }
+        (self.tune)(options)
+    }
+
+    /// Starts a node with this member list. A new node gets an empty disk.
+    pub(super) async fn start(&mut self, node: usize, listed: &[usize]) {
+        if self.is_new(node) {
+            self.wipe(node);
+        }
+        let (address, options) = (self.address(node), self.options());
+        let listed = listed.iter().map(|other| {
+            let mut member = member(self.place(*other));
+            member.extend.others.push((FORMAT_LEVEL.to_owned(), KNOWN.to_string()));
+            member
+        });
+        let members = Arc::new(Members::new(member(self.place(node)), listed, 3));
         let wire = Arc::new(Wire(self.wires.clone(), address.clone()));
-        let mut group = None;
-        if !members.is_alone() || !Log::holds_nothing(disk.ledger.as_ref().unwrap().content()).unwrap() {
-            let (ledger, registry) = (disk.ledger.take().unwrap(), disk.registry.clone());
+        let disk = self.disks.get_mut(&node).unwrap();
+        let direct = Direct { registry: disk.registry.clone(), ..Direct::default() };
+        let (dead, trap, store) = (direct.dead.clone(), direct.trap.clone(), direct.store.clone());
+        let (mut group, mut committer) = (None, None);
+        if let Some(dir) = self.folders.as_ref().map(|folders| folders.of(node)) {
+            let (registry, commit, thread) = rooms(&dir, Durability::Synced);
+            let options = Options { dir: dir.join(FOLDER), durability: Durability::Synced, ..options };
+            let apply = Arc::new(Committer(commit.clone()));
+            disk.registry = registry.clone();
+            group = Consensus::start(options, apply, registry, members.clone(), wire).await.unwrap();
+            committer = Some((commit, thread));
+        } else if !members.is_alone() || !Log::holds_nothing(disk.ledger.as_ref().unwrap().content()).unwrap() {
+            let (ledger, apply, registry) = (disk.ledger.take().unwrap(), Arc::new(direct), disk.registry.clone());
             group = Consensus::start_on(ledger, Arc::default(), options, apply, registry, members.clone(), wire)
                 .await
                 .unwrap();
@@ -266,7 +233,25 @@ impl World {
         if let Some(group) = &group {
             self.wires.nodes.lock().insert(address, group.clone());
         }
-        self.running.insert(node, Process { group, members, dead, trap, store });
+        self.running.insert(node, Process { group, members, dead, trap, store, committer });
+    }
+
+    /// Starts `nodes` with each other as members, and waits until all of them vote. Returns the leader.
+    pub(super) async fn start_group(&mut self, nodes: &[usize]) -> usize {
+        self.start_all(nodes, nodes, 100).await;
+        self.led(nodes, nodes).await
+    }
+
+    /// Stops nodes on real disks without telling the other members, and closes their files.
+    pub(super) async fn close(&mut self, nodes: &[usize]) {
+        for node in nodes {
+            let process = self.running.remove(node).unwrap();
+            self.wires.nodes.lock().remove(&self.address(*node));
+            process.group.unwrap().stop().await;
+            let (commit, thread) = process.committer.unwrap();
+            commit.stop();
+            thread.join().unwrap().unwrap();
+        }
     }
 
     /// Kills a node. Writes to its disk are either complete or have not happened.
@@ -315,7 +300,12 @@ impl World {
 
     /// Gives all running nodes a new member list.
     pub(super) fn list(&self, listed: &[usize]) {
-        for process in self.running.values() {
+        self.list_on(&self.running.keys().copied().collect::<Vec<_>>(), listed);
+    }
+
+    /// Gives only `nodes` a new member list.
+    pub(super) fn list_on(&self, nodes: &[usize], listed: &[usize]) {
+        for process in nodes.iter().map(|node| &self.running[node]) {
             process.members.replace(listed.iter().map(|other| member(self.place(*other))));
             process.group.iter().for_each(Consensus::members_changed);
         }
@@ -335,6 +325,51 @@ impl World {
     /// Sets the percentage of messages that get lost.
     pub(super) fn lose_messages(&self, percentage: u32) {
         *self.wires.loss.lock() = percentage;
+    }
+
+    pub(super) fn group(&self, node: usize) -> Consensus {
+        self.running[&node].group.clone().unwrap()
+    }
+
+    pub(super) async fn copy_disk(&self, node: usize) -> Disk {
+        let content = self.group(node).inner.base.ledger.content().await.unwrap();
+        let names = ["id", "vote", "lineage", "purged"];
+        let records = names.map(|name| (name, content.records[name].clone())).to_vec();
+        let mut copy = Disk::new(0);
+        let update = LedgerUpdate { records, put: content.entries.into_iter().collect(), remove: None };
+        copy.ledger.as_mut().unwrap().write(update).unwrap();
+        for row in self.disks[&node].registry.rows() {
+            copy.registry.apply(row, 0, false);
+        }
+        copy
+    }
+
+    pub(super) fn state(&self, node: usize) -> GroupState {
+        self.group(node).state().unwrap()
+    }
+
+    pub(super) fn id(&self, node: usize) -> Id {
+        self.group(node).inner.base.id
+    }
+
+    /// Returns whether `node` counts the node with this `id` among the voters.
+    pub(super) fn has_voter(&self, node: usize, id: Id) -> bool {
+        let metrics = self.group(node).inner.running.try_read().map(|running| running.raft.metrics().borrow().clone());
+        metrics.is_ok_and(|metrics| metrics.membership_config.voter_ids().any(|voter| voter == id))
+    }
+
+    pub(super) fn registry(&self, node: usize) -> &Registry {
+        &self.disks[&node].registry
+    }
+
+    /// Sends a command to the Raft group through `node`.
+    pub(super) async fn run(&self, node: usize, command: Command) -> Result<Outcome> {
+        self.group(node).run(command).await
+    }
+
+    /// Carries out a command on `node` alone.
+    pub(super) async fn run_locally(&self, node: usize, command: Command) -> Result<Outcome> {
+        self.group(node).inner.base.apply.run(command).await
     }
 
     /// Registers another instance through `node`. Returns whether that was acknowledged.
@@ -392,7 +427,27 @@ impl World {
         self.undecided.clear();
     }
 
-    async fn until(&self, what: &str, holds: impl Fn(&Self) -> bool) {
+    /// Waits until `nodes` agree on a leader among them and on the `voters`. Returns the leader.
+    pub(super) async fn led(&self, nodes: &[usize], voters: &[usize]) -> usize {
+        let voters: BTreeSet<String> = voters.iter().map(|node| self.address(*node)).collect();
+        let leader = |world: &Self| {
+            let states: Vec<GroupState> = nodes.iter().map(|node| world.group(*node).state()).collect::<Option<_>>()?;
+            let (leader, _) = nodes.iter().zip(&states).find(|(_, state)| state.is_leader)?;
+            let address = Some(world.address(*leader));
+            states.iter().all(|state| state.leader == address && state.voters.iter().eq(&voters)).then_some(*leader)
+        };
+        self.until("all follow one leader", |world| leader(world).is_some()).await;
+        leader(self).unwrap()
+    }
+
+    /// Waits until each of `nodes` has the persistent instances with these `ports`, and no others.
+    pub(super) async fn until_ports(&self, nodes: &[usize], ports: impl IntoIterator<Item = i32>) {
+        let ports: BTreeSet<i32> = ports.into_iter().collect();
+        let what = format!("the nodes {nodes:?} have {ports:?}");
+        self.until(&what, |world| nodes.iter().all(|node| world.ports(*node) == ports)).await;
+    }
+
+    pub(super) async fn until(&self, what: &str, holds: impl Fn(&Self) -> bool) {
         let since = Instant::now();
         while !holds(self) {
             assert!(since.elapsed() < LIMIT, "waited in vain until {what}: {}", self.describe());

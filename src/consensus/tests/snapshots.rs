@@ -5,6 +5,7 @@ use openraft::storage::{RaftLogStorage, RaftStateMachine};
 use openraft::{CommittedLeaderId, RaftSnapshotBuilder, Vote};
 use tokio::io::AsyncReadExt;
 
+use super::disk::Direct;
 use super::*;
 use crate::consensus::snapshot::{Meta, Taken};
 use crate::consensus::types::{Config, Fault, Position};
@@ -13,26 +14,36 @@ use crate::model::{ClusterKey, ClusterSettings, HealthChecker, Row};
 use crate::store::codec;
 
 /// Carries out a number of commands, and then behaves like a node that has stopped.
-struct Mortal(Commit, AtomicU64);
+struct Mortal(Arc<dyn Apply>, AtomicU64);
 
 impl Apply for Mortal {
     fn run(&self, command: Command) -> Applying {
-        Apply::run(&self.0, command)
+        self.0.run(command)
     }
 
     fn run_agreed(&self, command: Command, position: Arc<str>) -> Pin<Box<dyn Future<Output = Applying> + Send>> {
         if self.1.fetch_sub(1, Ordering::Relaxed) > 0 {
-            return Apply::run_agreed(&self.0, command, position);
+            return self.0.run_agreed(command, position);
         }
         let stopped: Applying = Box::pin(async { Err(Error::Unavailable("stopped".into())) });
         Box::pin(std::future::ready(stopped))
     }
 }
 
-fn node(dir: &Path) -> (Base, Commit) {
-    let (registry, commit, _) = rooms(&dir.join("data"), Durability::Off);
-    let ledger = Ledger::open(&dir.join("raft"), Durability::Written, 0).unwrap();
-    (Base { dir: dir.join("raft"), ..storage::base(registry, &commit, ledger) }, commit)
+fn node_with(ledger: Ledger) -> Base {
+    let direct = Direct::default();
+    storage::base(direct.registry.clone(), direct, ledger)
+}
+
+fn node() -> Base {
+    node_with(Ledger::open(Path::new(""), Durability::Off, 0).unwrap())
+}
+
+/// Creates a node whose snapshots are real files in `dir`.
+fn node_on_disk(dir: &Path) -> Base {
+    let dir = dir.join("raft");
+    let ledger = Ledger::open(&dir, Durability::Written, 0).unwrap();
+    Base { dir, ..node_with(ledger) }
 }
 
 async fn machine(base: &Base) -> StateMachine {
@@ -78,10 +89,10 @@ fn has_draft(base: &Base) -> bool {
     base.dir.join("snapshot.new").exists()
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_arriving_snapshot_takes_turns_with_other_copies() {
     let dir = tempfile::tempdir().unwrap();
-    let (base, commit) = node(dir.path());
+    let base = node_on_disk(dir.path());
     let (room, first) = (base.ledger.room(), || piece(1, 0, b"abc", false));
     let turn = room.turn().await;
     assert!(matches!(take(&base, first()).await, Taken::NotNow) && !has_draft(&base));
@@ -91,40 +102,36 @@ async fn an_arriving_snapshot_takes_turns_with_other_copies() {
     assert!(matches!(take(&base, piece(2, 3, b"d", false)).await, Taken::NotNow));
     install(&base, 2, &codec::pack(&rows(0..3)).unwrap()).await.unwrap();
     assert!(room.try_turn_for_snapshot().is_some() && !has_draft(&base));
-    commit.stop();
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_abandoned_snapshot_frees_its_file_and_its_turn() {
     let dir = tempfile::tempdir().unwrap();
-    let (base, commit) = node(dir.path());
+    let base = node_on_disk(dir.path());
     base.ledger.snapshots().take(piece(1, 0, b"abc", false), Duration::ZERO).await;
     until("a free turn", || base.ledger.room().try_turn_for_snapshot().is_some()).await;
     assert!(!has_draft(&base) && matches!(take(&base, piece(1, 3, b"d", false)).await, Taken::NotNow));
-    commit.stop();
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_restart_completes_an_installation_that_ended_after_any_piece() {
     // There are three pieces of rows, one of removals, and the position.
     for commands in 0..5 {
-        let dir = tempfile::tempdir().unwrap();
-        let (mut base, commit) = node(dir.path());
+        let mut base = node();
         install(&base, 1, &codec::pack(&rows(0..10)).unwrap()).await.unwrap();
-        base.apply = Arc::new(Mortal(commit.clone(), commands.into()));
+        let immortal = base.apply.clone();
+        base.apply = Arc::new(Mortal(immortal.clone(), commands.into()));
         install(&base, 2, &codec::pack(&rows(5..35)).unwrap()).await.unwrap_err();
         assert_eq!(state_machine::has_position(&base.registry), commands == 0);
-        base.apply = Arc::new(commit.clone());
+        base.apply = immortal;
         assert_eq!(machine(&base).await.applied_state().await.unwrap().0, Some(position(2)));
         assert!(base.registry.agreed_rows() == rows(5..35), "after {commands} commands");
-        commit.stop();
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_slow_snapshot_does_not_replace_a_later_one() {
-    let dir = tempfile::tempdir().unwrap();
-    let (base, commit) = node(dir.path());
+    let base = node();
     let (mut first, bytes) = (machine(&base).await, codec::pack(&rows(0..30)).unwrap());
     let mut builder = first.get_snapshot_builder().await;
     install_in(&base, &mut first, 2, &bytes).await.unwrap();
@@ -133,40 +140,34 @@ async fn a_slow_snapshot_does_not_replace_a_later_one() {
     let mut sent = Vec::new();
     kept.snapshot.read_to_end(&mut sent).await.unwrap();
     assert!(sent == bytes);
-    commit.stop();
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_damaged_snapshot_is_not_kept() {
     let dir = tempfile::tempdir().unwrap();
-    let (base, commit) = node(dir.path());
+    let base = node_on_disk(dir.path());
     let mut bytes = codec::pack(&rows(0..30)).unwrap();
     bytes[250_000] ^= 1;
     assert!(matches!(take(&base, piece(2, 0, &bytes, true)).await, Taken::NotNow));
     assert!(!has_draft(&base) && base.ledger.snapshots().latest().is_none());
-    commit.stop();
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_log_stays_if_a_received_snapshot_is_not_stored() {
-    let dir = tempfile::tempdir().unwrap();
-    let (base, commit) = node(dir.path());
+    let base = node();
     let mut log = Log::open(base.ledger.clone(), &base.ledger.content().await.unwrap()).unwrap();
     take(&base, piece(2, 0, &codec::pack(&rows(0..30)).unwrap(), true)).await;
     log.purge(position(2)).await.unwrap_err();
     assert!(log.last().is_none() && base.registry.agreed_rows().is_empty());
-    commit.stop();
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_node_that_joins_takes_the_health_of_the_snapshot() {
-    let dir = tempfile::tempdir().unwrap();
-    let (base, commit) = node(dir.path());
+    let base = node();
     let rows = |healthy| unchecked_instance(healthy).to_vec();
-    commit.run(Command::Install(rows(true))).await.unwrap();
+    base.apply.run(Command::Install(rows(true))).await.unwrap();
     install(&base, 1, &codec::pack(&rows(false)).unwrap()).await.unwrap();
     assert!(!base.registry.find(&key(1, false)).unwrap().instance().healthy);
-    commit.stop();
 }
 
 /// Returns a persistent instance whose cluster has no health checks, with the settings that it needs.
@@ -177,14 +178,12 @@ fn unchecked_instance(healthy: bool) -> [Row; 3] {
     [Row::Service(service(), Some(Arc::default())), Row::Cluster(cluster, Some(Arc::new(unchecked))), instance]
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn only_a_later_snapshot_sets_the_health_of_an_instance_without_checks() {
-    let dir = tempfile::tempdir().unwrap();
-    let (base, commit) = node(dir.path());
+    let base = node();
     for (index, healthy, expected) in [(1, true, true), (2, false, false), (2, true, false)] {
         let rows = unchecked_instance(healthy);
         install(&base, index, &codec::pack(&rows).unwrap()).await.unwrap();
         assert_eq!(base.registry.find(&key(1, false)).unwrap().instance().healthy, expected);
     }
-    commit.stop();
 }

@@ -3,6 +3,7 @@
 use openraft::StorageError;
 use openraft::testing::{StoreBuilder, Suite};
 
+use super::simulation::Wire;
 use super::*;
 use crate::consensus::types::Config;
 
@@ -21,14 +22,14 @@ impl Drop for Guard {
 }
 
 /// Creates the environment of a Raft instance. Its network reaches no other nodes.
-pub(super) fn base(registry: Arc<Registry>, commit: &Commit, ledger: Ledger) -> Base {
-    let transport = Arc::new(Line(Arc::default(), address(1)));
+pub(super) fn base(registry: Arc<Registry>, apply: impl Apply, ledger: Ledger) -> Base {
+    let transport = Arc::new(Wire(Arc::default(), address(1)));
     let network = Network::new(transport, Arc::new(Members::alone(member(1))), 1, Duration::ZERO);
     let config = Arc::new(raft_config(&Options::new("")).unwrap());
     Base {
         id: 1,
         outcomes: Default::default(),
-        apply: Arc::new(commit.clone()),
+        apply: Arc::new(apply),
         registry,
         ledger: AsyncLedger::new(ledger, Arc::default()),
         network,
@@ -43,7 +44,7 @@ impl StoreBuilder<Config, Log, StateMachine, Guard> for Builder {
         let (registry, commit, _) = rooms(&dir.path().join("data"), Durability::Off);
         let ledger = Ledger::open(&dir.path().join("raft"), self.0, 0).unwrap();
         let content = ledger.content().clone();
-        let base = base(registry, &commit, ledger);
+        let base = base(registry, commit.clone(), ledger);
         let log = Log::open(base.ledger.clone(), &content).unwrap();
         let machine = StateMachine::open(&base, Arc::default(), true, false).await.unwrap();
         Ok((Guard { commit, _dir: dir }, log, machine))
@@ -69,7 +70,7 @@ async fn no_command_of_an_entry_is_applied_twice() {
 
     let dir = tempfile::tempdir().unwrap();
     let (registry, commit, _) = rooms(&dir.path().join("data"), Durability::Off);
-    let base = base(registry.clone(), &commit, Ledger::open(dir.path(), Durability::Off, 0).unwrap());
+    let base = base(registry.clone(), commit.clone(), Ledger::open(dir.path(), Durability::Off, 0).unwrap());
     let open = || StateMachine::open(&base, Arc::default(), false, false);
     let grant = Command::Account(AccountChange::Grant { role: "r".into(), user: "u".into() });
     let add = Command::Account(AccountChange::AddUser { user: "u".into(), hash: PasswordHash("h".into()) });

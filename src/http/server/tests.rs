@@ -45,6 +45,17 @@ impl Running {
         self.task.await.unwrap()
     }
 
+    /// Like `stop`, but also returns how long the server has waited. Virtual time doesn't wait for sockets, so no client
+    /// may be sending.
+    async fn stop_in_virtual_time(self) -> (usize, Duration) {
+        tokio::time::pause();
+        let begun = Instant::now();
+        let cut = self.stop().await;
+        let took = begun.elapsed();
+        tokio::time::resume();
+        (cut, took)
+    }
+
     async fn connect(&self) -> TcpStream {
         TcpStream::connect(self.address).await.unwrap()
     }
@@ -138,7 +149,7 @@ const CLOSE: &str = "Host: x\r\nConnection: close\r\n";
 
 #[tokio::test]
 async fn plain_requests() {
-    let running = start(limits()).await;
+    let running = start(patient()).await;
     let cases = [
         (format!("GET /a?b=%20 HTTP/1.1\r\n{CLOSE}\r\n"), "HTTP/1.1 200", "GET /a?b=%20 "),
         ("GET /a HTTP/1.0\r\n\r\n".to_owned(), "HTTP/1.0 200", "GET /a "),
@@ -163,7 +174,7 @@ async fn plain_requests() {
 
 #[tokio::test]
 async fn malformed_heads() {
-    let running = start(limits()).await;
+    let running = start(patient()).await;
     let long = "x".repeat(MIN_HEAD_BYTES);
     let many = "a: b\r\n".repeat(101);
     let cases = [
@@ -188,7 +199,7 @@ async fn malformed_heads() {
 
 #[tokio::test]
 async fn keep_alive_and_pipelining() {
-    let running = start(limits()).await;
+    let running = start(patient()).await;
     let mut stream = running.connect().await;
     for _ in 0..3 {
         stream.write_all(b"GET /a HTTP/1.1\r\n\r\n").await.unwrap();
@@ -325,7 +336,7 @@ async fn a_client_that_does_not_read_is_cut_off_and_a_slow_service_is_not() {
 
 #[tokio::test]
 async fn bodies_over_the_limit() {
-    let running = start(limits()).await;
+    let running = start(patient()).await;
     let answer = running.exchange(b"PUT /a HTTP/1.1\r\nContent-Length: 100001\r\n\r\n").await;
     assert_eq!((status(&answer), body_of(&answer)), ("HTTP/1.1 413", "request body is larger than 100000 bytes"));
     assert!(answer.contains("Connection: close\r\n"), "{answer}");
@@ -447,7 +458,7 @@ async fn a_request_that_is_being_answered_gives_way_to_nobody() {
 
 #[tokio::test]
 async fn stopping_finishes_requests_in_flight() {
-    let running = start(Limits { drain_ms: 3000, idle_timeout_ms: 60_000, ..limits() }).await;
+    let running = start(Limits { drain_ms: 3000, ..patient() }).await;
     let address = running.address;
     let mut idle = running.connect().await;
     idle.write_all(b"GET /a HTTP/1.1\r\n\r\n").await.unwrap();
@@ -478,9 +489,9 @@ async fn stopping_does_not_wait_for_ever() {
         sleep(Duration::from_millis(5)).await;
     }
     let server = running.server.clone();
-    let begun = Instant::now();
-    assert_eq!(running.stop().await, 1);
-    let took_ms = begun.elapsed().as_millis();
+    let (cut, took) = running.stop_in_virtual_time().await;
+    assert_eq!(cut, 1);
+    let took_ms = took.as_millis();
     assert!((250..1000).contains(&took_ms), "{took_ms} ms");
     assert_eq!(to_end(&mut busy).await, "");
     assert_eq!(server.stats().open, 0);
@@ -488,7 +499,7 @@ async fn stopping_does_not_wait_for_ever() {
 
 #[tokio::test]
 async fn a_server_dropped_midway_closes_its_connections() {
-    let running = start(limits()).await;
+    let running = start(patient()).await;
     let mut stream = running.connect().await;
     stream.write_all(b"GET /wait HTTP/1.1\r\n\r\n").await.unwrap();
     while !running.waiting.load(Ordering::SeqCst) {
@@ -518,8 +529,8 @@ async fn stopping_does_not_wait_for_the_rest_of_a_head() {
     let mut half = running.connect().await;
     half.write_all(b"GET /a HTTP/1.1\r\nHost:").await.unwrap();
     sleep(Duration::from_millis(100)).await;
-    let begun = Instant::now();
-    assert_eq!(running.stop().await, 0);
-    assert!(begun.elapsed() < Duration::from_secs(4), "{:?}", begun.elapsed());
+    let (cut, took) = running.stop_in_virtual_time().await;
+    assert_eq!(cut, 0);
+    assert!(took < Duration::from_secs(4), "{took:?}");
     assert_eq!(to_end(&mut half).await, "");
 }

@@ -107,9 +107,10 @@ fn a_store_can_be_read_while_a_server_writes_to_it() {
     let dir = tempfile::tempdir().unwrap();
     let mut store = open_with(options(dir.path(), Durability::Written)).unwrap().store;
     let (done, data) = (std::sync::atomic::AtomicBool::new(false), dir.path());
+    let reads = std::sync::atomic::AtomicU32::new(0);
     std::thread::scope(|scope| {
         let reading = scope.spawn(|| {
-            let (mut last, mut reads) = (-1.0, 0);
+            let mut last = -1.0;
             while !done.load(Relaxed) {
                 let verdict = tools::verify(&job(data)).unwrap();
                 assert!(verdict.is_sound(), "{verdict}");
@@ -125,16 +126,18 @@ fn a_store_can_be_read_while_a_server_writes_to_it() {
                     assert!(weight >= last);
                     last = weight;
                 }
-                reads += 1;
+                reads.fetch_add(1, Relaxed);
             }
-            reads
         });
-        for round in 0..400 {
+        // On a busy machine the reader is slow, so the writes go on until it has had its turns or has failed.
+        let is_reader_behind = || reads.load(Relaxed) <= 2 && !reading.is_finished();
+        for round in (0..20_000).take_while(|round| *round < 400 || is_reader_behind()) {
             store.append(&(0..50).map(|port| instance("s", port, f64::from(round))).collect::<Vec<_>>()).unwrap();
             std::thread::sleep(std::time::Duration::from_millis(2));
         }
         done.store(true, Relaxed);
-        assert!(reading.join().unwrap() > 2);
+        reading.join().unwrap();
+        assert!(reads.load(Relaxed) > 2);
     });
 }
 

@@ -3,9 +3,6 @@
 use tokio::time::sleep;
 
 use super::*;
-use crate::store::ledger::LedgerUpdate;
-
-const ALL: [usize; 3] = [1, 2, 3];
 
 /// Starts three nodes and returns their numbers, the leader first.
 async fn cluster(seed: u64) -> (World, [usize; 3]) {
@@ -21,23 +18,6 @@ async fn cluster(seed: u64) -> (World, [usize; 3]) {
 }
 
 impl World {
-    fn group(&self, node: usize) -> Consensus {
-        self.running[&node].group.clone().unwrap()
-    }
-
-    async fn copy_disk(&self, node: usize) -> Disk {
-        let content = self.group(node).inner.base.ledger.content().await.unwrap();
-        let names = ["id", "vote", "lineage", "purged"];
-        let records = names.map(|name| (name, content.records[name].clone())).to_vec();
-        let mut copy = Disk::new(0);
-        let update = LedgerUpdate { records, put: content.entries.into_iter().collect(), remove: None };
-        copy.ledger.as_mut().unwrap().write(update).unwrap();
-        for row in self.disks[&node].registry.rows() {
-            copy.registry.apply(row, 0, false);
-        }
-        copy
-    }
-
     /// Creates services through all nodes at once. Such a command fails if it is applied twice.
     async fn create_everywhere(&self, round: usize) {
         let mut writes = tokio::task::JoinSet::new();
