@@ -102,7 +102,7 @@ spec:
               app.kubernetes.io/name: nacre
       containers:
         - name: nacre
-          image: registry.example/nacre:0.2.0
+          image: registry.example/nacre:0.3.0
           # Passwords and keys belong in a Secret with the name nacre. Its keys are environment variables, such as
           # NACRE_AUTH_ADMIN_PASSWORD.
           envFrom:

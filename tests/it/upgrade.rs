@@ -1,5 +1,4 @@
-//! Opens data folders and backups that the real programs of earlier releases, and of later format levels, have
-//! written.
+//! Opens data folders and backups that the real programs of all releases, and some between them, have written.
 //!
 //! `tests/upgrade/make_data.py` makes the archives and describes their content. Each contains the answers that the old
 //! program gave before it ended, and the current program must give the same ones.
@@ -16,7 +15,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::client::form;
-use crate::cluster::trio::{Trio, healthy};
+use crate::cluster::trio::Trio;
 use crate::grpc::client::Client;
 use crate::server::{Server, free_port};
 use crate::wait::wait_until;
@@ -24,7 +23,7 @@ use crate::wait::wait_until;
 const LIMIT: Duration = Duration::from_secs(60);
 const ARCHIVES: [&str; 3] = ["stopped", "killed", "cluster"];
 /// The folders and the levels of the data that no release has written.
-const UNRELEASED: [&str; 2] = ["level-3 3", "unreleased 5"];
+const UNRELEASED: [&str; 2] = ["level-3 3", "level-5 5"];
 /// This is the highest value of `nacre.restore.max-downtime-ms`. The archives can become older than that.
 const YEAR_MS: u64 = 365 * 24 * 3_600_000;
 /// These fields of an answer depend on the time of the request.
@@ -377,18 +376,6 @@ async fn the_changes_of_an_operator_outlast_the_next_registration_and_can_be_tak
     }
 }
 
-/// Starts all members. `Trio::start_again` would ask for a list without a token.
-fn start_all(trio: &mut Trio) {
-    trio.servers.iter_mut().for_each(Server::spawn);
-    for server in &mut trio.servers {
-        server.wait_ready().unwrap();
-        wait_until(LIMIT, "all three are up", || match healthy(server.address()) {
-            Some(members) if members.len() == 3 => Ok(()),
-            other => Err(format!("{other:?}")),
-        });
-    }
-}
-
 /// The members get new ports here. `tests/upgrade/run` upgrades members that keep their addresses.
 #[test]
 fn the_folders_of_a_killed_cluster_open_whole_although_one_member_is_behind() {
@@ -400,12 +387,12 @@ fn the_folders_of_a_killed_cluster_open_whole_although_one_member_is_behind() {
         for (server, number) in trio.servers.iter().zip(numbers) {
             archive.copy_data(number, &server.home());
         }
-        start_all(&mut trio);
+        trio.start_again(&[0, 1, 2]);
         let [_, _, subscribers] = trio.servers.each_ref().map(|server| archive.resume(server, token));
         let mut written = Vec::new();
         for round in 0..2 {
             if round > 0 {
-                start_all(&mut trio);
+                trio.start_again(&[0, 1, 2]);
             }
             for server in &trio.servers {
                 written.push(write_new(server, token, written.len() + 1));

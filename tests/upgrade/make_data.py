@@ -1,8 +1,8 @@
 """Makes the test data of a release with its real program: python3 -B tests/upgrade/make_data.py COMMIT
 
 The script writes three archives to tests/upgrade/data/COMMIT/, which tests/it/upgrade.rs opens. For a format level
-that no release has yet, `make_data.py --unreleased PROGRAM` writes them to tests/upgrade/data/unreleased/. The folder
-level-3/ has such data of a level that no release has as its latest.
+N that no release has yet, `make_data.py --unreleased PROGRAM` writes them to tests/upgrade/data/level-N/. Such a folder
+is named in `UNRELEASED` in that test, and it stays when the level is released.
 
     stopped.tar.gz   A single node was stopped with SIGTERM.
     killed.tar.gz    A single node was killed right after it had acknowledged writes.
@@ -23,6 +23,7 @@ import argparse
 import base64
 import contextlib
 import json
+import re
 import shutil
 import subprocess
 import tarfile
@@ -54,7 +55,6 @@ nacos.core.auth.server.identity.value=members-of-the-upgrade-test
 """
 # Subscriptions are stored, and ephemeral instances are replicated, some time after the answer.
 SETTLE_S = 3
-UNRELEASED = Release("unreleased", 5)
 
 
 def log_in(nodes):
@@ -154,6 +154,13 @@ def make(release, program, name):
         print(f"{file.relative_to(HERE)}: {file.stat().st_size} bytes")
 
 
+def unreleased(program):
+    """Describes a program that is no release. It is named after its format level."""
+    version = subprocess.check_output([program, "--version"], text=True)
+    level = int(re.search(r"format level (\d+)", version)[1])
+    return Release(f"level-{level}", level)
+
+
 def main():
     known = {release.commit: release for release in releases()}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
@@ -161,8 +168,8 @@ def main():
     source.add_argument("commit", nargs="?", choices=known)
     source.add_argument("--unreleased", type=Path, metavar="PROGRAM")
     flags = parser.parse_args()
-    release = known.get(flags.commit, UNRELEASED)
-    program = release.program() if flags.commit else flags.unreleased.resolve()
+    program = known[flags.commit].program() if flags.commit else flags.unreleased.resolve()
+    release = known[flags.commit] if flags.commit else unreleased(program)
     for name in ("stopped", "killed", "cluster"):
         make(release, program, name)
 

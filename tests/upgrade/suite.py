@@ -1,4 +1,6 @@
-"""Upgrades running nodes of the oldest and the latest release in tests/upgrade/releases to the current program.
+"""Upgrades running nodes of releases in tests/upgrade/releases to the current program.
+
+The releases are the oldest, the latest, and the last one with a lower format level than the latest.
 
     single    A node is killed under a Java client 1.4.8, and the current program is started in its place.
     cluster   Three members are replaced under Java clients and a writer of persistent data. They are replaced
@@ -63,6 +65,13 @@ def report(tests, program, release, name):
     return result
 
 
+def usual_releases():
+    """The latest release may have the level of the current program, so an earlier one tests a change of the level."""
+    oldest, *between, latest = releases()
+    lower = [release for release in between if release.level < latest.level]
+    return [oldest, lower[-1], latest]
+
+
 def prepare(chosen):
     for version in (java.HTTP_VERSION, java.GRPC_VERSION):
         java.class_path(version)
@@ -82,8 +91,7 @@ def main():
     parser.add_argument("--prepare", action="store_true", help="only build the earlier programs and the clients")
     parser.add_argument("tests", nargs="*", default=["single", "cluster"], metavar="TEST")
     flags = parser.parse_args()
-    oldest, *_, latest = known.values()
-    chosen = [known[flags.release]] if flags.release else [oldest, latest]
+    chosen = [known[flags.release]] if flags.release else usual_releases()
     if flags.prepare:
         prepare(chosen)
         return 0
