@@ -24,8 +24,19 @@ mod client;
 mod figures;
 #[path = "cluster/run.rs"]
 mod run;
+#[path = "../tests/it/server.rs"]
+#[allow(
+    dead_code,
+    clippy::expect_used,
+    clippy::indexing_slicing,
+    clippy::print_stderr,
+    reason = "it is code for tests"
+)]
+mod server;
 #[path = "cluster/servers.rs"]
 mod servers;
+#[path = "../tests/it/wait.rs"]
+mod wait;
 #[path = "cluster/writes.rs"]
 mod writes;
 

@@ -30,9 +30,20 @@ mod long_run;
 #[allow(dead_code, reason = "shared with rooms.rs")]
 #[path = "rooms/population.rs"]
 mod population;
+#[path = "../tests/it/server.rs"]
+#[allow(
+    dead_code,
+    clippy::expect_used,
+    clippy::indexing_slicing,
+    clippy::print_stderr,
+    reason = "it is code for tests"
+)]
+mod server;
 #[allow(dead_code, reason = "shared with cluster.rs")]
 #[path = "cluster/servers.rs"]
 mod servers;
+#[path = "../tests/it/wait.rs"]
+mod wait;
 
 use std::process::ExitCode;
 

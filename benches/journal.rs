@@ -17,78 +17,68 @@
     reason = "a benchmark, whose output is its purpose"
 )]
 
-use std::net::TcpListener;
+#[path = "../tests/it/client.rs"]
+#[allow(dead_code, reason = "tests use more of it")]
+mod client;
+#[path = "../tests/it/server.rs"]
+#[allow(
+    dead_code,
+    clippy::expect_used,
+    clippy::indexing_slicing,
+    clippy::print_stderr,
+    reason = "it is code for tests"
+)]
+mod server;
+#[path = "../tests/it/wait.rs"]
+mod wait;
+
 use std::path::Path;
-use std::process::{Child, Command, ExitCode, Stdio};
+use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
+use client::Client;
 use rusqlite::Connection;
 use serde_json::Value;
+use server::Server;
 
 const ROUNDS: usize = 21;
 const LONGEST: Duration = Duration::from_millis(100);
 const HOUR_MS: i64 = 3_600_000;
 
-struct Node {
-    process: Child,
-    port: u16,
-    agent: ureq::Agent,
+/// Sends a request, which must succeed, and returns the text of the answer.
+fn ask(client: &mut Client, method: &str, target: &str) -> String {
+    let answer = client.send(method, &format!("/nacos/{target}"), &[], None).unwrap();
+    assert_eq!(answer.status, 200, "{target}: {}", answer.text());
+    answer.text()
 }
 
-impl Node {
-    fn start(home: &Path) -> Self {
-        let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
-        let mut command = Command::new(env!("CARGO_BIN_EXE_nacre"));
-        command
-            .args(["--bind", "127.0.0.1", "--durability", "written", "--port", &port.to_string(), "--home"])
-            .arg(home);
-        command.env("NACRE_GRPC_PORT", "off").env("NACRE_JOURNAL_MAX_BYTES", "1GB").stderr(Stdio::null());
-        let agent = ureq::Agent::config_builder().proxy(None).build().into();
-        let node = Self { process: command.spawn().unwrap(), port, agent };
-        let deadline = Instant::now() + Duration::from_secs(60);
-        while node.agent.get(node.url("v1/journal")).call().is_err() {
-            assert!(Instant::now() < deadline, "the node doesn't start");
-            std::thread::sleep(Duration::from_millis(50));
-        }
-        node
-    }
-
-    fn url(&self, target: &str) -> String {
-        format!("http://127.0.0.1:{}/nacos/{target}", self.port)
-    }
-
-    fn get(&self, target: &str) -> String {
-        self.agent.get(self.url(target)).call().unwrap().body_mut().read_to_string().unwrap()
-    }
-
-    fn post(&self, target: &str) {
-        self.agent.post(self.url(target)).send_empty().unwrap().body_mut().read_to_string().unwrap();
-    }
-}
-
-impl Drop for Node {
-    fn drop(&mut self) {
-        self.process.kill().unwrap();
-        self.process.wait().unwrap();
-    }
+/// Starts the node, and returns a client for it once its journal is open.
+fn start(node: &mut Server) -> Client {
+    node.restart();
+    let mut client = node.client();
+    wait::wait_until(Duration::from_secs(60), "an open journal", || match client.get("/nacos/v1/journal") {
+        Ok(answer) if answer.status == 200 => Ok(()),
+        other => Err(format!("{other:?}")),
+    });
+    client
 }
 
 /// Lets a node record about `changes` entries, and returns the time at which it was done.
-fn record(home: &Path, changes: usize) -> i64 {
-    let (node, mut rng) = (Node::start(home), fastrand::Rng::with_seed(1));
+fn record(node: &mut Server, changes: usize) -> i64 {
+    let (mut client, mut rng) = (start(node), fastrand::Rng::with_seed(1));
     for number in 0..changes {
         // Half of all changes are of one service.
         let (service, host) = (if rng.bool() { 0 } else { rng.usize(..200) }, rng.u8(..10));
         let metadata =
             format!("preserved.heart.beat.timeout=600000,preserved.ip.delete.timeout=900000,version={number}");
-        match number % 50 {
-            0 => node.post(&format!("v1/cs/configs?group=G&dataId=text-{}&content={number}", number / 50 % 100)),
-            _ => node.post(&format!(
-                "v1/ns/instance?serviceName=service-{service}&ip=10.0.0.{host}&port=80&metadata={metadata}"
-            )),
-        }
+        let target = match number % 50 {
+            0 => format!("v1/cs/configs?group=G&dataId=text-{}&content={number}", number / 50 % 100),
+            _ => format!("v1/ns/instance?serviceName=service-{service}&ip=10.0.0.{host}&port=80&metadata={metadata}"),
+        };
+        ask(&mut client, "POST", &target);
     }
-    let page: Value = serde_json::from_str(&node.get("v1/journal?pageSize=1")).unwrap();
+    let page: Value = serde_json::from_str(&ask(&mut client, "GET", "v1/journal?pageSize=1")).unwrap();
+    node.kill9();
     page["entries"][0]["timeMs"].as_i64().unwrap()
 }
 
@@ -154,21 +144,24 @@ fn main() -> ExitCode {
     }
     let is_full = std::env::args().any(|arg| arg == "--bench");
     let (changes, copies, rounds) = if is_full { (4_000, [25, 250], ROUNDS) } else { (200, [2, 4], 1) };
-    let nodes = copies.map(|copies| {
-        let home = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
-        let done_ms = record(home.path(), changes);
-        multiply(home.path(), copies);
-        let bytes = std::fs::metadata(home.path().join("data/journal.db")).unwrap().len();
+    let mut nodes = copies.map(|copies| {
+        let place = Path::new(env!("CARGO_TARGET_TMPDIR"));
+        let mut node = Server::stopped_in(place, &["--durability", "written"], |_| {});
+        node.set_variable("NACRE_JOURNAL_MAX_BYTES", "1GB");
+        let done_ms = record(&mut node, changes);
+        multiply(&node.home(), copies);
+        let bytes = std::fs::metadata(node.home().join("data/journal.db")).unwrap().len();
         println!("journal: {} entries take {} MiB", changes as i64 * copies, bytes >> 20);
-        (Node::start(home.path()), queries(done_ms - (copies - 1) * HOUR_MS), home)
+        (start(&mut node), queries(done_ms - (copies - 1) * HOUR_MS), node)
     });
     println!("| query, median of {rounds} | small, ms | large, ms |");
     let mut is_good = true;
-    for (index, (name, _)) in nodes[0].1.iter().enumerate() {
+    for (index, (name, _)) in nodes[0].1.clone().iter().enumerate() {
         let mut times = [Vec::new(), Vec::new()];
-        for ((node, queries, _), side) in (0..rounds).flat_map(|_| nodes.iter().zip(0..)) {
+        for side in (0..rounds).flat_map(|_| 0..2) {
+            let (client, queries, _) = &mut nodes[side];
             let began = Instant::now();
-            let answer = node.get(&queries[index].1);
+            let answer = ask(client, "GET", &queries[index].1);
             times[side].push(began.elapsed());
             assert!(
                 name.contains("without") || answer.contains("service-") || answer.contains("text-"),

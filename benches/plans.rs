@@ -8,52 +8,39 @@
 
 #![allow(clippy::print_stdout, reason = "a program whose output is its purpose")]
 
+#[path = "../tests/it/client.rs"]
+#[allow(dead_code, reason = "tests use more of it")]
+mod client;
+#[path = "../tests/it/server.rs"]
+#[allow(
+    dead_code,
+    clippy::expect_used,
+    clippy::indexing_slicing,
+    clippy::print_stderr,
+    reason = "it is code for tests"
+)]
+mod server;
+#[path = "../tests/it/wait.rs"]
+mod wait;
+
 use std::error::Error;
 use std::fs;
-use std::net::TcpListener;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use std::time::{Duration, Instant};
+
+use server::Server;
 
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_nacre");
 const STEPS: [&str; 4] = ["plan, all new", "plan, none changed", "plan, all changed", "apply, all changed"];
 
-/// A running node.
-struct Node {
-    process: Child,
-    address: String,
-}
-
-impl Drop for Node {
-    fn drop(&mut self) {
-        let _ = self.process.kill().and_then(|()| self.process.wait());
-    }
-}
-
-impl Node {
-    fn start(home: &Path) -> Result<Self> {
-        let port = TcpListener::bind("127.0.0.1:0")?.local_addr()?.port().to_string();
-        let mut command = Command::new(PROGRAM);
-        command.args(["--bind", "127.0.0.1", "--port", &port, "--home"]).arg(home).env("NACRE_GRPC_PORT", "off");
-        let node = Self { process: command.stderr(Stdio::null()).spawn()?, address: format!("127.0.0.1:{port}") };
-        for _ in 0..600 {
-            if node.time(&["log"], 0).is_ok() {
-                return Ok(node);
-            }
-            std::thread::sleep(Duration::from_millis(50));
-        }
-        Err("the node doesn't start".into())
-    }
-
-    /// Returns how long a command takes, which must end with `code`.
-    fn time(&self, arguments: &[&str], code: i32) -> Result<Duration> {
-        let began = Instant::now();
-        let done =
-            Command::new(PROGRAM).args(["configs", "--yes", "--server", &self.address]).args(arguments).output()?;
-        if done.status.code() == Some(code) { Ok(began.elapsed()) } else { Err(String::from_utf8(done.stderr)?.into()) }
-    }
+/// Returns how long a command takes, which must end with `code`.
+fn time(node: &Server, arguments: &[&str], code: i32) -> Result<Duration> {
+    let (address, began) = (node.address().to_string(), Instant::now());
+    let done = Command::new(PROGRAM).args(["configs", "--yes", "--server", &address]).args(arguments).output()?;
+    if done.status.code() == Some(code) { Ok(began.elapsed()) } else { Err(String::from_utf8(done.stderr)?.into()) }
 }
 
 /// Writes texts of about 1 KB, which differ from those of another `version` in one line.
@@ -69,19 +56,20 @@ fn write(folder: &Path, count: usize, version: usize) -> Result<()> {
 /// Returns the time of each of the [`STEPS`]. That of a plan is the median of several `rounds`.
 fn measure(count: usize, rounds: usize) -> Result<[Duration; 4]> {
     let scratch = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
-    let (node, folder) = (Node::start(&scratch.path().join("home"))?, scratch.path().join("texts"));
+    let (mut node, folder) = (Server::stopped_in(scratch.path(), &[], |_| {}), scratch.path().join("texts"));
+    node.restart();
     let source = folder.to_string_lossy();
     let plan = |code| -> Result<Duration> {
-        let mut times = (0..rounds).map(|_| node.time(&["diff", &source], code)).collect::<Result<Vec<_>>>()?;
+        let mut times = (0..rounds).map(|_| time(&node, &["diff", &source], code)).collect::<Result<Vec<_>>>()?;
         times.sort();
         Ok(times.get(rounds / 2).copied().unwrap_or_default())
     };
     write(&folder, count, 1)?;
     let new = plan(1)?;
-    node.time(&["apply", &source], 0)?;
+    time(&node, &["apply", &source], 0)?;
     let unchanged = plan(0)?;
     write(&folder, count, 2)?;
-    Ok([new, unchanged, plan(1)?, node.time(&["apply", &source], 0)?])
+    Ok([new, unchanged, plan(1)?, time(&node, &["apply", &source], 0)?])
 }
 
 fn main() -> Result<()> {

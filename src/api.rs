@@ -36,6 +36,7 @@ pub mod records;
 pub(crate) mod room;
 pub(crate) mod selection;
 pub(crate) mod services;
+pub(crate) mod settled;
 pub(crate) mod state;
 pub(crate) mod subscriptions;
 pub(crate) mod survey;

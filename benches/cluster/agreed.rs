@@ -15,7 +15,7 @@ use crate::client::Client;
 use crate::figures::percentile;
 use crate::servers::{self, Server};
 use crate::writes::short;
-use crate::{Options, Result, run};
+use crate::{Options, Result};
 
 /// Size of the metadata of one persistent instance. Only these bytes count as data.
 const INSTANCE_BYTES: u64 = 16_000;
@@ -98,7 +98,7 @@ fn phase(
 /// Reads one figure of each node from `/proc`, and divides it by `unit`. A missing figure is `NaN`.
 fn figures(servers: &[Server], file: &str, name: &str, unit: f64) -> Vec<f64> {
     let read = |server: &Server| {
-        let text = fs::read_to_string(format!("/proc/{}/{file}", server.id()?)).ok()?;
+        let text = fs::read_to_string(format!("/proc/{}/{file}", server.pid())).ok()?;
         text.lines().find_map(|line| line.strip_prefix(name)?.split_whitespace().next()?.parse::<f64>().ok())
     };
     servers.iter().map(|server| read(server).unwrap_or(f64::NAN) / unit).collect()
@@ -123,11 +123,10 @@ fn highest(figures: &[f64]) -> f64 {
 fn run_with(bytes: u64, options: &Options) -> Result<Costs> {
     let services = bytes.div_ceil(INSTANCE_BYTES * SERVICE_SIZE);
     println!("{} MB of agreed data in {services} services", bytes as f64 / 1e6);
-    let folder = run::folder()?;
-    let mut servers = servers::start(folder.path(), 3)?;
-    let address = servers.first().ok_or("no server")?.address;
-    let idle = servers::start(&folder.path().join("idle"), 3)?;
-    let clusters = [address, idle.first().ok_or("no server")?.address];
+    let mut servers = servers::start(3);
+    let address = servers.first().ok_or("no server")?.address();
+    let idle = servers::start(3);
+    let clusters = [address, idle.first().ok_or("no server")?.address()];
     submit(&mut Client::new(address), "PUT", "operator/switches?entry=check&value=false", "")?;
     let (_, quiet_p99) = phase("quiet", clusters, || {
         thread::sleep(options.writes * 2);
@@ -137,7 +136,7 @@ fn run_with(bytes: u64, options: &Options) -> Result<Costs> {
     let before = written_per_byte(&servers).into_iter().chain([0.0]);
     let (loading, load_p99) = phase("load", clusters, || load(address, services))?;
     let (joining, join_p99) = phase("join", clusters, || {
-        let mut client = Client::new(servers::add(folder.path(), &mut servers)?);
+        let mut client = Client::new(servers::add(&mut servers));
         insist(|| check(&mut client, services - 1))
     })?;
     let [load_factor, join_factor] = [load_p99, join_p99].map(|p99| p99.div_duration_f64(quiet_p99));
@@ -147,7 +146,7 @@ fn run_with(bytes: u64, options: &Options) -> Result<Costs> {
     println!("  written by all nodes: {:.0} MB; by each for one byte of data: {each:.1?}", all * bytes as f64 / 1e6);
     let (peaks, goal) = (figures(&servers, "status", "VmHWM:", 1_024.0), 2.0 * bytes as f64 / MIB + 100.0);
     println!("  peak memory of each node: {peaks:.0?} MiB; twice the data plus 100 MiB is {goal:.0} MiB");
-    let mut client = Client::new(servers.last().ok_or("no server")?.address);
+    let mut client = Client::new(servers.last().ok_or("no server")?.address());
     (0..services).try_for_each(|service| insist(|| check(&mut client, service)))?;
     Ok(Costs {
         loading_s: loading.as_secs_f64(),

@@ -24,10 +24,10 @@ impl Sample {
     pub(crate) fn take(servers: &[Server]) -> Result<Self> {
         let mut sample = Self::default();
         for server in servers {
-            sample.cpu_us += server.id().and_then(cpu_us).ok_or("the processor time is not available")?;
+            sample.cpu_us += cpu_us(server.pid()).ok_or("the processor time is not available")?;
         }
         for server in servers {
-            let page = Client::new(server.address).get("/nacos/actuator/prometheus");
+            let page = Client::new(server.address()).get("/nacos/actuator/prometheus");
             let page = page.map_err(|error| format!("the metrics can't be read: {error}"))?.text();
             for line in page.lines() {
                 let sums = if line.starts_with("nacre_cluster_calls_total{") {

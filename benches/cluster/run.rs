@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use crate::client::{Client, form};
 use crate::figures::{Sample, ms, percentile};
 use crate::servers::{self, Server};
+use crate::wait::wait_until;
 use crate::{Options, Result};
 
 /// Number of connections that register instances.
@@ -72,7 +73,7 @@ fn version(client: &mut Client, shape: Shape, number: u64) -> Result<u64> {
 
 /// Returns the number of instances that a node has, or `None` when the node gives no valid answer.
 fn count(server: &Server) -> Option<u64> {
-    let answer = Client::new(server.address).get("/nacos/v1/ns/operator/metrics").ok()?;
+    let answer = Client::new(server.address()).get("/nacos/v1/ns/operator/metrics").ok()?;
     serde_json::from_slice::<serde_json::Value>(&answer.body).ok()?.get("instanceCount")?.as_u64()
 }
 
@@ -89,17 +90,9 @@ fn wait_all(servers: &[Server], wanted: u64) -> Result<Duration> {
     Ok(began.elapsed())
 }
 
-/// Creates a temporary folder for the data of the nodes.
-pub(crate) fn folder() -> Result<tempfile::TempDir> {
-    let place = env!("CARGO_TARGET_TMPDIR");
-    let folder = fs::create_dir_all(place).and_then(|()| tempfile::Builder::new().prefix("cluster-").tempdir_in(place));
-    folder.map_err(|error| format!("no folder for the data: {error}"))
-}
-
 /// Runs all measurements with services of one size and prints the results.
 pub(crate) fn measure(shape: Shape, options: &Options) -> Result<()> {
-    let folder = folder()?;
-    let mut servers = servers::start(folder.path(), 3)?;
+    let mut servers = servers::start(3);
     println!("## {} services of {} instances", shape.services, shape.size);
     fill(&servers, shape)?;
     let idle = rest(&servers, options)?;
@@ -115,7 +108,7 @@ fn fill(servers: &[Server], shape: Shape) -> Result<()> {
         for (number, server) in (0..LOADERS).zip(servers.iter().cycle()) {
             let (next, fault) = (&next, &fault);
             scope.spawn(move || {
-                let mut client = Client::new(server.address);
+                let mut client = Client::new(server.address());
                 loop {
                     let one = next.fetch_add(1, Ordering::Relaxed);
                     if one >= shape.all() {
@@ -174,7 +167,7 @@ fn rest(servers: &[Server], options: &Options) -> Result<Sample> {
 
 /// Changes one instance after the other and waits each time until all nodes show the change.
 fn change(servers: &[Server], shape: Shape, options: &Options, idle: &Sample) -> Result<()> {
-    let mut clients: Vec<Client> = servers.iter().map(|server| Client::new(server.address)).collect();
+    let mut clients: Vec<Client> = servers.iter().map(|server| Client::new(server.address())).collect();
     let mut times = Vec::new();
     let (began, before) = (Instant::now(), Sample::take(servers)?);
     for change in 0..options.changes {
@@ -218,11 +211,15 @@ fn change(servers: &[Server], shape: Shape, options: &Options, idle: &Sample) ->
 /// Removes the data of a node and measures how fast the node gets it back from its peers.
 fn lose_a_store(servers: &mut [Server], shape: Shape, options: &Options) -> Result<()> {
     let lost = servers.get_mut(1).ok_or("no server")?;
-    lost.kill();
-    lost.remove_data()?;
+    lost.kill9();
+    fs::remove_dir_all(lost.home().join("data")).map_err(|error| format!("the data can't be removed: {error}"))?;
     let began = Instant::now();
-    lost.spawn()?;
-    lost.wait()?;
+    lost.spawn();
+    let mut client = Client::new(lost.address());
+    wait_until(PATIENCE, "a list", || match client.get("/nacos/v1/ns/instance/list?serviceName=nobody") {
+        Ok(answer) if answer.status == 200 => Ok(()),
+        other => Err(format!("{other:?}")),
+    });
     let serves = began.elapsed();
     let first = count(lost);
     wait_all(servers, shape.all())?;

@@ -10,12 +10,10 @@ use std::time::{Duration, Instant};
 use crate::client::Client;
 use crate::figures::percentile;
 use crate::servers::{self, Server};
-use crate::{Options, Result, run};
+use crate::{Options, Result};
 
 const CONNECTIONS: [usize; 3] = [1, 16, 64];
 const SERVICES: u64 = 100;
-/// Longest time to wait until a new cluster accepts persistent instances.
-const FIRST_WRITE: Duration = Duration::from_secs(30);
 
 /// The number of the next instance.
 static NEXT_INSTANCE: AtomicU64 = AtomicU64::new(0);
@@ -31,24 +29,9 @@ fn register(client: &mut Client, persistent: bool) -> Result<()> {
     if answer.status == 200 { Ok(()) } else { Err(format!("a registration: {} {}", answer.status, answer.text())) }
 }
 
-/// Waits until every node accepts persistent instances. That takes a while, because the cluster must elect a leader
-/// first.
-fn wait_for_leader(servers: &[Server]) -> Result<()> {
-    let began = Instant::now();
-    for server in servers {
-        while let Err(fault) = register(&mut Client::new(server.address), true) {
-            if began.elapsed() > FIRST_WRITE {
-                return Err(fault);
-            }
-            thread::sleep(Duration::from_millis(100));
-        }
-    }
-    Ok(())
-}
-
 /// Registers instances over one connection until `ends` is true. Returns how long each registration took.
 fn write(server: &Server, persistent: bool, ends: &AtomicBool) -> Result<Vec<Duration>> {
-    let mut client = Client::new(server.address);
+    let mut client = Client::new(server.address());
     let mut took = Vec::new();
     while !ends.load(Ordering::Relaxed) {
         let began = Instant::now();
@@ -96,9 +79,7 @@ pub(crate) fn short(time: Duration) -> String {
 /// Runs all measurements and prints the results.
 pub(crate) fn measure(options: &Options) -> Result<()> {
     for count in [1, 3] {
-        let folder = run::folder()?;
-        let servers = servers::start(folder.path(), count)?;
-        wait_for_leader(&servers)?;
+        let servers = servers::start(count);
         for persistent in [true, false] {
             for connections in CONNECTIONS {
                 round(&servers, persistent, connections, options.writes)?;

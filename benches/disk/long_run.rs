@@ -20,6 +20,8 @@ const LARGEST_TEXT: usize = 8 * MIB;
 const COPY_MARKS: [&str; 2] = ["data/compacting", "data/protocol/raft/naming_persistent_service/snapshot.new"];
 /// A quarter and the encore each have at most this many kills of each kind.
 const KILLS: usize = 6;
+/// A killed node may need this long to restore its data, and again to catch up.
+const START_LIMIT: Duration = Duration::from_secs(180);
 /// A run that fails shows this many lines of each log.
 const SHOWN_LINES: usize = 200;
 /// The peaks of the last quarter may exceed those of the second by this factor, because they depend on chance. Above all,
@@ -67,8 +69,8 @@ struct Quarter {
 }
 
 pub(crate) fn measure(size: &Size) -> Result<()> {
-    let folder = tempfile::tempdir().map_err(|error| error.to_string())?;
-    let homes: Vec<PathBuf> = (0..size.nodes).map(|number| folder.path().join(number.to_string())).collect();
+    let mut nodes: Vec<Server> = (0..size.nodes).map(|_| servers::stopped()).collect();
+    let homes: Vec<PathBuf> = nodes.iter().map(Server::home).collect();
     let _disks =
         match homes.iter().map(|home| Disk::mount(home.join("data"), size.disk_bytes)).collect::<Result<Vec<_>>>() {
             Ok(disks) => disks,
@@ -78,9 +80,8 @@ pub(crate) fn measure(size: &Size) -> Result<()> {
                 return Ok(());
             }
         };
-    let mut nodes = servers::start(folder.path(), size.nodes)?;
-    nodes.iter().try_for_each(wait_until_ready)?;
-    let load = &Load { addresses: nodes.iter().map(|node| node.address).collect(), ..Load::default() };
+    servers::start_all(&mut nodes);
+    let load = &Load { addresses: nodes.iter().map(Server::address).collect(), ..Load::default() };
     let (began, largest) = (Instant::now(), LARGEST_TEXT.min(size.disk_bytes / 128));
     let quarters = scope(|scope| {
         let publishers = [1, 2].map(|publisher| scope.spawn(move || load.publish(publisher, largest)));
@@ -91,23 +92,23 @@ pub(crate) fn measure(size: &Size) -> Result<()> {
         threads.into_iter().try_for_each(|thread| thread.join().unwrap()).and(quarters)
     });
     let judged = quarters.and_then(|quarters| judge(size, load, &quarters, began.elapsed()));
-    judged.inspect_err(|_| homes.iter().for_each(|home| show_log(home)))
+    judged.inspect_err(|_| nodes.iter().for_each(show_log))
 }
 
-fn show_log(home: &Path) {
-    let log = fs::read_to_string(home.join("output")).unwrap_or_default();
+fn show_log(node: &Server) {
+    let log = node.whole_log();
     let lines: Vec<&str> = log.lines().collect();
-    eprintln!("{}:\n{}", home.display(), lines[lines.len().saturating_sub(SHOWN_LINES)..].join("\n"));
+    eprintln!("{}:\n{}", node.address(), lines[lines.len().saturating_sub(SHOWN_LINES)..].join("\n"));
 }
 
 /// A member that has just started says that it is ready while it still catches up.
 fn wait_until_ready(node: &Server) -> Result<()> {
-    let (began, mut client) = (Instant::now(), Client::new(node.address));
+    let (began, mut client) = (Instant::now(), Client::new(node.address()));
     while metric(node, "nacre_raft_caught_up ") == Some(0)
         || !client.get("/nacos/v1/console/health/readiness").is_ok_and(|answer| answer.status == 200)
     {
-        if began.elapsed() > Duration::from_secs(180) {
-            return Err(format!("{} doesn't become ready", node.address));
+        if began.elapsed() > START_LIMIT {
+            return Err(format!("{} doesn't become ready", node.address()));
         }
         sleep(Duration::from_millis(20));
     }
@@ -132,7 +133,7 @@ fn watch(
         for (home, node) in homes.iter().zip(nodes.iter_mut()) {
             let journal = fs::metadata(home.join("data/journal.db")).map_or(0, |file| file.len() as usize);
             quarter.disk = quarter.disk.max(taken(&home.join("data")).saturating_sub(journal));
-            quarter.memory = quarter.memory.max(memory(node).unwrap_or_default());
+            quarter.memory = quarter.memory.max((node.memory_kib("VmRSS") as usize) << 10);
             if asks {
                 quarter.live = quarter.live.max(metric(node, "nacre_store_live_bytes ").unwrap_or_default());
                 next_metrics = Instant::now() + Duration::from_millis(200);
@@ -142,9 +143,10 @@ fn watch(
                 |kind: &usize| number.is_multiple_of(4) && published >= next_kill && quarter.kills[*kind] < KILLS;
             if let Some(kind) = copy.filter(|kind| is_due(kind) && random.u8(..4) == 0) {
                 load.disturbances.fetch_add(1, Relaxed);
-                node.kill();
+                node.kill9();
                 quarter.kills[kind] += usize::from(home.join(COPY_MARKS[kind]).exists());
-                node.spawn().and_then(|()| node.wait()).and_then(|()| wait_until_ready(node))?;
+                node.spawn();
+                node.wait_ready_within(START_LIMIT).and_then(|()| wait_until_ready(node))?;
                 load.disturbances.fetch_add(1, Relaxed);
                 // Every second kill may hit the same copy again.
                 next_kill = published + quarter.kills[kind] % 2 * size.text_bytes / 64;
@@ -161,14 +163,8 @@ fn taken(path: &Path) -> usize {
     ((disk.f_blocks - disk.f_bfree) * disk.f_frsize) as usize
 }
 
-fn memory(node: &Server) -> Option<usize> {
-    let status = fs::read_to_string(format!("/proc/{}/status", node.id()?)).ok()?;
-    let kib = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?.trim().strip_suffix(" kB")?;
-    Some(kib.parse::<usize>().ok()? << 10)
-}
-
 fn metric(node: &Server, name: &str) -> Option<usize> {
-    let page = Client::new(node.address).get("/nacos/actuator/prometheus").ok()?.text();
+    let page = Client::new(node.address()).get("/nacos/actuator/prometheus").ok()?.text();
     Some(page.lines().find_map(|line| line.strip_prefix(name))?.parse::<f64>().ok()? as usize)
 }
 

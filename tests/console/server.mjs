@@ -31,9 +31,8 @@ export async function startCluster(size) {
   const servers = await Promise.all(ports.map(async (port) => new Server(await home(), port, flags)));
   const started = await Promise.all(servers.map((server) => server.start()));
   if (!started.every(Boolean)) throw new Error("a port is taken");
-  // The nodes are ready before they have any data.
-  const serves = async ({ url }) => (await fetch(`${url}v1/ns/operator/metrics`)).ok;
-  await Promise.all(servers.map((server) => becomes(() => serves(server), true)));
+  const ask = async ({ url }) => (await fetch(`${url}v1/core/cluster/settled`)).text();
+  await becomes(() => Promise.all(servers.map(ask)), servers.map(() => "OK"));
   return servers;
 }
 

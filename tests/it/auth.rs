@@ -12,7 +12,6 @@ mod users;
 use serde_json::Value;
 
 use crate::client::{Answer, encode};
-use crate::cluster::trio::Trio;
 use crate::server::Server;
 
 /// The key and the identity are only used by tests. The recorded cases contain tokens that were signed with this key.
@@ -101,12 +100,6 @@ impl Site {
         }
         self.token(name, password)
     }
-}
-
-/// Starts all members and waits until they are ready. [`Trio::started`] would ask them for a list without a login.
-pub(crate) fn start_with_logins(trio: &mut Trio) {
-    trio.servers.iter_mut().for_each(Server::spawn);
-    trio.servers.iter_mut().for_each(|server| server.wait_ready().unwrap());
 }
 
 fn json(answer: &Answer) -> Value {

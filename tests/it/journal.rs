@@ -10,7 +10,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use serde_json::Value;
 
-use crate::auth::{PROPERTIES, Site, start_with_logins};
+use crate::auth::{PROPERTIES, Site};
 use crate::client::Answer;
 use crate::cluster::trio::{Trio, owned_by};
 use crate::server::Server;
@@ -165,16 +165,10 @@ fn an_import_has_an_entry_and_a_log_line_for_each_text_even_after_a_kill() {
 
 #[test]
 fn all_members_have_the_same_entry_for_an_agreed_change_also_one_that_was_away() {
-    let mut trio = Trio::stopped(PROPERTIES, |_, _| std::net::Ipv4Addr::LOCALHOST);
-    start_with_logins(&mut trio);
+    let mut trio = Trio::stopped(PROPERTIES, |_, _| std::net::Ipv4Addr::LOCALHOST).started();
     let token =
         json(&send(&trio.servers[0], "POST", "auth/login?username=nacos&password=nacos"))["accessToken"].clone();
     let token = format!("accessToken={}", token.as_str().unwrap());
-    wait_until(PATIENCE, "all know their format levels", || {
-        let mut nodes =
-            trio.servers.iter().map(|server| send(server, "GET", &format!("core/cluster/nodes?{token}")).text());
-        nodes.try_for_each(|nodes| if nodes.matches("nacreFormatLevel").count() == 3 { Ok(()) } else { Err(nodes) })
-    });
     let service = owned_by(1, 3, "forwarded");
     change(&trio.servers[0], "POST", &format!("ns/instance?serviceName={service}&ip=10.0.0.1&port=1&{token}"));
     let of_instance = |server| lines(&entries(server, &format!("kind=instance&{token}")), "action user address");

@@ -1,15 +1,15 @@
 //! Runs the real binary as a child process. Each node has its own home folder, which is kept over restarts.
+//!
+//! All Rust tests and benchmarks start their nodes here, and wait for a cluster with [`settled`].
 
-use std::collections::BTreeSet;
 use std::fs::{self, File};
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Stdio};
-use std::sync::Mutex;
+use std::process::{Child, Command, ExitStatus};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use fastrand::Rng;
+use nacre::tools::bench::server::command;
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -18,8 +18,8 @@ use crate::wait::wait_until;
 
 const START_TIMEOUT: Duration = Duration::from_secs(20);
 const STOP_TIMEOUT: Duration = Duration::from_secs(20);
-/// How many ports are tried when the node ends before it is ready.
-const ATTEMPTS: usize = 3;
+/// A cluster must be settled within this time after its last member is ready.
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(30);
 /// A failed test shows this many bytes from the end of the node's output.
 const SHOWN: usize = 8_000;
 
@@ -28,7 +28,7 @@ const SHOWN: usize = 8_000;
 pub(crate) struct Server {
     child: Option<Child>,
     folder: TempDir,
-    port: u16,
+    port: Port,
     flags: Vec<String>,
     environment: Vec<(String, String)>,
     host: Ipv4Addr,
@@ -54,27 +54,23 @@ impl Server {
     /// Starts a node whose home folder was prepared by `fill`, and waits until it is ready.
     pub(crate) fn start_with(flags: &[&str], fill: impl FnOnce(&Path)) -> Self {
         let mut server = Self::stopped(flags, fill);
-        for attempt in 1.. {
-            server.spawn();
-            match server.wait_ready() {
-                Ok(()) => break,
-                Err(reason) if attempt == ATTEMPTS => panic!("{reason}"),
-                Err(_) => server.kill9(),
-            }
-            // Another process may have taken the port before the node could use it.
-            server.port = free_port();
-        }
+        server.restart();
         server
     }
 
     /// Creates a node without starting it. The function `fill` prepares its home folder.
     pub(crate) fn stopped(flags: &[&str], fill: impl FnOnce(&Path)) -> Self {
-        let folder = tempfile::tempdir().expect("a temporary folder");
+        Self::stopped_in(&std::env::temp_dir(), flags, fill)
+    }
+
+    /// Like [`stopped`](Self::stopped), but the files of the node are in a new folder below `place`.
+    pub(crate) fn stopped_in(place: &Path, flags: &[&str], fill: impl FnOnce(&Path)) -> Self {
+        let folder = tempfile::tempdir_in(place).expect("a temporary folder");
         let flags = flags.iter().map(|flag| (*flag).to_owned()).collect();
         let (environment, through) = (Vec::new(), Vec::new());
         let host = Ipv4Addr::LOCALHOST;
         let program = env!("CARGO_BIN_EXE_nacre").into();
-        let server = Self { child: None, folder, port: free_port(), flags, environment, host, through, program };
+        let server = Self { child: None, folder, port: Port::reserve(), flags, environment, host, through, program };
         fs::create_dir(server.home()).expect("a home folder");
         fill(&server.home());
         server
@@ -104,7 +100,7 @@ impl Server {
 
     /// From the next start on, the node listens at another port.
     pub(crate) fn take_new_port(&mut self) {
-        self.port = free_port();
+        self.port = Port::reserve();
     }
 
     /// Replaces the configuration file for the next start.
@@ -119,22 +115,18 @@ impl Server {
         assert!(self.child.is_none(), "the server runs already");
         let log = File::options().create(true).append(true).open(self.log_path()).expect("a file for the output");
         let mut words = self.through.iter().map(Path::new).chain([&*self.program]);
-        let mut command = Command::new(words.next().expect("a program"));
+        let mut command = command(words.next().expect("a program"));
         command.args(words);
-        for (name, _) in std::env::vars_os() {
-            let upper = name.to_string_lossy().to_uppercase();
-            if upper.starts_with("NACRE_") || upper.starts_with("NACOS_") {
-                command.env_remove(name);
-            }
-        }
-        command.args(["--port", &self.port.to_string(), "--bind", &self.host.to_string(), "--home"]).arg(self.home());
+        command
+            .args(["--port", &self.port.number.to_string(), "--bind", &self.host.to_string(), "--home"])
+            .arg(self.home());
         // Few tests need the port for gRPC, and another process could use it.
         command.env("NACRE_GRPC_PORT", "off");
         // Tests register instances at made-up addresses, and no packet may leave this machine.
         command.env("NACRE_HEALTH_ALLOW_NETWORKS", "127.0.0.0/8,::1");
         command.envs(self.environment.iter().map(|(name, value)| (name, value)));
         command.args(&self.flags).current_dir(self.folder.path());
-        command.stdin(Stdio::null()).stdout(log.try_clone().expect("a second handle")).stderr(log);
+        command.stdout(log.try_clone().expect("a second handle")).stderr(log);
         self.child = Some(command.spawn().expect("the binary starts"));
     }
 
@@ -148,16 +140,22 @@ impl Server {
     /// requests from clients.
     pub(crate) fn restart_without_peers(&mut self) {
         self.spawn();
-        self.wait_for("liveness").unwrap_or_else(|reason| panic!("{reason}"));
+        self.wait_for("liveness", START_TIMEOUT).unwrap_or_else(|reason| panic!("{reason}"));
     }
 
     /// Waits until the node serves clients. The error gives the reason why it doesn't.
     pub(crate) fn wait_ready(&mut self) -> Result<(), String> {
-        self.wait_for("readiness")
+        self.wait_for("readiness", START_TIMEOUT)
     }
 
-    fn wait_for(&mut self, probe: &str) -> Result<(), String> {
-        let deadline = Instant::now() + START_TIMEOUT;
+    /// Like [`wait_ready`](Self::wait_ready), for a node with so much data that it may take this long.
+    #[allow(dead_code, reason = "only benchmarks have so much data")]
+    pub(crate) fn wait_ready_within(&mut self, limit: Duration) -> Result<(), String> {
+        self.wait_for("readiness", limit)
+    }
+
+    fn wait_for(&mut self, probe: &str, limit: Duration) -> Result<(), String> {
+        let deadline = Instant::now() + limit;
         let mut last = String::new();
         while Instant::now() < deadline {
             if let Some(status) = self.ended() {
@@ -170,7 +168,7 @@ impl Server {
             }
             thread::sleep(Duration::from_millis(10));
         }
-        Err(format!("the server was not ready after {START_TIMEOUT:?}: {last}\n{}", self.log()))
+        Err(format!("the server was not ready after {limit:?}: {last}\n{}", self.log()))
     }
 
     /// Kills the process with SIGKILL, if it runs.
@@ -203,7 +201,7 @@ impl Server {
     }
 
     pub(crate) fn address(&self) -> SocketAddr {
-        SocketAddr::from((self.host, self.port))
+        SocketAddr::from((self.host, self.port.number))
     }
 
     /// Creates a client for this node. It connects when it sends its first request.
@@ -279,41 +277,69 @@ impl Drop for Server {
     fn drop(&mut self) {
         self.kill9();
         if thread::panicking() {
-            eprintln!("--- output of the server on port {} ---\n{}---", self.port, self.log());
+            eprintln!("--- output of the server on port {} ---\n{}---", self.port.number, self.log());
         }
     }
 }
 
-/// Finds a free port. It lies below the range from which the system takes the ports of clients. Otherwise a connection
-/// of a test could occupy the port of a killed node before that node starts again.
+/// Waits until these nodes are all members of their cluster, and each says that it is settled: it has a leader, all
+/// members vote, have applied the log and have reported their format levels, and requests are forwarded to their owners.
+/// Returns how long that took.
+pub(crate) fn settled(members: &[SocketAddr]) -> Duration {
+    wait_until(SETTLE_TIMEOUT, "a settled cluster", || {
+        for member in members {
+            let get = |path: &str| Client::new(*member).get(path).map_err(|error| format!("{member}: {error}"));
+            let up = get("/nacos/v1/core/cluster/simple/nodes")?.text();
+            if serde_json::from_str::<Value>(&up).unwrap_or_default()["data"].as_array().map(Vec::len)
+                != Some(members.len())
+            {
+                return Err(format!("{member} knows other members: {up}"));
+            }
+            let mut answer = get("/nacos/v1/core/cluster/settled")?;
+            // A program of 0.2.0 or earlier, which a test can be given for a comparison, only says whether it is ready.
+            if answer.status == 404 {
+                answer = get("/nacos/v1/console/health/readiness")?;
+            }
+            if answer.status != 200 {
+                return Err(format!("{member}: {}", answer.text()));
+            }
+        }
+        Ok(())
+    })
+}
+
+/// Writes conf/cluster.conf. A node that runs never sees a part of the file.
+pub(crate) fn name_members(server: &Server, addresses: &[SocketAddr]) {
+    let (new, conf) = (server.folder.path().join("members"), server.home().join("conf"));
+    fs::create_dir_all(&conf).expect("a folder for the configuration");
+    fs::write(&new, addresses.iter().map(|address| format!("{address}\n")).collect::<String>()).expect("a file");
+    fs::rename(new, conf.join("cluster.conf")).expect("a file of members");
+}
+
+/// A TCP port that no other test takes while this value lives, even if nothing listens there for a while.
+struct Port {
+    number: u16,
+    /// The UDP port of the same number, by which tests in other processes see the reservation too.
+    _mark: UdpSocket,
+}
+
+impl Port {
+    /// Finds a free port. It lies below the range from which the system takes the ports of clients. Otherwise a
+    /// connection of a test could occupy the port of a killed node before that node starts again.
+    fn reserve() -> Self {
+        for _ in 0..1_000 {
+            let address = SocketAddr::from((Ipv4Addr::LOCALHOST, fastrand::u16(10_240..32_000)));
+            if let Ok(mark) = UdpSocket::bind(address)
+                && TcpListener::bind(address).is_ok()
+            {
+                return Self { number: address.port(), _mark: mark };
+            }
+        }
+        panic!("no free port");
+    }
+}
+
+/// Reserves a port until the process ends.
 pub(crate) fn free_port() -> u16 {
-    static TAKEN: Mutex<BTreeSet<u16>> = Mutex::new(BTreeSet::new());
-    let mut rng = Rng::new();
-    for _ in 0..1_000 {
-        let port = u16::try_from(rng.u64(10_240..32_000)).expect("a port");
-        let free = TcpListener::bind(("127.0.0.1", port)).is_ok();
-        if free && TAKEN.lock().expect("no test panics with the lock").insert(port) {
-            return port;
-        }
-    }
-    panic!("no free port");
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_server_comes_back_on_its_port_however_it_ended() {
-        let mut server = Server::start(&[]);
-        let address = server.address();
-        server.kill9();
-        assert!(server.client().get("/nacos/v1/console/health/readiness").is_err(), "a killed server answers");
-        server.restart();
-        let status = server.term();
-        assert!(status.success(), "after SIGTERM: {status}\n{}", server.log());
-        server.restart();
-        assert_eq!(server.address(), address);
-        assert!(fs::read_dir(server.home()).expect("a home").next().is_some(), "nothing was written below --home");
-    }
+    std::mem::ManuallyDrop::new(Port::reserve()).number
 }

@@ -214,3 +214,17 @@ fn authentication_can_be_turned_on_and_off_live() {
     assert_eq!(status(&mut server.client(), "POST", INSTANCE, &[]), 200);
     assert!(server.term().success());
 }
+
+#[test]
+fn a_server_comes_back_on_its_port_however_it_ended() {
+    let mut server = Server::start(&[]);
+    let address = server.address();
+    server.kill9();
+    assert!(server.client().get("/nacos/v1/console/health/readiness").is_err(), "a killed server answers");
+    server.restart();
+    let status = server.term();
+    assert!(status.success(), "after SIGTERM: {status}\n{}", server.log());
+    server.restart();
+    assert_eq!(server.address(), address);
+    assert!(std::fs::read_dir(server.home()).expect("a home").next().is_some(), "nothing was written below --home");
+}

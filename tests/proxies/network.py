@@ -8,15 +8,13 @@ The process must have network and mount namespaces of its own.
 """
 
 import contextlib
-import http.client
 import json
-import os
 import subprocess
 import tempfile
 from pathlib import Path
 from typing import NamedTuple
 
-from nodes import AGENT, LIMIT_S, Failure, Node, eventually, target, that, wait_up
+from nodes import LIMIT_S, Node, eventually, target, wait_up
 from programs import ROOT
 
 CLIENT = "192.168.16.50"
@@ -27,6 +25,7 @@ PASSWORD = "correct-horse-battery"
 PROPERTIES = f"""\
 nacre.trusted-proxies={PROXY}
 nacos.core.auth.enabled=true
+nacre.auth.admin.password={PASSWORD}
 nacos.core.auth.default.token.secret.key=VGhpcyBrZXkgb25seSBzaWducyB0b2tlbnMgaW4gdGVzdHMgb2YgcHJveGllcy4=
 nacos.core.auth.server.identity.key=proxy-test
 nacos.core.auth.server.identity.value=members-of-the-proxy-test
@@ -52,33 +51,10 @@ PROXIES = {
 class Host(Node):
     """A node with an address of its own. The proxy is a host too, because it answers like a node."""
 
+    timeout_s = LIMIT_S
+
     def __init__(self, home, address, properties=""):
-        super().__init__(home, PORT, properties)
-        self.address = address
-
-    def run(self, command, variables=None):
-        with self.log.open("a") as log:
-            self.process = subprocess.Popen(command, cwd=self.home, env=variables, stdout=log, stderr=log)
-
-    def spawn(self, program):
-        variables = {name: value for name, value in os.environ.items() if not name.startswith(("NACRE_", "NACOS_"))}
-        variables["NACRE_AUTH_ADMIN_PASSWORD"] = PASSWORD
-        self.run([program, "--home", ".", "--bind", self.address, "--ip", self.address], variables)
-
-    def send(self, method, path_and_query, agent=AGENT, **more_headers):
-        headers = {"User-Agent": agent, **more_headers}
-        if self.token:
-            headers["Authorization"] = f"Bearer {self.token}"
-        request = f"{self.home.name}: {method} {path_and_query[:200]}"
-        try:
-            with contextlib.closing(http.client.HTTPConnection(self.address, PORT, timeout=LIMIT_S)) as connection:
-                connection.request(method, path_and_query, headers=headers)
-                answer = connection.getresponse()
-                text = answer.read().decode()
-        except (OSError, http.client.HTTPException) as error:
-            raise Failure(f"{request}: {error!r}") from error
-        that(answer.status == 200, f"{request}: {answer.status} {text}")
-        return text
+        super().__init__(home, PORT, properties, address)
 
     def check_ready(self):
         if self.process.poll() is not None:

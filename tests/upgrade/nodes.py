@@ -1,4 +1,4 @@
-"""Runs nodes of any release on the loopback interface, and sends HTTP requests to them."""
+"""Runs nodes of any release, and sends HTTP requests to them. All tests in Python start their nodes here."""
 
 import contextlib
 import http.client
@@ -62,10 +62,13 @@ def free_ports(count):
 class Node:
     """A node keeps its home folder and its port, while its program may change with each start."""
 
-    def __init__(self, home, port, properties):
+    timeout_s = 20
+
+    def __init__(self, home, port, properties, address="127.0.0.1"):
         self.home = home
         self.data = home / "data"
         self.log = home / "output.txt"
+        self.address = address
         self.port = port
         self.program = None
         self.process = None
@@ -76,7 +79,10 @@ class Node:
     def spawn(self, program):
         self.program = program
         variables = {name: value for name, value in os.environ.items() if not name.startswith(("NACRE_", "NACOS_"))}
-        command = [program, "--home", ".", "--port", str(self.port), "--bind", "127.0.0.1", "--ip", "127.0.0.1"]
+        place = ["--port", str(self.port), "--bind", self.address, "--ip", self.address]
+        self.run([program, "--home", ".", *place], variables)
+
+    def run(self, command, variables=None):
         with self.log.open("a") as log:
             self.process = subprocess.Popen(command, cwd=self.home, env=variables, stdout=log, stderr=log)
 
@@ -102,7 +108,8 @@ class Node:
             headers["Authorization"] = f"Bearer {self.token}"
         request = f"{self.home.name}: {method} {path_and_query[:1000]}"
         try:
-            with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.port, timeout=20)) as connection:
+            connection = http.client.HTTPConnection(self.address, self.port, timeout=self.timeout_s)
+            with contextlib.closing(connection):
                 connection.request(method, path_and_query, headers=headers)
                 answer = connection.getresponse()
                 text = answer.read().decode()
@@ -123,6 +130,13 @@ class Node:
     def check_members(self, count):
         members = self.get("core/cluster/simple/nodes")["data"]
         that(len(members) == count, f"{self.home.name} regards {members} as healthy")
+
+    def check_settled(self):
+        try:
+            self.call("GET", "core/cluster/settled")
+        except Failure as failure:
+            # Releases up to 0.2.0 don't have this route.
+            that("settled?: 404 " in str(failure), str(failure))
 
 
 @contextlib.contextmanager
@@ -154,8 +168,10 @@ def start(nodes, program):
 
 
 def wait_up(nodes):
-    """Waits until these nodes are ready and regard exactly each other as healthy."""
+    """Waits until these nodes are ready and regard exactly each other as healthy. A whole cluster must be settled."""
     for node in nodes:
         eventually(node.check_ready)
     for node in nodes:
         eventually(node.check_members, len(nodes))
+    if len(nodes[0].get("core/cluster/nodes")["data"]) == len(nodes):
+        eventually(lambda: [node.check_settled() for node in nodes])

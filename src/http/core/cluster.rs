@@ -6,11 +6,13 @@ use tokio::sync::oneshot;
 #[doc(hidden)]
 pub use crate::api::SwitchLookup;
 use crate::api::members;
+use crate::api::settled::unsettled;
 use crate::config::Lookup;
 use crate::error::{Error, Result};
 use crate::http::call::{Call, Step};
 use crate::http::console::NACOS_VERSION;
 use crate::http::ns::distro::sender;
+use crate::http::reply::Reply;
 use crate::model::member::{Member, State};
 use crate::wire::{json, member, wrapped};
 
@@ -60,6 +62,11 @@ pub fn simple_nodes(call: &Call<'_>) -> Result<Step> {
 /// node refuses clients.
 pub fn health(call: &Call<'_>) -> Result<Step> {
     Step::json(wrapped::success_text(member::state_word(call.app.members.own().state)))
+}
+
+/// Handles `GET settled`: answers like the readiness probe whether the whole cluster is settled.
+pub(in crate::http) fn settled(call: &Call<'_>) -> Result<Step> {
+    Ok(Step::Answer(unsettled(call.app).map_or_else(|| Reply::text("OK"), |reason| Reply::not_ready(&reason))))
 }
 
 /// Returns the body of a request, or an error if its content type isn't JSON.

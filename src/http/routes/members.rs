@@ -32,6 +32,7 @@ pub(super) fn members() -> Vec<Route> {
         get("/v1/core/cluster/nodes", core::cluster::nodes, OPEN),
         get("/v1/core/cluster/simple/nodes", core::cluster::simple_nodes, OPEN),
         get("/v1/core/cluster/health", core::cluster::health, OPEN),
+        get("/v1/core/cluster/settled", core::cluster::settled, OPEN),
         post("/v1/core/cluster/report", core::cluster::report, PEER_OR_ADMIN),
         post("/v1/core/cluster/sync", core::sync::answer, PEER),
         get(pulse::PATH, core::links::pulse, PEER),

@@ -4,9 +4,9 @@ use std::fs;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use super::{json, start_with_logins};
-use crate::cluster::trio::{Trio, name_members};
-use crate::server::Server;
+use super::json;
+use crate::cluster::trio::Trio;
+use crate::server::{Server, name_members};
 use crate::wait::wait_until;
 
 const LOGINS: &str = "nacos.core.auth.enabled=true\nnacre.auth.admin.password=correct-horse\n";
@@ -51,7 +51,7 @@ fn grown_after(properties: &str, meanwhile: impl FnOnce(&Server)) -> (Trio, Stri
     first.term();
     name_members(first, &addresses);
     first.configure(properties);
-    start_with_logins(&mut trio);
+    trio.start_again(&[0, 1, 2]);
     (trio, token)
 }
 

@@ -105,6 +105,7 @@ const STATED: &[(&str, &str, Access)] = &[
     ("GET", "/v1/core/cluster/nodes", OPEN),
     ("GET", "/v1/core/cluster/simple/nodes", OPEN),
     ("GET", "/v1/core/cluster/health", OPEN),
+    ("GET", "/v1/core/cluster/settled", OPEN),
     ("POST", "/v1/core/cluster/report", PEER_OR_ADMIN),
     ("POST", "/v1/core/cluster/server/leave", PEER_OR_ADMIN),
     ("POST PUT", "/v1/core/cluster/switch/lookup", PEER_OR_ADMIN),

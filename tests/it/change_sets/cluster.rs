@@ -24,7 +24,7 @@ fn members_preload_once_and_of_two_applies_one_wins_wholly() {
         if answer.status == 200 { Ok(()) } else { Err(answer.text()) }
     });
     trio.servers.iter_mut().for_each(|server| server.wait_ready().unwrap());
-    trio.wait_up();
+    trio.settled();
     assert!(trio.servers.iter().all(|server| text(server, "/G/49").as_deref() == Some("first")));
 
     for round in 0..5 {

@@ -1,8 +1,9 @@
 //! Replays the recorded conversations of tests/conformance/ with each node of a cluster. Every node must answer like a
 //! standalone one.
 
-use super::own_writes::ready;
+use super::trio::Trio;
 use crate::conformance::{all_cases, faults};
+use crate::metrics::OPENED;
 
 /// Number of cases that run at the same time on one node. They spend most of their time waiting.
 const THREADS: usize = 16;
@@ -18,7 +19,7 @@ const ALONE: &[(&str, &str)] = &[
 
 #[test]
 fn every_node_of_a_cluster_answers_like_a_standalone_node() {
-    let trio = ready();
+    let trio = Trio::start(OPENED);
     let (together, alone): (Vec<_>, Vec<_>) = all_cases().into_iter().partition(|(_, case)| !case.alone);
     let mut wrong: Vec<String> = std::thread::scope(|scope| {
         let run = |server| faults(&together, server, ALONE, THREADS);

@@ -60,7 +60,7 @@ fn a_node_without_data_refuses_clients_until_it_has_loaded_everything() {
     let resumed = Instant::now();
     wait_until(Duration::from_secs(10), "clients are served", || serves(address).then_some(()).ok_or_else(String::new));
     let took = resumed.elapsed();
-    trio.wait_up();
+    trio.settled();
     watch::wait_complete(&trio.addresses(), &wanted, Duration::from_secs(10));
     let ledgers = watching.stop();
     clients.stop();

@@ -6,9 +6,10 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use super::clients::{self, Instance, each, lasting, settled};
-use super::trio::{Trio, name_members, states};
+use super::trio::{Trio, states};
 use super::watch::{self, Seen, Wanted, list};
 use crate::client::Client;
+use crate::server::name_members;
 use crate::wait::wait_until;
 
 /// All nodes must have the same data within this time.

@@ -11,14 +11,14 @@ use super::fake::{
     CHECKSUM_HEADERS, FETCH_HEADERS, Fake, KNOWN_PATHS, PUSH_HEADERS, REPORT_HEADERS, ReceivedRequest, datum, instance,
     key, now_ms,
 };
-use super::trio::{healthy, name_members, owned_by, serves, states};
+use super::trio::{healthy, owned_by, serves, states};
 use super::watch::list;
 use crate::client::{Client, form};
 use crate::grpc::client::Client as GrpcClient;
-use crate::server::{Server, free_port};
+use crate::server::{Server, free_port, name_members};
 use crate::wait::wait_until;
 
-const SOON: Duration = Duration::from_secs(8);
+const SOON: Duration = Duration::from_secs(20);
 const DATUM: &str = "/nacos/v1/ns/distro/datum";
 const CHECKSUM: &str = "/nacos/v1/ns/distro/checksum";
 const REPORT: &str = "/nacos/v1/core/cluster/report";

@@ -34,18 +34,15 @@ fn write_hosts(hosts: &tempfile::NamedTempFile, lan: &Lan) {
     fs::write(hosts.path(), lines).expect("a table of host names");
 }
 
-/// Waits until every node sees all members as up and serves clients.
+/// Waits until the cluster is settled, and checks that every node knows the members by these names.
 fn wait_up(lan: &Lan, members: &[String]) -> Duration {
+    let took = lan.trio.settled();
     let wanted: Vec<_> = members.iter().map(|member| (member.clone(), "UP".to_owned())).collect();
-    wait_until(FOUND, "all members are up", || {
-        for address in lan.trio.addresses() {
-            let seen = states(address).unwrap_or_default();
-            if seen != wanted || !serves(address) {
-                return Err(format!("{address} sees {seen:?}"));
-            }
-        }
-        Ok(())
-    })
+    for address in lan.trio.addresses() {
+        assert_eq!(states(address).as_ref(), Some(&wanted), "at {address}");
+        assert!(serves(address), "{address} serves no clients");
+    }
+    took
 }
 
 /// Registers a persistent instance, which needs the agreement of all members.

@@ -6,53 +6,11 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use super::raft::leader;
 use super::trio::{Trio, owned_by};
 use crate::client::Client;
-use crate::metrics::{OPENED, Page};
-use crate::server::Server;
 use crate::wait::wait_until;
 
 const ROUNDS: usize = 20;
-
-/// Starts three nodes and waits until they recognize each other as nacre nodes, have caught up with a leader and forward
-/// requests to each other. Before that, a node may handle a request itself, and the owner learns of it only later.
-pub(super) fn ready() -> Trio {
-    let trio = Trio::start(OPENED);
-    wait_until(Duration::from_secs(20), "all know each other", || {
-        for server in trio.addresses() {
-            let answer = Client::new(server).get("/nacos/v1/core/cluster/nodes").map_err(|fault| fault.to_string())?;
-            let nodes: Value = serde_json::from_str(&answer.text()).map_err(|fault| fault.to_string())?;
-            let known =
-                nodes["data"].as_array().into_iter().flatten().filter(|node| node["extendInfo"]["nacre"] == "1");
-            if known.count() != 3 {
-                return Err(format!("{server}: {nodes}"));
-            }
-        }
-        Ok(())
-    });
-    leader(&trio, &[0, 1, 2]);
-    for server in &trio.servers {
-        server.wait_for_output("this node has caught up with its Raft group");
-        for owner in (0..3).filter(|owner| trio.addresses()[*owner] != server.address()) {
-            wait_until_forwarded(server, owner);
-        }
-    }
-    trio
-}
-
-/// Waits until a node forwards requests to the node with the number `owner`. It doesn't as long as the last report of
-/// that node says that it is starting.
-fn wait_until_forwarded(server: &Server, owner: usize) {
-    let forwarded = || Page::of(server).get(r#"nacre_cluster_calls_total{kind="forward"}"#);
-    let (before, service) = (forwarded(), owned_by(owner, 3, "missing"));
-    // The service doesn't exist, so this request changes nothing.
-    let target = format!("/nacos/v1/ns/health/instance?serviceName={service}&ip=10.0.0.1&port=80&healthy=true");
-    wait_until(Duration::from_secs(20), "a request is forwarded", || {
-        let (_, _, text) = ask(&mut server.client(), "PUT", &target);
-        if forwarded() > before { Ok(()) } else { Err(text) }
-    });
-}
 
 fn ask(client: &mut Client, method: &str, target: &str) -> (u16, String, String) {
     let answer = client.send(method, target, &[], None).expect("an answer");
@@ -104,7 +62,7 @@ fn write_and_read(server: SocketAddr, owner: usize, own: bool) {
 
 #[test]
 fn a_client_reads_its_own_writes_on_the_same_node() {
-    let trio = ready();
+    let trio = Trio::start("");
     std::thread::scope(|scope| {
         for (number, server) in trio.addresses().into_iter().enumerate() {
             for owner in 0..3 {
@@ -116,7 +74,7 @@ fn a_client_reads_its_own_writes_on_the_same_node() {
 
 #[test]
 fn an_empty_service_exists_on_all_nodes() {
-    let trio = ready();
+    let trio = Trio::start("");
     for owner in 0..3 {
         let service = owned_by(owner, 3, "empty");
         let mut client = Client::new(trio.addresses()[0]);
@@ -138,7 +96,7 @@ fn an_empty_service_exists_on_all_nodes() {
 
 #[test]
 fn the_health_of_a_persistent_instance_is_replicated_at_once() {
-    let trio = ready();
+    let trio = Trio::start("");
     // The nodes also compare their data every 5 s. Several rounds show that the change doesn't only arrive that way.
     for round in 0..6 {
         let service = owned_by(round % 3, 3, &format!("health-{round}"));
@@ -163,7 +121,7 @@ fn the_health_of_a_persistent_instance_is_replicated_at_once() {
 
 #[test]
 fn keys_that_are_added_at_once_through_all_members_are_all_kept() {
-    let trio = ready();
+    let trio = Trio::start("");
     let addresses = trio.addresses();
     for round in 0..ROUNDS {
         let at = format!("serviceName=keys-{round}&ip=127.9.0.1&port=80&ephemeral={}", round % 2 == 0);

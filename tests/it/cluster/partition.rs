@@ -37,7 +37,7 @@ impl Partition {
     /// Waits until all nodes see each other and list all instances as healthy.
     fn check_recovery(&self, what: &str) {
         let took = watch::wait_complete(&self.lan.trio.addresses(), &self.wanted, RECOVERY_LIMIT);
-        let up = self.lan.trio.wait_up();
+        let up = self.lan.trio.settled();
         tell(&format!("{what}: all lists complete {took:?} after healing, all up after {:?}", took + up));
     }
 

@@ -1,4 +1,5 @@
-//! Tests the readiness probe while a new cluster starts. A node may only be ready when it serves clients.
+//! Tests the probes of a cluster. A node may only be ready when it serves clients, and only say that its cluster is
+//! settled when every member takes part.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::thread;
@@ -7,6 +8,8 @@ use std::time::{Duration, Instant};
 use super::trio::Trio;
 use crate::client::Client;
 use crate::population::say;
+use crate::server::Server;
+use crate::wait::wait_until;
 
 /// All nodes must be ready within this time.
 const LIMIT: Duration = Duration::from_secs(60);
@@ -40,7 +43,7 @@ fn watch(server: SocketAddr) -> Answers {
 #[test]
 fn nodes_of_a_new_cluster_are_only_ready_when_they_serve_clients() {
     let mut trio = Trio::stopped("", |_, _| Ipv4Addr::LOCALHOST);
-    trio.servers.iter_mut().for_each(crate::server::Server::spawn);
+    trio.servers.iter_mut().for_each(Server::spawn);
     let watching = trio.addresses().map(|address| thread::spawn(move || watch(address)));
     for answers in watching.map(|watching| watching.join().expect("the server gets ready")) {
         let refused = answers.iter().filter(|(_, _, list)| *list == 503).count();
@@ -48,5 +51,37 @@ fn nodes_of_a_new_cluster_are_only_ready_when_they_serve_clients() {
         say(&format!("readiness test: {refused} lists refused, ready after {:?}", first.map(|(at, ..)| *at)));
         let wrong: Vec<_> = answers.iter().filter(|(_, readiness, list)| *readiness == 200 && *list != 200).collect();
         assert!(wrong.is_empty(), "ready, but clients are refused {} times: {:?}", wrong.len(), wrong.first());
+    }
+}
+
+fn ask_settled(server: &Server) -> (u16, String) {
+    let answer = server.client().get("/nacos/v1/core/cluster/settled").expect("an answer");
+    (answer.status, answer.text())
+}
+
+#[test]
+fn a_single_node_is_settled_and_says_so_without_a_login() {
+    assert_eq!(ask_settled(&Server::start(&["--auth"])), (200, "OK".to_owned()));
+}
+
+#[test]
+fn a_cluster_is_not_settled_while_a_member_is_missing() {
+    let mut trio = Trio::stopped("", |_, _| Ipv4Addr::LOCALHOST);
+    trio.servers[0].restart_without_peers();
+    assert_eq!(ask_settled(&trio.servers[0]).0, 500, "a new cluster needs all members");
+    trio.start_again(&[1, 2]);
+    trio.kill9(&[2]);
+    let missing = trio.addresses()[2].to_string();
+    for server in &trio.servers[..2] {
+        wait_until(LIMIT, "the missing member is named", || match ask_settled(server) {
+            (500, reason) if reason.contains(&missing) => Ok(()),
+            other => Err(format!("{other:?}")),
+        });
+    }
+    trio.start_again(&[2]);
+    // No request is repeated here: each member takes a persistent write at once.
+    for (port, server) in (1..).zip(&trio.servers) {
+        let target = format!("/nacos/v1/ns/instance?serviceName=s&ip=127.0.0.1&port={port}&ephemeral=false");
+        assert_eq!(server.client().send("POST", &target, &[], None).expect("an answer").text(), "ok");
     }
 }

@@ -8,11 +8,7 @@ use nacre::cluster::ownership::hash;
 use serde_json::Value;
 
 use crate::client::Client;
-use crate::server::Server;
-use crate::wait::wait_until;
-
-/// All nodes must see each other within this time after their start.
-const UP_LIMIT: Duration = Duration::from_secs(30);
+use crate::server::{Server, name_members, settled};
 
 /// An address at which the peers can't reach a node.
 const HIDDEN: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 2);
@@ -26,12 +22,6 @@ pub(crate) struct Trio {
 /// The content of conf/cluster.conf.
 pub(crate) fn conf(addresses: &[SocketAddr]) -> String {
     addresses.iter().map(|address| format!("{address}\n")).collect()
-}
-
-/// Writes conf/cluster.conf for a node that doesn't run yet.
-pub(crate) fn name_members(server: &Server, addresses: &[SocketAddr]) {
-    std::fs::create_dir_all(server.home().join("conf")).expect("a folder for the configuration");
-    std::fs::write(server.home().join("conf/cluster.conf"), conf(addresses)).expect("a file of members");
 }
 
 /// The addresses and states of all members as this node sees them.
@@ -115,16 +105,9 @@ impl Trio {
         self.name_all();
     }
 
-    /// Starts all nodes and waits until they see each other and have founded their Raft group. Nodes are ready before
-    /// that, but the founding needs all three, so no test may stop one earlier.
+    /// Starts all nodes and waits until the cluster is [`settled`].
     pub(crate) fn started(mut self) -> Self {
         self.start_again(&[0, 1, 2]);
-        for address in self.addresses() {
-            wait_until(UP_LIMIT, "a leader and three voters", || match group_of(address) {
-                Some((Some(_), voters)) if voters.len() == 3 => Ok(()),
-                group => Err(format!("{address} knows {group:?}")),
-            });
-        }
         self
     }
 
@@ -154,33 +137,19 @@ impl Trio {
         });
     }
 
-    /// Starts these nodes and waits until all three see each other and serve clients. Returns how long that took.
+    /// Starts these nodes and waits until the cluster is [`settled`]. Returns how long that took.
     pub(crate) fn start_again(&mut self, numbers: &[usize]) -> Duration {
         numbers.iter().for_each(|number| self.servers[*number].spawn());
         let began = Instant::now();
         for number in numbers {
             self.servers[*number].wait_ready().unwrap_or_else(|reason| panic!("{reason}"));
         }
-        self.wait_up();
+        self.settled();
         began.elapsed()
     }
 
-    /// Waits until all nodes see each other and serve clients. Returns how long that took.
-    pub(crate) fn wait_up(&self) -> Duration {
-        let mut all = self.addresses().map(|address| address.to_string()).to_vec();
-        all.sort();
-        wait_until(UP_LIMIT, "all three are up", || {
-            for address in self.addresses() {
-                let seen = states(address).unwrap_or_default();
-                let wanted: Vec<_> = all.iter().map(|address| (address.clone(), "UP".to_owned())).collect();
-                if seen != wanted || healthy(address).as_ref() != Some(&all) {
-                    return Err(format!("{address} sees {seen:?}"));
-                }
-                if !serves(address) {
-                    return Err(format!("{address} serves no clients"));
-                }
-            }
-            Ok(())
-        })
+    /// Waits until the cluster is [`settled`]. Returns how long that took.
+    pub(crate) fn settled(&self) -> Duration {
+        settled(&self.addresses())
     }
 }

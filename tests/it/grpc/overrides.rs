@@ -10,7 +10,6 @@ use super::Node;
 use super::client::{Client, instance_request};
 use super::cluster::Cluster;
 use crate::server::Server;
-use crate::wait::wait_until;
 
 const IP: &str = "127.0.0.9";
 /// With this property, only proof of death removes an instance within a test.
@@ -197,13 +196,6 @@ async fn a_script_may_drain_by_a_registration() {
 async fn an_update_through_another_member_may_follow_a_registration_at_once() {
     let cluster = Cluster::start_with(&[]);
     let servers = &cluster.trio.servers;
-    for server in servers {
-        wait_until(Duration::from_secs(40), "links to both peers", || {
-            let answer = server.client().get("/nacos/v1/core/cluster/pulse").unwrap();
-            let pulse: Value = serde_json::from_slice(&answer.body).unwrap_or_default();
-            if pulse["reaches"][1].is_string() { Ok(()) } else { Err(answer.text()) }
-        });
-    }
     for version in ["1", "2", "3"] {
         let mut client = registered(cluster.port(0), instance(version)).await;
         operate(&servers[1], "PUT v1/ns/instance?weight=7");

@@ -1,6 +1,5 @@
 //! Metrics, logs and the console show what gRPC clients do, and name the user behind a change.
 
-use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use serde_json::json;
@@ -102,19 +101,11 @@ fn settings_name_their_user(site: &Site) {
 
 #[test]
 fn a_cluster_names_the_user_of_forwarded_and_agreed_changes() {
-    let mut trio = Trio::stopped(PROPERTIES, |_, _| Ipv4Addr::LOCALHOST);
-    trio.servers.iter_mut().for_each(Server::spawn);
-    for server in &mut trio.servers {
-        server.wait_ready().unwrap();
-        wait_for_page(server, "v1/ns/operator/metrics", "UP");
-    }
+    let trio = Trio::start(PROPERTIES);
     let mut servers = trio.servers.into_iter();
     let (first, owner) = (servers.next().unwrap(), servers.next().unwrap());
     wait_for_line(&first, "core-auth", &["has the default password"]);
     let site = Site::of(first);
-    for member in [&owner, &servers.as_slice()[0]] {
-        wait_for_line(&site.server, "nacos-cluster", &[&format!("{} is UP", member.address())]);
-    }
     let target = format!("/v1/ns/instance?serviceName={}&ip=127.0.0.2&port=80", owned_by(1, 3, "far"));
     let bearer = format!("Bearer {}", site.admin);
     let headers = [("Authorization", &*bearer), ("nacre-stamp", "1.1"), ("nacre-stamp", "ZXZl")];

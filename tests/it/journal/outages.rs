@@ -183,7 +183,6 @@ fn a_cluster_sends_an_outage_once_although_its_sender_dies_and_none_for_a_rollin
     for member in 0..3 {
         trio.servers[member].term();
         trio.start_again(&[member]);
-        trio.wait_up();
     }
     change(&trio.servers[2], "DELETE", "journal/outage?serviceName=dead");
     receiver.wait_for("outage dead dismissed");

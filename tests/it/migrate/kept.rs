@@ -105,7 +105,7 @@ fn the_default_password_is_named_and_gives_way_to_the_given_one() {
     let properties = "nacos.core.auth.enabled=true\nnacre.auth.admin.password=first-horse\n";
     let mut trio = Trio::stopped(properties, |_, _| Ipv4Addr::LOCALHOST);
     assert_eq!(migrate(&source.url, &trio.servers[2].home(), &ROOT).0, 0);
-    crate::auth::start_with_logins(&mut trio);
+    trio.start_again(&[0, 1, 2]);
     assert!(trio.servers.iter().all(|server| status(server, "nacos") != 200));
     wait_until(PATIENCE, "a member replaces the password", || {
         let has_replaced = trio.servers.iter().find(|server| server.whole_log().contains("had the password nacos"));

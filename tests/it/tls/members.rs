@@ -158,7 +158,7 @@ fn a_member_with_a_wrong_certificate_gets_nothing_until_it_is_replaced() {
     }
     trio.servers[2].restart_without_peers();
     issue(&trio.servers[2], &right, "127.0.0.1");
-    trio.wait_up();
+    trio.settled();
     spread(&trio.servers, "shared");
 }
 

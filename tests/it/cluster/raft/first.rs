@@ -11,7 +11,8 @@ use serde_json::Value;
 use super::{PROPERTIES, leader};
 use crate::auth;
 use crate::client::{Client, form};
-use crate::cluster::trio::{Trio, name_members};
+use crate::cluster::trio::Trio;
+use crate::server::name_members;
 use crate::wait::wait_until;
 
 /// The requests that show all data which must be kept.
@@ -133,7 +134,6 @@ fn one_becomes_three(earlier: Duration) {
     thread::sleep(earlier);
     let late: &[usize] = if earlier.is_zero() { &[0, 1, 2] } else { &[first] };
     trio.start_again(late);
-    leader(&trio, &[0, 1, 2]);
     for address in addresses {
         wait_until(JOINED, "the node has all data", || match shown(address)? {
             now if now == before => Ok(()),

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::process::Command;
 use std::time::Duration;
 
-use super::{PROPERTIES, leader};
+use super::PROPERTIES;
 use crate::client::{Answer, Client, form};
 use crate::cluster::trio::{Trio, serves};
 use crate::cluster::watch::list;
@@ -115,7 +115,6 @@ fn an_operator_can_let_the_last_of_three_nodes_continue_alone() {
     fs::rename(trio.servers[2].home().join("lost"), trio.servers[2].home().join("data")).expect("the old disk");
     lose_disk(&trio, 0);
     trio.start_again(&[0, 2]);
-    leader(&trio, &[0, 1, 2]);
     for server in addresses {
         wait_until(LIMIT, "the node has all instances", || match listed(server)? {
             ips if ips == ["10.7.0.1", "10.7.0.2", "10.7.0.3", "10.7.0.4"] => Ok(()),

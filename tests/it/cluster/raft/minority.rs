@@ -103,7 +103,7 @@ fn an_isolated_node_refuses_persistent_writes_and_accepts_ephemeral_ones() {
     // First the leader is cut off, and then another node.
     cut_off(&lan, first, 0, &mut agreed, &mut spread);
     let took = all_agree(&lan, &agreed, &spread);
-    lan.trio.wait_up();
+    lan.trio.settled();
     let second = (leader(&lan.trio, &[0, 1, 2]) + 1) % 3;
     cut_off(&lan, second, 1, &mut agreed, &mut spread);
     let again = all_agree(&lan, &agreed, &spread);

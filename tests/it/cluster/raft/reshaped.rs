@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use super::PROPERTIES;
 use crate::client::{Client, form};
-use crate::cluster::trio::{Trio, group_of, name_members};
+use crate::cluster::trio::{Trio, group_of};
 use crate::cluster::watch::list;
+use crate::server::name_members;
 use crate::wait::wait_until;
 
 const SERVICE: &str = "reshaped";
@@ -93,7 +94,7 @@ impl ChangingCluster {
     /// Adds and starts all nodes. Each of them must accept writes and have all data.
     fn end_as_three(mut self) {
         self.wait_for_group(&[0, 1, 2]);
-        self.trio.wait_up();
+        self.trio.settled();
         self.write(&[0, 1, 2]);
         self.check(&[0, 1, 2]);
     }

@@ -4,10 +4,10 @@ use std::net::Ipv4Addr;
 
 use super::cluster::{LOGINS, leader, publish_first};
 use super::*;
-use crate::cluster::trio::{Trio, name_members, states};
+use crate::cluster::trio::{Trio, states};
 use crate::disk_full::SmallDisk;
 use crate::population::skip;
-use crate::server::free_port;
+use crate::server::{free_port, name_members};
 
 const METRICS: &str = "management.endpoints.web.exposure.include=*\n";
 const ADMIN: &str = "username=nacos&password=correct-horse";
@@ -18,10 +18,8 @@ fn on_small_disks(properties: &str) -> Result<([SmallDisk; 3], Trio), String> {
     let mut trio = Trio::stopped(properties, |_, _| Ipv4Addr::LOCALHOST);
     for (server, disk) in trio.servers.iter_mut().zip(&disks) {
         server.add_flag(&format!("--data-dir={}/data", disk.path().display()));
-        server.spawn();
     }
-    trio.servers.iter_mut().for_each(|server| server.wait_ready().unwrap());
-    Ok((disks, trio))
+    Ok((disks, trio.started()))
 }
 
 /// Fills a disk, and publishes at another member until the member of that disk has fallen behind.

@@ -217,15 +217,7 @@ fn a_member_with_a_full_disk_serves_no_old_text() {
 
 #[test]
 fn the_next_request_sees_the_last_one_on_any_member() {
-    let trio = Trio::stopped(LOGINS, |_, _| std::net::Ipv4Addr::LOCALHOST);
-    let mut servers = trio.servers;
-    servers.iter_mut().for_each(|server| server.spawn());
-    for server in &servers {
-        wait_until(PATIENCE, "readiness", || {
-            let answer = server.client().get("/nacos/v1/console/health/readiness").map_err(|why| why.to_string())?;
-            (answer.status == 200).then_some(()).ok_or_else(|| answer.text())
-        });
-    }
+    let servers = Trio::start(LOGINS).servers;
     let mut members = servers.iter().map(|server| server.address()).cycle();
     let mut next = |method: &str, target: String| {
         let answer = ask(members.next().unwrap(), method, &target);
