@@ -13,8 +13,12 @@
 
 #[path = "tidy/citations.rs"]
 mod citations;
+#[path = "tidy/permissions.rs"]
+mod permissions;
 #[path = "tidy/source.rs"]
 mod source;
+#[path = "tidy/timing.rs"]
+mod timing;
 
 use std::collections::BTreeSet;
 
@@ -33,7 +37,7 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
     ("registry", &[]),
     ("store", &["telemetry", "wire::checker", "wire::metadata", "wire::selector"]),
     ("commit", &["store", "registry", "telemetry"]),
-    ("health", &["registry", "commit", "wire", "telemetry"]),
+    ("health", &["registry", "commit", "telemetry"]),
     ("push", &["registry", "commit", "wire"]),
     ("cluster", &["registry", "commit", "wire", "push::list", "store::codec"]),
     ("consensus", &["commit", "registry", "store", "cluster::members", "cluster::message"]),
@@ -60,25 +64,9 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
             "webhook",
         ],
     ),
-    (
-        "http",
-        &[
-            "api",
-            "auth",
-            "net",
-            "wire",
-            "config",
-            "telemetry",
-            "registry",
-            "commit",
-            "health",
-            "push",
-            "cluster",
-            "consensus",
-        ],
-    ),
+    ("http", &["api", "auth", "net", "wire", "config", "telemetry", "registry", "push", "cluster", "consensus"]),
     ("grpc", &["api", "auth", "net", "wire", "telemetry", "push"]),
-    ("console", &["http", "api", "auth", "wire", "config", "telemetry", "health", "push"]),
+    ("console", &["http", "api", "auth", "wire", "config", "telemetry"]),
     ("tools", &["config::flags", "grpc::payload"]),
     (
         "node",
@@ -101,7 +89,6 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
             "console",
             "http",
             "grpc",
-            "tools",
         ],
     ),
     ("migrate", &["config", "wire", "registry", "store::tools", "tools"]),
@@ -120,7 +107,6 @@ const CRATE_ROOMS: &[(&str, &[&str])] = &[
     ("hyper", &["auth", "api::traffic", "console", "http", "grpc", "cluster::peer", "health::checks::http", "tools"]),
     ("hyper_util", &["http", "grpc", "cluster::peer", "health::checks::http", "tools"]),
     ("http_body_util", &["http", "cluster::peer", "health::checks::http", "tools"]),
-    ("axum", &["http"]),
     ("tokio_rustls", &["config::tls", "net::tls", "cluster::tls", "tools::client::transport", "webhook"]),
     ("proxy_header", &["net::proxy"]),
     ("tonic", &["grpc", "tools::client"]),

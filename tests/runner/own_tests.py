@@ -1,0 +1,63 @@
+"""Tests of the runner itself: no kind of failure may count as a success."""
+
+import contextlib
+import io
+import subprocess
+import sys
+import tempfile
+import time
+import unittest
+from pathlib import Path
+
+import lanes
+from job import Count, Job, count_one, count_rust, count_script
+from report import Report
+
+RUST = "echo 'test result: ok. {} passed; 0 failed; 0 ignored'"
+
+
+def run(script, count=count_one, limit_s=60):
+    """Runs a shell script as the job `sample`, and returns the exit status and the output of the run."""
+    report, output = Report(), io.StringIO()
+    with tempfile.TemporaryDirectory() as logs, contextlib.redirect_stdout(output):
+        lane = lanes.Lane([Job("sample", ["sh", "-c", script], limit_s, count)], lanes.WhileIdle())
+        lanes.run([lane], Path(logs), report.note)
+        status = report.finish()
+    return status, output.getvalue()
+
+
+class Runner(unittest.TestCase):
+    def test_each_ending_is_counted(self):
+        cases = [
+            ("true", count_one, "1 passed, 0 failed"),
+            ("false", count_one, "0 passed, 1 failed"),
+            ("echo 'SKIPPED: no root'", count_one, "0 passed, 0 failed, 1 skipped"),
+            ("echo 'SKIPPED: no root'; false", count_one, "0 passed, 1 failed"),
+            ("echo '3 passed, 0 failed, 2 skipped'", count_script, "3 passed, 0 failed, 2 skipped"),
+            ("echo '3 passed, 2 failed'", count_script, "3 passed, 2 failed"),
+            ("echo '3 passed, 0 failed'; kill -9 $$", count_script, "0 passed, 1 failed"),
+            ("echo no result", count_script, "0 passed, 1 failed"),
+            (RUST.format(1), count_rust, "1 passed, 0 failed"),
+            (RUST.format(0), count_rust, "0 passed, 1 failed"),
+            ("echo 'SKIPPED: a: no root'; " + RUST.format(1), count_rust, "0 passed, 0 failed, 1 skipped"),
+        ]
+        for script, count, line in cases:
+            status, output = run(script, count)
+            self.assertEqual((status, output.splitlines()[-1]), (int(", 0 failed" not in line), line), script)
+
+    def test_a_hanging_job_is_named_and_ended_with_its_children(self):
+        seconds = f"300.{time.time_ns()}"
+        status, output = run(f"sleep {seconds} & sleep {seconds}", limit_s=1)
+        self.assertEqual(status, 1)
+        self.assertIn("FAIL sample: it hung, and was ended after 1 s", output)
+        deadline = time.monotonic() + 30
+        while subprocess.run(["pgrep", "-f", seconds], capture_output=True, check=False).returncode == 0:
+            self.assertLess(time.monotonic(), deadline, "a child has outlived its job")
+            time.sleep(0.05)
+
+
+if __name__ == "__main__":
+    result = unittest.main(exit=False).result
+    failed = len(result.failures) + len(result.errors)
+    print(Count(result.testsRun - failed, failed))
+    sys.exit(failed)

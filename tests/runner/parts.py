@@ -1,0 +1,83 @@
+"""Says which jobs each part of the tests has, and which of them belong to the short tier."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+from builds import OPTIMIZED, SERVER
+from job import Job, count_rust, count_script
+
+# A job that takes longer than this hangs. The variable TEST_LIMIT_S replaces both limits.
+RUST_LIMIT_S = float(os.environ.get("TEST_LIMIT_S", 420))
+SCRIPT_LIMIT_S = float(os.environ.get("TEST_LIMIT_S", 1200))
+# The short tier has only these items of the parts that are scripts. The first client uses HTTP and the second gRPC.
+# Neither has to be compiled.
+SHORT_ITEMS = {"interop": ["python-0.1.17", "python-3.2.0"]}
+LINTERS = ["rustfmt", "clippy", "rustdoc", "promtool", "shellcheck", "ruff", "eslint"]
+
+
+def items(part: str) -> list[str]:
+    """Returns all items of a part that is a script. Each is an argument of that script, and becomes a job."""
+    if part == "interop":
+        return sorted(story.parent.name for story in Path("tests/interop").glob("*/story") if os.access(story, os.X_OK))
+    if part == "console":
+        return sorted(map(str, Path("tests/console").glob("*.test.mjs")))
+    if part == "guides":
+        guides = sorted(Path("src/guide").glob("*.md"))
+        return ["README.md", *(str(guide) for guide in guides if "\n```sh\n" in guide.read_text())]
+    return {"upgrade": ["cluster", "single"], "proxies": ["nginx", "haproxy"]}[part]
+
+
+def script_jobs(part: str, chosen: list[str]) -> list[Job]:
+    script = ["bash", f"tests/{part}/run", "--server-bin", str(SERVER)]
+    return [Job(f"{part} {Path(item).name}", [*script, item], SCRIPT_LIMIT_S, count_script) for item in chosen]
+
+
+def rust_jobs(programs: dict[str, str]) -> list[Job]:
+    """Returns a job for each test. The tests of the real program come first, because they take longest."""
+    jobs = []
+    for name, program in sorted(programs.items(), key=lambda item: (item[0] != "it", item[0] == "lib", item[0])):
+        if name.startswith("bench "):
+            jobs.append(Job(name, [program], RUST_LIMIT_S))
+            continue
+        listed = subprocess.run([program, "--list"], stdout=subprocess.PIPE, text=True, check=True).stdout
+        for test in (line.removesuffix(": test") for line in listed.splitlines() if line.endswith(": test")):
+            jobs.append(Job(f"{name} {test}", [program, "--exact", test, "--nocapture"], RUST_LIMIT_S, count_rust))
+    return jobs
+
+
+def is_quiet(job: Job, quiet: set[str]) -> bool:
+    return job.name.replace(" ", ":").rpartition(":")[2] in quiet
+
+
+def is_slow(job: Job, slow: set[str]) -> bool:
+    program, _, test = job.name.partition(" ")
+    return any(program == name and text in test for name, text in map(str.split, slow))
+
+
+def read_list(name: str) -> set[str]:
+    """Returns the lines of a file in this folder, without its comments."""
+    lines = Path(__file__).with_name(name).read_text().splitlines()
+    return {line for line in lines if line and not line.startswith("#")}
+
+
+def background_jobs(parts: list[str], is_short: bool) -> list[Job]:
+    """Returns the jobs that only get the processor time that no test wants. They open no port."""
+    jobs = []
+    if "lint" in parts:
+        for linter in LINTERS:
+            command = ["nice", "-n", "19", "bash", "tests/lint/run", linter]
+            jobs.append(Job(f"lint {linter}", command, 3 * SCRIPT_LIMIT_S, is_isolated=False))
+    if "rust" in parts and not is_short:
+        command = ["nice", "-n", "19", "cargo", "test", "--locked", "--doc", *OPTIMIZED]
+        jobs.append(Job("examples in the documentation", command, 3 * SCRIPT_LIMIT_S, count_rust))
+    return jobs
+
+
+def own_job() -> Job:
+    """Returns the job that tests this runner."""
+    command = [sys.executable, "-B", str(Path(__file__).with_name("own_tests.py"))]
+    return Job("runner", command, RUST_LIMIT_S, count_script)
