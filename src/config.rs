@@ -18,6 +18,8 @@ mod auth;
 mod cluster;
 mod diff;
 pub mod flags;
+#[cfg(test)]
+pub(crate) mod generated;
 mod ignored;
 mod journal;
 mod keys;
@@ -27,6 +29,8 @@ mod metrics;
 mod names;
 mod parsed;
 mod properties;
+#[cfg(test)]
+pub(crate) mod reference;
 mod settings;
 mod sources;
 mod summary;

@@ -24,6 +24,18 @@ pub mod upgrading {}
 #[doc = include_str!("guide/operating.md")]
 pub mod operating {}
 
+/// What to set and check before applications depend on nacre.
+///
+#[doc = include_str!("guide/links.md")]
+#[doc = include_str!("guide/production.md")]
+pub mod production {}
+
+/// Symptoms and messages, with their causes and remedies.
+///
+#[doc = include_str!("guide/links.md")]
+#[doc = include_str!("guide/troubleshooting.md")]
+pub mod troubleshooting {}
+
 /// The durability modes, and what a node does with a full or damaged disk.
 ///
 #[doc = include_str!("guide/links.md")]
@@ -66,11 +78,17 @@ pub mod instances {}
 #[doc = include_str!("guide/watches.md")]
 pub mod watches {}
 
-/// The limits on connections, sizes and memory.
+/// What nacre doesn't do, and all limits on connections, sizes and memory.
 ///
 #[doc = include_str!("guide/links.md")]
 #[doc = include_str!("guide/limits.md")]
 pub mod limits {}
+
+/// All properties and metrics, generated from the code.
+///
+#[doc = include_str!("guide/links.md")]
+#[doc = include_str!("guide/reference.md")]
+pub mod reference {}
 
 /// Publishing texts that applications read and listen to.
 ///
@@ -78,7 +96,7 @@ pub mod limits {}
 #[doc = include_str!("guide/configurations.md")]
 pub mod configurations {}
 
-/// Gray releases: texts for the clients with some labels, tags or addresses.
+/// Gray releases of configurations, by label, tag or address.
 ///
 #[doc = include_str!("guide/links.md")]
 #[doc = include_str!("guide/variants.md")]
@@ -131,7 +149,13 @@ pub mod measuring {}
 #[doc = include_str!("guide/testing.md")]
 pub mod testing {}
 
-/// Adding a route, a use case or a kind of row.
+/// What must stay true, the reasons for the design, and the words of the code.
+///
+#[doc = include_str!("guide/links.md")]
+#[doc = include_str!("guide/design.md")]
+pub mod design {}
+
+/// Adding a route, a use case or a kind of row, and measuring a change.
 ///
 #[doc = include_str!("guide/links.md")]
 #[doc = include_str!("guide/contributing.md")]

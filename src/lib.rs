@@ -100,7 +100,7 @@
 //! | [`console`] | the web pages |
 //! | [`config`] | reads flags, environment variables and the files in `conf/` |
 //! | [`telemetry`] | logs and metrics |
-//! | [`tools`] | command-line tools that test and measure any server with this API; they use no code of the server |
+//! | [`tools`] | command-line tools that test and measure any server with this API; they share only `model`, `error`, the flags and `grpc::payload` with the server |
 //! | [`migrate`] | copies a running Nacos server into a new data folder |
 //! | [`configs`] | checks, compares, applies and pulls configurations: `nacre configs` |
 //! | [`recall`] | prints the journal of a node: `nacre journal` |
@@ -108,6 +108,8 @@
 //! | [`guide`] | no code, but guides for people who run nacre |
 //!
 //! ## What is always true
+//! [`guide::design`] has the promises behind these rules, their reasons, and the words of the code.
+//!
 //! - A change is only visible and acknowledged after it is as durable as the configuration demands. There is one
 //!   exception: while the store is broken, changes of the health of instances still take effect, and are stored later.
 //! - A use case takes a value that only `api::admit` makes, so no transport can leave out the check.

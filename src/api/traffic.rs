@@ -150,7 +150,7 @@ impl Traffic {
     }
 
     /// Counts an answered gRPC request of the type `kind`. `error` is the code of its refusal.
-    pub(super) fn note_grpc(&self, kind: &'static str, error: Option<u16>, took: Duration) {
+    pub(crate) fn note_grpc(&self, kind: &'static str, error: Option<u16>, took: Duration) {
         if let Some(cell) = self.grpc.read().get(&(kind, error)) {
             return cell.note(took);
         }

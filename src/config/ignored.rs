@@ -27,7 +27,7 @@ const MAX_UNKNOWN: usize = 200;
 const MAX_SHOWN_LINES: usize = 10;
 
 /// Beginnings of the names that belong to Nacos, Spring or the container image, and need no warning.
-const FOREIGN: &str = "db. spring. management. logging. server.tomcat. server.error. server.servlet. server.contextPath \
+pub(super) const FOREIGN: &str = "db. spring. management. logging. server.tomcat. server.error. server.servlet. server.contextPath \
     server.compression. server.undertow. server.jetty. server.shutdown server.forward-headers-strategy nacos.ai. \
     nacos.cmdb. nacos.config. nacos.console. nacos.core.api. nacos.core.config. nacos.core.member.meta. \
     nacos.core.monitor. nacos.custom.environment. nacos.member-change-event. \
@@ -36,7 +36,7 @@ const FOREIGN: &str = "db. spring. management. logging. server.tomcat. server.er
     nacos.prometheus. nacos.remote. embeddedStorage useAddressServer MYSQL_SERVICE_ \
     MYSQL_DATABASE_NUM JVM_ PREFER_HOST_MODE PREFERRED_NETWORKS IGNORED_INTERFACES USE_ONLY_SITE_INTERFACES";
 /// Beginnings of the names that sound like logins, but are known to change nothing about them.
-const HARMLESS_LOGINS: &str = "nacos.security.ignore.urls nacos.core.auth.plugin.nacos.token.cache.enable \
+pub(super) const HARMLESS_LOGINS: &str = "nacos.security.ignore.urls nacos.core.auth.plugin.nacos.token.cache.enable \
     nacos.plugin.auth.nacos.token.cache.enable nacos.core.auth.nacos.anonymous.ai.enabled \
     nacos.plugin.auth.nacos.anonymous.ai.enabled nacos.plugin.datasource.db.";
 /// Words that show a name below `nacos.` to be about logins.
@@ -54,15 +54,15 @@ const SERVICE_LINKS: [&str; 4] = ["_SERVICE_HOST", "_SERVICE_PORT", "_TCP", "_UD
 const PROTECTING: [&str; 6] = ["auth", "tls", "ssl", "secur", "password", "token"];
 
 /// Names from which somebody expects what nacre doesn't do.
-struct Expectation {
+pub(super) struct Expectation {
     /// Beginnings of the names, with spaces between them.
-    names: &'static str,
+    pub(super) names: &'static str,
     /// Values that ask for nothing, or for what nacre does anyway.
-    harmless: &'static [&'static str],
-    advice: &'static str,
+    pub(super) harmless: &'static [&'static str],
+    pub(super) advice: &'static str,
 }
 
-const EXPECTATIONS: [Expectation; 14] = [
+pub(super) const EXPECTATIONS: [Expectation; 14] = [
     Expectation {
         names: "nacos.core.auth.ldap. nacos.plugin.auth.ldap. nacos.core.auth.plugin.oidc. nacos.plugin.auth.oidc.",
         harmless: &[],

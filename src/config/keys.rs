@@ -2,7 +2,8 @@
 //!
 //! The macro defines a struct whose fields are read from properties. Each field names its property, the default value
 //! and the rule for allowed values. `conf/application.properties` describes the same properties for users. A test
-//! checks that both name the same properties and defaults.
+//! checks that both name the same properties and defaults. After a change, renew `src/guide/reference.md` with
+//! `RENEW_GUIDE=1 cargo test --lib figures::reference`.
 
 use super::auth::{AuthProperties, GuardSettings};
 use super::cluster::{AddressServer, ClusterSettings, MemberProperties};

@@ -8,7 +8,7 @@ use super::sources::Sources;
 use super::{Flags, properties_path};
 use crate::error::{Error, Result};
 
-const TEMPLATE: &str = include_str!("../../conf/application.properties");
+pub(super) const TEMPLATE: &str = include_str!("../../conf/application.properties");
 
 /// Writes `conf/application.properties` with all properties and their explanations into the home folder. Returns the path
 /// of the file.

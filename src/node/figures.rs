@@ -2,9 +2,13 @@
 //!
 //! Metrics that Nacos also has keep the names from Nacos, including their odd spellings, so that existing dashboards
 //! work (`spec/operator-api.md` 8, `spec/ecosystem.md` 5). All other metrics begin with `nacre_`.
+//!
+//! After a change, renew `src/guide/reference.md` with `RENEW_GUIDE=1 cargo test --lib figures::reference`.
 
 mod nacos;
 mod own;
+#[cfg(test)]
+mod reference;
 mod sample;
 
 use std::sync::Arc;

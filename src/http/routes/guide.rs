@@ -1,16 +1,14 @@
-//! Checks that the table in `src/guide/routes.md` describes the routes. If the variable [`RENEW`] is set, the test
+//! Checks that the table in `src/guide/routes.md` describes the routes. If the variable `RENEW_GUIDE` is set, the test
 //! writes the table instead.
 
 use std::collections::BTreeMap;
-use std::path::Path;
-use std::{env, fs};
 
 use super::left_out::LEFT_OUT;
 use super::{ALIASES, ROUTES, Route, is_at_or_below};
 use crate::auth::Area;
 use crate::auth::access::{Access, Action, Target};
+use crate::config::generated::check_guide;
 
-const RENEW: &str = "RENEW_GUIDE";
 /// The table begins with this text, and ends at the next empty line.
 const HEAD: &str = "| path | methods and their rights | area |\n|---|---|---|\n";
 
@@ -98,17 +96,12 @@ fn the_guide_names_every_path_that_is_left_out() {
 
 #[test]
 fn the_guide_has_every_route_with_its_rights() {
-    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/guide/routes.md");
-    let guide = fs::read_to_string(&file).unwrap();
-    for (path, alias) in ALIASES {
-        assert!(guide.contains(&format!("`{alias}` for `{path}`")), "the guide doesn't name the alias {alias}");
-    }
-    let (before, rest) = guide.split_once(HEAD).expect("the head of the table");
-    let after: String = rest.split_inclusive('\n').skip_while(|line| line.starts_with('|')).collect();
-    let wanted = [before, &table(), &after].concat();
-    if env::var_os(RENEW).is_some() {
-        return fs::write(&file, wanted).unwrap();
-    }
-    let difference = guide.lines().zip(wanted.lines()).find(|(has, wants)| has != wants);
-    assert!(guide == wanted, "{difference:?}: run `{RENEW}=1 cargo test --lib routes::guide` to renew the guide");
+    check_guide("routes.md", "routes::guide", |guide| {
+        for (path, alias) in ALIASES {
+            assert!(guide.contains(&format!("`{alias}` for `{path}`")), "the guide doesn't name the alias {alias}");
+        }
+        let (before, rest) = guide.split_once(HEAD).expect("the head of the table");
+        let after: String = rest.split_inclusive('\n').skip_while(|line| line.starts_with('|')).collect();
+        [before, &table(), &after].concat()
+    });
 }

@@ -13,15 +13,18 @@ const CONFIG: [&str; 6] = ["getConfig", "publish", "longPolling", "configCount",
 
 pub(super) fn show(metrics: &NodeMetrics, page: &mut Page) {
     monitor(metrics, page);
-    let failures = metrics.commit.status().failures();
+    show_process(metrics.commit.status().failures(), &metrics.process.read(), page);
+}
+
+/// Writes the number of failed writes and the resources that the process uses. Unknown values are left out.
+pub(super) fn show_process(failures: u64, seen: &process::ProcessUsage, page: &mut Page) {
     if failures > 0 {
         let mut faults =
             page.counter("nacos_exception_total", "Errors by name; disk counts failed writes of the store.");
         faults.count(&[("module", "naming"), ("name", "disk")], failures);
     }
-    let seen = metrics.process.read();
-    machine(&seen, page);
-    jvm(&seen, page);
+    machine(seen, page);
+    jvm(seen, page);
 }
 
 fn monitor(metrics: &NodeMetrics, page: &mut Page) {
