@@ -64,8 +64,9 @@ def run(names: list[str], is_short: bool, report: Report) -> None:
     if "rust" in names:
         jobs += [*parts.rust_jobs(programs), parts.own_job()]
     if is_short:
-        slow = parts.read_list("slow.txt")
-        jobs = [job for job in jobs if not parts.is_slow(job, slow)]
+        jobs, unused = parts.without_slow(jobs, parts.read_list("slow.txt"))
+        for line in unused:
+            report.fail(f"no test matches this line of tests/runner/slow.txt: {line}")
     if not can_isolate():
         say("without root, the tests share the network of this machine")
     quiet = parts.read_list("quiet.txt")

@@ -10,6 +10,7 @@ import unittest
 from pathlib import Path
 
 import lanes
+import parts
 from job import Count, Job, count_one, count_rust, count_script
 from report import Report
 
@@ -44,6 +45,11 @@ class Runner(unittest.TestCase):
         for script, count, line in cases:
             status, output = run(script, count)
             self.assertEqual((status, output.splitlines()[-1]), (int(", 0 failed" not in line), line), script)
+
+    def test_a_slow_line_only_applies_to_its_program_and_must_match(self):
+        jobs = [Job(name, [], 1) for name in ("it cluster::a", "it grpc::cluster::b", "it push::c", "lib cluster::d")]
+        kept, unused = parts.without_slow(jobs, {"it cluster::", "lib push::"})
+        self.assertEqual(([job.name for job in kept], unused), (["it push::c", "lib cluster::d"], ["lib push::"]))
 
     def test_a_hanging_job_is_named_and_ended_with_its_children(self):
         seconds = f"300.{time.time_ns()}"

@@ -53,9 +53,17 @@ def is_quiet(job: Job, quiet: set[str]) -> bool:
     return job.name.replace(" ", ":").rpartition(":")[2] in quiet
 
 
-def is_slow(job: Job, slow: set[str]) -> bool:
-    program, _, test = job.name.partition(" ")
-    return any(program == name and text in test for name, text in map(str.split, slow))
+def without_slow(jobs: list[Job], slow: set[str]) -> tuple[list[Job], list[str]]:
+    """Returns the jobs that none of these lines of slow.txt names, and the lines that name no job."""
+    named: set[str] = set()
+    unused = []
+    for line in sorted(slow):
+        program, _, text = line.partition(" ")
+        found = {job.name for job in jobs if job.name.startswith(f"{program} ") and text in job.name[len(program) :]}
+        named |= found
+        if not found:
+            unused.append(line)
+    return [job for job in jobs if job.name not in named], unused
 
 
 def read_list(name: str) -> set[str]:
