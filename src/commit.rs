@@ -51,8 +51,8 @@ use crate::model::fact::Stamp;
 use crate::registry::{Change, Registry, RowCursor};
 /// Counters of reads and writes on disk.
 pub use crate::store::StoreStats;
-pub(crate) use crate::store::room;
 use crate::store::{self, Progress, RestoreReport, Store};
+pub(crate) use crate::store::{claim, room};
 use answers::Waiter;
 pub(crate) use answers::take_outcomes_together;
 pub(crate) use author::Author;
@@ -506,6 +506,8 @@ impl Committer {
         let stored = match (appended, self.options.on_failure) {
             (Ok(()), _) => Stored::Yes,
             (Err(error), OnFailure::Refuse) => Stored::Refused(error),
+            // Such a node is about to be restarted, so what it has in memory would never be stored.
+            (Err(error), OnFailure::Memory) if self.store.is_displaced() => Stored::Refused(error),
             (Err(_), OnFailure::Memory) => Stored::InMemory,
         };
         let now_ms = self.clock.now_ms();

@@ -20,6 +20,7 @@
 mod database;
 mod describe;
 mod entries;
+mod files;
 mod lists;
 mod notes;
 #[cfg(test)]

@@ -103,6 +103,8 @@ pub fn run_with(mut config: Config, flags: Flags, preload: PreloadFlags) -> Resu
     let (display, options) = (restore::ProgressDisplay::start(), commit_options(&config, &members));
     let started = commit::start_feeding(registry.clone(), clock.clone(), options, listeners, &|at| display.show(at))?;
     drop(display);
+    // The journal still writes to the folder after the store has closed.
+    let _claims = commit::claim::covering(&config.data_dir);
     let journal = restore::start_journal(&config, &registry, &started, feed)?;
     let Started { commit, thread: committer, restored: report, stats: store_stats } = started;
     let restart = restore::finish(&config, &registry, &push, &report, started_ms);

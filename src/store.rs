@@ -17,15 +17,17 @@
 //! Later rows replace earlier ones with the same key, so the log grows while the registry doesn't. It is therefore
 //! rewritten from time to time (`compaction`), and the disk always keeps the room for that (`room`).
 //!
-//! [`Store`] belongs to the committer's thread, and its methods block on the disk. Three rules always hold:
+//! [`Store`] belongs to the committer's thread, and its methods block on the disk. Four rules always hold:
 //!
 //! - A write is acknowledged only when it is as durable as the configured [`Durability`] promises.
 //! - After a failed write nobody knows what is on disk. The store then refuses writes until [`Store::start_generation`]
 //!   has begun a new file.
 //! - Damage is reported, and the damaged files are kept while there is room. Only the rows of damaged batches are lost.
+//! - Another store that appears in the folder stays untouched (`claim`).
 //!
 //! `spec/reliability.md`, sections 0 and 3, has the measurements behind these rules.
 
+pub(crate) mod claim;
 pub mod codec;
 mod compaction;
 mod engine;
@@ -149,6 +151,11 @@ impl Store {
     /// Returns the highest format level that the store has held, as far as that is known.
     pub(crate) fn level(&self) -> crate::model::format::Level {
         self.disk.as_ref().map_or(0, |disk| disk.log.level())
+    }
+
+    /// Whether another store has appeared in the data folder.
+    pub(crate) fn is_displaced(&self) -> bool {
+        self.disk.as_ref().is_some_and(|disk| disk.log.is_displaced())
     }
 
     /// Opens the store in the data folder and creates the folder if it is missing. All stored rows are passed to the

@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Memo;
 use super::describe::SUMMARIES;
+use crate::commit::claim;
 use crate::commit::room::JOURNAL_FILES;
 use crate::model::journal::Entry;
 
@@ -123,6 +124,7 @@ impl Database {
     pub(super) fn open(dir: Option<&Path>) -> Result<Self> {
         let connection = match dir {
             Some(dir) => {
+                claim::check(dir).map_err(|error| failure(rusqlite::ffi::SQLITE_CANTOPEN, error.to_string()))?;
                 // SQLite gives its other files the rights of this one.
                 let created = OpenOptions::new().append(true).create(true).mode(0o640).open(dir.join(FILE));
                 drop(created.map_err(|error| failure(rusqlite::ffi::SQLITE_CANTOPEN, error.to_string()))?);
@@ -179,6 +181,11 @@ impl Database {
         Ok(database)
     }
 
+    /// Keeps SQLite from changing any file when it closes this database.
+    pub(super) fn abandon(&self) -> Result<()> {
+        self.connection.set_db_config(rusqlite::config::DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, true).map(drop)
+    }
+
     /// Identifies this journal and its last transaction, so that a time that was noted for another one is not believed.
     fn state_name(&self) -> String {
         format!("{:020} {:020}", self.marks.lists_from_ms, self.marks.transactions)
@@ -187,6 +194,7 @@ impl Database {
     /// Writes the time up to which the journal is complete to a small file beside the database. After a kill, the gap
     /// begins at that time. A transaction could store it too, but several in each second would wear the disk of an idle node.
     pub(super) fn note_alive(&self, dir: &Path) -> std::io::Result<()> {
+        claim::check(dir)?;
         let file =
             OpenOptions::new().write(true).create(true).truncate(false).mode(0o640).open(dir.join(ALIVE_FILE))?;
         file.write_all_at(format!("{} {:020}\n", self.state_name(), self.marks.until_ms).as_bytes(), 0)

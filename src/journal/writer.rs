@@ -10,12 +10,13 @@ use std::time::{Duration, Instant};
 use rusqlite::Result;
 
 use super::database::{Baggage, DAMAGED_FILE, Database, FILE, LOG_FILE, Marks, is_damage};
+use super::files::{OwnFiles, set_aside};
 use super::notes::{self, Present};
 use super::trim::Sweep;
 use super::{Memo, Options, Shared, describe};
 use crate::commit::feed::{Note, Taken};
 use crate::commit::room::{JOURNAL_FILES, Room};
-use crate::commit::wall_now_ms;
+use crate::commit::{claim, wall_now_ms};
 use crate::model::journal::{Action, Entry, Kind, Subject, Why};
 use crate::registry::Registry;
 
@@ -89,6 +90,8 @@ pub(super) struct Writer {
     looked: Instant,
     /// The last id that the file had when the database in memory took over.
     file_last_id: i64,
+    /// The files of the present database, or those that it has left to another store.
+    files: Option<OwnFiles>,
 }
 
 impl Writer {
@@ -124,6 +127,7 @@ impl Writer {
             started_ms,
             looked: start.0.at,
             file_last_id: 0,
+            files: None,
         };
         if let Some(error) = failure {
             let readable = writer.options.dir.as_deref().and_then(|dir| Database::open_to_read(dir).ok());
@@ -137,7 +141,11 @@ impl Writer {
     fn serve(mut self, jobs: &Receiver<Job>) {
         let mut has_work = false;
         loop {
+            if let Some(dir) = self.file_dir().filter(|dir| self.files.is_none_or(|own| !own.is_replaced(dir))) {
+                self.files = OwnFiles::in_folder(dir).or(self.files);
+            }
             let job = jobs.recv_timeout(if has_work { Duration::ZERO } else { TICK });
+            self.leave_foreign_files();
             let must_stop = matches!(job, Ok(Job::Stop) | Err(RecvTimeoutError::Disconnected));
             if must_stop {
                 self.tell(Entry::new(wall_now_ms(), Subject::named(Kind::Node, ""), Action::Stopped));
@@ -152,6 +160,25 @@ impl Writer {
                 return;
             }
             has_work = self.take_care();
+        }
+    }
+
+    /// Goes on in memory if another store or another journal has taken the place of this one.
+    fn leave_foreign_files(&mut self) {
+        let reason = self.file_dir().and_then(|dir| match claim::check(dir) {
+            Ok(()) => self.files?.is_replaced(dir).then(|| "another file has taken its place".to_owned()),
+            Err(error) => Some(error.to_string()),
+        });
+        if let Some(reason) = reason {
+            if let Err(error) = self.database.abandon() {
+                tracing::warn!(%error, "closing the journal may change {FILE}");
+            }
+            let files = self.files;
+            self.fail(&reason, false);
+            self.files = files;
+        }
+        if let (Some(dir), Some(files), Some(_)) = (&self.options.dir, &self.files, self.retry) {
+            files.remove_stray_log(dir);
         }
     }
 
@@ -402,7 +429,7 @@ impl Writer {
             database.keep_entries_from(wall_now_ms());
         }
         database.transaction(|database| database.unpack(baggage))?;
-        (self.database, self.sweep) = (database, None);
+        (self.database, self.sweep, self.files) = (database, None, None);
         Ok(())
     }
 
@@ -430,14 +457,4 @@ impl Writer {
             Err(error) => tracing::debug!(%error, "the journal stays in memory"),
         }
     }
-}
-
-/// Gives the journal in `dir` the name for a damaged one. Returns whether its own name is free then.
-fn set_aside(dir: &Path) -> bool {
-    // Some of the files may be missing.
-    let _ = fs::rename(dir.join(FILE), dir.join(DAMAGED_FILE));
-    JOURNAL_FILES.iter().filter(|name| **name != DAMAGED_FILE).all(|name| {
-        let _ = fs::remove_file(dir.join(name));
-        !dir.join(name).exists()
-    })
 }

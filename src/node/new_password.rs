@@ -19,7 +19,7 @@ use crate::config::{Config, Durability};
 use crate::error::{Error, Result};
 use crate::model::account::{ADMIN_USER, AccountChange, PasswordHash};
 use crate::model::command::Command;
-use crate::store::{replace_file, tools};
+use crate::store::{claim, replace_file, tools};
 
 /// The names of the files with new passwords begin with this text, which is followed by the time of the command. Each
 /// file contains a hash of the password, a space, and the name of the user.
@@ -71,6 +71,9 @@ pub(super) async fn apply(config: &Parsed, app: &App) {
         return;
     }
     for path in waiting(&config.data_dir) {
+        if let Err(error) = claim::check(&path) {
+            return tracing::error!(%error, "the password of nacre user passwd can't be stored yet");
+        }
         match read(&path) {
             Ok(Some(change)) => match app.run(Command::Account(change)).await {
                 Ok(_) => tracing::info!("the password that nacre user passwd has set is now valid"),

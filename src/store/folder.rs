@@ -24,6 +24,7 @@ use std::sync::OnceLock;
 
 use jiff::Timestamp;
 
+use super::claim;
 use super::reader::Source;
 use crate::error::{Error, Result};
 pub(crate) use crate::model::account::KEY_FILE;
@@ -63,7 +64,7 @@ impl Folder {
 
     /// Creates the folder for the stored data if it doesn't exist, and closes it to other users.
     pub(super) fn create(&self) -> Result<()> {
-        let unusable = |error| Error::Setup(format!("the data folder {} can't be used: {error}", self.dir.display()));
+        let unusable = |error| unusable(&self.dir, &error);
         let is_new = !self.dir.exists();
         fs::create_dir_all(&self.dir).map_err(unusable)?;
         fs::read_dir(&self.dir).map_err(unusable)?;
@@ -145,11 +146,13 @@ impl Folder {
     /// Notes in the file `CURRENT` that the log now begins with batch number `first`, and returns when this is on disk.
     /// Folders with earlier batches are ignored from then on. After an error the log begins where it did before.
     pub(super) fn set_current(&self, first: u64) -> io::Result<()> {
+        claim::check(&self.dir)?;
         let new = self.dir.join(CURRENT_NEW);
         let mut file = File::create(&new)?;
         writeln!(file, "{}", Self::name(first))?;
         file.sync_all()?;
         let dir = File::open(&self.dir)?;
+        claim::check(&self.dir)?;
         fs::rename(&new, self.dir.join(CURRENT))?;
         if let Err(error) = dir.sync_all() {
             tracing::warn!("{} can't be synced: {error}", self.dir.display());
@@ -191,6 +194,11 @@ impl Folder {
     }
 }
 
+/// Returns the error that stops a start because of the data folder `dir`.
+pub(super) fn unusable(dir: &Path, error: &io::Error) -> Error {
+    Error::Setup(format!("the data folder {} can't be used: {error}", dir.display()))
+}
+
 /// Takes all rights to `dir` from other users, who then can't reach any file in it. The group keeps its rights, because
 /// backups may depend on them.
 fn close_to_others(dir: &Path) -> io::Result<()> {
@@ -223,7 +231,9 @@ pub(super) fn sync_dir(dir: &Path) -> io::Result<()> {
 
 /// Writes a file in such a way that a crash leaves either the old or the new content, but never a mixture. `write`
 /// fills a temporary file, which is synced and then renamed to `path`. Only the current user can read the new file.
+/// This fails in the folder of an open store if another store has taken its place.
 pub fn replace_file<T>(path: &Path, write: impl FnOnce(&mut File) -> io::Result<T>) -> io::Result<T> {
+    claim::check(path)?;
     let mut new: OsString = path.as_os_str().to_owned();
     new.push(".new");
     match fs::remove_file(&new) {

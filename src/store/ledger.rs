@@ -19,10 +19,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::codec;
 use super::folder::{Folder, free_name, utc};
 use super::log::{self, Log};
 use super::options::Durability;
+use super::{claim, codec};
 use crate::error::{Error, Result};
 use crate::model::format::Level;
 use snapshot::{SNAPSHOT, SnapshotStore};
@@ -248,7 +248,7 @@ pub fn name_beside(dir: &Path, why: &str, wall_now_ms: u64) -> PathBuf {
 /// [`Error::Setup`] when the folder can't be renamed.
 pub fn move_aside(dir: &Path, why: &str, wall_now_ms: u64) -> Result<Option<PathBuf>> {
     let aside = name_beside(dir, why, wall_now_ms);
-    match fs::rename(dir, &aside) {
+    match claim::check(dir).and_then(|()| fs::rename(dir, &aside)) {
         Ok(()) => Ok(Some(aside)),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
         Err(error) => Err(Error::Setup(format!("{} can't be moved aside: {error}", dir.display()))),
@@ -276,6 +276,7 @@ pub(crate) fn peek(dir: &Path) -> Result<Content> {
 /// Reads the stored Raft data in the folder `dir`. Returns the open log, its content, and a description of the damage
 /// if there is any.
 fn read(dir: &Path) -> Result<(Log, Content, Option<String>)> {
+    claim::check(dir).map_err(|error| Error::Setup(error.to_string()))?;
     let mut content = Content::default();
     let (log, found) = Log::open(dir, |folder| content.replay(folder))?;
     let damage = (!found.damage.is_empty()).then(|| found.damage.join("; "));

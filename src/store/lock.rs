@@ -4,7 +4,7 @@ use std::fs::{File, OpenOptions, TryLockError};
 use std::io::{Read, Write};
 use std::path::Path;
 
-use super::folder::is_same_file;
+use super::folder::{is_same_file, unusable};
 use crate::error::{Error, Result};
 
 const NAME: &str = "lock";
@@ -30,7 +30,7 @@ pub(crate) fn is_locked(dir: &Path) -> bool {
 impl Lock {
     /// Locks the folder `dir`. If another process holds the lock, the error names that process.
     pub(super) fn take(dir: &Path) -> Result<Self> {
-        let unusable = |error| Error::Setup(format!("the data folder {} can't be used: {error}", dir.display()));
+        let unusable = |error| unusable(dir, &error);
         let options = OpenOptions::new().read(true).write(true).create(true).truncate(false).to_owned();
         let mut file = options.open(dir.join(NAME)).map_err(unusable)?;
         match file.try_lock() {

@@ -27,9 +27,11 @@
 mod reading;
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
+use super::claim::{self, Claim};
 use super::engine::Engine;
-use super::folder::{Current, Folder};
+use super::folder::{Current, Folder, unusable};
 use super::lock::Lock;
 use super::reader::Reader;
 use super::tail::{Checkpoint, Tail};
@@ -77,9 +79,10 @@ pub(super) struct Log {
     /// The format level with which new records are marked. It never falls.
     level: Level,
     older: OlderGenerations,
-    tail: Option<Tail>,
+    tail: Option<Arc<Tail>>,
     checkpoint: Checkpoint,
     synced_tail: u64,
+    claim: Arc<Claim>,
     lock: Lock,
 }
 
@@ -94,6 +97,7 @@ impl Log {
         let folder = Folder::at(dir);
         folder.create()?;
         let lock = Lock::take(dir)?;
+        let claim = Claim::take(&folder).map_err(|error| unusable(dir, &error))?;
         let found = read_all(&folder)?;
         let checkpoint = found.checkpoint.unwrap_or_default();
         let last = found.last.max(checkpoint.batch);
@@ -109,22 +113,25 @@ impl Log {
             tail: None,
             checkpoint: Checkpoint { batch: last, cut: last + 1, ..checkpoint },
             synced_tail: last,
+            claim,
             lock,
         };
         Ok((log, found))
     }
 
     /// Begins a new generation, which is a new folder with an empty database. The log accepts batches from then on.
-    /// This is necessary after each start and after each failure.
+    /// This is necessary after each start and after each failure. It fails while another store is in the folder.
     pub(super) fn begin_generation(&mut self) -> Result<(), String> {
         if self.engine.take().is_some_and(|engine| engine.sync().is_err()) {
             self.mark_doubtful();
         }
-        self.folder.create().map_err(|error| error.message().to_owned())?;
+        self.claim.renew().map_err(|error| error.to_string())?;
         if !self.lock.is_in_place(self.folder.path()) {
             self.mark_doubtful();
             self.lock = Lock::take(self.folder.path()).map_err(|error| error.message().to_owned())?;
-            self.tail = None;
+        }
+        if self.tail.take_if(|tail| !tail.is_at(&self.folder.tail())).is_some() {
+            self.mark_doubtful();
         }
         let free = free_bytes(self.folder.path())?;
         if free < MIN_FREE_BYTES {
@@ -138,11 +145,11 @@ impl Log {
         })?;
         let unable = |what: &str, error: std::io::Error| format!("{what} can't be written: {error}");
         self.remove_stale_generations().map_err(|error| unable("a generation", error))?;
-        let engine = Engine::create(&self.folder.generation(self.next))?;
+        let create = || Engine::create(&self.folder.generation(self.next)).map_err(std::io::Error::other);
+        let engine = self.claim.change(self.next, create).map_err(|error| error.to_string())?;
         engine.insert_marker(format1::later_schema())?;
         if self.tail.is_none() {
-            self.tail =
-                Some(Tail::open(&self.folder.tail(), &self.checkpoint).map_err(|error| unable("the tail", error))?);
+            self.tail = Some(self.claim.open_tail(&self.checkpoint).map_err(|error| unable("the tail", error))?);
         }
         if !matches!(self.folder.current(), Current::Names(_)) && self.older != OlderGenerations::Doubtful {
             let oldest = self.folder.generations().unwrap_or_default().first().copied().unwrap_or(self.next);
@@ -160,14 +167,32 @@ impl Log {
         for later in self.folder.generations().unwrap_or_default().into_iter().filter(|first| *first >= self.next) {
             let reader = Reader::scan(&[self.folder.source(later)], 0);
             if reader.is_ok_and(|mut reader| reader.last() <= self.next) {
-                self.folder.remove(later)?;
+                self.remove(later)?;
             } else {
-                let aside = self.folder.move_aside(later, self.checkpoint.alive_ms)?;
+                let aside = self.move_aside(later, self.checkpoint.alive_ms)?;
                 let aside = aside.display();
                 tracing::error!(moved_aside = %aside, "some batches follow a lost one, so they are kept but not used");
             }
         }
         Ok(())
+    }
+
+    fn remove(&self, first: u64) -> std::io::Result<()> {
+        self.claim.change(first, || self.folder.remove(first))
+    }
+
+    fn move_aside(&self, first: u64, wall_now_ms: u64) -> std::io::Result<PathBuf> {
+        self.claim.change(first, || self.folder.move_aside(first, wall_now_ms))
+    }
+
+    /// Whether the log may change the files in its folder.
+    fn has_folder(&self) -> bool {
+        claim::check(self.folder.path()).is_ok()
+    }
+
+    /// Whether another store is in the folder.
+    pub(super) fn is_displaced(&self) -> bool {
+        self.claim.check_alone().is_err()
     }
 
     fn sync_older(&self) -> std::io::Result<()> {
@@ -219,6 +244,7 @@ impl Log {
     pub(super) fn raise_level(&mut self, level: Level) {
         if self.level < format::CONFIGURATIONS
             && level >= format::CONFIGURATIONS
+            && self.has_folder()
             && let Err(error) = std::fs::File::create(self.folder.path().join(CONFIGURATIONS_MARK))
         {
             tracing::warn!(%error, "the file {CONFIGURATIONS_MARK} can't be created");
@@ -233,6 +259,10 @@ impl Log {
     /// Adds `batches` to the buffer of the database: either all of them or none. A crash can lose them until
     /// [`flush`](Self::flush) or [`record`](Self::record) has been called.
     pub(super) fn append<'b>(&mut self, batches: impl IntoIterator<Item = &'b [u8]>) -> Result<(), String> {
+        // A copy onto the folder may have filled the open file of the engine with the batches of another store.
+        if self.tail.as_ref().is_some_and(|tail| tail.is_overwritten()) {
+            self.check_in_place()?;
+        }
         let (mut records, mut next) = (Vec::new(), self.next);
         for batch in batches {
             records.extend(record::encode(self.level, next, batch).ok_or("the batch is too large")?);
@@ -258,7 +288,9 @@ impl Log {
         let engine = self.engine()?;
         let settled = engine.flush().and_then(|()| if is_synced { engine.sync() } else { Ok(()) });
         self.close_on_error(settled)?;
-        self.check_in_place()?;
+        if !self.engine()?.is_in_place() {
+            self.check_in_place()?;
+        }
         self.last = self.next - 1;
         self.checkpoint.batch = self.last;
         self.write_checkpoint();
@@ -275,13 +307,15 @@ impl Log {
         self.engine.iter_mut().for_each(|engine| engine.prepare_for_more(rows));
     }
 
-    /// Fails when somebody has removed or replaced the files to which the log writes.
+    /// Fails when somebody has removed or replaced the files to which the log writes, or added those of another store.
     pub(super) fn check_in_place(&mut self) -> Result<(), String> {
-        let place = if self.engine()?.is_in_place() {
-            Ok(())
-        } else {
-            Err(format!("{} has vanished or was replaced", self.folder.path().display()))
+        let (is_in_place, dir) = (self.engine()?.is_in_place(), self.folder.path());
+        let place = match claim::check(dir) {
+            Ok(()) if is_in_place => return Ok(()),
+            Ok(()) => Err(claim::vanished(dir)),
+            Err(error) => Err(error.to_string()),
         };
+        self.mark_doubtful();
         self.close_on_error(place)
     }
 
@@ -311,14 +345,13 @@ impl Log {
         self.next = self.last + 1;
         self.checkpoint.cut = self.next;
         self.write_checkpoint();
-        if let Some(Err(error)) = self.tail.as_ref().map(Tail::sync) {
+        if let Some(Err(error)) = self.tail.as_deref().map(Tail::sync) {
             tracing::warn!("the tail can't be synced: {error}");
         }
-        // Remove the newest folder of the log if it contains no valid data. But if another disk has been mounted over
-        // the data folder, remove nothing, because this process didn't create the files there.
+        // Remove the newest folder of the log if it contains no valid data.
         if self.first == self.next
-            && self.lock.is_in_place(self.folder.path())
-            && let Err(error) = self.folder.remove(self.first)
+            && self.has_folder()
+            && let Err(error) = self.remove(self.first)
         {
             tracing::warn!("{} is unused but can't be removed: {error}", Folder::name(self.first));
         }
@@ -353,7 +386,7 @@ impl Log {
     }
 
     fn write_checkpoint(&mut self) {
-        if let Some(tail) = &mut self.tail
+        if let Some(tail) = &self.tail
             && let Err(error) = tail.write(&self.checkpoint)
         {
             // Continue although the file `tail`, which says where the log ends, is now outdated. In the worst case the
@@ -392,6 +425,9 @@ impl Log {
 
     /// Lets the next compaction begin anew.
     pub(super) fn forget_copy(&self) {
+        if !self.has_folder() {
+            return;
+        }
         // The file is usually missing. If it can't be removed, a later compaction checks its generations again.
         let _ = std::fs::remove_file(self.folder.path().join(COPY_MARK));
     }
@@ -412,8 +448,8 @@ impl Log {
         let mut aside = Vec::new();
         for older in self.folder.generations().unwrap_or_default().into_iter().filter(|older| *older < first) {
             let gone = match self.older {
-                OlderGenerations::Damaged => self.folder.move_aside(older, wall_now_ms).map(|path| aside.push(path)),
-                OlderGenerations::Sound | OlderGenerations::Doubtful => self.folder.remove(older),
+                OlderGenerations::Damaged => self.move_aside(older, wall_now_ms).map(|path| aside.push(path)),
+                OlderGenerations::Sound | OlderGenerations::Doubtful => self.remove(older),
             };
             if let Err(error) = gone {
                 // This folder remains, so keep the newer ones too. They may record that some rows in this folder were

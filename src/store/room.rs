@@ -206,7 +206,7 @@ impl Room {
         if is_news {
             tracing::warn!("{}", with_advice(NO_COMPACTION));
         }
-        if must_remove {
+        if must_remove && super::claim::check(dir).is_ok() {
             self.removed_bytes.fetch_add(files::remove_oldest_kept(dir), Relaxed);
         }
         survey

@@ -12,7 +12,9 @@ use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
-use super::folder::sync_dir;
+use parking_lot::Mutex;
+
+use super::folder::{is_same_file, sync_dir};
 
 const MAGIC: &[u8; 8] = b"NACRETL2";
 const SLOT_BYTES: usize = 80;
@@ -57,6 +59,14 @@ pub(super) enum TailState {
 #[derive(Debug)]
 pub(super) struct Tail {
     file: File,
+    written: Mutex<Written>,
+}
+
+/// What this process has written to the tail.
+#[derive(Debug)]
+struct Written {
+    /// The content of each slot. It is unknown after an error, because the disk may then show an earlier one.
+    slots: [Option<(u64, Checkpoint)>; 2],
     /// Number of times that the file was written. The file has two slots, which are written alternately, and each write
     /// also stores this number in its slot. So the slot with the higher number is the newer one.
     count: u64,
@@ -79,7 +89,8 @@ impl Tail {
     /// of them remains valid when a write is interrupted. Returns when both copies are on disk.
     pub(super) fn open(path: &Path, checkpoint: &Checkpoint) -> io::Result<Self> {
         let file = OpenOptions::new().read(true).write(true).create(true).truncate(false).open(path)?;
-        let mut tail = Self { count: newest(&file).map_or(0, |(count, _)| count), file };
+        let written = Written { slots: [None; 2], count: newest(&file).map_or(0, |(count, _)| count) };
+        let tail = Self { file, written: Mutex::new(written) };
         tail.write(checkpoint)?;
         tail.write(checkpoint)?;
         tail.file.sync_all()?;
@@ -87,25 +98,51 @@ impl Tail {
         Ok(tail)
     }
 
-    /// Writes `checkpoint` to the older one of the two slots in the file, without waiting for the disk.
-    pub(super) fn write(&mut self, checkpoint: &Checkpoint) -> io::Result<()> {
-        self.count += 1;
-        self.file.write_all_at(&encode(self.count, checkpoint), self.count % 2 * SLOT_DISTANCE)
+    /// Writes `checkpoint` to the older one of the two slots in the file, without waiting for the disk. A file that
+    /// [is overwritten](Self::is_overwritten) stays as it is.
+    pub(super) fn write(&self, checkpoint: &Checkpoint) -> io::Result<()> {
+        if self.is_overwritten() {
+            return Ok(());
+        }
+        let mut written = self.written.lock();
+        written.count += 1;
+        let Written { slots: [even, odd], count } = &mut *written;
+        let (slot, at) = if count.is_multiple_of(2) { (even, 0) } else { (odd, SLOT_DISTANCE) };
+        let result = self.file.write_all_at(&encode(*count, checkpoint), at);
+        *slot = result.is_ok().then_some((*count, *checkpoint));
+        result
     }
 
     /// Waits until everything that was written to the file is on disk.
     pub(super) fn sync(&self) -> io::Result<()> {
-        self.file.sync_data()
+        self.file.sync_data().inspect_err(|_| self.written.lock().slots = [None; 2])
+    }
+
+    /// Whether `path` leads to this file.
+    pub(super) fn is_at(&self, path: &Path) -> bool {
+        is_same_file(&self.file, path)
+    }
+
+    /// Whether the tail of another store has been copied into this file. Mere damage doesn't count.
+    pub(super) fn is_overwritten(&self) -> bool {
+        let written = self.written.lock();
+        let mut pairs = written.slots.into_iter().zip(slots(&self.file));
+        drop(written);
+        // A disk that has lost a write also shows other content, but then it fails the sync.
+        pairs.any(|(own, found)| own.zip(found).is_some_and(|(own, found)| own != found)) && self.sync().is_ok()
     }
 }
 
-fn newest(file: &File) -> Option<(u64, Checkpoint)> {
-    let slots = [0, SLOT_DISTANCE].into_iter().filter_map(|at| {
+fn slots(file: &File) -> [Option<(u64, Checkpoint)>; 2] {
+    [0, SLOT_DISTANCE].map(|at| {
         let mut slot = [0; SLOT_BYTES];
         file.read_exact_at(&mut slot, at).ok()?;
         decode(&slot)
-    });
-    slots.max_by_key(|(count, _)| *count)
+    })
+}
+
+fn newest(file: &File) -> Option<(u64, Checkpoint)> {
+    slots(file).into_iter().flatten().max_by_key(|(count, _)| *count)
 }
 
 fn encode(count: u64, checkpoint: &Checkpoint) -> Vec<u8> {

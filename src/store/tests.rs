@@ -1,5 +1,6 @@
 //! Tests of the store. They call the methods that the committer calls in a running node.
 
+mod claim;
 mod compaction;
 mod damage;
 mod failure;

@@ -21,9 +21,9 @@ use parking_lot::Mutex;
 
 use crate::model::format::{self, Level};
 use crate::model::{MAX_ROW_BYTES, Row};
-use crate::store::codec;
 use crate::store::folder::sync_dir;
 use crate::store::room::Room;
+use crate::store::{claim, codec};
 pub(crate) use draft::Draft;
 
 pub(in crate::store) const SNAPSHOT: &str = "snapshot";
@@ -47,7 +47,7 @@ pub(crate) fn rest_after(took: Duration) -> Duration {
 /// Removes the part of a snapshot that a killed node has left in `dir`.
 pub(in crate::store) fn remove_unfinished(dir: &Path) {
     // The file is usually missing, and the next snapshot replaces it in any case.
-    let _ = fs::remove_file(dir.join(UNFINISHED));
+    let _ = claim::check(dir).and_then(|()| fs::remove_file(dir.join(UNFINISHED)));
 }
 
 /// Takes the next bytes of a body that is being stored.
@@ -72,7 +72,7 @@ impl SnapshotStore {
     /// Verifies and opens the snapshot. A damaged snapshot counts as missing, which is logged as an error.
     pub(crate) fn open(&self) -> io::Result<Option<HeadAndBody>> {
         let path = match self {
-            Self::Folder(dir) => dir.join(SNAPSHOT),
+            Self::Folder(dir) => claim::check(dir).map(|()| dir.join(SNAPSHOT))?,
             Self::Memory(kept) => return Ok(kept.lock().clone()),
         };
         match File::open(&path).and_then(Body::of).and_then(|file| file.verify().and_then(|()| file.split_file())) {
@@ -89,7 +89,7 @@ impl SnapshotStore {
     pub(crate) fn remove(&self) -> io::Result<()> {
         match self {
             Self::Memory(kept) => *kept.lock() = None,
-            Self::Folder(dir) => match fs::remove_file(dir.join(SNAPSHOT)) {
+            Self::Folder(dir) => match claim::check(dir).and_then(|()| fs::remove_file(dir.join(SNAPSHOT))) {
                 Err(error) if error.kind() == ErrorKind::NotFound => {}
                 removed => removed.and_then(|()| sync_dir(dir))?,
             },

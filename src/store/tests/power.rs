@@ -132,22 +132,6 @@ fn after_a_failed_sync_and_a_power_cut_everything_new_counts() {
 }
 
 #[test]
-fn another_disk_that_is_mounted_over_the_folder_keeps_what_it_holds() {
-    let (dir, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let (mut log, ..) = begin(other.path());
-    ["one", "two"].iter().for_each(|batch| settle(&mut log, batch));
-    drop(log);
-    let data = dir.path().join("data");
-    let (mut log, ..) = begin(&data);
-    fs::rename(&data, dir.path().join("covered")).unwrap();
-    copy_dir(other.path(), &data);
-    assert!(log.check_in_place().is_err());
-    assert!(data.join("store-000001/db").exists());
-    log.begin_generation().unwrap();
-    assert!(names_in(&data).iter().any(|name| name.starts_with("damaged-")));
-}
-
-#[test]
 fn later_batches_behind_a_damaged_one_are_kept_even_if_the_tail_does_not_know_them() {
     let dir = tempfile::tempdir().unwrap();
     let (mut log, ..) = begin(dir.path());

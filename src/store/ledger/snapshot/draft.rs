@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use super::{Body, Medium, SNAPSHOT, SnapshotStore, UNFINISHED, VERSION, remove_unfinished, rest_after};
+use crate::store::claim;
 use crate::store::folder::sync_dir;
 use crate::store::log::free_bytes;
 
@@ -31,6 +32,7 @@ impl SnapshotStore {
         let (checksum, unsynced) = (crc32fast::Hasher::new(), (0, Instant::now()));
         let mut draft = Draft { store: self.clone(), head: head.to_vec(), body: Body::default(), checksum, unsynced };
         if let Self::Folder(dir) = self {
+            claim::check(dir)?;
             remove_unfinished(dir);
             let file =
                 File::options().read(true).write(true).create_new(true).mode(0o600).open(dir.join(UNFINISHED))?;
@@ -77,6 +79,9 @@ impl Draft {
 
     /// Replaces the stored snapshot durably, and returns the new body.
     pub(crate) fn finish(mut self) -> io::Result<Body> {
+        if let SnapshotStore::Folder(dir) = &self.store {
+            claim::check(dir)?;
+        }
         let body = self.body.clone();
         if let Medium::File(file) = &body.medium {
             Arc::as_ref(file).write_all(&std::mem::take(&mut self.checksum).finalize().to_be_bytes())?;
@@ -85,6 +90,7 @@ impl Draft {
         match &self.store {
             SnapshotStore::Memory(kept) => *kept.lock() = Some((std::mem::take(&mut self.head), body.clone())),
             SnapshotStore::Folder(dir) => {
+                claim::check(dir)?;
                 fs::rename(dir.join(UNFINISHED), dir.join(SNAPSHOT))?;
                 sync_dir(dir)?;
             }
