@@ -440,7 +440,9 @@ impl Committer {
             self.mend(pause);
         }
         self.store.note_ahead(self.time.ahead_ms());
-        self.store.close(self.registry.row_count() as u64, wall_now_ms())
+        let stopped_ms = wall_now_ms();
+        restore::Unhealthy::write(&self.registry, &self.options.store, stopped_ms);
+        self.store.close(self.registry.row_count() as u64, stopped_ms)
     }
 
     /// Lets other threads run as long as they add commands to the queue.

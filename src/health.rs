@@ -4,7 +4,8 @@
 //! open. For them, the module [`grpc`](crate::grpc) records a heartbeat every few seconds as long as they are
 //! connected. A heartbeat only stores the current time in memory, next to its instance. Each instance has a timer,
 //! which ends one timeout after the last known heartbeat. If no further heartbeat has arrived by then, this module asks
-//! the module `commit` to make the instance unhealthy or to remove it.
+//! the module `commit` to make the instance unhealthy or to remove it. After a restart, `tenants` makes an instance
+//! unhealthy earlier if another application has got its address.
 //!
 //! Clients of persistent instances send no heartbeats. Instead, the module [`checks`] connects to these instances.
 //!
@@ -16,6 +17,7 @@ pub mod checks;
 pub mod counters;
 pub mod expiry;
 pub mod sweep;
+mod tenants;
 pub mod wheel;
 
 use std::sync::Arc;
@@ -37,6 +39,7 @@ use checks::reach::Reach;
 use counters::HealthCounters;
 use expiry::{Expirations, Expiry};
 use sweep::Sweep;
+use tenants::Tenants;
 
 /// Interval in ms at which a thread checks whether instances have expired. It also advances the awake clock, which
 /// stands still while the process is suspended.
@@ -79,6 +82,8 @@ pub struct Inbox(Arc<Mutex<Waiting>>);
 struct Waiting {
     ephemeral: Vec<Placed>,
     persistent: Vec<Placed>,
+    /// The instances of both kinds that are new since the start.
+    added: Vec<Placed>,
 }
 
 /// A service, and the slot in which it keeps one of its instances.
@@ -91,6 +96,9 @@ impl Inbox {
         let mut waiting = self.0.lock();
         for change in changes {
             let Change::Put { service, slot, before, .. } = change else { continue };
+            if matches!(before, Before::Missing) {
+                waiting.added.push((service.clone(), slot.clone()));
+            }
             if slot.is_ephemeral() {
                 waiting.ephemeral.push((service.clone(), slot.clone()));
             } else if matches!(before, Before::Missing) {
@@ -113,6 +121,10 @@ impl Inbox {
 
     fn take_ephemeral(&self) -> Vec<Placed> {
         std::mem::take(&mut self.0.lock().ephemeral)
+    }
+
+    fn take_added(&self) -> Vec<Placed> {
+        std::mem::take(&mut self.0.lock().added)
     }
 
     fn take_persistent(&self) -> Vec<Placed> {
@@ -168,7 +180,9 @@ impl Health {
             is_owner,
         )?;
         let stop = Arc::new(AtomicBool::new(false));
+        let restored = inbox.0.lock().ephemeral.clone();
         let mut health_loop = HealthLoop {
+            tenants: Tenants::default(),
             expiry: Expiry::new(
                 clock.now_ms(),
                 options.expire_instance,
@@ -187,7 +201,8 @@ impl Health {
             counters: counters.clone(),
         };
         let stopping = stop.clone();
-        let thread = std::thread::Builder::new().name("health".into()).spawn(move || health_loop.run(&stopping));
+        let thread =
+            std::thread::Builder::new().name("health".into()).spawn(move || health_loop.run(restored, &stopping));
         let thread = thread.map_err(|e| Error::Setup(format!("can't start the thread for health: {e}")))?;
         Ok(Self { stop, counters, thread, checks })
     }
@@ -213,6 +228,7 @@ struct HealthLoop {
     clock: AwakeClock,
     inbox: Inbox,
     expiry: Expiry,
+    tenants: Tenants,
     sweep: Option<Sweep>,
     is_owner: IsOwner,
     ask: Option<AskPeers>,
@@ -224,7 +240,8 @@ struct HealthLoop {
 }
 
 impl HealthLoop {
-    fn run(&mut self, stop: &AtomicBool) {
+    fn run(&mut self, restored: Vec<Placed>, stop: &AtomicBool) {
+        self.tenants = Tenants::new(restored);
         let mut last = Instant::now();
         while !stop.load(Ordering::Relaxed) {
             std::thread::sleep(Duration::from_millis(TICK_MS));
@@ -264,6 +281,11 @@ impl HealthLoop {
         }
         self.reload_switches();
         let enabled = self.switches.health_check_enabled;
+        let added = self.inbox.take_added();
+        if enabled {
+            added.into_iter().for_each(|added| self.tenants.note(added, now_ms));
+        }
+        self.tenants.tick(&self.registry, now_ms, |command| enabled && self.commit.post(command).is_ok());
         let Expirations { commands, silent } = self.expiry.tick(&self.registry, now_ms, enabled, &*self.is_owner);
         if let Some(ask) = &self.ask {
             silent.into_iter().for_each(|key| ask(key));

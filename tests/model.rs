@@ -127,7 +127,9 @@ impl Comparison {
                 let report = self.system.restart(kill);
                 match self.system.durability() {
                     Durability::Off => self.reference = Reference::default(),
-                    _ => self.reference.restart(),
+                    // In this mode, the system stops in order instead of being killed.
+                    Durability::Interval => self.reference.restart(false),
+                    _ => self.reference.restart(kill),
                 }
                 prop_assert_eq!((report.damage, report.skipped_rows), (None, 0));
                 prop_assert_eq!(report.rows as usize, self.reference.rows().len());

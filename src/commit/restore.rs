@@ -1,5 +1,7 @@
 //! Fills the registry with the data on disk when the node starts. The node serves clients only after that.
 
+mod unhealthy;
+
 use std::sync::Arc;
 
 use super::time::ClusterTime;
@@ -9,6 +11,7 @@ use crate::model::configuration::{Record, RecordKey};
 use crate::model::{Instance, Row, format};
 use crate::registry::Registry;
 use crate::store::{Progress, RestoreReport, Store};
+pub(super) use unhealthy::Unhealthy;
 
 /// What the node has read from the disk.
 pub(super) struct Restored {
@@ -22,10 +25,6 @@ pub(super) struct Restored {
 
 /// Opens the store on disk and fills the empty `registry` with its rows. `now_ms` is the current time of the
 /// `AwakeClock`, the clock for heartbeats.
-///
-/// While the node was down, it couldn't receive heartbeats. So all ephemeral instances are healthy at first, and their
-/// timeouts begin now. After a downtime of more than [`Options::max_downtime_ms`] they are unhealthy at first. Then
-/// each becomes healthy with its next heartbeat.
 pub(super) fn restore(
     registry: &Registry,
     options: &Options,
@@ -42,7 +41,8 @@ pub(super) fn restore(
     registry.remove_idle();
     registry.raise_ref_floor(report.last_alive_ms.unwrap_or_default());
     let was_long = report.downtime_ms.is_some_and(|downtime_ms| downtime_ms > options.max_downtime_ms);
-    report.unhealthy_until_beat = begin(registry, now_ms, !was_long);
+    let noted = Unhealthy::take(registry, &options.store, report.last_alive_ms);
+    report.unhealthy_until_beat = begin(registry, now_ms, was_long, &noted);
     report.rows = registry.row_count() as u64;
     report.subscriptions = registry.subscriptions().count() as u64;
     // Up to here, `skipped_rows` is the number of rows that should be in the store. Subtract the rows that were read,
@@ -78,21 +78,35 @@ pub(super) fn apply(registry: &Registry, row: Row, now_ms: u64) -> u64 {
     time_us
 }
 
-/// Makes all ephemeral instances healthy or unhealthy after a restart. Their timeouts start at `now_ms`, a time of the
-/// `AwakeClock` (the clock for heartbeats). Returns the number of unhealthy instances.
-pub(super) fn begin(registry: &Registry, now_ms: u64, healthy: bool) -> u64 {
+/// Gives the restored ephemeral instances their health. The node couldn't receive heartbeats while it was down, so their
+/// timeouts start at `now_ms`.
+///
+/// | downtime | the last stop has `noted` the instance | health until its client is heard |
+/// |---|---|---|
+/// | short | no | healthy |
+/// | short | yes | as noted |
+/// | over [`Options::max_downtime_ms`] | | presumed dead |
+///
+/// Returns the number of instances that are unhealthy because the downtime `was_long`.
+pub(super) fn begin(registry: &Registry, now_ms: u64, was_long: bool, noted: &Unhealthy) -> u64 {
     registry.begin(now_ms);
     let mut unhealthy = 0;
     for service in registry.services() {
         for slot in service.slots() {
+            // Replaying a row with a stale flag may have caused a presumption.
+            slot.end_presumption();
             let before = slot.instance();
-            if !slot.is_ephemeral() || before.is_marked() || !before.may_be_healthy() {
+            if !slot.is_ephemeral() || before.is_marked() {
                 continue;
             }
-            unhealthy += u64::from(!healthy);
-            if before.healthy != healthy {
-                let instance = Arc::new(Instance { healthy, ..(*before).clone() });
+            let (is_unhealthy, is_dead) = if was_long { (true, true) } else { noted.of(&service, &slot) };
+            unhealthy += u64::from(was_long && before.may_be_healthy());
+            if before.healthy == is_unhealthy && before.may_be_healthy() {
+                let instance = Arc::new(Instance { healthy: !is_unhealthy, ..(*before).clone() });
                 registry.apply(Row::Instance(slot.key(service.key()), Some(instance)), 0, false);
+            }
+            if is_dead {
+                slot.presume_dead(slot.last_beat_ms());
             }
         }
     }

@@ -92,7 +92,7 @@ fn breadcrumbs(view: &View, group: &str) -> Markup {
 /// that the few healthy ones aren't overloaded.
 fn protection_notice(view: &View, service: &Service) -> Markup {
     let (counts, settings) = (service.counts(), service.settings());
-    if counts.healthy == counts.instances || !settings.is_protected(counts.healthy, counts.instances) {
+    if counts.healthy == counts.instances || !service.is_protected() {
         return html! {};
     }
     let words = view.words;

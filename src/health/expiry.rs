@@ -41,7 +41,7 @@ pub(super) const AWAY_MS: u64 = 180_000;
 const FURTHEST_MS: u64 = 100_000;
 /// At most this number of instances are removed or made unhealthy every 50 ms. If more instances expire at the same
 /// time, the others have to wait. So the queue for changes still has room for requests of clients.
-const MAX_COMMANDS: usize = 1_000;
+pub(super) const MAX_COMMANDS: usize = 1_000;
 
 /// Timers for all ephemeral instances. They find out which clients have stopped sending heartbeats.
 pub struct Expiry {

@@ -12,7 +12,7 @@ use bytes::Bytes;
 use crate::commit::{Commit, wall_now_ms};
 use crate::error::Result;
 use crate::model::{Instance, ServiceKey};
-use crate::registry::{DatedList, ListForm, ListKey, Registry, Service, ServiceView, Slot};
+use crate::registry::{self, DatedList, ListForm, ListKey, Registry, Service, ServiceView, Slot};
 use crate::wire::answer::check_hosts;
 use crate::wire::checksum::checksum;
 use crate::wire::instance::Host;
@@ -100,14 +100,19 @@ pub fn build(service: &Service, view: &ServiceView, key: &ListKey<'_>, env: &str
     if held.is_empty() {
         return list.empty().into();
     }
-    let healthy = held.iter().filter(|(_, instance)| instance.healthy).count();
-    let protected = view.settings.is_protected(healthy, held.len());
-    let shown = |wanted: bool| {
-        let fits = move |one: &&&Held| one.1.enabled && (protected || one.1.healthy) == wanted;
-        held.iter().filter(fits).map(move |one| (host(one), wanted))
-    };
-    let unhealthy = shown(false).filter(|_| !key.healthy_only);
-    list.full(unhealthy.chain(shown(true))).into()
+    let protected = is_protected(view, &held);
+    let enabled = held.into_iter().filter(|(_, instance)| instance.enabled);
+    let (healthy, unhealthy): (Vec<_>, Vec<_>) = enabled.partition(|one| is_shown_healthy(one, protected));
+    let unhealthy = unhealthy.into_iter().filter(|_| !key.healthy_only).map(|one| (host(one), false));
+    list.full(unhealthy.chain(healthy.into_iter().map(|one| (host(one), true)))).into()
+}
+
+fn is_protected(view: &ServiceView, held: &[&Held]) -> bool {
+    registry::is_protected(&view.settings, held.iter().map(|(slot, instance)| (slot, instance.healthy)))
+}
+
+fn is_shown_healthy((slot, instance): &Held, is_protected: bool) -> bool {
+    instance.healthy || (is_protected && !slot.is_presumed_dead())
 }
 
 /// Builds the list of the instances `held` in the form of Nacos 2.x or 3.x. A request for healthy instances only gets
@@ -115,11 +120,10 @@ pub fn build(service: &Service, view: &ServiceView, key: &ListKey<'_>, env: &str
 /// them are shown as healthy. But this only applies if an operator has set a threshold above 0. Stored settings alone
 /// are no sign of that, because every service with a persistent instance has them.
 fn build_service_info(service: &Service, view: &ServiceView, key: &ListKey<'_>, held: &[&Held], now_ms: u64) -> Bytes {
-    let healthy = held.iter().filter(|(_, instance)| instance.healthy).count();
     let has_threshold = view.settings.protect_threshold > 0.0 && !held.is_empty() && !key.healthy_only;
-    let protected = has_threshold && view.settings.is_protected(healthy, held.len());
+    let protected = has_threshold && is_protected(view, held);
     let shown = held.iter().filter(|(_, instance)| instance.enabled && (instance.healthy || !key.healthy_only));
-    let hosts = shown.map(|one| (host(one), protected || one.1.healthy));
+    let hosts = shown.map(|one| (host(one), is_shown_healthy(one, protected)));
     print_service_info(&service.key().name, key, protected, service.sending_ms(view, now_ms), hosts)
 }
 

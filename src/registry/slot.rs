@@ -31,7 +31,7 @@ pub struct Slot {
     /// Whether the instance has been removed from its service.
     gone: AtomicBool,
     /// Time of the last heartbeat in ms on the clock for heartbeats (`AwakeClock`). The upper bits hold the flags
-    /// [`FADING`], [`REMOVING`] and [`LATE`].
+    /// [`FADING`], [`REMOVING`], [`LATE`] and [`PRESUMED_DEAD`].
     last_beat: AtomicU64,
     /// The digest (hash) of the instance, see [`digest`].
     digest: AtomicU64,
@@ -55,8 +55,10 @@ const REMOVING: u64 = 1 << 63;
 /// Bit in `last_beat`: another node receives the heartbeats of this client and has reported that they are late. The bit
 /// is cleared when a heartbeat reaches this node, or when the other node reports that the client is alive again.
 const LATE: u64 = 1 << 61;
+/// Bit in `last_beat`, see [`Slot::is_presumed_dead`].
+const PRESUMED_DEAD: u64 = 1 << 60;
 /// Mask of the bits in `last_beat` that hold the time.
-const TIME: u64 = LATE - 1;
+const TIME: u64 = PRESUMED_DEAD - 1;
 
 /// Says whether a heartbeat came in time, or after the node had given up waiting for it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -79,6 +81,8 @@ fn lateness_ms(instance: &Instance) -> u64 {
 impl Slot {
     pub(super) fn new(cluster: Arc<str>, key: &InstanceKey, instance: Arc<Instance>, now_ms: u64, born: u64) -> Self {
         let address = digest::of_address(&cluster, &key.ip, key.port, key.ephemeral);
+        // A peer only has an unhealthy instance without any sign of life if it has restored it.
+        let is_dead = now_ms == 0 && key.ephemeral && !instance.healthy && !instance.is_marked();
         Self {
             digest: AtomicU64::new(digest::of_instance(address, key.ephemeral, &instance)),
             lateness_ms: AtomicU64::new(lateness_ms(&instance)),
@@ -87,7 +91,7 @@ impl Slot {
             port: key.port,
             ephemeral: key.ephemeral,
             gone: AtomicBool::new(false),
-            last_beat: AtomicU64::new(now_ms),
+            last_beat: AtomicU64::new(if is_dead { PRESUMED_DEAD } else { now_ms }),
             born,
             armed_ms: AtomicU64::new(u64::MAX),
             instance: RwLock::new(instance),
@@ -151,6 +155,9 @@ impl Slot {
     pub(super) fn set(&self, instance: Arc<Instance>) -> Arc<Instance> {
         self.digest.store(digest::of_instance(self.address(), self.ephemeral, &instance), Ordering::Relaxed);
         self.lateness_ms.store(lateness_ms(&instance), Ordering::Relaxed);
+        if instance.healthy {
+            self.end_presumption();
+        }
         std::mem::replace(&mut *self.instance.write(), instance)
     }
 
@@ -221,6 +228,21 @@ impl Slot {
     /// thread that changes the registry calls this method.
     pub fn decide_removal(&self, last_beat_ms: u64) -> bool {
         self.decide(last_beat_ms, REMOVING)
+    }
+
+    /// Whether this instance is restored and unheard, and the downtime was long or its port has a new tenant. No protect
+    /// threshold shows it as healthy then. This ends with a heartbeat, or when the instance becomes healthy.
+    pub(crate) fn is_presumed_dead(&self) -> bool {
+        self.last_beat.load(Ordering::Relaxed) & PRESUMED_DEAD != 0
+    }
+
+    /// Presumes the instance dead. Returns `false` and notes nothing if a heartbeat has come since `last_beat_ms`.
+    pub(crate) fn presume_dead(&self, last_beat_ms: u64) -> bool {
+        self.decide(last_beat_ms, PRESUMED_DEAD)
+    }
+
+    pub(crate) fn end_presumption(&self) {
+        self.last_beat.fetch_and(!PRESUMED_DEAD, Ordering::Relaxed);
     }
 
     fn decide(&self, last_beat_ms: u64, decision: u64) -> bool {

@@ -1,8 +1,8 @@
-//! Tests of who may look into a data folder.
+//! Tests of who may use a data folder, and of files in it that are not the node's own.
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::server::Server;
@@ -40,4 +40,43 @@ fn an_import_creates_a_closed_folder() {
         assert!(output.status.success(), "{output:?}");
     }
     assert_eq!(mode(&new_home.join("data")) & 0o007, 0);
+}
+
+/// Returns the content of each file below `folder`.
+fn files(folder: &Path) -> Vec<(PathBuf, Vec<u8>)> {
+    let paths = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+    paths.flat_map(|path| fs::read(&path).map_or_else(|_| files(&path), |bytes| vec![(path.clone(), bytes)])).collect()
+}
+
+#[test]
+fn a_store_that_arrives_under_a_running_node_stays_whole() {
+    const TEXT: &str = "/nacos/v1/cs/configs?dataId=a&group=G&content=quince";
+    const INSTANCE: &str = "/nacos/v1/ns/instance?serviceName=s&ip=127.0.0.1&port=1";
+    for (arrival, on_failure) in
+        [("mv data covered && cp -a disk data", "refuse"), ("rm -r data && cp -a disk data", "memory")]
+    {
+        let mut server = Server::configured(&[], &format!("nacre.store.on-failure={on_failure}\n"));
+        let post = |server: &Server, target| server.client().send("POST", target, &[], None).unwrap();
+        let (data, disk) = (server.home().join("data"), server.home().join("disk"));
+        assert_eq!(post(&server, TEXT).status, 200);
+        server.kill9();
+        fs::rename(&data, &disk).unwrap();
+        server.restart();
+        // The journal has opened its file when it answers.
+        assert_eq!(server.client().get("/nacos/v1/journal").unwrap().status, 200);
+        // A mount takes no time, so the node must not see the moment without a folder.
+        server.signal("STOP");
+        assert!(Command::new("sh").args(["-c", arrival]).current_dir(server.home()).status().unwrap().success());
+        let before = files(&data);
+        server.signal("CONT");
+        let readiness = "/nacos/v1/console/health/readiness";
+        for answer in [post(&server, INSTANCE), post(&server, TEXT), server.client().get(readiness).unwrap()] {
+            assert!(answer.status >= 500 && answer.text().contains("another store"), "{arrival}: {}", answer.text());
+        }
+        server.wait_for_output("could not be replaced yet");
+        server.term();
+        assert!(files(&data) == before, "{arrival}: {}", server.log());
+        server.restart();
+        assert_eq!(server.client().get(TEXT).unwrap().text(), "quince", "{arrival}");
+    }
 }

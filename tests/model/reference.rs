@@ -203,14 +203,14 @@ impl Reference {
     }
 
     /// Restarts the node. Everything that was only in memory is gone. The node hasn't received any beats yet, so every
-    /// client gets the full time to send one.
-    pub(crate) fn restart(&mut self) {
+    /// client gets the full time to send one. Only an orderly stop keeps the health of ephemeral instances.
+    pub(crate) fn restart(&mut self, was_killed: bool) {
         for service in self.services.values_mut() {
             let used: BTreeSet<_> = service.instances.keys().map(|key| key.cluster.to_string()).collect();
             service.clusters.retain(|name, settings| settings.is_some() || used.contains(name));
             for (key, entry) in &mut service.instances {
                 entry.last_beat_ms = 0;
-                entry.instance.healthy |= key.ephemeral && !entry.instance.is_marked();
+                entry.instance.healthy |= was_killed && key.ephemeral && !entry.instance.is_marked();
             }
         }
         self.services.retain(|_, service| service.settings.is_some() || !service.clusters.is_empty());

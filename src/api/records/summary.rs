@@ -93,7 +93,8 @@ impl ServiceSummary {
         if self.counts.serving == 0 {
             return Some(Trouble::Dead);
         }
-        let is_protected = self.settings.is_protected(self.counts.healthy, self.counts.instances);
+        let is_protected =
+            self.settings.is_protected(self.counts.healthy, self.counts.instances) && self.service.is_protected();
         Some(if is_protected { Trouble::Protected } else { Trouble::Unhealthy })
     }
 }

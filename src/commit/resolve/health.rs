@@ -56,7 +56,13 @@ pub(super) fn turn_healthy(registry: &Registry, key: &InstanceKey) -> Resolved {
 /// Makes an instance unhealthy, because its client has been silent since `last_beat_ms`. Does nothing if a later
 /// heartbeat has arrived.
 pub(super) fn turn_unhealthy(registry: &Registry, key: &InstanceKey, last_beat_ms: u64) -> Resolved {
-    let step = silent(registry, key, last_beat_ms).and_then(|found| Step::health(found, false));
+    let step = silent(registry, key, last_beat_ms).and_then(|found| match found {
+        // The lists change even if it is unhealthy already, because the protect threshold no longer covers it.
+        Lookup { service: Some(service), slot: Some(slot) } if slot.is_presumed_dead() => {
+            Some(Step::SetHealth { service, slot, healthy: false, last_beat_ms })
+        }
+        found => Step::health(found, false),
+    });
     Resolved::unchecked(step)
 }
 

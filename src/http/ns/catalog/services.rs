@@ -78,7 +78,7 @@ pub(in crate::http) fn summary(service: &Service) -> ServiceSummary<'_> {
         clusters: counts.clusters,
         instances: counts.instances,
         healthy: counts.healthy,
-        protected: service.settings().is_protected(counts.healthy, counts.instances),
+        protected: service.is_protected(),
     }
 }
 

@@ -1,0 +1,128 @@
+//! Finds restored instances whose address and port now belong to another application, which is called a new *tenant*.
+//!
+//! Containers often get each other's address at a reboot. The old instance then has an open port, so only its timeout
+//! would end it, and its callers would reach the wrong application until then.
+//!
+//! A port has a new tenant if a service that wasn't there before has registered it, and no client of an earlier one has
+//! been heard within [`FOLLOW_MS`]. One of them is enough, so a process that slowly registers its many services again
+//! keeps them all. Nothing is removed: the instances are presumed dead until their own clients heal them.
+//!
+//! Like `expiry`, this module reads no clock, and each member decides for itself.
+
+use std::collections::BTreeMap;
+use std::hash::BuildHasher;
+
+use foldhash::quality::RandomState;
+
+use super::Placed;
+use super::expiry::MAX_COMMANDS;
+use crate::model::Instance;
+use crate::model::address::canonical;
+use crate::model::command::Command;
+use crate::registry::{Registry, Slot};
+
+/// How long the earlier services of a port have to follow a new one, in ms.
+const FOLLOW_MS: u64 = 10_000;
+/// Ports about which nothing is left to decide are forgotten at this interval in ms.
+const FORGET_MS: u64 = 10_000;
+
+/// The restored instances of all ports from which nothing has been heard.
+#[derive(Default)]
+pub(super) struct Tenants {
+    /// Each instance has the hash of its address and port, by which the list is sorted.
+    earlier: Vec<(u64, Placed)>,
+    later: BTreeMap<u64, Later>,
+    hasher: RandomState,
+    forget_ms: u64,
+}
+
+/// The instances that have been added at a port since the start.
+struct Later {
+    since_ms: u64,
+    instances: Vec<Placed>,
+}
+
+fn at(earlier: &[(u64, Placed)], port: u64) -> impl Iterator<Item = &Placed> + Clone {
+    let rest = earlier.iter().skip(earlier.partition_point(|(hash, _)| *hash < port));
+    rest.take_while(move |(hash, _)| *hash == port).map(|(_, placed)| placed)
+}
+
+fn is_undecided((_, slot): &Placed) -> bool {
+    !slot.is_gone() && !slot.is_presumed_dead() && !slot.with(Instance::is_marked)
+}
+
+impl Tenants {
+    /// Begins with the `restored` ephemeral instances.
+    pub(super) fn new(restored: Vec<Placed>) -> Self {
+        let mut tenants = Self::default();
+        // Any number of processes register the port 0, because they have none.
+        let with_port = restored.into_iter().filter(|(_, slot)| slot.port() > 0);
+        tenants.earlier = with_port.map(|placed| (tenants.port_of(&placed.1), placed)).collect();
+        tenants.earlier.sort_unstable_by_key(|(port, _)| *port);
+        tenants
+    }
+
+    fn port_of(&self, slot: &Slot) -> u64 {
+        self.hasher.hash_one((canonical(slot.ip()), slot.port()))
+    }
+
+    /// Notes an instance that has been added to the registry.
+    pub(super) fn note(&mut self, added: Placed, now_ms: u64) {
+        let port = self.port_of(&added.1);
+        if at(&self.earlier, port).next().is_some() {
+            self.later.entry(port).or_insert(Later { since_ms: now_ms, instances: Vec::new() }).instances.push(added);
+        }
+    }
+
+    /// Passes the commands that are due to `post`. Those for which it returns false come again.
+    pub(super) fn tick(&mut self, registry: &Registry, now_ms: u64, mut post: impl FnMut(Command) -> bool) {
+        let is_heard = |(service, slot): &Placed| registry.is_heard(service, slot);
+        let (mut left, mut followed) = (MAX_COMMANDS, Vec::new());
+        self.later.retain(|port, later| {
+            if left == 0 || now_ms < later.since_ms.max(registry.silent_since_ms()) + FOLLOW_MS {
+                return true;
+            }
+            let earlier = at(&self.earlier, *port);
+            let was_there = |(service, _): &Placed| earlier.clone().any(|(old, _)| old.key() == service.key());
+            if earlier.clone().any(is_heard) || later.instances.iter().any(|added| was_there(added) && is_heard(added))
+            {
+                followed.push(*port);
+                return false;
+            }
+            // A peer may have passed on an instance whose client is just as dead.
+            let Some((tenant, _)) = later.instances.iter().find(|added| is_heard(added)) else {
+                return earlier.clone().any(is_undecided);
+            };
+            for placed @ (service, slot) in earlier.filter(|placed| is_undecided(placed)) {
+                let (key, last_beat_ms) = (slot.key(service.key()), slot.last_beat_ms());
+                if is_heard(placed) || !slot.presume_dead(last_beat_ms) {
+                    return true;
+                }
+                if left == 0 || !post(Command::TurnUnhealthy { key, last_beat_ms }) {
+                    slot.end_presumption();
+                    return true;
+                }
+                left -= 1;
+                tracing::warn!(
+                    service = &*service.key().name,
+                    ip = slot.ip(),
+                    port = slot.port(),
+                    other = &*tenant.key().name,
+                    "a restored instance is unhealthy, because another service has registered its address"
+                );
+            }
+            false
+        });
+        if now_ms >= self.forget_ms || !followed.is_empty() {
+            self.forget_ms = now_ms + FORGET_MS;
+            let is_settled = |(port, placed): &(u64, Placed)| is_heard(placed) || followed.binary_search(port).is_ok();
+            let is_open = |of_port: &&[(u64, Placed)]| {
+                !of_port.iter().any(is_settled) && of_port.iter().any(|(_, placed)| is_undecided(placed))
+            };
+            self.earlier = self.earlier.chunk_by(|a, b| a.0 == b.0).filter(is_open).flatten().cloned().collect();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,98 @@
+use std::sync::Arc;
+
+use super::*;
+use crate::commit::direct;
+use crate::health::Inbox;
+use crate::model::fact::Stamp;
+use crate::model::{InstanceKey, Row, ServiceKey};
+
+const START_MS: u64 = 100_000;
+const IP: &str = "fd00::1";
+
+fn key(service: &str, ip: &str, port: i32) -> InstanceKey {
+    InstanceKey {
+        service: ServiceKey::new("public", service),
+        cluster: "c".into(),
+        ip: ip.into(),
+        port,
+        ephemeral: true,
+    }
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Event {
+    Register(&'static str),
+    NewAt(&'static str, i32),
+    Deregister(&'static str),
+    /// A peer has heard the client.
+    Report(&'static str),
+    /// A peer sends a new service whose client nobody has heard.
+    Hearsay,
+    Timeout(&'static str),
+    Pause,
+    FullQueue,
+}
+
+/// Restores the services `a` and `b` at one port, and plays each event in its second. Returns the second in which their
+/// subscribers are told, and the services that are presumed dead in the end.
+fn play(events: &[(u64, Event)]) -> (Option<u64>, String) {
+    let (registry, inbox, at_port) = (Registry::default(), Inbox::default(), |name| key(name, IP, 80));
+    let row = |key| Row::Instance(key, Some(Arc::default()));
+    direct::restore(&registry, [at_port("a"), at_port("b"), key("a", IP, 0)].map(row), START_MS);
+    inbox.note_all(&registry);
+    let (mut tenants, mut told) = (Tenants::new(inbox.take_ephemeral()), None);
+    for second in 0..40 {
+        let (now_ms, mut is_full) = (START_MS + second * 1_000, false);
+        let stamp = Stamp { time_us: now_ms * 1_000, node: 0 };
+        let run = |command| direct::carry_out(&registry, command, stamp, now_ms).changes;
+        for (_, event) in events.iter().filter(|(at, _)| *at == second) {
+            match *event {
+                Event::Register(name) => inbox.note(&run(Command::Register(at_port(name), Instance::default()))),
+                Event::NewAt(ip, port) => {
+                    inbox.note(&run(Command::Register(key("new", ip, port), Instance::default())))
+                }
+                Event::Deregister(name) => drop(run(Command::Deregister(at_port(name)))),
+                Event::Report(name) => registry.find(&at_port(name)).unwrap().hear(now_ms),
+                Event::Hearsay => inbox.note(registry.apply(row(at_port("new")), 0, false).as_slice()),
+                Event::Timeout(name) => drop(run(Command::TurnUnhealthy { key: at_port(name), last_beat_ms: 0 })),
+                Event::Pause => registry.resume(5_000, now_ms),
+                Event::FullQueue => is_full = true,
+            }
+        }
+        inbox.take_added().into_iter().for_each(|added| tenants.note(added, now_ms));
+        tenants.tick(&registry, now_ms, |command| {
+            if !is_full && !run(command).is_empty() {
+                told = Some(second);
+            }
+            !is_full
+        });
+    }
+    assert!(told.is_none() || tenants.earlier.is_empty() && tenants.later.is_empty(), "nothing stays in memory");
+    let is_dead = |slot: Arc<Slot>| slot.is_presumed_dead() && !slot.instance().healthy;
+    (told, ["a", "b"].into_iter().filter(|name| registry.find(&at_port(name)).is_some_and(is_dead)).collect())
+}
+
+#[test]
+fn a_port_has_a_new_tenant_if_no_earlier_service_follows() {
+    use Event::*;
+    let new = (2, Register("new"));
+    for (events, told, dead) in [
+        (vec![], None, ""),
+        (vec![new], Some(12), "ab"),
+        (vec![new, (9, Register("newer"))], Some(12), "ab"),
+        (vec![(2, NewAt("FD00:0::1", 80))], Some(12), "ab"),
+        (vec![(2, NewAt(IP, 81)), (2, NewAt(IP, 0)), (2, NewAt("fd00::2", 80))], None, ""),
+        (vec![new, (11, Register("a"))], None, ""),
+        (vec![(1, Register("a")), new], None, ""),
+        (vec![(1, Deregister("a")), (2, Register("a")), (20, Register("new"))], None, ""),
+        (vec![new, (11, Report("b"))], None, ""),
+        (vec![new, (13, Register("a"))], Some(12), "b"),
+        (vec![(2, Hearsay)], None, ""),
+        (vec![(2, Hearsay), (15, Report("new"))], Some(15), "ab"),
+        (vec![new, (5, Timeout("a")), (5, Timeout("b"))], Some(12), "ab"),
+        (vec![new, (8, Pause)], Some(18), "ab"),
+        (vec![new, (12, FullQueue)], Some(13), "ab"),
+    ] {
+        assert_eq!(play(&events), (told, dead.to_owned()), "{events:?}");
+    }
+}

@@ -1,0 +1,174 @@
+//! States which restored instances are healthy after a start, for providers and consumers of both transports.
+
+use std::fs;
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use tokio::time::sleep;
+
+use super::client::Client;
+use super::{Node, query};
+
+const IP: &str = "10.0.0.1";
+const DOWNTIME: &str = "NACRE_RESTORE_MAX_DOWNTIME_MS";
+
+#[derive(Debug, Clone, Copy)]
+enum Restart {
+    Orderly,
+    Kill,
+    LongOrderly,
+    LongKill,
+    /// The note of the first stop is in the folder again, as after a run of an earlier release.
+    WithOldNote,
+}
+
+/// How an instance is listed.
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum Listed {
+    Healthy,
+    /// Only the protect threshold shows it as healthy.
+    Unhealthy,
+    /// No list shows it as healthy.
+    Dead,
+}
+
+/// A node and its providers, which use gRPC if they have a connection.
+struct Scene {
+    node: Node,
+    connection: Option<Client>,
+    note: Vec<u8>,
+}
+
+impl Scene {
+    async fn new(is_grpc: bool) -> Self {
+        let node = Node::start();
+        let connection = if is_grpc { Some(Client::connect_lively(node.port).await) } else { None };
+        Self { node, connection, note: Vec::new() }
+    }
+
+    /// Registers the only instance of a service whose protect threshold applies to all transports.
+    async fn register(&mut self, name: &str, port: u16, healthy: bool) {
+        let lasting = "metadata=preserved.heart.beat.timeout=90000,preserved.ip.delete.timeout=90000";
+        let target = format!("instance?serviceName=G@@{name}&ip={IP}&port={port}&healthy={healthy}&{lasting}");
+        match &mut self.connection {
+            Some(client) => client.register_with(name, json!({"ip": IP, "port": port, "healthy": healthy})).await,
+            None => drop(self.node.http("POST", &target)),
+        }
+        self.node.http("PUT", &format!("service?serviceName=G@@{name}&protectThreshold=0.5&metadata=a=1"));
+    }
+
+    /// Does what a client does when the node is back.
+    async fn come_back(&mut self, name: &str, port: u16) {
+        match &mut self.connection {
+            Some(client) => client.register_with(name, json!({"ip": IP, "port": port})).await,
+            None => drop(self.node.http("PUT", &format!("instance/beat?serviceName=G@@{name}&ip={IP}&port={port}"))),
+        }
+    }
+
+    async fn restart(&mut self, how: Restart) {
+        let server = &mut self.node.server;
+        match how {
+            Restart::Orderly | Restart::LongOrderly => tokio::task::block_in_place(|| assert!(server.term().success())),
+            Restart::Kill | Restart::LongKill | Restart::WithOldNote => server.kill9(),
+        }
+        let note = server.home().join("data/unhealthy.json");
+        match how {
+            Restart::WithOldNote => fs::write(note, &self.note).unwrap(),
+            _ => self.note = fs::read(note).unwrap_or_default(),
+        }
+        server.set_variable(
+            DOWNTIME,
+            if matches!(how, Restart::LongOrderly | Restart::LongKill) { "1" } else { "300000" },
+        );
+        sleep(Duration::from_millis(5)).await;
+        server.restart();
+        if let Some(client) = &mut self.connection {
+            *client = Client::connect_lively(self.node.port).await;
+        }
+    }
+
+    /// Asks for the only instance of a service in every way, and checks that the answers fit together.
+    async fn listed(&self, name: &str) -> Listed {
+        let get = |api: &str, more: &str| -> Value {
+            let target = format!("/nacos/{api}/ns/instance/list?serviceName=G@@{name}{more}");
+            serde_json::from_slice(&self.node.server.client().get(&target).unwrap().body).unwrap()
+        };
+        let mut client = Client::connect(self.node.port).await;
+        let list = client.succeed("ServiceQueryRequest", query(name)).await["serviceInfo"].take();
+        let is_offered = list["hosts"][0]["healthy"].as_bool().expect("the instance is listed");
+        for hosts in [&get("v1", "")["hosts"], &get("v2", "")["data"]["hosts"], &get("v3/client", "")["data"]] {
+            assert_eq!(hosts[0]["healthy"], is_offered, "{name}");
+        }
+        assert_eq!(get("v1", "&healthyOnly=true")["hosts"][0].is_object(), is_offered, "{name}");
+        match (is_offered, list["reachProtectionThreshold"] == true) {
+            (true, false) => Listed::Healthy,
+            (true, true) => Listed::Unhealthy,
+            (false, false) => Listed::Dead,
+            (false, true) => panic!("{name} is protected without effect"),
+        }
+    }
+}
+
+/// A process with three services returns with a fourth one, and takes 12 s to register them. Meanwhile `payment` has
+/// taken the port of `orders`.
+async fn play_new_services(is_grpc: bool) {
+    let mut scene = Scene::new(is_grpc).await;
+    for (name, port) in [("a", 1), ("b", 1), ("c", 1), ("orders", 2)] {
+        scene.register(name, port, true).await;
+    }
+    scene.restart(Restart::Kill).await;
+    scene.register("fourth", 1, true).await;
+    scene.register("payment", 2, true).await;
+    for (name, pause_s) in [("a", 6), ("b", 6)] {
+        scene.come_back(name, 1).await;
+        sleep(Duration::from_secs(pause_s)).await;
+    }
+    scene.node.server.wait_for_output("another service has registered its address");
+    // This write follows the verdict through the committer.
+    scene.register("payment", 2, true).await;
+    for name in ["a", "b", "c", "fourth", "payment"] {
+        assert_eq!(scene.listed(name).await, Listed::Healthy, "{name}, gRPC: {is_grpc}");
+    }
+    assert_eq!(scene.listed("orders").await, Listed::Dead, "gRPC: {is_grpc}");
+    for (name, port) in [("c", 1), ("orders", 2)] {
+        scene.come_back(name, port).await;
+        assert_eq!(scene.listed(name).await, Listed::Healthy, "{name}, gRPC: {is_grpc}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn the_first_list_after_a_start() {
+    use Listed::{Dead, Healthy, Unhealthy};
+    use Restart::{Kill, LongKill, LongOrderly, Orderly, WithOldNote};
+    let new_services = [false, true].map(|is_grpc| tokio::spawn(play_new_services(is_grpc)));
+    // The columns say what becomes of an instance that was healthy, of one that was unhealthy until its next beat, and
+    // of one that its connected client has registered as unhealthy.
+    for (restarts, healthy, unhealthy, declared) in [
+        (&[Orderly][..], Healthy, Unhealthy, Unhealthy),
+        (&[Kill], Healthy, Healthy, Unhealthy),
+        (&[LongOrderly], Dead, Dead, Dead),
+        (&[LongKill], Dead, Dead, Dead),
+        (&[LongKill, Orderly], Dead, Dead, Dead),
+        (&[Orderly, Kill], Healthy, Healthy, Unhealthy),
+        (&[Orderly, WithOldNote], Healthy, Healthy, Unhealthy),
+    ] {
+        for (is_grpc, unhealthy) in [(false, unhealthy), (true, declared)] {
+            let mut scene = Scene::new(is_grpc).await;
+            scene.register("well", 1, true).await;
+            scene.register("ill", 2, false).await;
+            for how in restarts {
+                // The committer has noted that the node is alive when it answers this.
+                scene.register("other", 3, true).await;
+                scene.restart(*how).await;
+            }
+            for (name, port, first) in [("well", 1, healthy), ("ill", 2, unhealthy)] {
+                assert_eq!(scene.listed(name).await, first, "{name} after {restarts:?}, gRPC: {is_grpc}");
+                scene.come_back(name, port).await;
+                assert_eq!(scene.listed(name).await, Healthy, "{name} is back after {restarts:?}, gRPC: {is_grpc}");
+            }
+        }
+    }
+    for played in new_services {
+        played.await.unwrap();
+    }
+}
