@@ -153,13 +153,21 @@ impl Health {
         inbox: Inbox,
         options: Options,
     ) -> Result<Self> {
-        Self::start_within(Reach::default(), expiry::AWAY_MS, registry, commit, clock, inbox, options)
+        Self::start_within(
+            (Reach::default(), checks::IN_FLIGHT),
+            expiry::AWAY_MS,
+            registry,
+            commit,
+            clock,
+            inbox,
+            options,
+        )
     }
 
-    /// Works like [`Health::start`], but only checks the persistent instances that `reach` allows. `away_ms` is how
-    /// long an instance waits for a client that was connected to another node.
+    /// Works like [`Health::start`], but only checks the persistent instances that `reach` allows, `in_flight` at a
+    /// time. `away_ms` is how long an instance waits for a client that was connected to another node.
     pub(crate) fn start_within(
-        reach: Reach,
+        (reach, in_flight): (Reach, usize),
         away_ms: u64,
         registry: Arc<Registry>,
         commit: Commit,
@@ -171,7 +179,7 @@ impl Health {
         let counters = Arc::<HealthCounters>::default();
         let (counted, is_owner) = (counters.clone(), options.is_owner.clone());
         let checks = Checks::start_within(
-            reach,
+            (reach, in_flight),
             commit.clone(),
             clock.clone(),
             inbox.clone(),

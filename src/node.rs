@@ -14,6 +14,7 @@ mod address_server;
 mod cluster;
 mod consensus;
 mod figures;
+mod files;
 mod grpc;
 mod levels;
 mod listener;
@@ -32,6 +33,7 @@ use std::sync::Arc;
 
 use cluster::SharedState;
 use figures::NodeMetrics;
+use files::Files;
 use grpc::GrpcServer;
 use lookup::MemberLookup;
 pub use new_password::{check_user, set_password};
@@ -95,7 +97,7 @@ pub fn run_with(mut config: Config, flags: Flags, preload: PreloadFlags) -> Resu
     let (clock, inbox, notes) = (AwakeClock::starting_at(AWAKE_START_MS), Inbox::default(), PendingChanges::default());
     let members = runtime.block_on(cluster::find_members(&mut config, port))?;
     let config = Parsed::new(config)?;
-    let (reach, away_ms) = (check_reach(&config), config.added.waits.member_lost_ms);
+    let (reach, away_ms) = ((check_reach(&config), sockets.files.checks), config.added.waits.member_lost_ms);
     let (registry, push) = (empty_registry(&config), Push::new(clock.clone(), config.push_allow_client_ip.clone()));
     let (events, feed) = (Arc::new(Events::new(registry.clone())), Arc::new(Feed::default()));
     let listeners = (listeners(&config, &inbox, &push, &events, &notes), Some(feed.clone()));
@@ -103,8 +105,6 @@ pub fn run_with(mut config: Config, flags: Flags, preload: PreloadFlags) -> Resu
     let (display, options) = (restore::ProgressDisplay::start(), commit_options(&config, &members));
     let started = commit::start_feeding(registry.clone(), clock.clone(), options, listeners, &|at| display.show(at))?;
     drop(display);
-    // The journal still writes to the folder after the store has closed.
-    let _claims = commit::claim::covering(&config.data_dir);
     let journal = restore::start_journal(&config, &registry, &started, feed)?;
     let Started { commit, thread: committer, restored: report, stats: store_stats } = started;
     let restart = restore::finish(&config, &registry, &push, &report, started_ms);
@@ -117,7 +117,7 @@ pub fn run_with(mut config: Config, flags: Flags, preload: PreloadFlags) -> Resu
     let (cluster, driver) = cluster::start(&config, &shared, notes, &report, &runtime)?.unzip();
     let group = runtime.block_on(consensus::start(&config, &shared, &report, cluster.as_ref()))?;
     let SharedState { registry, members, commit, clock } = shared;
-    let (server, grpc_server) = Server::pair(limits(&config), grpc::limits(&config));
+    let (server, grpc_server) = Server::pair(limits(&config), grpc::limits(&config), sockets.files.connections);
     let traffic = Arc::new(crate::console::routes::traffic());
     let metrics = Arc::new(NodeMetrics {
         registry: registry.clone(),
@@ -213,14 +213,15 @@ struct Sockets {
     grpc: Option<Socket>,
     /// For metrics. `None` if they are only served on the port for clients.
     metrics: Option<Socket>,
+    files: Files,
 }
 
 impl Sockets {
     fn bind(config: &Config) -> Result<Self> {
         let (http, grpc) = listener::bind_pair(config)?;
         let metrics = config.metrics.bind.map(|(address, port)| listener::bind(address, port)).transpose()?;
-        listener::make_room(2 * config.http.max_connections);
-        Ok(Self { http, grpc, metrics })
+        let files = Files::obtain(config, 1 + usize::from(grpc.is_some()));
+        Ok(Self { http, grpc, metrics, files })
     }
 }
 
@@ -281,7 +282,8 @@ fn serve(runtime: &Runtime, setup: ServerSetup, hangups: Signal) -> Result<()> {
             tokio::spawn(serve_metrics(server.clone(), listener, alone));
         }
         tokio::spawn(performance::run(numbers(app.registry.clone(), app.push.clone())));
-        let max_connections = config.http.max_connections;
+        tokio::spawn(listener::excuse_silence(app.clone(), [server.clone(), grpc_server.clone()]));
+        let max_connections = server.limits().max_connections;
         let watching = tokio::spawn(systemd::watch(app.clone()));
         if let Some(group) = &app.consensus {
             tokio::spawn(consensus::serve_after(group.clone(), config.restore.peer_wait_ms));

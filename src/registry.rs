@@ -344,8 +344,13 @@ impl Registry {
         self.silent_since_ms.store(now_ms, Ordering::Relaxed);
     }
 
+    /// Gives every client its full timeout again, because this node couldn't hear them until `now_ms`.
+    pub(crate) fn excuse_silence(&self, now_ms: u64) {
+        self.silent_since_ms.fetch_max(now_ms, Ordering::Relaxed);
+    }
+
     /// Missing heartbeats count only from this time on, in ms on the clock for heartbeats (`AwakeClock`). Earlier, the
-    /// process had not been started or was suspended, so clients couldn't reach it.
+    /// process had not been started, was suspended or accepted no connections, so clients couldn't reach it.
     pub fn silent_since_ms(&self) -> u64 {
         self.silent_since_ms.load(Ordering::Relaxed)
     }

@@ -63,12 +63,12 @@ impl Checks {
         counters: Arc<HealthCounters>,
         is_owner: IsOwner,
     ) -> Result<Self> {
-        Self::start_within(Reach::default(), commit, clock, inbox, params, counters, is_owner)
+        Self::start_within((Reach::default(), IN_FLIGHT), commit, clock, inbox, params, counters, is_owner)
     }
 
-    /// Works like [`Checks::start`], but only checks the instances that `reach` allows.
+    /// Works like [`Checks::start`], but only checks the instances that `reach` allows, `in_flight` at a time.
     pub(super) fn start_within(
-        reach: Reach,
+        (reach, in_flight): (Reach, usize),
         commit: Commit,
         clock: AwakeClock,
         inbox: Inbox,
@@ -93,6 +93,7 @@ impl Checks {
             counters,
             is_owner,
             reach: Arc::new(reach),
+            in_flight,
             waiting: VecDeque::new(),
             running: JoinSet::new(),
             started: HashMap::new(),
@@ -124,7 +125,8 @@ struct Checker {
     clock: AwakeClock,
     inbox: Inbox,
     params: SharedParams,
-    /// Checks that have to wait because the maximum number of checks ([`IN_FLIGHT`]) is running. Each instance has at
+    in_flight: usize,
+    /// Checks that have to wait because the maximum number of checks (`in_flight`) is running. Each instance has at
     /// most one check here.
     waiting: VecDeque<Job>,
     running: JoinSet<Option<Finding>>,
@@ -167,7 +169,7 @@ impl Checker {
     }
 
     fn fill(&mut self) {
-        while self.running.len() < IN_FLIGHT
+        while self.running.len() < self.in_flight
             && let Some(job) = self.waiting.pop_front()
         {
             let given = (job.number, job.kind);
@@ -217,6 +219,7 @@ async fn check(job: &Job, reach: &Reach) -> Option<Finding> {
     };
     let address = match target::address(ip, check_port, reach).await {
         Ok(allowed) => allowed?,
+        Err(CheckResult::Unknown) => return Some(CheckResult::Unknown.into()),
         Err(result) => return Some(Finding::new(result, Reason::BadAddress)),
     };
     let result = match (job.kind, settings.map(|settings| &settings.checker)) {

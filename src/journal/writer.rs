@@ -102,6 +102,8 @@ impl Writer {
         start: (Present, Vec<Entry>),
         jobs: &Receiver<Job>,
     ) {
+        // The journal still writes to the folder after the store has closed.
+        let _claims = options.dir.as_deref().map(claim::covering);
         let (database, failure) = match Database::open(options.dir.as_deref()) {
             Ok(database) => (Ok(database), None),
             Err(error) => (Database::open(None), Some(error)),

@@ -96,31 +96,50 @@ impl Connections {
     }
 
     /// Closes some connections, because the server is full and a new client at the address `newcomer` wants to connect.
-    pub(crate) fn free_places(&self, newcomer: IpAddr) {
+    /// Returns whether it has found any.
+    pub(crate) fn free_places(&self, newcomer: IpAddr) -> bool {
         let open = self.open.lock();
-        give_way(&open, open.len().div_ceil(SHARE_TO_FREE), newcomer);
+        give_way(&open, open.len().div_ceil(SHARE_TO_FREE), newcomer)
     }
+}
+
+/// Closes some connections of `ports` that share their places. The port at which one address has most goes first.
+pub(super) fn free_shared_places(ports: &[Arc<Connections>], newcomer: IpAddr) {
+    let mut ports: Vec<_> = ports.iter().collect();
+    ports.sort_by_cached_key(|port| Reverse(totals(&port.open.lock()).into_values().max()));
+    for port in ports {
+        if port.free_places(newcomer) {
+            break;
+        }
+    }
+}
+
+/// Counts the connections of each address.
+fn totals(open: &HashMap<u64, Arc<Conn>>) -> HashMap<IpAddr, usize> {
+    let mut totals = HashMap::new();
+    for conn in open.values().filter(|conn| conn.order() != Order::Cut) {
+        *totals.entry(network_of(conn.peer().ip())).or_default() += 1;
+    }
+    totals
 }
 
 /// Closes `needed` connections to make room for the client `newcomer`.
 ///
 /// The address with most connections loses them first, even if it is `newcomer` itself. Addresses that have fewer than
 /// `newcomer` lose none.
-fn give_way(open: &HashMap<u64, Arc<Conn>>, needed: usize, newcomer: IpAddr) {
-    let mut totals: HashMap<IpAddr, usize> = HashMap::new();
-    for conn in open.values().filter(|conn| conn.order() != Order::Cut) {
-        *totals.entry(network_of(conn.peer().ip())).or_default() += 1;
-    }
+fn give_way(open: &HashMap<u64, Arc<Conn>>, needed: usize, newcomer: IpAddr) -> bool {
+    let totals = totals(open);
     let total = |ip: IpAddr| totals.get(&network_of(ip)).copied().unwrap_or_default();
     let can_end = |conn: &&Arc<Conn>| conn.order() == Order::Serve && conn.phase() != Phase::Serving;
     let mut candidates: Vec<&Arc<Conn>> = open.values().filter(can_end).collect();
     candidates.retain(|conn| total(conn.peer().ip()) >= total(newcomer));
     candidates.sort_by_cached_key(|conn| (Reverse(total(conn.peer().ip())), closing_order(conn)));
-    for conn in candidates.into_iter().take(needed) {
+    for conn in candidates.iter().take(needed) {
         // The client of an idle connection may be sending a request at this moment. `Drain` still answers such a
         // request, and then closes the connection.
         conn.give(if conn.phase() == Phase::Idle { Order::Drain } else { Order::Cut });
     }
+    !candidates.is_empty()
 }
 
 /// Returns a key for sorting the connections of one address. The connection with the lowest key is closed first.

@@ -10,7 +10,7 @@ use std::io;
 use std::net::IpAddr;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::task::Poll;
 use std::time::Duration;
 
@@ -23,7 +23,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout};
 
 use super::budget::Budget;
 use super::conn::{Conn, Order, Phase};
-use super::connections::Connections;
+use super::connections::{Connections, free_shared_places};
 use super::proxy;
 use super::tls::{Stream, Tls};
 
@@ -128,6 +128,15 @@ struct Shared {
     reaped: AtomicU64,
     refused: AtomicU64,
     tls: RwLock<Arc<Tls>>,
+    pool: Option<Pool>,
+    is_deaf: AtomicBool,
+}
+
+/// The places that two ports share, because the process may not open enough files to fill both.
+#[derive(Debug, Clone)]
+struct Pool {
+    places: Arc<Semaphore>,
+    ports: [Arc<Connections>; 2],
 }
 
 /// Represents one open connection. When this value is dropped, the connection is removed from the list of connections
@@ -135,7 +144,7 @@ struct Shared {
 struct Entry {
     connections: Arc<Connections>,
     number: u64,
-    _place: OwnedSemaphorePermit,
+    _place: (OwnedSemaphorePermit, Option<OwnedSemaphorePermit>),
 }
 
 impl Drop for Entry {
@@ -157,27 +166,33 @@ impl Server {
     /// Creates a server that doesn't run yet. [`run`](Self::run) starts it.
     pub fn new(limits: Limits) -> Self {
         let budget = Budget::new(limits.max_body_memory);
-        Self::with_connections(limits, Connections::new(budget))
+        Self::with_connections(limits, Connections::new(budget).into(), None)
     }
 
     /// Creates the servers for two ports. They share the `max_body_memory` of the first one, and their trusted proxies.
-    pub(crate) fn pair(first: Limits, second: Limits) -> (Self, Self) {
-        let first = Self::new(first);
-        let second = Self::with_connections(second, Connections::beside(&first.shared.connections));
-        (first, second)
+    /// Together they keep at most `total` connections open.
+    pub(crate) fn pair(first: Limits, second: Limits, total: usize) -> (Self, Self) {
+        let one = Arc::new(Connections::new(Budget::new(first.max_body_memory)));
+        let other = Arc::new(Connections::beside(&one));
+        let pool = (total < first.max_connections + second.max_connections)
+            .then(|| Pool { places: Arc::new(Semaphore::new(total)), ports: [one.clone(), other.clone()] });
+        let fit = |limits: Limits| Limits { max_connections: limits.max_connections.min(total), ..limits };
+        (Self::with_connections(fit(first), one, pool.clone()), Self::with_connections(fit(second), other, pool))
     }
 
     /// Creates the server for a further port, which only shares the trusted proxies.
     pub(crate) fn with_same_proxies(&self, limits: Limits) -> Self {
         let mut connections = Connections::new(Budget::new(limits.max_body_memory));
         connections.proxies = Arc::clone(&self.shared.connections.proxies);
-        Self::with_connections(limits, connections)
+        Self::with_connections(limits, connections.into(), None)
     }
 
-    fn with_connections(limits: Limits, connections: Connections) -> Self {
+    fn with_connections(limits: Limits, connections: Arc<Connections>, pool: Option<Pool>) -> Self {
         let all_places = u32::try_from(limits.max_connections).unwrap_or(u32::MAX).max(1);
         let shared = Shared {
-            connections: Arc::new(connections),
+            connections,
+            pool,
+            is_deaf: AtomicBool::new(false),
             places: Arc::new(Semaphore::new(all_places as usize)),
             all_places,
             reaped: AtomicU64::new(0),
@@ -215,6 +230,11 @@ impl Server {
         self.shared.limits.read().clone()
     }
 
+    /// Whether the server accepts no connections, because it is stopping or lacks files or memory.
+    pub(crate) fn is_deaf(&self) -> bool {
+        self.shared.is_deaf.load(Ordering::Relaxed)
+    }
+
     /// Returns the current statistics of the server.
     pub fn stats(&self) -> Stats {
         let connections = &self.shared.connections;
@@ -250,6 +270,7 @@ impl Server {
             () = stop => {}
         }
         drop(listener);
+        shared.is_deaf.store(true, Ordering::Relaxed);
         shared.connections.order(Order::Drain, |_| true);
         let drain_ms = shared.limits.read().drain_ms;
         let all_closed = shared.places.acquire_many(shared.all_places);
@@ -310,23 +331,19 @@ impl Shared {
                     if !std::mem::replace(&mut failing, true) {
                         tracing::warn!(%fault, "can't accept connections, trying again");
                     }
+                    self.is_deaf.store(true, Ordering::Relaxed);
                     sleep(ACCEPT_PAUSE).await;
+                    self.is_deaf.store(false, Ordering::Relaxed);
                 }
             }
         }
     }
 
     /// Waits until the server has room for a connection from `ip`. If the server is full, it closes other connections.
-    async fn find_place(&self, ip: IpAddr) -> OwnedSemaphorePermit {
-        loop {
-            if let Ok(place) = Arc::clone(&self.places).try_acquire_owned() {
-                return place;
-            }
-            self.connections.free_places(ip);
-            if let Ok(Ok(place)) = timeout(PLACE_WAIT, Arc::clone(&self.places).acquire_owned()).await {
-                return place;
-            }
-        }
+    async fn find_place(&self, ip: IpAddr) -> (OwnedSemaphorePermit, Option<OwnedSemaphorePermit>) {
+        let own = take_place(&self.places, || _ = self.connections.free_places(ip)).await;
+        let Some(pool) = &self.pool else { return (own, None) };
+        (own, Some(take_place(&pool.places, || free_shared_places(&pool.ports, ip)).await))
     }
 
     /// Checks all connections at regular intervals, and closes those that exceed a time limit. Each check also advances
@@ -348,6 +365,19 @@ impl Shared {
             self.connections.advance(now_ms);
             let cut = self.connections.cut_overdue(now_ms, &self.limits.read());
             self.reaped.fetch_add(cut as u64, Ordering::Relaxed);
+        }
+    }
+}
+
+/// Waits for one of the `places`, and calls `free` while there is none.
+async fn take_place(places: &Arc<Semaphore>, free: impl Fn()) -> OwnedSemaphorePermit {
+    loop {
+        if let Ok(place) = Arc::clone(places).try_acquire_owned() {
+            return place;
+        }
+        free();
+        if let Ok(Ok(place)) = timeout(PLACE_WAIT, Arc::clone(places).acquire_owned()).await {
+            return place;
         }
     }
 }

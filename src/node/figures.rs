@@ -64,7 +64,6 @@ pub(super) struct Settings {
     durability: &'static str,
     on_failure: &'static str,
     queue_len: usize,
-    max_connections: usize,
 }
 
 impl Settings {
@@ -76,7 +75,6 @@ impl Settings {
                 crate::config::OnFailure::Memory => "memory",
             },
             queue_len: config.commit.queue_len,
-            max_connections: config.http.max_connections,
         }
     }
 }

@@ -7,13 +7,17 @@
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use socket2::{Domain, Protocol, Socket, Type};
 use tokio::net::TcpListener;
 
+use crate::api::App;
 use crate::config::{Config, GrpcPort};
 use crate::error::{Error, Result};
+use crate::net::server::Server;
+use crate::registry::EXPIRY_GRACE_MS;
 
 /// Number of connections that may wait until the node accepts them. After a restart, thousands of clients connect at
 /// the same time. Linux uses a lower number if `net.core.somaxconn` is lower.
@@ -29,20 +33,16 @@ const MAX_ATTEMPTS: u32 = 100;
 const RELEASE_WAIT: Duration = Duration::from_secs(5);
 const RELEASE_POLL: Duration = Duration::from_millis(10);
 
-/// File descriptors that the node needs besides its client connections: for the store, for log files and for
-/// connections to peers.
-const OWN_DESCRIPTORS: u64 = 256;
+/// How often the node looks whether clients can reach it. This is shorter than the grace after a timeout.
+const DEAFNESS_POLL: Duration = Duration::from_millis(EXPIRY_GRACE_MS / 2);
 
-/// Raises the process's limit of open files so that it suffices for `connections` client connections. Logs a warning
-/// when the operating system doesn't allow it.
-pub(super) fn make_room(connections: usize) {
-    let wanted = connections as u64 + OWN_DESCRIPTORS;
-    match rlimit::increase_nofile_limit(wanted) {
-        Ok(allowed) if allowed < wanted => {
-            tracing::warn!(allowed, wanted, "too few file descriptors for server.tomcat.max-connections (ulimit -n)");
+/// Keeps the time in which one of the `servers` accepts nobody from counting against instances. This never returns.
+pub(super) async fn excuse_silence(app: Arc<App>, servers: [Server; 2]) {
+    loop {
+        tokio::time::sleep(DEAFNESS_POLL).await;
+        if servers.iter().any(Server::is_deaf) {
+            app.registry.excuse_silence(app.clock.now_ms());
         }
-        Ok(_) => {}
-        Err(error) => tracing::warn!(%error, wanted, "the limit of file descriptors can't be raised"),
     }
 }
 

@@ -5,6 +5,7 @@ mod cluster;
 pub(crate) mod configurations;
 mod faults;
 mod fields;
+mod files;
 mod first_list;
 mod floods;
 mod large;

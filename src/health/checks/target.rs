@@ -3,6 +3,7 @@
 
 use std::io;
 use std::net::SocketAddr;
+use std::os::unix::net::UnixDatagram;
 use std::time::Duration;
 
 use tokio::net::TcpStream;
@@ -39,12 +40,23 @@ pub(super) async fn address(host: &str, port: i32, reach: &Reach) -> Result<Opti
         None => {}
     }
     let found = timeout(LOOKUP_LIMIT, tokio::net::lookup_host((bare, port))).await.map_err(|_| CheckResult::Busy)?;
-    let mut all: Vec<SocketAddr> = found.map_err(|_| CheckResult::Fail)?.collect();
+    let mut all: Vec<SocketAddr> = found.map_err(|error| result_of_lookup(&error))?.collect();
     if all.is_empty() {
         return Err(CheckResult::Fail);
     }
     all.retain(|address| reach.allows(address.ip()));
     Ok(all.iter().find(|address| address.is_ipv4()).or(all.first()).copied())
+}
+
+/// Converts the error of a look-up. A resolver that can't open its files may just say that it doesn't know the name, so
+/// this function finds out for itself whether the machine has any left.
+fn result_of_lookup(error: &io::Error) -> CheckResult {
+    let is_own_lack = |error: &io::Error| matches!(result_of(error, false), CheckResult::Unknown);
+    if is_own_lack(error) || UnixDatagram::pair().is_err_and(|error| is_own_lack(&error)) {
+        CheckResult::Unknown
+    } else {
+        CheckResult::Fail
+    }
 }
 
 /// Connects to an instance within the time limit. If that fails, the error is the result of the health check.

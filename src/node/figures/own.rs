@@ -146,7 +146,7 @@ fn http(metrics: &NodeMetrics, page: &mut Page) {
     let stats = metrics.server.stats();
     page.gauge("nacre_http_connections", "Open connections of clients that use HTTP.").count(&[], stats.open as u64);
     page.gauge("nacre_http_connections_max", "Largest number of open connections, for HTTP and for gRPC each.")
-        .count(&[], metrics.settings.max_connections as u64);
+        .count(&[], metrics.server.limits().max_connections as u64);
     page.gauge("nacre_http_requests_in_flight", "Requests that are being processed.")
         .count(&[], stats.in_flight as u64);
     page.counter("nacre_http_connections_accepted_total", "Connections accepted.").count(&[], stats.accepted);
