@@ -16,8 +16,8 @@ RUN --mount=type=cache,target=/usr/local/cargo/registry \
 
 FROM debian:bookworm-slim
 # Compose files for Nacos check the health of the container with curl. The commands of nacre that call a server over HTTPS
-# need the certificates of the authorities.
-RUN apt-get update && apt-get install --yes --no-install-recommends ca-certificates curl && rm -rf /var/lib/apt/lists/*
+# need the certificates of the authorities, and the logs need the time zone that TZ names.
+RUN apt-get update && apt-get install --yes --no-install-recommends ca-certificates curl tzdata && rm -rf /var/lib/apt/lists/*
 RUN useradd --uid 8848 --no-create-home --home-dir /var/lib/nacre --shell /usr/sbin/nologin nacre \
     && install --directory --owner=nacre --group=nacre /var/lib/nacre
 COPY --from=build /usr/local/bin/nacre /usr/local/bin/

@@ -28,6 +28,7 @@ mod members;
 mod metrics;
 mod names;
 mod parsed;
+mod predecessor;
 mod properties;
 #[cfg(test)]
 pub(crate) mod reference;
@@ -185,6 +186,7 @@ impl Config {
             sources.warnings.push(format!("nacos.functionMode={mode} switches nothing off: nacre serves both parts"));
         }
         let data_dir = data_dir(&sources, &home, &server.data_dir)?;
+        sources.warnings.extend(predecessor::warnings(&home, &data_dir, Path::new(predecessor::IMAGE_HOME)));
         Ok(Self {
             port,
             grpc_port: server.grpc_port,

@@ -4,10 +4,12 @@
 //! codes (`http::reply`).
 
 mod refusal;
+mod rights;
 
 use std::fmt;
 
 pub(crate) use refusal::Refusal;
+pub(crate) use rights::with_remedy;
 
 /// The reason why an operation failed. Every variant contains a message for people.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -43,6 +43,7 @@ use tracing::{Event, Subscriber};
 use tracing_appender::non_blocking::WorkerGuard;
 use tracing_subscriber::Layer;
 use tracing_subscriber::fmt::format::{Writer, debug_fn};
+use tracing_subscriber::fmt::time::FormatTime;
 use tracing_subscriber::fmt::writer::MakeWriterExt as _;
 use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields, MakeWriter};
 use tracing_subscriber::prelude::*;
@@ -169,10 +170,23 @@ where
     S: Subscriber + for<'a> LookupSpan<'a>,
     W: for<'a> MakeWriter<'a> + Send + Sync + 'static,
 {
-    let layer = tracing_subscriber::fmt::layer().with_writer(writer);
+    let layer = tracing_subscriber::fmt::layer().with_writer(writer).with_timer(LocalTime);
     match style.format {
         LogFormat::Json => layer.json().flatten_event(true).boxed(),
         LogFormat::Text => layer.with_ansi(style.colours).fmt_fields(escaped_fields()).boxed(),
+    }
+}
+
+/// The local time with its offset, as in RFC 3339.
+struct LocalTime;
+
+impl FormatTime for LocalTime {
+    fn format_time(&self, out: &mut Writer<'_>) -> fmt::Result {
+        let now = jiff::Zoned::now();
+        match now.offset() {
+            jiff::tz::Offset::UTC => write!(out, "{:.6}", now.timestamp()),
+            offset => write!(out, "{:.6}", now.timestamp().display_with_offset(offset)),
+        }
     }
 }
 

@@ -118,7 +118,7 @@ const CRATE_ROOMS: &[(&str, &[&str])] = &[
     ("ureq", &["webhook"]),
     ("hdrhistogram", &["tools"]),
     ("httparse", &["tools::client"]),
-    ("rustix", &["store::log", "store::tools::owner", "node"]),
+    ("rustix", &["error::rights", "store::log", "store::tools::owner", "node"]),
     ("clap", &["main", "config::flags"]),
     ("clap_complete", &["main"]),
     ("clap_mangen", &["main"]),
@@ -355,6 +355,8 @@ fn no_file_contains_an_absolute_path_of_a_machine() {
     let loose = ["README.md", "Cargo.toml", "clippy.toml", "rustfmt.toml", ".gitignore"].map(str::to_owned);
     for file in ["src", "tests", "benches", "conf", ".ci"].iter().flat_map(|folder| files(folder)).chain(loose) {
         let Some(text) = text(&file) else { continue };
+        // This is the home folder in the container image of Nacos, on every machine.
+        let text = text.replace("/home/nacos", "");
         for (number, line) in text.lines().enumerate().filter(|(_, line)| path.is_match(line)) {
             faults.push(format!("{file}:{}: {}", number + 1, line.trim().chars().take(120).collect::<String>()));
         }

@@ -16,7 +16,7 @@ use crate::api::App;
 use crate::auth::{Area, Auth, Options, password};
 use crate::config::Parsed;
 use crate::config::{Config, Secret};
-use crate::error::{Error, Result};
+use crate::error::{Error, Result, with_remedy};
 use crate::model::account::{ADMIN_ROLE, ADMIN_USER, AccountChange, DEFAULT_PASSWORD};
 use crate::model::command::Command;
 use crate::model::encoding;
@@ -94,10 +94,10 @@ fn load_or_create_key(data_dir: &Path) -> Result<Vec<u8>> {
             let key = password::random::<KEY_BYTES>()?;
             let written = fs::create_dir_all(data_dir)
                 .and_then(|()| replace_file(&path, |file| writeln!(file, "{}", STANDARD.encode(key))));
-            written.map_err(|error| fault(&error.to_string()))?;
+            written.map_err(|error| fault(&with_remedy(&error, data_dir)))?;
             Ok(key.to_vec())
         }
-        Err(error) => Err(fault(&error.to_string())),
+        Err(error) => Err(fault(&with_remedy(&error, data_dir))),
     }
 }
 

@@ -31,7 +31,7 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
 use std::time::Duration;
 
-use super::folder::{DB_FILE, is_same_file, sync_dir};
+use super::folder::{DB_FILE, explained, is_same_file, sync_dir};
 use super::runway::Runway;
 
 /// Size of sled's page cache in bytes. nacre never reads a page twice, so the cache only has to hold the pages that are
@@ -80,7 +80,8 @@ impl Engine {
     /// Creates an empty database in the new folder `dir` and syncs the folder, so that the files still exist after a
     /// power cut.
     pub(super) fn create(dir: &Path) -> Result<Self, String> {
-        let unable = |error: std::io::Error| format!("{} can't be created: {error}", dir.display());
+        let above = dir.parent().unwrap_or(dir);
+        let unable = |error| format!("{} can't be created: {}", dir.display(), explained(&error, above));
         #[cfg(test)]
         if let Ok(why) = std::fs::read_to_string(dir.with_file_name("refuse-new")) {
             return Err(why);

@@ -24,9 +24,9 @@ use std::sync::OnceLock;
 
 use jiff::Timestamp;
 
-use super::claim;
 use super::reader::Source;
-use crate::error::{Error, Result};
+use super::{LEDGER_FOLDER, claim};
+use crate::error::{Error, Result, with_remedy};
 pub(crate) use crate::model::account::KEY_FILE;
 
 pub(super) const CURRENT: &str = "CURRENT";
@@ -106,7 +106,13 @@ impl Folder {
     /// The log is stored in folders with names such as `store-000058`, where 58 is the number of the first batch in the
     /// folder. Returns these numbers in ascending order.
     pub(super) fn generations(&self) -> Result<Vec<u64>> {
-        let unreadable = |error| Error::Setup(format!("the data folder {} can't be read: {error}", self.dir.display()));
+        let unreadable = |error| {
+            Error::Setup(format!(
+                "the data folder {} can't be read: {}",
+                self.dir.display(),
+                explained(&error, &self.dir)
+            ))
+        };
         let entries = match fs::read_dir(&self.dir) {
             Ok(entries) => entries,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
@@ -196,7 +202,14 @@ impl Folder {
 
 /// Returns the error that stops a start because of the data folder `dir`.
 pub(super) fn unusable(dir: &Path, error: &io::Error) -> Error {
-    Error::Setup(format!("the data folder {} can't be used: {error}", dir.display()))
+    Error::Setup(format!("the data folder {} can't be used: {}", dir.display(), explained(error, dir)))
+}
+
+/// Describes an `error` in the folder of a log. The remedy covers the whole data folder, unless others share that.
+pub(super) fn explained(error: &io::Error, dir: &Path) -> String {
+    let data = dir.ancestors().find(|above| above.join(LEDGER_FOLDER) == dir).unwrap_or(dir);
+    let is_shared = fs::metadata(data).is_ok_and(|found| found.mode() & STICKY != 0);
+    if is_shared { error.to_string() } else { with_remedy(error, data) }
 }
 
 /// Takes all rights to `dir` from other users, who then can't reach any file in it. The group keeps its rights, because

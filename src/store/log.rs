@@ -31,7 +31,7 @@ use std::sync::Arc;
 
 use super::claim::{self, Claim};
 use super::engine::Engine;
-use super::folder::{Current, Folder, unusable};
+use super::folder::{Current, Folder, explained, unusable};
 use super::lock::Lock;
 use super::reader::Reader;
 use super::tail::{Checkpoint, Tail};
@@ -143,7 +143,7 @@ impl Log {
             self.mark_doubtful();
             format!("the log can't be synced: {error}")
         })?;
-        let unable = |what: &str, error: std::io::Error| format!("{what} can't be written: {error}");
+        let unable = |what: &str, error| format!("{what} can't be written: {}", explained(&error, self.folder.path()));
         self.remove_stale_generations().map_err(|error| unable("a generation", error))?;
         let create = || Engine::create(&self.folder.generation(self.next)).map_err(std::io::Error::other);
         let engine = self.claim.change(self.next, create).map_err(|error| error.to_string())?;

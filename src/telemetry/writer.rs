@@ -14,6 +14,7 @@
 
 use std::borrow::Cow;
 use std::io::{self, Write};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
@@ -27,6 +28,7 @@ use tracing_subscriber::fmt::MakeWriter;
 use super::category::{self, LOGS};
 use super::rolling::RollingLog;
 use crate::config::LogFileSettings;
+use crate::error::with_remedy;
 
 /// Maximum number of log lines that wait to be written. Further lines are dropped.
 const QUEUED_LINES: usize = 16_384;
@@ -151,6 +153,7 @@ struct WaitingLines {
 /// Remembers whether the log files can be written. While they can't, the node continues without them.
 #[derive(Default)]
 struct Disk {
+    dir: PathBuf,
     /// When writing to the log files last failed. The value is `None` again after a successful write.
     failed: Option<Instant>,
     /// Number of lines that were lost because they could not be written.
@@ -163,7 +166,8 @@ impl LogWriter {
         let logs = LOGS.iter().map(|(name, _)| RollingLog::new(&settings.dir, name, settings.limits));
         let access = settings.access.map(|limits| RollingLog::with_day(&settings.dir, "access_log", limits));
         let logs = logs.chain(access).map(|log| WaitingLines { log, bytes: Vec::new(), count: 0 });
-        Self { logs: logs.collect(), disk: Disk::default(), cleaned: None, _finish: finish }
+        let disk = Disk { dir: settings.dir.clone(), ..Disk::default() };
+        Self { logs: logs.collect(), disk, cleaned: None, _finish: finish }
     }
 }
 
@@ -223,6 +227,9 @@ impl Disk {
         let before = std::mem::replace(&mut self.failed, result.is_err().then(Instant::now));
         match &result {
             Err(error) if before.is_none() => {
+                // A folder with another name, such as /var/log, may hold the files of other programs.
+                let is_own = ["logs", "nacre", "nacos"].iter().any(|name| self.dir.ends_with(name));
+                let error = if is_own { with_remedy(error, &self.dir) } else { error.to_string() };
                 tracing::error!(%error, "the log files can't be written; the node continues without them");
             }
             Ok(()) if before.is_some() => tracing::info!("the log files can be written again"),

@@ -4,6 +4,7 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::time::Duration;
 
 use crate::server::Server;
 
@@ -79,4 +80,34 @@ fn a_store_that_arrives_under_a_running_node_stays_whole() {
         server.restart();
         assert_eq!(server.client().get(TEXT).unwrap().text(), "quince", "{arrival}");
     }
+}
+
+#[test]
+fn a_folder_of_another_user_names_the_command_that_helps() {
+    for preparation in
+        ["rm -r data", "rm -r data && mkdir -m 555 data", "true", "chown -R 8848 data && chown 0:0 data/store-*"]
+    {
+        let mut server = Server::start(&[]);
+        let home = server.home();
+        if fs::metadata(&home).unwrap().uid() != 0 {
+            return crate::population::skip("the test of another user's folder", "not root");
+        }
+        assert!(server.term().success());
+        let shell =
+            |line: &str| assert!(Command::new("sh").args(["-c", line]).current_dir(&home).status().unwrap().success());
+        shell(&format!("chmod 755 . .. && {preparation}"));
+        server.move_to([127, 0, 0, 1].into(), &["setpriv", "--reuid=8848", "--regid=8848", "--clear-groups"]);
+        server.spawn();
+        assert_eq!(server.wait_end(Duration::from_secs(30)).code(), Some(1), "{preparation}");
+        let log = server.whole_log();
+        shell(log.lines().last().unwrap().split_once("as root, run: ").expect(preparation).1);
+        server.restart();
+        server.wait_for_output(&format!("chown -R 8848:8848 {}", home.join("logs").display()));
+    }
+}
+
+#[test]
+fn a_start_beside_the_database_of_nacos_says_that_it_is_not_read() {
+    let server = Server::start_with(&[], |home| fs::create_dir_all(home.join("data/derby-data")).unwrap());
+    server.wait_for_output("derby-data has data of Nacos, which nacre doesn't read");
 }

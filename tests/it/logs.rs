@@ -230,3 +230,18 @@ fn log_files_can_be_turned_off() {
     let line: serde_json::Value = serde_json::from_str(&log(&server, "naming-event")).expect("JSON");
     assert!(line["message"].as_str().is_some_and(|text| text.starts_with("[IP-UPDATED]")), "{line}");
 }
+
+#[test]
+fn standard_error_has_the_local_time_in_both_formats() {
+    for (zone, format, ending) in [("CST-8", "text", "+08:00"), ("CST-8", "json", "+08:00"), ("UTC0", "text", "Z")] {
+        let mut server = Server::stopped(&[], |_| {});
+        server.set_variable("TZ", zone);
+        server.set_variable("NACRE_LOG_FORMAT", format);
+        let before = jiff::Timestamp::now();
+        server.restart();
+        assert!(server.term().success());
+        let log = server.whole_log();
+        let time = log.trim_start_matches(r#"{"timestamp":""#).split([' ', '"']).next().unwrap();
+        assert!(time.ends_with(ending) && (before..jiff::Timestamp::now()).contains(&time.parse().unwrap()), "{log}");
+    }
+}

@@ -6,7 +6,7 @@ use super::CONFIGURATIONS_MARK;
 use crate::error::{Error, Result};
 use crate::model::format::{self, Level};
 use crate::store::codec;
-use crate::store::folder::{Current, Folder};
+use crate::store::folder::{Current, Folder, explained};
 use crate::store::reader::{LostBatches, OnBatch, ReadError, Reader, Source};
 use crate::store::tail::{Checkpoint, Tail, TailState};
 
@@ -109,7 +109,9 @@ fn refusal(folder: &Folder, why: ReadError) -> Error {
             folder.path().display()
         )),
         ReadError::Version(level) => of_later_level(folder.path(), &format!("its batches have version {level}")),
-        ReadError::Io(path, error) => Error::Setup(format!("{} can't be read: {error}", path.display())),
+        ReadError::Io(path, error) => {
+            Error::Setup(format!("{} can't be read: {}", path.display(), explained(&error, folder.path())))
+        }
     }
 }
 
