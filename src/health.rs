@@ -249,7 +249,7 @@ struct HealthLoop {
 
 impl HealthLoop {
     fn run(&mut self, restored: Vec<Placed>, stop: &AtomicBool) {
-        self.tenants = Tenants::new(restored);
+        self.tenants = Tenants::new(restored, self.ask.clone());
         let mut last = Instant::now();
         while !stop.load(Ordering::Relaxed) {
             std::thread::sleep(Duration::from_millis(TICK_MS));

@@ -7,15 +7,15 @@
 //! been heard within [`FOLLOW_MS`]. One of them is enough, so a process that slowly registers its many services again
 //! keeps them all. Nothing is removed: the instances are presumed dead until their own clients heal them.
 //!
-//! Like `expiry`, this module reads no clock, and each member decides for itself.
+//! Like `expiry`, this module reads no clock, and each member decides for itself after it has asked its peers.
 
 use std::collections::BTreeMap;
 use std::hash::BuildHasher;
 
 use foldhash::quality::RandomState;
 
-use super::Placed;
 use super::expiry::MAX_COMMANDS;
+use super::{AskPeers, Placed};
 use crate::model::Instance;
 use crate::model::address::canonical;
 use crate::model::command::Command;
@@ -23,6 +23,8 @@ use crate::registry::{Registry, Slot};
 
 /// How long the earlier services of a port have to follow a new one, in ms.
 const FOLLOW_MS: u64 = 10_000;
+/// A member waits this many ms for its peers to say whether they have heard a client.
+const ANSWER_MS: u64 = 1_000;
 /// Ports about which nothing is left to decide are forgotten at this interval in ms.
 const FORGET_MS: u64 = 10_000;
 
@@ -34,11 +36,13 @@ pub(super) struct Tenants {
     later: BTreeMap<u64, Later>,
     hasher: RandomState,
     forget_ms: u64,
+    ask: Option<AskPeers>,
 }
 
 /// The instances that have been added at a port since the start.
 struct Later {
     since_ms: u64,
+    asked_ms: Option<u64>,
     instances: Vec<Placed>,
 }
 
@@ -53,8 +57,8 @@ fn is_undecided((_, slot): &Placed) -> bool {
 
 impl Tenants {
     /// Begins with the `restored` ephemeral instances.
-    pub(super) fn new(restored: Vec<Placed>) -> Self {
-        let mut tenants = Self::default();
+    pub(super) fn new(restored: Vec<Placed>, ask: Option<AskPeers>) -> Self {
+        let mut tenants = Self { ask, ..Self::default() };
         // Any number of processes register the port 0, because they have none.
         let with_port = restored.into_iter().filter(|(_, slot)| slot.port() > 0);
         tenants.earlier = with_port.map(|placed| (tenants.port_of(&placed.1), placed)).collect();
@@ -70,7 +74,8 @@ impl Tenants {
     pub(super) fn note(&mut self, added: Placed, now_ms: u64) {
         let port = self.port_of(&added.1);
         if at(&self.earlier, port).next().is_some() {
-            self.later.entry(port).or_insert(Later { since_ms: now_ms, instances: Vec::new() }).instances.push(added);
+            let first = Later { since_ms: now_ms, asked_ms: None, instances: Vec::new() };
+            self.later.entry(port).or_insert(first).instances.push(added);
         }
     }
 
@@ -93,6 +98,16 @@ impl Tenants {
             let Some((tenant, _)) = later.instances.iter().find(|added| is_heard(added)) else {
                 return earlier.clone().any(is_undecided);
             };
+            if let Some(ask) = &self.ask {
+                // Beats go to the owner of a service, and other members learn of them seconds later.
+                let asked_ms = later.asked_ms.get_or_insert_with(|| {
+                    earlier.clone().for_each(|(service, slot)| ask(slot.key(service.key())));
+                    now_ms
+                });
+                if now_ms < *asked_ms + ANSWER_MS {
+                    return true;
+                }
+            }
             for placed @ (service, slot) in earlier.filter(|placed| is_undecided(placed)) {
                 let (key, last_beat_ms) = (slot.key(service.key()), slot.last_beat_ms());
                 if is_heard(placed) || !slot.presume_dead(last_beat_ms) {

@@ -35,12 +35,12 @@ enum Event {
 
 /// Restores the services `a` and `b` at one port, and plays each event in its second. Returns the second in which their
 /// subscribers are told, and the services that are presumed dead in the end.
-fn play(events: &[(u64, Event)]) -> (Option<u64>, String) {
+fn play(events: &[(u64, Event)], ask: Option<AskPeers>) -> (Option<u64>, String) {
     let (registry, inbox, at_port) = (Registry::default(), Inbox::default(), |name| key(name, IP, 80));
     let row = |key| Row::Instance(key, Some(Arc::default()));
     direct::restore(&registry, [at_port("a"), at_port("b"), key("a", IP, 0)].map(row), START_MS);
     inbox.note_all(&registry);
-    let (mut tenants, mut told) = (Tenants::new(inbox.take_ephemeral()), None);
+    let (mut tenants, mut told) = (Tenants::new(inbox.take_ephemeral(), ask), None);
     for second in 0..40 {
         let (now_ms, mut is_full) = (START_MS + second * 1_000, false);
         let stamp = Stamp { time_us: now_ms * 1_000, node: 0 };
@@ -93,6 +93,15 @@ fn a_port_has_a_new_tenant_if_no_earlier_service_follows() {
         (vec![new, (8, Pause)], Some(18), "ab"),
         (vec![new, (12, FullQueue)], Some(13), "ab"),
     ] {
-        assert_eq!(play(&events), (told, dead.to_owned()), "{events:?}");
+        assert_eq!(play(&events, None), (told, dead.to_owned()), "{events:?}");
     }
+}
+
+#[test]
+fn a_member_asks_its_peers_first() {
+    let (new, (sender, asked)) = ((2, Event::Register("new")), std::sync::mpsc::channel());
+    let ask: AskPeers = Arc::new(move |key| sender.send(key).unwrap());
+    assert_eq!(play(&[new], Some(ask.clone())), (Some(13), "ab".to_owned()));
+    assert_eq!(asked.try_iter().count(), 2);
+    assert_eq!(play(&[new, (13, Event::Report("a"))], Some(ask)), (None, String::new()));
 }
