@@ -361,6 +361,7 @@ impl Store {
         let written = disk.write(WriteLevel::Synced, &self.stats);
         disk.log.note_alive(rows, disk.totals.rows, wall_now_ms, written.is_ok());
         disk.log.sync_tail();
+        disk.log.make_way();
         written.map_err(Error::Storage)
     }
 

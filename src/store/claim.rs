@@ -16,6 +16,7 @@
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io;
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::sync::{Arc, Weak};
 
@@ -44,8 +45,31 @@ pub(crate) struct Claim {
 struct Own {
     dir: File,
     /// The file of each generation. It is `None` while the log creates or removes the generation.
-    generations: BTreeMap<u64, Option<File>>,
+    generations: BTreeMap<u64, Option<Generation>>,
     tail: Option<Arc<Tail>>,
+}
+
+#[derive(Debug)]
+struct Generation {
+    file: File,
+    conf_changed: Option<(i64, i64)>,
+}
+
+impl Generation {
+    fn open(folder: &Folder, first: u64) -> Option<Self> {
+        Some(Self { file: File::open(folder.source(first).path).ok()?, conf_changed: conf_changed(folder, first) })
+    }
+}
+
+/// Returns when the settings of sled in a generation were changed. sled writes them once, so a later time shows a copy.
+fn conf_changed(folder: &Folder, first: u64) -> Option<(i64, i64)> {
+    folder.generation(first).join("conf").metadata().ok().map(|found| (found.ctime(), found.ctime_nsec()))
+}
+
+impl Own {
+    fn has_foreign_tail(&self, path: &Path) -> bool {
+        self.tail.as_ref().is_some_and(|tail| if tail.is_at(path) { tail.is_overwritten() } else { path.exists() })
+    }
 }
 
 /// Returns the claims on `path` and on the folders above it. They hold for as long as somebody keeps them.
@@ -71,9 +95,9 @@ impl Claim {
     /// Claims what is in `folder` now. The caller holds its lock, and is about to read it.
     pub(super) fn take(folder: &Folder) -> io::Result<Arc<Self>> {
         let dir = File::open(folder.path())?;
-        let newest_first = folder.sources().map_err(io::Error::other)?.into_iter().rev().enumerate();
+        let newest_first = folder.generations().map_err(io::Error::other)?.into_iter().rev().enumerate();
         let generations = newest_first
-            .map(|(age, source)| (source.first, File::open(source.path).ok().filter(|_| age < MAX_OPEN)))
+            .map(|(age, first)| (first, Generation::open(folder, first).filter(|_| age < MAX_OPEN)))
             .collect();
         let claim = Arc::new(Self { folder: folder.clone(), own: Mutex::new(Own { dir, generations, tail: None }) });
         let mut claims = CLAIMS.lock();
@@ -99,7 +123,7 @@ impl Claim {
         let is_replaced = |file: &File, path: &Path| !is_same_file(file, path) && path.exists();
         let is_other_folder = is_replaced(&own.dir, folder.path());
         let is_foreign = |first: &u64| match own.generations.get(first) {
-            Some(Some(file)) => is_other_folder || is_replaced(file, &folder.source(*first).path),
+            Some(Some(Generation { file, .. })) => is_other_folder || is_replaced(file, &folder.source(*first).path),
             Some(None) => is_other_folder,
             None => true,
         };
@@ -111,9 +135,19 @@ impl Claim {
             let mut names = [CURRENT, "tail", KEY_FILE, LEDGER_FOLDER].into_iter().chain(JOURNAL_FILES);
             return names.find(|name| folder.path().join(name).exists()).map(str::to_owned);
         }
-        let tail = own.tail.as_ref()?;
-        let is_foreign = if tail.is_at(&folder.tail()) { tail.is_overwritten() } else { folder.tail().exists() };
-        is_foreign.then(|| "tail".to_owned())
+        own.has_foreign_tail(&folder.tail()).then(|| "tail".to_owned())
+    }
+
+    /// Returns the log's own generations that are left among those of a store that was copied onto them.
+    pub(super) fn leftovers(&self) -> Vec<u64> {
+        let (own, folder) = (self.own.lock(), &self.folder);
+        if !own.has_foreign_tail(&folder.tail()) {
+            return Vec::new();
+        }
+        let is_left = |first: u64, known: &Generation| {
+            is_same_file(&known.file, &folder.source(first).path) && known.conf_changed == conf_changed(folder, first)
+        };
+        own.generations.iter().filter_map(|(first, known)| is_left(*first, known.as_ref()?).then_some(*first)).collect()
     }
 
     /// Creates the folder if it has vanished, claims it, and lets go of the generations that are gone. Fails if another
@@ -138,7 +172,7 @@ impl Claim {
         drop(before);
         let changed = change();
         if self.folder.generation(first).try_exists().unwrap_or(true) {
-            let file = File::open(self.folder.source(first).path).ok();
+            let file = Generation::open(&self.folder, first);
             self.own.lock().generations.insert(first, file);
         } else {
             self.own.lock().generations.remove(&first);

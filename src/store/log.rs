@@ -83,6 +83,8 @@ pub(super) struct Log {
     checkpoint: Checkpoint,
     synced_tail: u64,
     claim: Arc<Claim>,
+    /// The size of all generations when [`make_way`](Self::make_way) last read them.
+    examined_bytes: u64,
     lock: Lock,
 }
 
@@ -114,6 +116,7 @@ impl Log {
             checkpoint: Checkpoint { batch: last, cut: last + 1, ..checkpoint },
             synced_tail: last,
             claim,
+            examined_bytes: 0,
             lock,
         };
         Ok((log, found))
@@ -125,7 +128,7 @@ impl Log {
         if self.engine.take().is_some_and(|engine| engine.sync().is_err()) {
             self.mark_doubtful();
         }
-        self.claim.renew().map_err(|error| error.to_string())?;
+        self.claim.renew().inspect_err(|_| self.make_way()).map_err(|error| error.to_string())?;
         if !self.lock.is_in_place(self.folder.path()) {
             self.mark_doubtful();
             self.lock = Lock::take(self.folder.path()).map_err(|error| error.message().to_owned())?;
@@ -175,6 +178,28 @@ impl Log {
             }
         }
         Ok(())
+    }
+
+    /// Renames this log's own generations if another store has been copied onto them and is whole without them. At the
+    /// next start, they would hide its batches with the same numbers.
+    pub(super) fn make_way(&mut self) {
+        let (leftovers, bytes) = (self.claim.leftovers(), self.folder.file_bytes());
+        let (Current::Names(first), Some(end)) = (self.folder.current(), last_checkpoint(self.folder.path())) else {
+            return;
+        };
+        // A copy that is under way may bring CURRENT last.
+        let is_begun = !leftovers.is_empty() && !leftovers.contains(&first);
+        if !is_begun || std::mem::replace(&mut self.examined_bytes, bytes) == bytes {
+            return;
+        }
+        let mut other = Generations { last: end.batch, ..self.generations_from(first) };
+        other.sources.retain(|source| !leftovers.contains(&source.first));
+        if other.verify().is_ok() {
+            for own in leftovers {
+                let moved_aside = self.folder.move_aside(own, self.checkpoint.alive_ms);
+                tracing::warn!(?moved_aside, "this node's own {} makes way for the other store", Folder::name(own));
+            }
+        }
     }
 
     fn remove(&self, first: u64) -> std::io::Result<()> {

@@ -91,6 +91,27 @@ fn nothing_changes_a_file_of_another_store() {
 }
 
 #[test]
+fn own_generations_make_way_for_a_copy_once_it_is_whole() {
+    let (dir, other, ours) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap(), [instance("ours", 1, 1.0)]);
+    let (data, theirs) =
+        (dir.path().join("data"), (0..9).map(|port| instance("theirs", port, 1.0)).collect::<Vec<_>>());
+    drop(member(other.path(), &theirs));
+    let (mut store, _) = member(&data, &ours);
+    fs::remove_dir_all(&data).unwrap();
+    store.start_generation(&mut ours.iter().cloned()).unwrap();
+    for name in ["CURRENT", "tail"] {
+        fs::copy(other.path().join(name), data.join(name)).unwrap();
+    }
+    assert!(store.start_generation(&mut ours.iter().cloned()).is_err() && data.join("store-000002").exists());
+    copy_dir(other.path(), &data);
+    assert!(store.start_generation(&mut ours.iter().cloned()).is_err());
+    drop(store);
+    assert!(names_in(&data).iter().any(|name| name.ends_with("Z-store-000002")), "the own rows are kept");
+    let again = open(&data);
+    assert_eq!((again.content, again.report.damage), (content_of(&theirs), None));
+}
+
+#[test]
 fn an_idle_store_notices_the_other_one_and_recovers_when_it_goes() {
     let (dir, ours) = (tempfile::tempdir().unwrap(), [instance("ours", 1, 1.0)]);
     let (data, covered) = (dir.path().join("data"), dir.path().join("covered"));
