@@ -93,8 +93,8 @@ impl Log {
     /// batches until [`begin_generation`](Self::begin_generation) is called.
     ///
     /// # Errors
-    /// [`Error::Setup`] when the folder can't be used, another process has locked it, or another version of nacre wrote
-    /// it. The files are left unchanged.
+    /// [`Error::Setup`](crate::error::Error::Setup) when the folder can't be used, another process has locked it, or
+    /// another version of nacre wrote it. The files are left unchanged.
     pub(super) fn open(dir: &Path, read_all: impl FnOnce(&Folder) -> Result<LogReport>) -> Result<(Self, LogReport)> {
         let folder = Folder::at(dir);
         folder.create()?;
