@@ -73,7 +73,7 @@ impl Admitted {
     /// Returns the author of a change that the caller asks for now.
     pub(super) fn author(&self, app: &App) -> Author {
         // Only an entry of the Raft log needs a time, because the members apply it at different ones.
-        let time_us = if app.has_group() { app.commit.time().now_us() } else { 0 };
+        let time_us = if app.has_group() { crate::commit::date_us() } else { 0 };
         self.3.map(|address| Signature { time_us, user: self.user().cloned(), address })
     }
 

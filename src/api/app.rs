@@ -1,7 +1,6 @@
 //! Gives use cases access to the other parts of this node, such as the registry and the settings.
 
 use std::sync::Arc;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use tokio::sync::{mpsc, oneshot};
 
@@ -138,12 +137,15 @@ impl App {
         }
     }
 
-    /// Returns the current time for use in answers, in milliseconds since 1970. Clients ignore an instance list that is
-    /// older than the one they have. So this time doesn't go back when the node restarts, even if the system clock was
-    /// set back.
+    /// Returns the date for answers and pages, in milliseconds since 1970. It follows the system clock, unless most
+    /// members disagree with that. The time of a list comes from [`push::list::now_ms`](crate::push::list::now_ms).
     pub fn wall_now_ms(&self) -> u64 {
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).map(|d| d.as_millis() as u64).unwrap_or_default();
-        now.max(self.registry.ref_floor_ms())
+        crate::commit::date_ms()
+    }
+
+    /// Returns the date of a change that has only a stamp, both in ms.
+    pub(crate) fn date_of(&self, stamp_ms: u64) -> u64 {
+        self.commit.time().date_of(stamp_ms)
     }
 
     /// Returns the status of this node, such as UP or DOWN (`spec/operator-api.md` 3). If an operator has set a status,

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use super::App;
 use crate::cluster::links::{Link, Pulse};
-use crate::commit::wall_now_ms;
+use crate::commit::{compare_clocks, date_ms, wall_now_ms};
 use crate::consensus::Consensus;
 use crate::model::journal::{Action, Entry, Kind, Subject};
 use judge::{Judge, Signs};
@@ -88,6 +88,7 @@ pub(crate) fn pulse(app: &App) -> Pulse {
         trouble: app.own_unready(),
         applied: group.and_then(|group| group.applied),
         reaches,
+        clock_ms: Some(wall_now_ms()),
         disk: app.commit.room().limits(),
         cannot_store: app.commit.status().failure().is_some() || log_failure(app).is_some(),
     }
@@ -109,6 +110,9 @@ pub(crate) fn start(app: &Arc<App>) {
         for looks in 1_u64.. {
             tokio::time::sleep(Duration::from_millis(LOOK_MS)).await;
             let signs = signs(&app);
+            if let Some(cluster) = &app.cluster {
+                compare_clocks(&cluster.peers().links.clocks_ms(), signs.links.len() + 1);
+            }
             let has_straggler = signs.links.iter().flatten().filter_map(Link::pulse).any(|pulse| pulse.is_catching_up);
             app.commit.room().has_straggler.store(has_straggler, Relaxed);
             let unfit = judge.look(&signs, looks * LOOK_MS);
@@ -125,7 +129,7 @@ pub(crate) fn start(app: &Arc<App>) {
                 }
                 _ => continue,
             };
-            let entry = Entry { detail, ..Entry::new(wall_now_ms(), Subject::named(Kind::Node, ""), action) };
+            let entry = Entry { detail, ..Entry::new(date_ms(), Subject::named(Kind::Node, ""), action) };
             if let Ok(journal) = app.journal() {
                 journal.record(vec![entry], Vec::new());
             }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::{Admitted, App};
 use crate::auth::access::{Access, Action, LOGGED_IN, Names, READ, READ_ACCOUNTS};
-use crate::commit::wall_now_ms;
+use crate::commit::date_ms;
 use crate::error::{Error, Result};
 use crate::journal::{Condition, Journal, Visible};
 pub(crate) use crate::journal::{Filter, Host, Look, MAX_PAGE, Page, Past, Timeline};
@@ -36,7 +36,7 @@ fn may_see(app: &App, admitted: &Admitted, subject: &Subject) -> bool {
 
 /// Refuses a time in the future. One ms is tolerated, because a client may round its clock up.
 fn check_past(name: &str, at_ms: u64) -> Result<()> {
-    let now_ms = wall_now_ms();
+    let now_ms = date_ms();
     if at_ms <= now_ms + 1 {
         return Ok(());
     }

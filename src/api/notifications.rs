@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 
 use super::App;
 use super::survey::{self, Question};
-use crate::commit::wall_now_ms;
+use crate::commit::date_ms;
 use crate::config::NotifySettings;
 use crate::error::Result;
 use crate::journal::{Filter, Journal, MAX_PAGE, Memo, Visible};
@@ -93,7 +93,7 @@ pub(crate) async fn run(app: Arc<App>) {
             shared.outbox.lock().forget_failures();
         }
         if settings.url.is_empty() {
-            (sender.read, off_ms, *shared.failure.lock()) = (None, wall_now_ms(), None);
+            (sender.read, off_ms, *shared.failure.lock()) = (None, date_ms(), None);
             shared.outbox.lock().clear();
         } else {
             if let Err(error) = sender.read_on(&settings, off_ms).await {
@@ -111,7 +111,7 @@ impl Sender<'_> {
     async fn read_on(&mut self, settings: &NotifySettings, off_ms: u64) -> Result<()> {
         let last_id = self.journal.condition().last_id;
         let cursor = self.read.get_or_insert(Cursor { id: (last_id - LOOK_BACK).max(0), since_ms: off_ms });
-        cursor.since_ms = cursor.since_ms.min(wall_now_ms());
+        cursor.since_ms = cursor.since_ms.min(date_ms());
         while cursor.id != last_id && self.shared.outbox.lock().has_room() {
             let (after, from_ms) = (Some(cursor.id), Some(cursor.since_ms));
             let filter = Filter { kinds: settings.kinds.clone(), after, from_ms, size: MAX_PAGE, ..Filter::default() };
@@ -158,7 +158,7 @@ impl Sender<'_> {
             let key = serde_json::to_string(&token).unwrap_or_default();
             Memo { topic: DELIVERED, key, value: is_kept.then(String::new) }
         };
-        let mut memos: Vec<_> = outbox.take_lasting(wall_now_ms()).into_iter().map(memo).collect();
+        let mut memos: Vec<_> = outbox.take_lasting(date_ms()).into_iter().map(memo).collect();
         if cursor != std::mem::replace(&mut self.stored, cursor) {
             let value = cursor.and_then(|cursor| serde_json::to_string(&cursor).ok());
             memos.push(Memo { topic: TOPIC, key: "cursor".into(), value });

@@ -17,7 +17,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
@@ -25,7 +25,7 @@ use super::fitness::Trouble;
 use super::survey::{self, Question};
 use super::{Admitted, App};
 use crate::auth::access::{Names, READ, READ_NAMESPACE};
-use crate::commit::wall_now_ms;
+use crate::commit::date_ms;
 use crate::error::{Error, Result};
 use crate::journal::{Journal, Memo};
 use crate::model::ServiceKey;
@@ -102,7 +102,7 @@ pub(crate) fn dismiss(app: &App, admitted: &Admitted, key: &ServiceKey) -> Resul
     let author = admitted.author(app);
     let (user, address) = (admitted.user().map(|user| user.to_string()), author.map(|by| by.address.to_string()));
     let mut news = News::default();
-    news.entries.extend(watch.enter(Phase::Dismissed { at_ms: wall_now_ms(), user, address }));
+    news.entries.extend(watch.enter(Phase::Dismissed { at_ms: date_ms(), user, address }));
     news.note(key, Some(watch));
     journal.record(news.entries, news.memos);
     Ok(())
@@ -151,14 +151,15 @@ pub(crate) async fn run(app: Arc<App>) {
         .lock()
         .extend(stored.map(|watch| (watch.loss.service.clone(), Watch { is_hearsay: true, ..watch })));
     let (mut troubles, grace_ms) = (troubles::Troubles::new(open), app.state().journal_settings.outage_ms);
-    let mut apart_ms = app.clock.now_ms();
+    let (mut apart_ms, mut last_date) = (app.clock.now_ms(), (date_ms(), Instant::now()));
     for tick in 0_u64.. {
         tokio::time::sleep(TICK).await;
         if is_apart(&app) {
             apart_ms = app.clock.now_ms();
         }
         // After a start or a separation, clients get the same time to come back.
-        let (now_ms, is_settled) = (wall_now_ms(), app.clock.now_ms() >= apart_ms + grace_ms);
+        let (now_ms, is_settled) = (date_ms(), app.clock.now_ms() >= apart_ms + grace_ms);
+        discount_jump(&app, std::mem::replace(&mut last_date, (now_ms, Instant::now())), now_ms);
         let was_settled = app.state().outages.is_settled.swap(is_settled, Relaxed);
         let is_due = move |watch: &Watch| is_settled && watch.is_due(now_ms, grace_ms);
         let (looking, wants_all) = (app.clone(), tick % COMPARE_TICKS == 0 || is_settled != was_settled);
@@ -173,6 +174,14 @@ pub(crate) async fn run(app: Arc<App>) {
             let _ = tokio::task::spawn_blocking(compare).await;
         }
         troubles.look(&app, journal, grace_ms);
+    }
+}
+
+/// Keeps a jump of the date since its last reading from beginning or ending an outage.
+fn discount_jump(app: &App, (last_ms, read): (u64, Instant), now_ms: u64) {
+    let jump_ms = now_ms.wrapping_sub(last_ms + read.elapsed().as_millis() as u64).cast_signed();
+    if Duration::from_millis(jump_ms.unsigned_abs()) > TICK {
+        app.state().outages.watches.lock().values_mut().for_each(|watch| watch.jumped_ms += jump_ms);
     }
 }
 

@@ -30,6 +30,8 @@ pub(crate) struct Pulse {
     pub(crate) is_catching_up: bool,
     /// Whether it lacks a leader that has a majority. That leader may be the member itself.
     pub(crate) is_unled: bool,
+    /// What its system clock shows, in Unix ms.
+    pub(crate) clock_ms: Option<u64>,
 }
 
 /// The result of the latest question to a peer.
@@ -60,6 +62,8 @@ pub(crate) struct Links {
     links: RwLock<BTreeMap<String, Link>>,
     /// What each disk can carry. A member that is away will need the data too, so its last report still counts.
     disks: RwLock<BTreeMap<String, DiskLimits>>,
+    /// The system clock of each peer that answers, and when its pulse has arrived.
+    clocks: RwLock<BTreeMap<String, (u64, Instant)>>,
     /// Since when each peer that can't be reached in any way has been silent.
     silent: RwLock<BTreeMap<String, Instant>>,
 }
@@ -76,6 +80,10 @@ impl Links {
             disks.remove(address);
             disks.extend(link.as_ref().and_then(|link| Some((address.to_owned(), link.pulse()?.disk?))));
         }
+        match link.as_ref().and_then(|link| link.pulse()?.clock_ms) {
+            Some(clock_ms) => self.clocks.write().insert(address.to_owned(), (clock_ms, Instant::now())),
+            None => self.clocks.write().remove(address),
+        };
         let is_silent = link == Some(Link::Silent);
         let mut links = self.links.write();
         links.remove(address);
@@ -102,6 +110,15 @@ impl Links {
     /// Whether a peer says that it is in touch with a working leader of the Raft group.
     pub(crate) fn has_led_peer(&self) -> bool {
         self.links.read().values().filter_map(Link::pulse).any(|pulse| pulse.applied.is_some() && !pulse.is_unled)
+    }
+
+    /// Returns what the system clocks of the answering peers show now, in Unix ms.
+    pub(crate) fn clocks_ms(&self) -> Vec<u64> {
+        self.clocks
+            .read()
+            .values()
+            .map(|(clock_ms, at)| clock_ms.saturating_add(at.elapsed().as_millis() as u64))
+            .collect()
     }
 
     /// Returns the peers that answer with a pulse.

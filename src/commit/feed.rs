@@ -17,7 +17,7 @@ use std::sync::Arc;
 use parking_lot::{Mutex, MutexGuard};
 
 use super::resolve::Step;
-use super::{Author, wall_now_ms};
+use super::{Author, date_ms};
 use crate::model::address::with_port;
 use crate::model::command::{Cause, Command};
 use crate::model::configuration::RecordKey;
@@ -132,7 +132,7 @@ impl Deed {
 impl Feed {
     pub(super) fn recorder(&self) -> Recorder<'_> {
         let mut state = self.0.lock();
-        let at_ms = wall_now_ms();
+        let at_ms = date_ms();
         state.refill(at_ms);
         Recorder { state, at_ms }
     }
@@ -140,7 +140,7 @@ impl Feed {
     /// Takes the notes. Gaps only end if the journal `has_room` for the lists.
     pub(crate) fn take(&self, registry: &Registry, has_room: bool) -> Taken {
         let mut state = self.0.lock();
-        let until_ms = wall_now_ms();
+        let until_ms = date_ms();
         state.refill(until_ms);
         let gap = state.gap.map(|(from_ms, cause, _)| (from_ms, cause));
         let mut taken =

@@ -5,7 +5,7 @@ mod unhealthy;
 use std::sync::Arc;
 
 use super::time::ClusterTime;
-use super::{Options, wall_now_ms};
+use super::{Options, date_us, wall_now_ms};
 use crate::error::Result;
 use crate::model::configuration::{Record, RecordKey};
 use crate::model::{Instance, Row, format};
@@ -36,8 +36,10 @@ pub(super) fn restore(
         rows.into_iter().for_each(|row| last_us = last_us.max(apply(registry, row, now_ms)));
     };
     let (mut store, mut report) = Store::open(options.store.clone(), wall_now_ms(), &mut apply, progress)?;
-    let time = ClusterTime::ahead_by(options.node, report.ahead_ms);
+    let time = ClusterTime::ahead_by(options.node, lead_ms(registry, &report));
     time.see(last_us);
+    // Lists have carried the times of the last run, and the system clock may have been set back since.
+    time.see(report.last_alive_ms.unwrap_or_default().saturating_add(report.ahead_ms).saturating_mul(1_000));
     registry.remove_idle();
     registry.raise_ref_floor(report.last_alive_ms.unwrap_or_default());
     let was_long = report.downtime_ms.is_some_and(|downtime_ms| downtime_ms > options.max_downtime_ms);
@@ -50,7 +52,8 @@ pub(super) fn restore(
     report.skipped_rows = report.skipped_rows.saturating_sub(report.rows);
     if report.damage.is_some() && store.level() >= format::CONFIGURATIONS {
         // The next start finds a sound store, so the doubt has to be one of its rows.
-        let doubt = Row::Configuration(RecordKey::Doubt, Some(Record::Doubt(time.stamp().time_us)));
+        let since_us = date_us().max(registry.configurations().latest_us().saturating_add(1));
+        let doubt = Row::Configuration(RecordKey::Doubt, Some(Record::Doubt(since_us)));
         store.append_later([&doubt])?;
         registry.apply(doubt, now_ms, false);
     }
@@ -62,6 +65,15 @@ pub(super) fn restore(
         Err(error) => Some(error.message().to_owned()),
     };
     Ok(Restored { store, report, failure, time })
+}
+
+/// Returns how far the stamps begin ahead of the system clock. A member's peers have counted on meanwhile. A single node
+/// only has to pass its own last stamp, so a downtime uses its lead up.
+fn lead_ms(registry: &Registry, report: &RestoreReport) -> u64 {
+    /// A node that was killed may have run for this many ms after its last sign of life.
+    const UNNOTED_MS: u64 = 60_000;
+    let downtime_ms = report.downtime_ms.filter(|_| !registry.unlisted().is_kept()).unwrap_or_default();
+    report.ahead_ms.saturating_sub(downtime_ms.saturating_sub(UNNOTED_MS))
 }
 
 /// Applies a row from the disk to the registry. For an ephemeral instance, returns the time of its latest change in µs,

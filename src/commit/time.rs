@@ -6,6 +6,9 @@ use std::time::{Instant, SystemTime, UNIX_EPOCH};
 use crate::model::clock::ClusterClock;
 use crate::model::fact::Stamp;
 
+/// The clock is never further behind the date than this many µs.
+const MAX_LAG_US: u64 = 1_000_000;
+
 /// The clock that all nodes of a cluster share. It wraps a [`ClusterClock`] and passes it the time of the system's
 /// monotonic clock. Several threads can use it at the same time.
 #[derive(Debug)]
@@ -22,8 +25,7 @@ impl ClusterTime {
         Self::showing(node, wall_ms.saturating_add(ahead_ms).saturating_mul(1_000))
     }
 
-    /// Like [`new`](Self::new), but reads the system clock itself, to the microsecond. The journal orders the times of
-    /// both clocks, so even a part of a millisecond between them would swap changes that follow each other closely.
+    /// Like [`new`](Self::new), but reads the system clock itself, to the microsecond.
     pub(super) fn ahead_by(node: u32, ahead_ms: u64) -> Self {
         Self::showing(node, wall_now_us().saturating_add(ahead_ms.saturating_mul(1_000)))
     }
@@ -56,6 +58,19 @@ impl ClusterTime {
         self.clock.stamp(self.steady_us())
     }
 
+    /// Catches up with the date, after the system clock was set forward or the machine has slept.
+    pub(super) fn keep_up(&self) {
+        let date_us = super::date_us();
+        if date_us > self.now_us().saturating_add(MAX_LAG_US) {
+            self.see(date_us);
+        }
+    }
+
+    /// Returns the date of a stamp, both in ms. It is too early if this clock has gained its lead after the stamp.
+    pub(crate) fn date_of(&self, stamp_ms: u64) -> u64 {
+        stamp_ms.saturating_sub(self.now_us().saturating_sub(super::date_us()) / 1_000)
+    }
+
     /// Returns how many whole ms this clock is ahead of the system clock. A difference arises when this clock adopts a
     /// later time from another node.
     pub(super) fn ahead_ms(&self) -> u64 {
@@ -64,7 +79,7 @@ impl ClusterTime {
     }
 }
 
-fn wall_now_us() -> u64 {
+pub(super) fn wall_now_us() -> u64 {
     SystemTime::now().duration_since(UNIX_EPOCH).map(|since| since.as_micros() as u64).unwrap_or_default()
 }
 

@@ -58,6 +58,7 @@ impl Committer {
         // `tick` also records on disk that the node is still running. So call it even while the store takes no other
         // writes.
         let rows = || self.registry.row_count() as u64;
+        self.time.keep_up();
         self.store.note_ahead(self.time.ahead_ms());
         let ticked = self.store.tick(wall_now_ms(), rows);
         let is_compaction_due = self.measure();

@@ -103,7 +103,7 @@ fn state(view: &View, service: &Service, slot: &Slot, instance: &Instance) -> Ma
                 dt { (words.cluster) } dd { (slot.cluster()) }
                 dt { (words.weight) } dd { (instance.weight) }
                 @if let Some(id) = &instance.id { dt { (words.instance_id) } dd { code { (id) } } }
-                @if changed_ms > 0 { dt { (words.last_change) } dd { (time(changed_ms, DATE_AND_TIME)) } }
+                @if changed_ms > 0 { dt { (words.last_change) } dd { (time(view.app.date_of(changed_ms), DATE_AND_TIME)) } }
             } }
         }
     }

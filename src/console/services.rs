@@ -139,12 +139,12 @@ fn row(view: &View, summary: &ServiceSummary) -> Markup {
     }
 }
 
-/// Formats how long ago the Unix time `changed_ms` was. A value of 0 means that the time is unknown.
+/// Formats how long ago the stamp `changed_ms` was. A value of 0 means that the time is unknown.
 pub(super) fn time_since(view: &View, changed_ms: u64) -> String {
     if changed_ms == 0 {
         return view.words.unknown.to_owned();
     }
-    duration(view.words, view.app.wall_now_ms().saturating_sub(changed_ms))
+    duration(view.words, view.app.wall_now_ms().saturating_sub(view.app.date_of(changed_ms)))
 }
 
 /// Returns the CSS class for the row of a service. It colours the left edge if the service has unhealthy instances.

@@ -25,7 +25,7 @@ use tokio::time::{Instant, sleep_until};
 
 use super::counters::HealthCounters;
 use super::{Inbox, IsOwner, TICK_MS};
-use crate::commit::{Commit, wall_now_ms};
+use crate::commit::{Commit, date_ms};
 use crate::error::{Error, Result};
 use crate::model::HealthChecker;
 use crate::model::check::{FailedCheck, Reason};
@@ -182,7 +182,7 @@ impl Checker {
     fn finish(&mut self, id: Id, finding: Option<Finding>) {
         let Some((number, kind)) = self.started.remove(&id) else { return };
         let reason = finding.map_or(Some(Reason::NotAllowed), |finding| finding.reason);
-        self.schedule.explain(number, reason.map(|reason| FailedCheck { at_ms: wall_now_ms(), reason }));
+        self.schedule.explain(number, reason.map(|reason| FailedCheck { at_ms: date_ms(), reason }));
         let Some(Finding { result, .. }) = finding else { return self.skip(number) };
         self.counters.count_check(kind);
         tracing::debug!(target: "nacre::rt", number, ?result, ?reason, "a health check has ended");

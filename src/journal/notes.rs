@@ -9,8 +9,8 @@ use rusqlite::Result;
 use super::database::Database;
 use super::describe;
 use super::lists::{List, Look, Place};
+use crate::commit::date_ms;
 use crate::commit::feed::{Deed, Note, Noted};
-use crate::commit::wall_now_ms;
 use crate::model::address::with_port;
 use crate::model::configuration::RecordKey;
 use crate::model::journal::{Action, Entry, Kind, Loss, Subject, Why};
@@ -48,7 +48,7 @@ impl Present {
         };
         let lists = Some(keys.into_iter().map(|key| (key.clone(), instances(&key))).collect());
         // The time is read last, so that no change in the lists is later.
-        Self { lists, rows: None, at: Instant::now(), at_ms: wall_now_ms() }
+        Self { lists, rows: None, at: Instant::now(), at_ms: date_ms() }
     }
 }
 

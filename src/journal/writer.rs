@@ -16,7 +16,7 @@ use super::trim::Sweep;
 use super::{Memo, Options, Shared, describe};
 use crate::commit::feed::{Note, Taken};
 use crate::commit::room::{JOURNAL_FILES, Room};
-use crate::commit::{claim, wall_now_ms};
+use crate::commit::{claim, date_ms};
 use crate::model::journal::{Action, Entry, Kind, Subject, Why};
 use crate::registry::Registry;
 
@@ -150,7 +150,7 @@ impl Writer {
             self.leave_foreign_files();
             let must_stop = matches!(job, Ok(Job::Stop) | Err(RecvTimeoutError::Disconnected));
             if must_stop {
-                self.tell(Entry::new(wall_now_ms(), Subject::named(Kind::Node, ""), Action::Stopped));
+                self.tell(Entry::new(date_ms(), Subject::named(Kind::Node, ""), Action::Stopped));
             }
             self.write_notes();
             if let Ok(Job::Read(query)) = job
@@ -421,14 +421,14 @@ impl Writer {
             format!("the journal is kept in memory, because {FILE} can't be written: {reason}")
         };
         tracing::warn!("{text}");
-        self.tell(describe::trouble(wall_now_ms(), "journal", text));
+        self.tell(describe::trouble(date_ms(), "journal", text));
     }
 
     fn switch_to(&mut self, dir: Option<&Path>, baggage: &Baggage) -> Result<()> {
         let mut database = Database::open(dir)?;
         if dir.is_none() {
             // Otherwise the history of configurations would be filled in again, and go to the file a second time.
-            database.keep_entries_from(wall_now_ms());
+            database.keep_entries_from(date_ms());
         }
         database.transaction(|database| database.unpack(baggage))?;
         (self.database, self.sweep, self.files) = (database, None, None);
@@ -449,10 +449,7 @@ impl Writer {
             Ok(()) => {
                 tracing::info!("the journal is written to its file again");
                 (self.retry, self.shared.condition.lock().failure) = (None, None);
-                self.tell(Entry {
-                    action: Action::Ended,
-                    ..describe::trouble(wall_now_ms(), "journal", String::new())
-                });
+                self.tell(Entry { action: Action::Ended, ..describe::trouble(date_ms(), "journal", String::new()) });
                 self.interrupt();
             }
             Err(error) if is_damage(&error) => dir.iter().for_each(|dir| _ = set_aside(dir)),

@@ -118,7 +118,7 @@ impl Content {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Signature {
-    /// Unix time in µs, on the clock of the cluster.
+    /// The date as Unix time in µs. A later change may have an earlier one.
     pub(crate) time_us: u64,
     pub(crate) user: Option<Arc<str>>,
     pub(crate) address: IpAddr,

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::commit::{Commit, wall_now_ms};
+use crate::commit::Commit;
 use crate::error::Result;
 use crate::model::{Instance, ServiceKey};
 use crate::registry::{self, DatedList, ListForm, ListKey, Registry, Service, ServiceView, Slot};
@@ -20,10 +20,10 @@ use crate::wire::list::ListShape;
 use crate::wire::service_info::{ServiceInfo, write_hosts};
 
 /// Returns the time for a list that is sent now, in milliseconds since 1970. Clients ignore a list that is older than
-/// the one they have, which may come from another node. So this time isn't behind that of any node, even if the system
-/// clocks differ.
+/// the one they have, which may come from another node. So this is the time of the stamps, which all members share, and
+/// not the date.
 pub fn now_ms(registry: &Registry, commit: &Commit) -> u64 {
-    wall_now_ms().max(registry.ref_floor_ms()).max(commit.time().now_us() / 1_000)
+    registry.ref_floor_ms().max(commit.time().now_us() / 1_000)
 }
 
 /// An instance of a service. The slot holds its fixed properties, such as IP address and port. The second value holds

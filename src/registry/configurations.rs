@@ -188,6 +188,13 @@ impl Configurations {
         self.0.read().doubt_us
     }
 
+    /// Returns the highest time in µs that a change or the doubt has. A wrong clock may have put it into the future.
+    pub(crate) fn latest_us(&self) -> u64 {
+        let tables = self.0.read();
+        let modified = tables.entries.values().filter_map(|entry| Some(entry.current.as_ref()?.modified.time_us));
+        modified.chain(tables.by_age.last().map(|(number, _)| *number)).chain(tables.doubt_us).max().unwrap_or_default()
+    }
+
     /// Whether damage may have taken the latest change of a key. A later change removes that doubt.
     pub(crate) fn doubts(&self, key: &Key) -> bool {
         let Some(doubt_us) = self.doubt_us() else { return false };

@@ -63,7 +63,9 @@ impl Publisher {
         let named = self.named_user.as_deref().map(str::trim).filter(|name| !name.is_empty());
         let named = named.map(|name| name.chars().take(MAX_USER_CHARS).collect::<String>().into());
         let (user, address) = (self.admitted.user().cloned().or(named), self.address.to_canonical());
-        Signature { time_us: app.commit.time().stamp().time_us, user, address }
+        // A change only ends the doubt about its key if it is not dated before the damage.
+        let time_us = crate::commit::date_us().max(app.registry.configurations().doubt_us().unwrap_or_default());
+        Signature { time_us, user, address }
     }
 
     pub(super) async fn run(&self, app: &App, change: ConfigurationChange) -> Result<Outcome> {

@@ -6,7 +6,7 @@ use std::collections::HashMap;
 
 use crate::api::App;
 use crate::commit::room::NO_COMPACTION;
-use crate::commit::wall_now_ms;
+use crate::commit::{clock_error_s, date_ms};
 use crate::journal::{Journal, Memo};
 use crate::model::journal::{Action, Entry, Kind, Subject};
 use crate::model::member::State;
@@ -20,12 +20,13 @@ const QUOTA_PERCENT: usize = 90;
 type Condition = fn(&App) -> Option<String>;
 
 /// The name of each trouble, how many times as long as an outage it has to last, and its condition.
-const TROUBLES: [(&str, u64, Condition); 6] = [
+const TROUBLES: [(&str, u64, Condition); 7] = [
     ("unfit", 1, |app| {
         Some(of_node(app, &app.unfit().map(|unfit| unfit.trouble.to_string()).or(app.cluster_trouble())?))
     }),
     ("leader", 1, |app| (!app.consensus.as_ref()?.has_leader()).then(|| "the cluster has no leader".to_owned())),
     ("member", 10, down),
+    ("clock", 1, wrong_clock),
     ("disk", 1, |app| {
         let room = app.commit.room();
         (room.survey().is_some() && room.limits().is_none()).then(|| of_node(app, NO_COMPACTION))
@@ -41,6 +42,12 @@ const TROUBLES: [(&str, u64, Condition); 6] = [
 
 fn of_node(app: &App, text: &str) -> String {
     format!("{}: {text}", app.members.own().address())
+}
+
+fn wrong_clock(app: &App) -> Option<String> {
+    let error_s = clock_error_s()?;
+    let (seconds, direction) = (error_s.unsigned_abs(), if error_s > 0 { "ahead of" } else { "behind" });
+    Some(of_node(app, &format!("the clock is {seconds} s {direction} most members, so this one uses their dates")))
 }
 
 fn down(app: &App) -> Option<String> {
@@ -78,7 +85,7 @@ impl Troubles {
                 Some(detail) => (Action::Began, self.open.entry(name.to_owned()).or_insert(detail.clone()).clone()),
                 None => (Action::Ended, self.open.remove(name).unwrap_or_default()),
             };
-            let entry = Entry { detail, ..Entry::new(wall_now_ms(), Subject::named(Kind::Trouble, name), action) };
+            let entry = Entry { detail, ..Entry::new(date_ms(), Subject::named(Kind::Trouble, name), action) };
             journal.record(vec![entry], vec![Memo { topic: TOPIC, key: name.to_owned(), value: found }]);
         }
     }

@@ -27,6 +27,9 @@ pub(crate) struct Watch {
     /// The names of a few of those subscribers.
     #[serde(skip)]
     pub(crate) waiting: Vec<String>,
+    /// How far the date has jumped forward since the loss, in ms.
+    #[serde(skip)]
+    pub(super) jumped_ms: i64,
 }
 
 /// A watch only moves forward through these. Times are Unix ms.
@@ -57,7 +60,19 @@ pub(crate) struct Sight {
 
 impl Watch {
     pub(super) fn new(loss: Loss, is_hearsay: bool) -> Self {
-        Self { loss, phase: Phase::Waiting, is_hearsay, subscribers: 0, waiting: Vec::new() }
+        Self { loss, phase: Phase::Waiting, is_hearsay, subscribers: 0, waiting: Vec::new(), jumped_ms: 0 }
+    }
+
+    /// Returns how many ms have really passed between the loss and the date `now_ms`.
+    fn age_ms(&self, now_ms: u64) -> u64 {
+        now_ms.saturating_add_signed(-self.jumped_ms).abs_diff(self.loss.at_ms)
+    }
+
+    fn adopt(&mut self, loss: Loss) {
+        if loss.at_ms.abs_diff(self.loss.at_ms) > SAME_LOSS_MS {
+            self.jumped_ms = 0;
+        }
+        self.loss = loss;
     }
 
     pub(crate) fn is_open(&self) -> bool {
@@ -70,11 +85,11 @@ impl Watch {
     }
 
     pub(super) fn is_due(&self, now_ms: u64, grace_ms: u64) -> bool {
-        self.phase == Phase::Waiting && now_ms.abs_diff(self.loss.at_ms) >= grace_ms
+        self.phase == Phase::Waiting && self.age_ms(now_ms) >= grace_ms
     }
 
     pub(super) fn is_outdated(&self, now_ms: u64) -> bool {
-        now_ms.abs_diff(self.loss.at_ms) >= LONGEST_MS
+        self.age_ms(now_ms) >= LONGEST_MS
     }
 
     fn entry(&self, at_ms: u64, action: Action) -> Entry {
@@ -86,7 +101,7 @@ impl Watch {
     pub(super) fn enter(&mut self, phase: Phase) -> Option<Entry> {
         let entry = match (&self.phase, &phase) {
             (Phase::Waiting, Phase::Open { at_ms }) => {
-                let seconds = at_ms.abs_diff(self.loss.at_ms) / 1_000;
+                let seconds = self.age_ms(*at_ms) / 1_000;
                 let detail = format!("no usable instance for {seconds} s, subscribers: {}", self.subscribers);
                 let (instance, cause) = (Some(self.loss.instance.clone()), Some(self.loss.cause));
                 Some(Entry { instance, cause, detail, ..self.entry(*at_ms, Action::Began) })
@@ -103,7 +118,7 @@ impl Watch {
     /// Returns the entry for the end of the watch, if it was an outage.
     pub(super) fn end(&self, now_ms: u64, is_back: bool) -> Option<Entry> {
         let ended = self.is_open().then(|| self.entry(now_ms, Action::Ended))?;
-        let detail = format!("an instance is usable again after {} s", now_ms.abs_diff(self.loss.at_ms) / 1_000);
+        let detail = format!("an instance is usable again after {} s", self.age_ms(now_ms) / 1_000);
         Some(if is_back { Entry { detail, ..ended } } else { Entry { cause: Some(Why::Age), ..ended } })
     }
 
@@ -124,11 +139,12 @@ impl Watch {
             // What the others have seen replaces this watch. An outage that they don't have is over.
             let witness = others().filter(|other| !other.is_hearsay).max_by_key(|other| is_near(other, self));
             let is_over = sights.iter().any(|sight| sight.is_settled && sight.watch.is_none())
-                && now_ms.abs_diff(self.loss.at_ms) >= NOTICED_MS;
+                && self.age_ms(now_ms) >= NOTICED_MS;
             if witness.map_or(is_over, |witness| !is_near(witness, self)) {
                 entries.extend(self.is_open().then(|| self.entry(now_ms, Action::Ended)));
                 let Some(witness) = witness else { return false };
-                (self.loss, self.phase) = (witness.loss.clone(), Phase::Waiting);
+                self.adopt(witness.loss.clone());
+                self.phase = Phase::Waiting;
             }
             self.is_hearsay = witness.is_none();
         }
@@ -142,7 +158,7 @@ impl Watch {
             (!is_dismissed, !watch.is_open(), is_guess, loss.is_orderly, loss.at_ms, loss.instance.clone())
         };
         if let Some(best) = others().filter(is_same).chain([&*self]).min_by_key(rank).cloned() {
-            self.loss = best.loss;
+            self.adopt(best.loss);
             if best.phase > self.phase {
                 entries.extend(self.enter(best.phase));
             }

@@ -72,7 +72,7 @@ pub fn import(job: &Job<'_>, from: Option<&Path>, merge: bool) -> Result<Importe
     let is_empty = rows.0.is_empty();
     let kinds = incoming.counts();
     check_member(job, &rows, &incoming)?;
-    let now_us = wall_now_ms().saturating_add(report.ahead_ms).saturating_mul(1_000);
+    let now_us = wall_now_ms().saturating_mul(1_000);
     let changes = if is_empty { Vec::new() } else { merge::prepare(&rows, &mut incoming, now_us) };
     let position = RowKey::Setting(SettingKey::RaftPosition);
     if rows.0.contains_key(&position) {
