@@ -53,7 +53,7 @@ use crate::registry::{Change, Registry, RowCursor};
 /// Counters of reads and writes on disk.
 pub use crate::store::StoreStats;
 use crate::store::{self, Progress, RestoreReport, Store};
-pub(crate) use crate::store::{claim, room};
+pub(crate) use crate::store::{claim, replace_file, room};
 use answers::Waiter;
 pub(crate) use answers::take_outcomes_together;
 pub(crate) use author::Author;

@@ -400,6 +400,7 @@ impl Consensus {
             inner.may_be_succeeded.store(true, Ordering::Release);
             inner.wake.notify_one();
         }
+        let room = inner.base.ledger.room();
         match envelope.request {
             Request::GroupStatus => Response::GroupStatus(inner.group_status().await),
             _ if envelope.lineage != lineage => Response::AnotherGroup,
@@ -407,7 +408,7 @@ impl Consensus {
             // openraft stands still, and its queue of messages has no limit.
             _ if inner.condition.log_hangs.load(Ordering::Relaxed) => Response::Closed,
             // The leader sends the entries again. Heartbeats go on meanwhile.
-            Request::Append(request) if !request.entries.is_empty() && inner.base.ledger.room().is_overrun() => {
+            Request::Append(request) if !request.entries.is_empty() && (room.is_overrun() || room.sits_out()) => {
                 Response::Closed
             }
             Request::Vote(_) if inner.is_copy(&envelope.from, envelope.id).await => Response::AnotherGroup,

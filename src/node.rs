@@ -267,7 +267,7 @@ fn serve(runtime: &Runtime, setup: ServerSetup, hangups: Signal) -> Result<()> {
         let stop = signals::stop_requested()?;
         announce(&listener, &app, &config);
         fitness::start(&app);
-        tokio::spawn(configurations::prune::run(app.clone()));
+        tokio::spawn(configurations::prune::run(app.clone(), restore::data_dir(&config)));
         tokio::spawn(outages::run(app.clone()));
         tokio::spawn(notifications::run(app.clone()));
         app.console.restart.serve(restore::wall_now_ms());

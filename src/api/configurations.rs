@@ -50,8 +50,7 @@ pub(crate) struct Shared {
     pub(crate) settings: ConfigurationSettings,
     /// The bytes that publications under way will add.
     promised_bytes: AtomicUsize,
-    /// This is locked while history is removed, so that many publishers don't make room at once.
-    pruning: Mutex<()>,
+    pruner: prune::Pruner,
     /// This is locked while a large publication is stored, so that only one at a time exceeds the quota.
     storing: Mutex<()>,
     /// This is locked while an archive is imported or a plan is made.
@@ -67,7 +66,7 @@ impl Shared {
         Self {
             settings,
             promised_bytes: AtomicUsize::new(0),
-            pruning: Mutex::default(),
+            pruner: prune::Pruner::default(),
             storing: Mutex::default(),
             importing: Mutex::default(),
             awaits_preload: AtomicBool::new(false),

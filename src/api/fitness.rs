@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-use super::App;
+use super::{App, room};
 use crate::cluster::links::{Link, Pulse};
 use crate::commit::{compare_clocks, date_ms, wall_now_ms};
 use crate::consensus::Consensus;
@@ -95,7 +95,7 @@ pub(crate) fn pulse(app: &App) -> Pulse {
 }
 
 fn log_failure(app: &App) -> Option<Arc<str>> {
-    app.consensus.as_ref().and_then(Consensus::log_failure)
+    app.consensus.as_ref().and_then(Consensus::log_failure).or_else(|| room::lack_of_member(app))
 }
 
 /// Begins to judge this member. Call this before the node answers its first request.
@@ -103,12 +103,14 @@ pub(crate) fn start(app: &Arc<App>) {
     if let Some(cluster) = &app.cluster {
         tokio::spawn(Arc::clone(cluster.peers()).watch_links());
     }
+    room::compare_disks(app);
     let (app, mut judge) = (Arc::clone(app), Judge::default());
     *app.state().unfit.write() = judge.look(&signs(&app), 0);
     tokio::spawn(async move {
         // The looks are the clock, so a pause of the whole process counts against nothing.
         for looks in 1_u64.. {
             tokio::time::sleep(Duration::from_millis(LOOK_MS)).await;
+            room::compare_disks(&app);
             let signs = signs(&app);
             if let Some(cluster) = &app.cluster {
                 compare_clocks(&cluster.peers().links.clocks_ms(), signs.links.len() + 1);

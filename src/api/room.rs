@@ -1,7 +1,9 @@
 //! Keeps what clients store within the room on the disks (see `store::room`).
 //!
-//! All members store all data, so the member with the least room decides. A member whose disk is too
-//! full for any compaction has no say: nothing that the others give up would help it.
+//! A cluster is only short of room if a majority of its members is. Any other member's shortage is its own: it becomes
+//! unfit when its disk is full, and the others go on.
+
+mod majority;
 
 use std::path::Path;
 use std::sync::Arc;
@@ -12,19 +14,23 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use super::App;
-use crate::cluster::Cluster;
+use super::state::NodeState;
+use crate::cluster::links::Link;
 use crate::commit;
 pub(crate) use crate::commit::room::Survey;
-use crate::commit::room::{Bound, DiskLimits, NO_COMPACTION, Room, strain, with_advice};
+use crate::commit::room::{Bound, Fullness, NO_COMPACTION, Room, strain, with_advice};
 use crate::config::OnFailure;
 use crate::error::{Error, Result};
 use crate::model::MAX_ROW_BYTES;
 use crate::model::command::Command;
+pub(super) use majority::{Disk, Disks};
 
 /// How long a publication waits in all for copies that only keep the folder small.
 pub(super) const SHORT_WAIT: Duration = Duration::from_secs(2);
 /// How long each of its commands waits for copies that keep the disk from filling.
 const LONG_WAIT: Duration = Duration::from_secs(30);
+/// A copy that is due begins within this time, unless it can't.
+const IDLE_WAIT: Duration = Duration::from_secs(3);
 const PAUSE: Duration = Duration::from_millis(10);
 /// The pause between the commands of a large publication while a member catches up.
 const STRAGGLER_PAUSE: Duration = Duration::from_millis(100);
@@ -51,28 +57,58 @@ pub(crate) struct Quota {
 }
 
 impl Quota {
-    pub(crate) fn new(setting: usize, room: &Room, cluster: Option<&Cluster>) -> Self {
-        let Some((limits, whose)) = least_disk(room, cluster, str::to_owned) else {
+    pub(crate) fn new(state: &NodeState, room: &Room) -> Self {
+        Self::within(state.configurations.settings.quota_bytes, &disks(state, room), room.live().others)
+    }
+
+    /// Returns what `disks` leave of the `setting` beside so many bytes of other rows.
+    pub(super) fn within(setting: usize, disks: &Disks, others: u64) -> Self {
+        // While no compaction fits, erasing frees nothing, and growth is refused anyway.
+        let (Some(disk), None) = (&disks.limiting, &disks.tight) else {
             return Self { bytes: setting, peak_bytes: usize::MAX, limited_by: None };
         };
-        let left = |limit: u64| usize::try_from(limit.saturating_sub(room.live().others)).unwrap_or(usize::MAX);
-        let bytes = setting.min(left(limits.planned));
-        Self { bytes, peak_bytes: left(limits.most), limited_by: (bytes < setting).then_some(whose) }
+        let left = |limit: u64| usize::try_from(limit.saturating_sub(others)).unwrap_or(usize::MAX);
+        let bytes = setting.min(left(disk.limits.planned));
+        Self { bytes, peak_bytes: left(disk.limits.most), limited_by: (bytes < setting).then(|| disk.owner().into()) }
     }
 }
 
-fn least_disk<T>(room: &Room, cluster: Option<&Cluster>, name: impl Fn(&str) -> T) -> Option<(DiskLimits, T)> {
-    let of_peers = cluster.and_then(|cluster| cluster.peers().links.least_disk(&name));
-    room.limits()
-        .map(|limits| (limits, name("this node")))
-        .into_iter()
-        .chain(of_peers)
-        .min_by_key(|(limits, _)| *limits)
+fn own_disk(room: &Room) -> Option<Disk> {
+    room.limits().map(|limits| Disk { limits, member: None })
+}
+
+fn disks(state: &NodeState, room: &Room) -> Disks {
+    state.disks.read().clone().unwrap_or_else(|| Disks::alone(own_disk(room)))
+}
+
+/// Works out what the disks of the members allow. Requests read the result, so call this several times a second.
+pub(super) fn compare_disks(app: &App) {
+    let Some(cluster) = &app.cluster else { return };
+    let (links, others, room) = (&cluster.peers().links, app.members.others(), app.commit.room());
+    let (mut present, mut able) = (vec![own_disk(room)], 0);
+    for address in others.iter().map(|member| member.address()) {
+        let (limits, is_able) = match links.get(&address) {
+            Some(Link::Answers(pulse)) => (pulse.disk, !pulse.cannot_store),
+            Some(Link::Older) => (None, true),
+            _ if links.detour(&address).is_some() => (None, true),
+            _ => continue,
+        };
+        present.push(limits.map(|limits| Disk { limits, member: Some(address.into()) }));
+        able += usize::from(is_able);
+    }
+    room.is_dispensable.store(refuses(app) && able * 2 > others.len() + 1, Relaxed);
+    *app.state().disks.write() = (!others.is_empty()).then(|| Disks::of_cluster(present, others.len() + 1));
+}
+
+/// Returns why this member can't keep up with its peers, if its disk is full.
+pub(super) fn lack_of_member(app: &App) -> Option<Arc<str>> {
+    let is_full = app.state().disks.read().is_some() && app.commit.room().fullness() == Fullness::Full;
+    (is_full && refuses(app)).then(|| with_advice(NO_COMPACTION).into())
 }
 
 impl App {
     pub(crate) fn quota(&self) -> Quota {
-        Quota::new(self.state().configurations.settings.quota_bytes, self.commit.room(), self.cluster.as_deref())
+        Quota::new(self.state(), self.commit.room())
     }
 }
 
@@ -83,8 +119,6 @@ pub(crate) struct StoreView {
     pub(crate) rows: usize,
     pub(crate) queued_writes: u64,
     pub(crate) survey: Option<Survey>,
-    /// The size of the damaged files that have given way.
-    pub(crate) removed_bytes: u64,
 }
 
 pub(crate) fn store_view(app: &App) -> StoreView {
@@ -94,18 +128,17 @@ pub(crate) fn store_view(app: &App) -> StoreView {
         rows: app.registry.row_count(),
         queued_writes: status.queue_len(),
         survey: room.survey(),
-        removed_bytes: room.removed_bytes.load(Relaxed),
     }
 }
 
 /// Warns if the disk of the data folder `dir` can't carry the quota.
 pub(crate) fn warn_if_small(app: &App, dir: &Path) {
     let (survey, quota) = (Survey::of_files(dir), app.state().configurations.settings.quota_bytes as u64);
-    let (has, needs) = (survey.capacity(), survey.capacity_for(quota));
+    let (has, needs) = (survey.capacity_of_store(), survey.capacity_for(quota));
     if has < needs {
         tracing::warn!(
             "the disk has {} MiB for this node, but a quota of {} MiB (nacre.configurations.quota-bytes) needs {} MiB; \
-             the node keeps less history, and fewer configurations fit",
+             less history and fewer configurations fit on it",
             has / MIB,
             quota / MIB,
             needs.div_ceil(MIB)
@@ -113,14 +146,16 @@ pub(crate) fn warn_if_small(app: &App, dir: &Path) {
     }
 }
 
-/// Fails if `command` adds so much to instances or services that a compaction might no longer fit. The room between
-/// [`DiskLimits::planned`] and [`DiskLimits::most`] is reserved for them, however large the configurations are.
+/// Fails if `command` adds so much to instances or services that a compaction might no longer fit. The room between the
+/// planned size and the largest one is reserved for them, however large the configurations are.
 pub(super) fn check_growth(app: &App, command: &Command) -> Result<()> {
-    let (room, cluster) = (app.commit.room(), app.cluster.as_deref());
-    let live = room.live();
-    let is_over = |limits: DiskLimits, bytes: u64| {
-        let others = live.others.saturating_add(bytes);
-        others > limits.most.saturating_sub(live.texts).max(limits.most - limits.planned.min(limits.most))
+    let room = app.commit.room();
+    let (Disks { limiting, tight }, live) = (disks(app.state(), room), room.live());
+    // A member that has room keeps its clients, even if it is the last one.
+    let is_tight = tight.is_some() && room.fullness() != Fullness::Fits;
+    let limiting = if tight.is_some() { own_disk(room).filter(|_| !is_tight) } else { limiting };
+    let is_over = |Disk { limits, .. }: &Disk, bytes: u64| {
+        live.others.saturating_add(bytes) > limits.most.saturating_sub(limits.planned.min(live.texts + live.history))
     };
     // Only a batch can add much at once. Finding out how much takes as long as the command itself.
     let at_most = match command {
@@ -128,17 +163,23 @@ pub(super) fn check_growth(app: &App, command: &Command) -> Result<()> {
         Command::Exchange { register, .. } => (register.len() * MAX_ROW_BYTES) as u64,
         _ => 0,
     };
-    if !least_disk(room, cluster, |_| ()).is_some_and(|(limits, ())| is_over(limits, at_most)) || !refuses(app) {
+    if !(is_tight || limiting.as_ref().is_some_and(|disk| is_over(disk, at_most))) || !refuses(app) {
         return Ok(());
     }
-    let bytes = commit::growth(&app.registry, command);
-    let full = least_disk(room, cluster, str::to_owned).filter(|(limits, _)| bytes > 0 && is_over(*limits, bytes));
-    let Some((limits, whose)) = full else { return Ok(()) };
+    // Without any space, the committer gives the answer. Its failure also fails the readiness probe.
+    let is_up_to_store = app.commit.status().failure().is_some() || room.survey().is_some_and(|own| own.is_exhausted());
+    let why = match (commit::growth(&app.registry, command), limiting) {
+        (bytes, _) if bytes == 0 || is_up_to_store => return Ok(()),
+        (_, None) => format!("the store takes no new instances or services: {}", with_advice(NO_COMPACTION)),
+        (bytes, Some(disk)) if is_over(&disk, bytes) => format!(
+            "the disk of {} has no space for more than {} bytes of data; remove some, or make the disk larger",
+            disk.owner(),
+            disk.limits.most
+        ),
+        _ => return Ok(()),
+    };
     app.state().given_way.registrations.fetch_add(1, Relaxed);
-    Err(Error::Storage(format!(
-        "the disk of {whose} has no space for more than {} bytes of data; remove some, or make the disk larger",
-        limits.most
-    )))
+    Err(Error::Storage(why))
 }
 
 /// Whether changes are refused for lack of room. The operator may prefer to keep them in memory.
@@ -153,24 +194,38 @@ pub(super) async fn yield_to_stragglers(app: &App) {
     }
 }
 
+/// Fails if no majority has the space for a publication. It `grows` if it adds to the current texts.
+fn check_publication(app: &App, grows: bool) -> Result<()> {
+    let Some(disk) = disks(app.state(), app.commit.room()).tight else { return Ok(()) };
+    if refuses(app) && app.commit.status().failure().is_none() && (grows || disk.limits.fullness == Fullness::Full) {
+        return Err(refusal(app, &with_advice(&format!("{NO_COMPACTION} on the disk of {}", disk.owner()))));
+    }
+    Ok(())
+}
+
 /// Waits until the copies have caught up, so that the next command of a publication fits. The publication has waited
-/// long enough for a small folder at `patient_until`. It `grows` if it adds to the current texts.
+/// long enough for a small folder at `patient_until`.
 pub(super) async fn wait_for_room(app: &App, patient_until: Instant, grows: bool) -> Result<()> {
-    let (room, deadline) = (app.commit.room(), Instant::now() + LONG_WAIT);
-    let why = loop {
-        // After a failure, the committer gives the answer.
-        let Some(survey) = room.survey().filter(|_| app.commit.status().failure().is_none()) else { return Ok(()) };
+    let (room, began) = (app.commit.room(), Instant::now());
+    let mut last_busy = began;
+    loop {
+        check_publication(app, grows)?;
         let bound = if Instant::now() < patient_until { Bound::Data } else { Bound::Disk };
-        match room.limits() {
-            None if refuses(app) && (grows || survey.is_nearly_full()) => {
-                break with_advice(NO_COMPACTION);
-            }
-            None => return Ok(()),
-            Some(_) if room.strain(bound) < strain::WAIT => return Ok(()),
-            Some(_) if Instant::now() >= deadline => break "compactions can't keep up, try again later".to_owned(),
-            Some(_) => sleep(PAUSE).await,
+        let can_copy = room.fullness() == Fullness::Fits && app.commit.status().failure().is_none();
+        if !can_copy || room.strain(bound) < strain::WAIT {
+            return Ok(());
         }
-    };
+        if room.will_free() {
+            last_busy = Instant::now();
+        }
+        if last_busy.elapsed() >= IDLE_WAIT || began.elapsed() >= LONG_WAIT {
+            return Err(refusal(app, "compactions can't keep up, try again later"));
+        }
+        sleep(PAUSE).await;
+    }
+}
+
+fn refusal(app: &App, why: &str) -> Error {
     app.state().given_way.publications.fetch_add(1, Relaxed);
-    Err(Error::Storage(format!("the store takes no publications: {why}")))
+    Error::Storage(format!("the store takes no publications: {why}"))
 }

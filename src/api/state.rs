@@ -13,7 +13,7 @@ use super::current::Rounds;
 use super::fitness::Unfit;
 use super::notifications::Notifications;
 use super::outages::Outages;
-use super::room::GivenWay;
+use super::room::{Disks, GivenWay};
 use super::survey::MAX_SURVEYS;
 use super::survey::clients::Connections;
 use crate::config::{AddedSettings, Config, JournalSettings, Parsed, StoreSettings, V1Like};
@@ -36,6 +36,8 @@ pub(crate) struct NodeState {
     pub(super) survey_turns: Arc<Semaphore>,
     /// The latest verdict on this member. `None` while it is fit.
     pub(crate) unfit: RwLock<Option<Unfit>>,
+    /// What the disks of the members allow. It is `None` on a node without peers.
+    pub(super) disks: RwLock<Option<Disks>>,
     pub(crate) given_way: GivenWay,
     pub(super) rounds: Arc<Rounds>,
     pub(super) searches_of_watches: WorkQueue,
@@ -67,6 +69,7 @@ impl NodeState {
             connections: OnceLock::new(),
             survey_turns: Arc::new(Semaphore::new(MAX_SURVEYS)),
             unfit: RwLock::default(),
+            disks: RwLock::default(),
             given_way: GivenWay::default(),
             rounds: Arc::default(),
             searches_of_watches: super::watches::queue(),

@@ -22,7 +22,8 @@ pub(crate) struct Pulse {
     pub(crate) applied: Option<u64>,
     /// The peers that answer it directly.
     pub(crate) reaches: Vec<String>,
-    /// What its disk can carry.
+    /// What its disk can carry. Release 0.2.0 erases history down to what it reads as `disk`, so that name is not sent.
+    #[serde(rename = "limits", alias = "disk")]
     pub(crate) disk: Option<DiskLimits>,
     /// Whether writes to its store or its Raft log fail.
     pub(crate) cannot_store: bool,
@@ -60,8 +61,6 @@ impl Link {
 #[derive(Default)]
 pub(crate) struct Links {
     links: RwLock<BTreeMap<String, Link>>,
-    /// What each disk can carry. A member that is away will need the data too, so its last report still counts.
-    disks: RwLock<BTreeMap<String, DiskLimits>>,
     /// The system clock of each peer that answers, and when its pulse has arrived.
     clocks: RwLock<BTreeMap<String, (u64, Instant)>>,
     /// Since when each peer that can't be reached in any way has been silent.
@@ -75,11 +74,6 @@ impl Links {
 
     /// Records the state of a link. `None` forgets a member that has left.
     pub(crate) fn set(&self, address: &str, link: Option<Link>) {
-        if let None | Some(Link::Answers(_) | Link::Older) = link {
-            let mut disks = self.disks.write();
-            disks.remove(address);
-            disks.extend(link.as_ref().and_then(|link| Some((address.to_owned(), link.pulse()?.disk?))));
-        }
         match link.as_ref().and_then(|link| link.pulse()?.clock_ms) {
             Some(clock_ms) => self.clocks.write().insert(address.to_owned(), (clock_ms, Instant::now())),
             None => self.clocks.write().remove(address),
@@ -100,11 +94,6 @@ impl Links {
     pub(crate) fn silence(&self, address: &str) -> Option<Duration> {
         let since = self.silent.read().get(address).copied();
         since.map(|since| since.elapsed()).filter(|_| self.detour(address).is_none())
-    }
-
-    /// Returns what the smallest disk among the peers can carry, and passes the address of that peer to `name`.
-    pub(crate) fn least_disk<T>(&self, name: impl Fn(&str) -> T) -> Option<(DiskLimits, T)> {
-        self.disks.read().iter().min_by_key(|(_, limits)| **limits).map(|(address, limits)| (*limits, name(address)))
     }
 
     /// Whether a peer says that it is in touch with a working leader of the Raft group.

@@ -170,7 +170,7 @@ words! {
     quota_in_force: "Quota in force" / "生效的配额";
     limited_by_disk: "limited by a disk" / "受磁盘限制";
     given_way: "Evicted or refused" / "已清理或拒绝";
-    given_way_counts: "{} entries of the history, {} publications, {} registrations, {} of damaged files" / "{} 条历史记录，{} 次发布，{} 次注册，{} 损坏文件";
+    given_way_counts: "{} entries of the history, {} publications, {} registrations" / "{} 条历史记录，{} 次发布，{} 次注册";
     compacted_at: "compacted at {}" / "达到 {} 时压缩";
     batching: "Batching" / "批量写入";
     rows_per_batch: "{} rows per batch" / "每批 {} 行";

@@ -90,6 +90,11 @@ pub(super) fn finish(
     Restart::new(report.clone(), restored, started_ms)
 }
 
+/// Returns the data folder, unless the node stores nothing.
+pub(super) fn data_dir(config: &Config) -> Option<std::path::PathBuf> {
+    (durability(config) != Durability::Off).then(|| config.data_dir.clone())
+}
+
 /// Starts the journal for the committer that has just `started`, before anything changes the `registry`.
 pub(super) fn start_journal(
     config: &Parsed,
@@ -98,7 +103,7 @@ pub(super) fn start_journal(
     feed: Arc<Feed>,
 ) -> Result<Journal> {
     let (parts, restored) = ((registry.clone(), started.commit.room().clone(), feed), &started.restored);
-    let dir = (durability(config) != Durability::Off).then(|| config.data_dir.clone());
+    let dir = data_dir(config);
     let JournalSettings { retention_days, max_bytes, .. } = config.added.journal;
     Journal::start(journal::Options { dir, retention_ms: retention_days * 86_400_000, max_bytes }, parts, restored)
 }

@@ -121,8 +121,11 @@ impl Unlisted {
         state.of(service).map(|(key, record)| (key.clone(), record.instance.clone())).collect()
     }
 
+    /// Lets the records grow to so many bytes on the disk. A lower limit removes none, but each new one displaces another.
     pub(crate) fn limit_disk(&self, bytes: usize) {
-        self.state.write().max_disk_bytes = Some(bytes);
+        let mut state = self.state.write();
+        let taken = state.bytes - state.queues.iter().map(Queue::len).sum::<usize>() * (RECORD_BYTES - ROW_BYTES);
+        state.max_disk_bytes = Some(bytes.max(taken.min(state.max_disk_bytes.unwrap_or(usize::MAX))));
     }
 
     /// Whether `is_wanted` returns true for a removed or expired instance of the service.
@@ -342,9 +345,15 @@ mod tests {
         assert!((500..MAX_BYTES / 60_000).contains(&unlisted.len()), "{}", unlisted.len());
         let is_kept = |ip| unlisted.get(&key(ip)).is_some();
         assert_eq!(["drained", "hidden", "1", "1000"].map(is_kept), [true, true, false, true]);
-        unlisted.limit_disk(200_000);
-        forget(&unlisted, 1_000);
-        assert_eq!((unlisted.len(), is_kept("drained"), is_kept("1000")), (4, true, true));
+        (900..1_000).for_each(|number| unlisted.remove(&key(&number.to_string())));
+        let count = unlisted.len();
+        for new in ["901", "902", "903"] {
+            unlisted.limit_disk(200_000);
+            assert_eq!(unlisted.overdue(1_000, 1), []);
+            unlisted.put(key(new), large.clone(), 1_000);
+            forget(&unlisted, 1_000);
+            assert_eq!((unlisted.len(), is_kept("drained"), is_kept(new)), (count, true, true));
+        }
     }
 
     #[test]

@@ -116,7 +116,7 @@ impl Store {
         survey.live = disk.compactor.live.unwrap_or(Live { others: rows * disk.totals.row_bytes(), ..Live::default() });
         survey.is_lavish = compact_min_bytes > COMPACT_MIN_BYTES || compact_factor > COMPACT_FACTOR;
         (survey.store, survey.copy) = (store, disk.log.unfinished_copy().map_or(0, |copy| copy.file_bytes()));
-        let survey = self.room.measure(&self.options.dir, survey, now_ms);
+        let survey = self.room.measure(&self.options.dir, survey);
         self.stats.row_bytes.store(survey.live.all() / rows.max(1), Relaxed);
 
         let compactor = &mut disk.compactor;

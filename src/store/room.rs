@@ -4,21 +4,15 @@
 //! agreed rows into a snapshot. Each *copy* needs free space before it frees any. [`Room`] is what the store, Raft and
 //! the use cases know of that space. The committer measures the data folder in a [`Survey`], and all others read it.
 //!
-//! When room gets short, things give way in this order:
-//!
-//! 1. Outdated rows and Raft log entries. They have an allowance, and a copy begins when half of it is used. The records
-//!    of departed instances have one too.
-//! 2. The speed of publications, which wait while the copies are behind.
-//! 3. Damaged files that earlier starts have kept, and the journal.
-//! 4. The history of configurations, and then their growth, because the quota follows [`DiskLimits::planned`].
-//! 5. The growth of instances and services, at [`DiskLimits::most`].
+//! Outdated rows and Raft log entries have an allowance. A copy begins when half of it is used, and publications wait
+//! while the copies are behind. All else is a limit for growth, see [`DiskLimits`]. Nothing is removed for lack of room,
+//! because other programs change the free space.
 //!
 //! Only one copy is made at a time, so all use the same free space. A snapshot that arrives from the leader is one too.
 
 mod files;
 mod survey;
 
-use std::collections::VecDeque;
 use std::fs::File;
 use std::path::Path;
 use std::sync::atomic::Ordering::Relaxed;
@@ -31,10 +25,8 @@ use tokio::sync::OwnedMutexGuard;
 
 use survey::LEAST_BYTES;
 pub(super) use survey::on_disk;
-pub(crate) use survey::{Bound, DiskLimits, Live, Survey, strain};
+pub(crate) use survey::{Bound, DiskLimits, Fullness, Live, Survey, strain};
 
-/// The limits only fall when the disk has been smaller for this many ms, because what gives way can't be brought back.
-const STEADY_MS: u64 = 10_000;
 /// This many bytes stand for "no limit". Sums and percentages of them still fit into 64 bits.
 const UNLIMITED: u64 = 1 << 50;
 
@@ -68,21 +60,16 @@ pub(crate) struct Room {
     /// Whether another member is catching up. It can only succeed if the log outlasts the snapshot that it installs, so
     /// the leader keeps its log longer, and large publications slow down.
     pub(crate) has_straggler: AtomicBool,
-    /// The size of the damaged files that have given way since the start.
-    pub(crate) removed_bytes: AtomicU64,
+    /// Whether a majority can store without this member.
+    pub(crate) is_dispensable: AtomicBool,
 }
 
 #[derive(Debug, Default)]
 struct State {
     survey: Option<Survey>,
-    /// The limits of the recent surveys with their times in Unix ms, the oldest first.
-    recent: VecDeque<(u64, DiskLimits)>,
-    /// The highest of them. Every registration reads it.
     limits: Option<DiskLimits>,
     /// The size of the live data when no snapshot was last being installed.
     settled: Live,
-    /// Since when the disk has been too small for the kept damaged files, in Unix ms.
-    crowded_ms: Option<u64>,
 }
 
 impl Room {
@@ -103,8 +90,7 @@ impl Room {
         self.state.lock().survey
     }
 
-    /// Returns how much live data the disk can carry. Returns `None` if giving something up would not help: nothing is
-    /// stored, or the disk is too full for a copy all the same.
+    /// Returns how much live data the disk can carry. There are no limits if nothing is stored.
     pub(crate) fn limits(&self) -> Option<DiskLimits> {
         self.state.lock().limits
     }
@@ -114,15 +100,19 @@ impl Room {
         self.state.lock().settled
     }
 
-    /// Returns how many bytes the live data leave for the journal. If nothing would be gained by its giving way, that is
-    /// its present size.
+    pub(crate) fn fullness(&self) -> Fullness {
+        self.limits().map(|limits| limits.fullness).unwrap_or_default()
+    }
+
+    /// Whether this member takes no entries of the Raft log, because they would fill its disk and the others can go on.
+    pub(crate) fn sits_out(&self) -> bool {
+        self.is_dispensable.load(Relaxed) && self.fullness() == Fullness::Full
+    }
+
+    /// Returns the size in bytes up to which the journal may grow.
     pub(crate) fn left_for_journal(&self) -> u64 {
-        let state = self.state.lock();
-        match (state.survey, state.limits) {
-            (Some(survey), Some(limits)) => limits.planned.saturating_sub(state.settled.all()) * survey.shares(),
-            (Some(survey), None) => survey.journal,
-            (None, _) => UNLIMITED,
-        }
+        let left = self.survey().map_or(UNLIMITED, |survey| survey.left_for_journal(self.live().all()));
+        if self.fullness() == Fullness::Fits { left } else { 0 }
     }
 
     /// Returns how much of their allowance the outdated rows or the Raft log take, in percent.
@@ -134,8 +124,12 @@ impl Room {
     /// Whether the next entries of the Raft log have to wait, because a copy would otherwise not fit. The wait always
     /// ends: with the running copy, the sending of a replaced snapshot, or the installation of a received one.
     pub(crate) fn is_overrun(&self) -> bool {
-        let will_free = || self.is_copying() || self.survey().is_some_and(|survey| survey.unnamed > 0);
-        self.is_installing() || (self.strain(Bound::Disk) >= strain::STOP && will_free())
+        self.is_installing() || (self.strain(Bound::Disk) >= strain::STOP && self.will_free())
+    }
+
+    /// Whether something is under way that frees space at its end.
+    pub(crate) fn will_free(&self) -> bool {
+        self.is_copying() || self.survey().is_some_and(|survey| survey.unnamed > 0)
     }
 
     /// Whether outdated rows would fill the disk if their compaction waited any longer.
@@ -183,44 +177,28 @@ impl Room {
         self.open_files.lock().push(Arc::downgrade(file));
     }
 
-    /// Measures the data folder `dir`, and removes kept damaged files if the disk can't carry them. `survey` has what
-    /// only the store knows.
-    pub(super) fn measure(&self, dir: &Path, mut survey: Survey, wall_now_ms: u64) -> Survey {
+    /// Measures the data folder `dir`. `survey` has what only the store knows.
+    pub(super) fn measure(&self, dir: &Path, mut survey: Survey) -> Survey {
         let open = {
             let mut watched = self.open_files.lock();
             watched.retain(|file| file.strong_count() > 0);
             watched.iter().filter_map(Weak::upgrade).collect::<Vec<_>>()
         };
         files::measure(dir, &open, &mut survey);
-        let (limits, mut state) = (survey.limits(self.is_copying()), self.state.lock());
-        let is_news = limits.is_none() && (state.limits.is_some() || state.survey.is_none());
-        state.survey = Some(survey);
+        let (mut limits, has_fitted) = (survey.limits(), self.fullness() == Fullness::Fits);
+        if has_fitted && self.is_copying() {
+            // The running copy takes the space that the next one will have.
+            limits.fullness = Fullness::Fits;
+        }
+        if has_fitted && limits.fullness != Fullness::Fits {
+            tracing::warn!("{}", with_advice(NO_COMPACTION));
+        }
+        let mut state = self.state.lock();
+        (state.survey, state.limits) = (Some(survey), Some(limits));
         if !self.is_installing() {
             state.settled = survey.live;
         }
-        state.note(limits, wall_now_ms);
-        let is_crowded = survey.kept > 0 && limits.is_some() && !survey.carries_kept();
-        state.crowded_ms = is_crowded.then(|| state.crowded_ms.unwrap_or(wall_now_ms));
-        let must_remove = state.crowded_ms.is_some_and(|since_ms| since_ms.abs_diff(wall_now_ms) >= STEADY_MS);
-        drop(state);
-        if is_news {
-            tracing::warn!("{}", with_advice(NO_COMPACTION));
-        }
-        if must_remove && super::claim::check(dir).is_ok() {
-            self.removed_bytes.fetch_add(files::remove_oldest_kept(dir), Relaxed);
-        }
         survey
-    }
-}
-
-impl State {
-    /// Time without limits doesn't count towards [`STEADY_MS`], because somebody may just be freeing the disk.
-    fn note(&mut self, limits: Option<DiskLimits>, wall_now_ms: u64) {
-        let highest = |recent: &VecDeque<(u64, DiskLimits)>| recent.iter().map(|(_, limits)| *limits).max();
-        let counted = limits.or(highest(&self.recent)).unwrap_or(DiskLimits { planned: UNLIMITED, most: UNLIMITED });
-        self.recent.retain(|(at_ms, _)| at_ms.abs_diff(wall_now_ms) < STEADY_MS);
-        self.recent.push_back((wall_now_ms, counted));
-        self.limits = limits.and(highest(&self.recent));
     }
 }
 
@@ -245,24 +223,14 @@ pub(crate) fn with_advice(reason: &str) -> String {
     if !is_lack_of_space(reason) {
         return reason.to_owned();
     }
-    format!("{reason}; free some space, or stop the node and run `nacre store compact DATA --scratch FOLDER`")
+    format!(
+        "{reason}; free some space, make the disk larger, or stop the node and run `nacre store compact DATA --scratch FOLDER`"
+    )
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn the_limits_rise_at_once_and_fall_after_a_while() {
-        let mut state = State::default();
-        let (late, later) = (2 * STEADY_MS, 3 * STEADY_MS);
-        let steps = [(0, Some(5), Some(5)), (1, Some(9), Some(9)), (2, Some(1), Some(9)), (3, None, None)];
-        let more = [(late, None, None), (late + 1, Some(2), Some(9)), (later, Some(2), Some(2))];
-        for (at_ms, found, in_force) in steps.into_iter().chain(more) {
-            state.note(found.map(|bytes| DiskLimits { planned: bytes, most: bytes }), at_ms);
-            assert_eq!(state.limits.map(|limits| limits.planned), in_force, "at {at_ms} ms");
-        }
-    }
 
     #[test]
     fn only_a_full_disk_gets_the_advice() {

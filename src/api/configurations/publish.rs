@@ -210,7 +210,9 @@ pub(super) async fn commit(
     let _turn = if store_size(&new) > PIECES_BYTES { Some(shared(app).storing.lock().await) } else { None };
     let removals = terms.as_ref().map_or(&[][..], |terms| &terms.removals);
     let promise = Promise::make(app, table.growth(&drafts, &new, replaces, removals), store_size(&new))?;
-    let sender = Sender { app, by, terms, grows: promise.bytes > 0, patient_until: Instant::now() + room::SHORT_WAIT };
+    let unpaid = table.added_by(&drafts, &new, &condition, terms.is_some());
+    let mut sender =
+        Sender { app, by, terms, unpaid, grows: promise.bytes > 0, patient_until: Instant::now() + room::SHORT_WAIT };
     let mut outcome = sender.send(&drafts, &new, &condition).await;
     if outcome.as_ref().is_err_and(|error| Refusal::of(error) == Some(Refusal::MissingPiece)) && !pieces.is_empty() {
         // A text that was there has been pruned meanwhile.
@@ -224,7 +226,7 @@ pub(super) async fn commit(
     }
     let outcome = outcome?;
     // The history gives way afterwards, because a refused publication must change nothing.
-    prune::make_room(app).await;
+    prune::make_room(app, if matches!(outcome, Outcome::Outdated(_)) { 0 } else { sender.unpaid }).await;
     Ok(outcome)
 }
 
@@ -247,21 +249,29 @@ struct Sender<'a> {
     app: &'a App,
     by: &'a Publisher,
     terms: Option<Terms>,
+    /// The bytes of the publication for which no history has made room yet.
+    unpaid: usize,
     grows: bool,
     patient_until: Instant,
 }
 
 impl Sender<'_> {
     /// Stores the pieces, and publishes the drafts together with the last of them.
-    async fn send(&self, drafts: &[Draft], pieces: &[NumberedPiece], condition: &Condition) -> Result<Outcome> {
-        let (Self { app, by, .. }, mut waiting, mut bytes) = (self, Vec::new(), 0);
+    async fn send(&mut self, drafts: &[Draft], pieces: &[NumberedPiece], condition: &Condition) -> Result<Outcome> {
+        let (app, by, mut waiting, mut bytes, mut stored) = (self.app, self.by, Vec::new(), 0, 0);
         for piece in pieces {
             let size = store_size(std::slice::from_ref(piece));
             if bytes + size > PIECES_BYTES {
                 room::yield_to_stragglers(app).await;
                 self.wait_for_room().await?;
                 by.run(app, ConfigurationChange::Store(std::mem::take(&mut waiting))).await?;
-                bytes = 0;
+                stored += std::mem::take(&mut bytes);
+                // If the disk can't carry the pieces beside the history, the history has to give way beforehand.
+                if self.unpaid > 0 && app.registry.configurations().usage().bytes > app.quota().peak_bytes {
+                    let paid = self.unpaid.min(std::mem::take(&mut stored));
+                    self.unpaid -= paid;
+                    prune::make_room(app, paid).await;
+                }
             }
             waiting.push(piece.clone());
             bytes += size;
@@ -276,10 +286,6 @@ impl Sender<'_> {
     }
 
     async fn wait_for_room(&self) -> Result<()> {
-        // If the disk can't carry the pieces beside the history, the history has to give way beforehand.
-        if self.app.registry.configurations().usage().bytes > self.app.quota().peak_bytes {
-            prune::make_room(self.app).await;
-        }
         room::wait_for_room(self.app, self.patient_until, self.grows).await
     }
 }

@@ -5,7 +5,7 @@
 use std::collections::HashMap;
 
 use crate::api::App;
-use crate::commit::room::NO_COMPACTION;
+use crate::commit::room::{Fullness, NO_COMPACTION, with_advice};
 use crate::commit::{clock_error_s, date_ms};
 use crate::journal::{Journal, Memo};
 use crate::model::journal::{Action, Entry, Kind, Subject};
@@ -27,9 +27,8 @@ const TROUBLES: [(&str, u64, Condition); 7] = [
     ("leader", 1, |app| (!app.consensus.as_ref()?.has_leader()).then(|| "the cluster has no leader".to_owned())),
     ("member", 10, down),
     ("clock", 1, wrong_clock),
-    ("disk", 1, |app| {
-        let room = app.commit.room();
-        (room.survey().is_some() && room.limits().is_none()).then(|| of_node(app, NO_COMPACTION))
+    ("disk", 0, |app| {
+        (app.commit.room().fullness() != Fullness::Fits).then(|| of_node(app, &with_advice(NO_COMPACTION)))
     }),
     ("quota", 1, |app| {
         let is_tight = app.registry.configurations().usage().text_bytes() > app.quota().bytes / 100 * QUOTA_PERCENT;

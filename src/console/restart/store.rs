@@ -69,7 +69,6 @@ fn room(view: &View, survey: &Survey) -> Markup {
     let [entries, publications, registrations] =
         [&given_way.history_entries, &given_way.publications, &given_way.registrations]
             .map(|counter| number(counter.load(Ordering::Relaxed)));
-    let damaged = size(store_view(app).removed_bytes);
     let taken = size(api::configurations::usage(app).bytes as u64);
     html! {
         dt { (words.capacity) } dd #capacity { (size(survey.capacity())) " " small { (fill(words.taken, &[&size(survey.used + survey.kept)])) } }
@@ -77,7 +76,7 @@ fn room(view: &View, survey: &Survey) -> Markup {
             (size(quota.bytes as u64)) " " small { (fill(words.taken, &[&taken])) }
             @if quota.limited_by.is_some() { " " (badge(Severity::Warn, words.limited_by_disk)) }
         }
-        dt { (words.given_way) } dd #given-way { (fill(words.given_way_counts, &[&entries, &publications, &registrations, &damaged])) }
+        dt { (words.given_way) } dd #given-way { (fill(words.given_way_counts, &[&entries, &publications, &registrations])) }
     }
 }
 

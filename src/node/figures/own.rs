@@ -4,6 +4,7 @@ use super::{NodeMetrics, count_instances, flag, load};
 use crate::api::room::Quota;
 use crate::cluster::Cluster;
 use crate::cluster::figures::Calls;
+use crate::commit::room::Fullness;
 use crate::health::checks::params::CheckType;
 use crate::http::console::NACOS_VERSION;
 use crate::model::format;
@@ -70,12 +71,12 @@ fn disk(metrics: &NodeMetrics, page: &mut Page) {
     page.gauge("nacre_disk_used_bytes", "The node's own files: its data, and damaged files that it keeps.")
         .count(&[("kind", "data")], survey.used)
         .count(&[("kind", "damaged")], survey.kept);
-    page.gauge("nacre_disk_needed_bytes", "The capacity that the live data need without any history.")
-        .count(&[], survey.capacity_for(survey.live.texts + survey.live.others));
+    page.gauge("nacre_disk_needed_bytes", "The capacity that the node needs without any history.")
+        .count(&[], survey.capacity_for(survey.live.texts + survey.live.others) + survey.kept + survey.journal);
     page.gauge("nacre_disk_too_full", "1 while the disk is too full for a compaction, otherwise 0.")
-        .put(&[], flag(room.survey().is_some() && room.limits().is_none()));
-    page.counter("nacre_disk_removed_damaged_bytes_total", "Kept damaged files that were removed for lack of room.")
-        .count(&[], load(&room.removed_bytes));
+        .put(&[], flag(room.fullness() != Fullness::Fits));
+    page.counter("nacre_disk_removed_damaged_bytes_total", "Always 0, because only an operator removes damaged files.")
+        .count(&[], 0);
     page.counter("nacre_disk_given_way_total", "What was removed or refused because of the quota or the disk.")
         .count(&[("what", "history_entries")], load(&given_way.history_entries))
         .count(&[("what", "publications")], load(&given_way.publications))
@@ -85,7 +86,7 @@ fn disk(metrics: &NodeMetrics, page: &mut Page) {
 fn configurations(metrics: &NodeMetrics, page: &mut Page) {
     let (table, listeners) = (metrics.registry.configurations(), metrics.push.listeners());
     let (usage, setting) = (table.usage(), metrics.state.configurations.settings.quota_bytes);
-    let quota = Quota::new(setting, metrics.commit.room(), metrics.cluster.as_deref()).bytes;
+    let quota = Quota::new(&metrics.state, metrics.commit.room()).bytes;
     page.gauge("nacre_configurations", "Current texts, beta texts, other variants and entries of the history.")
         .count(&[("kind", "current")], usage.current as u64)
         .count(&[("kind", "beta")], usage.betas as u64)

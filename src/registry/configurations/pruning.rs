@@ -4,10 +4,10 @@
 //! with the most. A key loses its oldest entry first, and keeps its last ten while any other key has more.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BinaryHeap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, BinaryHeap, VecDeque};
 
-use super::{Configurations, Tables, weight};
-use crate::model::configuration::{Key, RecordKey, Revision, TextId};
+use super::{Configurations, Tables, texts, weight};
+use crate::model::configuration::{Condition, Draft, Key, NumberedPiece, Record, RecordKey, Revision, TextId};
 
 /// A key keeps this many entries while any other key has more.
 const LAST_ENTRIES: usize = 10;
@@ -80,24 +80,54 @@ impl Configurations {
         namespaces.into_values().collect()
     }
 
-    /// Returns the number up to which the history of all keys has to go so that about `bytes` become free, or `None`
-    /// without history. Members of format level 4 can only remove history in this way.
-    pub(crate) fn number_to_free(&self, bytes: usize) -> Option<u64> {
-        let tables = self.0.read();
-        let (mut freed, mut last) = (0, None);
+    /// Returns the entries with the lowest numbers that free about `bytes`. Members of format level 4 can only remove
+    /// history in this order.
+    pub(crate) fn lowest(&self, bytes: usize) -> Vec<(Key, u64)> {
+        let (tables, mut freed, mut chosen) = (self.0.read(), 0, Vec::new());
         for (number, key) in &tables.by_age {
-            freed += tables.bytes_of(key, &*tables.entries.get(key)?.revision(*number)?);
-            last = Some(*number);
+            let revision = tables.entries.get(key).and_then(|entry| entry.revision(*number));
+            freed += revision.map_or(0, |revision| tables.bytes_of(key, &revision));
+            chosen.push((key.clone(), *number));
             if freed >= bytes {
                 break;
             }
         }
-        last
+        chosen
     }
 
-    /// Returns the number of the oldest entry of all histories.
-    pub(crate) fn oldest_number(&self) -> Option<u64> {
-        self.0.read().by_age.first().map(|(number, _)| *number)
+    /// Returns how many bytes become free with `entries`. A text only counts if its last pointer is among them.
+    pub(crate) fn freed_by(&self, entries: &[(Key, u64)]) -> usize {
+        let bytes = |row: RecordKey| match (self.get(&row), row) {
+            (Some(Record::Piece(piece)), _) => texts::weight(&piece),
+            (Some(Record::History(revision)), RecordKey::History(key, _)) => weight(&key, &revision.content),
+            _ => 0,
+        };
+        self.pruned(entries, &[]).into_iter().map(bytes).sum()
+    }
+
+    /// Returns how many bytes a publication would add to texts and history together. `pieces` are those that are not
+    /// stored yet. A change set leaves out the drafts that change nothing.
+    pub(crate) fn added_by(
+        &self,
+        drafts: &[Draft],
+        pieces: &[NumberedPiece],
+        condition: &Condition,
+        is_set: bool,
+    ) -> usize {
+        let (mut bytes, mut ids) = (0, BTreeSet::new());
+        for Draft { key, content } in drafts {
+            let rows = match (self.text(key, content.variant()), condition) {
+                (None, _) => 2,
+                (Some(_), Condition::Abort) => return 0,
+                (Some(old), Condition::Md5(md5)) if !old.content.text.md5.is(md5) => return 0,
+                (Some(_), Condition::Skip) => continue,
+                (Some(old), _) if is_set && old.content.text == content.text => continue,
+                (Some(_), Condition::Overwrite | Condition::Md5(_)) => 1,
+            };
+            bytes += rows * weight(key, content);
+            ids.insert(content.text.id);
+        }
+        bytes + pieces.iter().filter(|(id, ..)| ids.contains(id)).map(|(.., piece)| texts::weight(piece)).sum::<usize>()
     }
 
     /// Returns the oldest `limit` entries up to the number `up_to`.
@@ -130,7 +160,7 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
-    use crate::model::configuration::{Content, Kind, Operation, Record, Signature, Text};
+    use crate::model::configuration::{Content, Kind, Operation, Signature, Text};
 
     /// Each history is a namespace, a name, the number of its entries, and their size. The first one is the oldest.
     /// Returns how many entries each keeps when `bytes` have to become free.

@@ -1,6 +1,6 @@
-//! Measures what the files of a data folder take of their disk, and removes kept damaged files.
+//! Measures what the files of a data folder take of their disk.
 //!
-//! Only files that the node can free count as its own. Anything else in the folder just leaves less free space.
+//! Files in the folder that the node has not written just leave less free space.
 
 use std::fs::{self, File};
 use std::os::unix::fs::MetadataExt;
@@ -51,21 +51,4 @@ fn kept(dir: &Path) -> Vec<PathBuf> {
     kept.extend(dir.join(LEDGER_FOLDER).parent().into_iter().flat_map(entries).filter(is_kept));
     kept.retain(|path| fs::symlink_metadata(path).is_ok_and(|found| found.is_dir()));
     kept
-}
-
-/// Removes the oldest of the kept folders that can be removed. Returns the bytes that it took.
-pub(super) fn remove_oldest_kept(dir: &Path) -> u64 {
-    let mut kept = kept(dir);
-    kept.sort_by_cached_key(|path| fs::metadata(path).and_then(|found| found.modified()).ok());
-    for path in kept {
-        let (bytes, shown) = (taken(&path), path.display());
-        match fs::remove_dir_all(&path) {
-            Ok(()) => {
-                tracing::warn!(bytes, "the damaged files in {shown} have been removed, because the disk is too small");
-                return bytes;
-            }
-            Err(error) => tracing::warn!(%error, "the disk is too small for {shown}, which can't be removed"),
-        }
-    }
-    0
 }

@@ -16,6 +16,8 @@ const BASE_BYTES: u64 = 100 << 20;
 const SHARES: (u64, u64) = (3, 2);
 /// No allowance is smaller than this, and a copy leaves this many bytes free.
 pub(super) const LEAST_BYTES: u64 = 2 << 20;
+/// The journal grows to at most this part of the capacity.
+const JOURNAL_PART: u64 = 4;
 
 /// How much of an allowance may be used, in percent.
 pub(crate) mod strain {
@@ -50,6 +52,19 @@ pub(crate) struct DiskLimits {
     pub(crate) planned: u64,
     /// Above this size, a compaction might not fit any more.
     pub(crate) most: u64,
+    #[serde(default)]
+    pub(crate) fullness: Fullness,
+}
+
+/// Says whether the next compaction fits into the free space, from the best to the worst.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) enum Fullness {
+    #[default]
+    Fits,
+    /// It doesn't, so nothing may grow.
+    Tight,
+    /// The rest of the space is saved for removals and for the instances that exist.
+    Full,
 }
 
 /// What limits the size of the folder.
@@ -75,7 +90,7 @@ pub(crate) struct Survey {
     pub(crate) used: u64,
     /// The damaged files that earlier starts have kept.
     pub(crate) kept: u64,
-    /// The files of the journal. They give way when the live data need their space.
+    /// The files of the journal.
     pub(crate) journal: u64,
     /// The part of `used` that belongs to replaced snapshots that are still being sent to other members.
     pub(super) unnamed: u64,
@@ -101,7 +116,7 @@ impl Survey {
         shares + BASE_BYTES.min(shares / 3)
     }
 
-    pub(super) fn shares(&self) -> u64 {
+    fn shares(&self) -> u64 {
         if self.is_member { SHARES.0 + SHARES.1 } else { SHARES.0 }
     }
 
@@ -113,22 +128,25 @@ impl Survey {
         of_disk.min(self.live.all() + BASE_BYTES / self.shares())
     }
 
-    fn planned(&self, capacity: u64) -> u64 {
-        (capacity - BASE_BYTES.min(capacity / 4)) / self.shares()
+    /// Returns the capacity without the journal and the kept files, which never make way for other data.
+    pub(crate) fn capacity_of_store(&self) -> u64 {
+        self.used + self.free
     }
 
-    /// Whether the disk carries the live data beside the kept files.
-    pub(super) fn carries_kept(&self) -> bool {
-        self.live.all() <= self.planned(self.capacity() - self.kept)
+    pub(super) fn limits(&self) -> DiskLimits {
+        let capacity = self.capacity_of_store();
+        let planned = (capacity - BASE_BYTES.min(capacity / 4)) / self.shares();
+        let fullness = match (Self { free: self.free + self.unnamed, ..*self }).can_compact() {
+            true => Fullness::Fits,
+            false if self.is_nearly_full() => Fullness::Full,
+            false => Fullness::Tight,
+        };
+        DiskLimits { planned, most: planned + planned / 8, fullness }
     }
 
-    /// Returns the limits, or `None` if no compaction would fit even after the history has given way to them.
-    pub(super) fn limits(&self, is_copying: bool) -> Option<DiskLimits> {
-        let planned = self.planned(self.capacity());
-        let remaining = self.live.all().min(planned).max(self.live.texts + self.live.others);
-        let spare = self.free + self.kept + self.journal + self.copy + self.unnamed;
-        let fits = is_copying || on_disk(remaining) + LEAST_BYTES <= spare;
-        fits.then_some(DiskLimits { planned, most: planned + planned / 8 })
+    pub(super) fn left_for_journal(&self, live: u64) -> u64 {
+        let capacity = self.capacity_of_store() + self.journal;
+        capacity.saturating_sub(self.capacity_for(live)).min(capacity / JOURNAL_PART)
     }
 
     /// Returns how much of the unfinished compaction is done.
@@ -147,7 +165,12 @@ impl Survey {
 
     /// Whether the little space that is left has to be saved for registrations.
     pub(crate) fn is_nearly_full(&self) -> bool {
-        self.free < BASE_BYTES.min(self.capacity() / 10)
+        self.free < (self.capacity() / 10).clamp(LEAST_BYTES, BASE_BYTES)
+    }
+
+    /// Whether there is no space to save any more. Some file systems report a few blocks that no file gets.
+    pub(crate) fn is_exhausted(&self) -> bool {
+        self.free < LEAST_BYTES / 16
     }
 
     /// Returns how many bytes of outdated rows the store may have.
@@ -198,7 +221,7 @@ mod tests {
             [32, 64, 1024, 100_000].into_iter().flat_map(|mib| [(mib * MIB, false), (mib * MIB, true)])
         {
             let empty = survey(capacity, is_member, 0, 0);
-            let limits = empty.limits(false).unwrap();
+            let limits = empty.limits();
             assert!(empty.capacity_for(limits.planned).abs_diff(capacity) < 10, "{empty:?}");
             for live in [MIB, limits.planned / 2, limits.planned, limits.most] {
                 let survey = survey(capacity, is_member, live - MIB, 0);
@@ -210,10 +233,13 @@ mod tests {
     }
 
     #[test]
-    fn history_only_gives_way_if_that_lets_a_compaction_fit() {
-        let planned = |(capacity, store)| survey(capacity * MIB, false, 250 * MIB, store * MIB).limits(false);
-        let cases = [(1024, 500), (1024, 900), (700, 400), (410, 400)].map(planned);
-        assert_eq!(cases.map(|limits| limits.map(|limits| limits.planned / MIB)), [Some(308), None, Some(200), None]);
+    fn a_compaction_has_to_fit_beside_the_history_the_journal_and_the_kept_files() {
+        for (store, expected) in [(500, Fullness::Fits), (800, Fullness::Tight), (1000, Fullness::Full)] {
+            let bare = survey(1024 * MIB, false, 250 * MIB, store * MIB);
+            let crowded = Survey { journal: 256 * MIB, kept: 500 * MIB, ..bare };
+            assert_eq!((crowded.limits(), bare.limits().fullness), (bare.limits(), expected));
+            assert_eq!(crowded.can_compact(), expected == Fullness::Fits);
+        }
     }
 
     #[test]

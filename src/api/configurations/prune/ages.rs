@@ -1,0 +1,101 @@
+//! Counts for how long this node has run since it first had each entry of the history.
+//!
+//! The numbers of the entries come from dates, so they say nothing about that. Each entry has a count of its own, under a
+//! hash of its key and number. An entry without a count is new. So a lost or outdated file only keeps entries longer.
+//!
+//! The file has 16 bytes for each entry: the hash and the age in seconds. A CRC-32 of them follows. All are little-endian.
+
+use std::collections::HashSet;
+use std::fs;
+use std::io::{ErrorKind, Write};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use crate::commit::replace_file;
+use crate::model::configuration::Key;
+use crate::registry::Configurations;
+
+const FILE: &str = "history.ages";
+const DAY_S: u64 = 86_400;
+/// The file is written so rarely that this many entries go to the disk in a second, but at least once an hour.
+const ENTRIES_PER_S: u64 = 10;
+const LONGEST_PAUSE_S: u64 = 3_600;
+
+/// The ages of the entries. Times are in seconds since the start of the node.
+pub(super) struct Ages {
+    path: Option<PathBuf>,
+    /// The hash of each entry with its age at `counted_s`, in order. It is `None` until the file has been read.
+    ages: Option<Vec<(u64, u64)>>,
+    counted_s: u64,
+    /// When the file was last written, and how many entries it has.
+    stored: (u64, usize),
+}
+
+impl Ages {
+    pub(super) fn new(dir: Option<PathBuf>) -> Self {
+        Self { path: dir.map(|dir| dir.join(FILE)), ages: None, counted_s: 0, stored: (0, 0) }
+    }
+
+    /// Counts on to the `run_time`, and returns the entries that are `days` old. This visits the whole history.
+    pub(super) fn overdue(
+        &mut self,
+        table: &Configurations,
+        run_time: impl FnOnce() -> Duration,
+        days: u64,
+    ) -> Vec<(Key, u64)> {
+        let known = self.ages.take().unwrap_or_else(|| {
+            let stored = self.path.as_deref().map(read).unwrap_or_default();
+            self.stored.1 = stored.len();
+            stored
+        });
+        // The time is read last, so that no entry is counted from before its arrival.
+        let (mut entries, now_s) = (table.oldest(u64::MAX, usize::MAX), run_time().as_secs());
+        let passed_s = now_s.saturating_sub(std::mem::replace(&mut self.counted_s, now_s));
+        let (mut ages, mut kept_keys) = (Vec::with_capacity(entries.len()), HashSet::new());
+        entries.retain(|(key, number)| {
+            let id = key.id();
+            let hash = id.rotate_left(32) ^ number;
+            let found = known.binary_search_by_key(&hash, |(hash, _)| *hash).ok().and_then(|at| known.get(at));
+            let age_s = found.map_or(0, |(_, age_s)| age_s.saturating_add(passed_s));
+            ages.push((hash, age_s));
+            // An import can bring earlier entries later, and the history of a key must get no hole.
+            if age_s < days * DAY_S {
+                kept_keys.insert(id);
+            }
+            !kept_keys.contains(&id)
+        });
+        ages.sort_unstable();
+        self.ages = Some(ages);
+        entries
+    }
+
+    pub(super) fn store_if_due(&mut self) {
+        let (Some(path), Some(ages), (stored_s, stored)) = (&self.path, &self.ages, self.stored) else { return };
+        let pause_s = (ages.len() as u64 / ENTRIES_PER_S).clamp(1, LONGEST_PAUSE_S);
+        if self.counted_s < stored_s + pause_s || ages.len() + stored == 0 {
+            return;
+        }
+        let mut bytes: Vec<u8> =
+            ages.iter().flat_map(|(hash, age_s)| [*hash, *age_s]).flat_map(u64::to_le_bytes).collect();
+        bytes.extend(crc32fast::hash(&bytes).to_le_bytes());
+        match replace_file(path, |file| file.write_all(&bytes)) {
+            Ok(()) => self.stored = (self.counted_s, ages.len()),
+            Err(error) => tracing::warn!(%error, "{FILE} can't be written, so a restart keeps the history longer"),
+        }
+    }
+}
+
+fn read(path: &Path) -> Vec<(u64, u64)> {
+    let read = fs::read(path).and_then(|bytes| decode(&bytes).ok_or_else(|| ErrorKind::InvalidData.into()));
+    if let Some(error) = read.as_ref().err().filter(|error| error.kind() != ErrorKind::NotFound) {
+        tracing::warn!(%error, "{FILE} can't be read, so the retention of the history begins anew");
+    }
+    read.unwrap_or_default()
+}
+
+fn decode(bytes: &[u8]) -> Option<Vec<(u64, u64)>> {
+    let (body, _) =
+        bytes.split_last_chunk().filter(|(body, sum)| crc32fast::hash(body) == u32::from_le_bytes(**sum))?;
+    let pairs = body.as_chunks().0.as_chunks().0.iter();
+    Some(pairs.map(|[hash, age_s]| (u64::from_le_bytes(*hash), u64::from_le_bytes(*age_s))).collect())
+}

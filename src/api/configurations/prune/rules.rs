@@ -1,0 +1,147 @@
+//! Decides how much of the history is erased. Only a setting or a later publication accounts for that.
+//!
+//! | reason | what goes |
+//! |---|---|
+//! | the retention | the entries with which this node has run for that long |
+//! | the quota's setting is exceeded | history until a tenth of the quota is free |
+//! | the disks carry less than there is | about as much as each new publication adds |
+
+use std::collections::HashSet;
+use std::sync::Arc;
+
+use tokio::sync::Mutex;
+use tokio::task::spawn_blocking;
+
+use crate::config::ConfigurationSettings;
+use crate::error::{Error, Result};
+use crate::model::configuration::{ConfigurationChange, Key};
+use crate::registry::Registry;
+
+/// The largest number of entries that one command removes.
+const MAX_TRIMMED: usize = 1_000;
+/// When the setting is exceeded, history goes until the quota divided by this number is free.
+const SHARE_TO_FREE: usize = 10;
+/// A publication displaces this part more than its size. That makes up for those that a kill has kept from displacing.
+const SURCHARGE_PART: usize = 8;
+/// Choosing visits the whole history, so at least this part of it is displaced at once.
+const LEAST_PART: usize = 1_000;
+
+/// Why history is erased.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::api) enum Reason {
+    Age,
+    Quota,
+    Disk,
+}
+
+impl Reason {
+    /// Names the setting, as the end of "erased by".
+    pub(super) fn setting(self, settings: &ConfigurationSettings) -> String {
+        let quota = format!("nacre.configurations.quota-bytes={}", settings.quota_bytes);
+        match self {
+            Self::Age => format!("nacos.config.retention.days={}", settings.history_days),
+            Self::Quota => quota,
+            Self::Disk => format!("new publications, because the disk has no room for {quota}"),
+        }
+    }
+}
+
+/// What the rules need of a real or a simulated node.
+pub(in crate::api) trait Node {
+    fn registry(&self) -> &Arc<Registry>;
+    fn settings(&self) -> &ConfigurationSettings;
+    /// Returns the quota in force.
+    fn quota_bytes(&self) -> usize;
+    /// Whether all members know [`ConfigurationChange::Trim`].
+    fn can_name_entries(&self) -> bool;
+    async fn is_current(&self) -> bool;
+    async fn erase(&self, change: ConfigurationChange, entries: usize, reason: Reason) -> Result<()>;
+}
+
+/// Keeps the configurations within their quota.
+#[derive(Default)]
+pub(in crate::api) struct Pruner {
+    /// How many bytes more have been displaced than this node's publications have added, because entries go as a whole.
+    /// It is locked while history is removed, so that many publishers don't make room at once.
+    credit: Mutex<usize>,
+}
+
+impl Pruner {
+    /// Makes room after a publication of `added` bytes.
+    pub(super) async fn make_room(&self, node: &impl Node, added: usize) -> Result<()> {
+        let (table, setting) = (node.registry().configurations(), node.settings().quota_bytes);
+        let quota = if added > 0 { node.quota_bytes() } else { setting };
+        let excess = |limit: usize| table.usage().bytes.saturating_sub(limit);
+        if excess(quota) == 0 || table.usage().revisions == 0 {
+            return Ok(());
+        }
+        // Another publisher may make room meanwhile. A member that is behind may count history that is gone already.
+        let mut credit = self.credit.lock().await;
+        if !node.is_current().await {
+            return Ok(());
+        }
+        if excess(setting) > 0 {
+            return free(node, excess(setting - setting / SHARE_TO_FREE), Reason::Quota).await.map(drop);
+        }
+        let (due, over) = (added + added / SURCHARGE_PART, excess(quota));
+        let least = table.usage().history_bytes / LEAST_PART;
+        if over == 0 {
+            return Ok(());
+        }
+        if over <= due {
+            // What is freed beyond that is room within the quota, so it gives no credit.
+            *credit = 0;
+            return free(node, over.max(least), Reason::Disk).await.map(drop);
+        }
+        if due > *credit {
+            *credit += free(node, (due - *credit).max(least), Reason::Disk).await?;
+        }
+        *credit = credit.saturating_sub(due);
+        Ok(())
+    }
+}
+
+/// Frees at least `bytes` where there is most history, and returns how many it has freed. It gives up if this node
+/// doesn't see the entries go, which happens while its disk hangs.
+async fn free(node: &impl Node, bytes: usize, reason: Reason) -> Result<usize> {
+    let mut freed = 0;
+    while freed < bytes {
+        let (registry, can_name) = (node.registry().clone(), node.can_name_entries());
+        let choose = move || {
+            let table = registry.configurations();
+            let chosen = if can_name { table.to_trim(bytes - freed) } else { table.lowest(bytes - freed) };
+            (table.freed_by(&chosen), chosen)
+        };
+        let chosen = spawn_blocking(choose).await;
+        let (size, chosen) = chosen.map_err(|_| Error::Unavailable("the node is stopping".into()))?;
+        erase(node, &chosen, can_name, reason).await?;
+        freed += size;
+        if chosen.last().is_none_or(|(key, number)| node.registry().configurations().revision(key, *number).is_some()) {
+            break;
+        }
+    }
+    Ok(freed)
+}
+
+/// Erases the entries that are `overdue`, which are in the order of their numbers.
+pub(super) async fn expire(node: &impl Node, mut overdue: Vec<(Key, u64)>) -> Result<()> {
+    let can_name = node.can_name_entries();
+    if !can_name {
+        let lowest = node.registry().configurations().oldest(u64::MAX, overdue.len() + 1);
+        let is_overdue: HashSet<_> = overdue.iter().collect();
+        let first_kept = lowest.iter().find(|entry| !is_overdue.contains(entry)).map(|(_, number)| *number);
+        overdue.retain(|(_, number)| first_kept.is_none_or(|kept| *number < kept));
+    }
+    erase(node, &overdue, can_name, Reason::Age).await
+}
+
+async fn erase(node: &impl Node, entries: &[(Key, u64)], can_name: bool, reason: Reason) -> Result<()> {
+    for entries in entries.chunks(MAX_TRIMMED) {
+        let change = match entries.last() {
+            Some((_, up_to)) if !can_name => ConfigurationChange::Prune { up_to: *up_to, unused: Vec::new() },
+            _ => ConfigurationChange::Trim(entries.to_vec()),
+        };
+        node.erase(change, entries.len(), reason).await?;
+    }
+    Ok(())
+}
