@@ -13,7 +13,8 @@
 //! - No request waits for the journal or fails because of it, except those that read it.
 //! - A time for which a list may be wrong lies in a *gap*. The node's downtime is one, and so is a flood.
 //! - Each start compares the journal with the store, and fills in the agreed changes that it has missed.
-//! - A damaged file is set aside. While no file can be written, a database in memory stands in.
+//! - Only the settings and later entries erase anything, and an entry tells of that.
+//! - A file that can't be used is set aside. While no file can be written, a database in memory stands in.
 //!
 //! Other modules can keep *memos* in the journal. They are written together with the entries that belong to them.
 
@@ -21,6 +22,7 @@ mod database;
 mod describe;
 mod entries;
 mod files;
+mod laps;
 mod lists;
 mod notes;
 #[cfg(test)]
@@ -110,8 +112,9 @@ impl Journal {
         let (jobs, waiting) = sync_channel(MAX_JOBS);
         let present = notes::Present::of(&registry);
         let start = describe::start(present.at_ms, restored, &registry);
-        let shared_with_thread = shared.clone();
-        let run = move || Writer::run(options, (registry, room, shared_with_thread), (present, start), &waiting);
+        let (shared_with_thread, alive_ms) = (shared.clone(), restored.last_alive_ms.unwrap_or_default());
+        let run =
+            move || Writer::run(options, (registry, room, shared_with_thread), (present, start, alive_ms), &waiting);
         let thread = std::thread::Builder::new().name("journal".into()).spawn(run);
         *shared.thread.lock() =
             Some(thread.map_err(|error| Error::Setup(format!("can't start the journal: {error}")))?);

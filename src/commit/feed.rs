@@ -77,7 +77,11 @@ pub(crate) struct Taken {
     pub(crate) mend: Vec<ServiceKey>,
     /// Whether the gap of all services has ended. The journal then has to read all lists and agreed rows.
     pub(crate) mend_all: bool,
+    pub(crate) erased: Erased,
 }
+
+/// The numbers of erased entries of the history, by the setting that was the author of their command.
+pub(crate) type Erased = HashMap<Option<Arc<str>>, u64>;
 
 /// The queue between the committer and the journal.
 #[derive(Default)]
@@ -86,6 +90,7 @@ pub(crate) struct Feed(Mutex<State>);
 #[derive(Default)]
 struct State {
     notes: Vec<Note>,
+    erased: Erased,
     /// How much of the [`BURST`] was used at `budget_ms`.
     used: i64,
     budget_ms: u64,
@@ -143,8 +148,9 @@ impl Feed {
         let until_ms = date_ms();
         state.refill(until_ms);
         let gap = state.gap.map(|(from_ms, cause, _)| (from_ms, cause));
+        let erased = std::mem::take(&mut state.erased);
         let mut taken =
-            Taken { notes: std::mem::take(&mut state.notes), until_ms, gap, mend: Vec::new(), mend_all: false };
+            Taken { notes: std::mem::take(&mut state.notes), until_ms, gap, mend: Vec::new(), mend_all: false, erased };
         let passed_ms = state.looked_ms.abs_diff(until_ms);
         if has_room && passed_ms >= CALM_MS {
             state.looked_ms = until_ms;
@@ -249,7 +255,7 @@ impl Recorder<'_> {
         let service = match row {
             Row::Instance(..) | Row::Subscription(..) | Row::Setting(SettingKey::RaftPosition, _) => return,
             Row::Configuration(RecordKey::Piece(..) | RecordKey::Current(_) | RecordKey::ChangeSet(_), _) => return,
-            Row::Configuration(RecordKey::History(..), None) | Row::Configuration(RecordKey::Variant(..), _) => return,
+            Row::Configuration(RecordKey::Variant(..), _) => return,
             // The entry in the history stands for this removal.
             Row::Configuration(RecordKey::Beta(key), None)
                 if registry.configurations().text(key, Some(BETA)).is_some_and(|old| old.content.has_history()) =>
@@ -257,6 +263,10 @@ impl Recorder<'_> {
                 return;
             }
             Row::Configuration(key, record) if registry.configurations().get(key) == *record => return,
+            Row::Configuration(RecordKey::History(..), None) => {
+                *self.state.erased.entry(deed.author.as_ref().and_then(|by| by.user.clone())).or_default() += 1;
+                return;
+            }
             Row::Configuration(..) | Row::Setting(..) | Row::Cluster(..) => None,
             Row::Service(key, _) => registry.find_service(key),
         };

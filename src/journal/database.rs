@@ -1,7 +1,8 @@
 //! Opens the journal's database, and keeps what belongs to neither entries nor lists.
 //!
-//! A transaction is not synced to the disk, so a power cut may take the last ones. The database stays whole, and its
-//! [`Marks`] say how far it reaches.
+//! The database has a rollback log. With a write-ahead log, SQLite would map a file into memory, and the system ends a
+//! process that changes such a page on a full disk that copies on write. Release 0.2.0 has written that form, so it is
+//! converted under an exclusive lock, which needs no mapping. The [`Marks`] say how far the database reaches.
 
 use std::fs::{self, OpenOptions};
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
@@ -14,14 +15,19 @@ use serde::{Deserialize, Serialize};
 
 use super::Memo;
 use super::describe::SUMMARIES;
+use super::files::{self, Identity};
+use super::laps::Laps;
 use crate::commit::claim;
 use crate::commit::room::JOURNAL_FILES;
 use crate::model::journal::Entry;
 
 pub(super) const FILE: &str = JOURNAL_FILES[0];
-pub(super) const LOG_FILE: &str = JOURNAL_FILES[1];
-const ALIVE_FILE: &str = JOURNAL_FILES[3];
-pub(super) const DAMAGED_FILE: &str = JOURNAL_FILES[4];
+const ALIVE_FILE: &str = JOURNAL_FILES[1];
+pub(super) const DAMAGED_FILE: &str = JOURNAL_FILES[2];
+const WAL_FILE: &str = JOURNAL_FILES[3];
+const WAL_INDEX_FILE: &str = JOURNAL_FILES[4];
+/// A transaction waits this long for other programs that read the file.
+const READER_WAIT: Duration = Duration::from_secs(1);
 /// The version of the tables. A file with a later one stays untouched.
 const VERSION: i64 = 1;
 /// When one database replaces another, it takes over at most this many of the latest entries.
@@ -45,7 +51,7 @@ const TABLES: &str = "
     CREATE INDEX gaps_by_service ON gaps (service, from_ms);
     CREATE TABLE memos (topic TEXT, key TEXT, value TEXT NOT NULL, PRIMARY KEY (topic, key)) WITHOUT ROWID;";
 
-/// Says how far the journal reaches. All times are Unix ms.
+/// Says how far the journal reaches. Times are dates in Unix ms, unless they say otherwise.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Marks {
     pub(super) transactions: u64,
@@ -56,10 +62,16 @@ pub(super) struct Marks {
     pub(super) until_ms: u64,
     /// When this journal was begun. Of the time before, it only has the history of configurations.
     pub(super) begun_ms: u64,
-    /// Earlier entries have been removed.
+    /// Earlier entries may have been removed.
     pub(super) entries_from_ms: u64,
-    /// Earlier lists and routine entries have been removed, or were never there.
+    /// Earlier lists and routine entries have been removed, or were never there. This is a list time, see `laps`.
     pub(super) lists_from_ms: u64,
+    /// The last entry whose list has been given up.
+    #[serde(default)]
+    pub(super) lists_after_id: i64,
+    /// For how many ms nodes have run with this journal.
+    #[serde(default)]
+    pub(super) run_ms: u64,
     /// No entry has ever had a higher reference.
     #[serde(default = "unknown_reference")]
     pub(super) last_reference: u64,
@@ -73,8 +85,11 @@ fn unknown_reference() -> u64 {
 pub(crate) struct Database {
     pub(super) connection: Connection,
     pub(super) marks: Marks,
-    /// What is earlier than this Unix time in ms is beyond the retention, even if it has not been removed yet.
-    pub(super) horizon_ms: u64,
+    pub(super) laps: Laps,
+    /// The file that was opened.
+    pub(super) identity: Option<Identity>,
+    /// About how many bytes of entries about the node itself were added. The writer resets it while there is room.
+    pub(super) own_bytes: u64,
     /// The ids of the subjects that the present transaction has used, by their joined names.
     pub(super) subjects: HashMap<Vec<u8>, i64>,
 }
@@ -91,13 +106,18 @@ pub(super) struct Baggage {
 
 /// Whether `error` shows that the file is not what this program has written.
 pub(super) fn is_damage(error: &rusqlite::Error) -> bool {
-    use ErrorCode::{ConstraintViolation, DatabaseCorrupt, NotADatabase, Unknown};
-    use rusqlite::Error::{FromSqlConversionFailure, IntegralValueOutOfRange, InvalidColumnType, Utf8Error};
-    matches!(error.sqlite_error_code(), Some(DatabaseCorrupt | NotADatabase | ConstraintViolation | Unknown))
-        || matches!(
-            error,
-            FromSqlConversionFailure(..) | InvalidColumnType(..) | IntegralValueOutOfRange(..) | Utf8Error(..)
-        )
+    use ErrorCode::{ConstraintViolation, DatabaseCorrupt, NotADatabase, TypeMismatch, Unknown};
+    // Errors without a code are about columns and their values.
+    matches!(
+        error.sqlite_error_code(),
+        None | Some(DatabaseCorrupt | NotADatabase | ConstraintViolation | TypeMismatch | Unknown)
+    )
+}
+
+/// Whether `error` says that the file has to be left alone for now.
+pub(super) fn is_passing(error: &rusqlite::Error) -> bool {
+    use ErrorCode::{AuthorizationForStatementDenied, DatabaseBusy, DiskFull, OutOfMemory};
+    matches!(error.sqlite_error_code(), Some(AuthorizationForStatementDenied | DatabaseBusy | DiskFull | OutOfMemory))
 }
 
 /// Returns the error for a stored value that makes no sense.
@@ -124,7 +144,7 @@ impl Database {
     pub(super) fn open(dir: Option<&Path>) -> Result<Self> {
         let connection = match dir {
             Some(dir) => {
-                claim::check(dir).map_err(|error| failure(rusqlite::ffi::SQLITE_CANTOPEN, error.to_string()))?;
+                claim::check(dir).map_err(|error| failure(rusqlite::ffi::SQLITE_AUTH, error.to_string()))?;
                 // SQLite gives its other files the rights of this one.
                 let created = OpenOptions::new().append(true).create(true).mode(0o640).open(dir.join(FILE));
                 drop(created.map_err(|error| failure(rusqlite::ffi::SQLITE_CANTOPEN, error.to_string()))?);
@@ -135,16 +155,20 @@ impl Database {
             }
             None => Connection::open_in_memory()?,
         };
-        connection.busy_timeout(Duration::from_millis(200))?;
+        connection.busy_timeout(READER_WAIT)?;
+        connection.execute_batch("PRAGMA locking_mode = EXCLUSIVE")?;
         connection.set_prepared_statement_cache_capacity(48);
         let is_new = is_new(&connection)?;
         if is_new {
             connection.execute_batch("PRAGMA auto_vacuum = INCREMENTAL")?;
         }
         connection.execute_batch(
-            "PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL; PRAGMA cache_size = -512;
-             PRAGMA wal_autocheckpoint = 64; PRAGMA journal_size_limit = 400000; PRAGMA temp_store = MEMORY;",
+            "PRAGMA journal_mode = PERSIST; PRAGMA locking_mode = NORMAL; PRAGMA synchronous = NORMAL;
+             PRAGMA cache_size = -512; PRAGMA cache_spill = 1000; PRAGMA journal_size_limit = 200000;
+             PRAGMA temp_store = MEMORY;",
         )?;
+        // Only a kill leaves this file, and it does no harm if it stays.
+        dir.inspect(|dir| _ = fs::remove_file(dir.join(WAL_INDEX_FILE)));
         if is_new {
             connection.execute_batch(&format!("BEGIN; {TABLES} PRAGMA user_version = {VERSION}; COMMIT;"))?;
         }
@@ -155,20 +179,41 @@ impl Database {
     pub(crate) fn open_to_read(dir: &Path) -> Result<Self> {
         let path = fs::canonicalize(dir.join(FILE));
         let path = path.map_err(|error| failure(rusqlite::ffi::SQLITE_CANTOPEN, error.to_string()))?;
-        // A node that has stopped in order leaves no log. SQLite would create one, and fail if the folder takes no file.
-        let is_closed = !fs::metadata(dir.join(LOG_FILE)).is_ok_and(|log| log.len() > 0);
+        // SQLite would create a write-ahead log that is missing, and fail if the folder takes no file.
+        let mut version = [0];
+        let has_wal_form =
+            fs::File::open(&path).and_then(|file| file.read_exact_at(&mut version, 18)).is_ok() && version == [2];
+        let is_closed = has_wal_form && !has_wal(dir);
         let path =
             percent_encoding::percent_encode(path.as_os_str().as_encoded_bytes(), percent_encoding::NON_ALPHANUMERIC);
         let uri = format!("file:{path}?immutable={}", u8::from(is_closed));
-        let connection =
-            Connection::open_with_flags(uri, OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_URI)?;
-        is_new(&connection)?;
-        connection.execute_batch("BEGIN")?;
-        Self::with_marks(connection, Some(dir))
+        let open = |access| {
+            let connection = Connection::open_with_flags(&uri, access | OpenFlags::SQLITE_OPEN_URI)?;
+            connection.execute_batch("BEGIN")?;
+            is_new(&connection)?;
+            Self::with_marks(connection, Some(dir))
+        };
+        match open(OpenFlags::SQLITE_OPEN_READ_ONLY) {
+            // The node was killed in the middle of a transaction, which has to be rolled back.
+            Err(error) if error.sqlite_error_code() == Some(ErrorCode::ReadOnly) => {
+                open(OpenFlags::SQLITE_OPEN_READ_WRITE)
+            }
+            opened => opened,
+        }
+    }
+
+    /// Opens a journal that this node can't write, unless that would map a file.
+    pub(super) fn open_to_pack(dir: &Path) -> Option<Self> {
+        (!has_wal(dir) && claim::check(dir).is_ok()).then(|| Self::open_to_read(dir).ok())?
     }
 
     fn with_marks(connection: Connection, dir: Option<&Path>) -> Result<Self> {
-        let mut database = Self { connection, marks: Marks::default(), horizon_ms: 0, subjects: HashMap::default() };
+        let (marks, laps, subjects) = Default::default();
+        let mut database =
+            Self { connection, marks, laps, identity: dir.and_then(files::identity), own_bytes: 0, subjects };
+        if let Some(json) = database.memo("journal", "laps")? {
+            database.laps = serde_json::from_str(&json).map_err(|_| damage("the laps of the journal"))?;
+        }
         if let Some(json) = database.memo("journal", "marks")? {
             database.marks = serde_json::from_str(&json).map_err(|_| damage("the head of the journal"))?;
         }
@@ -179,11 +224,6 @@ impl Database {
             database.marks.until_ms = until_ms.parse().unwrap_or(database.marks.until_ms);
         }
         Ok(database)
-    }
-
-    /// Keeps SQLite from changing any file when it closes this database.
-    pub(super) fn abandon(&self) -> Result<()> {
-        self.connection.set_db_config(rusqlite::config::DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, true).map(drop)
     }
 
     /// Identifies this journal and its last transaction, so that a time that was noted for another one is not believed.
@@ -266,14 +306,6 @@ impl Database {
         .map(drop)
     }
 
-    /// Moves the log of SQLite into the database. That fails while another program is in the middle of reading.
-    pub(super) fn empty_log(&self) -> Result<()> {
-        match self.first("PRAGMA wal_checkpoint(TRUNCATE)", [], |row| row.get(0))? {
-            Some(true) => Err(failure(rusqlite::ffi::SQLITE_BUSY, "another program keeps reading it".into())),
-            _ => Ok(()),
-        }
-    }
-
     /// Returns the bytes that hold data, and those of the whole file.
     pub(super) fn size(&self) -> Result<(u64, u64)> {
         let number = |pragma| self.first(pragma, [], |row| unsigned(row, 0)).map(Option::unwrap_or_default);
@@ -315,11 +347,16 @@ impl Database {
     }
 }
 
+fn has_wal(dir: &Path) -> bool {
+    fs::metadata(dir.join(WAL_FILE)).is_ok_and(|log| log.len() > 0)
+}
+
 /// Whether the tables have yet to be made. Fails for those of a later release.
 fn is_new(connection: &Connection) -> Result<bool> {
     match connection.query_row("PRAGMA user_version", [], |row| row.get(0))? {
         0 => Ok(true),
         VERSION => Ok(false),
-        _ => Err(failure(rusqlite::ffi::SQLITE_CANTOPEN, "a later release of nacre has written it".into())),
+        ..0 => Err(damage("the version of the journal")),
+        _ => Err(failure(rusqlite::ffi::SQLITE_AUTH, "a later release of nacre has written it".into())),
     }
 }

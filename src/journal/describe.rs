@@ -48,6 +48,17 @@ pub(super) fn trouble(at_ms: u64, name: &str, detail: String) -> Entry {
     Entry { detail, ..Entry::new(at_ms, Subject::named(Kind::Trouble, name), Action::Began) }
 }
 
+/// Returns the entry that says `what` the history or the journal has lost, and by which `setting`.
+pub(super) fn erasure(at_ms: u64, name: &str, what: &str, setting: &str) -> Entry {
+    let detail = format!("{what} erased by {setting}");
+    Entry { detail, ..Entry::new(at_ms, Subject::named(Kind::Node, name), Action::Removed) }
+}
+
+/// Returns the entry that says that others are missing from `at_ms` on.
+pub(super) fn dropped(at_ms: u64, detail: String) -> Entry {
+    Entry { detail, cause: Some(Why::Room), ..Entry::new(at_ms, Subject::named(Kind::Node, ""), Action::Gap) }
+}
+
 /// Returns an entry with the time, cause and author of a change.
 pub(super) fn entry(at_ms: u64, deed: &Deed, subject: Subject, action: Action) -> Entry {
     let author = deed.author.as_ref();

@@ -14,6 +14,8 @@ use crate::model::journal::{Action, Entry, Kind, Subject, Why};
 
 /// The largest number of entries on one page.
 pub(crate) const MAX_PAGE: usize = 1_000;
+/// An entry takes about this many bytes besides its detail, with its subject and its indexes.
+pub(super) const ENTRY_BYTES: u64 = 160;
 /// This many of the latest entries are looked at before the subjects are.
 const LATEST: i64 = 2_000;
 /// One page of a reader that follows the journal looks at no more entries than this.
@@ -149,6 +151,9 @@ impl Database {
         let subject = self.subject_id(entry)?;
         self.marks.last_reference = self.marks.last_reference.max(entry.reference.unwrap_or_default());
         self.marks.last_id += 1;
+        if matches!(entry.subject.kind, Kind::Node | Kind::Trouble) {
+            self.own_bytes += ENTRY_BYTES + entry.detail.len() as u64;
+        }
         let Entry { time_ms, action, instance, detail, cause, address, reference, .. } = entry;
         let (id, time_ms, cause, reference) =
             (self.marks.last_id, signed(*time_ms), cause.map(Why::word), reference.map(signed));
@@ -168,10 +173,18 @@ impl Database {
             params![namespace, name, group, kind.word(), at_ms, action.word(), instance, reference, entry.detail];
         // The numbers of the history grow, so most publications need no search.
         let may_be_known = entry.reference.is_none_or(|number| number <= self.marks.last_reference);
-        if *time_ms < self.marks.entries_from_ms || may_be_known && self.first(same, values, |_| Ok(()))?.is_some() {
+        let was_removed = entry.cause == Some(Why::Store) && *time_ms < self.marks.entries_from_ms;
+        if was_removed || may_be_known && self.first(same, values, |_| Ok(()))?.is_some() {
             return Ok(());
         }
         self.add(entry, false)
+    }
+
+    /// Moves the entries after an id that have one of these `dates`, unless they have it from the history.
+    pub(super) fn redate(&self, after_id: i64, dates: std::ops::RangeInclusive<u64>, by_ms: i64) -> Result<()> {
+        let sql =
+            "UPDATE entries SET time_ms = time_ms + ? WHERE id > ? AND time_ms BETWEEN ? AND ? AND reference IS NULL";
+        self.run(sql, [by_ms, after_id, signed(*dates.start()), signed(*dates.end())]).map(drop)
     }
 
     /// Returns the entries that were written after the one with this id, each with whether it is routine.
@@ -185,10 +198,10 @@ impl Database {
     pub(crate) fn page(&self, filter: &Filter, visible: &Visible) -> Result<Page> {
         let part = filter.name.as_deref().map(str::to_lowercase);
         let mut search = Search { filter, part, visible, known: HashMap::new() };
-        let kept_from_ms = self.marks.entries_from_ms.max(self.marks.begun_ms).max(self.horizon_ms);
-        let instances_from_ms = self.marks.lists_from_ms.max(kept_from_ms);
+        let kept_from_ms = self.marks.entries_from_ms.max(self.marks.begun_ms);
+        let instances_from_ms = self.lists_from_ms().max(kept_from_ms);
         let mut page = Page { last: self.marks.last_id, kept_from_ms, instances_from_ms, ..Page::default() };
-        let from_ms = signed(filter.from_ms.unwrap_or_default().max(self.horizon_ms));
+        let from_ms = signed(filter.from_ms.unwrap_or_default());
         let to_ms = filter.to_ms.map_or(i64::MAX, signed);
         let mut ids = match filter.after {
             Some(after) => self.following(&mut search, after, (from_ms, to_ms), &mut page.last)?,

@@ -1,68 +1,52 @@
-//! Notices when the file of the journal is replaced, and sets a damaged one aside.
-//!
-//! SQLite finds the log of a database by its name alone. It would apply this node's log to another journal that has
-//! been moved or copied into place, and so destroy it.
+//! Notices when the file of the journal is replaced, and sets one aside that can't be used.
 
-use std::fs;
+use std::fs::{self, File};
+use std::io::{self, Write};
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
-use std::time::SystemTime;
 
-use super::database::{DAMAGED_FILE, FILE, LOG_FILE};
+use super::database::{DAMAGED_FILE, Database, FILE, is_passing};
 use crate::commit::claim;
 use crate::commit::room::JOURNAL_FILES;
 
-/// What shows that a file has changed. The file is not opened, because closing it would release SQLite's locks.
-#[derive(Clone, Copy, PartialEq, Eq)]
-struct Look {
-    identity: (u64, u64),
-    bytes: u64,
-    modified: SystemTime,
+const PROBE_FILE: &str = "journal.db-probe";
+/// This is more than opening a journal writes.
+const PROBE_BYTES: usize = 256 << 10;
+
+/// The device and the inode of a file.
+pub(super) type Identity = (u64, u64);
+
+pub(super) fn identity(dir: &Path) -> Option<Identity> {
+    fs::metadata(dir.join(FILE)).ok().map(|found| (found.dev(), found.ino()))
 }
 
-fn look(dir: &Path, name: &str) -> Option<Look> {
-    let found = fs::metadata(dir.join(name)).ok()?;
-    Some(Look { identity: (found.dev(), found.ino()), bytes: found.len(), modified: found.modified().ok()? })
+/// Whether the journal in `dir` can't be written although a new file beside it can. The error doesn't matter then.
+pub(super) fn is_at_fault(dir: &Path) -> bool {
+    let fails = || {
+        let written = Database::open(Some(dir)).and_then(|mut database| database.transaction(|_| Ok(())));
+        written.is_err_and(|error| !is_passing(&error))
+    };
+    // The disk may have recovered just before the probe.
+    fails() && probe(dir).is_ok() && fails()
 }
 
-/// The database and its log as this node has last left them.
-#[derive(Clone, Copy)]
-pub(super) struct OwnFiles {
-    database: Look,
-    log: Option<Look>,
-}
-
-impl OwnFiles {
-    pub(super) fn in_folder(dir: &Path) -> Option<Self> {
-        Some(Self { database: look(dir, FILE)?, log: look(dir, LOG_FILE) })
-    }
-
-    /// Whether another file has the name of the database.
-    pub(super) fn is_replaced(&self, dir: &Path) -> bool {
-        look(dir, FILE).is_some_and(|found| found.identity != self.database.identity)
-    }
-
-    /// Removes this node's log if it lies beside another database.
-    pub(super) fn remove_stray_log(&self, dir: &Path) {
-        let is_own = self.log.is_some() && look(dir, LOG_FILE) == self.log;
-        if is_own
-            && look(dir, FILE).is_some_and(|found| found != self.database)
-            && let Err(error) = fs::remove_file(dir.join(LOG_FILE))
-        {
-            tracing::debug!(%error, "{LOG_FILE} belongs to an earlier journal but can't be removed");
-        }
-    }
+fn probe(dir: &Path) -> io::Result<()> {
+    claim::check(dir)?;
+    let mut file = File::create(dir.join(PROBE_FILE))?;
+    fs::remove_file(dir.join(PROBE_FILE))?;
+    // SQLite has three files open at once, and the process may be near its limit.
+    let _more = [file.try_clone()?, file.try_clone()?, file.try_clone()?];
+    file.write_all(&vec![1; PROBE_BYTES])?;
+    file.sync_all()
 }
 
 /// Gives the journal in `dir` the name for a damaged one. Returns whether its own name is free then.
 pub(super) fn set_aside(dir: &Path) -> bool {
-    if claim::check(dir).is_err() {
-        return false;
-    }
-    // Some of the files may be missing.
-    let _ = fs::rename(dir.join(FILE), dir.join(DAMAGED_FILE));
-    JOURNAL_FILES.iter().filter(|name| **name != DAMAGED_FILE).all(|name| {
-        let _ = fs::remove_file(dir.join(name));
-        !dir.join(name).exists()
-    })
+    let is_there = |name: &str| fs::symlink_metadata(dir.join(name)).is_ok();
+    let remove = |name: &str| fs::remove_file(dir.join(name)).or_else(|_| fs::remove_dir(dir.join(name))).is_ok();
+    let rename = || fs::rename(dir.join(FILE), dir.join(DAMAGED_FILE)).is_ok();
+    // A folder and a file don't replace each other.
+    claim::check(dir).is_ok()
+        && (!is_there(FILE) || rename() || (remove(DAMAGED_FILE) && rename()))
+        && JOURNAL_FILES.iter().all(|name| *name == DAMAGED_FILE || !is_there(name) || remove(name))
 }

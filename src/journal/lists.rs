@@ -6,6 +6,8 @@
 //! takes as long as its size demands, however long its past is.
 //!
 //! A *gap* is a time for which the rows may be wrong. It belongs to one service or to all.
+//!
+//! Callers pass and get dates. The tables have list times (see `laps`), and so do all times of the type `i64`.
 
 use std::collections::BTreeMap;
 
@@ -152,6 +154,13 @@ impl Look {
     }
 }
 
+impl Gap {
+    /// Turns the list times of a stored gap into dates.
+    fn dated(self, date: impl Fn(u64) -> u64) -> Self {
+        Self { from_ms: date(self.from_ms), to_ms: self.to_ms.map(date), ..self }
+    }
+}
+
 impl Past {
     /// Says why the list is not known, with the times as `shown` prints them.
     pub(crate) fn excuse(&self, shown: impl Fn(u64) -> String) -> Option<String> {
@@ -206,6 +215,7 @@ impl Database {
 
     /// Finds or adds a service, for rows at `at_ms`.
     fn service_at(&self, key: &ServiceKey, at_ms: u64) -> Result<Recorded> {
+        let at_ms = self.laps.list_time(at_ms);
         if let Some(service) = self.find_service(key)? {
             return Ok(Recorded { last_ms: service.last_ms.max(signed(at_ms)), ..service });
         }
@@ -293,7 +303,7 @@ impl Database {
         let Some(free_ms) = last.map_or(Some(0), |last| last.to_ms) else { return Ok(false) };
         self.run(
             "INSERT INTO gaps VALUES (?, ?, NULL, ?)",
-            params![service, signed(from_ms.max(free_ms)), cause.word()],
+            params![service, signed(self.laps.list_time(from_ms).max(free_ms)), cause.word()],
         )?;
         Ok(true)
     }
@@ -307,7 +317,10 @@ impl Database {
                     (SELECT rowid FROM gaps WHERE service = ?2 ORDER BY from_ms DESC, rowid DESC)";
                 self.run(sql, [service.last_ms, service.id])
             }
-            None => self.run("UPDATE gaps SET to_ms = max(from_ms, ?) WHERE to_ms IS NULL", [signed(to_ms)]),
+            None => self.run(
+                "UPDATE gaps SET to_ms = max(from_ms, ?) WHERE to_ms IS NULL",
+                [signed(self.laps.list_time(to_ms))],
+            ),
         }
         .map(drop)
     }
@@ -317,10 +330,13 @@ impl Database {
         self.first(sql, [service, at_ms], gap)
     }
 
-    /// Notes that the clock has leapt to `to_ms` since the last transaction.
-    pub(super) fn add_leap(&self, to_ms: u64) -> Result<()> {
-        if self.begin_gap(None, self.marks.until_ms, Why::Clock)? {
-            self.run("UPDATE gaps SET to_ms = ? WHERE rowid = last_insert_rowid()", [signed(to_ms)])?;
+    /// Notes that the journal has not seen the time from its last transaction up to `to_ms`.
+    pub(super) fn skip_to(&self, to_ms: u64, cause: Why) -> Result<()> {
+        if self.begin_gap(None, self.marks.until_ms, cause)? {
+            self.run(
+                "UPDATE gaps SET to_ms = ? WHERE rowid = last_insert_rowid()",
+                [signed(self.laps.list_time(to_ms))],
+            )?;
         }
         Ok(())
     }
@@ -330,41 +346,55 @@ impl Database {
         Ok(self.last_gap(ALL, i64::MAX)?.is_none_or(|gap| gap.to_ms.is_some() || gap.cause != Why::Room))
     }
 
-    fn lists_from_ms(&self) -> u64 {
-        self.marks.lists_from_ms.max(self.horizon_ms)
+    /// Returns the earliest date of the lists that are kept.
+    pub(super) fn lists_from_ms(&self) -> u64 {
+        self.laps.ordered_date(self.marks.lists_from_ms, u64::MAX)
     }
 
-    /// Forgets the lists from `at_ms` on, because the clock will pass those times again.
+    /// Begins a new lap, because the date has gone back to `at_ms`.
     pub(super) fn rewind(&mut self, at_ms: u64) -> Result<()> {
-        let at = [signed(at_ms)];
-        self.run("DELETE FROM states WHERE at_ms >= ?", at)?;
-        self.run("UPDATE services SET last_ms = ?1 WHERE last_ms > ?1", at)?;
-        self.run("DELETE FROM gaps WHERE from_ms >= ?", at)?;
-        self.run("UPDATE gaps SET to_ms = ?1 WHERE to_ms > ?1", at)?;
         let marks = &mut self.marks;
-        for mark in [&mut marks.until_ms, &mut marks.lists_from_ms, &mut marks.entries_from_ms, &mut marks.begun_ms] {
+        marks.lists_from_ms = marks.lists_from_ms.max(self.laps.begin(marks.until_ms, at_ms, marks.last_id));
+        for mark in [&mut marks.until_ms, &mut marks.entries_from_ms, &mut marks.begun_ms] {
             *mark = at_ms.min(*mark);
         }
-        self.begin_gap(None, at_ms, Why::Clock).map(drop)
+        self.keep("journal", "laps", serde_json::to_string(&self.laps).ok().as_deref())
+    }
+
+    /// Returns the list time at which the node has last seen a date, unless that is forgotten.
+    fn find_date(&self, at_ms: u64) -> Result<Option<i64>> {
+        let mut skipped = None;
+        for (list_ms, lap_ms) in self.laps.list_times(at_ms).filter(|(ms, _)| *ms >= self.marks.lists_from_ms) {
+            let is_skipped = self.gap_at(ALL, signed(list_ms))?.is_some_and(|gap| {
+                gap.from_ms > lap_ms && gap.to_ms.is_some() && matches!(gap.cause, Why::Clock | Why::Downtime)
+            });
+            if !is_skipped {
+                return Ok(Some(signed(list_ms)));
+            }
+            skipped = skipped.or(Some(signed(list_ms)));
+        }
+        Ok(skipped)
+    }
+
+    fn gap_at(&self, service: i64, at: i64) -> Result<Option<Gap>> {
+        Ok(self.last_gap(service, at)?.filter(|gap| gap.to_ms.is_none_or(|to_ms| at < signed(to_ms))))
     }
 
     /// Returns the list of a service as it was at `at_ms`.
     pub(crate) fn past(&self, key: &ServiceKey, at_ms: u64) -> Result<Past> {
-        if at_ms < self.lists_from_ms() {
+        let Some(at) = self.find_date(at_ms)? else {
             return Ok(Past::Forgotten { kept_from_ms: self.lists_from_ms() });
-        }
+        };
         if at_ms > self.marks.until_ms {
             return Ok(Past::Unknown { gap: Gap { from_ms: self.marks.until_ms, to_ms: None, cause: Why::Downtime } });
         }
         let service = self.find_service(key)?.map(|service| service.id);
         for id in [ALL].into_iter().chain(service) {
-            if let Some(gap) =
-                self.last_gap(id, signed(at_ms))?.filter(|gap| gap.to_ms.is_none_or(|to_ms| at_ms < to_ms))
-            {
-                return Ok(Past::Unknown { gap });
+            if let Some(gap) = self.gap_at(id, at)? {
+                return Ok(Past::Unknown { gap: gap.dated(|ms| self.laps.ordered_date(ms, at as u64)) });
             }
         }
-        let (list, _) = service.map(|service| self.replay(service, signed(at_ms))).transpose()?.unwrap_or_default();
+        let (list, _) = service.map(|service| self.replay(service, at)).transpose()?.unwrap_or_default();
         let hosts = list.into_iter().flat_map(|(place, mut look)| {
             let further = std::mem::take(&mut look.further);
             [look].into_iter().chain(further).map(move |look| look.into_host(&place, &key.name))
@@ -376,7 +406,11 @@ impl Database {
     /// Returns the changes of a service between two times. The timeline begins later if the earlier lists are gone, or
     /// if there are too many changes.
     pub(crate) fn timeline(&self, key: &ServiceKey, from_ms: u64, to_ms: u64) -> Result<Timeline> {
-        let (mut from, to) = (signed(from_ms.max(self.lists_from_ms()).min(to_ms)), signed(to_ms));
+        let Some(to) = self.find_date(to_ms)? else {
+            return Ok(Timeline { from_ms: to_ms, to_ms, ..Timeline::default() });
+        };
+        let first_ms = self.laps.list_times(from_ms.min(to_ms)).map(|(ms, _)| ms).find(|ms| signed(*ms) <= to);
+        let mut from = signed(first_ms.unwrap_or_default().max(self.marks.lists_from_ms));
         let mut timeline = Timeline { to_ms, ..Timeline::default() };
         let service = self.find_service(key)?.map(|service| service.id);
         if let Some(service) = service {
@@ -403,8 +437,11 @@ impl Database {
         }
         // A checkpoint repeats what has not changed.
         timeline.instances.values_mut().for_each(|changes| changes.dedup_by(|later, earlier| later.1 == earlier.1));
-        timeline.from_ms = from as u64;
         timeline.gaps.retain(|gap| gap.to_ms.is_none_or(|to_ms| to_ms > from as u64));
+        let date = |list_ms| self.laps.ordered_date(list_ms, to as u64);
+        timeline.from_ms = date(from as u64);
+        timeline.instances.values_mut().flatten().for_each(|(at_ms, _)| *at_ms = date(*at_ms));
+        timeline.gaps.iter_mut().for_each(|gap| *gap = gap.dated(date));
         Ok(timeline)
     }
 }

@@ -24,7 +24,7 @@ fn look(weight: u32) -> Look {
 
 fn sweep(database: &mut Database, mut step: Option<trim::Sweep>) {
     while let Some(next) = step {
-        step = database.sweep(next).unwrap();
+        step = database.sweep(next).unwrap().0;
     }
 }
 
@@ -55,7 +55,7 @@ fn every_kept_moment_has_its_list_and_old_rows_go() {
         };
         history.push(lists.clone());
     }
-    let step = database.keep_from(5_000);
+    let step = database.give_up(trim::Choice::All, 0, 5_000);
     sweep(&mut database, Some(step));
     assert!(count(&database, "states") < 1_700, "{} rows", count(&database, "states"));
     assert_eq!(database.past(&keys[0], 4_999).unwrap(), Past::Forgotten { kept_from_ms: 5_000 });
@@ -65,13 +65,13 @@ fn every_kept_moment_has_its_list_and_old_rows_go() {
         assert!(list == history[at_ms as usize - 1][service] && rows <= 3 * 20 + 64, "{rows} rows at {at_ms}");
     }
     database.set_list(&keys[0], 7_000, &List::new()).unwrap();
-    let step = database.keep_from(8_000);
+    let step = database.give_up(trim::Choice::All, 0, 8_000);
     sweep(&mut database, Some(step));
     assert_eq!(database.services().unwrap(), keys[1..], "only a service with instances outlasts the retention");
 }
 
 #[test]
-fn gaps_and_a_clock_that_was_set_back_hide_the_list() {
+fn a_gap_hides_the_list_and_a_repeated_date_has_its_latest_one() {
     let (mut database, key, other) = (database(), ServiceKey::new("public", "g@@a"), ServiceKey::new("public", "g@@b"));
     database.change_list(&key, 10, [(&place(1), Some(&look(1)))]).unwrap();
     assert!(
@@ -80,8 +80,10 @@ fn gaps_and_a_clock_that_was_set_back_hide_the_list() {
     );
     database.end_gap(Some(&key), 30).unwrap();
     database.change_list(&key, 90, [(&place(2), Some(&look(1)))]).unwrap();
+    database.marks.until_ms = 99;
     database.rewind(50).unwrap();
-    database.end_gap(None, 60).unwrap();
+    database.skip_to(60, Why::Clock).unwrap();
+    database.change_list(&key, 70, [(&place(2), None)]).unwrap();
     database.marks.until_ms = 100;
     let size = |key, at_ms| match database.past(key, at_ms).unwrap() {
         Past::Known { hosts, .. } => Ok(hosts.len()),
@@ -152,7 +154,7 @@ fn lists_give_way_before_what_operators_did_even_if_their_changes_are_few() {
     }
     let mut shrink_to = |bytes| {
         while database.size().unwrap().0 > bytes {
-            let step = database.give_way().unwrap();
+            let step = database.give_way(database.size().unwrap().0 / 8).unwrap();
             assert!(step.is_some());
             sweep(&mut database, step);
         }
@@ -166,7 +168,7 @@ fn lists_give_way_before_what_operators_did_even_if_their_changes_are_few() {
 fn a_leap_of_the_clock_is_a_gap() {
     let (mut database, key) = (database(), ServiceKey::new("public", "g@@a"));
     database.marks.until_ms = 100;
-    database.add_leap(5_000).unwrap();
+    database.skip_to(5_000, Why::Clock).unwrap();
     database.marks.until_ms = 6_000;
     let is_known = |at_ms| matches!(database.past(&key, at_ms).unwrap(), Past::Known { .. });
     assert_eq!([99, 100, 4_999, 5_000].map(is_known), [true, false, false, true]);
@@ -214,4 +216,56 @@ fn missed_changes_are_filled_in_without_their_secrets() {
     ];
     assert_eq!(all(&database), expected);
     assert!(!format!("{:?}", database.memos("summary")).contains("secret"));
+}
+
+#[test]
+fn a_run_with_a_clock_that_is_behind_erases_no_list() {
+    let (mut database, key) = (database(), ServiceKey::new("public", "g@@a"));
+    let add = |database: &mut Database, port, at_ms| {
+        database.change_list(&key, at_ms, [(&place(port), Some(&look(1)))]).unwrap();
+        database.marks.until_ms = at_ms + 10;
+    };
+    add(&mut database, 1, 1_000);
+    add(&mut database, 2, 2_000);
+    database.rewind(100).unwrap();
+    add(&mut database, 3, 110);
+    database.skip_to(3_000, Why::Downtime).unwrap();
+    add(&mut database, 4, 3_005);
+    let size = |at_ms| match database.past(&key, at_ms).unwrap() {
+        Past::Known { hosts, .. } => Some(hosts.len()),
+        Past::Unknown { .. } | Past::Forgotten { .. } => None,
+    };
+    assert_eq!([115, 1_500, 2_005, 2_500, 3_000, 3_005].map(size), [Some(3), Some(1), Some(2), None, Some(3), Some(4)]);
+    let first_dates = |from_ms, to_ms| -> Vec<u64> {
+        database.timeline(&key, from_ms, to_ms).unwrap().instances.values().map(|changes| changes[0].0).collect()
+    };
+    assert_eq!(first_dates(500, 2_005), [1_000, 2_000]);
+    assert_eq!(first_dates(50, 3_010), [100, 100, 110, 3_005]);
+}
+
+#[test]
+fn entries_go_by_run_time_whatever_their_dates_are() {
+    let (mut database, mut rng) = (database(), fastrand::Rng::with_seed(3));
+    for step in 1..=300 {
+        let entry = Entry::new(rng.u64(..1 << 50), Subject::named(Kind::Account, "a"), Action::Updated);
+        database.add(&entry, rng.bool()).unwrap();
+        let expired = database.expire(1_000).unwrap();
+        sweep(&mut database, expired);
+        assert_eq!(count(&database, "entries"), step.min(100));
+        assert_eq!(count(&database, &format!("entries WHERE id <= {}", step - 100)), 0);
+        database.marks.run_ms += 10;
+    }
+}
+
+#[test]
+fn the_kind_that_has_most_gives_way_by_about_the_wanted_size() {
+    let mut database = database();
+    for time_ms in 0..10_000 {
+        let kind = if time_ms < 100 { Kind::Account } else { Kind::Configuration };
+        database.add(&Entry::new(time_ms, Subject::named(kind, "a"), Action::Updated), false).unwrap();
+    }
+    let step = database.give_way(database.size().unwrap().0 / 50).unwrap();
+    sweep(&mut database, step);
+    assert_eq!(count(&database, "journal WHERE kind = 'account'"), 100);
+    assert!((9_790..9_810).contains(&count(&database, "entries")));
 }

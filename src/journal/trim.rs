@@ -1,98 +1,162 @@
-//! Keeps the journal within its age and size.
+//! Chooses and removes the oldest part of the journal.
 //!
-//! Trimming moves the marks from which entries and lists are kept. A [`Sweep`] then removes what lies before them, in
-//! small steps, so that readers and new entries get their turn. When the size is the reason, lists and routine entries
-//! go first as long as they take most of the room. So a client that registers all day doesn't erase what operators did.
+//! Entries go in the order in which they were written, whatever their dates are. A [`Sweep`] removes them in small steps,
+//! so that readers and new entries get their turn. When the size is the reason, lists and routine entries go first as
+//! long as they take most of the room, and otherwise the kind that has most. So a client that registers all day doesn't
+//! erase what operators did.
 
-use rusqlite::Result;
+use rusqlite::{Result, params};
+use serde::{Deserialize, Serialize};
 
 use super::database::{Database, signed, unsigned};
+use super::entries::ENTRY_BYTES;
+use crate::model::journal::Kind;
 
 /// One step of a sweep removes at most this many entries.
 const STEP_ENTRIES: i64 = 2_000;
 /// One step of a sweep looks at the lists of at most this many services.
-const STEP_SERVICES: i64 = 100;
-/// An entry takes about this many bytes besides its detail, with its subject and its indexes.
-const ENTRY_BYTES: i64 = 160;
-/// A journal that is too large gives up one of this many parts.
-const PARTS: u64 = 8;
+const STEP_SERVICES: i64 = 500;
+/// A row of a list takes about this many bytes besides its look.
+const STATE_BYTES: u64 = 40;
+/// The retention is divided by this many milestones, so an entry stays for up to one such part longer.
+const MILESTONES: u64 = 100;
+/// Selects the entries after an id that stand for a change of the lists.
+const OF_LISTS: &str = "FROM entries WHERE id > ? AND (is_routine OR instance NOT NULL)";
+
+/// The entries that a sweep removes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Choice {
+    All,
+    Routine,
+    /// Those of this kind that are no routine.
+    Lasting(Kind),
+}
 
 /// How far the removal of old rows has come.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Sweep {
-    /// The entries before this time are done.
-    Entries(i64),
+    Entries {
+        choice: Choice,
+        done_id: i64,
+        last_id: i64,
+    },
     /// The services up to this id are done.
     Lists(i64),
 }
 
+/// How far the journal had come at some run time.
+#[derive(Serialize, Deserialize)]
+struct Milestone {
+    run_ms: u64,
+    last_id: i64,
+    list_ms: u64,
+}
+
 impl Database {
-    pub(super) fn keep_entries_from(&mut self, at_ms: u64) {
-        self.marks.entries_from_ms = self.marks.entries_from_ms.max(at_ms);
+    /// Gives up what the journal has had for `retention_ms` of run time. Call this regularly, because it sets milestones.
+    pub(super) fn expire(&mut self, retention_ms: u64) -> Result<Option<Sweep>> {
+        let stored = self.memo("journal", "milestones")?.and_then(|json| serde_json::from_str(&json).ok());
+        let (mut milestones, run_ms): (Vec<Milestone>, _) = (stored.unwrap_or_default(), self.marks.run_ms);
+        // An earlier release drops the run time.
+        milestones.retain(|milestone| milestone.run_ms <= run_ms);
+        if milestones.last().is_none_or(|last| run_ms - last.run_ms >= retention_ms / MILESTONES) {
+            let list_ms = self.laps.list_time(self.marks.until_ms);
+            milestones.push(Milestone { run_ms, last_id: self.marks.last_id, list_ms });
+        }
+        let passed = milestones.partition_point(|milestone| run_ms - milestone.run_ms >= retention_ms);
+        let last = milestones.drain(..passed).next_back();
+        self.keep("journal", "milestones", serde_json::to_string(&milestones).ok().as_deref())?;
+        Ok(last.map(|last| self.give_up(Choice::All, last.last_id, last.list_ms)))
     }
 
-    /// Gives up everything before `at_ms`.
-    pub(super) fn keep_from(&mut self, at_ms: u64) -> Sweep {
-        self.keep_entries_from(at_ms);
-        self.marks.lists_from_ms = self.marks.lists_from_ms.max(at_ms);
-        Sweep::Entries(0)
+    /// Gives up the chosen entries up to `last_id`, and the lists before the list time `list_ms`.
+    pub(super) fn give_up(&mut self, choice: Choice, last_id: i64, list_ms: u64) -> Sweep {
+        self.marks.lists_from_ms = self.marks.lists_from_ms.max(list_ms);
+        self.marks.lists_after_id = self.marks.lists_after_id.max(last_id);
+        Sweep::Entries { choice, done_id: 0, last_id }
     }
 
-    /// Gives up the oldest part of the past. Returns `None` if there is none, so that the present lists must be what
-    /// takes the room.
-    pub(super) fn give_way(&mut self) -> Result<Option<Sweep>> {
-        let number = |sql, value: i64| self.first(sql, [value], |row| unsigned(row, 0)).map(Option::unwrap_or_default);
-        let lasting =
-            number("SELECT coalesce(sum(octet_length(detail) + ?), 0) FROM entries WHERE NOT is_routine", ENTRY_BYTES)?;
-        let only_lists = lasting * 2 <= self.size()?.0;
-        let from_ms = if only_lists { self.marks.lists_from_ms } else { self.marks.entries_from_ms };
-        let part = number("SELECT count(*) FROM entries WHERE time_ms >= ?", signed(from_ms))? / PARTS;
-        let sql = "SELECT time_ms + 1 FROM entries WHERE time_ms >= ? ORDER BY time_ms LIMIT 1 OFFSET ?";
-        let at_ms = self.first(sql, [from_ms, part].map(signed), |row| unsigned(row, 0))?;
-        let Some(at_ms) = at_ms.filter(|at_ms| *at_ms <= self.marks.until_ms + 1) else { return Ok(None) };
-        self.marks.lists_from_ms = self.marks.lists_from_ms.max(at_ms);
-        Ok(Some(if only_lists { Sweep::Entries(0) } else { self.keep_from(at_ms) }))
+    /// Gives up about `bytes` of the past. Returns `None` if the present lists are what takes the room.
+    pub(super) fn give_way(&mut self, bytes: u64) -> Result<Option<Sweep>> {
+        let number = |sql: &str, value| self.first(sql, [value], |row| unsigned(row, 0)).map(Option::unwrap_or_default);
+        let sql =
+            "SELECT sum(octet_length(detail) + ?), count(*), kind FROM journal WHERE NOT is_routine GROUP BY kind";
+        let kinds = self.all(sql, [signed(ENTRY_BYTES)], |row| {
+            Ok((unsigned(row, 0)?, unsigned(row, 1)?, Kind::named(row.get_ref(2)?.as_str()?)))
+        })?;
+        let lasting: u64 = kinds.iter().map(|(bytes, ..)| bytes).sum();
+        let changes = number(&format!("SELECT count(*) {OF_LISTS}"), self.marks.lists_after_id)?;
+        let states = "SELECT coalesce(sum(octet_length(look) + ?), 0) FROM states";
+        let routine = "SELECT coalesce(sum(octet_length(detail) + ?), 0) FROM entries WHERE is_routine";
+        let of_lists = number(states, signed(STATE_BYTES))? + number(routine, signed(ENTRY_BYTES))?;
+        // Rows take more or less of the file than these estimates, so the same share of them has to go.
+        let share = bytes as f64 / self.size()?.0 as f64 * (lasting + of_lists) as f64;
+        // Returns the place of the last entry to go, if `count` of them take `all` bytes.
+        let place = |count: u64, all: u64| signed(((share / all as f64 * count as f64) as u64).min(count - 1));
+        if let Some(&(all, count, Some(kind))) = kinds.iter().max().filter(|_| lasting >= of_lists) {
+            let sql = "SELECT id FROM journal WHERE NOT is_routine AND kind = ? ORDER BY id LIMIT 1 OFFSET ?";
+            let last_id = self.first(sql, params![kind.word(), place(count, all)], |row| row.get(0))?;
+            return Ok(last_id.map(|last_id| Sweep::Entries { choice: Choice::Lasting(kind), done_id: 0, last_id }));
+        }
+        let sql = format!("SELECT id, time_ms {OF_LISTS} ORDER BY id LIMIT 1 OFFSET ?");
+        let values = [self.marks.lists_after_id, place(changes.max(1), of_lists)];
+        let last = self.first(&sql, values, |row| Ok((row.get(0)?, unsigned(row, 1)?)))?;
+        Ok(last.map(|(id, time_ms)| {
+            let list_ms = self.laps.list_time_of(id, time_ms).min(self.laps.list_time(self.marks.until_ms));
+            self.give_up(Choice::Routine, id, list_ms + 1)
+        }))
     }
 
     /// Removes all lists. They are known again when the journal has read them anew.
     pub(super) fn drop_lists(&mut self) -> Result<()> {
-        self.marks.lists_from_ms = self.marks.until_ms;
+        self.marks.lists_from_ms = self.laps.list_time(self.marks.until_ms);
         self.connection.execute_batch("DELETE FROM states; DELETE FROM services; DELETE FROM gaps;")
     }
 
-    /// Takes one step of a sweep, and returns the next.
-    pub(super) fn sweep(&mut self, step: Sweep) -> Result<Option<Sweep>> {
-        let (entries_from, lists_from) = (signed(self.marks.entries_from_ms), signed(self.marks.lists_from_ms));
-        match step {
-            Sweep::Entries(done_ms) => {
-                let sql = "DELETE FROM entries WHERE id IN (SELECT id FROM entries WHERE time_ms >= ? AND time_ms < ? \
-                    AND (is_routine OR time_ms < ?) ORDER BY time_ms LIMIT ?) RETURNING time_ms";
-                let removed: Vec<i64> =
-                    self.all(sql, [done_ms, lists_from, entries_from, STEP_ENTRIES], |row| row.get(0))?;
-                Ok(Some(removed.into_iter().max().map_or(Sweep::Lists(0), Sweep::Entries)))
-            }
-            Sweep::Lists(done) => {
-                let sql = "SELECT id, last_ms FROM services WHERE id > ? ORDER BY id LIMIT ?";
-                let services = self.all(sql, [done, STEP_SERVICES], |row| Ok((row.get(0)?, row.get(1)?)))?;
-                let mut removed = 0;
-                for &(service, last_ms) in &services {
-                    removed += self.sweep_list(service, last_ms, lists_from)?;
-                    if removed as i64 >= STEP_ENTRIES {
-                        return Ok(Some(Sweep::Lists(service)));
-                    }
-                }
-                if let Some((last, _)) = services.last() {
-                    return Ok(Some(Sweep::Lists(*last)));
-                }
-                self.run("DELETE FROM gaps WHERE service = 0 AND to_ms < ?", [lists_from])?;
-                self.subjects.clear();
-                self.run(
-                    "DELETE FROM subjects WHERE NOT EXISTS (SELECT 1 FROM entries WHERE subject = subjects.id)",
-                    [],
-                )?;
-                Ok(None)
+    /// Takes one step of a sweep. Returns the next, and the number of entries that have gone.
+    pub(super) fn sweep(&mut self, step: Sweep) -> Result<(Option<Sweep>, u64)> {
+        let (choice, done_id, last_id) = match step {
+            Sweep::Entries { choice, done_id, last_id } => (choice, done_id, last_id),
+            Sweep::Lists(done) => return Ok((self.sweep_lists(done)?.map(Sweep::Lists), 0)),
+        };
+        let (is_routine, kind) = match choice {
+            Choice::All => (None, None),
+            Choice::Routine => (Some(true), None),
+            Choice::Lasting(kind) => (Some(false), Some(kind.word())),
+        };
+        let chosen = "FROM journal WHERE id > ? AND is_routine = coalesce(?, is_routine) AND kind = coalesce(?, kind)";
+        let sql = format!(
+            "DELETE FROM entries WHERE id IN (SELECT id {chosen} AND id <= ? ORDER BY id LIMIT ?) RETURNING id, time_ms"
+        );
+        let values = params![done_id, is_routine, kind, last_id, STEP_ENTRIES];
+        let removed: Vec<(i64, u64)> = self.all(&sql, values, |row| Ok((row.get(0)?, unsigned(row, 1)?)))?;
+        // A date in the future came from a wrong clock, and says nothing about what is missing.
+        let latest_ms = removed.iter().map(|(_, ms)| *ms).filter(|ms| *ms <= self.marks.until_ms).max();
+        if let Some(latest_ms) = latest_ms.filter(|_| choice != Choice::Routine) {
+            self.marks.entries_from_ms = self.marks.entries_from_ms.max(latest_ms + 1);
+        }
+        let next = match removed.iter().max().filter(|_| removed.len() as i64 == STEP_ENTRIES) {
+            Some(&(done_id, _)) => Sweep::Entries { choice, done_id, last_id },
+            None => Sweep::Lists(if kind.is_some() { i64::MAX } else { 0 }),
+        };
+        Ok((Some(next), removed.len() as u64))
+    }
+
+    /// Sweeps the lists of some services after the id `done`. Returns the last of them, unless the sweep is over.
+    fn sweep_lists(&mut self, done: i64) -> Result<Option<i64>> {
+        let (from_ms, mut removed) = (signed(self.marks.lists_from_ms), 0);
+        let sql = "SELECT id, last_ms FROM services WHERE id > ? ORDER BY id LIMIT ?";
+        let services = self.all(sql, [done, STEP_SERVICES], |row| Ok((row.get(0)?, row.get(1)?)))?;
+        for (count, (service, last_ms)) in (1..).zip(services) {
+            removed += self.sweep_list(service, last_ms, from_ms)?;
+            if removed as i64 >= STEP_ENTRIES || count == STEP_SERVICES {
+                return Ok(Some(service));
             }
         }
+        self.run("DELETE FROM gaps WHERE service = 0 AND to_ms < ?", [from_ms])?;
+        self.subjects.clear();
+        self.run("DELETE FROM subjects WHERE NOT EXISTS (SELECT 1 FROM entries WHERE subject = subjects.id)", [])?;
+        Ok(None)
     }
 
     /// Removes the rows that no list from `from_ms` on needs, and returns their number.
@@ -107,7 +171,9 @@ impl Database {
         }
         let sql = "DELETE FROM states WHERE service = ?1 AND (at_ms, number) < (SELECT at_ms, number FROM states \
             WHERE service = ?1 AND at_ms <= ?2 AND ip IS NULL ORDER BY at_ms DESC, number DESC LIMIT 1)";
-        self.run(sql, [service, from_ms])
+        let replaced = "DELETE FROM states WHERE service = ?1 AND at_ms <= ?2 AND number NOT IN \
+            (SELECT max(number) FROM states WHERE service = ?1 AND at_ms <= ?2 GROUP BY cluster, ip, port, is_ephemeral)";
+        Ok(self.run(sql, [service, from_ms])? + self.run(replaced, [service, from_ms])?)
     }
 
     /// Gives some unused pages of the file back to the disk.

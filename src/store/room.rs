@@ -30,10 +30,10 @@ pub(crate) use survey::{Bound, DiskLimits, Fullness, Live, Survey, strain};
 /// This many bytes stand for "no limit". Sums and percentages of them still fit into 64 bits.
 const UNLIMITED: u64 = 1 << 50;
 
-/// The files of the journal in the data folder: its database, the two companions that SQLite makes, the time up to which
-/// it is complete, and a damaged database.
-pub(crate) const JOURNAL_FILES: [&str; 5] =
-    ["journal.db", "journal.db-wal", "journal.db-shm", "journal.db-alive", "journal.db-damaged"];
+/// The files of the journal in the data folder: its database, the time up to which it is complete, a damaged database,
+/// and the companions that SQLite makes.
+pub(crate) const JOURNAL_FILES: [&str; 6] =
+    ["journal.db", "journal.db-alive", "journal.db-damaged", "journal.db-wal", "journal.db-shm", "journal.db-journal"];
 
 pub(crate) const NO_COMPACTION: &str = "there is no space left for a compaction";
 

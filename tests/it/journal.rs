@@ -1,5 +1,7 @@
 //! Tests the journal of a real node: its entries, the lists of the past, and what happens to its file.
 
+mod clocks;
+mod failures;
 mod outages;
 mod past;
 
@@ -228,22 +230,6 @@ fn a_damaged_or_removed_journal_is_reported_and_harms_nothing() {
         &["a new journal was begun, because the old one can't be used: the file was removed"],
     );
     has_list(&server);
-
-    // A folder with the name of the file can't be written, as on a full disk.
-    server.term();
-    fs::remove_file(data.join("journal.db")).unwrap();
-    fs::create_dir(data.join("journal.db")).unwrap();
-    server.restart();
-    // The node serves before its journal has tried the file, so an earlier change could come before the trouble.
-    wait_for_lines(&server, "kind=trouble", "action", &["began"]);
-    change(&server, "POST", "console/namespaces?customNamespaceId=dev&namespaceName=Dev");
-    wait_for_lines(&server, "kind=trouble,namespace", "kind action", &["trouble began", "namespace created"]);
-    fs::remove_dir(data.join("journal.db")).unwrap();
-    let all = ["trouble began", "namespace created", "trouble ended"];
-    wait_for_lines(&server, "kind=trouble,namespace", "kind action", &all);
-    server.term();
-    server.restart();
-    wait_for_lines(&server, "kind=trouble,namespace", "kind action", &all);
 }
 
 #[test]
@@ -261,7 +247,7 @@ fn a_reader_that_never_ends_does_not_let_the_journal_grow() {
     wait_for_lines(&server, "kind=trouble", "action", &["began"]);
     drop(reader);
     wait_for_lines(&server, "kind=trouble", "action", &["began", "ended"]);
-    assert!(fs::metadata(data.join("journal.db-wal")).unwrap().len() <= 1 << 20);
+    assert!(fs::metadata(data.join("journal.db-journal")).unwrap().len() <= 1 << 20);
 }
 
 #[test]
@@ -283,6 +269,8 @@ fn a_full_journal_keeps_its_size_and_what_operators_did() {
         }
     });
     assert_eq!(lines(&entries(&server, "kind=namespace,trouble"), "action"), ["created"]);
+    let told = lines(&entries(&server, "kind=node&name=journal"), "detail");
+    assert!(told[0].ends_with("erased by nacre.journal.max-bytes=1048576"), "{told:?}");
     // Until a new store has weighed its rows, all written bytes count as lists. That can cause a short gap.
     wait_until(PATIENCE, "the present list is known", || {
         let answer = send(&server, "GET", "journal/instances?serviceName=s").text();

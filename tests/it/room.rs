@@ -72,6 +72,24 @@ fn wait_for_metric(server: &Server, name: &str, is_right: impl Fn(f64) -> bool) 
     });
 }
 
+fn journal(server: &Server, query: &[(&str, &str)]) -> Vec<Value> {
+    let page = send(server, "GET", "/journal", &[query, &[("pageSize", "1000")]].concat());
+    serde_json::from_slice::<Value>(&page.body).unwrap()["entries"].as_array().unwrap().clone()
+}
+
+/// Waits until the journal tells of so many entries of the history that have made room on the disk.
+fn wait_for_erased(server: &Server, count: u64) {
+    wait_until(LIMIT, "the erasures in the journal", || {
+        let told = journal(server, &[("kind", "node"), ("name", "history")]);
+        let details = told.iter().map(|entry| entry["detail"].as_str().unwrap());
+        let of_disk = details.filter(|detail| detail.contains("no room for nacre.configurations.quota-bytes"));
+        expect(
+            of_disk.map(|detail| detail.split(' ').next().unwrap().parse::<u64>().unwrap()).sum::<u64>() == count,
+            &told,
+        )
+    });
+}
+
 /// Publishes new keys until that is refused, and returns the refusal.
 fn fill_quota(server: &Server) -> String {
     let mut answers = (0..200).map(|number| publish(server, &format!("text{number}"), 200_000));
@@ -82,19 +100,19 @@ fn fill_quota(server: &Server) -> String {
 
 #[test]
 fn things_give_way_in_order_and_removals_make_room_again() {
-    let Some(disk) = small_disk(32, "the order of giving way") else { return };
+    let Some(disk) = small_disk(40, "the order of giving way") else { return };
     let damaged = disk.path().join("data/damaged-20260101T000000Z-store-000001");
     fs::create_dir_all(&damaged).unwrap();
     fs::write(damaged.join("db"), vec![1; 8 << 20]).unwrap();
     let mut server = start_on(&disk);
     server.wait_for_output("nacre.configurations.quota-bytes) needs 868 MiB");
     wait_for_metric(&server, QUOTA, |bytes| (7.5 * MIB..=8.0 * MIB).contains(&bytes));
-    assert!(damaged.exists() && Page::of(&server).get("nacre_disk_capacity_bytes") > 31.0 * MIB);
+    assert!(damaged.exists() && Page::of(&server).get("nacre_disk_capacity_bytes") > 39.0 * MIB);
 
     (0..3).for_each(|_| assert_eq!(publish(&server, "quiet", 100).status, 200));
     (0..60).for_each(|_| assert_eq!(publish(&server, "busy", 200_000).text(), "true"));
     assert!(entries(&server, "quiet") == 3 && (30..42).contains(&entries(&server, "busy")));
-    wait_until(LIMIT, "the end of the damaged files", || expect(!damaged.exists(), &damaged));
+    wait_for_erased(&server, 60 - entries(&server, "busy"));
     assert!(fill_quota(&server).contains("make the disk of this node larger"));
 
     (600..700).for_each(|port| assert_eq!(instance(&server, "POST", port, 1).text(), "ok"));
@@ -113,6 +131,8 @@ fn things_give_way_in_order_and_removals_make_room_again() {
         assert!(page.get(&format!("nacre_disk_given_way_total{{what=\"{what}\"}}")) > 0.0, "{what}");
     }
     assert_eq!(page.get("nacre_store_failures_total"), 0.0);
+
+    assert!(damaged.exists());
 
     server.kill9();
     server.restart();
@@ -135,28 +155,87 @@ fn a_disk_that_others_fill_at_once_costs_no_history() {
 }
 
 #[test]
-fn the_member_with_the_least_room_decides_also_while_it_is_away() {
-    let Some(disk) = small_disk(48, "the smallest disk of a cluster") else { return };
+fn a_shortage_erases_only_what_new_entries_displace() {
+    let Some(disk) = small_disk(128, "a shortage") else { return };
+    let mut server = start_on(&disk);
+    (0..40).for_each(|_| assert_eq!(publish(&server, "a", 200_000).status, 200));
+    let update = |server: &Server, round: usize| {
+        let metadata = format!("a={round}{}", "x".repeat(10_000));
+        let fields = [("serviceName", "s"), ("ip", "127.9.0.1"), ("port", "1"), ("metadata", &*metadata)];
+        assert_eq!(send(server, "POST", "/ns/instance", &fields).text(), "ok");
+    };
+    let count = |server: &Server, kind| {
+        journal(server, &[("kind", kind)]).iter().filter(|one| one["cause"] == "request").count()
+    };
+    (0..300).for_each(|round| update(&server, round));
+    server.term();
+    disk.leave(15 << 20);
+    server.restart();
+    wait_for_metric(&server, QUOTA, |bytes| bytes < 7.0 * MIB);
+    wait_for_metric(&server, "nacre_journal_limit_bytes", |bytes| (MIB..4.0 * MIB).contains(&bytes));
+    assert_eq!((entries(&server, "a"), count(&server, "instance")), (40, 300));
+
+    (0..3).for_each(|_| assert_eq!(publish(&server, "a", 200_000).status, 200));
+    assert!((38..=40).contains(&entries(&server, "a")), "{}", entries(&server, "a"));
+    wait_for_erased(&server, 43 - entries(&server, "a"));
+    (300..400).for_each(|round| update(&server, round));
+    wait_until(LIMIT, "a journal of the same size", || {
+        expect((280..320).contains(&count(&server, "instance")), count(&server, "instance"))
+    });
+    assert_eq!(count(&server, "configuration"), 43);
+
+    disk.leave(5 << 20);
+    wait_for_metric(&server, "nacre_disk_too_full", |flag| flag == 1.0);
+    for refusal in [publish(&server, "b", 100), instance(&server, "POST", 2, 1)] {
+        assert!(refusal.status == 500 && refusal.text().contains("--scratch"), "{}", refusal.text());
+    }
+    update(&server, 400);
+    wait_until(LIMIT, "an alarm", || {
+        expect(journal(&server, &[("kind", "trouble"), ("name", "disk")]).len() == 1, "none")
+    });
+}
+
+#[test]
+fn a_member_with_a_small_disk_becomes_unfit_and_the_others_go_on() {
+    let Some(disk) = small_disk(256, "the smallest disk of a cluster") else { return };
+    disk.leave(32 << 20);
     let mut trio = Trio::stopped(OPENED, |_, _| Ipv4Addr::LOCALHOST);
     put_on(&mut trio.servers[2], &disk);
-    let mut trio = trio.started();
-    trio.servers.iter().for_each(|server| wait_for_metric(server, QUOTA, |bytes| bytes < 7.3 * MIB));
-    trio.kill9(&[2]);
+    let trio = trio.started();
+    let [first, _, small] = &trio.servers;
+    for _ in 0..150 {
+        // The small member may have to hand the lead over.
+        wait_until(LIMIT, "a publication", || expect(publish(first, "busy", 200_000).status == 200, "refused"));
+    }
+    let readiness = || send(small, "GET", "/console/health/readiness", &[]);
+    wait_until(LIMIT, "an unfit member", || expect(readiness().text().contains("no space left"), readiness().text()));
+    assert_eq!(instance(first, "POST", 1, 100).text(), "ok");
+    assert!(entries(first, "busy") >= 150 && Page::of(first).get(QUOTA) == 256.0 * MIB);
+    assert!(!small.whole_log().contains("No space left on device"), "{}", small.log());
+    disk.empty();
+    wait_until(LIMIT, "the same history", || expect(entries(small, "busy") == entries(first, "busy"), small.log()));
+}
+
+#[test]
+fn the_shortage_of_a_majority_limits_the_cluster_and_all_members_tell_of_it() {
+    let [Some(one), Some(other)] = [48, 56].map(|mib| small_disk(mib, "two small disks")) else { return };
+    let mut trio = Trio::stopped(OPENED, |_, _| Ipv4Addr::LOCALHOST);
+    put_on(&mut trio.servers[1], &one);
+    put_on(&mut trio.servers[2], &other);
+    let trio = trio.started();
     let first = &trio.servers[0];
-    wait_until(LIMIT, "a leader", || expect(publish(first, "quiet", 100).status == 200, "none"));
+    wait_for_metric(first, QUOTA, |bytes| (8.0 * MIB..8.5 * MIB).contains(&bytes));
     (0..50).for_each(|_| assert_eq!(publish(first, "busy", 200_000).text(), "true"));
-    let kept = [entries(first, "quiet"), entries(first, "busy")];
-    assert!(kept[0] > 0 && kept[1] < 40, "{kept:?}");
-    trio.start_again(&[2]);
-    let seen = || ["quiet", "busy"].map(|name| entries(&trio.servers[2], name));
-    wait_until(LIMIT, "the same history", || expect(seen() == kept, seen()));
-    assert!(fill_quota(&trio.servers[1]).contains(&format!("the disk of {}", trio.addresses()[2])));
+    assert!(entries(first, "busy") < 45);
+    [0, 2].iter().for_each(|number| wait_for_erased(&trio.servers[*number], 50 - entries(first, "busy")));
+    assert!(fill_quota(first).contains(&format!("the disk of {}", trio.addresses()[2])));
 }
 
 #[test]
 fn a_snapshot_from_the_leader_only_needs_the_room_of_one_copy() {
     let Some(disk) = small_disk(96, "a snapshot on a small disk") else { return };
-    let mut trio = Trio::stopped(OPENED, |_, _| Ipv4Addr::LOCALHOST);
+    let mut trio =
+        Trio::stopped(&format!("{OPENED}\nnacre.configurations.quota-bytes=14MB"), |_, _| Ipv4Addr::LOCALHOST);
     put_on(&mut trio.servers[2], &disk);
     let mut trio = trio.started();
     trio.servers.iter().for_each(|server| wait_for_metric(server, QUOTA, |bytes| bytes < 15.0 * MIB));

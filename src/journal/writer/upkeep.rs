@@ -1,0 +1,203 @@
+//! Decides when the journal erases something, and tells of all erasures.
+//!
+//! Only the settings and later entries shrink the journal. The disk just stops its growth: the journal *holds* the size
+//! that it has reached, and beyond that new entries displace about as much as they take. The node's entries about itself
+//! have a reserve.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::time::{Duration, Instant};
+
+use rusqlite::Result;
+
+use super::{MAX_PORTION_BYTES, Writer};
+use crate::commit::date_ms;
+use crate::commit::room::JOURNAL_FILES;
+use crate::journal::database::{DAMAGED_FILE, Database};
+use crate::journal::describe;
+use crate::journal::trim::Sweep;
+
+const SIZE_CHECK: Duration = Duration::from_secs(1);
+const AGE_CHECK: Duration = Duration::from_secs(600);
+/// Erasures for the same reason that come within this time share an entry.
+const TELLING_PAUSE: Duration = Duration::from_secs(2);
+/// Lists that took too much room are read again after this time.
+const LISTS_RETRY: Duration = Duration::from_secs(600);
+/// The journal gets this many bytes even on the smallest disk.
+const LEAST_BYTES: u64 = 1 << 20;
+/// A journal in memory takes no more bytes than this.
+const MEMORY_BYTES: u64 = 4 << 20;
+/// In a shortage, so many bytes of entries about the node displace no others.
+const RESERVE_BYTES: u64 = 256 << 10;
+/// A journal that has reached its setting gives up one of this many parts.
+const SETTING_PART: u64 = 8;
+/// In a shortage, new entries displace others when they take this part of the journal, and at least so many bytes.
+/// Choosing visits all entries, and the file grows by whole pages.
+const SHORTAGE_STEP: (u64, u64) = (64, 32 << 10);
+const DAY_MS: u64 = 86_400_000;
+
+/// What the writer remembers in order to keep the journal within its age and size.
+pub(super) struct Upkeep {
+    /// The running sweep, with the setting behind it.
+    sweep: Option<(Sweep, String)>,
+    pub(super) next_size_check: Instant,
+    /// About how many bytes were written since the size was checked.
+    pub(super) unchecked_bytes: u64,
+    /// The largest size of the data in bytes for which the disk has had room.
+    held_bytes: u64,
+    /// What the disk has allowed at the previous check, and so for the entries since.
+    allowed_bytes: u64,
+    next_age_check: Instant,
+    /// The run time is counted up to this moment.
+    counted: Instant,
+    /// The numbers of erased entries that are not told yet, by what has lost them and by the setting.
+    erased: BTreeMap<(&'static str, String), u64>,
+    next_telling: Instant,
+}
+
+impl Upkeep {
+    pub(super) fn new(database: &Database) -> Self {
+        let now = Instant::now();
+        Self {
+            sweep: None,
+            next_size_check: now,
+            unchecked_bytes: 0,
+            held_bytes: database.size().map_or(0, |(used, _)| used),
+            allowed_bytes: 0,
+            next_age_check: now,
+            counted: now,
+            erased: BTreeMap::new(),
+            next_telling: now,
+        }
+    }
+
+    /// Goes on with another database.
+    pub(super) fn begin_with(&mut self, database: &Database) {
+        *self = Self { erased: std::mem::take(&mut self.erased), ..Self::new(database) };
+    }
+
+    pub(super) fn count_erased(&mut self, name: &'static str, setting: &str, entries: u64) {
+        *self.erased.entry((name, setting.to_owned())).or_default() += entries;
+    }
+
+    /// Returns the run time in ms since the previous call.
+    pub(super) fn take_run_ms(&mut self) -> u64 {
+        let passed_ms = self.counted.elapsed().as_millis() as u64;
+        self.counted += Duration::from_millis(passed_ms);
+        passed_ms
+    }
+}
+
+/// Returns how large the data may be within `limit`. The log of SQLite and the entries until the next look need room too.
+fn goal(limit: u64) -> u64 {
+    limit - (limit / 4).min(4 * MAX_PORTION_BYTES)
+}
+
+impl Writer {
+    /// Returns what the setting allows, and what the disk does.
+    fn limits(&self) -> (u64, u64) {
+        match self.file_dir() {
+            Some(_) => (self.options.max_bytes, self.room.left_for_journal().max(LEAST_BYTES)),
+            None => (self.options.max_bytes.min(MEMORY_BYTES), MEMORY_BYTES),
+        }
+    }
+
+    pub(super) fn limit_bytes(&self) -> u64 {
+        let (of_setting, of_disk) = self.limits();
+        of_setting.min(of_disk.max(self.upkeep.held_bytes))
+    }
+
+    pub(super) fn tell_erasures(&mut self, is_last: bool) {
+        let upkeep = &mut self.upkeep;
+        if upkeep.erased.is_empty() || (!is_last && (upkeep.sweep.is_some() || Instant::now() < upkeep.next_telling)) {
+            return;
+        }
+        upkeep.next_telling = Instant::now() + TELLING_PAUSE;
+        for ((name, setting), count) in std::mem::take(&mut upkeep.erased) {
+            let what = if count == 1 { "1 entry".to_owned() } else { format!("{count} entries") };
+            self.tell(describe::erasure(date_ms(), name, &what, &setting));
+        }
+    }
+
+    /// Does the next piece of upkeep. Returns whether more is waiting.
+    pub(super) fn look_after(&mut self) -> Result<bool> {
+        let now = Instant::now();
+        if let Some((step, setting)) = self.upkeep.sweep.take() {
+            let (next, entries) = self.database.transaction(|database| database.sweep(step))?;
+            // What a stand-in drops is told when the journal is back in its file.
+            if entries > 0 && self.retry.is_none() {
+                self.upkeep.count_erased("journal", &setting, entries);
+            }
+            (self.upkeep.sweep, self.upkeep.next_size_check) = (next.map(|next| (next, setting)), now);
+            return Ok(true);
+        }
+        if self.retry.is_some_and(|retry| now >= retry) {
+            self.return_to_file();
+        }
+        if now >= self.upkeep.next_age_check {
+            self.upkeep.next_age_check = now + AGE_CHECK;
+            let retention_ms = self.options.retention_ms;
+            let sweep = self.database.transaction(|database| database.expire(retention_ms))?;
+            self.upkeep.sweep = sweep.zip(Some(format!("nacre.journal.retention-days={}", retention_ms / DAY_MS)));
+        } else if now >= self.upkeep.next_size_check {
+            (self.upkeep.next_size_check, self.upkeep.unchecked_bytes) = (now + SIZE_CHECK, 0);
+            return self.check_size();
+        }
+        Ok(self.upkeep.sweep.is_some())
+    }
+
+    fn check_size(&mut self) -> Result<bool> {
+        let size_of = |name| {
+            let found = self.file_dir().and_then(|dir| fs::metadata(dir.join(name)).ok());
+            found.filter(fs::Metadata::is_file).map_or(0, |file| file.len())
+        };
+        let ((used, file), (of_setting, of_disk), damaged) =
+            (self.database.size()?, self.limits(), size_of(DAMAGED_FILE));
+        let mut condition = self.shared.condition.lock();
+        condition.bytes = JOURNAL_FILES.into_iter().map(size_of).sum::<u64>().max(file);
+        condition.limit_bytes = self.limit_bytes();
+        drop(condition);
+        if self.must_give_up_lists() && self.database.has_lists()? {
+            self.interrupt();
+        }
+        let (upkeep, allowed) = (&mut self.upkeep, goal(of_disk).saturating_sub(damaged));
+        let was_allowed = std::mem::replace(&mut upkeep.allowed_bytes, allowed).max(allowed);
+        upkeep.held_bytes = upkeep.held_bytes.max(used.min(was_allowed));
+        if used <= allowed {
+            self.database.own_bytes = 0;
+        }
+        let surplus = used.saturating_sub(upkeep.held_bytes + self.database.own_bytes.min(RESERVE_BYTES));
+        let is_by_setting = used + damaged > goal(of_setting);
+        if is_by_setting || surplus > (used / SHORTAGE_STEP.0).max(SHORTAGE_STEP.1) {
+            self.give_way(if is_by_setting { used / SETTING_PART } else { surplus }, is_by_setting, damaged)?;
+        } else if file > goal(of_setting) {
+            self.database.shrink()?;
+            self.upkeep.next_size_check = Instant::now();
+            return Ok(self.database.size()?.1 < file);
+        }
+        Ok(self.upkeep.sweep.is_some())
+    }
+
+    /// Begins to free about `bytes`. A `damaged` journal of so many bytes goes first.
+    fn give_way(&mut self, bytes: u64, is_by_setting: bool, damaged: u64) -> Result<()> {
+        let mut setting = format!("nacre.journal.max-bytes={}", self.options.max_bytes);
+        if !is_by_setting {
+            setting = format!("new entries, because the disk has no room for {setting}");
+        } else if self.limits().0 < self.options.max_bytes {
+            setting = format!("the limit of {MEMORY_BYTES} bytes for a journal in memory");
+        }
+        if damaged > 0 && self.file_dir().is_some_and(|dir| fs::remove_file(dir.join(DAMAGED_FILE)).is_ok()) {
+            self.upkeep.held_bytes += damaged;
+            self.tell(describe::erasure(date_ms(), "journal", &format!("{damaged} bytes of {DAMAGED_FILE}"), &setting));
+        } else if let Some(sweep) = self.database.transaction(|database| database.give_way(bytes))? {
+            self.upkeep.sweep = Some((sweep, setting));
+        } else if Instant::now() >= self.lists_from {
+            tracing::warn!(limit = self.limit_bytes(), "the lists of the services don't fit into the journal");
+            self.database.transaction(Database::drop_lists)?;
+            self.tell(describe::erasure(date_ms(), "journal", "its copy of the present lists", &setting));
+            self.lists_from = Instant::now() + LISTS_RETRY;
+            self.interrupt();
+        }
+        Ok(())
+    }
+}
