@@ -126,7 +126,7 @@
 //! - Only a current node tells a listener of a change, or says that agreed data don't exist (`api::current`).
 //! - The disk always has room for the next compaction (`store::room`).
 //! - The journal holds up no request, and says so where it doesn't know the past (`journal`).
-//! - Damaged data are always reported, and kept while there is room for them.
+//! - Damaged data are always reported, and kept until an operator removes them.
 //!
 //! The test `tests/tidy.rs` checks which module may import which, and limits the size of files and functions.
 //!

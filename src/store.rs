@@ -22,7 +22,7 @@
 //! - A write is acknowledged only when it is as durable as the configured [`Durability`] promises.
 //! - After a failed write nobody knows what is on disk. The store then refuses writes until [`Store::start_generation`]
 //!   has begun a new file.
-//! - Damage is reported, and the damaged files are kept while there is room. Only the rows of damaged batches are lost.
+//! - Damage is reported, and the damaged files are kept. Only the rows of damaged batches are lost.
 //! - Another store that appears in the folder stays untouched (`claim`).
 //!
 //! `spec/reliability.md`, sections 0 and 3, has the measurements behind these rules.

@@ -174,7 +174,7 @@ impl Writer {
             self.change(|database| database.skip_to(alive_ms, Why::Room));
         }
         self.start_id = Some(self.database.marks.last_id);
-        self.follow_back(present.at_ms);
+        self.follow_back(present.at_ms, 0);
         let (until_ms, gap) = (present.at_ms, Some((self.database.marks.until_ms, Why::Downtime)));
         let keeps_lists = !self.must_give_up_lists() && self.database.has_lists().unwrap_or(false);
         if !keeps_lists && !self.has_room_for_lists() {
@@ -203,11 +203,11 @@ impl Writer {
         }
     }
 
-    /// Begins a new lap if the date has gone back to `now_ms`.
-    fn follow_back(&mut self, now_ms: u64) {
+    /// Begins a new lap if the date has gone back to `now_ms`. That has happened within the last `unseen_ms`.
+    fn follow_back(&mut self, now_ms: u64, unseen_ms: u64) {
         if now_ms + CLOCK_STEP_MS < self.database.marks.until_ms {
             self.change(|database| {
-                database.rewind(now_ms.saturating_sub(CLOCK_STEP_MS))?;
+                database.rewind(now_ms.saturating_sub(unseen_ms))?;
                 database.skip_to(now_ms, Why::Clock)
             });
         }
@@ -226,7 +226,7 @@ impl Writer {
         }
         self.database.marks.run_ms += self.upkeep.take_run_ms();
         self.redate_start();
-        self.follow_back(until_ms);
+        self.follow_back(until_ms, CLOCK_STEP_MS);
         notes.iter_mut().for_each(|note| note.at_ms = note.at_ms.min(until_ms));
         let present = match mend_all {
             true => Some(Present::of(&self.registry)),

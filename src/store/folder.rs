@@ -6,7 +6,7 @@
 //! | `CURRENT` | one line with the name of the generation where the log begins |
 //! | `tail` | the number of the last acknowledged batch, see [`super::tail`] |
 //! | `lock` | a file that is locked while a process writes to the folder; it contains the process ID |
-//! | `damaged-<UTC time>-store-NNNNNN/` | a damaged generation, which nacre keeps for examination while there is room |
+//! | `damaged-<UTC time>-store-NNNNNN/` | a damaged generation, which nacre keeps for examination |
 //! | `compacting` | the first batch of an unfinished compaction, see [`super::compaction`] |
 //! | `format-1/`, `upgrade/` | the files from before an upgrade, and those of a running one, see [`super::upgrade`] |
 //!
