@@ -151,7 +151,7 @@ pub(crate) fn warn_if_small(app: &App, dir: &Path) {
 pub(super) fn check_growth(app: &App, command: &Command) -> Result<()> {
     let room = app.commit.room();
     let (Disks { limiting, tight }, live) = (disks(app.state(), room), room.live());
-    // A member that has room keeps its clients, even if it is the last one.
+    // Ephemeral instances need no majority. So while none can store, only the disk of this member counts.
     let is_tight = tight.is_some() && room.fullness() != Fullness::Fits;
     let limiting = if tight.is_some() { own_disk(room).filter(|_| !is_tight) } else { limiting };
     let is_over = |Disk { limits, .. }: &Disk, bytes: u64| {

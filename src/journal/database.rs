@@ -114,7 +114,8 @@ pub(super) fn is_damage(error: &rusqlite::Error) -> bool {
     )
 }
 
-/// Whether `error` says that the file has to be left alone for now.
+/// Whether `error` says that the file has to be left alone for now. `SQLITE_AUTH` stands for a file that belongs to
+/// another store or to a later release.
 pub(super) fn is_passing(error: &rusqlite::Error) -> bool {
     use ErrorCode::{AuthorizationForStatementDenied, DatabaseBusy, DiskFull, OutOfMemory};
     matches!(error.sqlite_error_code(), Some(AuthorizationForStatementDenied | DatabaseBusy | DiskFull | OutOfMemory))
@@ -180,6 +181,7 @@ impl Database {
         let path = fs::canonicalize(dir.join(FILE));
         let path = path.map_err(|error| failure(rusqlite::ffi::SQLITE_CANTOPEN, error.to_string()))?;
         // SQLite would create a write-ahead log that is missing, and fail if the folder takes no file.
+        // Byte 18 of the header is 2 if the database uses such a log.
         let mut version = [0];
         let has_wal_form =
             fs::File::open(&path).and_then(|file| file.read_exact_at(&mut version, 18)).is_ok() && version == [2];

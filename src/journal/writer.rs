@@ -164,7 +164,7 @@ impl Writer {
             std::thread::sleep(Duration::from_millis(1));
         }
         let ended_ms = self.database.marks.until_ms;
-        // The tools for the store move its time on too.
+        // An import also makes the store newer than the journal, so a journal that ends with a stop counts as whole.
         let last = self.database.entries_after(self.database.marks.last_id - 1, 1).unwrap_or_default();
         let is_cut_off = last.first().is_some_and(|(entry, _)| entry.action != Action::Stopped);
         if is_cut_off && (ended_ms + OUTLIVED_MS..present.at_ms).contains(&alive_ms) {
