@@ -6,7 +6,7 @@
 
 use std::fs::{self, OpenOptions};
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use foldhash::HashMap;
@@ -83,15 +83,26 @@ fn unknown_reference() -> u64 {
 
 /// An open journal.
 pub(crate) struct Database {
-    pub(super) connection: Connection,
+    connection: Connection,
+    /// The file that this node writes.
+    place: Option<Place>,
     pub(super) marks: Marks,
     pub(super) laps: Laps,
-    /// The file that was opened.
-    pub(super) identity: Option<Identity>,
     /// About how many bytes of entries about the node itself were added. The writer resets it while there is room.
     pub(super) own_bytes: u64,
     /// The ids of the subjects that the present transaction has used, by their joined names.
     pub(super) subjects: HashMap<Vec<u8>, i64>,
+}
+
+/// Where the file of a journal was opened.
+///
+/// SQLite opens the rollback log by its path for each transaction, and even a read plays back one that it finds. So the
+/// usual connection must rest once that path belongs to another journal.
+struct Place {
+    dir: PathBuf,
+    identity: Option<Identity>,
+    /// Reads the same file, and never looks for a log. It notices no change, so it is only used after the last one.
+    last_reader: Connection,
 }
 
 /// What moves from one database to the next.
@@ -173,24 +184,42 @@ impl Database {
         if is_new {
             connection.execute_batch(&format!("BEGIN; {TABLES} PRAGMA user_version = {VERSION}; COMMIT;"))?;
         }
-        Self::with_marks(connection, dir)
+        let mut database = Self::with_marks(connection, dir)?;
+        if let Some(dir) = dir {
+            let last_reader = connect(dir, true, OpenFlags::SQLITE_OPEN_READ_ONLY)?;
+            database.place = Some(Place { dir: dir.to_owned(), identity: files::identity(dir), last_reader });
+        }
+        Ok(database)
+    }
+
+    /// Fails if the file has gone, or if another store or another journal has taken its place.
+    pub(super) fn check_place(&self) -> Result<()> {
+        let Some(Place { dir, identity, .. }) = &self.place else { return Ok(()) };
+        claim::check(dir).map_err(|error| failure(rusqlite::ffi::SQLITE_AUTH, error.to_string()))?;
+        if files::identity(dir) == *identity {
+            return Ok(());
+        }
+        Err(failure(rusqlite::ffi::SQLITE_AUTH, "another file has taken its place".into()))
+    }
+
+    /// Returns the connection for the next statement.
+    pub(super) fn connection(&self) -> Result<&Connection> {
+        if self.connection.is_autocommit() {
+            self.check_place()?;
+        }
+        Ok(&self.connection)
     }
 
     /// Opens the journal in the data folder `dir` for reading. Its node may be running or not.
     pub(crate) fn open_to_read(dir: &Path) -> Result<Self> {
-        let path = fs::canonicalize(dir.join(FILE));
-        let path = path.map_err(|error| failure(rusqlite::ffi::SQLITE_CANTOPEN, error.to_string()))?;
         // SQLite would create a write-ahead log that is missing, and fail if the folder takes no file.
         // Byte 18 of the header is 2 if the database uses such a log.
         let mut version = [0];
-        let has_wal_form =
-            fs::File::open(&path).and_then(|file| file.read_exact_at(&mut version, 18)).is_ok() && version == [2];
+        let has_wal_form = fs::File::open(dir.join(FILE)).and_then(|file| file.read_exact_at(&mut version, 18)).is_ok()
+            && version == [2];
         let is_closed = has_wal_form && !has_wal(dir);
-        let path =
-            percent_encoding::percent_encode(path.as_os_str().as_encoded_bytes(), percent_encoding::NON_ALPHANUMERIC);
-        let uri = format!("file:{path}?immutable={}", u8::from(is_closed));
         let open = |access| {
-            let connection = Connection::open_with_flags(&uri, access | OpenFlags::SQLITE_OPEN_URI)?;
+            let connection = connect(dir, is_closed, access)?;
             connection.execute_batch("BEGIN")?;
             is_new(&connection)?;
             Self::with_marks(connection, Some(dir))
@@ -211,8 +240,7 @@ impl Database {
 
     fn with_marks(connection: Connection, dir: Option<&Path>) -> Result<Self> {
         let (marks, laps, subjects) = Default::default();
-        let mut database =
-            Self { connection, marks, laps, identity: dir.and_then(files::identity), own_bytes: 0, subjects };
+        let mut database = Self { connection, marks, laps, place: None, own_bytes: 0, subjects };
         if let Some(json) = database.memo("journal", "laps")? {
             database.laps = serde_json::from_str(&json).map_err(|_| damage("the laps of the journal"))?;
         }
@@ -261,7 +289,7 @@ impl Database {
 
     /// Runs a statement, and returns the number of rows that it has changed.
     pub(super) fn run(&self, sql: &str, values: impl Params) -> Result<usize> {
-        self.connection.prepare_cached(sql)?.execute(values)
+        self.connection()?.prepare_cached(sql)?.execute(values)
     }
 
     pub(super) fn first<T>(
@@ -270,7 +298,7 @@ impl Database {
         values: impl Params,
         read: impl FnOnce(&Row<'_>) -> Result<T>,
     ) -> Result<Option<T>> {
-        self.connection.prepare_cached(sql)?.query_row(values, read).optional()
+        self.connection()?.prepare_cached(sql)?.query_row(values, read).optional()
     }
 
     pub(super) fn all<T>(
@@ -279,7 +307,7 @@ impl Database {
         values: impl Params,
         read: impl FnMut(&Row<'_>) -> Result<T>,
     ) -> Result<Vec<T>> {
-        self.connection.prepare_cached(sql)?.query_map(values, read)?.collect()
+        self.connection()?.prepare_cached(sql)?.query_map(values, read)?.collect()
     }
 
     /// Returns the time up to which the journal is complete, in Unix ms.
@@ -317,7 +345,12 @@ impl Database {
     }
 
     /// Packs what can still be read. The entries after `after_id` go along, because some may wait for their notification.
-    pub(super) fn pack(&self, after_id: i64) -> Baggage {
+    pub(super) fn pack(&mut self, after_id: i64) -> Baggage {
+        if self.check_place().is_err()
+            && let Some(place) = self.place.take()
+        {
+            self.connection = place.last_reader;
+        }
         let memo = |row: &Row<'_>| Ok([row.get(0)?, row.get(1)?, row.get(2)?]);
         let memos = self.all("SELECT topic, key, value FROM memos WHERE topic != 'journal'", [], memo).ok();
         let entries = self.entries_after(after_id.max(self.marks.last_id - MOVED_ENTRIES), MOVED_ENTRIES);
@@ -347,6 +380,15 @@ impl Database {
         }
         Ok(())
     }
+}
+
+fn connect(dir: &Path, is_immutable: bool, access: OpenFlags) -> Result<Connection> {
+    let path = fs::canonicalize(dir.join(FILE));
+    let path = path.map_err(|error| failure(rusqlite::ffi::SQLITE_CANTOPEN, error.to_string()))?;
+    let path =
+        percent_encoding::percent_encode(path.as_os_str().as_encoded_bytes(), percent_encoding::NON_ALPHANUMERIC);
+    let uri = format!("file:{path}?immutable={}", u8::from(is_immutable));
+    Connection::open_with_flags(uri, access | OpenFlags::SQLITE_OPEN_URI)
 }
 
 fn has_wal(dir: &Path) -> bool {

@@ -139,7 +139,7 @@ impl Database {
             Some(id) => id,
             None => {
                 self.run("INSERT INTO subjects VALUES (NULL, ?, ?, ?, ?, ?)", names)?;
-                self.connection.last_insert_rowid()
+                self.connection()?.last_insert_rowid()
             }
         };
         self.subjects.insert(joined, id);
@@ -247,7 +247,7 @@ impl Database {
     /// Returns the ids of a page, and one more if there is a next page.
     fn newest(&self, search: &mut Search<'_>, from_ms: i64, (to_ms, before): Position) -> Result<Vec<i64>> {
         let wanted = search.filter.size + 1;
-        let mut latest = self.connection.prepare_cached(
+        let mut latest = self.connection()?.prepare_cached(
             "SELECT id, subject FROM entries INDEXED BY entries_by_time WHERE time_ms BETWEEN ?1 AND ?2 \
              AND (time_ms < ?2 OR id < ?3) ORDER BY time_ms DESC, id DESC LIMIT ?4",
         )?;
@@ -263,7 +263,7 @@ impl Database {
         if ids.len() == wanted || seen < LATEST {
             return Ok(ids);
         }
-        let mut of_subject = self.connection.prepare_cached(
+        let mut of_subject = self.connection()?.prepare_cached(
             "SELECT time_ms, id FROM entries INDEXED BY entries_by_subject WHERE subject = ?4 AND time_ms BETWEEN ?1 AND ?2 \
              AND (time_ms < ?2 OR id < ?3) ORDER BY time_ms DESC, id DESC",
         )?;

@@ -34,8 +34,8 @@ fn probe(dir: &Path) -> io::Result<()> {
     claim::check(dir)?;
     let mut file = File::create(dir.join(PROBE_FILE))?;
     fs::remove_file(dir.join(PROBE_FILE))?;
-    // SQLite has three files open at once, and the process may be near its limit.
-    let _more = [file.try_clone()?, file.try_clone()?, file.try_clone()?];
+    // SQLite has four files open at once, and the process may be near its limit.
+    let _more = [file.try_clone()?, file.try_clone()?, file.try_clone()?, file.try_clone()?];
     file.write_all(&vec![1; PROBE_BYTES])?;
     file.sync_all()
 }

@@ -224,7 +224,7 @@ impl Database {
             "INSERT INTO services VALUES (NULL, ?, ?, ?, ?)",
             params![&*key.namespace, &*key.name, last_ms, spare],
         )?;
-        Ok(Recorded { id: self.connection.last_insert_rowid(), last_ms, spare })
+        Ok(Recorded { id: self.connection()?.last_insert_rowid(), last_ms, spare })
     }
 
     pub(super) fn services(&self) -> Result<Vec<ServiceKey>> {
@@ -270,7 +270,7 @@ impl Database {
     /// Returns the list that the rows give for a moment, and the number of rows that it took.
     pub(super) fn replay(&self, service: i64, at_ms: i64) -> Result<(List, i64)> {
         let sql = format!("{STATE} WHERE service = ? AND at_ms <= ? ORDER BY at_ms DESC, number DESC");
-        let mut statement = self.connection.prepare_cached(&sql)?;
+        let mut statement = self.connection()?.prepare_cached(&sql)?;
         let (mut rows, mut latest, mut count) = (statement.query([service, at_ms])?, BTreeMap::new(), 0);
         while let Some(row) = rows.next()?
             && let Some(place) = place(row)?

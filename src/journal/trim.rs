@@ -110,7 +110,7 @@ impl Database {
     /// Removes all lists. They are known again when the journal has read them anew.
     pub(super) fn drop_lists(&mut self) -> Result<()> {
         self.marks.lists_from_ms = self.laps.list_time(self.marks.until_ms);
-        self.connection.execute_batch("DELETE FROM states; DELETE FROM services; DELETE FROM gaps;")
+        self.connection()?.execute_batch("DELETE FROM states; DELETE FROM services; DELETE FROM gaps;")
     }
 
     /// Takes one step of a sweep. Returns the next, and the number of entries that have gone.

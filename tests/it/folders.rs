@@ -62,6 +62,8 @@ fn a_store_that_arrives_under_a_running_node_stays_whole() {
         assert_eq!(post(&server, TEXT).status, 200);
         server.kill9();
         fs::rename(&data, &disk).unwrap();
+        // A kill during a transaction leaves a rollback log, which SQLite clears even when it only reads.
+        fs::write(disk.join("journal.db-journal"), [1; 1024]).unwrap();
         server.restart();
         // The journal has opened its file when it answers.
         assert_eq!(server.client().get("/nacos/v1/journal").unwrap().status, 200);
@@ -75,8 +77,11 @@ fn a_store_that_arrives_under_a_running_node_stays_whole() {
             assert!(answer.status >= 500 && answer.text().contains("another store"), "{arrival}: {}", answer.text());
         }
         server.wait_for_output("could not be replaced yet");
+        assert!(server.client().get("/nacos/v1/journal").unwrap().text().contains("started"), "{arrival}");
         server.term();
-        assert!(files(&data) == before, "{arrival}: {}", server.log());
+        let after = files(&data);
+        let changed = before.iter().chain(&after).find(|file| !before.contains(file) || !after.contains(file));
+        assert_eq!(changed.map(|(path, _)| path), None, "{arrival}");
         server.restart();
         assert_eq!(server.client().get(TEXT).unwrap().text(), "quince", "{arrival}");
     }

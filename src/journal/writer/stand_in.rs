@@ -41,20 +41,19 @@ impl Writer {
     /// Goes on after the file could not be opened at the start.
     pub(super) fn fail_to_open(&mut self, error: &rusqlite::Error) {
         let readable = self.options.dir.as_deref().and_then(Database::open_to_pack);
-        let baggage = readable.map(|old| old.pack(old.marks.last_id - MOVED_ENTRIES));
+        let baggage = readable.map(|mut old| old.pack(old.marks.last_id - MOVED_ENTRIES));
         self.replace(&error.to_string(), Fault::of(error), baggage.unwrap_or_default());
     }
 
     /// Leaves a file that was removed, or whose place another store or another journal has taken.
     pub(super) fn check_file(&mut self) {
-        let Some(dir) = self.file_dir() else { return };
-        if let Err(error) = claim::check(dir) {
-            self.fail(&error.to_string(), Fault::Foreign);
-        } else if dir.join(FILE).try_exists().is_ok_and(|exists| !exists) {
-            self.replace("the file was removed", Fault::Damage, self.database.pack(i64::MAX));
+        let (Some(dir), Err(error)) = (self.file_dir(), self.database.check_place()) else { return };
+        if claim::check(dir).is_ok() && dir.join(FILE).try_exists().is_ok_and(|exists| !exists) {
+            let baggage = self.database.pack(i64::MAX);
+            self.replace("the file was removed", Fault::Damage, baggage);
             self.interrupt();
-        } else if files::identity(dir) != self.database.identity {
-            self.fail("another file has taken its place", Fault::Foreign);
+        } else {
+            self.fail(&error.to_string(), Fault::Foreign);
         }
     }
 
