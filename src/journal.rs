@@ -136,7 +136,7 @@ impl Journal {
     ) -> Result<T> {
         let (reply, answer) = sync_channel(1);
         let job = Job::Read(Box::new(move |database| {
-            let result = query(database);
+            let result = database.reading(query);
             let damage = result.as_ref().err().filter(|error| database::is_damage(error)).map(ToString::to_string);
             // The reader may have stopped waiting.
             let _ =

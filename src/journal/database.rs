@@ -287,6 +287,12 @@ impl Database {
         done
     }
 
+    /// Runs `query` in one transaction, so that the file is only checked and locked once.
+    pub(super) fn reading<T>(&self, query: impl FnOnce(&Self) -> Result<T>) -> Result<T> {
+        let _transaction = self.connection()?.unchecked_transaction()?;
+        query(self)
+    }
+
     /// Runs a statement, and returns the number of rows that it has changed.
     pub(super) fn run(&self, sql: &str, values: impl Params) -> Result<usize> {
         self.connection()?.prepare_cached(sql)?.execute(values)

@@ -49,6 +49,14 @@ fn files(folder: &Path) -> Vec<(PathBuf, Vec<u8>)> {
     paths.flat_map(|path| fs::read(&path).map_or_else(|_| files(&path), |bytes| vec![(path.clone(), bytes)])).collect()
 }
 
+/// Returns what SQLite has written before it commits the first transaction of a database.
+fn rollback_log() -> Vec<u8> {
+    // The magic number; no records, nonce or pages; the sizes of a sector and a page.
+    let mut log = [0xd9d5_05f9, 0x20a1_63d7, 0, 0, 0, 512, 4096].map(u32::to_be_bytes).concat();
+    log.resize(1024, 0);
+    log
+}
+
 #[test]
 fn a_store_that_arrives_under_a_running_node_stays_whole() {
     const TEXT: &str = "/nacos/v1/cs/configs?dataId=a&group=G&content=quince";
@@ -63,7 +71,7 @@ fn a_store_that_arrives_under_a_running_node_stays_whole() {
         server.kill9();
         fs::rename(&data, &disk).unwrap();
         // A kill during a transaction leaves a rollback log, which SQLite clears even when it only reads.
-        fs::write(disk.join("journal.db-journal"), [1; 1024]).unwrap();
+        fs::write(disk.join("journal.db-journal"), rollback_log()).unwrap();
         server.restart();
         // The journal has opened its file when it answers.
         assert_eq!(server.client().get("/nacos/v1/journal").unwrap().status, 200);
@@ -77,11 +85,12 @@ fn a_store_that_arrives_under_a_running_node_stays_whole() {
             assert!(answer.status >= 500 && answer.text().contains("another store"), "{arrival}: {}", answer.text());
         }
         server.wait_for_output("could not be replaced yet");
-        assert!(server.client().get("/nacos/v1/journal").unwrap().text().contains("started"), "{arrival}");
+        let journal = server.client().get("/nacos/v1/journal").unwrap();
         server.term();
         let after = files(&data);
         let changed = before.iter().chain(&after).find(|file| !before.contains(file) || !after.contains(file));
         assert_eq!(changed.map(|(path, _)| path), None, "{arrival}");
+        assert!(journal.text().contains("started"), "{arrival}: {}", journal.text());
         server.restart();
         assert_eq!(server.client().get(TEXT).unwrap().text(), "quince", "{arrival}");
     }
