@@ -47,18 +47,21 @@ impl Writer {
 
     /// Leaves a file that was removed, or whose place another store or another journal has taken.
     pub(super) fn check_file(&mut self) {
-        let (Some(dir), Err(error)) = (self.file_dir(), self.database.check_place()) else { return };
-        if claim::check(dir).is_ok() && dir.join(FILE).try_exists().is_ok_and(|exists| !exists) {
-            let baggage = self.database.pack(i64::MAX);
-            self.replace("the file was removed", Fault::Damage, baggage);
-            self.interrupt();
-        } else {
+        if let Err(error) = self.database.check_place() {
             self.fail(&error.to_string(), Fault::Foreign);
         }
     }
 
+    /// Leaves the database. Any statement may be the first to notice that its file has lost its place.
     pub(super) fn fail(&mut self, reason: &str, fault: Fault) {
-        let baggage = self.database.pack(self.database.marks.last_id - MOVED_ENTRIES);
+        let is_removed = |dir: &Path| claim::check(dir).is_ok() && dir.join(FILE).try_exists().is_ok_and(|is| !is);
+        let moved_after = self.database.marks.last_id - MOVED_ENTRIES;
+        let (reason, fault, after_id) = match self.database.check_place() {
+            Ok(()) => (reason, fault, moved_after),
+            Err(_) if self.file_dir().is_some_and(is_removed) => ("the file was removed", Fault::Damage, i64::MAX),
+            Err(_) => (reason, Fault::Foreign, moved_after),
+        };
+        let baggage = self.database.pack(after_id);
         self.replace(reason, fault, baggage);
         self.interrupt();
     }
