@@ -67,13 +67,24 @@ pub(super) fn until_released<T>(what: &str, attempt: impl Fn() -> T, is_held: im
 pub(super) fn bind(address: Option<IpAddr>, port: u16) -> Result<Socket> {
     let place = address.map_or_else(|| format!("port {port}"), |address| SocketAddr::new(address, port).to_string());
     let is_held = |tried: &io::Result<_>| tried.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::AddrInUse);
-    until_released(&place, || try_bind(address, port), is_held).map_err(|error| match error.kind() {
+    let choice = if port == 0 { Choice::Free } else { Choice::Given };
+    until_released(&place, || try_bind(address, port, choice), is_held).map_err(|error| match error.kind() {
         io::ErrorKind::AddrInUse => Error::Setup(format!("{place} is in use by another process")),
         _ => Error::Setup(format!("can't listen on {place}: {error}")),
     })
 }
 
-fn try_bind(address: Option<IpAddr>, port: u16) -> io::Result<Socket> {
+/// Says who has chosen a port.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Choice {
+    /// The settings name it. Connections of an earlier process may still be closing there.
+    Given,
+    /// The node has picked it, so no other socket may have it. That includes one of a node that doesn't listen yet.
+    Free,
+}
+
+fn try_bind(address: Option<IpAddr>, port: u16, choice: Choice) -> io::Result<Socket> {
+    let bind_to = |address| bind_to(address, choice);
     match address {
         Some(address) => bind_to(SocketAddr::new(address, port)),
         None => bind_to(SocketAddr::new(Ipv6Addr::UNSPECIFIED.into(), port)).or_else(|error| match error.kind() {
@@ -102,7 +113,7 @@ pub(super) fn bind_pair(config: &Config) -> Result<(Socket, Option<Socket>)> {
             let advised = |error| Error::Setup(format!("{error}; nacre.grpc.port sets another port for gRPC, or off"));
             return Ok((http, Some(grpc_port.and_then(|port| bind(config.bind, port)).map_err(advised)?)));
         }
-        if let Some(grpc) = grpc_port.ok().and_then(|port| try_bind(config.bind, port).ok()) {
+        if let Some(grpc) = grpc_port.ok().and_then(|port| try_bind(config.bind, port, Choice::Free).ok()) {
             return Ok((http, Some(grpc)));
         }
     }
@@ -113,14 +124,16 @@ fn usual_grpc_port(port: u16) -> Result<u16> {
     port.checked_add(GRPC_OFFSET).ok_or_else(too_high)
 }
 
-fn bind_to(address: SocketAddr) -> io::Result<Socket> {
+fn bind_to(address: SocketAddr, choice: Choice) -> io::Result<Socket> {
     let socket = Socket::new(Domain::for_address(address), Type::STREAM, Some(Protocol::TCP))?;
     if address.is_ipv6() && address.ip().is_unspecified() {
         socket.set_only_v6(false)?;
     }
-    // This option allows binding the port while connections of an earlier process are still closing.
-    socket.set_reuse_address(true)?;
+    // Sockets that all have this option can share a port until one of them listens. Connections inherit it, and need it
+    // so that the next process can bind the port while they are closing.
+    socket.set_reuse_address(choice == Choice::Given)?;
     socket.bind(&address.into())?;
+    socket.set_reuse_address(true)?;
     Ok(socket)
 }
 
@@ -144,4 +157,25 @@ pub(super) fn listen(socket: Socket) -> Result<TcpListener> {
         io::ErrorKind::AddrInUse => Error::Setup("the port is in use by another process".into()),
         _ => Error::Setup(format!("can't listen: {error}")),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::HashSet;
+
+    use super::*;
+    use crate::config::Flags;
+
+    /// Linux picks from about 7,000 ports, so several of so many nodes find their second port taken.
+    #[test]
+    fn nodes_that_choose_their_ports_at_once_share_none() {
+        let folder = tempfile::tempdir().unwrap();
+        let (home, bind) = (Some(folder.path().into()), Some("127.0.0.1".into()));
+        let config = Config::load(&Flags { home, bind, port: Some("0".into()), ..Flags::default() }, []).unwrap();
+        for _ in 0..20 {
+            let pairs = (0..100).map(|_| bind_pair(&config).unwrap());
+            let sockets: Vec<_> = pairs.flat_map(|(http, grpc)| [http, grpc.unwrap()]).collect();
+            assert_eq!(sockets.iter().map(port).collect::<HashSet<_>>().len(), sockets.len());
+        }
+    }
 }
