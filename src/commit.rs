@@ -50,7 +50,6 @@ use crate::model::clock::AwakeClock;
 use crate::model::command::{Command, Outcome};
 use crate::model::fact::Stamp;
 use crate::registry::{Change, Registry, RowCursor};
-/// Counters of reads and writes on disk.
 pub use crate::store::StoreStats;
 use crate::store::{self, Progress, RestoreReport, Store};
 pub(crate) use crate::store::{claim, replace_file, room};
@@ -61,6 +60,8 @@ use batch::{Batch, Effects, Stored};
 pub(crate) use date::{clock_error_s, compare_clocks, date_ms, date_us};
 use feed::Feed;
 use resolve::Visible;
+/// Counters of reads and writes on disk.
+pub(crate) use restore::Ephemeral;
 use room::Room;
 pub use status::Status;
 pub use time::ClusterTime;
@@ -338,19 +339,19 @@ pub fn start(
     listeners: Vec<Listener>,
     progress: &dyn Fn(Progress),
 ) -> Result<Started> {
-    start_feeding(registry, clock, options, (listeners, None), progress)
+    start_feeding(registry, clock, (options, Ephemeral::Restore), (listeners, None), progress)
 }
 
 /// Like [`start`], but the committer also notes its changes in the `feed` of a journal.
 pub(crate) fn start_feeding(
     registry: Arc<Registry>,
     clock: AwakeClock,
-    options: Options,
+    (options, ephemeral): (Options, Ephemeral),
     (listeners, feed): (Vec<Listener>, Option<Arc<Feed>>),
     progress: &dyn Fn(Progress),
 ) -> Result<Started> {
     let restore::Restored { store, report: restored, failure, time } =
-        restore::restore(&registry, &options, clock.now_ms(), progress)?;
+        restore::restore(&registry, &options, ephemeral, clock.now_ms(), progress)?;
     let time = Arc::new(time);
     let (queue, requests) = sync_channel(options.queue_len);
     let status = Arc::new(Status::default());

@@ -8,7 +8,7 @@ use clap::error::ErrorKind;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use nacre::config::flags::{
     BenchFlags, ConfigDrillFlags, ConfigLoadFlags, ConfigsFlags, DrillFlags, JournalFlags, LightnessFlags, LoadFlags,
-    MigrateFlags, NotifyCommand, PreloadFlags, UserCommand, UserFlags, WatchFlags,
+    MigrateFlags, NotifyCommand, StartFlags, UserCommand, UserFlags, WatchFlags,
 };
 use nacre::config::{self, Config, Flags, Source, StoreCommand, StoreFlags};
 use nacre::error::{Error, Result, one_line};
@@ -39,6 +39,7 @@ Examples:
   nacre --home /srv/nacre --port 8849      use another folder and port
   nacre --durability written               write faster; survive a killed process, but no power loss
   nacre --preload config.sql               start with the configurations of an SQL dump
+  nacre --owned --home /tmp/test           take free ports, print them, end with the parent process
   nacre --check-config                     show all properties and where their values come from
   SERVER_PORT=8849 nacre                   set a property by an environment variable
 
@@ -56,7 +57,7 @@ Signals:
   SIGHUP             read the configuration again
 
 Exit codes:
-  0  the node was stopped by a signal, or --check-config found no error
+  0  the node was stopped by a signal or with its parent, or --check-config found no error
   1  the node could not start or failed; one line on standard error says why
   2  the flags or the configuration are wrong; one line on standard error says where";
 
@@ -202,7 +203,7 @@ struct Cli {
     #[command(flatten)]
     flags: Flags,
     #[command(flatten)]
-    preload: PreloadFlags,
+    start: StartFlags,
 }
 
 #[derive(Debug, Subcommand)]
@@ -213,7 +214,7 @@ enum Command {
         #[command(flatten)]
         flags: Box<Flags>,
         #[command(flatten)]
-        preload: PreloadFlags,
+        start: StartFlags,
     },
     /// Check, compare and apply configurations from files, and undo that
     #[command(after_help = CONFIGS_EPILOGUE)]
@@ -286,8 +287,8 @@ fn main() -> ExitCode {
         Ok(cli) => cli,
         Err(error) => return usage(&error),
     };
-    match cli.command.unwrap_or_else(|| Command::Serve { flags: Box::new(cli.flags), preload: cli.preload }) {
-        Command::Serve { flags, preload } => serve(*flags, preload),
+    match cli.command.unwrap_or_else(|| Command::Serve { flags: Box::new(cli.flags), start: cli.start }) {
+        Command::Serve { flags, start } => serve(*flags, start),
         // As with diff and grep, every error has the exit code 2.
         Command::Configs(flags) => {
             exit_code(nacre::configs::run(&flags).map_err(|error| Error::Input(error.message().to_owned())))
@@ -485,9 +486,9 @@ fn print(write: impl FnOnce(&mut Vec<u8>) -> io::Result<()>) -> ExitCode {
     if printed.is_ok() || is_closed { ExitCode::SUCCESS } else { ExitCode::from(FAILED) }
 }
 
-fn serve(flags: Flags, preload: PreloadFlags) -> ExitCode {
-    let (config, logging) = match configure(&flags) {
-        Ok(both) => both,
+fn serve(flags: Flags, start: StartFlags) -> ExitCode {
+    let (flags, config, logging) = match configure(flags, &start) {
+        Ok(all) => all,
         Err(error) => return fail(MISCONFIGURED, error.message()),
     };
     if flags.check_config {
@@ -497,7 +498,7 @@ fn serve(flags: Flags, preload: PreloadFlags) -> ExitCode {
     if !config.unused.is_empty() {
         tracing::info!("these properties have no effect in nacre: {}", config.unused.join(", "));
     }
-    let served = node::run_with(config, flags, preload);
+    let served = node::run_as(config, flags, start);
     // Write the waiting log lines first, so that the error is the last line on standard error.
     logging.stop();
     match served {
@@ -507,10 +508,11 @@ fn serve(flags: Flags, preload: PreloadFlags) -> ExitCode {
 }
 
 /// Reads the configuration and starts logging.
-fn configure(flags: &Flags) -> Result<(Config, Logging)> {
-    let config = Config::load(flags, config::environment())?;
+fn configure(flags: Flags, start: &StartFlags) -> Result<(Flags, Config, Logging)> {
+    let flags = start.complete(flags, config::environment())?;
+    let config = Config::load(&flags, config::environment())?;
     let logging = telemetry::start(&config.log)?;
-    Ok((config, logging))
+    Ok((flags, config, logging))
 }
 
 /// Prints the answer to `--check-config`: every property with its value, and where the value was set.

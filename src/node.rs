@@ -20,6 +20,7 @@ mod levels;
 mod listener;
 mod lookup;
 mod new_password;
+mod parent;
 mod preload;
 mod reload;
 mod restore;
@@ -56,7 +57,7 @@ use crate::cluster::ownership;
 use crate::commit::feed::Feed;
 use crate::commit::{self, Listener, Started};
 use crate::config::Parsed;
-use crate::config::flags::PreloadFlags;
+use crate::config::flags::{PreloadFlags, StartFlags};
 use crate::config::{self, Config, Flags};
 use crate::consensus::Consensus;
 pub use crate::consensus::{check_format, go_on_alone};
@@ -90,7 +91,13 @@ pub fn run(config: Config, flags: Flags) -> Result<()> {
 }
 
 /// Like [`run`], but an empty node is first filled with the configurations that `preload` names.
-pub fn run_with(mut config: Config, flags: Flags, preload: PreloadFlags) -> Result<()> {
+pub fn run_with(config: Config, flags: Flags, preload: PreloadFlags) -> Result<()> {
+    run_as(config, flags, StartFlags { preload, ..StartFlags::default() })
+}
+
+/// Like [`run`], but the node starts as `start` says. With `--owned`, the whole process ends when its parent does.
+pub fn run_as(mut config: Config, flags: Flags, start: StartFlags) -> Result<()> {
+    start.owned.then(parent::follow).transpose()?;
     let (watch, started_ms, runtime) = (ProcessMeter::start(), restore::wall_now_ms(), runtime()?);
     let (hangups, sockets) = (signals::hangups(&runtime)?, Sockets::bind(&config)?);
     let port = listener::port(&sockets.http).unwrap_or(config.port);
@@ -102,7 +109,8 @@ pub fn run_with(mut config: Config, flags: Flags, preload: PreloadFlags) -> Resu
     let (events, feed) = (Arc::new(Events::new(registry.clone())), Arc::new(Feed::default()));
     let listeners = (listeners(&config, &inbox, &push, &events, &notes), Some(feed.clone()));
     restore::check_folder(&config)?;
-    let (display, options) = (restore::ProgressDisplay::start(), commit_options(&config, &members));
+    let options = (commit_options(&config, &members), restore::ephemeral(&config, &start)?);
+    let display = restore::ProgressDisplay::start();
     let started = commit::start_feeding(registry.clone(), clock.clone(), options, listeners, &|at| display.show(at))?;
     drop(display);
     let journal = restore::start_journal(&config, &registry, &started, feed)?;
@@ -158,7 +166,7 @@ pub fn run_with(mut config: Config, flags: Flags, preload: PreloadFlags) -> Resu
         switch_lookup,
     });
     let sender = subscriptions::start_sender(&app, config.bind)?;
-    let setup = ServerSetup { config, flags, preload, app, server, grpc_server, sockets, switches };
+    let setup = ServerSetup { config, flags, start, app, server, grpc_server, sockets, switches };
     let served = serve(&runtime, setup, hangups);
     leave_cluster(&runtime, driver, group);
     health.stop();
@@ -239,7 +247,7 @@ fn leave_cluster(runtime: &Runtime, driver: Option<Driver>, group: Option<Consen
 struct ServerSetup {
     config: Parsed,
     flags: Flags,
-    preload: PreloadFlags,
+    start: StartFlags,
     app: Arc<App>,
     server: Server,
     grpc_server: Server,
@@ -250,14 +258,14 @@ struct ServerSetup {
 }
 
 fn serve(runtime: &Runtime, setup: ServerSetup, hangups: Signal) -> Result<()> {
-    let ServerSetup { config, flags, preload, app, server, grpc_server, sockets, switches } = setup;
+    let ServerSetup { config, flags, start, app, server, grpc_server, sockets, switches } = setup;
     runtime.block_on(async move {
         if let Some(cluster) = &app.cluster {
             cluster::wait_for_comparison(cluster, config.restore.peer_wait_ms).await;
         }
         tls::apply((&config.tls, &config.member_tls), &app, &server, &grpc_server)?;
         server.set_proxies(&config.added.proxies.trusted);
-        let (failure, mut failed) = (preload::run(&preload, &app).await?, None);
+        let (failure, mut failed) = (preload::run(&start.preload, &app).await?, None);
         let listener = listener::listen(sockets.http)?;
         let grpc_listener = sockets.grpc.map(listener::listen).transpose()?;
         let metrics_listener = sockets.metrics.map(listener::listen).transpose()?;
@@ -275,6 +283,9 @@ fn serve(runtime: &Runtime, setup: ServerSetup, hangups: Signal) -> Result<()> {
             cluster.serve();
         }
         systemd::ready(&systemd::status(&app));
+        if start.owned {
+            parent::report(app.clone(), &config, grpc_listener.as_ref(), metrics_listener.as_ref());
+        }
         if let Some(listener) = metrics_listener {
             let (context, app) = (app.context.clone(), app.clone());
             let collect = Arc::new(move || Ok((app.actuator.collect)()? + &outages::metrics::page(&app, None)));

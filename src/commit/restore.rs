@@ -1,17 +1,25 @@
 //! Fills the registry with the data on disk when the node starts. The node serves clients only after that.
 
+mod forget;
 mod unhealthy;
 
 use std::sync::Arc;
 
 use super::time::ClusterTime;
 use super::{Options, date_us, wall_now_ms};
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::model::configuration::{Record, RecordKey};
 use crate::model::{Instance, Row, format};
 use crate::registry::Registry;
 use crate::store::{Progress, RestoreReport, Store};
 pub(super) use unhealthy::Unhealthy;
+
+/// What a start does with the stored ephemeral instances.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Ephemeral {
+    Restore,
+    Forget,
+}
 
 /// What the node has read from the disk.
 pub(super) struct Restored {
@@ -28,6 +36,7 @@ pub(super) struct Restored {
 pub(super) fn restore(
     registry: &Registry,
     options: &Options,
+    ephemeral: Ephemeral,
     now_ms: u64,
     progress: &dyn Fn(Progress),
 ) -> Result<Restored> {
@@ -64,6 +73,11 @@ pub(super) fn restore(
         }
         Err(error) => Some(error.message().to_owned()),
     };
+    if ephemeral == Ephemeral::Forget {
+        forget::run(registry, &mut store, &mut report, now_ms).map_err(|error| {
+            Error::Setup(format!("--forget-instances: {}", failure.as_deref().unwrap_or(error.message())))
+        })?;
+    }
     Ok(Restored { store, report, failure, time })
 }
 

@@ -4,11 +4,12 @@
 use std::sync::Arc;
 
 use super::systemd::RestoreNotifier;
-use crate::commit::Started;
 use crate::commit::feed::Feed;
 pub(super) use crate::commit::wall_now_ms;
+use crate::commit::{Ephemeral, Started};
+use crate::config::flags::StartFlags;
 use crate::config::{self, Config, JournalSettings, Parsed};
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::journal::{self, Journal};
 use crate::model::restart::{Restart, RestoredCounts};
 use crate::push::Push;
@@ -46,6 +47,17 @@ pub(super) fn check_folder(config: &Config) -> Result<()> {
         |is_held| *is_held,
     );
     crate::consensus::check_format(&config.data_dir)
+}
+
+/// Returns what this start does with the stored ephemeral instances.
+pub(super) fn ephemeral(config: &Config, start: &StartFlags) -> Result<Ephemeral> {
+    match (start.forget_instances, config.standalone) {
+        (false, _) => Ok(Ephemeral::Restore),
+        (true, true) => Ok(Ephemeral::Forget),
+        (true, false) => Err(Error::Setup(
+            "--forget-instances is only for a single node, because the other members keep the instances".into(),
+        )),
+    }
 }
 
 /// Completes the start after all stored data have been read. Clients that had subscribed to changes are subscribed

@@ -40,11 +40,16 @@ pub(super) fn stop_requested() -> Result<impl Future<Output = ()>> {
         tracing::info!("{name}: stopping");
         tokio::spawn(async move {
             let name = next_stop_signal(&mut terminate, &mut interrupt).await;
-            tracing::warn!("{name} again: ending at once");
-            std::thread::sleep(LOG_FLUSH_TIME);
-            std::process::exit(EXIT_CODE_FORCED);
+            end_at_once(&format!("{name} again"), EXIT_CODE_FORCED);
         });
     })
+}
+
+/// Ends the process without waiting for requests or closing the store.
+pub(super) fn end_at_once(reason: &str, exit_code: i32) {
+    tracing::warn!("{reason}: ending at once");
+    std::thread::sleep(LOG_FLUSH_TIME);
+    std::process::exit(exit_code);
 }
 
 async fn next_stop_signal(terminate: &mut Signal, interrupt: &mut Signal) -> &'static str {

@@ -35,6 +35,7 @@ mod members;
 mod metrics;
 mod migrate;
 mod newer_naming;
+mod owned;
 mod parsers;
 mod paused;
 mod population;

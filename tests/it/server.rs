@@ -136,6 +136,13 @@ impl Server {
         self.wait_ready().unwrap_or_else(|reason| panic!("{reason}"));
     }
 
+    /// Like [`restart`](Self::restart), with a flag for this start alone.
+    pub(crate) fn restart_with(&mut self, flag: &str) {
+        self.add_flag(flag);
+        self.restart();
+        self.flags.pop();
+    }
+
     /// Starts the process again and waits until it answers. If the peers of this node don't exist, it may still refuse
     /// requests from clients.
     pub(crate) fn restart_without_peers(&mut self) {

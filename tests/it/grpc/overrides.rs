@@ -55,6 +55,21 @@ async fn registered(port: u16, instance: Value) -> Client {
 }
 
 #[tokio::test]
+async fn a_forgotten_instance_returns_with_its_override() {
+    let Node { mut server, port } = Node::start_with(PATIENT);
+    let _before = registered(port, instance("1")).await;
+    operate(&server, "PATCH v1/ns/instance?weight=7");
+    server.kill9();
+    server.restart_with("--forget-instances");
+    assert_eq!(shown(&server, "weight"), json!([]));
+    server.kill9();
+    server.restart();
+    assert_eq!(shown(&server, "weight"), json!([]));
+    let _after = registered(port, instance("1")).await;
+    assert_eq!((shown(&server, "weight"), shown(&server, "healthy")), (json!([7.0]), json!([true])));
+}
+
+#[tokio::test]
 async fn every_kind_of_update_changes_only_what_it_names() {
     let Node { server, port } = Node::start();
     let mut client = registered(port, instance("1")).await;
