@@ -1,0 +1,39 @@
+"""Adds the fixture and the mark `nacre` to pytest, and the journal to the report of a failed test."""
+
+from __future__ import annotations
+
+from collections.abc import Generator, Iterator
+from typing import Any
+
+import pytest
+
+from .node import OPEN_NODES, Node
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    config.addinivalue_line("markers", "nacre(preload, properties, flags): set up the node of the fixture `nacre`")
+
+
+@pytest.fixture
+def nacre(request: pytest.FixtureRequest) -> Iterator[Node]:
+    """A running nacre node for this test alone, with `address`, `kill()`, `start()` and `restart(forget=False)`.
+
+    `@pytest.mark.nacre(...)` takes the arguments of `Node`. For each, the mark that is closest to the test counts.
+    A relative `preload` begins at pytest's root folder.
+    """
+    options: dict[str, Any] = {}
+    for mark in request.node.iter_markers("nacre"):
+        if mark.args:
+            raise TypeError("the arguments of pytest.mark.nacre need names: preload, properties or flags")
+        options = {**mark.kwargs, **options}
+    if options.get("preload") is not None:
+        options["preload"] = request.config.rootpath / options["preload"]
+    with Node(**options) as node:
+        yield node
+
+
+@pytest.hookimpl(hookwrapper=True, tryfirst=True)
+def pytest_runtest_makereport() -> Generator[None, Any, None]:
+    report: pytest.TestReport = (yield).get_result()
+    if report.failed:
+        report.sections += [(f"journal of nacre at {node.address}", node.journal()) for node in list(OPEN_NODES)]
