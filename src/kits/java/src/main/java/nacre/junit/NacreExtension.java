@@ -1,0 +1,62 @@
+package nacre.junit;
+
+import java.lang.reflect.Method;
+import org.junit.jupiter.api.extension.AfterEachCallback;
+import org.junit.jupiter.api.extension.BeforeAllCallback;
+import org.junit.jupiter.api.extension.BeforeEachCallback;
+import org.junit.jupiter.api.extension.ExtensionContext;
+import org.junit.jupiter.api.extension.ExtensionContext.Namespace;
+import org.junit.jupiter.api.extension.ParameterContext;
+import org.junit.jupiter.api.extension.ParameterResolver;
+import org.opentest4j.TestAbortedException;
+
+/** The extension behind {@link NacreTest}. It puts each scope into a store of JUnit, which closes it in the end. */
+public final class NacreExtension
+    implements BeforeAllCallback, BeforeEachCallback, AfterEachCallback, ParameterResolver {
+
+    private static final Namespace SCOPES = Namespace.create(NacreExtension.class);
+
+    @Override
+    public void beforeAll(ExtensionContext context) {
+        Scope scope = Scope.of(context.getRequiredTestClass());
+        // A store also looks into those around it, so a nested class doesn't close a scope that it shares.
+        context.getStore(SCOPES).getOrComputeIfAbsent(scope, same -> same);
+    }
+
+    @Override
+    public void beforeEach(ExtensionContext context) {
+        Method test = context.getRequiredTestMethod();
+        if (Scope.isAnnotated(test) && Scope.of(context.getRequiredTestClass()).started().isPresent()) {
+            throw new NacreException("@NacreTest can't be on " + test.getName() + ", because its class shares a node");
+        }
+    }
+
+    @Override
+    public boolean supportsParameter(ParameterContext parameter, ExtensionContext context) {
+        return parameter.getParameter().getType() == Nacre.class;
+    }
+
+    @Override
+    public Object resolveParameter(ParameterContext parameter, ExtensionContext context) {
+        return scopeOf(context).node();
+    }
+
+    @Override
+    public void afterEach(ExtensionContext context) {
+        if (context.getExecutionException().filter(error -> !(error instanceof TestAbortedException)).isPresent()) {
+            scopeOf(context).started().ifPresent(node -> System.err.printf(
+                "journal of %s after %s%n%s%n", node, context.getDisplayName(), node.journal()));
+        }
+        // A test that leaves a shared node down must not fail the next ones.
+        Scope.of(context.getRequiredTestClass()).started().filter(node -> !node.isRunning()).ifPresent(Nacre::start);
+    }
+
+    private static Scope scopeOf(ExtensionContext context) {
+        Scope shared = Scope.of(context.getRequiredTestClass());
+        if (shared.started().isPresent() || !context.getTestMethod().isPresent()) {
+            return shared;
+        }
+        return context.getStore(SCOPES).getOrComputeIfAbsent(context.getRequiredTestMethod(),
+            test -> new Scope(Scope.isAnnotated(test) ? test : shared.owner), Scope.class);
+    }
+}
