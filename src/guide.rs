@@ -36,6 +36,12 @@ pub mod production {}
 #[doc = include_str!("guide/troubleshooting.md")]
 pub mod troubleshooting {}
 
+/// Killing and restarting a node in the tests of an application, with pytest, JUnit or any other language.
+///
+#[doc = include_str!("guide/links.md")]
+#[doc = include_str!("guide/kits.md")]
+pub mod kits {}
+
 /// The durability modes, and what a node does with a full or damaged disk.
 ///
 #[doc = include_str!("guide/links.md")]

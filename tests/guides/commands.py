@@ -134,6 +134,7 @@ def working_copy(binary):
     programs = folder / "target/release"
     programs.mkdir(parents=True)
     (programs / "nacre").symlink_to(binary)
+    (folder / "target/pack-kits").symlink_to(pathlib.Path("target/pack-kits").resolve())
     for name, text in PROGRAMS.items():
         (programs / name).write_text(f"#!/bin/bash\n{text}\n")
         (programs / name).chmod(0o755)

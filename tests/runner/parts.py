@@ -15,8 +15,8 @@ RUST_LIMIT_S = float(os.environ.get("TEST_LIMIT_S", 420))
 SCRIPT_LIMIT_S = float(os.environ.get("TEST_LIMIT_S", 1200))
 # The short tier has only these items of the parts that are scripts. The first client uses HTTP and the second gRPC.
 # Neither has to be compiled.
-SHORT_ITEMS = {"interop": ["python-0.1.17", "python-3.2.0"]}
-LINTERS = ["rustfmt", "clippy", "rustdoc", "promtool", "shellcheck", "ruff", "eslint"]
+SHORT_ITEMS = {"interop": ["python-0.1.17", "python-3.2.0"], "kits": ["source"]}
+LINTERS = ["rustfmt", "clippy", "rustdoc", "promtool", "shellcheck", "ruff", "eslint", "mypy", "checkstyle"]
 
 
 def items(part: str) -> list[str]:
@@ -28,7 +28,7 @@ def items(part: str) -> list[str]:
     if part == "guides":
         guides = sorted(Path("src/guide").glob("*.md"))
         return ["README.md", *(str(guide) for guide in guides if "\n```sh\n" in guide.read_text())]
-    return {"upgrade": ["cluster", "single"], "proxies": ["nginx", "haproxy"]}[part]
+    return {"upgrade": ["cluster", "single"], "proxies": ["nginx", "haproxy"], "kits": ["jar", "wheel", "source"]}[part]
 
 
 def script_jobs(part: str, chosen: list[str]) -> list[Job]:

@@ -44,6 +44,13 @@
           <compilerArgument>-Xlint:all,-options,-classfile</compilerArgument>
         </configuration>
       </plugin>
+      <plugin>
+        <artifactId>maven-checkstyle-plugin</artifactId>
+        <version>3.6.0</version>
+        <configuration>
+          <includeTestSourceDirectory>true</includeTestSourceDirectory>
+        </configuration>
+      </plugin>
     </plugins>
   </build>
 </project>

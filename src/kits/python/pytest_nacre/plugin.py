@@ -22,10 +22,12 @@ def nacre(request: pytest.FixtureRequest) -> Iterator[Node]:
     A relative `preload` begins at pytest's root folder.
     """
     options: dict[str, Any] = {}
-    for mark in request.node.iter_markers("nacre"):
+    # Unlike `iter_markers`, this order lets the mark of a parameter win over that of its function.
+    marks = [mark for level in request.node.listchain() for mark in level.own_markers if mark.name == "nacre"]
+    for mark in marks:
         if mark.args:
             raise TypeError("the arguments of pytest.mark.nacre need names: preload, properties or flags")
-        options = {**mark.kwargs, **options}
+        options.update(mark.kwargs)
     if options.get("preload") is not None:
         options["preload"] = request.config.rootpath / options["preload"]
     with Node(**options) as node:

@@ -12,8 +12,8 @@ import org.junit.jupiter.api.extension.ExtendWith;
  * Passes a running node to each parameter of the type {@link Nacre}, and prints its journal if a test fails.
  *
  * <p>Each test gets a new node, unless its class has asked for one first: in a constructor, in a {@code BeforeAll}
- * method, or for the application of a {@code SpringBootTest}. Then all tests of the class share that one. The annotation
- * that is closest to a test counts.
+ * method, or for the application of a {@code SpringBootTest}. Then all tests of the class share that one. The
+ * annotation that is closest to a test counts.
  */
 @Documented
 @Inherited

@@ -58,8 +58,8 @@ final class Program {
         String processor = System.getProperty("os.arch").replace("amd64", "x86_64");
         String platform = processor + "-" + System.getProperty("os.name").toLowerCase(Locale.ROOT);
         try (InputStream packed = Program.class.getResourceAsStream(platform + "/nacre")) {
-            return packed != null ? unpack(packed) : search("nacre",
-                "neither this JAR nor the PATH has the program nacre for " + platform + "; set NACRE_PROGRAM to its path");
+            String failure = "neither this JAR nor the PATH has the program nacre for " + platform;
+            return packed != null ? unpack(packed) : search("nacre", failure + "; set NACRE_PROGRAM to its path");
         } catch (IOException error) {
             throw new NacreException("the program nacre can't be unpacked", error);
         }

@@ -1,0 +1,133 @@
+"""Installs the kits as their users do, runs tests with them, and checks that no process and no folder is left.
+
+  source   the kit for pytest, installed from its folder, with NACRE_PROGRAM
+  wheel    the wheel of conf/release, also with a real client for gRPC
+  jar      the JAR of conf/release: with JUnit alone, with Spring Boot, and in the example
+"""
+
+import argparse
+import contextlib
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+from collections import Counter
+from pathlib import Path
+from xml.etree import ElementTree
+
+HERE = Path(__file__).resolve().parent
+ROOT = HERE.parent.parent
+TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
+BUILD = TARGET / "kits"
+PACKAGES = {"source": ["pytest==8.4.2", "flit_core==3.12.0"], "wheel": ["pytest==8.4.2", "nacos-sdk-python==3.2.0"]}
+PROJECTS = [HERE / "junit", HERE / "spring", ROOT / "src/kits/example"]
+# The JAR under test stays out of the repository that the user's own builds read.
+MAVEN = ["mvn", "--batch-mode", "--quiet", f"-Dmaven.repo.local={BUILD / 'repository'}"]
+PIP = ["-m", "pip", "--quiet", "--disable-pip-version-check"]
+
+
+def run(*command, check=True, **options):
+    return subprocess.run(command, check=check, **options).returncode
+
+
+def install_jar(folder):
+    (jar,) = folder.glob("*.jar")
+    run(*MAVEN, "org.apache.maven.plugins:maven-install-plugin:3.1.3:install-file", f"-Dfile={jar}", cwd=folder)
+
+
+def copy(project, work):
+    return shutil.copytree(project, work / project.name, ignore=shutil.ignore_patterns("target"))
+
+
+def prepare(item, work):
+    """Downloads what an item needs. With all of that at hand, this needs no network."""
+    if item != "source":
+        (TARGET / "interop").mkdir(parents=True, exist_ok=True)
+        run("flock", TARGET / "interop/maven.lock", ROOT / "conf/pack-kits", work)
+    wanted = " ".join([sys.version, *(PACKAGES.get(item) or [(one / "pom.xml").read_text() for one in PROJECTS])])
+    mark = BUILD / f"{item}.of"
+    if mark.exists() and mark.read_text() == wanted:
+        return
+    if item == "jar":
+        install_jar(work)
+        for project in PROJECTS:
+            run(*MAVEN, "test", "-Dgroups=absent", cwd=copy(project, work))
+    else:
+        run(sys.executable, "-m", "venv", work / "venv")
+        run(work / "venv/bin/python", *PIP, "wheel", "--wheel-dir", BUILD / item, *PACKAGES[item])
+    mark.write_text(wanted)
+
+
+def test(item, work, program):
+    """Installs and tests an item, and counts the results."""
+    temporary = work / "tmp"
+    temporary.mkdir()
+    copy(HERE / "data", work)
+    env = {**os.environ, "TMPDIR": str(temporary), "NACRE_PROGRAM": str(program) if item == "source" else ""}
+    if item != "source":
+        run(ROOT / "conf/release", "--program", program, "--to", work)
+    if item == "jar":
+        install_jar(work)
+        options = f"-DargLine=-Djava.io.tmpdir={temporary} -Duser.home={work} -XX:TieredStopAtLevel=1"
+        codes = [run(*MAVEN, "test", options, cwd=copy(one, work), env=env, check=False) for one in PROJECTS]
+    else:
+        python = work / "venv/bin/python"
+        kit, skipped = (ROOT / "src/kits/python", ["--ignore=test_client.py"])
+        if item == "wheel":
+            kit, skipped = next(work.glob("*.whl")), []
+        run(sys.executable, "-m", "venv", work / "venv")
+        run(python, *PIP, "install", "--no-compile", "--no-index", "--find-links", BUILD / item, kit, *PACKAGES[item])
+        command = [python, "-m", "pytest", "--quiet", "--junit-xml=TEST-all.xml", *skipped]
+        codes = [run(*command, cwd=copy(HERE / "python", work), env=env, check=False)]
+    count = Counter()
+    for report in work.glob("**/TEST-*.xml"):
+        for case in ElementTree.parse(report).iter("testcase"):
+            tags = {child.tag for child in case}
+            count["failed" if tags & {"failure", "error"} else "skipped" if "skipped" in tags else "passed"] += 1
+    count["failed"] = count["failed"] or sum(map(bool, codes))
+    left = leftovers(temporary)
+    print(f"{item} has left behind: {left or 'nothing'}", flush=True)
+    count["failed" if left else "passed"] += 1
+    return count
+
+
+def leftovers(temporary):
+    found = [str(folder) for folder in temporary.glob("nacre*")]
+    for file in Path("/proc").glob("[0-9]*/cmdline"):
+        with contextlib.suppress(OSError):
+            command = file.read_text(errors="replace").replace("\0", " ")
+            if str(temporary) in command:
+                found.append(command)
+    return found
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--server-bin", type=Path, default=TARGET / "debug/nacre")
+    parser.add_argument("--prepare", action="store_true", help="only download")
+    parser.add_argument("items", nargs="*", default=[*PACKAGES, "jar"])
+    flags = parser.parse_args()
+    if unknown := set(flags.items) - {*PACKAGES, "jar"}:
+        parser.error(f"no such item: {unknown.pop()}")
+    count = Counter()
+    for item in flags.items:
+        if item != "source" and not shutil.which("mvn"):
+            print(f"{item} needs Maven")
+            count["failed" if os.environ.get("CI") == "true" else "skipped"] += 1
+            continue
+        with tempfile.TemporaryDirectory() as scratch, tempfile.TemporaryDirectory() as work:
+            try:
+                prepare(item, Path(scratch))
+                if not flags.prepare:
+                    count += test(item, Path(work), flags.server_bin.resolve())
+            except subprocess.CalledProcessError as error:
+                print(f"FAIL {item}: {error}")
+                count["failed"] += 1
+    skipped = f", {count['skipped']} skipped" if count["skipped"] else ""
+    print(f"\n{count['passed']} passed, {count['failed']} failed{skipped}")
+    return 1 if count["failed"] else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
