@@ -5,9 +5,9 @@ Rounds with the program alone and with the fixture take turns. Both begin withou
 
 import os
 import statistics
-import subprocess
 import sys
 import time
+from subprocess import DEVNULL, PIPE, Popen, check_output
 
 import pytest
 
@@ -19,7 +19,7 @@ IMPORT = "import pytest, time; t = time.perf_counter(); import pytest_nacre.plug
 def times():
     found = {"alone": [], "fixture": []}
     yield found
-    found["import, once"] = [float(subprocess.check_output([sys.executable, "-c", IMPORT])) for _ in range(9)]
+    found["import, once"] = [float(check_output([sys.executable, "-c", IMPORT])) for _ in range(9)]
     medians = {way: 1000 * statistics.median(seconds) for way, seconds in found.items()}
     print()
     for way, seconds in found.items():
@@ -35,7 +35,8 @@ def test_start(way, times, request, tmp_path):
         times[way].append(time.perf_counter() - begin)
         return
     command = [os.environ["NACRE_PROGRAM"], "--owned", "--home", tmp_path]
-    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as node:
+    # A node takes time to compare variables with its properties, and the kit passes hardly any.
+    with Popen(command, env={}, stdin=PIPE, stdout=PIPE, stderr=DEVNULL) as node:
         assert node.stdout.readline()
         times[way].append(time.perf_counter() - begin)
         node.kill()

@@ -106,6 +106,7 @@
 //! | [`recall`] | prints the journal of a node: `nacre journal` |
 //! | [`node`] | starts and stops all parts in the right order; the only file that knows all of them |
 //! | [`guide`] | no code, but guides for people who run nacre |
+//! | `src/kits` | no Rust, but the [kits](guide::kits) for pytest and JUnit, which run the program, and an example |
 //!
 //! ## What is always true
 //! [`guide::design`] has the promises behind these rules, their reasons, and the words of the code.

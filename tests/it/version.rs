@@ -33,6 +33,17 @@ fn the_flag_the_log_the_console_and_a_metric_name_the_same_release() {
 }
 
 #[test]
+fn the_kits_have_the_version_of_the_program() {
+    let read = |file: &str| fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(file)).expect(file);
+    let version = env!("CARGO_PKG_VERSION");
+    assert!(read("src/kits/python/pyproject.toml").contains(&format!("\nversion = \"{version}\"")));
+    for folder in ["src/kits/java", "src/kits/example", "tests/kits/junit", "tests/kits/spring"] {
+        let manifest: String = read(&format!("{folder}/pom.xml")).split_whitespace().collect();
+        assert!(manifest.contains(&format!("nacre-junit</artifactId><version>{version}<")), "{folder}");
+    }
+}
+
+#[test]
 fn the_build_script_names_a_commit_only_if_the_sources_come_from_it() {
     if Command::new("git").arg("--version").output().is_err() {
         return report_skipped("git is missing");

@@ -11,6 +11,7 @@ import java.util.stream.Stream;
 final class Folder {
     /** This script outlives a process that is killed. It gives the nodes time to end, and then removes the folder. */
     private static final String SWEEPER = "trap '' HUP INT TERM; read -r _; sleep 1; rm -rf \"$0\"";
+    private static final String SETSID = "/usr/bin/setsid";
 
     final Path path;
     private final Process sweeper;
@@ -18,7 +19,12 @@ final class Folder {
     Folder() {
         try {
             path = Files.createTempDirectory("nacre-kit-").toAbsolutePath();
-            sweeper = new ProcessBuilder("/bin/sh", "-c", SWEEPER, path.toString()).start();
+            ProcessBuilder command = new ProcessBuilder("/bin/sh", "-c", SWEEPER, path.toString());
+            // In a session of its own, the script also outlives a kill of the whole process group.
+            if (new File(SETSID).canExecute()) {
+                command.command().add(0, SETSID);
+            }
+            sweeper = command.start();
         } catch (IOException error) {
             throw new NacreException("a temporary folder can't be made", error);
         }
