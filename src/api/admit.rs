@@ -31,19 +31,22 @@ pub struct Admitted(Who, Area, Standing, Option<IpAddr>);
 enum Who {
     Anybody,
     Member,
+    /// This node, for the task with this name. It has the rights of a member.
+    Node(&'static str),
     User(Arc<Login>),
 }
 
 impl Admitted {
-    /// Returns the proof for what the node does by itself, after it has found itself current.
-    pub(super) fn of_node() -> Self {
-        Self(Who::Member, Area::Admin, Standing::Current, None)
+    /// Returns the proof for what the node does by itself, after it has found itself current. The journal shows
+    /// `task` in the place of a user.
+    pub(super) fn of_node(task: &'static str) -> Self {
+        Self(Who::Node(task), Area::Admin, Standing::Current, None)
     }
 
     pub(crate) fn login(&self) -> Option<&Login> {
         match &self.0 {
             Who::User(login) => Some(login),
-            Who::Anybody | Who::Member => None,
+            Who::Anybody | Who::Member | Who::Node(_) => None,
         }
     }
 
@@ -74,7 +77,8 @@ impl Admitted {
     pub(super) fn author(&self, app: &App) -> Author {
         // Only an entry of the Raft log needs a time, because the members apply it at different ones.
         let time_us = if app.has_group() { crate::commit::date_us() } else { 0 };
-        self.3.map(|address| Signature { time_us, user: self.user().cloned(), address })
+        let user = if let Who::Node(task) = self.0 { Some(task.into()) } else { self.user().cloned() };
+        self.3.map(|address| Signature { time_us, user, address })
     }
 
     pub(crate) fn standing(&self) -> Standing {
@@ -92,7 +96,7 @@ impl Admitted {
     }
 
     pub(crate) fn is_member(&self) -> bool {
-        self.0 == Who::Member
+        matches!(self.0, Who::Member | Who::Node(_))
     }
 
     /// Fails unless the caller has a further right in the same area. Rights count as they are now.

@@ -98,7 +98,8 @@ pub(crate) fn of_cluster(app: Arc<App>, preload: Result<Preload>) -> impl Future
 /// Stores the texts. In a cluster, [`of_cluster`] does this.
 pub(crate) async fn fill(app: &Arc<App>, Preload { path, source }: Preload) -> Result<()> {
     let own = Ipv4Addr::LOCALHOST.into();
-    let by = Publisher { admitted: Admitted::of_node(), peer: own, address: own, named_user: Some(AUTHOR.into()) };
+    let admitted = Admitted::of_node(AUTHOR).at(own);
+    let by = Publisher { admitted, peer: own, address: own, named_user: Some(AUTHOR.into()) };
     let options = Options { message: path.chars().take(200).collect(), keep_existing: true, ..Options::default() };
     let (node, admitted) = (Arc::clone(app), by.admitted.clone());
     let work = move || plan::make(&node, &admitted, Origin::Texts(source.into()), Choice::default(), &options);

@@ -65,6 +65,7 @@ def test_the_ports_of_a_killed_node_refuse_and_stay_reserved(nacre):
 def test_a_folder_or_a_dump_fills_the_node_once(nacre, currency):
     key = {"dataId": "orders.yaml", "group": "DEFAULT_GROUP"}
     assert ask(nacre, "GET", "cs/configs", **key) == f"currency: {currency}\n"
+    assert "orders.yaml created (by nacre --preload from 127.0.0.1)" in nacre.journal()
     ask(nacre, "POST", "cs/configs", content="currency: USD", **key)
     nacre.restart(forget=True)
     assert ask(nacre, "GET", "cs/configs", **key) == "currency: USD"
