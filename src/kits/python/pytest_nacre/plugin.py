@@ -21,6 +21,7 @@ def nacre(request: pytest.FixtureRequest) -> Iterator[Node]:
     `@pytest.mark.nacre(...)` takes the arguments of `Node`. For each, the mark that is closest to the test counts.
     A relative `preload` begins at pytest's root folder.
     """
+    __tracebackhide__ = True
     options: dict[str, Any] = {}
     # Unlike `iter_markers`, this order lets the mark of a parameter win over that of its function.
     marks = [mark for level in request.node.listchain() for mark in level.own_markers if mark.name == "nacre"]
