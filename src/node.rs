@@ -108,11 +108,7 @@ pub fn run_as(mut config: Config, flags: Flags, start: StartFlags) -> Result<()>
     let (registry, push) = (empty_registry(&config), Push::new(clock.clone(), config.push_allow_client_ip.clone()));
     let (events, feed) = (Arc::new(Events::new(registry.clone())), Arc::new(Feed::default()));
     let listeners = (listeners(&config, &inbox, &push, &events, &notes), Some(feed.clone()));
-    restore::check_folder(&config)?;
-    let options = (commit_options(&config, &members), restore::ephemeral(&config, &start)?);
-    let display = restore::ProgressDisplay::start();
-    let started = commit::start_feeding(registry.clone(), clock.clone(), options, listeners, &|at| display.show(at))?;
-    drop(display);
+    let started = start_committer(&config, &start, &members, &registry, &clock, listeners)?;
     let journal = restore::start_journal(&config, &registry, &started, feed)?;
     let Started { commit, thread: committer, restored: report, stats: store_stats } = started;
     let restart = restore::finish(&config, &registry, &push, &report, started_ms);
@@ -177,6 +173,21 @@ pub fn run_as(mut config: Config, flags: Flags, start: StartFlags) -> Result<()>
     // Stop the runtime last, because it handles a second stop signal, which ends the process at once.
     runtime.shutdown_background();
     served.and(closed).inspect(|()| tracing::info!("stopped"))
+}
+
+/// Reads the stored data into the `registry`, and starts the thread that makes all further changes.
+fn start_committer(
+    config: &Config,
+    start: &StartFlags,
+    members: &Members,
+    registry: &Arc<Registry>,
+    clock: &AwakeClock,
+    listeners: (Vec<Listener>, Option<Arc<Feed>>),
+) -> Result<Started> {
+    let options = (commit_options(config, members), restore::ephemeral(config, start)?);
+    restore::check_folder(config)?;
+    let display = restore::ProgressDisplay::start();
+    commit::start_feeding(registry.clone(), clock.clone(), options, listeners, &|at| display.show(at))
 }
 
 /// Returns the filter that decides what is logged.
