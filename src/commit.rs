@@ -50,6 +50,7 @@ use crate::model::clock::AwakeClock;
 use crate::model::command::{Command, Outcome};
 use crate::model::fact::Stamp;
 use crate::registry::{Change, Registry, RowCursor};
+/// Counters of reads and writes on disk.
 pub use crate::store::StoreStats;
 use crate::store::{self, Progress, RestoreReport, Store};
 pub(crate) use crate::store::{claim, replace_file, room};
@@ -60,7 +61,6 @@ use batch::{Batch, Effects, Stored};
 pub(crate) use date::{clock_error_s, compare_clocks, date_ms, date_us};
 use feed::Feed;
 use resolve::Visible;
-/// Counters of reads and writes on disk.
 pub(crate) use restore::Ephemeral;
 use room::Room;
 pub use status::Status;
