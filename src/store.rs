@@ -256,7 +256,7 @@ impl Store {
     }
 
     /// Replaces the whole content of the store by `rows`, and returns when all of them are on disk. Only command-line
-    /// tools such as `nacre store import` call this. A running node calls [`compact`](Self::compact), which copies a
+    /// tools such as `nacre store compact` call this. A running node calls [`compact`](Self::compact), which copies a
     /// few rows at a time, so that other writes don't have to wait long.
     fn rewrite(&mut self, rows: &mut dyn Iterator<Item = Row>) -> Result<()> {
         if let Some(disk) = &mut self.disk {

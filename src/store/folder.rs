@@ -8,6 +8,7 @@
 //! | `lock` | a file that is locked while a process writes to the folder; it contains the process ID |
 //! | `damaged-<UTC time>-store-NNNNNN/` | a damaged generation, which nacre keeps for examination |
 //! | `compacting` | the first batch of an unfinished compaction, see [`super::compaction`] |
+//! | `import.unfinished/` | the rows of a running import, which are no part of the log yet |
 //! | `format-1/`, `upgrade/` | the files from before an upgrade, and those of a running one, see [`super::upgrade`] |
 //!
 //! The log consists of the generation named in `CURRENT` and all later ones, ordered by number. Earlier generations are
@@ -172,14 +173,6 @@ impl Folder {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
             other => other,
         }
-    }
-
-    /// Removes the whole log, so that the folder counts as new. The caller must hold its lock.
-    pub(super) fn clear(&self) -> io::Result<()> {
-        fs::remove_file(self.tail())?;
-        fs::remove_file(self.dir.join(CURRENT))?;
-        self.generations().map_err(io::Error::other)?.into_iter().try_for_each(|first| self.remove(first))?;
-        sync_dir(&self.dir)
     }
 
     /// Renames a damaged folder of the log, so that people can examine it later. Returns the new path.

@@ -24,6 +24,7 @@
 //! A compaction begins a new generation, copies everything that is still valid to it, verifies the copy, and then calls
 //! [`Log::drop_older`]. The older generations stay valid until then, so an interrupted compaction does no harm.
 
+mod draft;
 mod reading;
 
 use std::path::{Path, PathBuf};
@@ -101,6 +102,7 @@ impl Log {
         let lock = Lock::take(dir)?;
         let claim = Claim::take(&folder).map_err(|error| unusable(dir, &error))?;
         let found = read_all(&folder)?;
+        draft::remove_abandoned(&folder);
         let checkpoint = found.checkpoint.unwrap_or_default();
         let last = found.last.max(checkpoint.batch);
         let older = if found.lost.is_empty() { OlderGenerations::Sound } else { OlderGenerations::Damaged };

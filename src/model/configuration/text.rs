@@ -136,6 +136,20 @@ impl Text {
         Self { id, md5, bytes: text.len() as u32 }
     }
 
+    /// Describes the text that `pieces` make up. Returns `None` if one is malformed.
+    pub(crate) fn of_pieces<'a>(pieces: impl Iterator<Item = &'a Piece>) -> Option<Self> {
+        let mut text = Vec::new();
+        for piece in pieces {
+            // Only the last piece may be short.
+            if !text.len().is_multiple_of(PIECE_BYTES) || text.len() > MAX_TEXT_BYTES {
+                return None;
+            }
+            let part = lz4_flex::block::decompress(&piece.0, PIECE_BYTES).ok().filter(|part| !part.is_empty())?;
+            text.extend_from_slice(&part);
+        }
+        (text.len() <= MAX_TEXT_BYTES).then(|| Self::of(&text))
+    }
+
     /// Returns the length of the text in bytes.
     pub(crate) fn size(&self) -> usize {
         self.bytes as usize

@@ -343,6 +343,42 @@ fn an_import_is_all_or_nothing() {
     }
 }
 
+/// An image of the folder stands for a kill at that moment.
+#[test]
+fn an_interrupted_import_leaves_all_rows_or_none() {
+    let from = tempfile::tempdir().unwrap();
+    let rows: Vec<_> = (0..2_500).map(|port| instance("s", port, 1.0)).collect();
+    let file = from.path().join("file");
+    tools::export_rows(rows.clone(), &file).unwrap();
+    for old in [vec![], vec![instance("s", 1, 5.0), instance("t", 1, 1.0)]] {
+        let (to, images) = (tempfile::tempdir().unwrap(), parking_lot::Mutex::new(Vec::new()));
+        let before = if old.is_empty() { Content::new() } else { filled(to.path(), &old) };
+        let after = content_of(&[old, rows.clone()].concat());
+        let watched = Job { dir: to.path().to_owned(), progress: &|_, _, _| images.lock().push(image(to.path())) };
+        tools::import(&watched, Some(&file), true).unwrap();
+        assert!(json(&tools::inspect(&job(to.path())).unwrap())["sequence"].as_u64() > Some(20), "batches are small");
+        let images = images.into_inner();
+        assert_eq!(images.len(), 4);
+
+        // The rename is done, but the tail doesn't know of it yet.
+        fs::copy(images[3].path().join("tail"), to.path().join("tail")).unwrap();
+        let opened = open(to.path());
+        assert!(opened.content == after && opened.report.damage.is_none());
+        for killed in images {
+            let started = image(killed.path());
+            assert!(started.path().join("import.unfinished").exists());
+            let opened = open(started.path());
+            assert_eq!((&opened.content, opened.report.damage), (&before, None));
+            assert!(!started.path().join("import.unfinished").exists());
+            tools::import(&job(killed.path()), Some(&file), !before.is_empty()).unwrap();
+            assert!(open(killed.path()).content == after);
+        }
+    }
+    fs::write(&file, &fs::read(&file).unwrap()[..200_000]).unwrap();
+    tools::import(&job(&from.path().join("data")), Some(&file), false).unwrap_err();
+    assert_eq!(names_in(from.path()), ["file"]);
+}
+
 #[test]
 fn compacting_keeps_the_rows_and_frees_the_rest() {
     let dir = tempfile::tempdir().unwrap();

@@ -10,7 +10,7 @@ use crate::store::folder::Folder;
 use crate::store::lock::Lock;
 use crate::store::room::on_disk;
 use crate::store::tail::{Checkpoint, Tail};
-use crate::store::{LEDGER_FOLDER, Options, RestoreReport, Store, codec, format1, log};
+use crate::store::{LEDGER_FOLDER, Options, Store, codec, format1, log};
 
 /// The result of [`compact`]: how many rows there are, and the size of the files before and after.
 #[derive(Debug, Clone)]
@@ -21,13 +21,13 @@ pub struct Compacted {
 }
 
 /// Opens the store in the data folder of `job` for writing, and reads all of its rows.
-pub(super) fn open(job: &Job<'_>) -> Result<(Store, Rows, RestoreReport)> {
+fn open(job: &Job<'_>) -> Result<(Store, Rows)> {
     let mut rows = Rows::default();
     let mut take = |some: Vec<_>| some.into_iter().for_each(|row| rows.apply(row));
-    let (store, report) = Store::open(Options::new(&job.dir), wall_now_ms(), &mut take, &|progress| {
+    let (store, _) = Store::open(Options::new(&job.dir), wall_now_ms(), &mut take, &|progress| {
         (job.progress)("reading rows", progress.rows, progress.expected_rows);
     })?;
-    Ok((store, rows, report))
+    Ok((store, rows))
 }
 
 /// Copies all valid rows to a new file. The old files are removed after the copy has been read back and found complete.
@@ -69,7 +69,7 @@ fn has_room(job: &Job<'_>) -> Result<bool> {
 }
 
 fn in_place(job: &Job<'_>) -> Result<Compacted> {
-    let (store, rows, _) = open(job)?;
+    let (store, rows) = open(job)?;
     let (folder, all) = (Folder::at(&job.dir), rows.len());
     let before_bytes = folder.file_bytes();
     rewrite(job, store, rows, &job.dir, log::last_checkpoint(&job.dir).unwrap_or_default())?;

@@ -1,29 +1,21 @@
 //! Imports rows into a store, either from an [`export`](super::export()) or from the persistent data of a Nacos server.
 
-use std::collections::BTreeMap;
-use std::fmt;
-use std::fs::File;
-use std::io::{self, BufRead, Read, Write};
+use std::io::Write;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::{fmt, fs};
 
-use super::compact::open;
-use super::export::{FORMAT, HeaderRead, Trailer, token_key};
-use super::kind::Counts;
-use super::line::Line;
-use super::reading::{self, PROGRESS_EVERY, Rows, check_sound, wall_now_ms};
-use super::{Job, merge, nacos, saved};
+use super::export::{HeaderRead, token_key};
+use super::incoming::{self, OnRow};
+use super::index::Index;
+use super::kind::{Counts, count};
+use super::merge::Merge;
+use super::reading::{self, PROGRESS_EVERY, check_sound, wall_now_ms};
+use super::{Job, nacos};
 use crate::error::{Error, Result, one_line};
-use crate::model::configuration::RecordKey;
+use crate::model::Row;
 use crate::model::kind::RowKind;
-use crate::model::settings::{Setting, SettingKey};
-use crate::model::weight::is_weight;
-use crate::model::{Row, RowKey};
-use crate::store::folder::Folder;
-use crate::store::{KEY_FILE, LEDGER_FOLDER, Store, check_size, format1, replace_file};
-
-/// Longest line in bytes that an import accepts. A row has at most 64 KiB, and its JSON can be up to six times as long.
-pub(super) const MAX_LINE_BYTES: u64 = 1 << 20;
+use crate::store::log::{self, Log};
+use crate::store::{KEY_FILE, LEDGER_FOLDER, codec, format1, replace_file, upgrade};
 
 /// The result of [`import`]: where the rows came from and how many were stored.
 #[derive(Debug, Clone)]
@@ -49,7 +41,7 @@ pub struct Imported {
 /// the same key, and a replaced text stays in the history. If the folder belongs to a member of a cluster, the import
 /// must not change any of the data that the members agree on through Raft.
 ///
-/// Every row is checked, and all rows are written as one batch. So either all of them are imported or none.
+/// Every row is checked. Either all of them are imported or none, also if the process is killed.
 ///
 /// # Errors
 /// - [`Error::Setup`] when a node is running on the folder, or when it isn't empty and `merge` is not set.
@@ -57,87 +49,109 @@ pub struct Imported {
 /// - [`Error::Input`] when `from` contains an invalid row. The text names the line or file.
 /// - [`Error::Storage`] when the existing store is damaged or the disk is full.
 pub fn import(job: &Job<'_>, from: Option<&Path>, merge: bool) -> Result<Imported> {
-    // Opening a folder of format 1 converts it. That waits until the input is checked, so that a refusal changes nothing.
-    let opened = if format1::is_in(&job.dir) {
+    let imported = if format1::is_in(&job.dir) {
+        // Opening such a folder converts it. That waits until the input is checked, so that a refusal changes nothing.
         let old = reading::read(job)?;
-        check_target(job, &old.rows, &old.found.damage, merge)?;
-        None
+        check_sound(&old.found.damage)?;
+        check_mergeable(job, old.rows.len(), merge)?;
+        let mut rows = Vec::new();
+        let header = incoming::read(job, from, &mut |row| {
+            rows.push(row);
+            Ok(())
+        })?;
+        Target::open(job)?.add(job, |on_row| rows.into_iter().try_for_each(on_row).map(|()| header))?
     } else {
-        let (store, rows, report) = open(job)?;
-        check_target(job, &rows, report.damage.as_slice(), merge)?;
-        Some((store, rows, report))
+        let mut target = Target::open(job)?;
+        check_mergeable(job, target.stored.count(), merge)?;
+        target.add(job, |on_row| incoming::read(job, from, on_row))?
     };
-    let (mut incoming, header) = read(job, from)?;
-    let (mut store, rows, report) = opened.map_or_else(|| open(job), Ok)?;
-    let is_empty = rows.0.is_empty();
-    let kinds = incoming.counts();
-    check_member(job, &rows, &incoming)?;
-    let now_us = wall_now_ms().saturating_mul(1_000);
-    let changes = if is_empty { Vec::new() } else { merge::prepare(&rows, &mut incoming, now_us) };
-    let position = RowKey::Setting(SettingKey::RaftPosition);
-    if rows.0.contains_key(&position) {
-        // The imported position may belong to another Raft log. Without a valid position, a member takes the agreed
-        // data from its own log at its next start.
-        let merged = Row::Setting(SettingKey::RaftPosition, Some(Arc::new(Setting::RaftPosition("merged".into()))));
-        incoming.0.insert(position, merged);
-    }
-    let behind = header.as_ref().and_then(|header| header.behind.as_deref()).map(one_line);
-    let (alive_ms, key) = header.map_or((None, None), |header| (header.last_alive_ms, header.token_key));
-    let kept_own_key = match key {
-        Some(key) => !restore_key(&job.dir, &key, is_empty)?,
-        None => false,
-    };
-    let last_alive_ms = report.last_alive_ms.filter(|_| !is_empty).or(alive_ms).unwrap_or_else(wall_now_ms);
-    let all = write(job, &mut store, rows, incoming)?;
-    store.close(all, last_alive_ms)?;
     let from_nacos = from.is_some_and(Path::is_dir);
     let from = from.map_or_else(|| PathBuf::from("standard input"), Path::to_owned);
-    Ok(Imported { from, kinds, rows: all, from_nacos, kept_own_key, changes, behind })
+    Ok(Imported { from, from_nacos, ..imported })
 }
 
-/// Reads and checks the rows in `from`, which has the same meaning as for [`import`]. Also returns the first line of an
-/// export.
-pub(super) fn read(job: &Job<'_>, from: Option<&Path>) -> Result<(Rows, Option<HeaderRead>)> {
-    let mut incoming = IncomingRows { rows: Rows::default(), job };
-    let header = match from {
-        Some(path) if path.is_dir() => {
-            nacos::read(path, &mut |row, place| incoming.take(row, place))?;
-            None
-        }
-        Some(path) => {
-            let unreadable = |error| Error::Input(format!("{} can't be read: {error}", path.display()));
-            Some(read_export(&mut File::open(path).and_then(saved::lines).map_err(unreadable)?, &mut incoming)?)
-        }
-        None => {
-            let unreadable = |error| Error::Input(format!("standard input can't be read: {error}"));
-            Some(read_export(&mut saved::lines(io::stdin().lock()).map_err(unreadable)?, &mut incoming)?)
-        }
-    };
-    Ok((incoming.rows, header))
+/// A locked and sound store that is about to get rows.
+struct Target {
+    log: Log,
+    stored: Index,
+    /// When a node last ran on the stored rows, in Unix ms.
+    alive_ms: Option<u64>,
+    is_new_folder: bool,
 }
 
-/// Reads and checks the rows of an export.
-pub(crate) fn rows_of_export(export: impl Read) -> Result<BTreeMap<RowKey, Row>> {
-    let job = Job { dir: PathBuf::new(), progress: &|_, _, _| {} };
-    let mut incoming = IncomingRows { rows: Rows::default(), job: &job };
-    read_export(&mut saved::lines(export).map_err(|error| Error::Input(error.to_string()))?, &mut incoming)?;
-    Ok(incoming.rows.0)
-}
-
-/// Adds `new` to the `rows` of `store` as one batch. Returns the number of all its rows. If a store had no rows, it has
-/// none after an error either, so that the command can be repeated.
-fn write(job: &Job<'_>, store: &mut Store, mut rows: Rows, new: Rows) -> Result<u64> {
-    let was_empty = rows.0.is_empty();
-    store.start_generation(&mut std::iter::empty())?;
-    store.append(new.0.values())?;
-    rows.0.extend(new.0);
-    let all = rows.len();
-    // Write all rows once more in small batches. If one batch is damaged later, only few rows are lost.
-    let Err(error) = store.rewrite(&mut rows.0.into_values()) else { return Ok(all) };
-    if was_empty && Folder::at(&job.dir).clear().is_ok() {
-        return Err(error);
+impl Target {
+    fn open(job: &Job<'_>) -> Result<Self> {
+        let is_new_folder = !job.dir.exists();
+        check_sound(&upgrade::run(&job.dir, &|at| (job.progress)("reading rows", at.rows, at.expected_rows))?)?;
+        let (mut stored, mut read_rows) = (Index::default(), 0_usize);
+        let mut on_batch = |_, bytes: &[u8]| {
+            for row in codec::split(bytes) {
+                stored.apply(&row?.decode()?)?;
+                read_rows += 1;
+                if read_rows.is_multiple_of(PROGRESS_EVERY) {
+                    (job.progress)("reading rows", read_rows as u64, None);
+                }
+            }
+            Ok(())
+        };
+        let (log, found) = Log::open(&job.dir, |folder| log::read(folder, &mut on_batch))?;
+        check_sound(&found.damage)?;
+        let alive_ms =
+            found.checkpoint.map(|checkpoint| checkpoint.alive_ms).filter(|ms| *ms > 0 && stored.count() > 0);
+        Ok(Self { log, stored, alive_ms, is_new_folder })
     }
-    Err(Error::Storage(format!("all rows are stored, but not compacted: {}", error.message())))
+
+    /// Stores the rows that `read` passes on, all or none. The result doesn't say where they came from.
+    fn add(
+        &mut self,
+        job: &Job<'_>,
+        read: impl FnOnce(&mut OnRow<'_>) -> Result<Option<HeaderRead>>,
+    ) -> Result<Imported> {
+        let added = self.write(job, read);
+        if added.is_err() && self.is_new_folder {
+            // A folder without rows does no harm if it stays.
+            let _ = fs::remove_file(job.dir.join("lock")).and_then(|()| fs::remove_dir(&job.dir));
+        }
+        added
+    }
+
+    fn write(
+        &mut self,
+        job: &Job<'_>,
+        read: impl FnOnce(&mut OnRow<'_>) -> Result<Option<HeaderRead>>,
+    ) -> Result<Imported> {
+        let failed = |why| Error::Storage(format!("nothing was imported into {}: {why}", job.dir.display()));
+        let (stored, mut draft) = (&self.stored, self.log.begin_draft().map_err(failed)?);
+        let (mut rows, mut kinds, mut agreed_changes) = (stored.count(), Counts::new(), 0);
+        let mut merge = (rows > 0).then(|| Merge::new(stored));
+        let mut push = |row: Row| {
+            rows += u64::from(!stored.has(&row.key()));
+            draft.push(&row).map_err(failed)
+        };
+        let header = read(&mut |row| {
+            count(&mut kinds, &row);
+            agreed_changes += u64::from(RowKind::of(&row).is_agreed() && !stored.has_same(&row));
+            if merge.as_mut().is_none_or(|merge| merge.lets_pass(&row)) { push(row) } else { Ok(()) }
+        })?;
+        check_member(job, agreed_changes)?;
+        let (rest, changes) = merge.map(|merge| merge.finish(wall_now_ms().saturating_mul(1_000))).unwrap_or_default();
+        rest.into_iter().try_for_each(push)?;
+
+        let behind = header.as_ref().and_then(|header| header.behind.as_deref()).map(one_line);
+        let (alive_ms, key) = header.map_or((None, None), |header| (header.last_alive_ms, header.token_key));
+        let (alive_ms, mut kept_own_key) = (self.alive_ms.or(alive_ms).unwrap_or_else(wall_now_ms), false);
+        let prepare = || {
+            if let Some(key) = key {
+                let has_key = restore_key(&job.dir, &key, stored.count() == 0);
+                kept_own_key = !has_key.map_err(|error| error.message().to_owned())?;
+            }
+            (job.progress)("finishing", 0, None);
+            Ok(())
+        };
+        (job.progress)("reading the rows back", 0, None);
+        self.log.adopt(draft, (rows, alive_ms), prepare).map_err(failed)?;
+        Ok(Imported { from: PathBuf::new(), kinds, rows, from_nacos: false, kept_own_key, changes, behind })
+    }
 }
 
 /// Fails if the folder of `job` has data, or if a node runs on it. This changes nothing.
@@ -160,18 +174,15 @@ fn occupied(job: &Job<'_>) -> Error {
     Error::Setup(format!("{} has data already: move the folder away, or choose another one", job.dir.display()))
 }
 
-/// Writes `rows` into the vacant folder of `job`, all or none. They must have passed [`check_row`].
+/// Writes `rows` into the vacant folder of `job`, all or none. They must have passed [`incoming::check_row`].
 pub(crate) fn fill(job: &Job<'_>, rows: Vec<Row>) -> Result<()> {
     check_vacant(job)?;
-    let (mut store, stored, report) = open(job)?;
-    check_sound(report.damage.as_slice())?;
-    if !stored.0.is_empty() {
+    let mut target = Target::open(job)?;
+    if target.stored.count() > 0 {
         return Err(occupied(job));
     }
     (job.progress)("writing rows", 0, None);
-    let new = Rows(rows.into_iter().map(|row| (row.key(), row)).collect());
-    let all = write(job, &mut store, stored, new)?;
-    store.close(all, wall_now_ms())
+    target.add(job, |on_row| rows.into_iter().try_for_each(on_row).map(|()| None)).map(drop)
 }
 
 /// Stores the `key` of the tokens from an export, unless the folder has data and a key of its own, which its clients
@@ -185,20 +196,17 @@ fn restore_key(dir: &Path, key: &str, is_empty: bool) -> Result<bool> {
     written.map(|()| true).map_err(|error| Error::Storage(format!("{} can't be written: {error}", path.display())))
 }
 
-/// Fails unless a store with these `rows` and this `damage` can take an import.
-fn check_target(job: &Job<'_>, rows: &Rows, damage: &[String], merge: bool) -> Result<()> {
-    check_sound(damage)?;
-    if rows.0.is_empty() || merge {
+/// Fails unless a store with this many `rows` can take an import.
+fn check_mergeable(job: &Job<'_>, rows: u64, merge: bool) -> Result<()> {
+    if rows == 0 || merge {
         return Ok(());
     }
     let dir = job.dir.display();
     Err(Error::Setup(format!("there is a store in {dir} already: import into an empty folder or --merge")))
 }
 
-/// Fails if the folder has a Raft log and `incoming` would change agreed rows. The next start would undo that change.
-fn check_member(job: &Job<'_>, stored: &Rows, incoming: &Rows) -> Result<()> {
-    let is_change = |row: &&Row| RowKind::of(row).is_agreed() && stored.0.get(&row.key()) != Some(*row);
-    let changes = incoming.0.values().filter(is_change).count();
+/// Fails if the folder has a Raft log and there are `changes` of agreed rows. The next start would undo them.
+fn check_member(job: &Job<'_>, changes: u64) -> Result<()> {
     if changes == 0 || !job.dir.join(LEDGER_FOLDER).exists() {
         return Ok(());
     }
@@ -208,113 +216,6 @@ fn check_member(job: &Job<'_>, stored: &Rows, incoming: &Rows) -> Result<()> {
          away. On one node, import that export and repeat this command. Then start all nodes",
         job.dir.display()
     )))
-}
-
-/// The rows to import. They have been read and checked, but they are not stored yet.
-struct IncomingRows<'a, 'j> {
-    rows: Rows,
-    job: &'a Job<'j>,
-}
-
-impl IncomingRows<'_, '_> {
-    /// Checks `row` and adds it to the rows that will be imported. `place` names the line or file from which the row
-    /// comes.
-    fn take(&mut self, row: Row, place: &dyn fmt::Display) -> Result<()> {
-        let wrong = |what: &str| Error::Input(format!("{place}: {what}"));
-        check_row(&row).map_err(|what| wrong(&what))?;
-        if self.rows.0.contains_key(&row.key()) {
-            return Err(wrong("this row occurs twice"));
-        }
-        self.rows.apply(row);
-        if self.rows.0.len().is_multiple_of(PROGRESS_EVERY) {
-            (self.job.progress)("reading rows to import", self.rows.len(), None);
-        }
-        Ok(())
-    }
-}
-
-/// Returns the reason if a store can't take `row`.
-pub(crate) fn check_row(row: &Row) -> Result<(), String> {
-    check(row)?;
-    check_size(row).map_err(|error| error.message().to_owned())
-}
-
-/// Checks the values for which the Rust types allow too much, such as a negative weight.
-fn check(row: &Row) -> Result<(), &'static str> {
-    match row {
-        Row::Instance(_, Some(instance)) if !is_weight(instance.weight) => Err("a weight must be from 0 to 10000"),
-        Row::Service(_, Some(settings)) if !settings.protect_threshold.is_finite() => {
-            Err("protectThreshold must be a number")
-        }
-        Row::Setting(key, Some(setting)) if !setting.fits(key) => Err("the setting doesn't match its key"),
-        Row::Configuration(key, Some(record)) if !record.fits(key) => Err("the record doesn't match its key"),
-        Row::Configuration(
-            RecordKey::Current(key) | RecordKey::Beta(key) | RecordKey::Variant(key, _) | RecordKey::History(key, _),
-            _,
-        ) if !key.is_valid() => Err("this is no name of a configuration"),
-        Row::Configuration(..) => Ok(()),
-        Row::Instance(..) | Row::Service(..) | Row::Cluster(..) | Row::Setting(..) | Row::Subscription(..) => Ok(()),
-    }
-}
-
-/// Reads the rows of an export into `incoming`. Returns its first line.
-fn read_export(from: &mut dyn BufRead, incoming: &mut IncomingRows<'_, '_>) -> Result<HeaderRead> {
-    let (mut line, mut number, mut crc) = (Vec::new(), 1_u64, crc32fast::Hasher::new());
-    let wrong = |number: u64, what: &dyn fmt::Display| Error::Input(format!("line {number}: {what}"));
-    read_line(from, &mut line).map_err(|error| wrong(1, &error))?;
-    let header: Option<HeaderRead> = serde_json::from_slice(&line).ok();
-    let header = header.filter(|header| header.nacre == "export");
-    let header = header.ok_or_else(|| wrong(1, &"this is not the first line of an export"))?;
-    if header.format != FORMAT {
-        let text = format!("the export has format {}, but this version of nacre reads format {FORMAT}", header.format);
-        return Err(wrong(1, &text));
-    }
-    crc.update(&line);
-    for row in 0..header.rows {
-        number += 1;
-        read_line(from, &mut line).map_err(|error| wrong(number, &error))?;
-        if serde_json::from_slice::<Trailer>(&line).is_ok() {
-            let text = format!("the export ends here with {row} rows, but its first line says {}", header.rows);
-            return Err(wrong(number, &text));
-        }
-        let row: Line<'_> = serde_json::from_slice(&line).map_err(|error| wrong(number, &short(&error)))?;
-        incoming.take(row.into_row(), &format_args!("line {number}"))?;
-        crc.update(&line);
-    }
-    number += 1;
-    read_line(from, &mut line).map_err(|error| wrong(number, &error))?;
-    let trailer: Trailer =
-        serde_json::from_slice(&line).map_err(|_| wrong(number, &"this should be the last line of the export"))?;
-    let sum = format!("{:08x}", crc.finalize());
-    if trailer.nacre != "end" || trailer.rows != header.rows || trailer.crc32 != sum {
-        let text =
-            format!("the checksum is wrong, so the export is damaged or was edited (its rows have the checksum {sum})");
-        return Err(wrong(number, &text));
-    }
-    let rest = from.fill_buf().map_err(|error| wrong(number, &error))?;
-    if !rest.is_empty() {
-        return Err(wrong(number + 1, &"there is more text after the last line"));
-    }
-    Ok(header)
-}
-
-/// Returns the text of `error` without its position. serde_json counts lines from the beginning of the row and would
-/// always report line 1.
-fn short(error: &serde_json::Error) -> String {
-    let text = error.to_string();
-    text.rsplit_once(" at line ").map_or(text.clone(), |(text, _)| text.to_owned())
-}
-
-fn read_line(from: &mut dyn BufRead, line: &mut Vec<u8>) -> io::Result<()> {
-    line.clear();
-    from.take(MAX_LINE_BYTES).read_until(b'\n', line)?;
-    match line.last() {
-        Some(b'\n') => Ok(()),
-        _ if line.len() as u64 >= MAX_LINE_BYTES => {
-            Err(io::Error::other("the line is longer than any line of an export"))
-        }
-        _ => Err(io::Error::other("the export ends before its last line")),
-    }
 }
 
 impl fmt::Display for Imported {

@@ -4,32 +4,108 @@
 //! text gets an entry in the history of its key, from which it can be rolled back. This includes a variant, whose
 //! entry keeps its rule, so that a rollback makes it a variant again.
 
+use std::collections::{BTreeMap, HashMap};
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 
+use super::index::Index;
 use super::reading::Rows;
 use crate::error::one_line;
 use crate::model::configuration::{Configuration, Key, Operation, Record, RecordKey, Revision, Signature};
-use crate::model::settings::SettingKey;
+use crate::model::settings::{Setting, SettingKey};
 use crate::model::{Row, RowKey, ServiceKey};
 
 /// The history shows this user for the changes of a merge.
 const AUTHOR: &str = "nacre store import";
 
-/// Prepares `incoming` for a merge into `stored` at the time `now_us`. Returns one line for each change that an operator
-/// must know of.
-pub(super) fn prepare(stored: &Rows, incoming: &mut Rows, now_us: u64) -> Vec<String> {
-    // Two stores give the same numbers to different change sets. The entries of their keys come along in the history.
-    incoming.0.retain(|key, _| !matches!(key, RowKey::Configuration(RecordKey::ChangeSet(_))));
-    incoming.0.retain(|key, row| stored.0.get(key).is_none_or(|old| is_change(old, row)));
-    let lines = incoming.0.keys().filter_map(|key| describe(stored, key)).map(|line| one_line(&line)).collect();
-    let by = Signature { time_us: now_us, user: Some(AUTHOR.into()), address: Ipv4Addr::LOCALHOST.into() };
-    let texts: Vec<Row> = incoming.0.values().filter(|row| text_of(row).is_some()).cloned().collect();
-    // In this order, the entry of a variant precedes that of the current text of its key.
-    for row in texts.iter().rev() {
-        publish(stored, incoming, row, &by);
+/// The number of the newest entry in the history of each key.
+#[derive(Default)]
+struct LastNumbers(HashMap<Key, u64>);
+
+impl LastNumbers {
+    fn note(&mut self, row: &Row) {
+        if let Row::Configuration(RecordKey::History(key, number), _) = row {
+            let last = self.0.entry(key.clone()).or_default();
+            *last = (*last).max(*number);
+        }
     }
-    lines
+}
+
+/// A merge that is under way.
+pub(super) struct Merge<'a> {
+    stored: &'a Index,
+    stored_numbers: LastNumbers,
+    new_numbers: LastNumbers,
+    /// The rows that point at changed texts. They wait until the whole history is known.
+    texts: Rows,
+    lines: BTreeMap<RowKey, String>,
+}
+
+impl<'a> Merge<'a> {
+    pub(super) fn new(stored: &'a Index) -> Self {
+        let (mut stored_numbers, new_numbers) = (LastNumbers::default(), LastNumbers::default());
+        stored.rows().for_each(|row| stored_numbers.note(&row));
+        Self { stored, stored_numbers, new_numbers, texts: Rows::default(), lines: BTreeMap::new() }
+    }
+
+    /// Takes note of an imported row, and returns whether it is written as it is.
+    pub(super) fn lets_pass(&mut self, row: &Row) -> bool {
+        let key = row.key();
+        // Two stores give the same numbers to different change sets. The entries of their keys come along in the history.
+        if matches!(key, RowKey::Configuration(RecordKey::ChangeSet(_)))
+            || self.stored.has_same(row)
+            || self.stored.get(&key).is_some_and(|old| !is_change(&old, row))
+        {
+            return false;
+        }
+        if let Some(line) = describe(self, &key) {
+            self.lines.insert(key, one_line(&line));
+        }
+        self.new_numbers.note(row);
+        if text_of(row).is_some() {
+            self.texts.apply(row.clone());
+            return false;
+        }
+        true
+    }
+
+    /// Returns the rows that remain to be written at the time `now_us`, and one line for each change that an operator
+    /// must know of.
+    pub(super) fn finish(mut self, now_us: u64) -> (Vec<Row>, Vec<String>) {
+        let by = Signature { time_us: now_us, user: Some(AUTHOR.into()), address: Ipv4Addr::LOCALHOST.into() };
+        let mut rows = Vec::new();
+        // In this order, the entry of a variant precedes that of the current text of its key.
+        for row in std::mem::take(&mut self.texts).0.into_values().rev() {
+            match self.publish(&row, &by) {
+                Some(published) => rows.extend(published),
+                None => rows.push(row),
+            }
+        }
+        if self.stored.has(&RowKey::Setting(SettingKey::RaftPosition)) {
+            // The imported position may belong to another Raft log. Without a valid position, a member takes the agreed
+            // data from its own log at its next start.
+            rows.push(Row::Setting(SettingKey::RaftPosition, Some(Arc::new(Setting::RaftPosition("merged".into())))));
+        }
+        (rows, self.lines.into_values().collect())
+    }
+
+    /// Returns the entry of the history and the new row, if an imported text replaces a stored one or follows its removal.
+    fn publish(&mut self, row: &Row, by: &Signature) -> Option<[Row; 2]> {
+        let ((key, new), old) = (text_of(row)?, self.stored.get(&row.key()));
+        let variant = new.content.variant();
+        let (operation, noted) = match old.as_ref().and_then(text_of) {
+            Some((_, old)) => (Operation::Update, old),
+            None if variant.is_none() && self.stored_numbers.0.contains_key(key) => (Operation::Create, new),
+            None => return None,
+        };
+        let last = self.stored_numbers.0.get(key).max(self.new_numbers.0.get(key));
+        let number = last.map_or(by.time_us, |last| by.time_us.max(last.saturating_add(1)));
+        let revision = Arc::new(Revision { operation, content: noted.content.clone(), by: by.clone() });
+        let entry = Row::Configuration(RecordKey::History(key.clone(), number), Some(Record::History(revision)));
+        self.new_numbers.note(&entry);
+        let new = Arc::new(Configuration { modified: by.clone(), ..new.clone() });
+        Some([entry, Row::Configuration(RecordKey::of_text(key.clone(), variant), Some(Record::of_text(new, variant)))])
+    }
 }
 
 /// Whether `new` is written in place of `old`.
@@ -40,8 +116,7 @@ fn is_change(old: &Row, new: &Row) -> bool {
         (Row::Configuration(_, Some(Record::Doubt(old))), Row::Configuration(_, Some(Record::Doubt(new))), _) => {
             old < new
         }
-        // Equal ephemeral instances may differ in their versions.
-        _ => old != new || matches!(new, Row::Instance(key, _) if key.ephemeral),
+        _ => old != new,
     }
 }
 
@@ -51,41 +126,13 @@ fn text_of(row: &Row) -> Option<(&Key, &Configuration)> {
     Some((key.text()?.0, record.text()?))
 }
 
-/// Returns the number of the newest entry in the history of `key`.
-fn last_number(rows: &Rows, key: &Key) -> Option<u64> {
-    let entry = |number| RowKey::Configuration(RecordKey::History(key.clone(), number));
-    let (RowKey::Configuration(RecordKey::History(_, number)), _) =
-        rows.0.range(entry(0)..=entry(u64::MAX)).next_back()?
-    else {
-        return None;
-    };
-    Some(*number)
-}
-
-/// Adds the entry of the history for an imported text that replaces a stored one or follows its removal.
-fn publish(stored: &Rows, incoming: &mut Rows, row: &Row, by: &Signature) {
-    let Some((key, new)) = text_of(row) else { return };
-    let variant = new.content.variant();
-    let (operation, noted) = match stored.0.get(&row.key()).and_then(text_of) {
-        Some((_, old)) => (Operation::Update, old),
-        None if variant.is_none() && last_number(stored, key).is_some() => (Operation::Create, new),
-        None => return,
-    };
-    let last = last_number(stored, key).max(last_number(incoming, key));
-    let number = last.map_or(by.time_us, |last| by.time_us.max(last.saturating_add(1)));
-    let revision = Arc::new(Revision { operation, content: noted.content.clone(), by: by.clone() });
-    incoming.apply(Row::Configuration(RecordKey::History(key.clone(), number), Some(Record::History(revision))));
-    let new = Arc::new(Configuration { modified: by.clone(), ..new.clone() });
-    incoming.apply(Row::Configuration(RecordKey::of_text(key.clone(), variant), Some(Record::of_text(new, variant))));
-}
-
 /// Describes the change of the row with this key. A replaced row is named unless clients renew it by themselves. An added
 /// row is named if it gives rights or hides a text, or if the store shows that somebody has removed it.
-fn describe(stored: &Rows, key: &RowKey) -> Option<String> {
+fn describe(merge: &Merge<'_>, key: &RowKey) -> Option<String> {
     let service = |key: &ServiceKey| format!("{}/{}", key.namespace, key.name);
     let (name, is_addition_named) = match key {
         RowKey::Configuration(RecordKey::Current(key)) => {
-            (format!("configuration {key}"), last_number(stored, key).is_some())
+            (format!("configuration {key}"), merge.stored_numbers.0.contains_key(key))
         }
         RowKey::Configuration(RecordKey::Beta(key)) => (format!("beta text of {key}"), true),
         RowKey::Configuration(RecordKey::Variant(key, name)) => (format!("variant {name} of {key}"), true),
@@ -107,7 +154,7 @@ fn describe(stored: &Rows, key: &RowKey) -> Option<String> {
         | RowKey::Configuration(RecordKey::Piece(..) | RecordKey::History(..) | RecordKey::Doubt)
         | RowKey::Configuration(RecordKey::ChangeSet(_)) => return None,
     };
-    if stored.0.contains_key(key) {
+    if merge.stored.has(key) {
         Some(format!("replaced the {name}"))
     } else {
         is_addition_named.then(|| format!("brought back the {name}"))

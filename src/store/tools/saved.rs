@@ -5,7 +5,7 @@
 
 use std::io::{self, BufRead, BufReader, Cursor, Read};
 
-use super::import::MAX_LINE_BYTES;
+use super::incoming::MAX_LINE_BYTES;
 use crate::model::encoding;
 
 /// Returns a reader of the lines of an export in UTF-8, each with a single `\n` at its end.

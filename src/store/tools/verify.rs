@@ -5,11 +5,9 @@ use std::path::PathBuf;
 
 use serde::Serialize;
 
-use super::reading::{self, Rows};
-use super::{Job, import};
+use super::texts::TextCheck;
+use super::{Job, incoming, reading};
 use crate::error::{Result, one_line};
-use crate::model::configuration::{Record, RecordKey, Text};
-use crate::model::{Row, RowKey};
 use crate::store::format1;
 use crate::store::reader::LostBatches;
 
@@ -76,8 +74,9 @@ pub fn verify(job: &Job<'_>) -> Result<Verdict> {
         let read = || format1::raft::read(&job.dir, &tempfile::env::temp_dir());
         read().or_else(|_| read())?;
     }
-    let mut found = reading.found;
-    found.damage.extend(broken_texts(&reading.rows));
+    let (mut found, mut texts) = (reading.found, TextCheck::default());
+    reading.rows.0.values().for_each(|row| texts.take(row));
+    found.damage.extend(texts.broken().take(MAX_PLACES));
     Ok(Verdict {
         dir: job.dir.clone(),
         sound: found.damage.is_empty(),
@@ -91,31 +90,19 @@ pub fn verify(job: &Job<'_>) -> Result<Verdict> {
 
 fn verify_backup(job: &Job<'_>) -> Verdict {
     let file = Some(&*job.dir).filter(|path| path.as_os_str() != "-");
-    let (rows, damage, header) = match import::read(job, file) {
-        Ok((rows, header)) => (rows.len(), broken_texts(&rows), header),
+    let (mut rows, mut texts) = (0, TextCheck::default());
+    let read = incoming::read(job, file, &mut |row| {
+        rows += 1;
+        texts.take(&row);
+        Ok(())
+    });
+    let (rows, damage, header) = match read {
+        Ok(header) => (rows, texts.broken().take(MAX_PLACES).collect(), header),
         // An import takes all rows or none.
         Err(error) => (0, vec![one_line(error.message())], None),
     };
     let behind = header.and_then(|header| header.behind).as_deref().map(one_line);
     Verdict { dir: job.dir.clone(), sound: damage.is_empty(), rows, damage, places: Vec::new(), more: false, behind }
-}
-
-/// Describes the configurations whose texts lack a piece or don't have their checksums.
-fn broken_texts(rows: &Rows) -> Vec<String> {
-    let piece = |text: &Text, index| match rows.0.get(&RowKey::Configuration(RecordKey::Piece(text.id, index as u32))) {
-        Some(Row::Configuration(_, Some(Record::Piece(piece)))) => Some(piece.clone()),
-        _ => None,
-    };
-    let is_whole = |text: &Text| {
-        let pieces: Vec<_> = (0..text.piece_count()).map_while(|index| piece(text, index)).collect();
-        text.unpack(&pieces).is_some_and(|bytes| Text::of(&bytes) == *text)
-    };
-    let broken = rows.0.values().filter_map(|row| {
-        let Row::Configuration(key, Some(record)) = row else { return None };
-        let (key, _) = key.text()?;
-        (!is_whole(&record.content()?.text)).then(|| format!("the text of the configuration {key} is not whole"))
-    });
-    broken.take(MAX_PLACES).collect()
 }
 
 impl fmt::Display for Verdict {
