@@ -31,6 +31,12 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} may have lost configurations when its store was damaged."
+      - alert: NacreBackupFails
+        expr: nacre_backup_healthy == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The backup of {{ $labels.instance }} has failed or is overdue."
       - alert: NacreNoLeader
         expr: nacre_raft_has_leader == 0
         for: 1m

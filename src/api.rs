@@ -19,6 +19,7 @@ pub(crate) mod accounts;
 pub(crate) mod admit;
 pub(crate) mod answered;
 pub mod app;
+pub(crate) mod backups;
 pub(crate) mod clients;
 pub(crate) mod configurations;
 pub(crate) mod current;

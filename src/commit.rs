@@ -31,6 +31,7 @@ pub(crate) mod feed;
 mod footprint;
 mod ids;
 mod logging;
+mod moment;
 mod resolve;
 mod restore;
 mod stamp;
@@ -46,6 +47,7 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use crate::error::{Error, Result};
+use crate::model::Row;
 use crate::model::clock::AwakeClock;
 use crate::model::command::{Command, Outcome};
 use crate::model::fact::Stamp;
@@ -137,6 +139,8 @@ struct Request {
 enum Message {
     /// The request is in a box, because the queue takes the memory for all its places at the start.
     Request(Box<Request>),
+    /// Asks for all rows of the registry.
+    Rows(SyncSender<Vec<Row>>),
     Stop,
 }
 
@@ -427,6 +431,7 @@ impl Committer {
                     let batch = self.collect(first);
                     self.commit(batch);
                 }
+                Ok(Message::Rows(answer)) => drop(answer.send(self.rows())),
                 Ok(Message::Stop) | Err(RecvTimeoutError::Disconnected) => break,
                 Err(RecvTimeoutError::Timeout) => {}
             }
@@ -485,7 +490,7 @@ impl Committer {
             if batch.row_count() < self.options.batch_rows {
                 match self.requests.try_recv() {
                     Ok(Message::Request(request)) => next = Some(request),
-                    Ok(Message::Stop) => self.held = Some(Message::Stop),
+                    Ok(other) => self.held = Some(other),
                     Err(_) => {}
                 }
             }

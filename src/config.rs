@@ -15,6 +15,7 @@
 
 mod advice;
 mod auth;
+mod backup;
 mod cluster;
 mod diff;
 pub mod flags;
@@ -177,6 +178,7 @@ impl Config {
         ApiSettings::read(&mut sources)?;
         JournalSettings::read(&mut sources)?;
         NotifySettings::read(&mut sources)?;
+        backup::BackupSettings::read(&mut sources)?;
         let has_peers = members.iter().any(|member| !member.is_own(ip.as_deref(), bind, port));
         let standalone = !has_peers && named_by != NamedBy::AddressServer;
         if standalone && sources.variable("MODE") == Some("cluster") {

@@ -16,6 +16,7 @@
 
 mod access;
 pub mod assets;
+mod backups;
 mod by_address;
 mod chart;
 mod clients;

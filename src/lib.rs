@@ -89,6 +89,7 @@
 //! | [`cluster`] | the members, the owner of each service, and the replication of ephemeral instances |
 //! | [`consensus`] | the replication of persistent instances, configurations, settings and users with Raft |
 //! | `journal` | what has happened: entries, and the past lists of services, in SQLite |
+//! | `backup` | writes, verifies and rotates the backups of a running node |
 //! | [`webhook`] | sends a notification to a chat or to any other receiver |
 //! | [`wire`] | translates between Nacos' text formats and the types in `model` |
 //! | `sources` | reads the folders, archives, SQL dumps and backups from which change sets are made |
@@ -136,6 +137,7 @@
 
 pub mod api;
 pub mod auth;
+mod backup;
 pub mod cluster;
 pub mod commit;
 pub mod config;

@@ -11,6 +11,7 @@
 mod accounts;
 mod address;
 mod address_server;
+mod backups;
 mod cluster;
 mod consensus;
 mod figures;
@@ -284,6 +285,7 @@ fn serve(runtime: &Runtime, setup: ServerSetup, hangups: Signal) -> Result<()> {
             accounts::ensure_admin(&config, &app).await?;
         }
         let stop = signals::stop_requested()?;
+        let _backups = backups::start(&config, &app)?;
         announce(&listener, &app, &config);
         fitness::start(&app);
         tokio::spawn(configurations::prune::run(app.clone(), restore::data_dir(&config)));

@@ -68,8 +68,8 @@ use room::Room;
 
 pub use crate::model::restart::RestoreReport;
 pub use codec::check_size;
-pub(crate) use folder::KEY_FILE;
 pub use folder::replace_file;
+pub(crate) use folder::{KEY_FILE, SERIES_FILE, utc};
 pub(crate) use lock::is_locked;
 pub(crate) use log::of_later_level;
 pub use options::{COMPACT_FACTOR, COMPACT_MIN_BYTES, Durability, INTERVAL_MS, Options};

@@ -8,6 +8,7 @@ use ipnet::IpNet;
 use parking_lot::RwLock;
 use tokio::sync::Semaphore;
 
+use super::backups::Backups;
 use super::configurations;
 use super::current::Rounds;
 use super::fitness::Unfit;
@@ -46,6 +47,7 @@ pub(crate) struct NodeState {
     pub(crate) journal_settings: JournalSettings,
     pub(super) outages: Outages,
     pub(crate) notifications: Notifications,
+    pub(crate) backups: Backups,
 }
 
 impl NodeState {
@@ -77,6 +79,7 @@ impl NodeState {
             journal_settings: added.map(|added| added.journal.clone()).unwrap_or_default(),
             outages: Outages::default(),
             notifications,
+            backups: Backups::new(config.data_dir.clone()),
         })
     }
 }

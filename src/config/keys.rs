@@ -6,6 +6,7 @@
 //! `RENEW_GUIDE=1 cargo test --lib figures::reference`.
 
 use super::auth::{AuthProperties, GuardSettings};
+use super::backup::BackupSettings;
 use super::cluster::{AddressServer, ClusterSettings, MemberProperties};
 use super::journal::{JournalSettings, NotifySettings};
 use super::log::LogProperties;
@@ -69,6 +70,7 @@ pub fn keys() -> impl Iterator<Item = &'static Key> {
         ApiSettings::KEYS,
         JournalSettings::KEYS,
         NotifySettings::KEYS,
+        BackupSettings::KEYS,
         AuthProperties::KEYS,
         GuardSettings::KEYS,
         LogProperties::KEYS,

@@ -3,6 +3,7 @@
 use std::ops::{Deref, DerefMut};
 
 use super::auth::GuardSettings;
+use super::backup::BackupSettings;
 use super::settings::{ApiSettings, CheckSettings, ConfigurationSettings, ProxySettings, WaitSettings};
 use super::{Config, JournalSettings, MemberTlsSettings, NotifySettings, Sources};
 use crate::error::Result;
@@ -18,6 +19,7 @@ pub(crate) struct AddedSettings {
     pub(crate) api: ApiSettings,
     pub(crate) journal: JournalSettings,
     pub(crate) notify: NotifySettings,
+    pub(crate) backup: BackupSettings,
 }
 
 impl AddedSettings {
@@ -33,6 +35,7 @@ impl AddedSettings {
             api: ApiSettings::read(sources)?,
             journal: JournalSettings::read(sources)?,
             notify: NotifySettings::read(sources)?,
+            backup: BackupSettings::read(sources)?,
         })
     }
 }

@@ -32,6 +32,7 @@ use crate::commit::{Author, Commit};
 use crate::error::{Error, Result};
 use crate::model::command::{Command, Outcome};
 use crate::model::configuration::Signature;
+use crate::model::settings::{Setting, SettingKey};
 use crate::model::{Row, RowKey};
 use crate::registry::Registry;
 use crate::store::ledger::snapshot::{PIECE_BYTES, rest_after};
@@ -121,7 +122,7 @@ impl Apply for Commit {
 }
 
 /// The position up to which this node has applied the Raft log. It is stored as JSON in the row
-/// [`SettingKey::RaftPosition`](crate::model::settings::SettingKey::RaftPosition).
+/// [`SettingKey::RaftPosition`].
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 struct Applied {
     last: Option<Position>,
@@ -146,6 +147,11 @@ pub(super) struct StateMachine {
 
 fn stored(registry: &Registry) -> Option<Applied> {
     serde_json::from_str(&registry.settings().agreed()?).ok()
+}
+
+/// Whether these rows of a registry are a mixture of old ones and those of a snapshot.
+pub(crate) fn is_half_installed(rows: &[Row]) -> bool {
+    rows.contains(&Row::Setting(SettingKey::RaftPosition, Some(Arc::new(Setting::RaftPosition(INSTALLING.into())))))
 }
 
 /// Returns whether the registry contains the position up to which the Raft log has been applied.

@@ -14,7 +14,7 @@ use super::table::choice;
 use super::view::View;
 use super::widgets::{Severity, badge, duration, element_id, health_bar, namespace_badge, number};
 use super::words::fill;
-use super::{Content, restart};
+use super::{Content, backups, restart};
 use crate::api;
 use crate::api::outages::Watch;
 use crate::api::records::summary::{ServiceSummary, Trouble};
@@ -54,7 +54,7 @@ fn uptime(view: &View) -> Markup {
     let running_ms = view.app.wall_now_ms().saturating_sub(view.console().restart.started_ms);
     html! {
         (fill(words.running_for, &[&duration(words, running_ms)])) " " (restart::sentence(view)) " "
-        a href=(view.href("restart", &[])) { (words.details) }
+        a href=(view.href("restart", &[])) { (words.details) } (backups::link(view))
     }
 }
 

@@ -10,10 +10,10 @@ use std::sync::Arc;
 
 use maud::{Markup, html};
 
-use super::Content;
 use super::view::View;
 use super::widgets::{Severity, copy_button, duration, number, status, time};
 use super::words::{Words, fill};
+use super::{Content, backups};
 use crate::api;
 use crate::config::Durability;
 use crate::model::restart::{Restart, RestoreReport};
@@ -121,6 +121,7 @@ pub(super) fn draw(view: &View) -> Content {
     let main = html! {
         (headline_card(view))
         div.halves { (since_restart(view)) (try_it(view)) }
+        (backups::draw(view))
         (store::draw(view))
     };
     Content::new(view.words.restart, main)

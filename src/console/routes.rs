@@ -6,6 +6,7 @@ use super::{assets, configurations, login};
 use crate::api::App;
 use crate::api::traffic::Traffic;
 use crate::auth::access::{Access, LOGGED_IN, OPEN, READ, READ_ACCOUNTS, READ_NAMESPACE};
+use crate::http::backup;
 use crate::http::router::Router;
 use crate::http::routes::{self, Route, get};
 
@@ -26,6 +27,8 @@ fn table() -> Vec<Route> {
         get("/configuration-text", configurations::text::answer, LOGGED_IN).page(login::refused),
         page("/journal", LOGGED_IN),
         page("/restart", LOGGED_IN),
+        // Only a page accepts the cookie of a plain link, which lets the browser write the file as it arrives.
+        get("/backup", backup::download, READ_ACCOUNTS).page(login::refused),
         page("/cluster", LOGGED_IN),
         page("/namespaces", LOGGED_IN),
         page("/switches", LOGGED_IN),

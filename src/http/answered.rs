@@ -9,6 +9,7 @@ use hyper::header::{HeaderName, HeaderValue, USER_AGENT};
 use hyper::http::request::Parts;
 use hyper::{Response, Version};
 
+use super::outgoing::Streamed;
 use crate::api::answered::Exchange;
 use crate::net::conn::Conn;
 use crate::telemetry::access::Request;
@@ -38,6 +39,7 @@ impl Exchange for Answered<'_> {
 
     fn line<'a>(&'a self, target: &'a str) -> Request<'a> {
         let header = |name| self.head.headers.get(name).map(HeaderValue::as_bytes);
+        let streamed = self.response.extensions().get().map(Streamed::bytes_left);
         Request {
             peer: self.conn.peer().ip(),
             method: self.head.method.as_str(),
@@ -46,7 +48,7 @@ impl Exchange for Answered<'_> {
             agent: header(USER_AGENT),
             source: header(REQUEST_SOURCE),
             status: self.status(),
-            bytes: self.response.body().size_hint().exact().unwrap_or(0),
+            bytes: streamed.or(self.response.body().size_hint().exact()).unwrap_or(0),
         }
     }
 

@@ -20,6 +20,8 @@ use hyper::{Method, Response, StatusCode};
 use serde::Serialize;
 
 use super::body::BodyError;
+use super::outgoing::Streamed;
+use crate::api::backups::Download;
 use crate::api::instances::lists::DatedList;
 use crate::error::Error;
 use crate::wire::answer::Envelope;
@@ -83,9 +85,15 @@ pub struct Reply {
     /// `Content-Security-Policy`.
     headers: Vec<(HeaderName, HeaderValue)>,
     body: Bytes,
-    /// The large list whose printed text is the body. It becomes an extension of the response, and the server sends
-    /// its pieces in place of the body.
-    list: Option<Box<DatedList>>,
+    substitute: Option<Box<Substitute>>,
+}
+
+/// What the server sends in place of the body. It becomes an extension of the response.
+#[derive(Debug, Clone)]
+enum Substitute {
+    /// The large list whose printed text is the body.
+    List(DatedList),
+    Download(Streamed),
 }
 
 /// The JSON body of an error, in the format of Spring, the web framework of Nacos.
@@ -108,7 +116,7 @@ struct ResultBody<'a> {
 
 impl Reply {
     fn new(status: StatusCode, content_type: Option<HeaderValue>, body: impl Into<Bytes>) -> Self {
-        Self { status, content_type, standard: &STANDARD, headers: Vec::new(), body: body.into(), list: None }
+        Self { status, content_type, standard: &STANDARD, headers: Vec::new(), body: body.into(), substitute: None }
     }
 
     /// Creates the answer `ok`. Nacos clients compare the body with this word.
@@ -132,7 +140,13 @@ impl Reply {
             return Self::json(list.joined());
         }
         let printed = list.printed().clone();
-        Self { list: Some(Box::new(list)), ..Self::json(printed) }
+        Self { substitute: Some(Box::new(Substitute::List(list))), ..Self::json(printed) }
+    }
+
+    /// A large file that a browser saves.
+    pub(super) fn download(download: Download) -> Self {
+        let empty = Self::archive(&download.name, Vec::new()).with_header((X_CONTENT_TYPE_OPTIONS, NOSNIFF));
+        Self { substitute: Some(Box::new(Substitute::Download(Streamed::new(download)))), ..empty }
     }
 
     /// A page of the web console.
@@ -226,8 +240,10 @@ impl Reply {
     /// Appends `more` to the body.
     #[must_use]
     pub fn followed_by(mut self, more: &[u8]) -> Self {
-        let body = self.list.take().map_or(self.body, |list| list.joined());
-        self.body = [&*body, more].concat().into();
+        if let Some(Substitute::List(list)) = self.substitute.take().map(|substitute| *substitute) {
+            self.body = list.joined();
+        }
+        self.body = [&*self.body, more].concat().into();
         self
     }
 
@@ -413,10 +429,13 @@ impl Reply {
     pub fn into_response(self, method: &Method, headers: &HeaderMap) -> Response<Full<Bytes>> {
         let content_type =
             self.content_type.map(|label| if label == TEXT && wants_json(headers) { JSON } else { label });
-        let (body, list) = if *method == Method::HEAD { (Bytes::new(), None) } else { (self.body, self.list) };
+        let (body, substitute) =
+            if *method == Method::HEAD { (Bytes::new(), None) } else { (self.body, self.substitute) };
         let mut response = Response::new(Full::new(body));
-        if let Some(list) = list {
-            response.extensions_mut().insert(*list);
+        match substitute.map(|substitute| *substitute) {
+            Some(Substitute::List(list)) => drop(response.extensions_mut().insert(list)),
+            Some(Substitute::Download(download)) => drop(response.extensions_mut().insert(download)),
+            None => {}
         }
         *response.status_mut() = self.status;
         let headers = response.headers_mut();

@@ -212,7 +212,7 @@ pub(crate) fn table() -> Vec<Route> {
 const AGREED: &str = "/v1/cs /v2/cs /v3/client/cs /v3/admin/cs /login /v1/auth /v3/auth /v1/console/namespaces \
     /v2/console/namespace /v3/admin/core/namespace /v1/ns/service /v2/ns/service /v3/admin/ns/service /v1/ns/cluster \
     /v3/admin/ns/cluster /v1/ns/catalog/service /v1/ns/operator/switches /v2/ns/operator/switches /v2/ns/ops/switches \
-    /v3/admin/ns/ops/switches";
+    /v3/admin/ns/ops/switches /v1/backup";
 /// A route at or below these paths is only about agreed data if its row says so.
 const NOT_AGREED: &str = "/v1/cs/health /v1/cs/syntax /v1/ns/service/list /v1/ns/service/names \
     /v1/ns/service/subscribers /v1/ns/service/checksum /v1/ns/service/status /v2/ns/service/list \

@@ -7,7 +7,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::Poll;
 
-use bytes::{Buf, Bytes};
+use bytes::Bytes;
 use http_body_util::Full;
 use hyper::body::{Body, Incoming};
 use hyper::header::{CONNECTION, HeaderValue};
@@ -19,6 +19,7 @@ use tokio::net::TcpListener;
 
 use super::auth::session::FORWARDED_PROTO;
 use super::long_line::{self, LongLines};
+use super::outgoing::{Outgoing, Streamed};
 use super::proxied;
 use super::spelling::Spelled;
 use crate::api::instances::lists::DatedList;
@@ -85,14 +86,15 @@ where
         let answering = Box::pin(service(request, Arc::clone(&own)));
         let conn = Arc::clone(&own);
         async move {
-            let (head, body) = answering.await.into_parts();
+            let (mut head, body) = answering.await.into_parts();
             let body = body.into_inner().unwrap_or_default();
             conn.begin_answer(&body);
-            let [before, time, after] = match head.extensions.get::<DatedList>() {
-                Some(list) => list.pieces(),
-                None => [body, Bytes::new(), Bytes::new()],
+            let body = match (head.extensions.remove::<Streamed>(), head.extensions.get::<DatedList>()) {
+                (Some(download), _) => Outgoing::Streamed(download),
+                (None, Some(list)) => Outgoing::whole(list.pieces()),
+                (None, None) => Outgoing::whole([body, Bytes::new(), Bytes::new()]),
             };
-            let mut response = Response::from_parts(head, Full::new(before.chain(time).chain(after)));
+            let mut response = Response::from_parts(head, body);
             if conn.is_unread() && response.status() == StatusCode::PAYLOAD_TOO_LARGE {
                 response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
             }

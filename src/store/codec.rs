@@ -47,6 +47,11 @@ pub fn check_size(row: &Row) -> Result<()> {
     Err(Error::Limit(format!("a row of {bytes} bytes is more than the {MAX_ROW_BYTES} that can be stored")))
 }
 
+/// Like [`check_size`], but for a row that has been stored before, and may have grown into the room for its version.
+pub(super) fn check_storable(row: &Row) -> Result<()> {
+    if size(row) <= HEAD_BYTES + MAX_ROW_BYTES + VERSION_BYTES { Ok(()) } else { check_size(row) }
+}
+
 /// Returns how many bytes `row` takes in a batch.
 pub(crate) fn size(row: &Row) -> usize {
     HEAD_BYTES + format().serialized_size(row).unwrap_or_default() as usize

@@ -31,6 +31,8 @@ use crate::error::{Error, Result, with_remedy};
 pub(crate) use crate::model::account::KEY_FILE;
 
 pub(super) const CURRENT: &str = "CURRENT";
+/// The file that says which backups are those of this store, so that the node may remove them.
+pub(crate) const SERIES_FILE: &str = "backup-series";
 const CURRENT_NEW: &str = "CURRENT.new";
 const GENERATION: &str = "store-";
 const ASIDE: &str = "damaged-";
@@ -175,6 +177,16 @@ impl Folder {
         }
     }
 
+    /// Disowns the backups so far, because they may have data that the log lacks.
+    pub(super) fn end_series(&self) {
+        match fs::remove_file(self.dir.join(SERIES_FILE)) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => {
+                tracing::warn!(%error, "the file {SERIES_FILE} can't be removed")
+            }
+            _ => {}
+        }
+    }
+
     /// Renames a damaged folder of the log, so that people can examine it later. Returns the new path.
     pub(super) fn move_aside(&self, first: u64, wall_now_ms: u64) -> io::Result<PathBuf> {
         let aside = free_name(&self.dir, &format!("{ASIDE}{}-{}", utc(wall_now_ms), Self::name(first)));
@@ -270,7 +282,7 @@ pub(super) fn is_same_file(file: &File, path: &Path) -> bool {
 }
 
 /// Formats a Unix time in milliseconds for use in a file name, such as `20260921T141320Z`.
-pub(super) fn utc(wall_ms: u64) -> String {
+pub(crate) fn utc(wall_ms: u64) -> String {
     i64::try_from(wall_ms)
         .ok()
         .and_then(|ms| Timestamp::from_millisecond(ms).ok())

@@ -103,6 +103,9 @@ impl Log {
         let claim = Claim::take(&folder).map_err(|error| unusable(dir, &error))?;
         let found = read_all(&folder)?;
         draft::remove_abandoned(&folder);
+        if found.created || !found.damage.is_empty() {
+            folder.end_series();
+        }
         let checkpoint = found.checkpoint.unwrap_or_default();
         let last = found.last.max(checkpoint.batch);
         let older = if found.lost.is_empty() { OlderGenerations::Sound } else { OlderGenerations::Damaged };

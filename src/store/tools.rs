@@ -11,6 +11,7 @@
 mod behind;
 mod compact;
 mod export;
+mod format;
 mod import;
 mod incoming;
 mod index;
@@ -31,9 +32,10 @@ use std::path::PathBuf;
 
 pub use compact::{Compacted, compact, compact_with_scratch};
 pub use export::{Exported, export, export_rows};
+pub(crate) use format::Export;
 pub use import::{Imported, import};
 pub(crate) use import::{check_vacant, fill};
-pub(crate) use incoming::{check_row, rows_of_export};
+pub(crate) use incoming::{check_importable, check_row, rows_of_export};
 pub use inspect::{Inspection, inspect};
 pub(crate) use nacos::{nacos_cluster, nacos_instance, nacos_service};
 pub use owner::Owner;
@@ -50,7 +52,7 @@ pub struct Job<'a> {
 }
 
 /// A number of bytes that is printed in a readable unit, such as `1.5 MiB`.
-struct Bytes(u64);
+pub(crate) struct Bytes(pub(crate) u64);
 
 impl fmt::Display for Bytes {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -52,6 +52,8 @@ fn hex_decimal(text: &str) -> Option<f64> {
     let (whole, fraction) = significand.split_once('.').unwrap_or((significand, ""));
     let digits = u64::from_str_radix(&[whole, fraction].concat(), 16).ok()?;
     let exponent: i32 = exponent.parse().ok()?;
+    // Zero times an infinite power would be no number.
+    let exponent = if digits == 0 { 0 } else { exponent };
     Some(digits as f64 * 2_f64.powi(exponent.saturating_sub(4 * fraction.len() as i32)))
 }
 

@@ -68,6 +68,18 @@ for (const language of LANGUAGES) {
   });
 }
 
+test("only an admin can download a backup", async (t) => {
+  const [own, other] = [await open(t, "restart"), await open(t, "restart")];
+  const link = (tab) => tab.getByRole("link", { name: "Download a backup" });
+  await logIn(own, "nacos", password);
+  const [download] = await Promise.all([own.waitForEvent("download"), link(own).click()]);
+  assert.match(await readFile(await download.path(), "utf8"), /"tokenKey".*"name":"reader"/s);
+  await logIn(other, "reader", "only-reads");
+  await other.locator("#backups").waitFor();
+  assert.equal(await link(other).count(), 0);
+  assert.equal((await other.request.get(`${server.url}backup`)).status(), 403);
+});
+
 test("a reader of one namespace lands in it, and sees its clients and instances but no others", async (t) => {
   await admin("POST", "auth/users", { username: "developer", password: "only-in-dev" });
   await admin("POST", "auth/roles", { username: "developer", role: "developers" });

@@ -58,6 +58,16 @@ tests:
             exp_annotations: { summary: "a may have lost configurations when its store was damaged." }
   - interval: 1m
     input_series:
+      - { series: 'nacre_backup_healthy{instance="a"}', values: "1x7 0 1 0x20" }
+    alert_rule_test:
+      - { alertname: NacreBackupFails, eval_time: 8m }
+      - alertname: NacreBackupFails
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: { instance: a, severity: warning }
+            exp_annotations: { summary: "The backup of a has failed or is overdue." }
+  - interval: 1m
+    input_series:
       - { series: 'nacre_raft_has_leader{instance="a"}', values: "1x7 0 1 0x20" }
     alert_rule_test:
       - { alertname: NacreNoLeader, eval_time: 8m }

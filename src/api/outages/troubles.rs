@@ -4,7 +4,7 @@
 
 use std::collections::HashMap;
 
-use crate::api::App;
+use crate::api::{App, backups};
 use crate::commit::room::{Fullness, NO_COMPACTION, with_advice};
 use crate::commit::{clock_error_s, date_ms};
 use crate::journal::{Journal, Memo};
@@ -20,7 +20,7 @@ const QUOTA_PERCENT: usize = 90;
 type Condition = fn(&App) -> Option<String>;
 
 /// The name of each trouble, how many times as long as an outage it has to last, and its condition.
-const TROUBLES: [(&str, u64, Condition); 7] = [
+const TROUBLES: [(&str, u64, Condition); 8] = [
     ("unfit", 1, |app| {
         Some(of_node(app, &app.unfit().map(|unfit| unfit.trouble.to_string()).or(app.cluster_trouble())?))
     }),
@@ -30,6 +30,7 @@ const TROUBLES: [(&str, u64, Condition); 7] = [
     ("disk", 0, |app| {
         (app.commit.room().fullness() != Fullness::Fits).then(|| of_node(app, &with_advice(NO_COMPACTION)))
     }),
+    ("backup", 0, |app| Some(of_node(app, &backups::timer(app)?.trouble()?))),
     ("quota", 1, |app| {
         let is_tight = app.registry.configurations().usage().text_bytes() > app.quota().bytes / 100 * QUOTA_PERCENT;
         is_tight.then(|| format!("the configurations take more than {QUOTA_PERCENT} % of their quota"))

@@ -88,7 +88,7 @@ impl Reply {
         Self::caused(StatusCode::NOT_IMPLEMENTED, "this server is a service registry, it stores no configuration")
     }
 
-    /// A ZIP file that a browser saves under `name`.
+    /// A file that a browser saves under `name`.
     pub(crate) fn archive(name: &str, bytes: Vec<u8>) -> Self {
         let mut reply = Self::octets(bytes).never_stored();
         let value = HeaderValue::try_from(format!("attachment;filename={name}"));

@@ -1,11 +1,11 @@
-//! Lists the routes for accounts, namespaces, the journal and probes.
+//! Lists the routes for accounts, namespaces, the journal, backups and probes.
 
 use super::{Route, delete, get, post, put};
 use crate::auth::access::{ADMIN, LOGGED_IN, OPEN, OWN, READ, READ_ACCOUNTS, READ_ALL, WRITE, WRITE_ACCOUNTS};
 use crate::http::auth::{login::login, permissions, roles, session, users};
 use crate::http::console::{self, namespaces};
 use crate::http::v2::namespace;
-use crate::http::{actuator, discovery, journal, like_2, v3};
+use crate::http::{actuator, backup, discovery, journal, like_2, v3};
 use crate::wire::configuration::Api;
 
 /// Returns the routes for logins, and for the administration of users, roles and permissions.
@@ -81,6 +81,7 @@ pub(super) fn console_and_probes() -> Vec<Route> {
         get("/v1/journal", journal::entries, LOGGED_IN),
         get("/v1/journal/instances", journal::instances, READ),
         delete("/v1/journal/outage", journal::dismiss, WRITE),
+        get("/v1/backup", backup::download, READ_ACCOUNTS),
         get("/actuator", actuator::links, OPEN),
         get("/actuator/health", actuator::health, OPEN),
         get("/actuator/info", actuator::info, LOGGED_IN),

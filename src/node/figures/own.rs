@@ -26,6 +26,7 @@ pub(super) fn show(metrics: &NodeMetrics, page: &mut Page) {
     store(metrics, page);
     disk(metrics, page);
     restore(metrics, page);
+    backups(metrics, page);
     commit(metrics, page);
     http(metrics, page);
     grpc(metrics, page);
@@ -105,6 +106,25 @@ fn configurations(metrics: &NodeMetrics, page: &mut Page) {
         .count(&[], listeners.count() as u64);
     page.counter("nacre_configuration_notifications_total", "Changes that were passed to a listener.")
         .count(&[], load(&listeners.notifications));
+}
+
+fn backups(metrics: &NodeMetrics, page: &mut Page) {
+    let Some(timer) = metrics.state.backups.timer.get() else { return };
+    let report = timer.report();
+    let (date_ms, bytes) = report.latest.unwrap_or_default();
+    page.gauge("nacre_backup_healthy", "0 while a backup has failed or is overdue, otherwise 1.")
+        .put(&[], flag(timer.trouble().is_none()));
+    page.counter("nacre_backup_failures_total", "Attempts to make a backup that have failed.")
+        .count(&[], report.failures);
+    page.gauge("nacre_backup_latest_timestamp_seconds", "When the latest backup was made; 0 without one.")
+        .count(&[], date_ms / 1_000);
+    page.gauge(
+        "nacre_backup_verified_timestamp_seconds",
+        "When the latest backup was last found to have all data; 0 without one.",
+    )
+    .count(&[], report.checked_ms.unwrap_or_default() / 1_000);
+    page.gauge("nacre_backup_latest_bytes", "Size of the latest backup.").count(&[], bytes);
+    page.gauge("nacre_backup_files", "Backups of this data folder that are kept.").count(&[], report.kept as u64);
 }
 
 fn restore(metrics: &NodeMetrics, page: &mut Page) {

@@ -15,6 +15,7 @@ use regex::Regex;
 
 use super::*;
 use crate::api::outages;
+use crate::backup;
 use crate::cluster::message::Failure;
 use crate::config::generated::{cell, check_guide, code_list, table_head, with_part};
 use crate::config::{self, Flags};
@@ -50,6 +51,8 @@ async fn member(world: &World) -> NodeMetrics {
     let report = RestoreReport { downtime_ms: Some(1), ..RestoreReport::default() };
     let restart = Restart::new(report, <_>::default(), 1);
     let state = NodeState::new(&config, None);
+    let backups = backup::Options { dir: "".into(), data_dir: None, every_ms: 1, keep: 1 };
+    state.backups.timer.get_or_init(|| backup::Timer::new(backups, app.clock.clone()));
     let console = Console::with_state(restart, app.console.events.clone(), app.console.store.clone(), state.clone());
     let options = Options { durability: Durability::Off, ..Options::new("") };
     let (apply, network) = (Arc::new(app.commit.clone()), Arc::new(Unplugged));

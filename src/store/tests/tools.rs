@@ -230,6 +230,16 @@ fn an_export_of_an_older_version_comes_in() {
 }
 
 #[test]
+fn a_stored_weight_that_is_no_number_does_not_spoil_a_backup() {
+    let [from, to] = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
+    filled(from.path(), &[instance("s", 1, f64::NAN)]);
+    let file = from.path().join("file");
+    exported(from.path(), &file);
+    tools::import(&job(to.path()), Some(&file), false).unwrap();
+    assert_eq!(open(to.path()).content, content_of(&[instance("s", 1, 0.0)]));
+}
+
+#[test]
 fn merging_replaces_and_keeps() {
     let [a, b] = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
     filled(a.path(), &[instance("s", 1, 1.0), instance("s", 2, 1.0)]);

@@ -4,7 +4,8 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::{fmt, fs};
 
-use super::export::{HeaderRead, token_key};
+use super::export::token_key;
+use super::format::HeaderRead;
 use super::incoming::{self, OnRow};
 use super::index::Index;
 use super::kind::{Counts, count};

@@ -6,7 +6,7 @@ use std::fs::File;
 use std::io::{self, BufRead, Read};
 use std::path::{Path, PathBuf};
 
-use super::export::{FORMAT, HeaderRead, Trailer};
+use super::format::{FORMAT, HeaderRead, Trailer};
 use super::index::{Fingerprint, fingerprint};
 use super::line::Line;
 use super::reading::{PROGRESS_EVERY, Rows};
@@ -15,7 +15,7 @@ use crate::error::{Error, Result};
 use crate::model::configuration::RecordKey;
 use crate::model::weight::is_weight;
 use crate::model::{Row, RowKey};
-use crate::store::check_size;
+use crate::store::{check_size, codec};
 
 /// Longest line in bytes that an import accepts. A row has at most 64 KiB, and its JSON can be up to six times as long.
 pub(super) const MAX_LINE_BYTES: u64 = 1 << 20;
@@ -44,6 +44,11 @@ pub(super) fn read(job: &Job<'_>, from: Option<&Path>, on_row: &mut OnRow<'_>) -
     Ok(header)
 }
 
+/// Fails unless the export in the file `path` would import.
+pub(crate) fn check_importable(path: &Path) -> Result<()> {
+    read(&Job { dir: PathBuf::new(), progress: &|_, _, _| {} }, Some(path), &mut |_| Ok(())).map(drop)
+}
+
 /// Reads and checks the rows of an export.
 pub(crate) fn rows_of_export(export: impl Read) -> Result<BTreeMap<RowKey, Row>> {
     let job = Job { dir: PathBuf::new(), progress: &|_, _, _| {} };
@@ -68,7 +73,8 @@ impl IncomingRows<'_, '_> {
     /// Checks `row` and passes it on. `place` names the line or file from which the row comes.
     fn take(&mut self, row: Row, place: &dyn fmt::Display) -> Result<()> {
         let wrong = |what: &str| Error::Input(format!("{place}: {what}"));
-        check_row(&row).map_err(|what| wrong(&what))?;
+        check(&row).map_err(wrong)?;
+        codec::check_storable(&row).map_err(|error| wrong(error.message()))?;
         if !self.seen.insert(fingerprint(&row.key())) {
             return Err(wrong("this row occurs twice"));
         }
@@ -79,7 +85,7 @@ impl IncomingRows<'_, '_> {
     }
 }
 
-/// Returns the reason if a store can't take `row`.
+/// Returns the reason if a store can't take the new `row`.
 pub(crate) fn check_row(row: &Row) -> Result<(), String> {
     check(row)?;
     check_size(row).map_err(|error| error.message().to_owned())

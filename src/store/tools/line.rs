@@ -36,6 +36,7 @@ pub(super) enum Line<'a> {
         ip: Cow<'a, str>,
         port: i32,
         ephemeral: bool,
+        #[serde(deserialize_with = "weight")]
         weight: f64,
         healthy: bool,
         enabled: bool,
@@ -190,6 +191,11 @@ pub(super) enum CheckerLine<'a> {
 /// Deserializes an `Option` whose field must be present, although it may be `null`.
 fn required<'de, D: Deserializer<'de>, T: Deserialize<'de>>(deserializer: D) -> Result<Option<T>, D::Error> {
     Option::deserialize(deserializer)
+}
+
+/// Releases up to 0.2.0 have stored the weight `0x0p9999`, which is zero, as NaN. JSON has `null` for that.
+fn weight<'de, D: Deserializer<'de>>(deserializer: D) -> Result<f64, D::Error> {
+    Ok(Option::deserialize(deserializer)?.unwrap_or_default())
 }
 
 fn pairs(metadata: &Metadata) -> Pairs<'_> {

@@ -151,6 +151,8 @@ const STATED: &[(&str, &str, Access)] = &[
     // Pages of the web console. Each of them requires the same access as the API that shows the same data.
     ("GET", "/access", READ_ACCOUNTS),
     ("GET", "/restart", LOGGED_IN),
+    ("GET", "/backup", READ_ACCOUNTS),
+    ("GET", "/v1/backup", READ_ACCOUNTS),
     ("GET", "/cluster", LOGGED_IN),
     ("GET", "/namespaces", LOGGED_IN),
     ("GET", "/switches", LOGGED_IN),

@@ -12,7 +12,7 @@ fn json(answer: &Answer) -> Value {
 }
 
 /// Returns the operation and the text of each entry in the history, the newest first.
-fn history(server: &Server, name: &str) -> Vec<String> {
+pub(super) fn history(server: &Server, name: &str) -> Vec<String> {
     let get = |more: &str| json(&ask(server, "GET", &format!("cs/history?group=G&dataId={name}&{more}"), &[]));
     let entry = |item: &Value| {
         let entry = get(&format!("nid={}", item["id"].as_str().expect("a number")));

@@ -1,0 +1,167 @@
+//! Tests of rounds on real files, with dates that the tests choose.
+
+use std::fs;
+
+use super::series::{Backup, outdated};
+use super::*;
+use crate::model::Row;
+use crate::model::settings::{Setting, SettingKey};
+use crate::store::room::Room;
+use crate::store::{self, SERIES_FILE, Store};
+
+const HOUR: u64 = 3_600_000;
+const DAY: u64 = 24 * HOUR;
+const MIDNIGHT: u64 = 20_000 * DAY;
+
+fn options(home: &Path, data: &str) -> Options {
+    fs::create_dir_all(home.join(data)).unwrap();
+    Options { dir: home.join("backups"), data_dir: Some(home.join(data)), every_ms: HOUR, keep: 2 }
+}
+
+/// Starts anew and runs one round on the data with this `version`.
+fn round(options: &Options, version: u64) -> Result<(), String> {
+    let key = SettingKey::Role { role: "r".into(), user: "u".into() };
+    run(options, vec![Row::Setting(key, Some(Arc::new(Setting::Role(version))))], MIDNIGHT + version * 1_000)
+}
+
+fn run(options: &Options, rows: Vec<Row>, now_ms: u64) -> Result<(), String> {
+    Rounds::new(options, &Room::default(), None).run(&Export::of_node(rows, false, None), now_ms)
+}
+
+fn files(options: &Options) -> Vec<PathBuf> {
+    let mut files: Vec<_> = fs::read_dir(&options.dir).unwrap().map(|entry| entry.unwrap().path()).collect();
+    files.sort();
+    files
+}
+
+/// Returns the version of the data in each file, or 0 if it has none.
+fn versions(options: &Options) -> Vec<u64> {
+    let version = |text: String| text.split("\"created\":").nth(1)?.split('}').next()?.parse().ok();
+    files(options).iter().map(|file| version(fs::read_to_string(file).unwrap()).unwrap_or(0)).collect()
+}
+
+/// Returns the dates that are left after a backup at each of the `dates`.
+fn kept(dates: impl IntoIterator<Item = u64>, keep: usize) -> Vec<u64> {
+    let mut backups = Vec::new();
+    for (date_ms, number) in dates.into_iter().zip(1..) {
+        backups.push(Backup { number, date_ms, bytes: 0 });
+        let gone = outdated(&backups, keep);
+        backups.retain(|backup| !gone.contains(backup));
+    }
+    backups.iter().map(|backup| backup.date_ms).collect()
+}
+
+#[test]
+fn the_last_of_thirty_days_stay_whatever_the_clock_does() {
+    let hourly = || (0..100 * 24).map(|hour| MIDNIGHT + hour * HOUR);
+    let evenings = |days: std::ops::Range<u64>| days.map(|day| MIDNIGHT + day * DAY + 23 * HOUR).collect::<Vec<_>>();
+    assert_eq!(kept(hourly(), 1), evenings(69..100));
+    assert_eq!(kept(hourly(), 24).len(), 54);
+    for (wrong, first) in [(0, 70), (MIDNIGHT + 9_000 * DAY, 70), (MIDNIGHT + 90 * DAY, 69)] {
+        let expected = [evenings(first..100), vec![wrong + 2, wrong + 3]].concat();
+        assert_eq!(kept(hourly().chain(wrong..wrong + 4), 2), expected, "{wrong}");
+    }
+}
+
+#[test]
+fn a_round_only_writes_if_the_latest_backup_lacks_the_data() {
+    let home = tempfile::tempdir().unwrap();
+    let options = options(home.path(), "data");
+    run(&options, Vec::new(), MIDNIGHT).unwrap();
+    for (version, expected) in [(1, &[1][..]), (1, &[1]), (2, &[1, 2]), (3, &[2, 3]), (3, &[2, 3])] {
+        round(&options, version).unwrap();
+        assert_eq!(versions(&options), expected);
+    }
+    fs::remove_file(&files(&options)[1]).unwrap();
+    round(&options, 3).unwrap();
+    assert_eq!(versions(&options), [2, 3]);
+    fs::write(&files(&options)[1], "rotten").unwrap();
+    round(&options, 3).unwrap();
+    assert_eq!(versions(&options), [2, 0, 3], "a damaged file takes the place of no sound one");
+}
+
+#[test]
+fn a_backup_that_would_not_import_is_dropped_and_displaces_none() {
+    let home = tempfile::tempdir().unwrap();
+    let options = options(home.path(), "data");
+    (1..=2).for_each(|version| round(&options, version).unwrap());
+    let twice = Row::Service(crate::model::ServiceKey::new("n", "g@@s"), Some(Arc::default()));
+    let error = run(&Options { keep: 1, ..options.clone() }, vec![twice; 2], MIDNIGHT + HOUR).unwrap_err();
+    assert_eq!((&*error, versions(&options)), ("the file would not import: line 3: this row occurs twice", vec![1, 2]));
+}
+
+#[test]
+fn a_folder_that_may_lack_the_data_leaves_the_earlier_backups_alone() {
+    fn start(data: &Path) {
+        let (mut store, _) = Store::open(store::Options::new(data), 1, &mut drop, &|_| {}).unwrap();
+        store.start_generation(&mut std::iter::empty()).unwrap();
+    }
+    type Fate = fn(&Path);
+    let fates: [(&str, Fate, &[u64]); 6] = [
+        ("restarted", |_| {}, &[4, 5]),
+        ("empty", |data| fs::rename(data, data.with_extension("old")).unwrap(), &[1, 2, 4, 5]),
+        ("without a store", |data| fs::remove_file(data.join("CURRENT")).unwrap(), &[1, 2, 4, 5]),
+        ("damaged", |data| fs::write(data.join("tail"), "x").unwrap(), &[1, 2, 4, 5]),
+        ("set back", |data| fs::rename(data.join("earlier"), data.join(SERIES_FILE)).unwrap(), &[1, 2, 4, 5]),
+        (
+            "copied",
+            |data| {
+                fs::copy(data.join(SERIES_FILE), data.join("copy")).unwrap();
+                fs::rename(data.join("copy"), data.join(SERIES_FILE)).unwrap();
+            },
+            &[1, 2, 4, 5],
+        ),
+    ];
+    for (name, fate, expected) in fates {
+        let home = tempfile::tempdir().unwrap();
+        let (options, data) = (options(home.path(), "data"), home.path().join("data"));
+        start(&data);
+        round(&options, 1).unwrap();
+        fs::hard_link(data.join(SERIES_FILE), data.join("earlier")).unwrap();
+        round(&options, 2).unwrap();
+        fate(&data);
+        start(&data);
+        (3..=5).for_each(|version| round(&options, version).unwrap());
+        assert_eq!(versions(&options), expected, "{name}");
+    }
+}
+
+#[test]
+fn members_share_a_folder_and_a_renamed_backup_stays() {
+    let home = tempfile::tempdir().unwrap();
+    let members = ["one", "two"].map(|data| options(home.path(), data));
+    round(&members[0], 1).unwrap();
+    let first = &files(&members[0])[0];
+    fs::rename(first, first.with_extension("kept.jsonl")).unwrap();
+    (2..10).for_each(|version| round(&members[usize::from(version > 4)], version).unwrap());
+    assert_eq!(versions(&members[0]), [1, 3, 4, 8, 9]);
+}
+
+#[test]
+fn the_interval_goes_on_across_restarts() {
+    let (home, room) = (tempfile::tempdir().unwrap(), Room::default());
+    let (options, older) = (options(home.path(), "data"), options(home.path(), "older"));
+    let wait = |options, created_ms, now_ms| Rounds::new(options, &room, created_ms).begin(now_ms).unwrap();
+    assert_eq!(wait(&older, None, MIDNIGHT), 0, "data without a backup get one at once");
+    assert_eq!(wait(&options, Some(MIDNIGHT), MIDNIGHT), HOUR);
+    assert_eq!(wait(&options, None, MIDNIGHT + 5), HOUR - 5);
+    round(&options, 1).unwrap();
+    assert_eq!([MIDNIGHT + 1_005, MIDNIGHT + DAY, 0].map(|now_ms| wait(&options, None, now_ms)), [HOUR - 5, 0, 0]);
+    fs::remove_dir_all(&options.dir).unwrap();
+    assert_eq!(wait(&options, None, MIDNIGHT + 1_005), 0);
+}
+
+#[test]
+fn a_round_that_does_not_end_makes_the_backup_overdue() {
+    let (home, clock, room) = (tempfile::tempdir().unwrap(), AwakeClock::starting_at(0), Room::default());
+    let timer = Timer::new(options(home.path(), "data"), clock.clone());
+    let rounds = Rounds::new(&timer.options, &room, None);
+    timer.publish(&rounds, &Ok(Some(HOUR)));
+    clock.advance(2 * HOUR);
+    assert_eq!(timer.trouble(), None);
+    clock.advance(1);
+    timer.publish(&rounds, &Ok(None));
+    assert!(timer.trouble().unwrap().ends_with("backups is overdue"));
+    timer.publish(&rounds, &Ok(Some(HOUR)));
+    assert_eq!(timer.trouble(), None);
+}

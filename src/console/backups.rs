@@ -1,0 +1,86 @@
+//! Draws the section about backups on the restart page, and the sentence about them on the overview.
+
+use maud::{Markup, html};
+
+use super::view::View;
+use super::widgets::{Severity, duration, number, size, status};
+use super::words::{fill, words};
+use crate::api::backups::{self, Timer};
+use crate::auth::access::READ_ACCOUNTS;
+
+words! {
+    backups: "Backups" / "备份";
+    off: "Not automatic" / "未开启自动备份";
+    on: "Automatic" / "自动备份";
+    failing: "Backups are failing" / "备份异常";
+    how: "The server makes backups by itself if it has a folder for them, best on another disk:" / "指定备份目录后，节点会自动备份。该目录最好位于另一块磁盘：";
+    download: "Download a backup" / "下载备份";
+    latest: "Latest" / "最近备份";
+    ago: "{} ago" / "{}前";
+    latest_is: "Latest backup: {} ago" / "最近备份：{}前";
+    none: "No backup yet" / "尚无备份";
+    checked: "Last verified" / "上次校验";
+    next: "Next" / "下次备份";
+    next_in: "in {}, if anything has changed" / "{}后（如有变更）";
+    kept: "Kept" / "保留份数";
+    folder: "Folder" / "目录";
+}
+
+fn of(view: &View) -> &'static Words {
+    if view.words.code == "zh" { &CHINESE } else { &ENGLISH }
+}
+
+fn age(view: &View, text: &str, date_ms: u64) -> String {
+    fill(text, &[&duration(view.words, view.app.wall_now_ms().saturating_sub(date_ms))])
+}
+
+/// Draws a link to the section that says how the backups are doing, if the node makes any.
+pub(super) fn link(view: &View) -> Markup {
+    let (own, Some(timer)) = (of(view), backups::timer(&view.app)) else { return html! {} };
+    html! {
+        " · " a href={ (view.href("restart", &[])) "#backups" } {
+            @if timer.trouble().is_some() { (status(Severity::Bad, own.failing)) }
+            @else if let Some((date_ms, _)) = timer.report().latest { (age(view, own.latest_is, date_ms)) }
+            @else { (own.none) }
+        }
+    }
+}
+
+pub(super) fn draw(view: &View) -> Markup {
+    let (own, timer) = (of(view), backups::timer(&view.app));
+    let trouble = timer.and_then(Timer::trouble);
+    html! {
+        section.card #backups {
+            header {
+                h2 { (own.backups) }
+                @if timer.is_none() { (status(Severity::Idle, own.off)) }
+                @else if trouble.is_some() { (status(Severity::Bad, own.failing)) }
+                @else { (status(Severity::Good, own.on)) }
+                @if view.may(READ_ACCOUNTS) && !backups::needs_logins(&view.app) {
+                    span.end { a.button href="backup" { (own.download) } }
+                }
+            }
+            div.in {
+                @if let Some(trouble) = trouble { p.note.bad lang="en" { (trouble) } }
+                @if let Some(timer) = timer { (facts(view, timer)) }
+                @else { p { (own.how) } pre tabindex="0" { "nacre.backup.dir=/mnt/backups/nacre" } }
+            }
+        }
+    }
+}
+
+fn facts(view: &View, timer: &Timer) -> Markup {
+    let (own, report, due_in_ms) = (of(view), timer.report(), timer.due_in_ms());
+    html! {
+        dl.facts {
+            dt { (own.latest) } dd #latest-backup {
+                @if let Some((date_ms, bytes)) = report.latest { (age(view, own.ago, date_ms)) " " small { (size(bytes)) } }
+                @else { (own.none) }
+            }
+            @if let Some(date_ms) = report.checked_ms { dt { (own.checked) } dd { (age(view, own.ago, date_ms)) } }
+            @if timer.trouble().is_none() { dt { (own.next) } dd { (fill(own.next_in, &[&duration(view.words, due_in_ms)])) } }
+            dt { (own.kept) } dd { (number(report.kept)) }
+            dt { (own.folder) } dd { code { (timer.options.dir.display()) } }
+        }
+    }
+}

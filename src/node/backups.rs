@@ -1,0 +1,17 @@
+//! Starts the timer for backups, if the node has a folder for them.
+
+use crate::api::App;
+use crate::backup::{Options, Running, Timer};
+use crate::config::Parsed;
+use crate::error::Result;
+
+pub(super) fn start(config: &Parsed, app: &App) -> Result<Option<Running>> {
+    let settings = &config.added.backup;
+    if settings.dir.is_empty() {
+        return Ok(None);
+    }
+    let (dir, data_dir) = (config.home.join(&settings.dir), super::restore::data_dir(config));
+    let options = Options { dir, data_dir, every_ms: settings.every_ms, keep: settings.keep };
+    let timer = app.state().backups.timer.get_or_init(|| Timer::new(options, app.clock.clone())).clone();
+    timer.start(app.commit.clone(), app.has_group(), app.console.restart.report.created).map(Some)
+}

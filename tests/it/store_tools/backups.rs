@@ -1,0 +1,189 @@
+//! Tests of the backups that a node makes by itself, and of those that it hands out.
+
+use std::io::{Read, Write};
+use std::net::TcpStream;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+
+use super::configurations::history;
+use super::*;
+use crate::disk_full::SmallDisk;
+use crate::metrics::{OPENED, Page};
+use crate::population::skip;
+
+const LIMIT: Duration = Duration::from_secs(60);
+
+fn properties(dir: &Path, keep: usize) -> String {
+    format!("{OPENED}\nnacre.backup.dir={}\nnacre.backup.every-ms=100\nnacre.backup.keep={keep}\n", dir.display())
+}
+
+fn files(dir: &Path, extension: &str) -> Vec<PathBuf> {
+    let all = fs::read_dir(dir).into_iter().flatten().map(|entry| entry.expect("an entry").path());
+    let mut files: Vec<_> = all.filter(|file| file.extension().is_some_and(|found| found == extension)).collect();
+    files.sort();
+    files
+}
+
+fn noise(bytes: usize) -> String {
+    std::iter::repeat_with(fastrand::alphanumeric).take(bytes).collect()
+}
+
+/// Publishes a text, and returns the backup that this causes.
+fn change(server: &Server, dir: &Path, name: &str, text: &str) -> PathBuf {
+    let before = files(dir, "jsonl");
+    assert_eq!(publish(server, name, text).text(), "true");
+    let new = || files(dir, "jsonl").into_iter().find(|file| !before.contains(file));
+    wait_until(LIMIT, "a new backup", || new().map(drop).ok_or_else(|| server.log()));
+    new().expect("a backup")
+}
+
+fn restored(flags: &[&str], backup: &Path) -> Server {
+    let mut server = Server::stopped(flags, |_| {});
+    said(&["import", &path(&server, "data"), backup.to_str().expect("a plain path")]);
+    server.restart();
+    server
+}
+
+fn wait_for_metric(server: &Server, name: &str, value: f64) {
+    wait_until(LIMIT, name, || (Page::of(server).get(name) == value).then_some(()).ok_or_else(|| server.log()));
+}
+
+#[test]
+fn a_kill_during_a_backup_leaves_the_good_one_with_its_history() {
+    let folder = tempfile::tempdir().unwrap();
+    let dir = folder.path();
+    let mut server = Server::configured(&[], &properties(dir, 1));
+    change(&server, dir, "large", &noise(2 << 20));
+    change(&server, dir, "orders", "one");
+    change(&server, dir, "orders", "two");
+    // The node only runs in short steps, so it can be caught while it writes.
+    wait_until(LIMIT, "an unfinished backup", || {
+        publish(&server, "other", &noise(8));
+        server.signal("STOP");
+        if !files(dir, "unfinished").is_empty() {
+            server.kill9();
+            if !files(dir, "unfinished").is_empty() {
+                return Ok(());
+            }
+            server.restart();
+        }
+        server.signal("CONT");
+        Err("the node is between two backups".into())
+    });
+    let (good, left) = (files(dir, "jsonl").pop().unwrap(), files(dir, "unfinished").remove(0));
+    let copy = restored(&[], &good);
+    assert_eq!((read(&copy, "orders"), read(&copy, "large").len()), ("two".into(), 2 << 20));
+    assert_eq!(history(&copy, "orders"), ["U one", "I one"]);
+
+    server.restart();
+    wait_until(LIMIT, "the backup is repeated", || {
+        (!left.exists() && files(dir, "jsonl").last() > Some(&good)).then_some(()).ok_or_else(|| server.log())
+    });
+}
+
+#[test]
+fn a_start_on_an_empty_volume_rotates_no_good_backup_away() {
+    let mut server = Server::configured(&[], &properties(Path::new("backups"), 2));
+    let dir = server.home().join("backups");
+    let good = ["one", "two", "three"].map(|text| change(&server, &dir, "orders", text));
+    server.wait_for_output("nacre.backup.dir is on the same disk as the data");
+    assert_eq!([&dir, &good[2]].map(|path| fs::metadata(path).unwrap().permissions().mode() & 0o777), [0o700, 0o600]);
+    server.kill9();
+    fs::remove_dir_all(server.home().join("data")).unwrap();
+    server.restart();
+    let later = ["a", "b", "c", "d", "e"].map(|text| change(&server, &dir, "other", text));
+    // One of the two may be the last of a day.
+    assert!(!later[0].exists() || !later[1].exists());
+    assert!(good[1].exists());
+    let copy = restored(&[], &good[2]);
+    assert_eq!(read(&copy, "orders"), "three");
+    assert_eq!(history(&copy, "orders"), ["U two", "U one", "I one"]);
+}
+
+#[test]
+fn a_full_disk_for_backups_is_a_trouble_and_harms_nothing_else() {
+    let disk = match SmallDisk::mount() {
+        Ok(disk) => disk,
+        Err(why) => return skip(&why),
+    };
+    let server = Server::configured(&[], &properties(disk.path(), 1));
+    let good = change(&server, disk.path(), "orders", "one");
+    disk.fill();
+    assert_eq!(publish(&server, "orders", "two").text(), "true");
+    wait_for_metric(&server, "nacre_backup_healthy", 0.0);
+    wait_until(LIMIT, "the trouble", || {
+        let entries = ask(&server, "GET", "journal?kind=trouble", &[]).text();
+        (entries.contains("\"backup\"") && entries.contains("no space left")).then_some(()).ok_or(entries)
+    });
+    assert_eq!(publish(&server, "orders", "three").text(), "true");
+    assert_eq!(ask(&server, "GET", "console/health/readiness", &[]).status, 200);
+    assert_eq!((files(disk.path(), "jsonl"), files(disk.path(), "unfinished")), (vec![good], vec![]));
+    assert!(!server.whole_log().contains("same disk"));
+    disk.empty();
+    wait_for_metric(&server, "nacre_backup_healthy", 1.0);
+}
+
+#[test]
+fn backups_on_the_disk_of_the_data_leave_the_store_its_room() {
+    let disk = match SmallDisk::of_mib(32) {
+        Ok(disk) => disk,
+        Err(why) => return skip(&why),
+    };
+    let mut server = Server::stopped_in(disk.path(), &[], |_| {});
+    server.configure(&properties(Path::new("backups"), 1_000));
+    server.restart();
+    publish(&server, "large", &noise(1 << 20));
+    wait_until(LIMIT, "the backups stop", || {
+        assert_eq!(publish(&server, "small", &noise(8)).text(), "true");
+        server.whole_log().contains("the disk of the data can spare").then_some(()).ok_or_else(|| server.log())
+    });
+    assert!(files(&server.home().join("backups"), "jsonl").len() > 3);
+    assert_eq!(publish(&server, "further", &noise(1 << 20)).text(), "true");
+    assert_eq!(Page::of(&server).get("nacre_disk_too_full"), 0.0);
+}
+
+#[test]
+fn a_download_restores_with_its_tokens_and_is_refused_once_logins_are_off() {
+    let mut server = Server::configured(&[], "nacos.core.auth.enabled=true\nnacre.auth.admin.password=correct-horse\n");
+    let login = ask(&server, "POST", "auth/login", &[("username", "nacos"), ("password", "correct-horse")]);
+    let token = serde_json::from_slice::<Value>(&login.body).unwrap()["accessToken"].as_str().unwrap().to_owned();
+    let (target, text) = (format!("cs/configs?group=G&dataId=orders&accessToken={token}"), noise(300_000));
+    assert_eq!(ask(&server, "POST", &target, &[("content", &text)]).text(), "true");
+    assert_eq!(ask(&server, "GET", "backup", &[]).status, 403);
+    let answer = ask(&server, "GET", &format!("backup?accessToken={token}"), &[]);
+    assert!(answer.header("Content-Disposition").unwrap().starts_with("attachment;filename=nacre-20"));
+    let file = server.home().join("download");
+    fs::write(&file, &answer.body).unwrap();
+    assert!(ask(&restored(&["--auth"], &file), "GET", &target, &[]).text() == text);
+
+    server.kill9();
+    server.configure("");
+    server.restart();
+    let refusal = ask(&server, "GET", "backup", &[]);
+    assert!(refusal.status == 403 && refusal.text().contains("logins are off"), "{}", refusal.text());
+}
+
+#[test]
+fn stalled_downloads_are_limited_and_keep_their_moment() {
+    let server = Server::start(&[]);
+    fs::write(server.home().join("data/token.key"), "secret").unwrap();
+    // This is more than the buffers of a connection take.
+    for name in ["a", "b", "c"] {
+        publish(&server, name, &noise(2 << 20));
+    }
+    let begin = |_| {
+        let mut stream = TcpStream::connect(server.address()).unwrap();
+        stream.write_all(b"GET /nacos/v1/backup HTTP/1.0\r\n\r\n").unwrap();
+        stream.read_exact(&mut [0; 1]).unwrap();
+        stream
+    };
+    let mut stalled: Vec<_> = (0..4).map(begin).collect();
+    assert_eq!(ask(&server, "GET", "backup", &[]).status, 503);
+    assert_eq!(publish(&server, "later", "text").text(), "true");
+    let (mut answer, file) = (String::new(), path(&server, "download"));
+    stalled[0].read_to_string(&mut answer).unwrap();
+    assert!(!answer.contains("\"later\"") && !answer.contains("\"tokenKey\""));
+    fs::write(&file, answer.split_once("\r\n\r\n").unwrap().1).unwrap();
+    said(&["verify", &file]);
+    assert!(ask(&server, "GET", "backup", &[]).text().contains("\"later\""));
+}
