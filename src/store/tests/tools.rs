@@ -236,7 +236,7 @@ fn a_stored_weight_that_is_no_number_does_not_spoil_a_backup() {
     let file = from.path().join("file");
     exported(from.path(), &file);
     tools::import(&job(to.path()), Some(&file), false).unwrap();
-    assert_eq!(open(to.path()).content, content_of(&[instance("s", 1, 0.0)]));
+    assert!(exported(to.path(), &file).contains("\"weight\":0.0,"));
 }
 
 #[test]

@@ -104,7 +104,7 @@ fn a_start_on_an_empty_volume_rotates_no_good_backup_away() {
 fn a_full_disk_for_backups_is_a_trouble_and_harms_nothing_else() {
     let disk = match SmallDisk::mount() {
         Ok(disk) => disk,
-        Err(why) => return skip(&why),
+        Err(why) => return skip("backups on a small disk", &why),
     };
     let server = Server::configured(&[], &properties(disk.path(), 1));
     let good = change(&server, disk.path(), "orders", "one");
@@ -127,7 +127,7 @@ fn a_full_disk_for_backups_is_a_trouble_and_harms_nothing_else() {
 fn backups_on_the_disk_of_the_data_leave_the_store_its_room() {
     let disk = match SmallDisk::of_mib(32) {
         Ok(disk) => disk,
-        Err(why) => return skip(&why),
+        Err(why) => return skip("backups on a small disk", &why),
     };
     let mut server = Server::stopped_in(disk.path(), &[], |_| {});
     server.configure(&properties(Path::new("backups"), 1_000));
