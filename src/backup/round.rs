@@ -4,7 +4,7 @@
 //! a backup was whole once, also after a kill.
 
 use std::fs::{self, DirBuilder, File};
-use std::io;
+use std::io::{self, Write};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -16,6 +16,8 @@ use crate::store::tools::{Bytes, check_importable};
 
 /// The name of an unfinished backup is its own between these two texts.
 const UNFINISHED: (&str, &str) = (".", ".unfinished");
+/// A backup is synced after this many bytes. One sync of a large file would hold up those of a store on the same disk.
+const SYNC_BYTES: usize = 4 << 20;
 
 /// What the timer remembers from one round to the next.
 pub(super) struct Rounds<'a> {
@@ -136,9 +138,8 @@ impl<'a> Rounds<'a> {
         self.save();
         let backup = Backup { number: self.series.number, date_ms, bytes };
         let draft = self.options.dir.join([UNFINISHED.0, &self.series.name(backup), UNFINISHED.1].concat());
-        let (mut file, path) =
-            (File::options().write(true).create_new(true).mode(0o600).open(&draft)?, self.path(backup));
-        let written = export.write(&mut file).and_then(|()| {
+        let (file, path) = (File::options().write(true).create_new(true).mode(0o600).open(&draft)?, self.path(backup));
+        let written = export.write(&mut Paced { file: &file, unsynced: 0 }).and_then(|()| {
             file.sync_all()?;
             verify(&draft)?;
             fs::rename(&draft, &path)
@@ -189,6 +190,26 @@ impl<'a> Rounds<'a> {
         // Subvolumes and the layers of a container count as devices of their own, but share their space.
         let both = self.options.data_dir.as_deref().and_then(facts).zip(facts(&self.options.dir));
         both.is_some_and(|(data, own)| data.0 == own.0 || data.1 == own.1)
+    }
+}
+
+/// A file that is synced while it is written.
+struct Paced<'a> {
+    file: &'a File,
+    unsynced: usize,
+}
+
+impl Write for Paced<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        if self.unsynced >= SYNC_BYTES {
+            self.flush()?;
+        }
+        self.file.write(bytes).inspect(|written| self.unsynced += written)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.unsynced = 0;
+        self.file.sync_data()
     }
 }
 

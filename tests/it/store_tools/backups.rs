@@ -179,11 +179,11 @@ fn stalled_downloads_are_limited_and_keep_their_moment() {
     };
     let mut stalled: Vec<_> = (0..4).map(begin).collect();
     assert_eq!(ask(&server, "GET", "backup", &[]).status, 503);
-    assert_eq!(publish(&server, "later", "text").text(), "true");
+    assert_eq!(publish(&server, "later.yaml", "text").text(), "true");
     let (mut answer, file) = (String::new(), path(&server, "download"));
     stalled[0].read_to_string(&mut answer).unwrap();
-    assert!(!answer.contains("\"later\"") && !answer.contains("\"tokenKey\""));
+    assert!(!answer.contains("later.yaml") && !answer.contains("\"tokenKey\""));
     fs::write(&file, answer.split_once("\r\n\r\n").unwrap().1).unwrap();
     said(&["verify", &file]);
-    assert!(ask(&server, "GET", "backup", &[]).text().contains("\"later\""));
+    assert!(ask(&server, "GET", "backup", &[]).text().contains("later.yaml"));
 }
