@@ -1,6 +1,6 @@
 """Measures the time and memory of backups: python3 benches/backup.py PROGRAM
 
-The data are 450 MiB of texts that can't be compressed, and then a million instances. That needs 3 GB of temporary files.
+The data are 450 MiB of texts that can't be compressed, and then a million instances. That needs 3 GB of disk.
 The baselines are a node that holds the same data, and its writes while it makes no backup.
 """
 

@@ -26,7 +26,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 
 use crate::commit::{Commit, date_ms};
-use crate::consensus::is_half_installed;
+use crate::consensus::lacks_agreed_data;
 use crate::error::{Error, Result};
 use crate::model::clock::AwakeClock;
 pub(crate) use crate::store::tools::Export;
@@ -79,7 +79,7 @@ pub(crate) type Running = Sender<()>;
 /// [`Error::Unavailable`] while the node stops, or has only a part of its cluster's data.
 pub(crate) fn take(commit: &Commit, is_member: bool, key_dir: Option<&Path>) -> Result<Export> {
     let rows = commit.rows()?;
-    if is_member && is_half_installed(&rows) {
+    if is_member && lacks_agreed_data(&rows) {
         return Err(Error::Unavailable("this member is still taking over the data of the others".into()));
     }
     Ok(Export::of_node(rows, is_member, key_dir))

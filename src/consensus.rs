@@ -82,7 +82,7 @@ pub use options::Options;
 use options::raft_config;
 pub use propose::Proposals;
 use state_machine::StateMachine;
-pub(crate) use state_machine::is_half_installed;
+pub(crate) use state_machine::lacks_agreed_data;
 pub use state_machine::{Apply, Applying};
 use types::{Id, Raft};
 

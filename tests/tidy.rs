@@ -121,7 +121,7 @@ const CRATE_ROOMS: &[(&str, &[&str])] = &[
     ("ureq", &["webhook"]),
     ("hdrhistogram", &["tools"]),
     ("httparse", &["tools::client"]),
-    ("rustix", &["error::rights", "store::log", "store::tools::owner", "node"]),
+    ("rustix", &["error::rights", "store::log", "store::tools::owner", "backup::round", "node"]),
     ("clap", &["main", "config::flags"]),
     ("clap_complete", &["main"]),
     ("clap_mangen", &["main"]),

@@ -114,6 +114,10 @@ impl<'a> Rounds<'a> {
             (self.series, self.backups) = (Series::new(None), Vec::new());
             return Ok(());
         }
+        if self.backups.is_empty() && self.series.number > 0 {
+            // The real folder may be mounted later. Counting on would hide that a copy has written there.
+            self.series = Series::new(None);
+        }
         unfinished.iter().try_for_each(|path| remove(path))
     }
 

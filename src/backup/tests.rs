@@ -127,6 +127,24 @@ fn a_folder_that_may_lack_the_data_leaves_the_earlier_backups_alone() {
 }
 
 #[test]
+fn backups_that_a_late_mount_brings_back_stay() {
+    let home = tempfile::tempdir().unwrap();
+    let options = options(home.path(), "data");
+    (1..=2).for_each(|version| round(&options, version).unwrap());
+    round(&Options { dir: home.path().join("bare"), ..options.clone() }, 3).unwrap();
+    (4..=6).for_each(|version| round(&options, version).unwrap());
+    assert_eq!(versions(&options), [1, 2, 5, 6]);
+}
+
+#[test]
+fn a_member_needs_the_data_of_its_group() {
+    let service = Row::Service(crate::model::ServiceKey::new("n", "g@@s"), Some(Arc::default()));
+    let installing = Row::Setting(SettingKey::RaftPosition, Some(Arc::new(Setting::RaftPosition("installing".into()))));
+    let rows = [service, installing];
+    assert_eq!([0, 1, 2].map(|count| lacks_agreed_data(&rows[..count])), [true, false, true]);
+}
+
+#[test]
 fn members_share_a_folder_and_a_renamed_backup_stays() {
     let home = tempfile::tempdir().unwrap();
     let members = ["one", "two"].map(|data| options(home.path(), data));

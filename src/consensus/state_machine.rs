@@ -32,6 +32,7 @@ use crate::commit::{Author, Commit};
 use crate::error::{Error, Result};
 use crate::model::command::{Command, Outcome};
 use crate::model::configuration::Signature;
+use crate::model::kind::RowKind;
 use crate::model::settings::{Setting, SettingKey};
 use crate::model::{Row, RowKey};
 use crate::registry::Registry;
@@ -149,9 +150,14 @@ fn stored(registry: &Registry) -> Option<Applied> {
     serde_json::from_str(&registry.settings().agreed()?).ok()
 }
 
-/// Whether these rows of a registry are a mixture of old ones and those of a snapshot.
-pub(crate) fn is_half_installed(rows: &[Row]) -> bool {
-    rows.contains(&Row::Setting(SettingKey::RaftPosition, Some(Arc::new(Setting::RaftPosition(INSTALLING.into())))))
+/// Whether these rows of a member have none of its group's data yet, or only a part of a snapshot.
+pub(crate) fn lacks_agreed_data(rows: &[Row]) -> bool {
+    let position = rows.iter().find_map(|row| {
+        let Row::Setting(SettingKey::RaftPosition, Some(setting)) = row else { return None };
+        if let Setting::RaftPosition(text) = &**setting { Some(&**text) } else { None }
+    });
+    let applied = position.and_then(|text| serde_json::from_str::<Applied>(text).ok()?.last);
+    position == Some(INSTALLING) || applied.is_none() && !rows.iter().any(|row| RowKind::of(row).is_agreed())
 }
 
 /// Returns whether the registry contains the position up to which the Raft log has been applied.
