@@ -393,7 +393,7 @@ fn prometheus_finds_all_instances() {
 
 #[test]
 fn the_dashboard_and_the_alerts_use_metrics_that_exist() {
-    let server = Server::configured(&[], OPENED);
+    let server = Server::configured(&[], &format!("{OPENED}\nnacre.backup.dir=backups\n"));
     server.client().send("POST", "/nacos/v1/ns/service?serviceName=s", &[], None).expect("an answer");
     // A metric without any value is not on the page, so one request must have been counted before.
     let mut client = server.client();
