@@ -353,16 +353,14 @@ fn only_a_real_run_writes_and_only_into_a_vacant_folder() {
 
 #[test]
 fn a_failure_of_the_last_write_leaves_no_data() {
-    let source = StandIn::start(Data::plain(Version::V2));
-    let mut server = Server::start(&[]);
-    server.term();
-    // The copy is written twice. Only the second time replaces the file `CURRENT`, which this folder prevents.
-    let obstacle = server.home().join("data/CURRENT.new");
-    std::fs::create_dir(&obstacle).unwrap();
-    let (code, printed) = migrate(&source.url, &server.home(), &ROOT);
+    let (source, home) = (StandIn::start(Data::plain(Version::V2)), tempfile::tempdir().unwrap());
+    // A new store gets its file `CURRENT` when all rows are on the disk. This folder prevents that.
+    let obstacle = home.path().join("data/CURRENT.new");
+    std::fs::create_dir_all(&obstacle).unwrap();
+    let (code, printed) = migrate(&source.url, home.path(), &ROOT);
     assert!(code == 3 && printed.contains("CURRENT"), "{printed}");
     std::fs::remove_dir(obstacle).unwrap();
-    let (code, printed) = migrate(&source.url, &server.home(), &ROOT);
+    let (code, printed) = migrate(&source.url, home.path(), &ROOT);
     assert_eq!(code, 0, "{printed}");
 }
 
