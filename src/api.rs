@@ -8,7 +8,7 @@
 //! `services`, `subscriptions`, `watches`, `configurations`, `namespaces`, `accounts`, `members` or `journal`. It takes an
 //! [`Admitted`], which only `admit` can make. A use case that changes something returns a command, and `change` carries it
 //! out; a transport never makes or opens one. Conditions on the state, such as "only if the service is empty", are part of
-//! the command.
+//! the command. On a member, `age` refuses a change that has waited through a pause, and `unrepeated` waits for the peers.
 //!
 //! `answered` counts and logs every request after its answer. `outages` and `notifications` are tasks that work with the
 //! journal.
@@ -17,6 +17,7 @@
 
 pub(crate) mod accounts;
 pub(crate) mod admit;
+pub(crate) mod age;
 pub(crate) mod answered;
 pub mod app;
 pub(crate) mod backups;
@@ -42,14 +43,14 @@ pub(crate) mod state;
 pub(crate) mod subscriptions;
 pub(crate) mod survey;
 pub mod traffic;
+mod unrepeated;
 pub(crate) mod watches;
 
 pub use admit::Admitted;
 pub(crate) use admit::admit;
 pub use app::{Actuator, App, Collect, SwitchLookup};
 
-use crate::error::{Error, Result};
-use crate::model::InstanceKey;
+use crate::error::Result;
 use crate::model::command::{Command, Outcome};
 use crate::model::fact::Stamp;
 
@@ -58,21 +59,20 @@ pub(crate) async fn change(app: &App, admitted: &Admitted, command: Command, sta
     configurations::preload::check_change(app, admitted, &command)?;
     names::check(app, &command)?;
     room::check_growth(app, &command)?;
-    let fallback = instances::without_majority(app, &command);
-    let withdrawn = if let Command::Withdraw(keys) = &command { keys.clone() } else { Vec::new() };
-    let outcome = match (app.run_by(command, stamp, admitted.author(app)).await, fallback) {
-        (Err(Error::Undecided(_)), Some(own)) => app.run_by(own, stamp, admitted.author(app)).await,
-        (outcome, _) => outcome,
-    }?;
-    spread_farewell(app, &withdrawn, stamp).await.map(|()| outcome)
-}
-
-/// Fails if the majority of a cluster may not learn that a client has deregistered `keys`.
-async fn spread_farewell(app: &App, keys: &[InstanceKey], stamp: Option<Stamp>) -> Result<()> {
-    match &app.cluster {
-        Some(cluster) if !keys.is_empty() => Box::pin(cluster.spread_farewell(keys, stamp)).await,
-        Some(_) | None => Ok(()),
+    if !command.is_observed() {
+        age::check(app, admitted).await?;
     }
+    let mut changed = unrepeated::of(app, &command);
+    let outcome = match &app.consensus {
+        Some(group) if group.is_agreed(&command) => {
+            age::until_old(app, admitted, Box::pin(group.run_by(command, admitted.author(app)))).await?
+        }
+        Some(_) | None => app.run_by(command, stamp, admitted.author(app)).await?,
+    };
+    if let Outcome::Updated(keys) = &outcome {
+        changed.extend_from_slice(keys);
+    }
+    unrepeated::spread(app, changed, stamp).await.map(|()| outcome)
 }
 
 /// Queues a command about ephemeral instances at once, and returns a future for its outcome. Commands take effect in

@@ -25,7 +25,6 @@
 pub mod core;
 pub mod driver;
 pub mod encoding;
-mod farewell;
 pub mod figures;
 mod holders;
 pub mod host;
@@ -34,6 +33,7 @@ pub mod members;
 pub mod message;
 pub mod ownership;
 pub mod peer;
+mod spread;
 pub(crate) mod tls;
 
 use std::sync::Arc;
@@ -104,7 +104,7 @@ pub struct Cluster {
     /// Limits the number of requests from other members that are handled at the same time.
     permits: Arc<Semaphore>,
     on_leave: OnceLock<holders::OnLeave>,
-    farewells: farewell::Farewells,
+    parcels: spread::Parcels,
 }
 
 impl Cluster {
@@ -124,7 +124,7 @@ impl Cluster {
             has_data: AtomicBool::new(has_data),
             driver: OnceLock::new(),
             on_leave: OnceLock::new(),
-            farewells: farewell::Farewells::default(),
+            parcels: spread::Parcels::default(),
             permits: Arc::new(Semaphore::new(MAX_REQUESTS)),
         }
     }

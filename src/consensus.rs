@@ -334,7 +334,7 @@ impl Consensus {
     }
 
     /// Returns whether the group has a leader, or has lost it so recently that a command waits for the next one.
-    pub(crate) fn takes_commands(&self) -> bool {
+    fn takes_commands(&self) -> bool {
         !self.inner.has_no_leader_for_long()
     }
 

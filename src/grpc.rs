@@ -68,6 +68,9 @@ const CONNECTION_WINDOW_BYTES: u32 = 8 * WINDOW_BYTES;
 /// How many requests of a client this node answers at the same time. Further ones wait in the client. Each answer can
 /// be a long list, which takes memory until the client has read it.
 const MAX_REQUESTS: u32 = 32;
+/// How many calls a client may cancel before this node has taken them, as it does while the node stands still. Beyond
+/// that, h2 takes it for an attack and closes the connection.
+const MAX_CANCELLED: usize = 1_024;
 /// While this many bytes of a stream wait to be written, it builds no further lists.
 const SEND_BYTES: usize = 32 << 10;
 
@@ -134,6 +137,7 @@ fn protocol(calls: Calls) -> http2::Builder<Calls> {
     let mut protocol = http2::Builder::new(calls);
     protocol.initial_stream_window_size(WINDOW_BYTES).initial_connection_window_size(CONNECTION_WINDOW_BYTES);
     protocol.max_concurrent_streams(MAX_REQUESTS).max_send_buf_size(SEND_BYTES);
+    protocol.max_pending_accept_reset_streams(MAX_CANCELLED);
     // gRPC has no use for the date, and each new one would stay in the connection's table of headers.
     protocol.auto_date_header(false);
     protocol

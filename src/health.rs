@@ -178,6 +178,9 @@ impl Health {
         let check_params = SharedParams::default();
         let counters = Arc::<HealthCounters>::default();
         let (counted, is_owner) = (counters.clone(), options.is_owner.clone());
+        let shared = registry.clone();
+        let is_cut_off =
+            move |now_ms| shared.hearing().cut_since_ms(now_ms).is_some_and(|since_ms| now_ms <= since_ms + away_ms);
         let checks = Checks::start_within(
             (reach, in_flight),
             commit.clone(),
@@ -185,7 +188,7 @@ impl Health {
             inbox.clone(),
             check_params.clone(),
             counted,
-            is_owner,
+            (is_owner, Box::new(is_cut_off)),
         )?;
         let stop = Arc::new(AtomicBool::new(false));
         let restored = inbox.0.lock().ephemeral.clone();

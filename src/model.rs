@@ -10,6 +10,8 @@
 
 pub mod account;
 pub(crate) mod address;
+#[doc(hidden)]
+pub mod age;
 pub(crate) mod check;
 pub(crate) mod client;
 pub mod clock;

@@ -51,7 +51,7 @@ use crate::api::live::LiveSettings;
 use crate::api::records::Console;
 use crate::api::records::events::Events;
 use crate::api::state::NodeState;
-use crate::api::{Actuator, Collect, configurations, fitness, notifications, outages, room, subscriptions};
+use crate::api::{Actuator, Collect, age, configurations, fitness, notifications, outages, room, subscriptions};
 use crate::cluster::driver::{Driver, PendingChanges};
 use crate::cluster::members::Members;
 use crate::cluster::ownership;
@@ -288,6 +288,7 @@ fn serve(runtime: &Runtime, setup: ServerSetup, hangups: Signal) -> Result<()> {
         let _backups = backups::start(&config, &app)?;
         announce(&listener, &app, &config);
         fitness::start(&app);
+        age::start(&app)?;
         tokio::spawn(configurations::prune::run(app.clone(), restore::data_dir(&config)));
         tokio::spawn(outages::run(app.clone()));
         tokio::spawn(notifications::run(app.clone()));

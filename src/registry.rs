@@ -30,6 +30,7 @@ mod cluster;
 mod configurations;
 mod dated;
 pub mod digest;
+mod hearing;
 mod held;
 mod lists;
 mod names;
@@ -49,6 +50,7 @@ pub use cluster::{CheckTimes, ClusterEntry};
 pub(crate) use configurations::{Configurations, Usage};
 pub(crate) use dated::DatedList;
 pub use digest::fingerprint;
+pub(crate) use hearing::Cut;
 pub use lists::{ListForm, ListKey, ServiceView};
 pub use names::{check_cluster_name, check_service_name, is_cluster_name, is_service_name};
 pub(crate) use names::{check_storable_name, is_storable_name};
@@ -72,6 +74,7 @@ use crate::model::command::Cause;
 use crate::model::fact::Fact;
 use crate::model::kind::RowKind;
 use crate::model::{Instance, InstanceKey, Row, ServiceKey};
+use hearing::Hearing;
 use held::Held;
 use rows::Table;
 use spellings::Spellings;
@@ -115,9 +118,7 @@ pub struct Registry {
     /// When this process began to serve clients, in ms on the clock for heartbeats (`AwakeClock`). This clock stands
     /// still while the process is suspended. [`Registry::resume`] corrects the time after a suspension.
     began_ms: AtomicU64,
-    /// Missing heartbeats count only from this time on, in ms on the clock for heartbeats (`AwakeClock`). Earlier, the
-    /// process had not been started or was suspended, so clients couldn't reach it.
-    silent_since_ms: AtomicU64,
+    hearing: Hearing,
 }
 
 /// The result of looking up an instance: its service, and the instance itself. Either is `None` if it wasn't found.
@@ -331,35 +332,47 @@ impl Registry {
     pub fn known(&self, key: &InstanceKey, now: Now) -> Option<Fact> {
         let found = self.look_up(key);
         if let (Some(service), Some(slot)) = (&found.service, &found.slot) {
-            return Some(service.known(slot, now));
+            return Some(self.copy_for_peers(service, slot, now));
         }
         let instance = self.unlisted.get(key)?;
         Some(Fact { key: key.clone(), instance, age_ms: None })
+    }
+
+    /// Like [`known`](Self::known), for a listed instance.
+    pub(crate) fn copy_for_peers(&self, service: &Service, slot: &Slot, now: Now) -> Fact {
+        // The position is read first, so that the health is never older than it.
+        let position = (!slot.is_ephemeral()).then(|| self.raft_position());
+        let fact = service.known(slot, now);
+        Fact { age_ms: position.or(fact.age_ms), ..fact }
+    }
+
+    /// Returns a number that is equal on members which have applied the same commands of the Raft log.
+    pub(crate) fn raft_position(&self) -> u64 {
+        digest::of_position(self.settings.agreed().as_deref())
     }
 
     /// Notes that this process began to serve at `now_ms`. From this moment on, every client has its full timeout to
     /// send a heartbeat. Heartbeats that an earlier process received don't count.
     pub fn begin(&self, now_ms: u64) {
         self.began_ms.store(now_ms, Ordering::Relaxed);
-        self.silent_since_ms.store(now_ms, Ordering::Relaxed);
+        self.hearing.begin(now_ms);
     }
 
-    /// Gives every client its full timeout again, because this node couldn't hear them until `now_ms`.
-    pub(crate) fn excuse_silence(&self, now_ms: u64) {
-        self.silent_since_ms.fetch_max(now_ms, Ordering::Relaxed);
+    /// The times in which this node could not hear its clients.
+    pub(crate) fn hearing(&self) -> &Hearing {
+        &self.hearing
     }
 
-    /// Missing heartbeats count only from this time on, in ms on the clock for heartbeats (`AwakeClock`). Earlier, the
-    /// process had not been started, was suspended or accepted no connections, so clients couldn't reach it.
+    /// Since when clients have been able to reach this node without a break, in ms on the clock for heartbeats
+    /// (`AwakeClock`). Earlier, the process had not been started, was suspended or accepted no connections.
     pub fn silent_since_ms(&self) -> u64 {
-        self.silent_since_ms.load(Ordering::Relaxed)
+        self.hearing.unbroken_since_ms()
     }
 
     /// The time from which the silence of a client is measured, in ms on the clock for heartbeats (`AwakeClock`).
-    /// Usually that is its last sign of life. After a start or a pause of this process, every client gets its full
-    /// timeout again.
+    /// That is its last sign of life plus the pauses of this process since then, and never before its start.
     pub fn silent_from_ms(&self, service: &Service, slot: &Slot) -> u64 {
-        service.heard_ms(slot).max(self.silent_since_ms())
+        self.hearing.silent_from_ms(service.heard_ms(slot))
     }
 
     /// Whether the client of an instance has given a sign of life since this process began. Heartbeats count no matter
@@ -386,11 +399,10 @@ impl Registry {
     /// lasted `lost_ms` and ended at `now_ms`.
     ///
     /// The clock for heartbeats stood still during the suspension, so earlier heartbeats look too recent. Their times
-    /// are therefore moved back by `lost_ms`. This makes no instance expire, because every client has its full timeout
-    /// again from `now_ms` on.
+    /// are therefore moved back by `lost_ms`. This makes no instance expire, because each timeout grows by as much.
     pub fn resume(&self, lost_ms: u64, now_ms: u64) {
         self.began_ms.store(self.began_ms.load(Ordering::Relaxed).saturating_sub(lost_ms), Ordering::Relaxed);
-        self.silent_since_ms.store(now_ms, Ordering::Relaxed);
+        self.hearing.note_pause(lost_ms, now_ms);
         self.services().iter().for_each(|service| service.set_back(lost_ms));
     }
 

@@ -6,6 +6,7 @@
 use std::borrow::Cow;
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::time::Instant;
 
 use super::App;
 use super::current::{self, Standing};
@@ -23,9 +24,10 @@ use crate::model::status::ServerStatus;
 pub(crate) const FORBIDDEN: &str = "authorization failed!";
 
 /// The proof that a request has been admitted. It holds the caller, the area that the request is for,
-/// whether the node is current for the request, and the client's address if the request changes something.
+/// whether the node is current for the request, the client's address if the request changes something, and when
+/// the request was read.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Admitted(Who, Area, Standing, Option<IpAddr>);
+pub struct Admitted(Who, Area, Standing, Option<IpAddr>, Option<Instant>);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Who {
@@ -40,7 +42,7 @@ impl Admitted {
     /// Returns the proof for what the node does by itself, after it has found itself current. The journal shows
     /// `task` in the place of a user.
     pub(super) fn of_node(task: &'static str) -> Self {
-        Self(Who::Node(task), Area::Admin, Standing::Current, None)
+        Self(Who::Node(task), Area::Admin, Standing::Current, None, None)
     }
 
     pub(crate) fn login(&self) -> Option<&Login> {
@@ -57,20 +59,29 @@ impl Admitted {
     /// Makes `user` the caller of a request that a member has admitted and forwarded. Only a member is believed.
     pub(crate) fn on_behalf_of(self, app: &App, user: Option<&str>) -> Self {
         let user = user.filter(|_| self.is_member());
-        let Self(_, area, standing, address) = self;
+        let Self(_, area, standing, address, read) = self;
         user.map_or(self, |user| {
-            Self(Who::User(Arc::new(Login::of(app.registry.settings(), user))), area, standing, address)
+            Self(Who::User(Arc::new(Login::of(app.registry.settings(), user))), area, standing, address, read)
         })
     }
 
     /// Adds the standing that the node had before it admitted the request.
     pub(crate) fn with_standing(self, standing: Standing) -> Self {
-        Self(self.0, self.1, standing, self.3)
+        Self(self.0, self.1, standing, self.3, self.4)
     }
 
     /// Adds the address of the client, which the journal shows beside a change.
     pub(crate) fn at(self, address: IpAddr) -> Self {
-        Self(self.0, self.1, self.2, Some(address.to_canonical()))
+        Self(self.0, self.1, self.2, Some(address.to_canonical()), self.4)
+    }
+
+    /// Adds the time at which the transport began to read the request.
+    pub(crate) fn since(self, read: Instant) -> Self {
+        Self(self.0, self.1, self.2, self.3, Some(read))
+    }
+
+    pub(super) fn read_at(&self) -> Option<Instant> {
+        self.4
     }
 
     /// Returns the author of a change that the caller asks for now.
@@ -268,7 +279,7 @@ pub(crate) fn admit<'r>(
 ) -> Result<Admitted, Denial> {
     let log = |user: &str, needed: &str| tracing::info!(user, needed, "a user lacks the rights for a request");
     let standing = if app.consensus.is_none() { Standing::Current } else { Standing::Unsure };
-    decide(app, need, credentials, names, log).map(|who| Admitted(who, need.area, standing, None))
+    decide(app, need, credentials, names, log).map(|who| Admitted(who, need.area, standing, None, None))
 }
 
 /// Whether such a request would be admitted. Nothing is logged, because nobody has sent it.

@@ -189,25 +189,15 @@ pub(crate) fn ephemeral_key(app: &App, key: InstanceKey) -> InstanceKey {
     meant(&app.registry, InstanceKey { ephemeral: true, ..key }, Choice::Named)
 }
 
-/// Sets the health of an instance that has no health checks. For a persistent instance this goes through Raft while
-/// there is a majority, because no check would tell a member that is away.
+/// Sets the health of an instance that has no health checks. For a persistent instance this goes through Raft,
+/// because no check would tell a member that is away.
 pub(crate) fn set_health(app: &App, _: &Admitted, key: InstanceKey, healthy: bool) -> Command {
     let address = address_of(meant(&app.registry, key, Choice::PersistentFirst));
-    let can_agree = app.consensus.as_ref().is_some_and(|group| group.takes_commands());
-    if can_agree && app.registry.is_unchecked(&address.instance_key(false)) {
+    if app.has_group() && app.registry.is_unchecked(&address.instance_key(false)) {
         Command::Patch(address, Patch { healthy: Some(healthy), ..Patch::default() })
     } else {
         Command::SetHealth(address, healthy)
     }
-}
-
-/// Returns what this node does alone if the members can't agree on `command`. Only a change of health has such a way.
-pub(super) fn without_majority(app: &App, command: &Command) -> Option<Command> {
-    let Command::Patch(address, patch) = command else { return None };
-    let Patch { healthy: Some(healthy), metadata: None, app: None, weight: None, enabled: None } = patch else {
-        return None;
-    };
-    app.registry.is_unchecked(&address.instance_key(false)).then(|| Command::SetHealth(address.clone(), *healthy))
 }
 
 /// The instances of a service whose metadata a request changes.

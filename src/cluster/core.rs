@@ -7,6 +7,7 @@
 //! - `outbox` sends changes to the peers as soon as they happen.
 //! - `round` compares the data of two nodes after every start and every few seconds, and repairs differences.
 //! - `start` decides when a node has enough data to serve clients.
+//! - `touch` finds out whether the node is cut off from the majority.
 //! - `nacos` does the same work with Nacos nodes, which only understand complete lists of instances.
 
 mod nacos;
@@ -15,6 +16,7 @@ mod round;
 mod start;
 #[cfg(test)]
 mod tests;
+mod touch;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -132,6 +134,7 @@ struct Peer {
     epoch: u32,
     /// When this node last asked the peer whether it is a nacre or a Nacos node, in ms on the monotonic `AwakeClock`.
     asked_ms: Option<u64>,
+    touch: touch::Touch,
     outbox: Outbox,
     /// True while this node compares its data with those of the peer.
     is_comparing: bool,
@@ -173,6 +176,8 @@ pub struct Core {
     nacos: Nacos,
     next_id: u64,
     is_serving: bool,
+    /// The time of the latest tick, in ms on the monotonic `AwakeClock`.
+    ticked_ms: u64,
     /// When this node next reports that it is alive, compares its data with those of the peers, and deletes old records
     /// of removed instances. All three are times in ms on the monotonic `AwakeClock`.
     report_ms: u64,
@@ -208,6 +213,7 @@ impl Core {
             rounds: BTreeMap::new(),
             next_id: 0,
             is_serving: false,
+            ticked_ms: now.awake_ms,
             reported: 0,
             actions: Vec::new(),
         }
@@ -226,6 +232,8 @@ impl Core {
     pub fn tick(&mut self, now: Now) -> Vec<Action> {
         let others = self.members.others();
         self.update_peers(&others);
+        self.ticked_ms = now.awake_ms;
+        self.check_touch();
         self.registry.allow_layers(self.members.require_level(format::LAYERS).is_ok());
         self.ownership = self.members.ownership();
         self.identify(&others, now);
@@ -255,6 +263,7 @@ impl Core {
             Err(Failure::Refused) => self.members.note_refusal(&to, heard, now.awake_ms),
             Err(_) => self.members.note_failure(&to, now.awake_ms),
         }
+        self.peers.entry(to.clone()).and_modify(|peer| peer.touch.note_result(&result));
         let is_current = self.peers.get(&to).is_some_and(|peer| peer.epoch == epoch);
         match purpose {
             Purpose::Report => {}
@@ -347,6 +356,7 @@ impl Core {
     fn call(&mut self, to: &Arc<str>, request: Request, purpose: Purpose) {
         let id = self.next_id();
         let epoch = self.peers.get(to).map_or(0, |peer| peer.epoch);
+        self.peers.entry(to.clone()).and_modify(|peer| peer.touch.note_call(self.ticked_ms));
         self.calls.insert(id, Call { to: to.clone(), epoch, heard: self.members.heard(to), purpose });
         self.actions.push(Action::Call { id, to: to.clone(), request });
     }
@@ -361,7 +371,7 @@ impl Core {
             let is_up = matches!(member.state, State::Up | State::Suspicious);
             if peer.is_up != is_up {
                 let asked_ms = peer.asked_ms.filter(|_| !is_up || member.extend.version.is_some());
-                peer = Peer { is_up, epoch: peer.epoch + 1, asked_ms, ..Peer::default() };
+                peer = Peer { is_up, epoch: peer.epoch + 1, asked_ms, touch: peer.touch, ..Peer::default() };
             }
             self.peers.insert(address, peer);
         }

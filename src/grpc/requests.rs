@@ -163,7 +163,7 @@ impl Grpc {
         client.hear(self.app.clock.now_ms());
         let begun = Instant::now();
         let (result, id) = match self.decode_head(client, payload).await {
-            Ok(head) => (self.answer_type(client, payload, &head).await, head.request.request_id),
+            Ok(head) => (self.answer_type(client, payload, &head, begun).await, head.request.request_id),
             Err(refusal) => (Err(refusal), String::new()),
         };
         let (answer, refusal) = match result {
@@ -180,6 +180,7 @@ impl Grpc {
         client: &Arc<Client>,
         payload: &Payload,
         head: &Head,
+        begun: Instant,
     ) -> Result<Message, Refusal> {
         let (kind, request) = (payload.kind(), &head.request);
         if kind == "ServerCheckRequest" {
@@ -200,7 +201,7 @@ impl Grpc {
             admit::check_fit(&self.app).map_err(|denial| Refusal::new(FAILED, &denial.message()))?;
             return Ok(Payload::new("HealthCheckResponse", done(&request.request_id)).into());
         }
-        Box::pin(self.answer_work(client, introduction, payload, head)).await
+        Box::pin(self.answer_work(client, introduction, payload, head, begun)).await
     }
 
     /// Answers a request that has to be admitted. Its future is large, and so are those of changes. They are in boxes,
@@ -211,6 +212,7 @@ impl Grpc {
         introduction: &Introduction,
         payload: &Payload,
         head: &Head,
+        begun: Instant,
     ) -> Result<Message, Refusal> {
         let (kind, request) = (payload.kind(), &head.request);
         let (answer_kind, access) = look_up(kind).ok_or_else(|| Refusal::unknown_type(kind))?;
@@ -224,6 +226,7 @@ impl Grpc {
         };
         let admitted = admitted.at(client.conn.peer().ip());
         client.note_caller(&admitted);
+        let admitted = admitted.since(begun);
         let decoded_bytes = head.decoded_bytes(introduction.app.as_deref().unwrap_or_default())?;
         if matches!(kind, QUERY | LISTEN | PUBLISH | REMOVE) {
             let read = messages::configuration::Request::read;

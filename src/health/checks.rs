@@ -43,6 +43,9 @@ const LOOKUP_THREADS: usize = 16;
 /// The time between two looks for new instances while there is nothing to check, in ms.
 const IDLE_TICK_MS: u64 = 500;
 
+/// Says whether this member is cut off at a time of the [`AwakeClock`]. A port that doesn't answer proves nothing then.
+pub(super) type IsCutOff = Box<dyn Fn(u64) -> bool + Send>;
+
 /// Handle for the thread that runs the health checks.
 pub struct Checks {
     stop: Arc<Notify>,
@@ -63,7 +66,15 @@ impl Checks {
         counters: Arc<HealthCounters>,
         is_owner: IsOwner,
     ) -> Result<Self> {
-        Self::start_within((Reach::default(), IN_FLIGHT), commit, clock, inbox, params, counters, is_owner)
+        Self::start_within(
+            (Reach::default(), IN_FLIGHT),
+            commit,
+            clock,
+            inbox,
+            params,
+            counters,
+            (is_owner, Box::new(|_| false)),
+        )
     }
 
     /// Works like [`Checks::start`], but only checks the instances that `reach` allows, `in_flight` at a time.
@@ -74,7 +85,7 @@ impl Checks {
         inbox: Inbox,
         params: SharedParams,
         counters: Arc<HealthCounters>,
-        is_owner: IsOwner,
+        (is_owner, is_cut_off): (IsOwner, IsCutOff),
     ) -> Result<Self> {
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_all()
@@ -92,6 +103,7 @@ impl Checks {
             params,
             counters,
             is_owner,
+            is_cut_off,
             reach: Arc::new(reach),
             in_flight,
             waiting: VecDeque::new(),
@@ -133,6 +145,7 @@ struct Checker {
     reach: Arc<Reach>,
     counters: Arc<HealthCounters>,
     is_owner: IsOwner,
+    is_cut_off: IsCutOff,
     /// The running checks, by the id of the tokio task that runs each check. The number says which instance is checked.
     started: HashMap<Id, (u64, CheckType)>,
 }
@@ -186,6 +199,8 @@ impl Checker {
         let Some(Finding { result, .. }) = finding else { return self.skip(number) };
         self.counters.count_check(kind);
         tracing::debug!(target: "nacre::rt", number, ?result, ?reason, "a health check has ended");
+        let is_silent = matches!(reason, Some(Reason::Timeout | Reason::Broken | Reason::BadAddress));
+        let result = if is_silent && (self.is_cut_off)(self.clock.now_ms()) { CheckResult::Unknown } else { result };
         let Some(command) = self.schedule.finish(number, result, &self.params.get()) else { return };
         // If the queue is full, this result is lost. That does no harm, because one of the next checks reports the
         // health again.

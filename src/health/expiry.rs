@@ -13,7 +13,8 @@
 //!
 //! Clients that keep a connection open send no heartbeats. The node at the other end of the connection records them
 //! instead, and it decides when such an instance is removed. If this node dies, its clients need a while to notice that
-//! and to connect to another node. So all other nodes wait much longer (`AWAY_MS`).
+//! and to connect to another node. So all other nodes wait much longer (`AWAY_MS`). A node that is cut off from
+//! the majority waits as long for every client that may be with the others.
 
 use std::sync::Arc;
 
@@ -117,11 +118,14 @@ impl Expiry {
         };
         let silent_from_ms = registry.silent_from_ms(service, slot);
         let limit = |ms: u64| silent_from_ms.saturating_add(ms).saturating_add(EXPIRY_GRACE_MS);
-        if self.remove && now_ms > limit(delete_ms) {
-            return Action::Expire;
-        }
-        if healthy && now_ms > limit(timeout_ms) {
-            return Action::TurnUnhealthy;
+        let has_expired = self.remove && now_ms > limit(delete_ms);
+        if has_expired || (healthy && now_ms > limit(timeout_ms)) {
+            // A cut-off member asks its connected clients to move, so the end of a connection proves nothing.
+            let may_be_elsewhere = |cut_ms| client_node.is_some() || service.heard_ms(slot) <= cut_ms;
+            if now_ms <= limit(self.away_ms) && registry.hearing().cut_since_ms(now_ms).is_some_and(may_be_elsewhere) {
+                return Action::Ask(now_ms + ASK_AGAIN_MS);
+            }
+            return if has_expired { Action::Expire } else { Action::TurnUnhealthy };
         }
         let mut next = if self.remove { limit(delete_ms) } else { u64::MAX };
         if healthy {

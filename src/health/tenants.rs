@@ -84,7 +84,7 @@ impl Tenants {
         let is_heard = |(service, slot): &Placed| registry.is_heard(service, slot);
         let (mut left, mut followed) = (MAX_COMMANDS, Vec::new());
         self.later.retain(|port, later| {
-            if left == 0 || now_ms < later.since_ms.max(registry.silent_since_ms()) + FOLLOW_MS {
+            if left == 0 || now_ms < later.since_ms.max(registry.hearing().excused_ms()) + FOLLOW_MS {
                 return true;
             }
             let earlier = at(&self.earlier, *port);

@@ -30,7 +30,7 @@ use super::params::BodyParams;
 use super::proxied;
 use super::reply::Reply;
 use super::routes::{Executor, FindService};
-use crate::api::App;
+use crate::api::{App, age};
 use crate::cluster::message::Failure;
 use crate::cluster::ownership::Owner;
 use crate::cluster::peer::query::Query;
@@ -212,6 +212,10 @@ async fn forward(call: &Call<'_>, cluster: &Cluster, find_service: FindService, 
     // If the owner refuses the connection, this node marks it as DOWN, and another member becomes the owner. The next
     // round of this loop then tries the new owner.
     for _ in 0..members.ownership().healthy().len() {
+        // The owner can't tell that a request has waited here through a pause.
+        if age::is_old(call.app, &*call.admitted().ok()?) {
+            return None;
+        }
         let view = members.ownership();
         let Owner::Peer(owner) = view.owner(&name) else { return None };
         if members.state(owner) == Some(State::Suspicious) || peers.links.is_to_avoid(owner) {

@@ -117,7 +117,7 @@ impl Router {
         let switches = self.app.switches();
         let (index, found) = self.find(&head, ip, &switches);
         let reply = match found {
-            Ok(route) => self.handle(route, &head, body, &conn, &switches).await,
+            Ok(route) => self.handle(route, (&head, began), body, &conn, &switches).await,
             Err(reply) => reply,
         };
         let reply = if reply.is_bare_refusal() && self.is_below_v3(&head) { reply.in_envelope() } else { reply };
@@ -201,7 +201,7 @@ impl Router {
     async fn handle(
         &self,
         route: &'static Route,
-        head: &Parts,
+        (head, began): (&Parts, Instant),
         body: Incoming,
         conn: &Conn,
         switches: &Switches,
@@ -218,7 +218,7 @@ impl Router {
             }
         };
         let (mut origin, mut admitted) = (Origin::default(), None);
-        let step = self.call_handler(route, head, &body, conn, switches, (&mut origin, &mut admitted)).await;
+        let step = self.call_handler(route, (head, began), &body, conn, switches, (&mut origin, &mut admitted)).await;
         // Writing to the store can take a while. The body is no longer needed for that, so its memory is freed now.
         drop(body);
         match step {
@@ -242,7 +242,7 @@ impl Router {
     async fn call_handler(
         &self,
         route: &'static Route,
-        head: &Parts,
+        (head, began): (&Parts, Instant),
         body: &Bytes,
         conn: &Conn,
         switches: &Switches,
@@ -268,7 +268,7 @@ impl Router {
             }
         };
         match (decision, route.refusal_page) {
-            (Ok(pass), _) => call.caller = Caller::Admitted(admitted.insert(pass).clone()),
+            (Ok(pass), _) => call.caller = Caller::Admitted(admitted.insert(pass.since(began)).clone()),
             (Err(refusal), Some(page)) => return page(&call, refusal),
             (Err(refusal), None) => return Ok(Step::Answer(refusal)),
         }
@@ -304,8 +304,7 @@ impl Router {
         }
         let reply = match (result, &origin.forwarded) {
             (Ok(reply), _) => reply,
-            // This node has not changed anything. It refuses the request, and the node that has forwarded the request
-            // then handles it.
+            // The node that has forwarded the request then handles it, with the same stamp.
             (Err(Error::Storage(_) | Error::Limit(_) | Error::Unavailable(_)), Some(_)) => {
                 Reply::misdirected(conn.peer().ip(), head.uri.path())
             }

@@ -85,7 +85,8 @@ pub struct Fact {
     /// Properties and version of the instance.
     pub instance: Arc<Instance>,
     /// Time in ms since the last heartbeat from the instance's client. `None` if the node that sends this struct has
-    /// heard of no heartbeat since it was started.
+    /// heard of no heartbeat since it was started. A persistent instance has no heartbeats, so this number says at
+    /// which position of the Raft log the sender has read its health.
     pub age_ms: Option<u64>,
 }
 

@@ -41,7 +41,7 @@ pub(super) async fn excuse_silence(app: Arc<App>, servers: [Server; 2]) {
     loop {
         tokio::time::sleep(DEAFNESS_POLL).await;
         if servers.iter().any(Server::is_deaf) {
-            app.registry.excuse_silence(app.clock.now_ms());
+            app.registry.hearing().excuse(app.clock.now_ms());
         }
     }
 }

@@ -36,6 +36,12 @@ pub fn of_pair(number: u64, digest: u64) -> u64 {
     hash(|hasher| (number, digest).hash(hasher))
 }
 
+/// Hashes a stored position in the Raft log. The result travels in [`Fact::age_ms`](crate::model::fact::Fact::age_ms),
+/// so it is larger than any age.
+pub(super) fn of_position(position: Option<&str>) -> u64 {
+    hash(|hasher| position.hash(hasher)) >> 2 | 1 << 62
+}
+
 /// Hashes the address of an instance within its service.
 pub fn of_address(cluster: &str, ip: &str, port: i32, ephemeral: bool) -> u64 {
     hash(|hasher| (cluster, ip, port, ephemeral).hash(hasher))

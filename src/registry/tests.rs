@@ -275,14 +275,14 @@ fn names_have_their_characters() {
 }
 
 #[test]
-fn after_a_pause_what_was_heard_is_older_and_everybody_has_time() {
+fn after_a_pause_what_was_heard_is_older_and_timeouts_are_longer() {
     let registry = Registry::default();
     let slot = put(&registry, key("g@@s", "c", "10.0.0.1", true));
     let service = registry.service("ns", "g@@s").unwrap();
     slot.touch(100_000);
     service.note_equal(120_000, &HashMap::new());
     registry.resume(30_000, 121_000);
-    assert_eq!((slot.last_beat_ms(), registry.silent_from_ms(&service, &slot)), (70_000, 121_000));
+    assert_eq!((slot.last_beat_ms(), registry.silent_from_ms(&service, &slot)), (70_000, 120_000 - 6_000));
     assert_eq!(service.heard_ms(&slot), 90_000 - 6_000);
     registry.resume(1_000_000, 122_000);
     assert_eq!(slot.last_beat_ms(), 1, "0 would be never");

@@ -287,7 +287,9 @@ impl Reference {
             }
             Command::UpdateCluster(key, settings) => self.update_cluster(key, settings),
             Command::CheckedHealth { key, healthy } => {
-                if let Some(entry) = self.entry(key) {
+                let settings = self.services.get(&key.service).and_then(|s| s.clusters.get(&*key.cluster)?.clone());
+                let is_checked = settings.unwrap_or_default().checker != HealthChecker::None;
+                if let Some(entry) = self.entry(key).filter(|_| is_checked) {
                     entry.instance.healthy = *healthy;
                 }
                 Answer::Done

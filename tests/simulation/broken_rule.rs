@@ -55,10 +55,16 @@ pub(crate) enum BrokenRule {
     NoFallbackWithoutOwner,
     /// Nodes don't replicate their changes.
     ChangesAreNotReplicated,
+    /// A node carries out the requests that have waited through its pause.
+    RequestsHaveNoAge,
+    /// A node that is cut off takes its silent peers for stopped, and judges all clients as usual.
+    CutsAreNotNoticed,
 }
 
 /// Every broken rule, with a type of faults that reveals it.
-pub(crate) const ALL: [(BrokenRule, Scenario); 21] = [
+pub(crate) const ALL: [(BrokenRule, Scenario); 23] = [
+    (BrokenRule::RequestsHaveNoAge, Scenario::Hung),
+    (BrokenRule::CutsAreNotNoticed, Scenario::CutOff),
     (BrokenRule::EarlierStampWins, Scenario::CrashOne),
     (BrokenRule::TombstonesAreForgotten, Scenario::Partition),
     (BrokenRule::ExpiryIsARemoval, Scenario::Partition),

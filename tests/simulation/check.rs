@@ -174,7 +174,8 @@ fn check_soon(
 fn change_random_client(world: &mut World, schedule: &Schedule) {
     let number = world.rng.usize(0..world.clients.len());
     let client = &world.clients[number];
-    if client.goal != Goal::Up || client.ask.is_some() {
+    let is_scheduled = number == 0 && schedule.scenario == Scenario::Hung;
+    if is_scheduled || client.goal != Goal::Up || client.ask.is_some() {
         return;
     }
     let server = world.rng.usize(0..schedule.nodes);
@@ -229,6 +230,9 @@ fn check_living(world: &mut World, schedule: &Schedule, number: usize, figures: 
         let lacks = world.nodes[node].serves() && !has;
         if lacks && schedule.strict && client.settled {
             return Err(format!("at {at}: node {node} does not list {}, whose client lives", name(world, number)));
+        }
+        if schedule.scenario == Scenario::CutOff && world.nodes[node].has(&client.key).is_some_and(|one| !one.healthy) {
+            return Err(format!("at {at}: {} is unhealthy on node {node}", name(world, number)));
         }
         let knows = |other: usize| {
             let heard_ms = client.heard_on[other];

@@ -30,9 +30,11 @@ pub(crate) enum Scenario {
     /// One member comes and goes for a long time, while all other nodes work.
     FlappingMember,
     Chaos,
+    /// One member is cut off for minutes, from its peers and from the clients that send beats.
+    CutOff,
 }
 
-const SCENARIOS: [Scenario; 14] = [
+const SCENARIOS: [Scenario; 15] = [
     Scenario::CrashOne,
     Scenario::CrashTwo,
     Scenario::CrashAll,
@@ -47,6 +49,7 @@ const SCENARIOS: [Scenario; 14] = [
     Scenario::JoinAndLeave,
     Scenario::FlappingMember,
     Scenario::Chaos,
+    Scenario::CutOff,
 ];
 
 impl Scenario {
@@ -65,6 +68,7 @@ impl Scenario {
                 | Scenario::Rolling
                 | Scenario::StoreLost
                 | Scenario::Hung
+                | Scenario::CutOff
         )
     }
 }
@@ -254,11 +258,8 @@ impl Schedule {
                 self.add(begin, Fault::Slow(rng.u64(50..3_000)));
                 self.add(begin + rng.u64(10_000..40_000), Fault::Calm);
             }
-            Scenario::Hung => {
-                let node = rng.usize(0..self.nodes);
-                self.add(begin, Fault::Hang(node));
-                self.add(begin + rng.u64(1_000..40_000), Fault::Resume(node));
-            }
+            Scenario::Hung => self.hang(begin, rng),
+            Scenario::CutOff => self.cut_off(begin, rng),
             Scenario::StalledDisk => {
                 let mut at = begin;
                 for _ in 0..rng.u32(1..5) {
@@ -285,6 +286,25 @@ impl Schedule {
             }
             Scenario::Chaos => self.chaos(begin, rng),
         }
+    }
+
+    /// While a node hangs, a client sends it a change, repeats that elsewhere, and then makes another one.
+    fn hang(&mut self, begin: u64, rng: &mut Rng) {
+        let node = rng.usize(0..self.nodes);
+        self.add(begin, Fault::Hang(node));
+        self.add(begin + 100, Fault::Want(0, Goal::Up, node));
+        self.add(begin + 6_000, Fault::Want(0, Goal::Up, (node + 1) % self.nodes));
+        self.add(begin + rng.u64(1_000..40_000), Fault::Resume(node));
+    }
+
+    fn cut_off(&mut self, begin: u64, rng: &mut Rng) {
+        let node = rng.usize(0..self.nodes);
+        self.add(begin, Fault::Close(node));
+        for other in (0..self.nodes).filter(|other| *other != node) {
+            self.add(begin, Fault::Block(node, other));
+            self.add(begin, Fault::Block(other, node));
+        }
+        self.add(begin + rng.u64(10_000..140_000), Fault::Calm);
     }
 
     fn crash(&mut self, count: usize, begin: u64, rng: &mut Rng) {

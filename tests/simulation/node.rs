@@ -10,6 +10,7 @@ use nacre::cluster::ownership::{Owner, hash};
 use nacre::commit::direct;
 use nacre::error::Result;
 use nacre::health::expiry::{Expirations, Expiry};
+use nacre::model::age::Vigil;
 use nacre::model::clock::{AWAKE_START_MS, AwakeClock, ClusterClock, Now};
 use nacre::model::command::{Cause, Command, Facts, Outcome};
 use nacre::model::fact::{Fact, Stamp};
@@ -77,6 +78,7 @@ pub(crate) struct Process {
     /// Whether the port of the node is open.
     pub(crate) listens: bool,
     expiry: Expiry,
+    vigil: Vigil,
     clock: AwakeClock,
     cluster_clock: ClusterClock,
     began_ms: u64,
@@ -148,6 +150,12 @@ impl Node {
         self.process.as_ref().unwrap().cluster_clock.stamp((at - self.process.as_ref().unwrap().began_ms) * 1_000)
     }
 
+    /// Whether a request that is read now may have waited through a pause.
+    pub(crate) fn reads_backlog(&self, at: u64) -> bool {
+        let Process { vigil, began_ms, .. } = self.process.as_ref().unwrap();
+        self.broken_rule != BrokenRule::RequestsHaveNoAge && at - began_ms < vigil.fresh_from_ms(at - began_ms)
+    }
+
     pub(crate) fn start(&mut self, at: u64) {
         assert!(self.process.is_none());
         self.epoch += 1;
@@ -187,6 +195,7 @@ impl Node {
             busy_until: at,
             listens: false,
             expiry,
+            vigil: Vigil::default(),
             clock,
             cluster_clock,
             began_ms: at,
@@ -268,6 +277,7 @@ impl Node {
         let Some(process) = &mut self.process else { return Expirations::default() };
         let passed_ms = at - process.moved_ms;
         process.moved_ms = at;
+        process.vigil.look(at - process.began_ms);
         let absence = if broken_rule == BrokenRule::PausesCountAsSilence { u64::MAX } else { MAX_STEP_MS };
         let step_ms = passed_ms.min(absence);
         if passed_ms > step_ms {

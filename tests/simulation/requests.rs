@@ -38,20 +38,20 @@ impl World {
         let ask = self.next;
         let node = client.server;
         self.clients[number].ask = Some(ask);
-        self.asks.insert(ask, ClientRequest { client: number, node, op, tries: 0 });
+        let request = ClientRequest { client: number, node, op, tries: 0 };
+        self.asks.insert(ask, request);
         let delay_ms = self.rng.u64(1..4);
-        self.push(self.at + delay_ms, Event::ClientRequest(ask));
+        self.push(self.at + delay_ms, Event::ClientRequest(ask, request));
         self.push(self.at + PATIENCE_MS, Event::Replied(ask, None));
     }
 
     /// A node receives the request of a client.
-    pub(crate) fn serve(&mut self, ask: u64) {
-        let Some(asked) = self.asks.get(&ask) else { return };
-        let (node, client, op) = (asked.node, asked.client, asked.op);
+    pub(crate) fn serve(&mut self, ask: u64, ClientRequest { node, client, op, .. }: ClientRequest) {
         if !self.nodes[node].listens() {
             return self.push(self.at + 1, Event::Replied(ask, None));
         }
-        if !self.nodes[node].serves() || self.nodes[node].closed {
+        let is_old = op != Op::Beat && self.nodes[node].reads_backlog(self.at);
+        if is_old || !self.nodes[node].serves() || self.nodes[node].closed {
             return self.push(self.at + 1, Event::Replied(ask, Some(Reply::Unavailable)));
         }
         let (key, stamp) = (self.clients[client].key.clone(), self.nodes[node].stamp(self.at));
@@ -60,7 +60,7 @@ impl World {
 
     /// Forwards the request to the owner of the service, or handles it here.
     fn route(&mut self, node: usize, mut task: Task) {
-        let Some(asked) = self.asks.get_mut(&task.ask) else { return };
+        let Some(asked) = self.asks.get_mut(&task.ask) else { return self.handle(node, &task, None) };
         asked.tries += 1;
         let may_go_on = asked.tries <= 3;
         let Some(owner) = self.nodes[node].owner(&task.key.service).filter(|_| may_go_on) else {

@@ -46,7 +46,8 @@ pub(crate) enum Event {
     /// The answer to a call arrives, together with the cluster time of the node that sent it.
     Return(u64, Result<Response, Failure>, u64),
     TimeOut(u64),
-    ClientRequest(u64),
+    /// A node reads a request, whose client may have given up by then.
+    ClientRequest(u64, ClientRequest),
     Replied(u64, Option<Reply>),
     Client(usize),
 }
@@ -78,6 +79,7 @@ struct Call {
 }
 
 /// A client's request that wasn't answered yet.
+#[derive(Clone, Copy)]
 pub(crate) struct ClientRequest {
     pub(crate) client: usize,
     pub(crate) node: usize,
@@ -196,7 +198,7 @@ impl World {
             Event::Tick { node, .. } | Event::Listen { node, .. } | Event::Commit { node, .. } => Some(*node),
             Event::Arrive(call) => self.calls.get(call).map(|sent| sent.to),
             Event::Return(call, ..) | Event::TimeOut(call) => self.calls.get(call).map(|sent| sent.from),
-            Event::ClientRequest(ask) => self.asks.get(ask).map(|ask| ask.node),
+            Event::ClientRequest(_, request) => Some(request.node),
             Event::Replied(..) | Event::Client(_) => None,
         }
     }
@@ -213,7 +215,7 @@ impl World {
             Event::Arrive(call) => self.arrive(call),
             Event::Return(call, result, time_us) => self.receive_response(call, result, time_us),
             Event::TimeOut(call) => self.receive_response(call, Err(Failure::Broken("timed out".into())), 0),
-            Event::ClientRequest(ask) => self.serve(ask),
+            Event::ClientRequest(ask, request) => self.serve(ask, request),
             Event::Replied(ask, reply) => self.replied(ask, reply),
             Event::Client(client) => self.act(client),
         }
@@ -350,6 +352,8 @@ impl World {
             if self.rng.u32(0..1_000) < self.network.twice {
                 self.push(self.at + 3 * delay_ms, Event::Arrive(call));
             }
+        } else if self.broken_rule == BrokenRule::CutsAreNotNoticed {
+            self.push(self.at + 1, Event::Return(call, Err(Failure::Refused), 0));
         }
         self.push(self.at + wait_ms, Event::TimeOut(call));
     }

@@ -20,7 +20,7 @@ use tokio::time::{Instant, timeout_at};
 use super::keeper::{self, Contacts, Intent, Keeper, Pending, Port, Probe, Task};
 use super::meant::{Choice, meant};
 use super::{Request, check_key};
-use crate::api::{self, Admitted, App};
+use crate::api::{self, Admitted, App, age, unrepeated};
 use crate::error::Result;
 use crate::model::address::is_within;
 use crate::model::command::Command;
@@ -131,8 +131,13 @@ impl Connected {
             instances.push((key, instance));
         }
         let instances = keeper::by_address(instances)?;
+        age::check(&self.app, admitted).await?;
         self.keeper.lock().locate(link.number, link.ip);
-        let enqueue = |command| api::enqueue(&self.app, admitted, command, self.app.commit.time().stamp());
+        let mut replaced = Vec::new();
+        let enqueue = |command| {
+            replaced = unrepeated::of(&self.app, &command);
+            api::enqueue(&self.app, admitted, command, self.app.commit.time().stamp())
+        };
         let Some((pending, outcome)) = self.keeper.lock().register(link.number, service, instances, enqueue)? else {
             return Ok(Done::TooLate);
         };
@@ -142,7 +147,8 @@ impl Connected {
             let outcome = outcome.await;
             connected.settle(&admitted, &pending, outcome.is_ok());
             drop(memory);
-            outcome.map(|_| Done::Yes)
+            outcome?;
+            unrepeated::spread(&connected.app, replaced, None).await.map(|()| Done::Yes)
         });
         settled.await.unwrap_or(Ok(Done::TooLate))
     }
@@ -165,6 +171,7 @@ impl Connected {
         named: InstanceKey,
     ) -> Result<Done> {
         check_key(&named)?;
+        age::check(&self.app, admitted).await?;
         let named = meant(&self.app.registry, named, Choice::Own);
         let Some(mut keys) = self.keeper.lock().deregister(link.number, named, self.app.clock.now_ms()) else {
             return Ok(Done::TooLate);
@@ -179,7 +186,7 @@ impl Connected {
                 connected.keeper.lock().removal(keys.clone()).map(|all| api::enqueue(app, &admitted, all, stamp));
             if let Some(outcome) = removal {
                 outcome?.await?;
-                api::spread_farewell(app, &keys, Some(stamp)).await?;
+                unrepeated::spread(app, keys, Some(stamp)).await?;
             }
             Ok(Done::Yes)
         });
@@ -211,7 +218,8 @@ impl Connected {
         match timeout_at(deadline, TcpStream::connect(address)).await {
             Ok(Ok(_)) => Port::Open,
             Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused => Port::Refused,
-            Ok(Err(_)) | Err(_) => Port::Unknown,
+            Ok(Err(error)) if error.kind() != ErrorKind::HostUnreachable => Port::Unknown,
+            Ok(Err(_)) | Err(_) => Port::Silent,
         }
     }
 

@@ -88,8 +88,10 @@ pub enum Port {
     Open,
     /// The machine has answered that nothing listens there.
     Refused,
-    /// There was no answer, or another error.
+    /// This node could not try, or was not allowed to.
     Unknown,
+    /// The machine doesn't answer.
+    Silent,
 }
 
 /// What the keeper wants to do with an instance, provided that it still has the given stamp.

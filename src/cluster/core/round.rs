@@ -297,9 +297,13 @@ impl Core {
     /// remembers.
     fn facts_of(&self, key: &ServiceKey, now: Now) -> Vec<Fact> {
         let service = self.registry.find_service(key);
-        let listed = service
-            .iter()
-            .flat_map(|service| service.slots().into_iter().map(|slot| service.known(&slot, now)).collect::<Vec<_>>());
+        let listed = service.iter().flat_map(|service| {
+            service
+                .slots()
+                .into_iter()
+                .map(|slot| self.registry.copy_for_peers(service, &slot, now))
+                .collect::<Vec<_>>()
+        });
         let unlisted = self.registry.unlisted().of(key).into_iter();
         listed.chain(unlisted.map(|(key, instance)| Fact { key, instance, age_ms: None })).collect()
     }

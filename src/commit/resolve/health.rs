@@ -31,7 +31,12 @@ pub(super) fn set(registry: &Registry, address: &Address, healthy: bool, stamp: 
 
 /// Gives an instance the health that an active health check has found.
 pub(super) fn checked(registry: &Registry, key: &InstanceKey, healthy: bool) -> Result<Resolved> {
-    change_health(key, registry.look_up(key), healthy)
+    // The checks may have been switched off while this one ran.
+    if registry.is_unchecked(key) {
+        Ok(Resolved::nothing())
+    } else {
+        change_health(key, registry.look_up(key), healthy)
+    }
 }
 
 /// Stores the new health of an instance. Subscribers are notified even if the health stays the same, as in Nacos

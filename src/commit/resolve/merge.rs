@@ -19,13 +19,8 @@ use crate::model::clock::LATEST_US;
 use crate::model::command::{Facts, Outcome};
 use crate::model::fact::{Fact, SAME_BEAT_MS, Version};
 use crate::model::{DEFAULT_BEAT_TIMEOUT_MS, Instance, InstanceKey, Row, ServiceKey};
-use crate::registry::{Lookup, Registry, Slot, fingerprint, is_cluster_name, is_storable_name};
+use crate::registry::{Lookup, Registry, fingerprint, is_cluster_name, is_storable_name};
 use crate::store::check_size;
-
-/// For this many ms after a change of a persistent instance without health checks, the health in copies from other nodes
-/// is ignored. An operator sets the health of such an instance through Raft, and a copy that was sent before would undo
-/// that. If two nodes really differ, their next comparison repairs it.
-const IN_FLIGHT_MS: u64 = 3_000;
 
 /// Compares instances that another node has sent with those in the registry. Returns the steps that store the newer
 /// ones. Instances with invalid names and instances that are too large for the store are ignored. `now_ms` is the
@@ -53,7 +48,9 @@ pub(super) fn health(registry: &Registry, service: &ServiceKey, reported: &[(Box
         reported.iter().map(|(ip, port, healthy)| ((&**ip, *port), *healthy)).collect();
     let mut steps = Vec::new();
     for slot in service.view().slots {
-        if let Some(healthy) = reported.get(&(slot.ip(), slot.port())).copied() {
+        if let Some(healthy) = reported.get(&(slot.ip(), slot.port())).copied()
+            && !registry.is_unchecked(&slot.key(service.key()))
+        {
             let found = Lookup { service: Some(service.clone()), slot: Some(slot) };
             steps.extend(Step::health(found, healthy));
         }
@@ -91,9 +88,9 @@ impl Merger<'_> {
         let found = self.registry.look_up(key);
         if !key.ephemeral {
             // Raft replicates persistent instances, but not the results of health checks. So only adopt the health from
-            // the received copy.
-            let is_fresh = |slot: &Arc<Slot>| self.is_recent(slot.last_beat_ms(), IN_FLIGHT_MS);
-            if !(found.slot.as_ref().is_some_and(is_fresh) && self.registry.is_unchecked(key)) {
+            // the received copy. Without checks, operators set it through Raft, and a sender at another position of the
+            // log may not know of that. At the same position, only the last check can have left a difference.
+            if !self.registry.is_unchecked(key) || fact.age_ms == Some(self.registry.raft_position()) {
                 self.steps.extend(Step::health(found, fact.instance.healthy));
             }
             return;

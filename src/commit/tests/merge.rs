@@ -244,7 +244,7 @@ fn persistent_instances_take_their_health_from_the_owner() {
 }
 
 #[test]
-fn a_copy_that_was_on_its_way_does_not_undo_an_agreed_health() {
+fn a_copy_from_another_position_does_not_undo_an_agreed_health() {
     let mut node = Node::running_for(1_000_000);
     let key = InstanceKey { ephemeral: false, ..key("g@@s", "1.1.1.1") };
     let cluster = ClusterKey { service: key.service.clone(), name: key.cluster.clone() };
@@ -257,11 +257,12 @@ fn a_copy_that_was_on_its_way_does_not_undo_an_agreed_health() {
     ] {
         carry_out_agreed(&node.registry, command, node.now_ms).outcome.unwrap();
     }
-    for (passed_ms, is_adopted) in [(100, false), (5_000, true)] {
-        node.now_ms += passed_ms;
+    node.now_ms += 60_000;
+    let own = node.registry.raft_position();
+    for (age_ms, is_adopted) in [(None, false), (Some(7), false), (Some(own - 1), false), (Some(own), true)] {
         let instance = Arc::new(Instance { healthy: true, ..Instance::default() });
-        node.merge(vec![Fact { key: key.clone(), instance, age_ms: None }]);
-        assert_eq!(node.registry.find(&key).unwrap().instance().healthy, is_adopted, "after {passed_ms} ms");
+        node.merge(vec![Fact { key: key.clone(), instance, age_ms }]);
+        assert_eq!(node.registry.find(&key).unwrap().instance().healthy, is_adopted, "{age_ms:?}");
     }
 }
 

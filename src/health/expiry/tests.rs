@@ -253,3 +253,17 @@ fn clients_of_a_dead_member_have_time_to_connect_to_another_one() {
     let log = world.run(60_000, |_, _| {});
     assert_near(&log, &[(15_000, "expire", "1.1.1.2")]);
 }
+
+#[test]
+fn a_cut_off_member_only_judges_the_clients_that_it_has_heard_since() {
+    let mut world = World::member();
+    world.put(key("1.1.1.1"), Instance::default());
+    world.registry.hearing().note_cut(crate::registry::Cut { since_ms: 1_000, until_ms: u64::MAX });
+    world.run(2_000, |_, _| {});
+    world.put(key("1.1.1.2"), Instance::default());
+    let mut log = world.run(AWAY_MS - 2_000, |_, _| {});
+    log.retain(|(_, what, _)| *what != "ask");
+    assert_near(&log, &[(17_000, "unhealthy", "1.1.1.2"), (32_000, "expire", "1.1.1.2")]);
+    world.run(6_000, |_, _| {});
+    assert_eq!(world.registry.instance_count(), 0);
+}

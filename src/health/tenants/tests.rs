@@ -90,7 +90,7 @@ fn a_port_has_a_new_tenant_if_no_earlier_service_follows() {
         (vec![(2, Hearsay)], None, ""),
         (vec![(2, Hearsay), (15, Report("new"))], Some(15), "ab"),
         (vec![new, (5, Timeout("a")), (5, Timeout("b"))], Some(12), "ab"),
-        (vec![new, (8, Pause)], Some(18), "ab"),
+        (vec![new, (8, Pause)], Some(12), "ab"),
         (vec![new, (12, FullQueue)], Some(13), "ab"),
     ] {
         assert_eq!(play(&events, None), (told, dead.to_owned()), "{events:?}");

@@ -7,19 +7,22 @@
 //! - It has been expired for the configured time. Only time in touch with all members counts, because the client may be
 //!   connected to a member that is out of reach.
 //!
-//! The member that had the connection does this. While it is out of reach, all others do.
+//! The member that had the connection does this. While it is out of reach, all others do. They also show the
+//! instance as unhealthy if that port stays silent, because its machine has probably died with the member.
 
 use super::{Contacts, Intent, Keeper, Port, Probe, Retry, Task, address};
 use crate::model::command::Command;
 use crate::model::fact::Stamp;
 use crate::model::parts::State;
 use crate::model::{Instance, InstanceKey};
-use crate::registry::Registry;
+use crate::registry::{Lookup, Registry};
 
 /// The longest pause between two looks at an orphan, in ms.
 const LONGEST_PAUSE_MS: u64 = 800;
 /// Members that are in touch again have compared their data after this many ms.
 const REUNION_MS: u64 = 15_000;
+/// The instance of a lost member's client is unhealthy when its port has been silent for this many ms.
+const SILENT_PORT_MS: u64 = 30_000;
 /// A node that runs alone deletes up to this many old records at a time.
 const MAX_FORGOTTEN: usize = 65_536;
 
@@ -31,11 +34,43 @@ pub(super) struct Orphan {
     /// The stamp at which this node knew that the port had been open. The record doesn't say so if the port opened after
     /// an operator's removal.
     open_at: Option<Stamp>,
+    /// The stamp with which its port has been silent, and since when, in ms.
+    silent: Option<(Stamp, u64)>,
 }
 
 impl Orphan {
     pub(super) fn new(open_at: Option<Stamp>, now_ms: u64) -> Self {
-        Self { retry: Retry::begin(now_ms), unlisted: None, open_at }
+        Self { retry: Retry::begin(now_ms), unlisted: None, open_at, silent: None }
+    }
+
+    /// Returns the command that lets the health of a lost member's client follow its `port`.
+    fn follow(
+        &mut self,
+        registry: &Registry,
+        (key, seen): (InstanceKey, Stamp),
+        port: Port,
+        now_ms: u64,
+    ) -> Option<Command> {
+        let since_ms = self.silent.take().filter(|(stamp, _)| *stamp == seen).map(|(_, since_ms)| since_ms);
+        let Lookup { service: Some(service), slot: Some(slot) } = registry.look_up(&key) else { return None };
+        let is_healthy = slot.with(|known| known.healthy);
+        if port == Port::Open {
+            since_ms.filter(|_| !is_healthy)?;
+            // The other members only take over a good health together with a sign of life.
+            slot.touch(now_ms);
+            return Some(Command::TurnHealthy(key));
+        }
+        let counts = port == Port::Silent
+            && registry.hearing().cut_since_ms(now_ms).is_none()
+            && registry.settings().switches().health_check_enabled;
+        let since_ms = since_ms.filter(|_| counts).unwrap_or(now_ms);
+        self.silent = Some((seen, since_ms));
+        let limit_ms = since_ms.max(registry.silent_from_ms(&service, &slot)) + SILENT_PORT_MS;
+        if now_ms < limit_ms {
+            self.retry.due_ms = self.retry.due_ms.min(limit_ms);
+            return None;
+        }
+        is_healthy.then(|| Command::TurnUnhealthy { key, last_beat_ms: slot.last_beat_ms() })
     }
 }
 
@@ -114,6 +149,9 @@ impl Keeper {
         orphan.retry.pause(now_ms, if is_urgent { LONGEST_PAUSE_MS } else { super::ROUND_MS });
         if port == Port::Refused {
             self.tasks.push(Task::Ask(key, Intent::Bury(seen)));
+        } else if node.is_some_and(|node| self.contacts.reaches(node) == Some(false)) {
+            let command = orphan.follow(&self.registry, (key, seen), port, now_ms);
+            self.tasks.extend(command.map(|command| Task::Run(command.into())));
         }
     }
 

@@ -1,0 +1,107 @@
+//! Remembers when this node could not have heard a client, because silence only counts at other times.
+//!
+//! | the node | so a silent client gets |
+//! |---|---|
+//! | has just started, or accepted no connections | its whole timeout again |
+//! | was paused | the length of the pause on top |
+//! | is [cut off](Cut) | the wait of a lost member's client, unless it has sent heartbeats here since |
+
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+
+use parking_lot::RwLock;
+
+/// Beyond this number, the two oldest pauses count as one.
+const MAX_PAUSES: usize = 64;
+
+/// A time in which a member is out of touch with the majority, in ms.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Cut {
+    pub(crate) since_ms: u64,
+    /// By this time, the member has learned what the others have heard. It moves on while the cut lasts.
+    pub(crate) until_ms: u64,
+}
+
+/// The end of a pause moves back with each later pause, like the times of heartbeats.
+struct Pause {
+    end_ms: u64,
+    lost_ms: u64,
+}
+
+#[derive(Default)]
+pub(crate) struct Hearing {
+    /// No silence before this time counts.
+    excused_ms: AtomicU64,
+    /// When the latest pause ended.
+    resumed_ms: AtomicU64,
+    pauses: RwLock<Vec<Pause>>,
+    cut: RwLock<Cut>,
+}
+
+impl Hearing {
+    pub(super) fn begin(&self, now_ms: u64) {
+        self.excused_ms.store(now_ms, Relaxed);
+    }
+
+    /// Gives every client its whole timeout again, because this node couldn't hear any until `now_ms`.
+    pub(crate) fn excuse(&self, now_ms: u64) {
+        self.excused_ms.fetch_max(now_ms, Relaxed);
+    }
+
+    /// Returns when all timeouts last began anew.
+    pub(crate) fn excused_ms(&self) -> u64 {
+        self.excused_ms.load(Relaxed)
+    }
+
+    /// Returns since when this node has listened without any break.
+    pub(super) fn unbroken_since_ms(&self) -> u64 {
+        self.excused_ms().max(self.resumed_ms.load(Relaxed))
+    }
+
+    pub(super) fn note_pause(&self, lost_ms: u64, now_ms: u64) {
+        let mut pauses = self.pauses.write();
+        pauses.iter_mut().for_each(|pause| pause.end_ms = pause.end_ms.saturating_sub(lost_ms));
+        pauses.push(Pause { end_ms: now_ms, lost_ms });
+        if pauses.len() > MAX_PAUSES
+            && let [oldest, next, ..] = &mut pauses[..]
+        {
+            next.lost_ms += oldest.lost_ms;
+            pauses.remove(0);
+        }
+        self.resumed_ms.store(now_ms, Relaxed);
+    }
+
+    /// Returns the time from which the timeout of a client runs that was last heard at `heard_ms`, or never if that is 0.
+    pub(super) fn silent_from_ms(&self, heard_ms: u64) -> u64 {
+        let after_it = |pause: &Pause| pause.end_ms.saturating_sub(heard_ms).min(pause.lost_ms);
+        let has_paused = (1..self.resumed_ms.load(Relaxed)).contains(&heard_ms);
+        let paused_ms = if has_paused { self.pauses.read().iter().map(after_it).sum() } else { 0 };
+        (heard_ms + paused_ms).max(self.excused_ms())
+    }
+
+    pub(crate) fn note_cut(&self, cut: Cut) {
+        *self.cut.write() = cut;
+    }
+
+    /// Returns since when this member has been cut off, if it is.
+    pub(crate) fn cut_since_ms(&self, now_ms: u64) -> Option<u64> {
+        let cut = *self.cut.read();
+        (now_ms < cut.until_ms).then_some(cut.since_ms)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn any_number_of_pauses_add_just_their_lengths() {
+        let (hearing, mut heard_ms) = (Hearing::default(), 1_000_000);
+        for count in 1..=200 {
+            hearing.note_pause(1_000, 1_000_000 + count * 50);
+            heard_ms -= 1_000;
+            assert_eq!(hearing.silent_from_ms(heard_ms), 1_000_000, "after {count}");
+        }
+        assert_eq!(hearing.silent_from_ms(1_009_700), 1_010_000, "a peer has heard it during the last pause");
+        assert_eq!(hearing.pauses.read().len(), MAX_PAUSES);
+    }
+}
