@@ -103,9 +103,12 @@ spec:
       containers:
         - name: nacre
           image: registry.example/nacre:0.3.0
-          # Passwords and keys belong in a Secret with the name nacre. Its keys are environment variables, such as
-          # NACRE_AUTH_ADMIN_PASSWORD.
+          # Passwords and keys belong in these Secrets. Their keys are environment variables, such as
+          # NACRE_AUTH_ADMIN_PASSWORD. The later Secret wins.
           envFrom:
+            - secretRef:
+                name: nacre-members
+                optional: true
             - secretRef:
                 name: nacre
                 optional: true

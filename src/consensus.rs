@@ -47,6 +47,7 @@ mod propose;
 mod scope;
 mod snapshot;
 mod state_machine;
+mod stored;
 #[cfg(test)]
 mod tests;
 mod types;
@@ -84,6 +85,7 @@ pub use propose::Proposals;
 use state_machine::StateMachine;
 pub(crate) use state_machine::lacks_agreed_data;
 pub use state_machine::{Apply, Applying};
+pub(crate) use stored::stored_group;
 use types::{Id, Raft};
 
 /// Folder of the Raft log inside the data folder. Nacos uses the same name.
@@ -149,6 +151,8 @@ struct Inner {
     /// happened. This value is then true, and the node accepts no commands, even as the leader. It becomes false when
     /// the other members have said which group they belong to.
     may_be_succeeded: AtomicBool,
+    /// Whether the node had a Raft log when it started.
+    had_group: bool,
     caught_up: AtomicBool,
     serves_anyway: AtomicBool,
     /// Whether this node has started without data of a Raft group, although another member has some. Without these
@@ -246,7 +250,9 @@ impl Consensus {
         let base = Base { id, apply, outcomes, registry, ledger, network, config, dir: options.dir.clone() };
         let running = base.run(options.rows_may_be_missing).await?;
         let (writer, writings) = mpsc::channel(WAITING);
+        members.set_identity(running.cluster_identity());
         let inner = Inner {
+            had_group: running.log.last().is_some(),
             options,
             members,
             base,
@@ -505,6 +511,11 @@ impl Base {
 }
 
 impl Running {
+    /// A node without entries may still join any group, so it has no [identity](crate::cluster::identity).
+    fn cluster_identity(&self) -> Option<u64> {
+        self.log.last().and(self.network.lineage.0.first().copied())
+    }
+
     /// Stops openraft and waits until it no longer writes to the disk.
     async fn end(&self) {
         // `shutdown` only fails if openraft has panicked, and then it has stopped already.

@@ -1,6 +1,7 @@
 //! Reads the command line of `nacre`, runs the server or one of the tools, and chooses the exit code.
 
 use std::io::{self, Write as _};
+use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -498,11 +499,15 @@ fn serve(flags: Flags, start: StartFlags) -> ExitCode {
     if !config.unused.is_empty() {
         tracing::info!("these properties have no effect in nacre: {}", config.unused.join(", "));
     }
-    let served = node::run_as(config, flags, start);
+    let served = node::run_as_program(config, flags, start);
     // Write the waiting log lines first, so that the error is the last line on standard error.
     logging.stop();
     match served {
-        Ok(()) => ExitCode::SUCCESS,
+        Ok(false) => ExitCode::SUCCESS,
+        Ok(true) => {
+            let exec = |program| std::process::Command::new(program).args(std::env::args_os().skip(1)).exec();
+            fail(FAILED, &format!("the node can't start again: {}", std::env::current_exe().map_or_else(|e| e, exec)))
+        }
         Err(error) => fail(FAILED, error.message()),
     }
 }

@@ -17,6 +17,7 @@ mod consensus;
 mod figures;
 mod files;
 mod grpc;
+mod late_list;
 mod levels;
 mod listener;
 mod lookup;
@@ -97,8 +98,20 @@ pub fn run_with(config: Config, flags: Flags, preload: PreloadFlags) -> Result<(
 }
 
 /// Like [`run`], but the node starts as `start` says. With `--owned`, the whole process ends when its parent does.
-pub fn run_as(mut config: Config, flags: Flags, start: StartFlags) -> Result<()> {
+pub fn run_as(config: Config, flags: Flags, start: StartFlags) -> Result<()> {
     start.owned.then(parent::follow).transpose()?;
+    run_once(config, flags, start, false).map(drop)
+}
+
+/// Like [`run_as`], for a caller that can start the process again. Returns true if the node needs that to join a cluster.
+#[doc(hidden)]
+pub fn run_as_program(config: Config, flags: Flags, start: StartFlags) -> Result<bool> {
+    start.owned.then(parent::follow).transpose()?;
+    let may_restart = !start.owned && !start.forget_instances;
+    run_once(config, flags, start, may_restart)
+}
+
+fn run_once(mut config: Config, flags: Flags, start: StartFlags, may_restart: bool) -> Result<bool> {
     let (watch, started_ms, runtime) = (ProcessMeter::start(), restore::wall_now_ms(), runtime()?);
     let (hangups, sockets) = (signals::hangups(&runtime)?, Sockets::bind(&config)?);
     let port = listener::port(&sockets.http).unwrap_or(config.port);
@@ -119,8 +132,9 @@ pub fn run_as(mut config: Config, flags: Flags, start: StartFlags) -> Result<()>
     let timers = health_options(&config, cluster::is_owner(members.clone(), registry.clone()), &notes);
     let health = Health::start_within(reach, away_ms, registry.clone(), commit.clone(), clock.clone(), inbox, timers)?;
     let shared = SharedState { registry, members, commit, clock };
-    let (cluster, driver) = cluster::start(&config, &shared, notes, &report, &runtime)?.unzip();
+    let cluster = cluster::prepare(&config, &shared, notes, &report, &runtime)?;
     let group = runtime.block_on(consensus::start(&config, &shared, &report, cluster.as_ref()))?;
+    let driver = cluster::start(cluster.as_ref(), &runtime)?;
     let SharedState { registry, members, commit, clock } = shared;
     let (server, grpc_server) = Server::pair(limits(&config), grpc::limits(&config), sockets.files.connections);
     let traffic = Arc::new(crate::console::routes::traffic());
@@ -164,7 +178,7 @@ pub fn run_as(mut config: Config, flags: Flags, start: StartFlags) -> Result<()>
     });
     let sender = subscriptions::start_sender(&app, config.bind)?;
     let setup = ServerSetup { config, flags, start, app, server, grpc_server, sockets, switches };
-    let served = serve(&runtime, setup, hangups);
+    let served = serve(&runtime, setup, hangups, may_restart);
     leave_cluster(&runtime, driver, group);
     health.stop();
     sender.stop();
@@ -173,7 +187,7 @@ pub fn run_as(mut config: Config, flags: Flags, start: StartFlags) -> Result<()>
     journal.stop();
     // Stop the runtime last, because it handles a second stop signal, which ends the process at once.
     runtime.shutdown_background();
-    served.and(closed).inspect(|()| tracing::info!("stopped"))
+    served.and_then(|restarts| closed.map(|()| restarts)).inspect(|_| tracing::info!("stopped"))
 }
 
 /// Reads the stored data into the `registry`, and starts the thread that makes all further changes.
@@ -269,7 +283,8 @@ struct ServerSetup {
     switches: mpsc::Receiver<SwitchLookup>,
 }
 
-fn serve(runtime: &Runtime, setup: ServerSetup, hangups: Signal) -> Result<()> {
+/// Serves until the node has to stop. Returns whether it has to start again.
+fn serve(runtime: &Runtime, setup: ServerSetup, hangups: Signal, may_restart: bool) -> Result<bool> {
     let ServerSetup { config, flags, start, app, server, grpc_server, sockets, switches } = setup;
     runtime.block_on(async move {
         if let Some(cluster) = &app.cluster {
@@ -277,7 +292,7 @@ fn serve(runtime: &Runtime, setup: ServerSetup, hangups: Signal) -> Result<()> {
         }
         tls::apply((&config.tls, &config.member_tls), &app, &server, &grpc_server)?;
         server.set_proxies(&config.added.proxies.trusted);
-        let (failure, mut failed) = (preload::run(&start.preload, &app).await?, None);
+        let (failure, mut restarts) = (preload::run(&start.preload, &app).await?, Ok(false));
         let listener = listener::listen(sockets.http)?;
         let grpc_listener = sockets.grpc.map(listener::listen).transpose()?;
         let metrics_listener = sockets.metrics.map(listener::listen).transpose()?;
@@ -318,6 +333,7 @@ fn serve(runtime: &Runtime, setup: ServerSetup, hangups: Signal) -> Result<()> {
         }
         let group = app.consensus.clone();
         let member_lookup = MemberLookup::start(&config, app.members.clone(), group.clone())?;
+        let named = late_list::names_this_node(Config::clone(&config), app.clone(), member_lookup.latest.subscribe());
         let (http_server, grpc, waits) = (server.clone(), grpc_server.clone(), grpc::waits(&config));
         let reload =
             Reload { flags, config, app: app.clone(), server: http_server, grpc_server: grpc, member_lookup, switches };
@@ -326,14 +342,14 @@ fn serve(runtime: &Runtime, setup: ServerSetup, hangups: Signal) -> Result<()> {
         let router = Arc::new(Router::new(app, max_connections));
         let answer = move |request, conn: Arc<Conn>| router.clone().answer(request, conn);
         let stop = async {
-            failed = tokio::select! { () = stop => None, error = failure => Some(error) };
+            restarts = tokio::select! { () = stop => Ok(false), error = failure => Err(error), () = named, if may_restart => Ok(true) };
             if let Some(grpc) = grpc {
                 grpc.stop().await;
             }
             if let Some(group) = group {
                 group.step_aside().await;
             }
-            systemd::stopping(server.drain());
+            if restarts == Ok(true) { systemd::reloading() } else { systemd::stopping(server.drain()) }
             reloading.abort();
         };
         let cut = server.run(listener, answer, stop).await;
@@ -341,7 +357,7 @@ fn serve(runtime: &Runtime, setup: ServerSetup, hangups: Signal) -> Result<()> {
         if cut > 0 {
             tracing::warn!(connections = cut, "connections were closed before their requests were finished");
         }
-        failed.map_or(Ok(()), Err)
+        restarts
     })
 }
 

@@ -1,7 +1,7 @@
 //! Answers whether the cluster is *settled*, as this member sees it.
 //!
-//! A member is ready as soon as it can serve clients. At that time, the Raft group may not be founded yet, and its peers
-//! may still take it for starting and keep requests from it. A cluster is settled when all of that is over, so that it
+//! A member is ready as soon as it serves clients and votes. At that time, its peers may still take it for starting and
+//! keep requests from it, or may not vote themselves. A cluster is settled when all of that is over, so that it
 //! works as it will go on working, and can spare a member. A rolling restart waits for this, and so does every test.
 
 use super::App;
@@ -66,6 +66,7 @@ impl Peer {
             }
             Some(Link::Answers(pulse)) if pulse.applied > applied => Some("is ahead of this node in the Raft log"),
             Some(Link::Answers(_)) => None,
+            Some(Link::Foreign { .. }) => Some("is not of this cluster"),
             None | Some(Link::Absent | Link::Silent | Link::Refuses { .. }) => Some("doesn't answer this node"),
         }
     }

@@ -18,7 +18,7 @@ use super::outages::Outages;
 use super::room::{Disks, GivenWay};
 use super::survey::MAX_SURVEYS;
 use super::survey::clients::Connections;
-use crate::config::{AddedSettings, Config, JournalSettings, Parsed, StoreSettings, V1Like};
+use crate::config::{AddedSettings, Config, JournalSettings, NamedBy, Parsed, StoreSettings, V1Like};
 use crate::journal::Journal;
 use crate::net::work_queue::WorkQueue;
 
@@ -27,6 +27,8 @@ pub(crate) struct NodeState {
     pub(crate) store_settings: StoreSettings,
     /// The largest number of writes that may wait for the store.
     pub(crate) queue_len: usize,
+    /// Whether `nacos.standalone` is set.
+    pub(super) is_alone_on_purpose: bool,
     pub(crate) v1_like: V1Like,
     /// The networks in which the ports of instances may be tried. An empty list allows all.
     pub(super) allowed_networks: Vec<IpNet>,
@@ -66,6 +68,7 @@ impl NodeState {
         Arc::new(Self {
             store_settings: config.store.clone(),
             queue_len: config.commit.queue_len,
+            is_alone_on_purpose: config.named_by == NamedBy::Nobody,
             v1_like: added.map(|added| added.api.v1_like).unwrap_or_default(),
             allowed_networks: added.map(|added| added.checks.networks.clone()).unwrap_or_default(),
             configurations: configurations::Shared::new(

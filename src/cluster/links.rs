@@ -47,6 +47,10 @@ pub(crate) enum Link {
     Refuses {
         is_ready: bool,
     },
+    /// The node at its address is not of this cluster.
+    Foreign {
+        is_ready: bool,
+    },
     /// It doesn't answer. It may be cut off or dead.
     Silent,
 }
@@ -78,7 +82,7 @@ impl Links {
             Some(clock_ms) => self.clocks.write().insert(address.to_owned(), (clock_ms, Instant::now())),
             None => self.clocks.write().remove(address),
         };
-        let is_silent = link == Some(Link::Silent);
+        let is_silent = matches!(link, Some(Link::Silent | Link::Foreign { .. } | Link::Refuses { .. }));
         let mut links = self.links.write();
         links.remove(address);
         links.extend(link.map(|link| (address.to_owned(), link)));
@@ -90,7 +94,7 @@ impl Links {
         }
     }
 
-    /// Returns for how long a peer has been [silent](Link::Silent) without a detour, if it is.
+    /// Returns for how long a peer that may be running has taken no message, not even by a detour.
     pub(crate) fn silence(&self, address: &str) -> Option<Duration> {
         let since = self.silent.read().get(address).copied();
         since.map(|since| since.elapsed()).filter(|_| self.detour(address).is_none())
@@ -123,7 +127,7 @@ impl Links {
     /// Returns the member through which messages to `to` have to go, or `None` for the direct way.
     pub(crate) fn detour(&self, to: &str) -> Option<String> {
         let links = self.links.read();
-        links.get(to).filter(|link| matches!(link, Link::Silent | Link::Absent))?;
+        links.get(to).filter(|link| matches!(link, Link::Silent | Link::Absent | Link::Foreign { .. }))?;
         let reaches = |link: &Link| link.pulse().is_some_and(|pulse| pulse.reaches.iter().any(|one| one == to));
         links.iter().find(|(_, link)| reaches(link)).map(|(address, _)| address.clone())
     }

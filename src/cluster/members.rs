@@ -30,6 +30,7 @@ pub struct Members {
     ownership: RwLock<Arc<Ownership>>,
     /// A member is DOWN after more than this number of failed requests in a row.
     max_failures: u32,
+    identity: RwLock<Option<u64>>,
 }
 
 struct List {
@@ -86,9 +87,19 @@ impl Members {
         if own.is_nacre() {
             own.extend.others.push((FORMAT_LEVEL.to_owned(), format::KNOWN.to_string()));
         }
-        let list = List { own_host: Host::new(&own.ip), own, others };
+        let mut list = List { own_host: Host::new(&own.ip), own, others };
+        list.drop_aliases();
         let ownership = RwLock::new(Arc::new(list.ownership()));
-        Self { list: RwLock::new(list), ownership, max_failures }
+        Self { list: RwLock::new(list), ownership, max_failures, identity: RwLock::default() }
+    }
+
+    /// Returns the [identity](super::identity) of the cluster, once this node has it.
+    pub(crate) fn identity(&self) -> Option<u64> {
+        *self.identity.read()
+    }
+
+    pub(crate) fn set_identity(&self, identity: Option<u64>) {
+        *self.identity.write() = identity;
     }
 
     /// Returns this node.
@@ -293,6 +304,7 @@ impl Members {
     fn change<R>(&self, change: impl FnOnce(&mut List) -> R) -> R {
         let mut list = self.list.write();
         let result = change(&mut list);
+        list.drop_aliases();
         let new = list.ownership();
         if *self.ownership() != new {
             *self.ownership.write() = Arc::new(new);
@@ -335,6 +347,13 @@ impl Entry {
 }
 
 impl List {
+    /// Removes the entries that are only further addresses of a listed member.
+    fn drop_aliases(&mut self) {
+        let all = self.others.values().map(|entry| &entry.member).chain([&self.own]);
+        let aliases: Vec<String> = all.flat_map(Member::aliases).collect();
+        self.others.retain(|address, _| !aliases.contains(address));
+    }
+
     fn ownership(&self) -> Ownership {
         let healthy =
             self.others.iter().filter(|(_, entry)| entry.is_healthy()).map(|(address, _)| Arc::from(&**address));

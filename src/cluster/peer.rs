@@ -28,6 +28,7 @@ use tokio::time::Instant;
 
 use super::figures::{FORWARD, Figures, kind};
 use super::host::Host;
+use super::identity;
 use super::links::Links;
 use super::members::Members;
 use super::message::{Answer, Failure, Request};
@@ -36,6 +37,7 @@ use crate::error::{Error, Result};
 pub use outgoing::{Bounds, Incoming, Outgoing};
 pub use pool::{ForwardPermit, MAX_FORWARDS};
 use pool::{IDLE, Pool, Retry, Way};
+pub(super) use request::SYNC;
 
 /// Every request to another member has this `User-Agent` header. A node that is still starting refuses requests of
 /// clients, but it already answers requests that have this header.
@@ -194,7 +196,13 @@ impl Peers {
         // host from the address of the connection pool.
         let host = self.members.host(pool.address()).unwrap_or_else(|| host_of(pool.address()));
         let way = Way { host, tls: self.tls.read().clone() };
-        outgoing::unpack(pool.send(&way, outgoing, retry).await?, max_bytes).await
+        let answer = pool.send(&way, outgoing, retry).await?;
+        if answer.headers.contains_key(identity::HEADER) {
+            // The member may have a new address by now.
+            way.host.begin_look_up();
+            return Err(Failure::Status(answer.status, answer.text()));
+        }
+        outgoing::unpack(answer, max_bytes).await
     }
 
     /// Adds the headers that every request between members has.
@@ -203,6 +211,7 @@ impl Peers {
         headers.insert(CLIENT_VERSION, VERSION);
         headers.insert(ACCEPT_CHARSET, CHARSET);
         headers.insert(REQUEST_SOURCE, self.own.clone());
+        headers.insert(identity::HEADER, identity::header(&self.members));
         if let Some((name, value)) = self.identity.read().as_ref() {
             headers.insert(name, value.clone());
         }

@@ -49,7 +49,7 @@ const MEANT_FOR_NACOS: &str = "NACOS_ SERVER_SSL_ SPRING_DATASOURCE_PLATFORM SPR
     MYSQL_SERVICE_ MYSQL_DATABASE_NUM EMBEDDED_STORAGE JVM_X JVM_MS JVM_MMS PREFER_HOST_MODE PREFERRED_NETWORKS \
     IGNORED_INTERFACES USE_ONLY_SITE_INTERFACES";
 /// Parts of the variables that Kubernetes sets for each Service.
-const SERVICE_LINKS: [&str; 4] = ["_SERVICE_HOST", "_SERVICE_PORT", "_TCP", "_UDP"];
+const SERVICE_LINKS: [&str; 5] = ["_SERVICE_HOST", "_SERVICE_PORT", "_TCP", "_UDP", "_SCTP"];
 /// Words in the names of variables that are meant to protect the node.
 const PROTECTING: [&str; 6] = ["auth", "tls", "ssl", "secur", "password", "token"];
 

@@ -73,7 +73,8 @@ pub(super) fn list(text: &str) -> Result<Vec<Member>, String> {
 }
 
 fn add(members: &mut Vec<Member>, member: Member) -> Result<(), String> {
-    if !members.contains(&member) {
+    let host = member.host.trim_end_matches('.');
+    if !members.iter().any(|one| one.port == member.port && one.host.trim_end_matches('.').eq_ignore_ascii_case(host)) {
         members.push(member);
     }
     if members.len() > MAX_MEMBERS { Err(format!("at most {MAX_MEMBERS} members")) } else { Ok(()) }

@@ -361,7 +361,7 @@ impl Sources {
 /// Whether this is the variable with a URL that Kubernetes sets for each Service. For a Service called `nacos-server`,
 /// its name is `NACOS_SERVER_PORT`.
 fn is_service_link(name: &str, text: &str) -> bool {
-    name.starts_with("NACOS_") && ["tcp://", "udp://", "sctp://"].iter().any(|scheme| text.starts_with(scheme))
+    name.contains("_PORT") && ["tcp://", "udp://", "sctp://"].iter().any(|scheme| text.starts_with(scheme))
 }
 
 /// Puts the key for tokens first that an earlier release would take, if it is a good one, and returns whether it is. An

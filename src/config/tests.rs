@@ -294,8 +294,11 @@ fn bad_flags_and_variables_are_named() {
     let flag = Flags { port: Some("x".to_owned()), ..flags(&home) };
     let error = Config::load(&flag, []).unwrap_err();
     assert_eq!(error.message(), "server.port=x (from flag --port): must be a whole number from 0 to 65535");
-    let error = Config::load(&flags(&home), env(&[("SERVER_PORT", "tcp://10.0.0.1:80")])).unwrap_err();
-    assert!(error.message().starts_with("server.port=tcp://10.0.0.1:80 (from environment variable SERVER_PORT)"));
+    for link in ["SERVER_PORT", "ADDRESS_SERVER_PORT", "NACRE_GRPC_PORT", "NACRE_RPC_PORT"] {
+        assert_eq!(Config::load(&flags(&home), env(&[(link, "tcp://10.0.0.1:80")])).unwrap().members, [], "{link}");
+    }
+    let error = Config::load(&flags(&home), env(&[("SERVER_PORT", "10.0.0.1:80")])).unwrap_err();
+    assert!(error.message().starts_with("server.port=10.0.0.1:80 (from environment variable SERVER_PORT)"));
 }
 
 #[test]

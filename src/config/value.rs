@@ -113,8 +113,9 @@ pub(super) fn host(text: &str) -> Result<String, String> {
             && !label.ends_with('-')
     };
     // A text of only digits and dots is never a host name. It must be a valid IP address.
+    let name = text.strip_suffix('.').unwrap_or(text);
     let is_name =
-        text.len() <= 253 && text.contains(|c: char| !c.is_ascii_digit() && c != '.') && text.split('.').all(is_label);
+        name.len() <= 253 && name.contains(|c: char| !c.is_ascii_digit() && c != '.') && name.split('.').all(is_label);
     if is_name || without_brackets(text).parse::<IpAddr>().is_ok() {
         Ok(without_brackets(text).to_owned())
     } else {

@@ -16,6 +16,8 @@ use super::message::{GroupStatus, Request};
 use super::types::{Id, Metrics};
 use super::{Consensus, GROUP, Inner};
 use crate::cluster::message::Failure;
+use crate::model::member::Member;
+use crate::store::Durability;
 
 /// Time limit for one change of the voters.
 const CHANGE_LIMIT: Duration = Duration::from_secs(5);
@@ -73,6 +75,32 @@ pub(super) async fn run(consensus: Consensus) {
             inner.caught_up.store(true, Ordering::Release);
             tracing::info!(term = metrics.current_term, "this node has caught up with its Raft group");
         }
+    }
+}
+
+impl Consensus {
+    /// Returns why the group could not rely on this node if it lost another one.
+    pub(crate) fn lack(&self) -> Option<&'static str> {
+        let inner = &self.inner;
+        let votes = inner.running.try_read().is_ok_and(|running| {
+            let group = running.raft.metrics().borrow().membership_config.clone();
+            let sets = group.membership().get_joint_config();
+            !sets.is_empty() && sets.iter().all(|voters| voters.contains(&inner.base.id))
+        });
+        // Only a leader gives votes. A restart waits for no peer, and a node without a disk or among Nacos nodes may never
+        // get a leader.
+        let needs_no_leader = || {
+            inner.had_group
+                || inner.options.durability == Durability::Off
+                || inner.members.others().iter().any(Member::is_nacos)
+        };
+        let helps = votes || (!self.has_leader() && needs_no_leader());
+        (!helps).then_some("this member has no vote in the Raft group yet")
+    }
+
+    /// Whether this node knows of no peer, although its group can't do without one.
+    pub(crate) fn is_stranded(&self) -> bool {
+        self.inner.members.is_alone() && !self.has_leader() && self.state().is_some_and(|state| state.voters.len() > 1)
     }
 }
 

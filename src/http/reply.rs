@@ -254,6 +254,11 @@ impl Reply {
         Self::framework_error(StatusCode::BAD_REQUEST, &message, path)
     }
 
+    /// Tells a node that this one is not of its cluster.
+    pub(crate) fn of_another_cluster() -> Self {
+        Self::new(StatusCode::CONFLICT, Some(TEXT), "this node is not of your cluster".to_owned())
+    }
+
     /// Tells a readiness probe why this node is not ready for clients.
     pub fn not_ready(reason: &str) -> Self {
         Self::new(StatusCode::INTERNAL_SERVER_ERROR, Some(TEXT), reason.to_owned())

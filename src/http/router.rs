@@ -138,7 +138,8 @@ impl Router {
     fn find(&self, head: &Parts, ip: IpAddr, switches: &Switches) -> (usize, Result<&'static Route, Reply>) {
         let (method, sent) = (&head.method, head.uri.path());
         let unmatched = || self.app.traffic.unmatched(method);
-        if let Some(reply) = cors::preflight(&self.app.live.origins(), method, &head.headers) {
+        let preflight = cors::preflight(&self.app.live.origins(), method, &head.headers);
+        if let Some(reply) = preflight.or_else(|| peer::refuse_foreigner(&self.app, sent, &head.headers)) {
             return (unmatched(), Err(reply));
         }
         // Nearly every request has the exact path of a route, which needs neither decoding nor a check.

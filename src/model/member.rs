@@ -4,6 +4,8 @@ use super::format::{self, Level};
 
 /// The name under which a member reports the highest format level that it knows, see [`Extend::others`].
 pub(crate) const FORMAT_LEVEL: &str = "nacreFormatLevel";
+/// The name under which a member reports the further addresses that its list has for it.
+pub(crate) const ALIASES: &str = "nacreAliases";
 /// The port for Raft messages in Nacos is the HTTP port minus this number.
 const RAFT_PORT_OFFSET: i32 = 1_000;
 
@@ -77,6 +79,14 @@ impl Member {
     /// Returns whether the member has reported that it is a nacre node.
     pub fn is_nacre(&self) -> bool {
         self.extend.nacre.is_some()
+    }
+
+    /// Returns the further addresses that the member has reported, unless it is known by one of them.
+    pub(crate) fn aliases(&self) -> Vec<String> {
+        let reported = self.extend.others.iter().find(|(name, _)| name == ALIASES);
+        let aliases =
+            reported.map(|(_, text)| text.trim_matches('"').split(',').map(str::to_owned).collect::<Vec<_>>());
+        aliases.filter(|aliases| !aliases.contains(&self.address())).unwrap_or_default()
     }
 
     /// Returns the highest format level that the member has reported.

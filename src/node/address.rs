@@ -12,6 +12,9 @@
 //! If `nacos.server.ip` is set, it replaces the addresses and the name of the machine in these rules. When no rule
 //! matches, the node uses `nacos.server.ip`, `server.address` or the address of a network interface, whichever it finds
 //! first.
+//!
+//! Nacos adds its own IP address to its list, so a list may name one node twice. That address is then an *alias*, which
+//! the node reports to the others, and no member counts it.
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
@@ -20,7 +23,9 @@ use tokio::net::lookup_host;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
+use super::lookup::member;
 use crate::config::Config;
+use crate::model::member::{ALIASES, Member};
 
 /// Longest time that a starting node waits until DNS has resolved the host names in the member list.
 const DNS_TIMEOUT: Duration = Duration::from_secs(5);
@@ -28,19 +33,57 @@ const DNS_TIMEOUT: Duration = Duration::from_secs(5);
 /// The index of a network interface and one of its IP addresses.
 type InterfaceAddress = (u32, IpAddr);
 
-/// Returns the IP address or host name under which the other members know this node. `port` is the port on which this
-/// node listens.
-pub(super) async fn own_host(config: &Config, port: u16) -> String {
+/// This node in its list of members.
+pub(super) struct Found {
+    pub(super) own: Member,
+    pub(super) is_listed: bool,
+    /// The other entries that lead to this node. Only those that don't depend on DNS are its aliases.
+    pub(super) twins: Vec<String>,
+}
+
+impl Found {
+    pub(super) fn has_peers(&self, config: &Config) -> bool {
+        let mut addresses = config.members.iter().map(|named| member(named).address());
+        addresses.any(|address| address != self.own.address() && !self.own.aliases().contains(&address))
+    }
+}
+
+/// Finds out how the other members know this node. `port` is the port on which this node listens.
+pub(super) async fn find(config: &Config, port: u16) -> Found {
     let listed: Vec<&str> = config.members.iter().filter(|m| m.port == port).map(|m| m.host.as_str()).collect();
     let bind = config.bind.filter(|address| !address.is_unspecified());
-    let own = LocalIdentity::new(config.ip.as_deref(), bind, interfaces, machine_name);
-    if let Some(host) = own.find_in(&listed) {
-        return host.to_owned();
-    }
-    let names = listed.iter().filter(|host| host.parse::<IpAddr>().is_err());
+    let [own, machine] = [config.ip.as_deref(), None].map(|ip| LocalIdentity::new(ip, bind, interfaces, machine_name));
+    let (mut here, others): (Vec<&str>, Vec<&str>) = listed.iter().partition(|host| machine.is_here(host));
+    let needs_dns = own.find_in(&listed).is_none() || !here.is_empty();
+    let names = others.iter().filter(|host| needs_dns && host.parse::<IpAddr>().is_err());
     let resolved = resolve(names.map(|name| (*name).to_owned())).await;
-    exactly_one(resolved.iter().filter(|(_, ips)| ips.iter().any(|ip| own.has_address(*ip))))
-        .map_or_else(|| own.default_host(), |(name, _)| name.clone())
+    let leads_to = |one: &LocalIdentity, host: &str| {
+        resolved.iter().any(|(name, ips)| name == host && ips.iter().any(|ip| one.has_address(*ip)))
+    };
+    let by_dns = exactly_one(others.iter().copied().filter(|host| leads_to(&own, host)));
+    let names = others.iter().copied().filter(|host| machine.has_name(host) || leads_to(&machine, host));
+    let names: Vec<&str> = names.collect();
+    // Peers on other machines can't use a loopback address, and the first address is the one that Nacos has added.
+    let is_local = config.members.iter().all(|named| machine.is_here(&named.host));
+    let added = first_ipv4(&machine.locals).map(|ip| ip.to_string());
+    here.sort_by_key(|host| (is_loopback(host) != is_local, added.as_deref() == Some(host)));
+    let of_twins = names.first().or(here.first()).copied().filter(|_| config.ip.is_none() && !here.is_empty());
+    let chosen = of_twins.or_else(|| own.find_in(&listed)).or(by_dns);
+    let host = chosen.map_or_else(|| own.default_host(), str::to_owned);
+    // A node that was given another machine's address by mistake must not take that member for itself.
+    let is_itself = chosen.is_none_or(|chosen| here.contains(&chosen) || names.contains(&chosen));
+    let further = |hosts: &[&str]| -> Vec<String> {
+        hosts.iter().filter(|one| is_itself && **one != host).map(|one| Member::new(one, port).address()).collect()
+    };
+    let (mut own, aliases) = (Member::new(&host, port), further(&here));
+    if chosen.is_some() && !aliases.is_empty() {
+        own.extend.others.push((ALIASES.to_owned(), format!("\"{}\"", aliases.join(","))));
+    }
+    Found { own, is_listed: chosen.is_some(), twins: [aliases, further(&names)].concat() }
+}
+
+fn is_loopback(host: &str) -> bool {
+    host.parse::<IpAddr>().map_or_else(|_| host.eq_ignore_ascii_case("localhost"), |ip| ip.is_loopback())
 }
 
 /// The addresses and the name of this machine, which are compared with the list of members.
@@ -80,16 +123,23 @@ impl LocalIdentity {
         self.locals.iter().any(|(_, local)| *local == ip || (is_any_loopback && local.is_loopback()))
     }
 
+    /// Whether `host` is an address of this node, without asking DNS.
+    fn is_here(&self, host: &str) -> bool {
+        match host.parse::<IpAddr>() {
+            Ok(ip) => self.has_address(ip),
+            Err(_) => is_loopback(host) && self.has_address(Ipv4Addr::LOCALHOST.into()),
+        }
+    }
+
+    fn has_name(&self, host: &str) -> bool {
+        self.name.as_deref().is_some_and(|name| is_same_name(name, host))
+    }
+
     /// Finds this node in the list of members by its IP addresses or its host name, without asking DNS.
     fn find_in<'l>(&self, listed: &[&'l str]) -> Option<&'l str> {
-        let is_here = |host: &str| match host.parse::<IpAddr>() {
-            Ok(ip) => self.has_address(ip),
-            Err(_) => host.eq_ignore_ascii_case("localhost") && self.has_address(Ipv4Addr::LOCALHOST.into()),
-        };
-        let has_name = |host: &str| self.name.as_deref().is_some_and(|name| is_same_name(name, host));
         let listed = || listed.iter().copied();
-        exactly_one(listed().filter(|host| is_here(host)))
-            .or_else(|| exactly_one(listed().filter(|host| has_name(host))))
+        exactly_one(listed().filter(|host| self.is_here(host)))
+            .or_else(|| exactly_one(listed().filter(|host| self.has_name(host))))
     }
 
     /// Returns the address that this node uses when it isn't in the list of members.
@@ -117,7 +167,7 @@ fn exactly_one<T>(mut all: impl Iterator<Item = T>) -> Option<T> {
 /// Whether two host names are equal, or one of them is the short form of the other. For example, `nacre-0` is the short
 /// form of `nacre-0.nacre.svc`. IP addresses never match.
 fn is_same_name(own: &str, listed: &str) -> bool {
-    let (own, listed) = (own.to_ascii_lowercase(), listed.to_ascii_lowercase());
+    let [own, listed] = [own, listed].map(|name| name.trim_end_matches('.').to_ascii_lowercase());
     let (short, long) = if own.len() < listed.len() { (&own, &listed) } else { (&listed, &own) };
     let rest = long.strip_prefix(short.as_str());
     listed.parse::<IpAddr>().is_err() && rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
@@ -214,6 +264,7 @@ mod tests {
             ("nacre-0", Some(pods[0])),
             ("NACRE-1", Some(pods[1])),
             ("nacre-1.nacre.default.svc.cluster.local", Some(pods[1])),
+            ("nacre-1.nacre.", Some(pods[1])),
             ("nacre", None),
             ("nacre-2", None),
         ] {

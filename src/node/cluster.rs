@@ -14,7 +14,7 @@ use crate::cluster::peer::{PeerOptions, Peers};
 use crate::cluster::{Cluster, Parts};
 use crate::commit::Commit;
 use crate::config::Parsed;
-use crate::config::{self, Config, Durability};
+use crate::config::{self, Config, Durability, NamedBy};
 use crate::error::Result;
 use crate::health::IsOwner;
 use crate::model::clock::AwakeClock;
@@ -33,14 +33,36 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(5);
 /// [`Error::Setup`](crate::error::Error::Setup) when an address server is configured and returns no member list.
 pub(super) async fn find_members(config: &mut Config, port: u16) -> Result<Arc<Members>> {
     lookup::ask_at_start(config).await?;
-    let own = Member::new(&address::own_host(config, port).await, port);
-    let named: Vec<Member> = config.members.iter().map(member).collect();
-    config.standalone = config.standalone || named.iter().all(|member| member.address() == own.address());
+    if config.members.is_empty() && config.named_by == NamedBy::File && config.store.durability != Durability::Off {
+        recall_members(config, port).await;
+    }
+    let found = address::find(config, port).await;
+    config.standalone = config.standalone || !found.has_peers(config);
+    let (own, named) = (found.own, config.members.iter().map(member).collect::<Vec<Member>>());
+    if !found.twins.is_empty() {
+        let (own, twins, list) = (own.address(), found.twins.join(" and "), &config.named_by);
+        tracing::warn!(
+            "this node is {own}, but {list} also names it as {twins}; keep one entry, the same on all members"
+        );
+    }
     if config.standalone {
         return Ok(Arc::new(Members::alone(own)));
     }
     warn_if_unlisted(&own, &named, &config.named_by);
     Ok(Arc::new(Members::new(own, named, config.cluster.max_failures)))
+}
+
+/// Fills an empty list with the members of the stored Raft group. A copy of the folder at another address gets none, so
+/// that it leaves the cluster alone.
+async fn recall_members(config: &mut Config, port: u16) {
+    let Some((own, all)) = crate::consensus::stored_group(&config.data_dir) else { return };
+    config.members = config::parse_members(all.join(",").as_bytes()).unwrap_or_default();
+    if config.members.len() > 1 && address::find(config, port).await.own.address() == own {
+        tracing::warn!("conf/cluster.conf names no members, so this node uses those that its data folder knows");
+        config.standalone = false;
+    } else {
+        config.members.clear();
+    }
 }
 
 /// Returns a function that says whether this node owns a service. The owner is the member that checks the health of the
@@ -59,18 +81,18 @@ pub(super) struct SharedState {
     pub(super) clock: AwakeClock,
 }
 
-/// Starts the replication of ephemeral instances. Returns `None` when this node runs alone.
+/// Prepares the replication of ephemeral instances. Returns `None` when this node runs alone.
 ///
 /// # Errors
-/// [`Error::Setup`](crate::error::Error::Setup) when a thread can't be started, or when an HTTP header can't contain
+/// [`Error::Setup`](crate::error::Error::Setup) when an HTTP header can't contain
 /// the address of this node or the configured server identity.
-pub(super) fn start(
+pub(super) fn prepare(
     config: &Parsed,
     shared: &SharedState,
     notes: PendingChanges,
     report: &RestoreReport,
     runtime: &Runtime,
-) -> Result<Option<(Arc<Cluster>, Driver)>> {
+) -> Result<Option<Arc<Cluster>>> {
     if config.standalone {
         return Ok(None);
     }
@@ -93,7 +115,8 @@ pub(super) fn start(
     peers.set_tls(super::tls::between_members(&config.tls, &config.member_tls, &shared.members)?);
     // A damaged store may lack many instances. Treat the node as one without data then, so that it waits for the data
     // of the other members.
-    let usable = !report.created && report.damage.is_none() && config.store.durability != Durability::Off;
+    let usable =
+        shared.registry.row_count() > 0 && report.damage.is_none() && config.store.durability != Durability::Off;
     if config.store.durability != Durability::Off {
         runtime.spawn(super::levels::restore(config.data_dir.clone(), shared.members.clone()));
     }
@@ -108,8 +131,12 @@ pub(super) fn start(
         changes: notes,
         has_data: usable,
     }));
-    let driver = Driver::start(cluster.clone(), runtime.handle().clone())?;
-    Ok(Some((cluster, driver)))
+    Ok(Some(cluster))
+}
+
+/// Starts the replication. Its messages name the identity of the cluster, so the Raft log must be open.
+pub(super) fn start(cluster: Option<&Arc<Cluster>>, runtime: &Runtime) -> Result<Option<Driver>> {
+    cluster.map(|cluster| Driver::start(cluster.clone(), runtime.handle().clone())).transpose()
 }
 
 fn settings(config: &Config) -> Settings {
@@ -167,6 +194,9 @@ mod tests {
         assert_eq!(joined(ip("10.0.0.1"), "10.0.0.2").await, (names(&["10.0.0.1", "10.0.0.2"]), false));
         assert_eq!(joined(ip("10.0.0.1"), "10.0.0.1").await, (names(&["10.0.0.1"]), true));
         assert_eq!(joined(ip("10.0.0.1"), "").await, (names(&["10.0.0.1"]), true));
+        let twice = "127.0.0.8\n127.0.0.9\n10.255.0.1";
+        assert_eq!(joined(Flags::default(), twice).await, (names(&["10.255.0.1", "127.0.0.8"]), false));
+        assert_eq!(joined(ip("10.255.0.1"), twice).await.0.len(), 3, "a wrong --ip hides no member");
         // The only address in the member list is 127.0.0.8. It belongs to this machine, so the node recognizes itself.
         // There is no other member, and the node runs alone.
         assert_eq!(joined(Flags::default(), "127.0.0.8\n").await, (names(&["127.0.0.8"]), true));

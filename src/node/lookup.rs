@@ -61,6 +61,8 @@ pub(super) struct MemberLookup {
     /// Receives the member list whenever it has changed in the file `cluster.conf` or on the address server. The
     /// channel is closed if the list is fixed, for example by the flag `--member`.
     pub(super) lists: mpsc::Receiver<MemberList>,
+    /// The latest list, also on a node that runs alone.
+    pub(super) latest: tokio::sync::watch::Sender<Vec<config::Member>>,
     source: Option<Lookup>,
     members: Arc<Members>,
     group: Option<Consensus>,
@@ -81,7 +83,7 @@ impl MemberLookup {
             Some(Lookup::AddressServer) => AddressServer::of(config).follow(config.members.clone()),
             None => mpsc::channel(1).1,
         };
-        Ok(Self { lists, source, members, group })
+        Ok(Self { lists, latest: tokio::sync::watch::Sender::new(config.members.clone()), source, members, group })
     }
 
     /// Changes the source of the member list to `to`, which is the file `cluster.conf` or an address server. Applies
@@ -121,7 +123,7 @@ impl MemberLookup {
     }
 
     /// Applies a new member list and stores it in `config`. Invalid and empty lists are ignored. A node that was
-    /// started alone ignores every list, because it can only join a cluster at its next start.
+    /// started alone can only join a cluster at its next start, see `late_list`.
     pub(super) fn apply_list(&self, config: &mut Config, list: MemberList) {
         let source = if self.source == Some(Lookup::AddressServer) { NamedBy::AddressServer } else { NamedBy::File };
         let list = match list {
@@ -137,6 +139,7 @@ impl MemberLookup {
                      restart"
                 );
             }
+            self.latest.send_replace(list);
             return;
         }
         if list.is_empty() {
@@ -152,6 +155,7 @@ impl MemberLookup {
         let named: Vec<Member> = config.members.iter().map(member).collect();
         warn_if_unlisted(&self.members.own(), &named, &config.named_by);
         self.members.replace(named);
+        self.latest.send_replace(config.members.clone());
         if let Some(group) = &self.group {
             group.members_changed();
         }

@@ -1,5 +1,6 @@
 //! Tests of clusters that consist of several real processes.
 
+mod belonging;
 mod chaos;
 mod check;
 mod churn;
@@ -11,6 +12,7 @@ mod full_disk;
 mod hidden;
 mod isolated;
 mod kill;
+mod knowledge;
 mod lan;
 mod links;
 mod mixed;

@@ -145,9 +145,11 @@ fn members_from_flags_take_precedence_over_the_file() {
 }
 
 #[test]
-fn a_standalone_node_ignores_a_new_member_list_and_logs_this() {
+fn a_standalone_node_with_data_ignores_a_new_member_list_and_logs_this() {
     let mut server = server(&[], "SELF");
     server.wait_for_output("Nacos started successfully in stand alone mode");
+    let answer = server.client().send("POST", "/nacos/v1/cs/configs?dataId=a&group=g&content=c", &[], None);
+    assert_eq!(answer.expect("an answer").text(), "true");
     write(&server, "SELF\n127.0.0.1:1");
     wait_for_log(&server, "conf/cluster.conf now names 127.0.0.1:1, but this node was started alone", 1);
     assert_eq!(nodes(&server), ["SELF"]);

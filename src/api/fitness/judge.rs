@@ -25,6 +25,7 @@ pub(crate) enum Trouble {
     Stalled,
     Behind,
     Refused,
+    Foreign,
     CutOff,
     Unreached,
     Starting,
@@ -38,6 +39,7 @@ impl fmt::Display for Trouble {
             Self::Stalled => "changes make no progress; the disk may hang",
             Self::Behind => "this member is behind the others in the Raft log",
             Self::Refused => "the other members refuse this one; check their member lists, DNS and the server identity",
+            Self::Foreign => "most listed members are of another cluster than this data folder; check it, and DNS",
             Self::CutOff => "most members don't answer this one",
             Self::Unreached => "the other members can't reach this one",
             Self::Starting => "this member is not in touch with the others yet",
@@ -74,6 +76,10 @@ impl Signs {
         self.links.iter().filter(|link| is_meant(link.as_ref())).count() * 2 > self.links.len() + 1
     }
 
+    fn is_among_strangers(&self) -> bool {
+        self.are_most(|link| matches!(link, Some(Link::Foreign { .. })))
+    }
+
     fn is_unanswered(&self) -> bool {
         !self.links.is_empty() && self.links.iter().flatten().all(|link| matches!(link, Link::Silent | Link::Absent))
     }
@@ -83,9 +89,13 @@ impl Signs {
         let reaches_us =
             |link: &Link| *link == Link::Older || link.pulse().is_some_and(|pulse| pulse.reaches.contains(&self.own));
         let is_reached = links().any(reaches_us);
-        if !is_reached && links().any(|link| matches!(link, Link::Refuses { .. })) {
+        if self.is_among_strangers() {
+            Some(Trouble::Foreign)
+        } else if !is_reached && links().any(|link| matches!(link, Link::Refuses { .. })) {
             Some(Trouble::Refused)
-        } else if self.are_most(|link| matches!(link, None | Some(Link::Silent | Link::Refuses { .. }))) {
+        } else if self
+            .are_most(|link| matches!(link, None | Some(Link::Silent | Link::Refuses { .. } | Link::Foreign { .. })))
+        {
             Some(Trouble::CutOff)
         } else {
             (!is_reached && links().any(|link| link.pulse().is_some())).then_some(Trouble::Unreached)
@@ -95,6 +105,7 @@ impl Signs {
     fn has_better(&self) -> bool {
         let is_fit = |link: &Link| {
             matches!(link, Link::Older | Link::Refuses { is_ready: true })
+                || (*link == Link::Foreign { is_ready: true } && self.is_among_strangers())
                 || link.pulse().is_some_and(|pulse| pulse.trouble.is_none())
         };
         self.links.iter().flatten().any(is_fit)
@@ -212,6 +223,8 @@ mod tests {
         let cases = [
             ([Link::Absent, Link::Absent], None),
             ([Link::Silent, Link::Older], None),
+            ([Link::Absent, Link::Foreign { is_ready: true }], None),
+            ([true, false].map(|is_ready| Link::Foreign { is_ready }), Some((Trouble::Foreign, true))),
             ([refuses(true), peer(None, 0, "me")], None),
             ([Link::Silent, Link::Silent], Some((Trouble::CutOff, false))),
             ([refuses(false), refuses(false)], Some((Trouble::Refused, false))),

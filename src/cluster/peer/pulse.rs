@@ -9,6 +9,7 @@ use tokio::time::{Instant, sleep};
 
 use super::pool::Retry;
 use super::{Bounds, Outgoing, Peers};
+use crate::cluster::identity::FOREIGN;
 use crate::cluster::links::Link;
 use crate::cluster::message::{Answer, Failure, Request};
 use crate::model::format;
@@ -16,6 +17,8 @@ use crate::model::member::{Member, State};
 
 /// Where a member answers with its pulse.
 pub(crate) const PATH: &str = "/v1/core/cluster/pulse";
+/// The probe that answers strangers too.
+pub(crate) const READINESS: &str = "/v1/console/health/readiness";
 const PAUSE: Duration = Duration::from_secs(1);
 /// The pause while one of the two members may be about to become ready.
 const SHORT_PAUSE: Duration = Duration::from_millis(200);
@@ -44,6 +47,12 @@ impl Peers {
                 Ok(link) => link,
                 Err(Failure::Refused) => Link::Absent,
                 Err(Failure::Status(STRANGER, _)) => Link::Refuses { is_ready: self.is_ready(&address).await },
+                Err(Failure::Status(FOREIGN, _)) => {
+                    if !matches!(self.links.get(&address), Some(Link::Foreign { .. })) {
+                        tracing::error!(member = address, "the node at this address is not of this cluster");
+                    }
+                    Link::Foreign { is_ready: self.is_ready(&address).await }
+                }
                 Err(Failure::Status(..)) => Link::Older,
                 Err(Failure::Broken(_)) => Link::Silent,
             };
@@ -67,7 +76,7 @@ impl Peers {
 
     /// Asks the readiness probe of a member, which answers strangers too.
     async fn is_ready(&self, address: &str) -> bool {
-        let outgoing = Outgoing::get([&self.context, "/v1/console/health/readiness"].concat(), BOUNDS);
+        let outgoing = Outgoing::get([&self.context, READINESS].concat(), BOUNDS);
         self.send(address, outgoing).await.is_ok_and(|answer| answer.is_good())
     }
 

@@ -8,12 +8,13 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use hyper::header::{HeaderMap, HeaderName, HeaderValue};
+use hyper::header::{CONNECTION, HeaderMap, HeaderName, HeaderValue};
 
 use crate::api::App;
 use crate::auth::Auth;
 use crate::auth::access::Access;
 use crate::cluster::host::Host;
+use crate::cluster::identity::{self, Rebuff};
 use crate::cluster::peer::REQUEST_SOURCE;
 use crate::http::proxied;
 use crate::http::reply::Reply;
@@ -98,6 +99,20 @@ impl Auth {
         tracing::info!(peer = %ip, path, "a request for members was refused: {lacks}");
         Some(Reply::forbidden(&format!("only servers of this cluster may do this: {lacks}"), path))
     }
+}
+
+/// Refuses any request of a node that is not of this cluster, see [`identity`]. The end of the connection lets that node
+/// find its real peer when DNS has caught up.
+#[inline]
+pub(crate) fn refuse_foreigner(app: &App, path: &str, headers: &HeaderMap) -> Option<Reply> {
+    let reply = match identity::check(&app.members, path, headers).err()? {
+        Rebuff::Foreign => Reply::of_another_cluster(),
+        Rebuff::Unlisted => {
+            Reply::forbidden("only servers of this cluster may do this: the sender is not listed", path)
+        }
+    };
+    let reply = reply.with_header((identity::HEADER, HeaderValue::from_static("other")));
+    Some(reply.with_header((CONNECTION, HeaderValue::from_static("close"))))
 }
 
 /// Marks a request that can't come from a member, because members have to show a certificate and its connection has not.

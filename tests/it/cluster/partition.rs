@@ -69,31 +69,24 @@ fn a_partition_loses_no_living_instance() {
     }
 }
 
-/// One node is cut off from its peers until it has expired all instances that it can't hear.
+/// One node is cut off from its peers for longer than the timeouts of some instances.
 fn full() {
-    // The clients of the second group can't reach the isolated node. That node expires their instances, because it
-    // can't know that they are alive.
+    // The clients of the second group can't reach the isolated node.
     let mut instances = population(1, 4);
     instances.iter_mut().for_each(|instance| instance.beat_ms = None);
     let far = settled("far", 1..4, Some(1_000), &[1, 2]);
-    let near = watch::wanted(&instances);
     instances.extend(far.iter().cloned());
     let scene = Partition::set(&instances);
     let addresses = scene.lan.trio.addresses();
-    let mut watching = vec![watch::start(&addresses[..1], &near), watch::start(&addresses[1..], &scene.wanted)];
+    let watching = watch::start(&addresses, &scene.wanted);
     let churn = churn::start(&addresses[1..], 2, Duration::from_millis(100), 7);
     scene.cut(&FULL);
     thread::sleep(Duration::from_secs(14));
-    let cut_off = watch::list(&mut crate::client::Client::new(addresses[0]), &far[0].service);
-    tell(&format!("the server that is cut off lists {:?} of {:?}", cut_off, scene.wanted[&far[0].service]));
     scene.reconnect(&FULL);
     scene.check_recovery("full partition");
     let (writes, acknowledged, took) = churn::compare(&churn.stop(), &addresses, RECOVERY_LIMIT);
     tell(&format!("{writes} other writes, {acknowledged} acknowledged, equal everywhere after {took:?}"));
-    let rest = watching.pop().expect("two").stop();
-    let mut ledgers = watching.pop().expect("one").stop();
-    ledgers.extend(rest);
-    scene.conclude("full partition", &ledgers, &[0, 1, 2]);
+    scene.conclude("full partition", &watching.stop(), &[0, 1, 2]);
 }
 
 /// One node can hear its peers, but they can't hear it.

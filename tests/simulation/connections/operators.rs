@@ -17,6 +17,8 @@ use super::world::World;
 pub(super) enum Wish {
     /// A field gets a value.
     Set(usize, u8),
+    /// A key gets a value, and the other keys that have got one follow the client again, as in Nacos 3.
+    SetAnew(usize, u8),
     Reset,
     Remove,
 }
@@ -68,8 +70,9 @@ impl World {
         } else {
             instances::Request::new(key, dialect).naming(named).update(registry, Verb::Put)
         };
+        let wish = if dialect == Dialect::Nacos3 && KEYS.contains(&field) { Wish::SetAnew } else { Wish::Set };
         match planned {
-            Ok(command) => self.enqueue(node, command, Origin::Operator(address, Wish::Set(field, value))),
+            Ok(command) => self.enqueue(node, command, Origin::Operator(address, wish(field, value))),
             Err(_) if self.nodes[node].shown[address].is_none() => {}
             Err(error) => self.fail(4, format_args!("address {address}: node {node} refuses an update: {error}")),
         }
@@ -88,6 +91,12 @@ impl World {
         };
         match wish {
             Wish::Set(field, value) => edit(field, (value != sent[field]).then_some(value), true),
+            Wish::SetAnew(field, value) => {
+                edit(field, (value != sent[field]).then_some(value), true);
+                for other in KEYS.into_iter().filter(|other| *other != field && seen.values[*other] > 0) {
+                    edit(other, None, seen.values[other] != sent[other]);
+                }
+            }
             Wish::Reset => {
                 for (field, (shown, sent)) in seen.values.into_iter().zip(sent).enumerate() {
                     // An instance may also be unhealthy because its client is silent.

@@ -1,0 +1,75 @@
+//! Keeps two clusters apart, even if they share their secret and one gets an address of the other.
+//!
+//! The *identity* of a cluster is the random number of its first Raft group. It is stored with the Raft log, so no backup
+//! has it. Every request between members names it. A member that has no log yet has none, and neither has one of release
+//! 0.2.0. Those only deal with the members in their lists, and only these with them.
+
+use hyper::header::{HeaderMap, HeaderName, HeaderValue};
+
+use super::members::Members;
+use super::peer::REQUEST_SOURCE;
+
+/// The header with the identity. In an answer, it marks a [`Rebuff`].
+pub(crate) const HEADER: HeaderName = HeaderName::from_static("nacre-cluster");
+/// The HTTP status of a [`Rebuff::Foreign`].
+pub(crate) const FOREIGN: u16 = 409;
+
+/// Why a node takes no request from another one.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Rebuff {
+    /// The sender has a cluster, and this node is not in it.
+    Foreign,
+    /// The sender names no cluster, and is not in this node's list.
+    Unlisted,
+}
+
+/// Returns the value of the [`HEADER`] for this node.
+pub(crate) fn header(members: &Members) -> HeaderValue {
+    members.identity().map_or(HeaderValue::from_static("none"), HeaderValue::from)
+}
+
+/// Decides about a request for `path`. Those of clients and of Nacos nodes always pass.
+#[inline]
+pub(crate) fn check(members: &Members, path: &str, headers: &HeaderMap) -> Result<(), Rebuff> {
+    let Some(source) = headers.get(REQUEST_SOURCE) else { return Ok(()) };
+    let is_of_nacre = headers.contains_key(HEADER) || path.ends_with(super::peer::SYNC);
+    if !is_of_nacre || path.ends_with(super::peer::pulse::READINESS) {
+        return Ok(());
+    }
+    let theirs = headers.get(HEADER).and_then(|value| value.to_str().ok()?.parse::<u64>().ok());
+    let is_listed = || source.to_str().is_ok_and(|source| members.state(source).is_some());
+    if members.identity().zip(theirs).map_or_else(is_listed, |(own, theirs)| own == theirs) {
+        return Ok(());
+    }
+    Err(if theirs.is_some() { Rebuff::Foreign } else { Rebuff::Unlisted })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::member::Member;
+
+    #[test]
+    fn the_identities_decide_and_without_them_the_list() {
+        let members = Members::new(Member::new("own", 1), [Member::new("listed", 1)], 3);
+        for (own, theirs, source, expected) in [
+            (Some(7), Some("7"), "other:1", Ok(())),
+            (Some(7), Some("8"), "listed:1", Err(Rebuff::Foreign)),
+            (Some(7), Some("none"), "listed:1", Ok(())),
+            (Some(7), Some("none"), "other:1", Err(Rebuff::Unlisted)),
+            (Some(7), None, "listed:1", Ok(())),
+            (Some(7), None, "other:1", Err(Rebuff::Unlisted)),
+            (None, Some("8"), "listed:1", Ok(())),
+            (None, Some("8"), "other:1", Err(Rebuff::Foreign)),
+        ] {
+            members.set_identity(own);
+            let mut headers = HeaderMap::from_iter([(REQUEST_SOURCE, HeaderValue::from_static(source))]);
+            headers.extend(theirs.map(|theirs| (HEADER, HeaderValue::from_static(theirs))));
+            assert_eq!(
+                check(&members, "/nacos/v1/core/cluster/sync", &headers),
+                expected,
+                "{own:?} {theirs:?} {source}"
+            );
+        }
+    }
+}

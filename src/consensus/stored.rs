@@ -1,0 +1,27 @@
+//! Reads from a data folder which members its Raft group had, before the node starts.
+
+use std::path::Path;
+
+use openraft::EntryPayload;
+
+use super::log::{ID, record};
+use super::snapshot::Meta;
+use super::types::{Entry, Id};
+use crate::store::ledger::{self, snapshot::SnapshotStore};
+
+/// Returns the address of this node in its stored group, and those of all its members. A log that can't be read has no
+/// group here, because the start reports that when it opens the log.
+pub(crate) fn stored_group(data: &Path) -> Option<(String, Vec<String>)> {
+    let dir = data.join(super::FOLDER);
+    let content = ledger::peek(&dir).ok()?;
+    let id: Id = record(&content, ID).ok()??;
+    let in_log = content.entries.values().rev().find_map(|json| {
+        let entry: Entry = serde_json::from_slice(json).ok()?;
+        if let EntryPayload::Membership(group) = entry.payload { Some(group) } else { None }
+    });
+    let group = in_log.or_else(|| {
+        let (head, _) = SnapshotStore::Folder(dir).open().ok()??;
+        Some(serde_json::from_slice::<Meta>(&head).ok()?.last_membership.membership().clone())
+    })?;
+    Some((group.get_node(&id)?.addr.clone(), group.nodes().map(|(_, node)| node.addr.clone()).collect()))
+}

@@ -1,0 +1,52 @@
+//! Lets a node join whose list of members only names it after its start.
+//!
+//! A node takes its address and its role when it starts, and all its parts rely on them. So it starts again to join.
+
+use std::future::pending;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::watch;
+
+use super::{address, lookup};
+use crate::api::App;
+use crate::config::{self, Config};
+use crate::model::Row;
+
+/// The list is searched again at this interval, because DNS may learn a name late.
+const AGAIN: Duration = Duration::from_secs(5);
+
+/// Ends when this node has to start again to become the member that its list names. `config` is that of its start.
+pub(super) async fn names_this_node(
+    mut config: Config,
+    app: Arc<App>,
+    mut lists: watch::Receiver<Vec<config::Member>>,
+) {
+    let own = app.members.own().address();
+    loop {
+        config.members = lists.borrow_and_update().clone();
+        // A member that is removed later must not take the name of another one, whatever DNS says.
+        if app.is_member() && config.members.iter().any(|named| lookup::member(named).address() == own) {
+            break;
+        }
+        if config.members.iter().any(|named| !config.is_own(named)) {
+            let found = address::find(&config, app.port).await;
+            if found.is_listed && found.has_peers(&config) {
+                if !app.is_member() && has_data_to_lose(&app) {
+                    break;
+                }
+                let address = found.own.address();
+                return tracing::warn!("the list of members now names this node as {address}; it starts again to join");
+            }
+        }
+        if let Ok(Err(_)) = tokio::time::timeout(AGAIN, lists.changed()).await {
+            break;
+        }
+    }
+    pending().await
+}
+
+/// Whether a single node has services or configurations that those of a cluster could replace.
+fn has_data_to_lose(app: &App) -> bool {
+    !app.has_group() && app.registry.agreed_rows().iter().any(|row| !matches!(row, Row::Setting(..)))
+}

@@ -1,0 +1,71 @@
+//! Tests that a member finds its own cluster, and no other one.
+
+use std::fs;
+use std::net::Ipv4Addr;
+use std::time::Duration;
+
+use super::knowledge::ask;
+use super::trio::Trio;
+use crate::server::{Server, name_members};
+use crate::wait::wait_until;
+
+fn wait_unready(server: &Server, reason: &str) {
+    wait_until(Duration::from_secs(30), reason, || {
+        match ask(server, "GET", "console/health/readiness?lastResort=true") {
+            (500, text) if text.contains(reason) => Ok(()),
+            other => Err(format!("{other:?}")),
+        }
+    });
+}
+
+#[test]
+fn new_disks_behind_the_readiness_probe_keep_the_majority() {
+    let mut trio = Trio::start("");
+    for server in &mut trio.servers {
+        assert!(server.term().success());
+        fs::remove_dir_all(server.home().join("data")).unwrap();
+        server.restart();
+    }
+    trio.settled();
+    assert_eq!(ask(&trio.servers[0], "POST", "cs/configs?dataId=a&group=g&content=c").1, "true");
+}
+
+#[test]
+fn the_stored_group_replaces_an_empty_list_but_not_for_a_copy() {
+    let mut trio = Trio::start("");
+    trio.kill9(&[0]);
+    name_members(&trio.servers[0], &[]);
+    trio.start_again(&[0]);
+    trio.kill9(&[0]);
+    trio.servers[0].take_new_port();
+    trio.servers[0].restart_without_peers();
+    wait_unready(&trio.servers[0], "no other member is listed");
+}
+
+#[test]
+fn a_node_joins_when_its_list_comes_late() {
+    let mut trio = Trio::stopped("", |_, _| Ipv4Addr::LOCALHOST);
+    name_members(&trio.servers[0], &[]);
+    trio.servers[0].restart();
+    name_members(&trio.servers[0], &trio.addresses());
+    trio.start_again(&[1, 2]);
+    assert!(trio.servers[0].term().success());
+}
+
+#[test]
+fn a_data_folder_of_another_cluster_gets_and_gives_nothing() {
+    let (mut ours, mut theirs) = (Trio::start(""), Trio::start(""));
+    let instance = |name: &str| format!("ns/instance?serviceName={name}&ip=127.0.0.1&port=1");
+    assert_eq!(ask(&theirs.servers[0], "POST", &instance("theirs")).1, "ok");
+    theirs.kill9(&[0, 1, 2]);
+    ours.kill9(&[0]);
+    let data = ours.servers[0].home().join("data");
+    fs::remove_dir_all(&data).unwrap();
+    fs::rename(theirs.servers[0].home().join("data"), data).unwrap();
+    ours.servers[0].restart_without_peers();
+    assert_eq!(ask(&ours.servers[1], "POST", &instance("ours")).1, "ok");
+    wait_unready(&ours.servers[0], "another cluster");
+    let has =
+        |number: usize| ["ours", "theirs"].map(|name| ask(&ours.servers[number], "GET", &instance(name)).0 == 200);
+    assert_eq!([0, 1, 2].map(has), [[false, true], [true, false], [true, false]]);
+}

@@ -1,0 +1,61 @@
+//! Tests that a member which was paused, or whose peers are silent, acknowledges only what will stand.
+
+use std::io::{Read, Write};
+use std::net::TcpStream;
+use std::thread;
+use std::time::Duration;
+
+use super::trio::{Trio, owned_by};
+use crate::server::Server;
+
+pub(super) fn ask(server: &Server, method: &str, path: &str) -> (u16, String) {
+    let answer = server.client().send(method, &format!("/nacos/v1/{path}"), &[], None).expect("an answer");
+    (answer.status, answer.text())
+}
+
+fn instance_of(owner: usize) -> String {
+    format!("ns/instance?serviceName={}&ip=127.0.0.1&port=1", owned_by(owner, 3, "known"))
+}
+
+#[test]
+fn changes_that_have_waited_through_a_pause_are_refused_and_can_be_repeated() {
+    let trio = Trio::start("");
+    let (paused, text) = (&trio.servers[0], "cs/configs?dataId=a&group=g&content=old".to_owned());
+    paused.signal("STOP");
+    thread::sleep(Duration::from_millis(200));
+    let waiting = [instance_of(0), instance_of(1), text].map(|path| {
+        let mut stream = TcpStream::connect(paused.address()).unwrap();
+        write!(stream, "POST /nacos/v1/{path} HTTP/1.1\r\nHost: h\r\nConnection: close\r\n\r\n").unwrap();
+        (path, stream)
+    });
+    thread::sleep(Duration::from_secs(2));
+    paused.signal("CONT");
+    for (path, mut stream) in waiting {
+        let mut answer = String::new();
+        stream.read_to_string(&mut answer).unwrap();
+        assert!(answer.starts_with("HTTP/1.1 503") && answer.contains("paused"), "{path}: {answer}");
+        assert_ne!(ask(&trio.servers[1], "GET", &path).0, 200, "{path}");
+    }
+    assert_eq!(ask(paused, "POST", &instance_of(0)).1, "ok");
+}
+
+#[test]
+fn an_update_needs_a_peer_unless_none_runs() {
+    let mut trio = Trio::start("");
+    let instance = instance_of(0);
+    assert_eq!(ask(&trio.servers[0], "POST", &instance).1, "ok");
+    trio.kill9(&[2]);
+    for (method, weight) in [("PUT", 2), ("PATCH", 3), ("POST", 4)] {
+        assert_eq!(ask(&trio.servers[0], method, &format!("{instance}&weight={weight}")).1, "ok");
+        let (_, seen) = ask(&trio.servers[1], "GET", &instance);
+        assert!(seen.contains(&format!("\"weight\":{weight}")), "{method}: {seen}");
+    }
+    trio.servers[1].signal("STOP");
+    thread::sleep(Duration::from_millis(200));
+    assert_eq!(ask(&trio.servers[0], "DELETE", &instance).0, 503);
+    trio.kill9(&[1]);
+    crate::wait::wait_until(Duration::from_secs(20), "the last member acknowledges alone", || {
+        let (status, text) = ask(&trio.servers[0], "DELETE", &instance);
+        if status == 200 { Ok(()) } else { Err(text) }
+    });
+}
