@@ -28,7 +28,6 @@ pub mod encoding;
 pub mod figures;
 mod holders;
 pub mod host;
-pub(crate) mod identity;
 pub(crate) mod links;
 pub mod members;
 pub mod message;

@@ -378,8 +378,17 @@ impl Consensus {
     /// # Errors
     /// [`Error::Input`] if the body is not a valid message.
     pub async fn handle_message(&self, body: &[u8]) -> Result<Bytes> {
+        self.handle_aging(body, || false).await
+    }
+
+    /// Like [`handle_message`](Self::handle_message). `is_old` says whether the message has waited through a pause of this
+    /// node. Its command is then neither appended nor sent on to the next leader, because its client may have given up.
+    pub(crate) async fn handle_aging(&self, body: &[u8], is_old: impl Fn() -> bool) -> Result<Bytes> {
         let envelope = Envelope::decode(body)?;
-        let answer = self.answer(envelope).await;
+        let is_command = matches!(envelope.request, Request::Propose(_));
+        let answer = if is_command && is_old() { None } else { Some(self.answer(envelope).await) };
+        let answer = answer.filter(|answer| matches!(answer, Response::Agreed(..)) || !(is_command && is_old()));
+        let answer = answer.unwrap_or_else(|| Response::Undecided("the leader was paused".to_owned()));
         let bytes = serde_json::to_vec(&answer);
         bytes.map(Bytes::from).map_err(|fault| Error::Refused(format!("can't encode a Raft message: {fault}")))
     }
@@ -511,7 +520,7 @@ impl Base {
 }
 
 impl Running {
-    /// A node without entries may still join any group, so it has no [identity](crate::cluster::identity).
+    /// A node without entries may still join any group, so it has no [identity](crate::cluster::peer::identity).
     fn cluster_identity(&self) -> Option<u64> {
         self.log.last().and(self.network.lineage.0.first().copied())
     }

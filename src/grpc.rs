@@ -157,3 +157,32 @@ impl Drop for EndOnDrop {
         grpc.instances.close(client.number);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::future::pending;
+    use std::io;
+    use std::pin::pin;
+    use std::time::Duration;
+
+    use tokio::io::AsyncWriteExt as _;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_flood_of_cancelled_calls_ends_a_connection() {
+        for (count, ends) in [(300_u32, false), (3_000, true)] {
+            let mut sent = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0".to_vec();
+            for stream in (0..count).map(|call| (call * 2 + 1).to_be_bytes()) {
+                // These are the frames HEADERS, for `POST /`, and RST_STREAM.
+                sent.extend([&[0, 0, 3, 1, 4][..], &stream, &[0x83, 0x86, 0x84]].concat());
+                sent.extend([&[0, 0, 4, 3, 0][..], &stream, &[0, 0, 0, 8]].concat());
+            }
+            let (mut client, server) = tokio::io::duplex(1 << 20);
+            client.write_all(&sent).await.unwrap();
+            let (calls, service) = (Calls::default(), service_fn(|_| pending::<io::Result<hyper::Response<String>>>()));
+            let serving = pin!(protocol(calls.clone()).serve_connection(TokioIo::new(server), service));
+            assert_eq!(tokio::time::timeout(Duration::from_secs(1), calls.run(serving)).await.is_ok(), ends, "{count}");
+        }
+    }
+}

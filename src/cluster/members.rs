@@ -93,7 +93,7 @@ impl Members {
         Self { list: RwLock::new(list), ownership, max_failures, identity: RwLock::default() }
     }
 
-    /// Returns the [identity](super::identity) of the cluster, once this node has it.
+    /// Returns the [identity](super::peer::identity) of the cluster, once this node has it.
     pub(crate) fn identity(&self) -> Option<u64> {
         *self.identity.read()
     }

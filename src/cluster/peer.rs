@@ -7,6 +7,7 @@ mod answer;
 mod connection;
 #[cfg(test)]
 pub(crate) mod fake;
+pub(crate) mod identity;
 mod outgoing;
 mod pool;
 pub(crate) mod pulse;
@@ -28,7 +29,6 @@ use tokio::time::Instant;
 
 use super::figures::{FORWARD, Figures, kind};
 use super::host::Host;
-use super::identity;
 use super::links::Links;
 use super::members::Members;
 use super::message::{Answer, Failure, Request};
@@ -37,7 +37,6 @@ use crate::error::{Error, Result};
 pub use outgoing::{Bounds, Incoming, Outgoing};
 pub use pool::{ForwardPermit, MAX_FORWARDS};
 use pool::{IDLE, Pool, Retry, Way};
-pub(super) use request::SYNC;
 
 /// Every request to another member has this `User-Agent` header. A node that is still starting refuses requests of
 /// clients, but it already answers requests that have this header.

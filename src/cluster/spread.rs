@@ -101,7 +101,8 @@ impl Cluster {
     }
 
     async fn deliver(self: &Arc<Self>, to: &str, parcels: &[Parcel]) -> Option<Receipt> {
-        let keys = Vec::from_iter(parcels.iter().flat_map(|(keys, _)| keys.iter()).collect::<HashSet<_>>());
+        let mut seen = HashSet::new();
+        let keys: Vec<_> = parcels.iter().flat_map(|(keys, _)| keys.iter()).filter(|key| seen.insert(*key)).collect();
         for keys in keys.chunks(MAX_INSTANCES) {
             let now = super::now(&self.clock, &self.commit);
             let instances = keys.iter().filter_map(|key| self.registry.known(key, now)).collect();

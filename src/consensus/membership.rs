@@ -100,7 +100,9 @@ impl Consensus {
 
     /// Whether this node knows of no peer, although its group can't do without one.
     pub(crate) fn is_stranded(&self) -> bool {
-        self.inner.members.is_alone() && !self.has_leader() && self.state().is_some_and(|state| state.voters.len() > 1)
+        self.inner.members.is_alone()
+            && !self.has_leader()
+            && self.state().is_some_and(|state| state.voters.iter().any(|one| **one != *self.inner.base.network.own))
     }
 }
 

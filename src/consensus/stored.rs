@@ -17,7 +17,9 @@ pub(crate) fn stored_group(data: &Path) -> Option<(String, Vec<String>)> {
     let id: Id = record(&content, ID).ok()??;
     let in_log = content.entries.values().rev().find_map(|json| {
         let entry: Entry = serde_json::from_slice(json).ok()?;
-        if let EntryPayload::Membership(group) = entry.payload { Some(group) } else { None }
+        let EntryPayload::Membership(group) = entry.payload else { return None };
+        // One of two members leaves the group while it is stopped.
+        group.get_node(&id).is_some().then_some(group)
     });
     let group = in_log.or_else(|| {
         let (head, _) = SnapshotStore::Folder(dir).open().ok()??;

@@ -65,9 +65,9 @@ impl Member {
         Self { ip, port, state: State::Up, failures: 0, extend: Extend::default() }
     }
 
-    /// Returns the address of the HTTP server as `ip:port`.
+    /// Returns the address of the HTTP server as `ip:port`. The final dot of a name only matters to DNS.
     pub fn address(&self) -> String {
-        format!("{}:{}", self.ip, self.port)
+        format!("{}:{}", self.ip.trim_end_matches('.'), self.port)
     }
 
     /// Returns the default port for Raft messages, which is the HTTP port minus 1000, as in Nacos. The result can be
@@ -108,6 +108,7 @@ mod tests {
 
     #[test]
     fn addresses() {
+        assert_eq!(Member::new("a.example.", 1).address(), "a.example:1");
         assert_eq!(Member::new("10.0.0.1", 8848).address(), "10.0.0.1:8848");
         assert_eq!(Member::new("2001:db8::1", 1).address(), "[2001:db8::1]:1");
         assert_eq!(Member::new("[::1]", 1).address(), "[::1]:1");

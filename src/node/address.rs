@@ -13,10 +13,10 @@
 //! matches, the node uses `nacos.server.ip`, `server.address` or the address of a network interface, whichever it finds
 //! first.
 //!
-//! Nacos adds its own IP address to its list, so a list may name one node twice. That address is then an *alias*, which
+//! Nacos adds its own IP address to its list, so a list may name one node twice. One entry is then an *alias*, which
 //! the node reports to the others, and no member counts it.
 
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::{IpAddr, Ipv4Addr, UdpSocket};
 use std::time::Duration;
 
 use tokio::net::lookup_host;
@@ -24,7 +24,7 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use super::lookup::member;
-use crate::config::Config;
+use crate::config::{self, Config};
 use crate::model::member::{ALIASES, Member};
 
 /// Longest time that a starting node waits until DNS has resolved the host names in the member list.
@@ -37,7 +37,7 @@ type InterfaceAddress = (u32, IpAddr);
 pub(super) struct Found {
     pub(super) own: Member,
     pub(super) is_listed: bool,
-    /// The other entries that lead to this node. Only those that don't depend on DNS are its aliases.
+    /// The other entries that lead to this node. Only those that don't depend on DNS alone are its aliases.
     pub(super) twins: Vec<String>,
 }
 
@@ -53,7 +53,7 @@ pub(super) async fn find(config: &Config, port: u16) -> Found {
     let listed: Vec<&str> = config.members.iter().filter(|m| m.port == port).map(|m| m.host.as_str()).collect();
     let bind = config.bind.filter(|address| !address.is_unspecified());
     let [own, machine] = [config.ip.as_deref(), None].map(|ip| LocalIdentity::new(ip, bind, interfaces, machine_name));
-    let (mut here, others): (Vec<&str>, Vec<&str>) = listed.iter().partition(|host| machine.is_here(host));
+    let (here, others): (Vec<&str>, Vec<&str>) = listed.iter().partition(|host| machine.is_here(host));
     let needs_dns = own.find_in(&listed).is_none() || !here.is_empty();
     let names = others.iter().filter(|host| needs_dns && host.parse::<IpAddr>().is_err());
     let resolved = resolve(names.map(|name| (*name).to_owned())).await;
@@ -63,11 +63,12 @@ pub(super) async fn find(config: &Config, port: u16) -> Found {
     let by_dns = exactly_one(others.iter().copied().filter(|host| leads_to(&own, host)));
     let names = others.iter().copied().filter(|host| machine.has_name(host) || leads_to(&machine, host));
     let names: Vec<&str> = names.collect();
-    // Peers on other machines can't use a loopback address, and the first address is the one that Nacos has added.
-    let is_local = config.members.iter().all(|named| machine.is_here(&named.host));
-    let added = first_ipv4(&machine.locals).map(|ip| ip.to_string());
-    here.sort_by_key(|host| (is_loopback(host) != is_local, added.as_deref() == Some(host)));
-    let of_twins = names.first().or(here.first()).copied().filter(|_| config.ip.is_none() && !here.is_empty());
+    let is_peer =
+        |named: &&config::Member| named.port != port || !here.iter().chain(&names).any(|own| *own == named.host);
+    let peers: Vec<_> = config.members.iter().filter(is_peer).collect();
+    let configured = own.find_in(&listed).filter(|_| config.ip.is_some());
+    let may_choose = config.ip.is_none() || configured.is_some_and(|host| here.contains(&host));
+    let of_twins = (may_choose && !here.is_empty()).then(|| like_peers(&peers, &names, &here, configured)).flatten();
     let chosen = of_twins.or_else(|| own.find_in(&listed)).or(by_dns);
     let host = chosen.map_or_else(|| own.default_host(), str::to_owned);
     // A node that was given another machine's address by mistake must not take that member for itself.
@@ -75,11 +76,32 @@ pub(super) async fn find(config: &Config, port: u16) -> Found {
     let further = |hosts: &[&str]| -> Vec<String> {
         hosts.iter().filter(|one| is_itself && **one != host).map(|one| Member::new(one, port).address()).collect()
     };
-    let (mut own, aliases) = (Member::new(&host, port), further(&here));
+    let (sure, by_dns): (Vec<&str>, Vec<&str>) =
+        names.iter().partition(|host| machine.has_name(host) && leads_to(&machine, host));
+    let (mut own, aliases) = (Member::new(&host, port), further(&[&here[..], &sure].concat()));
     if chosen.is_some() && !aliases.is_empty() {
         own.extend.others.push((ALIASES.to_owned(), format!("\"{}\"", aliases.join(","))));
     }
-    Found { own, is_listed: chosen.is_some(), twins: [aliases, further(&names)].concat() }
+    Found { own, is_listed: chosen.is_some(), twins: [aliases, further(&by_dns)].concat() }
+}
+
+/// Chooses the entry of this node that its `peers` most likely list: a name if they have names, and otherwise the
+/// `configured` address or the one from which it sends to them.
+fn like_peers<'l>(
+    peers: &[&config::Member],
+    names: &[&'l str],
+    addresses: &[&'l str],
+    configured: Option<&'l str>,
+) -> Option<&'l str> {
+    let source = || {
+        let (ip, port) = peers.iter().find_map(|peer| Some((peer.host.parse::<IpAddr>().ok()?, peer.port)))?;
+        // This only asks the table of routes, and sends nothing.
+        let socket = UdpSocket::bind(if ip.is_ipv4() { "0.0.0.0:0" } else { "[::]:0" }).ok()?;
+        let own = socket.connect((ip, port)).and_then(|()| socket.local_addr()).ok()?.ip();
+        addresses.iter().copied().find(|host| host.parse() == Ok(own))
+    };
+    let name = names.first().filter(|_| peers.iter().any(|peer| peer.host.parse::<IpAddr>().is_err()));
+    name.copied().or(configured).or_else(source).or(addresses.iter().copied().min_by_key(|host| is_loopback(host)))
 }
 
 fn is_loopback(host: &str) -> bool {

@@ -196,7 +196,11 @@ mod tests {
         assert_eq!(joined(ip("10.0.0.1"), "").await, (names(&["10.0.0.1"]), true));
         let twice = "127.0.0.8\n127.0.0.9\n10.255.0.1";
         assert_eq!(joined(Flags::default(), twice).await, (names(&["10.255.0.1", "127.0.0.8"]), false));
-        assert_eq!(joined(ip("10.255.0.1"), twice).await.0.len(), 3, "a wrong --ip hides no member");
+        assert_eq!(
+            joined(ip("10.255.0.1"), "127.0.0.8,10.255.0.1,10.255.0.2").await.0.len(),
+            3,
+            "a wrong --ip hides no member"
+        );
         // The only address in the member list is 127.0.0.8. It belongs to this machine, so the node recognizes itself.
         // There is no other member, and the node runs alone.
         assert_eq!(joined(Flags::default(), "127.0.0.8\n").await, (names(&["127.0.0.8"]), true));

@@ -9,9 +9,9 @@ use tokio::time::{Instant, sleep};
 
 use super::pool::Retry;
 use super::{Bounds, Outgoing, Peers};
-use crate::cluster::identity::FOREIGN;
 use crate::cluster::links::Link;
 use crate::cluster::message::{Answer, Failure, Request};
+use crate::cluster::peer::identity::FOREIGN;
 use crate::model::format;
 use crate::model::member::{Member, State};
 

@@ -19,7 +19,7 @@ const GZIP: HeaderValue = HeaderValue::from_static("gzip");
 /// The version of Nacos whose API this node implements. The node reports it to its peers.
 const VERSION: &str = "1.4.8";
 /// The path for the messages between nacre nodes.
-pub(crate) const SYNC: &str = "/v1/core/cluster/sync";
+pub(super) const SYNC: &str = "/v1/core/cluster/sync";
 /// Members regularly report to each other that they are alive. Nacos recognises such a report by this header.
 const SERVER: HeaderName = HeaderName::from_static("nacos-server");
 /// Serialising more instances than this takes longer than a millisecond. Other tasks on the same thread would have to

@@ -3,6 +3,7 @@
 
 use bytes::Bytes;
 
+use crate::api::age;
 use crate::error::{Error, Result};
 use crate::http::call::{Call, Step};
 use crate::http::reply::Reply;
@@ -12,5 +13,7 @@ use crate::http::reply::Reply;
 pub fn ask(call: &Call<'_>) -> Result<Step> {
     let group = call.app.consensus.clone().ok_or_else(|| Error::Refused("this node stands alone".into()))?;
     let body = Bytes::copy_from_slice(call.body);
-    Ok(Step::Wait(Box::pin(async move { Ok(Step::Answer(Reply::json(group.handle_message(&body).await?))) })))
+    let (app, admitted) = (call.app.clone(), call.admitted()?.into_owned());
+    let is_old = move || age::is_old(&app, &admitted);
+    Ok(Step::Wait(Box::pin(async move { Ok(Step::Answer(Reply::json(group.handle_aging(&body, is_old).await?))) })))
 }

@@ -140,6 +140,7 @@ async fn a_beat_is_passed_on_as_the_reference_does() {
             "content-length: 0",
             "content-type: application/x-www-form-urlencoded;charset=UTF-8",
             "host: 127.0.0.1:18301",
+            "nacre-cluster: none",
             "request-source: 127.0.0.1:1",
             "requestid: 7",
             "user-agent: Nacos-Server:1.4.8",

@@ -5,6 +5,7 @@ use std::net::TcpStream;
 use std::thread;
 use std::time::Duration;
 
+use super::raft::leader;
 use super::trio::{Trio, owned_by};
 use crate::server::Server;
 
@@ -58,4 +59,22 @@ fn an_update_needs_a_peer_unless_none_runs() {
         let (status, text) = ask(&trio.servers[0], "DELETE", &instance);
         if status == 200 { Ok(()) } else { Err(text) }
     });
+}
+
+#[test]
+fn a_change_that_has_waited_at_a_paused_leader_is_not_repeated_at_the_next_one() {
+    let trio = Trio::start("");
+    let paused = leader(&trio, &[0, 1, 2]);
+    let (follower, instance) = (&trio.servers[(paused + 1) % 3], instance_of(0) + "&ephemeral=false");
+    trio.servers[paused].signal("STOP");
+    thread::scope(|scope| {
+        thread::sleep(Duration::from_millis(50));
+        let waiting = scope.spawn(|| ask(follower, "POST", &format!("{instance}&weight=2")));
+        thread::sleep(Duration::from_secs(3));
+        assert_eq!(ask(follower, "POST", &format!("{instance}&weight=3")).1, "ok");
+        trio.servers[paused].signal("CONT");
+        waiting.join().unwrap();
+    });
+    let (_, seen) = ask(follower, "GET", &instance);
+    assert!(seen.contains("\"weight\":3"), "{seen}");
 }

@@ -164,3 +164,47 @@ impl Keeper {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+    use crate::commit::direct;
+    use crate::model::lifetime::{ConnectedClient, Lifetime};
+    use crate::model::{Row, ServiceKey};
+    use crate::registry::Cut;
+
+    /// Returns the seconds in which the instance of a lost member's client is unhealthy. `port` gets the second.
+    fn unhealthy_seconds(cut_until_ms: u64, port: fn(u64) -> Port) -> Vec<u64> {
+        let (registry, service) = (Arc::new(Registry::default()), ServiceKey::new("public", "G@@s"));
+        let key = InstanceKey { service, cluster: "DEFAULT".into(), ip: "10.0.0.9".into(), port: 80, ephemeral: true };
+        let client = ConnectedClient { node: 2, return_ms: 15_000, is_reachable: true, registered: None };
+        let instance = Instance { lifetime: Lifetime::Connection(Box::new(client)), ..Instance::default() };
+        registry.apply(Row::Instance(key.clone(), Some(Arc::new(instance))), 1, true);
+        registry.hearing().note_cut(Cut { since_ms: 0, until_ms: cut_until_ms });
+        let contacts = Contacts { peers: vec![(2, false), (3, true)], is_one_machine: false };
+        let mut keeper = Keeper::new(registry.clone(), 60_000, 0);
+        keeper.adopt([key.clone()], 0);
+        let is_unhealthy = |second: &u64| {
+            let now_ms = second * 1_000;
+            for task in keeper.tick(now_ms, &contacts, &|_| 0) {
+                match task {
+                    Task::Probe(probe) => keeper.probed(probe, port(*second), now_ms),
+                    Task::Run(command) => drop(direct::carry_out(&registry, *command, Stamp::default(), now_ms)),
+                    _ => {}
+                }
+            }
+            !registry.fact(&key).unwrap().healthy
+        };
+        (1..100).filter(is_unhealthy).collect()
+    }
+
+    #[test]
+    fn the_majority_follows_a_port_that_stays_silent() {
+        let unhealthy = unhealthy_seconds(0, |second| if second < 60 { Port::Silent } else { Port::Open });
+        assert!(matches!(unhealthy[..], [32, .., 60..=65]), "{unhealthy:?}");
+        assert!(unhealthy_seconds(u64::MAX, |_| Port::Silent).is_empty());
+        assert!(unhealthy_seconds(0, |_| Port::Unknown).is_empty());
+    }
+}

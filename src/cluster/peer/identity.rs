@@ -6,8 +6,8 @@
 
 use hyper::header::{HeaderMap, HeaderName, HeaderValue};
 
-use super::members::Members;
-use super::peer::REQUEST_SOURCE;
+use super::REQUEST_SOURCE;
+use crate::cluster::members::Members;
 
 /// The header with the identity. In an answer, it marks a [`Rebuff`].
 pub(crate) const HEADER: HeaderName = HeaderName::from_static("nacre-cluster");
@@ -32,8 +32,8 @@ pub(crate) fn header(members: &Members) -> HeaderValue {
 #[inline]
 pub(crate) fn check(members: &Members, path: &str, headers: &HeaderMap) -> Result<(), Rebuff> {
     let Some(source) = headers.get(REQUEST_SOURCE) else { return Ok(()) };
-    let is_of_nacre = headers.contains_key(HEADER) || path.ends_with(super::peer::SYNC);
-    if !is_of_nacre || path.ends_with(super::peer::pulse::READINESS) {
+    let is_of_nacre = headers.contains_key(HEADER) || path.ends_with(super::request::SYNC);
+    if !is_of_nacre || path.ends_with(super::pulse::READINESS) {
         return Ok(());
     }
     let theirs = headers.get(HEADER).and_then(|value| value.to_str().ok()?.parse::<u64>().ok());
