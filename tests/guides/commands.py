@@ -47,7 +47,9 @@ PROGRAMS = {
   *) echo "the test doesn't know: cargo $*" >&2; exit 1 ;;
 esac""",
     # A reader sees an error in the answer. The test only sees the exit code.
-    "curl": 'exec /usr/bin/curl --silent --show-error --fail-with-body "$@"',
+    "curl": """case " $* " in *" --fail "*) ;; *) set -- --fail-with-body "$@" ;; esac
+exec /usr/bin/curl --silent --show-error "$@"
+""",
 }
 
 
