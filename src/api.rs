@@ -59,6 +59,7 @@ pub(crate) async fn change(app: &App, admitted: &Admitted, command: Command, sta
     configurations::preload::check_change(app, admitted, &command)?;
     names::check(app, &command)?;
     room::check_growth(app, &command)?;
+    // A heartbeat that heals its instance undoes nothing, however old it is.
     if !command.is_observed() {
         age::check(app, admitted).await?;
     }

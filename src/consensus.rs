@@ -387,6 +387,7 @@ impl Consensus {
         let envelope = Envelope::decode(body)?;
         let is_command = matches!(envelope.request, Request::Propose(_));
         let answer = if is_command && is_old() { None } else { Some(self.answer(envelope).await) };
+        // The pause may also have come while the command was under way.
         let answer = answer.filter(|answer| matches!(answer, Response::Agreed(..)) || !(is_command && is_old()));
         let answer = answer.unwrap_or_else(|| Response::Undecided("the leader was paused".to_owned()));
         let bytes = serde_json::to_vec(&answer);

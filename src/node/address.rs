@@ -52,6 +52,7 @@ impl Found {
 pub(super) async fn find(config: &Config, port: u16) -> Found {
     let listed: Vec<&str> = config.members.iter().filter(|m| m.port == port).map(|m| m.host.as_str()).collect();
     let bind = config.bind.filter(|address| !address.is_unspecified());
+    // `own` follows `nacos.server.ip` and `machine` ignores it. `here` has the listed addresses of this machine.
     let [own, machine] = [config.ip.as_deref(), None].map(|ip| LocalIdentity::new(ip, bind, interfaces, machine_name));
     let (here, others): (Vec<&str>, Vec<&str>) = listed.iter().partition(|host| machine.is_here(host));
     let needs_dns = own.find_in(&listed).is_none() || !here.is_empty();
@@ -76,6 +77,7 @@ pub(super) async fn find(config: &Config, port: u16) -> Found {
     let further = |hosts: &[&str]| -> Vec<String> {
         hosts.iter().filter(|one| is_itself && **one != host).map(|one| Member::new(one, port).address()).collect()
     };
+    // Old DNS can lead a peer's name here, so a name is only an alias if it is also that of the machine.
     let (sure, by_dns): (Vec<&str>, Vec<&str>) =
         names.iter().partition(|host| machine.has_name(host) && leads_to(&machine, host));
     let (mut own, aliases) = (Member::new(&host, port), further(&[&here[..], &sure].concat()));

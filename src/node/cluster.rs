@@ -113,8 +113,8 @@ pub(super) fn prepare(
         identity: accounts::identity(config),
     })?;
     peers.set_tls(super::tls::between_members(&config.tls, &config.member_tls, &shared.members)?);
-    // A damaged store may lack many instances. Treat the node as one without data then, so that it waits for the data
-    // of the other members.
+    // A damaged store may lack many instances, and an empty one has never had any. The node then waits for the data of
+    // the other members.
     let usable =
         shared.registry.row_count() > 0 && report.damage.is_none() && config.store.durability != Durability::Off;
     if config.store.durability != Durability::Off {
