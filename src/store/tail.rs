@@ -133,11 +133,17 @@ impl Tail {
     }
 }
 
+/// Reads both slots with one system call, because every batch does this.
 fn slots(file: &File) -> [Option<(u64, Checkpoint)>; 2] {
+    let mut both = [0; SLOT_DISTANCE as usize + SLOT_BYTES];
+    let is_whole = file.read_exact_at(&mut both, 0).is_ok();
     [0, SLOT_DISTANCE].map(|at| {
-        let mut slot = [0; SLOT_BYTES];
-        file.read_exact_at(&mut slot, at).ok()?;
-        decode(&slot)
+        let slot = both.get_mut(at as usize..)?.first_chunk_mut()?;
+        if !is_whole {
+            // The file is cut off or has a bad sector, which may have spared this slot.
+            file.read_exact_at(slot, at).ok()?;
+        }
+        decode(slot)
     })
 }
 
