@@ -17,32 +17,19 @@
 
 #[path = "cluster/agreed.rs"]
 mod agreed;
-#[path = "../tests/it/client.rs"]
-#[allow(dead_code, reason = "tests use more of it")]
-mod client;
+#[path = "common/all.rs"]
+mod common;
 #[path = "cluster/figures.rs"]
 mod figures;
 #[path = "cluster/run.rs"]
 mod run;
-#[path = "../tests/it/server.rs"]
-#[allow(
-    dead_code,
-    clippy::expect_used,
-    clippy::indexing_slicing,
-    clippy::print_stderr,
-    reason = "it is code for tests"
-)]
-mod server;
-#[path = "cluster/servers.rs"]
-mod servers;
-#[path = "../tests/it/wait.rs"]
-mod wait;
 #[path = "cluster/writes.rs"]
 mod writes;
 
-use std::process::ExitCode;
 use std::time::Duration;
 
+use clap::{Parser, value_parser};
+use common::{client, loads, server, servers, wait};
 use run::{Shape, measure};
 
 /// Use the same memory allocator as nacre.
@@ -52,82 +39,39 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 type Result<T> = std::result::Result<T, String>;
 
 /// How much work the benchmark does.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, Parser)]
 pub(crate) struct Options {
+    #[arg(long, default_value_t = 100_000, value_parser = value_parser!(u64).range(1..))]
     instances: u64,
+    #[arg(long, default_value_t = 200, value_parser = value_parser!(u64).range(1..))]
     changes: u64,
     /// How long the benchmark measures the costs of a cluster in which nothing changes.
-    idle: Duration,
+    #[arg(long, default_value_t = 30, value_parser = value_parser!(u64).range(1..))]
+    seconds: u64,
     /// How long registrations are measured, for each type of instance and each number of connections.
+    #[arg(skip = Duration::from_secs(4))]
     writes: Duration,
     /// Size of the larger of the two sets of data that Raft has to replicate.
-    agreed_bytes: u64,
+    #[arg(long, default_value_t = 250, value_parser = value_parser!(u64).range(1..1_000_000))]
+    megabytes: u64,
     /// How often both sets are measured.
-    agreed_rounds: u64,
+    #[arg(long, default_value_t = 1, value_parser = value_parser!(u64).range(1..))]
+    rounds: u64,
+    #[arg(long)]
     only_agreed: bool,
-    /// Whether this is only a quick test that everything works, and not a measurement.
+    /// Without this flag, the run is only a quick test that everything works.
+    #[arg(long = "bench", action = clap::ArgAction::SetFalse)]
     smoke: bool,
 }
 
-fn main() -> ExitCode {
-    let args: Vec<String> = std::env::args().skip(1).collect();
+fn main() -> Result<()> {
+    let has = |flag| std::env::args().any(|argument| argument == flag);
     // Test runners call every test program with `--list`. This one has no tests to list.
-    if args.iter().any(|arg| arg == "--list") {
-        return ExitCode::SUCCESS;
+    if has("--list") {
+        return Ok(());
     }
-    match options(&args).and_then(|options| all(&options)) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            eprintln!("cluster: {error}");
-            ExitCode::FAILURE
-        }
-    }
-}
-
-fn options(args: &[String]) -> Result<Options> {
-    if !args.iter().any(|arg| arg == "--bench") {
-        return Ok(Options {
-            instances: 400,
-            changes: 6,
-            idle: Duration::from_millis(5_500),
-            writes: Duration::from_millis(200),
-            agreed_bytes: 3_200_000,
-            agreed_rounds: 1,
-            only_agreed: false,
-            smoke: true,
-        });
-    }
-    let mut options = Options {
-        instances: 100_000,
-        changes: 200,
-        idle: Duration::from_secs(30),
-        writes: Duration::from_secs(4),
-        agreed_bytes: 250_000_000,
-        agreed_rounds: 1,
-        only_agreed: false,
-        smoke: false,
-    };
-    let mut args = args.iter();
-    while let Some(arg) = args.next() {
-        let mut number = || {
-            let value = args.next().and_then(|value| value.parse::<u64>().ok());
-            value.filter(|value| *value > 0).ok_or_else(|| format!("{arg} needs a number"))
-        };
-        match arg.as_str() {
-            "--bench" => {}
-            "--instances" => options.instances = number()?,
-            "--changes" => options.changes = number()?,
-            "--seconds" => options.idle = Duration::from_secs(number()?),
-            "--megabytes" => options.agreed_bytes = number()?.saturating_mul(1_000_000),
-            "--rounds" => options.agreed_rounds = number()?,
-            "--only-agreed" => options.only_agreed = true,
-            _ => return Err(format!("unknown argument {arg}")),
-        }
-    }
-    Ok(options)
-}
-
-fn all(options: &Options) -> Result<()> {
+    let small = Options::parse_from("cluster --instances 400 --changes 6 --seconds 6 --megabytes 3".split(' '));
+    let options = &if has("--bench") { Options::parse() } else { Options { writes: small.writes / 20, ..small } };
     if options.only_agreed {
         return agreed::measure(options);
     }

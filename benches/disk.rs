@@ -18,9 +18,8 @@
     reason = "a program whose output is its purpose; what goes wrong ends it"
 )]
 
-#[allow(dead_code, reason = "tests use more of it")]
-#[path = "../tests/it/client.rs"]
-mod client;
+#[path = "common/all.rs"]
+mod common;
 #[path = "disk/instances.rs"]
 mod instances;
 #[path = "disk/load.rs"]
@@ -30,23 +29,10 @@ mod long_run;
 #[allow(dead_code, reason = "shared with rooms.rs")]
 #[path = "rooms/population.rs"]
 mod population;
-#[path = "../tests/it/server.rs"]
-#[allow(
-    dead_code,
-    clippy::expect_used,
-    clippy::indexing_slicing,
-    clippy::print_stderr,
-    reason = "it is code for tests"
-)]
-mod server;
-#[allow(dead_code, reason = "shared with cluster.rs")]
-#[path = "cluster/servers.rs"]
-mod servers;
-#[path = "../tests/it/wait.rs"]
-mod wait;
 
 use std::process::ExitCode;
 
+use common::{client, loads, server, servers, wait};
 use nacre::store::COMPACT_MIN_BYTES;
 
 #[global_allocator]

@@ -17,26 +17,15 @@
     reason = "a benchmark, whose output is its purpose"
 )]
 
-#[path = "../tests/it/client.rs"]
-#[allow(dead_code, reason = "tests use more of it")]
-mod client;
-#[path = "../tests/it/server.rs"]
-#[allow(
-    dead_code,
-    clippy::expect_used,
-    clippy::indexing_slicing,
-    clippy::print_stderr,
-    reason = "it is code for tests"
-)]
-mod server;
-#[path = "../tests/it/wait.rs"]
-mod wait;
+#[path = "common/all.rs"]
+mod common;
 
 use std::path::Path;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use client::Client;
+use common::{client, server, wait};
 use rusqlite::Connection;
 use serde_json::Value;
 use server::Server;

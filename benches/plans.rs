@@ -8,20 +8,8 @@
 
 #![allow(clippy::print_stdout, reason = "a program whose output is its purpose")]
 
-#[path = "../tests/it/client.rs"]
-#[allow(dead_code, reason = "tests use more of it")]
-mod client;
-#[path = "../tests/it/server.rs"]
-#[allow(
-    dead_code,
-    clippy::expect_used,
-    clippy::indexing_slicing,
-    clippy::print_stderr,
-    reason = "it is code for tests"
-)]
-mod server;
-#[path = "../tests/it/wait.rs"]
-mod wait;
+#[path = "common/all.rs"]
+mod common;
 
 use std::error::Error;
 use std::fs;
@@ -29,6 +17,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
+use common::{client, server, wait};
 use server::Server;
 
 type Result<T> = std::result::Result<T, Box<dyn Error>>;

@@ -17,7 +17,8 @@
 //! | `configurations` | publishes, reads and listens to configurations, and checks their texts |
 //! | `reader`, `source` | read all that a server has, in the way of its version |
 //! | [`workload`] | which requests a connection sends, and in which order |
-//! | [`generator`] | sends a workload over many connections |
+//! | [`generator`] | sends a workload over many connections; its `engine` runs all loads |
+//! | `crowd` | starts many clients that stay connected |
 //! | [`stats`] | latencies, rates and errors |
 //! | [`lists`] | compares the instance lists of a server with the changes that the server acknowledged |
 //! | [`report`] | text, JSON and HTML reports |
@@ -25,6 +26,7 @@
 pub mod bench;
 pub mod client;
 mod configurations;
+mod crowd;
 pub mod drill;
 pub mod fleet;
 pub mod fleet_connection;

@@ -6,22 +6,22 @@
 //! The client also uses a second cluster that gets no data. Its latency shows how much comes from sharing one machine.
 
 use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
 use nacre::tools::stats::median;
 
 use crate::client::Client;
-use crate::figures::percentile;
 use crate::servers::{self, Server};
-use crate::writes::short;
-use crate::{Options, Result};
+use crate::{Options, Result, loads};
 
 /// Size of the metadata of one persistent instance. Only these bytes count as data.
 const INSTANCE_BYTES: u64 = 16_000;
 const SERVICE_SIZE: u64 = 10;
-/// Pause between two ephemeral registrations.
-const PAUSE: Duration = Duration::from_millis(5);
+/// Ephemeral registrations per second in each cluster.
+const RATE: f64 = 100.0;
 /// Longest time for which a refused request is repeated.
 const PATIENCE: Duration = Duration::from_secs(120);
 const MIB: f64 = 1_048_576.0;
@@ -67,32 +67,26 @@ fn check(client: &mut Client, service: u64) -> Result<()> {
 /// Registers ephemeral instances in the loaded and the idle cluster while `work` runs, and prints their latency.
 /// Returns how long `work` took, and the p99 of the loaded cluster.
 fn phase(
-    name: &str,
+    name: &'static str,
     clusters: [SocketAddr; 2],
     work: impl FnOnce() -> Result<()> + Send,
-) -> Result<(Duration, Duration)> {
-    let (began, mut probes) = (Instant::now(), clusters.map(|address| (Client::new(address), Vec::new())));
+) -> Result<(Duration, f64)> {
+    let (began, stop) = (Instant::now(), &Arc::default());
+    // The metadata differ each time, so every registration has to be stored.
+    let step = move |client: &mut Client, number| {
+        let form = format!("serviceName=probe-{}&ip=127.0.0.1&port=1&metadata={name}%3D{number}", number % 100);
+        submit(client, "POST", "instance", &form)
+    };
     thread::scope(|scope| {
-        let working = scope.spawn(work);
-        while !working.is_finished() {
-            for (client, took) in &mut probes {
-                // The metadata differ each time, so every registration has to be stored.
-                let (number, asked) = (took.len(), Instant::now());
-                let form = format!("serviceName=probe-{}&ip=127.0.0.1&port=1&metadata={name}%3D{number}", number % 100);
-                submit(client, "POST", "instance", &form)?;
-                took.push(asked.elapsed());
-                thread::sleep(PAUSE);
-            }
-        }
-        working.join().map_err(|_| format!("the phase {name} panicked"))?
-    })?;
-    let (time, [(_, mut took), (_, mut idle)]) = (began.elapsed(), probes);
-    took.sort_unstable();
-    idle.sort_unstable();
-    let [p50, p99, slowest] = [0.5, 0.99, 1.0].map(|share| short(percentile(&took, share)));
-    print!("  {name}: {time:.1?}; {} ephemeral registrations: p50 {p50}, p99 {p99}, slowest {slowest}", took.len());
-    println!("; p99 of the idle cluster {}", short(percentile(&idle, 0.99)));
-    Ok((time, percentile(&took, 0.99)))
+        let probes = clusters.map(|at| scope.spawn(move || loads::repeat((Client::new(at), Some(RATE), stop), step)));
+        let (worked, time) = (scope.spawn(work).join(), began.elapsed());
+        stop.store(true, Ordering::Relaxed);
+        worked.map_err(|_| format!("the phase {name} panicked"))??;
+        let [loaded, idle] = probes.map(|probe| probe.join().map_err(|_| "a probe panicked")?);
+        let ((_, loaded), (_, idle)) = (loaded?, idle?);
+        println!("  {name}: {time:.1?}; ephemeral registrations: {loaded}\n    in the idle cluster: {idle}");
+        Ok((time, loaded.total().latencies.summary().p99_ms))
+    })
 }
 
 /// Reads one figure of each node from `/proc`, and divides it by `unit`. A missing figure is `NaN`.
@@ -139,7 +133,7 @@ fn run_with(bytes: u64, options: &Options) -> Result<Costs> {
         let mut client = Client::new(servers::add(&mut servers));
         insist(|| check(&mut client, services - 1))
     })?;
-    let [load_factor, join_factor] = [load_p99, join_p99].map(|p99| p99.div_duration_f64(quiet_p99));
+    let [load_factor, join_factor] = [load_p99, join_p99].map(|p99| p99 / quiet_p99);
     println!("  p99 over its quiet value: load {load_factor:.1}, join {join_factor:.1}");
     let each: Vec<f64> = written_per_byte(&servers).iter().zip(before).map(|(now, before)| now - before).collect();
     let all: f64 = each.iter().sum();
@@ -159,12 +153,12 @@ fn run_with(bytes: u64, options: &Options) -> Result<Costs> {
 
 /// Runs all rounds and prints their medians. A quick test only has the smaller run.
 pub(crate) fn measure(options: &Options) -> Result<()> {
-    let sizes = [options.agreed_bytes / 10, options.agreed_bytes];
+    let sizes = [options.megabytes * 100_000, options.megabytes * 1_000_000];
     if options.smoke {
         return run_with(sizes[0], options).map(drop);
     }
     let round = |_| Ok([run_with(sizes[0], options)?, run_with(sizes[1], options)?]);
-    let rounds: Vec<[Costs; 2]> = (0..options.agreed_rounds).map(round).collect::<Result<_>>()?;
+    let rounds: Vec<[Costs; 2]> = (0..options.rounds).map(round).collect::<Result<_>>()?;
     println!("medians of {} rounds, for {} MB and {} MB", rounds.len(), sizes[0] as f64 / 1e6, sizes[1] as f64 / 1e6);
     let print = |name: &str, figure: fn(&Costs) -> f64| {
         let small = median(rounds.iter().map(|[small, _]| figure(small)));

@@ -70,12 +70,6 @@ impl Sample {
     }
 }
 
-/// Returns a percentile of `times`, which must be sorted. For example, the `share` 0.99 stands for the 99th percentile.
-pub(crate) fn percentile(times: &[Duration], share: f64) -> Duration {
-    let index = ((times.len().saturating_sub(1)) as f64 * share).round() as usize;
-    times.get(index).copied().unwrap_or_default()
-}
-
 /// Formats a time in whole milliseconds.
 pub(crate) fn ms(time: Duration) -> String {
     format!("{:.0} ms", time.as_secs_f64() * 1e3)

@@ -2,16 +2,17 @@
 //! the recovery of a node that has lost its store.
 
 use std::fs;
-use std::sync::Mutex;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use nacre::tools::generator::Until;
+use nacre::tools::stats::{Latencies, LatencySummary};
+
 use crate::client::{Client, form};
-use crate::figures::{Sample, ms, percentile};
+use crate::figures::{Sample, ms};
 use crate::servers::{self, Server};
 use crate::wait::wait_until;
-use crate::{Options, Result};
+use crate::{Options, Result, loads};
 
 /// Number of connections that register instances.
 const LOADERS: usize = 16;
@@ -102,40 +103,15 @@ pub(crate) fn measure(shape: Shape, options: &Options) -> Result<()> {
 
 /// Registers all instances, spread over all nodes, and prints how fast that was.
 fn fill(servers: &[Server], shape: Shape) -> Result<()> {
-    let (began, before) = (Instant::now(), Sample::take(servers)?);
-    let (next, fault) = (AtomicU64::new(0), Mutex::new(None));
-    thread::scope(|scope| {
-        for (number, server) in (0..LOADERS).zip(servers.iter().cycle()) {
-            let (next, fault) = (&next, &fault);
-            scope.spawn(move || {
-                let mut client = Client::new(server.address());
-                loop {
-                    let one = next.fetch_add(1, Ordering::Relaxed);
-                    if one >= shape.all() {
-                        return;
-                    }
-                    if let Err(why) = register(&mut client, shape, one, 1) {
-                        next.store(shape.all(), Ordering::Relaxed);
-                        if let Ok(mut fault) = fault.lock() {
-                            *fault = Some(format!("connection {number}: {why}"));
-                        }
-                        return;
-                    }
-                }
-            });
-        }
-    });
-    if let Some(why) = fault.into_inner().ok().flatten() {
-        return Err(why);
-    }
-    let registered = began.elapsed();
+    let (before, query) = (Sample::take(servers)?, move |number| form(&pairs(shape, number, 1)));
+    let stats = loads::register((servers, LOADERS), (0..shape.all(), Until::Done), query)?;
     let late = wait_all(servers, shape.all())?;
     let cost = Sample::take(servers)?.since(&before);
     let each = |sum: u64| sum as f64 / shape.all() as f64;
     println!(
         "- {:.0} registrations/s through all nodes; complete on all nodes {} after the last one; {:.0} bytes between members and {:.0} us of \
          processor time per instance",
-        shape.all() as f64 / registered.as_secs_f64(),
+        stats.per_second(shape.all()),
         ms(late),
         each(cost.bytes_of(&["change", "open", "repair"])),
         each(cost.cpu_us)
@@ -149,9 +125,9 @@ fn rest(servers: &[Server], options: &Options) -> Result<Sample> {
     // Wait for two rounds of comparisons first, because the nodes may still exchange the last registrations.
     thread::sleep(if options.smoke { Duration::ZERO } else { 2 * ROUND });
     let before = Sample::take(servers)?;
-    thread::sleep(options.idle);
+    thread::sleep(Duration::from_secs(options.seconds));
     let idle = Sample::take(servers)?.since(&before);
-    let rounds = options.idle.as_secs_f64() / ROUND.as_secs_f64();
+    let rounds = options.seconds as f64 / ROUND.as_secs_f64();
     let fetched = idle.bytes_of(&["change", "open", "repair"]);
     println!(
         "- idle cluster, per comparison round of 5 s: {:.1} KiB between members, {:.1} ms of processor time; {fetched} \
@@ -168,7 +144,7 @@ fn rest(servers: &[Server], options: &Options) -> Result<Sample> {
 /// Changes one instance after the other and waits each time until all nodes show the change.
 fn change(servers: &[Server], shape: Shape, options: &Options, idle: &Sample) -> Result<()> {
     let mut clients: Vec<Client> = servers.iter().map(|server| Client::new(server.address())).collect();
-    let mut times = Vec::new();
+    let mut times = Latencies::default();
     let (began, before) = (Instant::now(), Sample::take(servers)?);
     for change in 0..options.changes {
         let number = change * 7_919 % shape.all();
@@ -183,21 +159,15 @@ fn change(servers: &[Server], shape: Shape, options: &Options, idle: &Sample) ->
                 thread::sleep(Duration::from_millis(1));
             }
         }
-        times.push(sent.elapsed());
+        times.add(sent.elapsed());
         thread::sleep(PAUSE);
     }
     let took = began.elapsed();
     let cost = Sample::take(servers)?.since(&before);
-    times.sort_unstable();
-    let idle_us = idle.cpu_us as f64 / options.idle.as_secs_f64() * took.as_secs_f64();
+    let LatencySummary { p50_ms, p90_ms, p99_ms, max_ms, .. } = times.summary();
+    let idle_us = idle.cpu_us as f64 / options.seconds as f64 * took.as_secs_f64();
     let each = |sum: f64| sum / options.changes as f64;
-    println!(
-        "- a changed instance is visible on all nodes: p50 {}, p90 {}, p99 {}, max {}",
-        ms(percentile(&times, 0.5)),
-        ms(percentile(&times, 0.9)),
-        ms(percentile(&times, 0.99)),
-        ms(percentile(&times, 1.0))
-    );
+    println!("- ms until all nodes show a change: p50 {p50_ms:.0}, p90 {p90_ms:.0}, p99 {p99_ms:.0}, max {max_ms:.0}");
     println!(
         "  each change costs {:.0} bytes of replication, {:.0} bytes of forwarding and repairs, and {:.2} ms of processor \
          time (including the polls of this program)",

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeSet, VecDeque};
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::thread::sleep;
@@ -11,12 +12,13 @@ use serde_json::Value;
 
 use crate::Result;
 use crate::client::{Answer, Client};
+use crate::loads::repeat;
 
 const SMALLEST_TEXT: usize = 200;
 const KEYS: usize = 4;
 /// This many instances are registered at a time, out of this many addresses.
 const INSTANCES: (usize, usize) = (100, 5_000);
-const CHURN_PAUSE: Duration = Duration::from_millis(5);
+const CHURN_RATE: f64 = 150.0;
 /// A request that fails for this long ends the run.
 const PATIENCE: Duration = Duration::from_secs(180);
 
@@ -24,7 +26,7 @@ const PATIENCE: Duration = Duration::from_secs(180);
 #[derive(Default)]
 pub(crate) struct Load {
     pub(crate) addresses: Vec<SocketAddr>,
-    pub(crate) is_over: AtomicBool,
+    pub(crate) is_over: Arc<AtomicBool>,
     /// This is odd from a kill until the node has caught up.
     pub(crate) disturbances: AtomicUsize,
     pub(crate) published_bytes: AtomicUsize,
@@ -88,47 +90,43 @@ impl<'l> Caller<'l> {
 impl Load {
     /// Updates a few keys with texts that can't be compressed, and reads each before it is replaced. Every order of
     /// magnitude up to `largest` bytes is equally likely.
-    pub(crate) fn publish(&self, publisher: u64, largest: usize) -> Result<()> {
-        let (mut random, mut caller) = (fastrand::Rng::with_seed(publisher), Caller::new(self));
+    pub(crate) fn publish(&'static self, publisher: u64, largest: usize) -> Result<()> {
+        let mut random = fastrand::Rng::with_seed(publisher);
         let noise: Vec<u8> = std::iter::repeat_with(|| random.alphanumeric() as u8).take(2 * largest).collect();
-        let target = |key: usize| format!("/nacos/v1/cs/configs?group=G&dataId=text-{publisher}-{key}");
-        let mut texts: [&[u8]; KEYS] = [&[]; KEYS];
-        for key in (0..KEYS).cycle().take_while(|_| !self.is_over.load(Relaxed)) {
-            if !texts[key].is_empty() {
-                caller.expect(&target(key), 1, |answer| answer.body == texts[key])?;
+        let target = move |key: usize| format!("/nacos/v1/cs/configs?group=G&dataId=text-{publisher}-{key}");
+        let state = (Caller::new(self), vec![Vec::new(); KEYS]);
+        let ((mut caller, texts), _) = repeat((state, None, &self.is_over), move |(caller, texts), number| {
+            let (target, text) = (target(number % KEYS), &mut texts[number % KEYS]);
+            if !text.is_empty() {
+                caller.expect(&target, 1, |answer| answer.body == *text)?;
             }
             let bytes = SMALLEST_TEXT as f64 * (largest as f64 / SMALLEST_TEXT as f64).powf(random.f64() * 1.02);
-            texts[key] = &noise[random.usize(..largest)..][..largest.min(bytes as usize)];
-            caller.change("POST", &target(key), &[b"content=", texts[key]].concat())?;
-            self.published_bytes.fetch_add(texts[key].len(), Relaxed);
-        }
-        let mut published = texts.iter().enumerate().filter(|(_, text)| !text.is_empty());
-        published
-            .try_for_each(|(key, text)| caller.expect(&target(key), self.addresses.len(), |read| read.body == *text))
+            *text = noise[random.usize(..largest)..][..largest.min(bytes as usize)].to_vec();
+            caller.change("POST", &target, &[b"content=", &text[..]].concat())?;
+            self.published_bytes.fetch_add(text.len(), Relaxed);
+            Ok(())
+        })?;
+        let mut sent = texts.iter().enumerate().filter(|(_, text)| !text.is_empty());
+        sent.try_for_each(|(key, text)| caller.expect(&target(key), self.addresses.len(), |read| read.body == *text))
     }
 
     /// Registers new instances and removes the oldest ones, and at last compares the list of every node.
-    pub(crate) fn churn(&self, is_ephemeral: bool) -> Result<()> {
-        let (mut caller, mut registered) = (Caller::new(self), VecDeque::new());
+    pub(crate) fn churn(&'static self, is_ephemeral: bool) -> Result<()> {
         let service = format!("serviceName=churn-{is_ephemeral}");
         // The instances send no beats.
         let metadata =
             format!("preserved.heart.beat.timeout=999000,preserved.ip.delete.timeout=999000,a={}", "x".repeat(500));
-        let target =
-            |port| format!("/nacos/v1/ns/instance?{service}&ephemeral={is_ephemeral}&ip=127.9.0.1&port={port}");
-        for port in (1..=INSTANCES.1 as u64).cycle().take_while(|_| !self.is_over.load(Relaxed)) {
-            caller.change(
-                "POST",
-                &target(port),
-                format!("metadata={}", crate::client::encode(&metadata)).as_bytes(),
-            )?;
-            self.registrations.fetch_add(1, Relaxed);
+        let body = format!("metadata={}", crate::client::encode(&metadata));
+        let target = format!("/nacos/v1/ns/instance?{service}&ephemeral={is_ephemeral}&ip=127.9.0.1&port=");
+        let load = ((Caller::new(self), VecDeque::new()), Some(CHURN_RATE), &self.is_over);
+        let ((mut caller, registered), stats) = repeat(load, move |(caller, registered), number| {
+            let port = (number % INSTANCES.1 + 1) as u64;
+            caller.change("POST", &format!("{target}{port}"), body.as_bytes())?;
             registered.push_back(port);
-            if registered.len() > INSTANCES.0 {
-                caller.change("DELETE", &target(registered.pop_front().unwrap()), &[])?;
-            }
-            sleep(CHURN_PAUSE);
-        }
+            let oldest = (registered.len() > INSTANCES.0).then(|| registered.pop_front()).flatten();
+            oldest.map_or(Ok(()), |port| caller.change("DELETE", &format!("{target}{port}"), &[]))
+        })?;
+        self.registrations.fetch_add(stats.total().good as usize, Relaxed);
         let wanted: BTreeSet<u64> = registered.into_iter().collect();
         caller.expect(&format!("/nacos/v1/ns/instance/list?{service}"), self.addresses.len(), |answer| {
             let list: Value = serde_json::from_slice(&answer.body).unwrap_or_default();

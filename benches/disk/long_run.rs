@@ -81,7 +81,8 @@ pub(crate) fn measure(size: &Size) -> Result<()> {
             }
         };
     servers::start_all(&mut nodes);
-    let load = &Load { addresses: nodes.iter().map(Server::address).collect(), ..Load::default() };
+    let load =
+        &*Box::leak(Box::new(Load { addresses: nodes.iter().map(Server::address).collect(), ..Load::default() }));
     let (began, largest) = (Instant::now(), LARGEST_TEXT.min(size.disk_bytes / 128));
     let quarters = scope(|scope| {
         let publishers = [1, 2].map(|publisher| scope.spawn(move || load.publish(publisher, largest)));

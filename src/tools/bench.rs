@@ -36,9 +36,9 @@ use tokio::runtime::Runtime;
 
 use self::server::Server;
 use super::fleet::{Fleet, MAX_INSTANCES};
-use super::generator::{Generator, Load, Settings, Until};
+use super::generator::{Generator, Load, Pace, Settings, Until};
 use super::lists::{Verification, verify};
-use super::report::{Progress, Report, Section, grouped};
+use super::report::{Progress, Report, Section};
 use super::stats::{LatencySummary, LoadStats};
 use super::workload::Workload;
 use super::{Verdict, allow_connections, cores, stop_on_signal};
@@ -114,6 +114,11 @@ fn client_counts(flags: &BenchFlags, given: &[u32]) -> Result<Vec<u32>> {
     }
 }
 
+/// Returns the number of threads for the clients, which get half of the processor cores.
+fn threads() -> u32 {
+    (cores() / 2).max(1)
+}
+
 /// Describes instances that never send heartbeats.
 fn fleet(prefix: &str, services: u32, instances: u32) -> Fleet {
     Fleet::new(services, instances, prefix, ("public", "DEFAULT_GROUP"), None)
@@ -173,10 +178,10 @@ impl Bench {
         let dir = std::path::absolute(flags.dir.as_deref().unwrap_or(Path::new("."))).map_err(setup)?;
         let folder = tempfile::Builder::new().prefix("nacre-bench-").tempdir_in(&dir);
         let folder = folder.map_err(|error| Error::Setup(format!("no folder for the data: {error}")))?;
-        let runtime = Runtime::new().map_err(setup)?;
+        let runtime = super::runtime(threads())?;
         let stop = stop_on_signal(&runtime);
-        // The gRPC connections to all nodes of a comparison are open at the same time.
-        allow_connections(flags.connections * 4);
+        // The connections to all nodes of a comparison are open at the same time.
+        allow_connections(flags.connections * 10);
         Ok(Self { flags, program, baseline, clients, progress: Progress::new(), runtime, stop, folder })
     }
 
@@ -224,6 +229,11 @@ impl Bench {
         Server::nacre(&self.program, &self.folder.path().join(name), mode)
     }
 
+    fn start_with_grpc(&self, name: &str, mode: Mode) -> Result<Server> {
+        self.check_stop()?;
+        Server::nacre_with_grpc(&self.program, &self.folder.path().join(name), mode)
+    }
+
     /// Ends a server and removes its folder `name`. Large data would take much disk space until the end of the run.
     fn discard(&self, server: Server, name: &str) {
         drop(server);
@@ -233,7 +243,8 @@ impl Bench {
 
     /// Creates a load generator for instances that never send heartbeats.
     fn generator(&self, server: &Server, prefix: &str, services: u32, instances: u32) -> Generator {
-        self.generator_for(server, fleet(prefix, services, instances), self.flags.connections.min(instances))
+        let settings = self.settings(self.flags.connections.min(instances));
+        Generator::new(&server.session, fleet(prefix, services, instances), settings, &self.stop)
     }
 
     /// Creates a load generator that has enough new instances for one measurement of registrations.
@@ -243,34 +254,34 @@ impl Bench {
         self.generator(server, "nacre-bench-temporary", self.flags.services, instances)
     }
 
-    fn generator_for(&self, server: &Server, fleet: Fleet, connections: u32) -> Generator {
-        let settings = Settings { connections, threads: (cores() / 2).max(1), timeout: TIMEOUT, seed: self.flags.seed };
-        Generator::new(&server.session, fleet, settings, &self.stop)
+    fn settings(&self, connections: u32) -> Settings {
+        Settings { connections, threads: threads(), timeout: TIMEOUT, seed: self.flags.seed }
     }
 
-    /// Sends the requests of a workload and returns the measured rates and latencies. Returns an error if any request
-    /// fails, because failed requests would distort the measurement.
-    fn run(&self, generator: &mut Generator, workload: Workload, until: Until, name: &str) -> Result<LoadStats> {
-        let stats = generator.run(Load::new(workload, until), &mut |stats| {
-            let good = stats.total().good;
-            self.progress.show(format!("{name}: {}/s", grouped(stats.per_second(good))));
-        })?;
-        self.check_stop()?;
-        match stats.faults.first() {
-            None => Ok(stats),
-            Some(fault) => Err(Error::Unavailable(format!("{name} failed: {} {}", fault.fault, fault.example))),
-        }
-    }
-
-    /// Sends requests for some time. On a busy machine, a short time can pass before the first request is sent. Then
-    /// the measurement is repeated.
-    fn run_for(&self, generator: &mut Generator, workload: Workload, time: Duration, name: &str) -> Result<LoadStats> {
+    /// Sends the requests of a workload and returns the measured rates and latencies. Fails if any request fails.
+    fn run(
+        &self,
+        generator: &mut Generator,
+        workload: Workload,
+        pace: impl Into<Pace>,
+        name: &str,
+    ) -> Result<LoadStats> {
+        let Pace { until, warm_up, rate } = pace.into();
         loop {
-            let stats = self.run(generator, workload, Until::After(time), name)?;
-            if !stats.requests.is_empty() {
-                return Ok(stats);
+            let mut show = |stats: &LoadStats| self.progress.show(format!("{name}: {stats}"));
+            let stats = generator.run(Load { workload, until, warm_up, rate }, &mut show)?;
+            self.check_stop()?;
+            // On a busy machine, a short time can pass before the first request is sent.
+            if until == Until::Done || stats.seconds() > 0.0 {
+                return stats.faultless(name);
             }
         }
+    }
+
+    /// Registers instances that never send heartbeats, and returns the generator for further requests about them.
+    fn populate(&self, server: &Server, prefix: &str, services: u32, instances: u32) -> Result<Generator> {
+        let mut generator = self.generator(server, prefix, services, instances);
+        self.run(&mut generator, Workload::RegisterAll, Until::Done, "registering instances").map(|_| generator)
     }
 
     /// Waits for some time, unless the user interrupts the run.

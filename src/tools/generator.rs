@@ -3,38 +3,29 @@
 //! A [`Generator`] sends requests about one [`Fleet`] (a set of services and instances). It remembers which changes the
 //! server acknowledged. Then [`lists::verify`](super::lists::verify) can check whether the instance lists of the server
 //! contain these changes.
-//!
-//! The connections are divided among several threads, and each thread has its own single-threaded runtime. So a request
-//! never moves between threads. This saves processor time, which matters when the generator and the server share the
-//! cores of one machine. Connections over gRPC have to outlive a load test, so they share one runtime that the generator
-//! keeps.
 
+#[doc(hidden)]
+pub mod engine;
 mod link;
 mod schedule;
 mod worker;
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
-use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use parking_lot::Mutex;
-use tokio::runtime::Runtime;
 use tokio::task::JoinSet;
 
+use self::engine::Engine;
 use self::link::{GrpcLink, Link};
+pub(super) use self::schedule::Pace;
 pub use self::schedule::Until;
-pub(super) use self::schedule::{Pace, Schedule};
-use self::worker::{AnswerChecker, Worker};
+use self::worker::Worker;
 use super::client::{Connection, Request, Session};
 use super::fleet::Fleet;
 use super::stats::LoadStats;
-use super::workload::{Expected, Script, Workload};
-use crate::config::flags::Scenario;
+use super::workload::{Expected, Workload};
 use crate::error::{Error, Result};
-
-/// Time between two reports about the progress of a load test.
-const PROGRESS_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The settings of a load generator.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -80,24 +71,17 @@ pub struct Generator {
     pub expected: Vec<Expected>,
     session: Arc<Session>,
     settings: Settings,
-    stop: Arc<AtomicBool>,
-    /// `None` if the requests are sent over HTTP.
-    grpc: Option<GrpcClients>,
-}
-
-/// The connections of a generator that uses gRPC, and the runtime that keeps them alive.
-struct GrpcClients {
-    /// The connections by their numbers. During a load test, the workers have them.
-    links: Vec<Option<Link>>,
-    runtime: Runtime,
+    /// The connections by their numbers. Those over HTTP are added by the first load test.
+    links: Vec<Link>,
+    engine: Engine,
 }
 
 impl Generator {
     /// Creates a load generator without sending any request. Setting `stop` to true ends a running load test early.
     pub fn new(session: &Arc<Session>, fleet: Fleet, settings: Settings, stop: &Arc<AtomicBool>) -> Self {
         let expected = vec![Expected::default(); fleet.instances as usize];
-        let (session, stop) = (Arc::clone(session), Arc::clone(stop));
-        Self { fleet: Arc::new(fleet), expected, session, settings, stop, grpc: None }
+        let engine = Engine::new(settings.threads.min(settings.connections), settings.timeout, stop);
+        Self { fleet: Arc::new(fleet), expected, session: Arc::clone(session), settings, links: Vec::new(), engine }
     }
 
     /// Opens the connections over gRPC, which then carry all requests. A generator that registers instances needs at
@@ -108,111 +92,40 @@ impl Generator {
     pub(super) fn over_grpc(mut self) -> Result<Self> {
         /// Number of connections that are opened at the same time.
         const AT_ONCE: u32 = 128;
-        let Settings { connections, threads, timeout, .. } = self.settings;
-        let (runtime, mut links) = (super::runtime(threads)?, Vec::new());
+        let Settings { connections, timeout, .. } = self.settings;
+        let runtime = self.engine.runtime()?;
         for first in (0..connections).step_by(AT_ONCE as usize) {
             let opening =
                 (first..connections.min(first + AT_ONCE)).map(|_| GrpcLink::open(self.session.clone(), timeout));
             for opened in runtime.block_on(async { opening.collect::<JoinSet<_>>().join_all().await }) {
                 let port = self.session.server.grpc_port;
                 let failed = |fault| Error::Unavailable(format!("port {port} can't be reached over gRPC: {fault}"));
-                links.push(Some(Link::Grpc(opened.map_err(failed)?)));
+                self.links.push(Link::Grpc(opened.map_err(failed)?));
             }
         }
-        self.grpc = Some(GrpcClients { links, runtime });
         Ok(self)
     }
 
     /// Runs a load test to its end and returns the results. `progress` regularly receives the results so far. Failed
     /// requests are not errors but part of the results.
     pub fn run(&mut self, load: Load, progress: &mut dyn FnMut(&LoadStats)) -> Result<LoadStats> {
-        let Settings { connections, threads, timeout, .. } = self.settings;
+        let connect = || Link::Http(Connection::new(&self.session, self.settings.timeout), Request::default());
+        let links = std::mem::take(&mut self.links).into_iter().chain(std::iter::repeat_with(connect));
+        let numbered = (0..self.settings.connections).zip(links);
+        let workers = numbered.map(|(number, link)| Worker::new(self, load.workload, number, link)).collect();
         let pace = Pace { until: load.until, warm_up: load.warm_up, rate: load.rate };
-        let schedule = Arc::new(Schedule::new(pace, connections, timeout, Arc::clone(&self.stop)));
-        let (mut all_stats, mut running) = (Vec::new(), Vec::new());
-        for thread in 0..threads.clamp(1, connections) {
-            let stats = Arc::new(Mutex::new(LoadStats::default()));
-            let workers: Vec<Worker> = (thread..connections)
-                .step_by(threads as usize)
-                .map(|connection| self.worker(load.workload, connection, &schedule, &stats))
-                .collect();
-            all_stats.push(stats);
-            let kept = self.grpc.as_ref().map(|grpc| grpc.runtime.handle().clone());
-            running.push(thread::spawn(move || match kept {
-                Some(runtime) => Ok(runtime.block_on(run_workers(workers))),
-                None => Ok(own_runtime()?.block_on(run_workers(workers))),
-            }));
-        }
-        let sum = || {
-            let mut sum = LoadStats::default();
-            all_stats.iter().for_each(|stats| sum.merge(&stats.lock()));
-            sum
-        };
-        let mut last_progress = Instant::now();
-        while !running.iter().all(thread::JoinHandle::is_finished) {
-            thread::sleep(Duration::from_millis(2));
-            if last_progress.elapsed() >= PROGRESS_INTERVAL {
-                last_progress = Instant::now();
-                progress(&sum());
-            }
-        }
-        for thread in running {
-            let workers: Result<_> = thread.join().map_err(|_| Error::Setup("a thread of the load panicked".into()))?;
-            for worker in workers? {
-                if let Some(kept) = self.kept_link(worker.number) {
-                    *kept = Some(worker.link);
-                }
-                for (instance, state) in worker.script.instances().zip(worker.expected) {
-                    if let Some(expected) = self.expected.get_mut(instance as usize) {
-                        *expected = state;
-                    }
+        let (workers, mut stats) = self.engine.run(workers, pace, progress)?;
+        for Worker { script, expected, link, forgotten, .. } in workers {
+            for (instance, state) in script.instances().zip(expected) {
+                if let Some(expected) = self.expected.get_mut(instance as usize) {
+                    *expected = state;
                 }
             }
+            stats.forgotten += forgotten;
+            self.links.push(link);
         }
-        Ok(sum())
+        Ok(stats)
     }
-
-    /// Returns the place of a gRPC connection between two load tests.
-    fn kept_link(&mut self, connection: u32) -> Option<&mut Option<Link>> {
-        self.grpc.as_mut()?.links.get_mut(connection as usize)
-    }
-
-    fn worker(
-        &mut self,
-        workload: Workload,
-        connection: u32,
-        schedule: &Arc<Schedule>,
-        stats: &Arc<Mutex<LoadStats>>,
-    ) -> Worker {
-        let Settings { connections, timeout, seed, .. } = self.settings;
-        let script = if self.grpc.is_some() { Script::consecutive } else { Script::new };
-        let script = script(workload, &self.fleet, connection, connections, seed);
-        let link = self.kept_link(connection).and_then(Option::take);
-        let state = |instance: u32| self.expected.get(instance as usize).copied().unwrap_or_default();
-        Worker {
-            expected: script.instances().map(state).collect(),
-            script,
-            number: connection,
-            link: link.unwrap_or_else(|| Link::Http(Connection::new(&self.session, timeout), Request::default())),
-            fleet: Arc::clone(&self.fleet),
-            schedule: Arc::clone(schedule),
-            stats: Arc::clone(stats),
-            // In the scenario `list`, all instances stay registered, so every list must contain all instances of its
-            // service.
-            checker: AnswerChecker::new(workload == Workload::Scenario(Scenario::List)),
-        }
-    }
-}
-
-/// Creates a runtime whose tasks run on the current thread.
-fn own_runtime() -> Result<Runtime> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    runtime.map_err(|error| Error::Setup(format!("a thread of the load can't start: {error}")))
-}
-
-/// Sends the requests of several connections until the load test ends.
-async fn run_workers(workers: Vec<Worker>) -> Vec<Worker> {
-    workers.into_iter().map(Worker::run).collect::<JoinSet<Worker>>().join_all().await
 }
 
 #[cfg(test)]

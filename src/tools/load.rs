@@ -170,12 +170,7 @@ impl Tool<'_> {
 
     /// Runs a load test and shows the requests per second on the terminal.
     fn run(&mut self, load: Load, name: &str) -> Result<LoadStats> {
-        let progress = &self.progress;
-        self.generator.run(load, &mut |stats| {
-            let (good, faults) = (stats.total().good, stats.fault_count());
-            let rate = grouped(stats.per_second(good));
-            progress.show(format!("{name}: {} requests, {rate}/s, {faults} faults", grouped(good as f64)));
-        })
+        self.generator.run(load, &mut |stats| self.progress.show(format!("{name}: {stats}")))
     }
 
     fn verify(&self) -> Verification {

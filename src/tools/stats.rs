@@ -7,7 +7,8 @@ use hdrhistogram::Histogram;
 use serde::Serialize;
 
 use super::fleet::RequestKind;
-use super::report::{figure, plain};
+use super::report::{figure, grouped, plain};
+use crate::error::{Error, Result};
 
 /// The longest latency that is recorded exactly: one hour.
 const MAX_LATENCY_NS: u64 = 3_600_000_000_000;
@@ -207,6 +208,22 @@ impl<K: Copy + Ord> LoadStatsOf<K> {
     /// Divides `count` by the measured time in seconds.
     pub fn per_second(&self, count: u64) -> f64 {
         count as f64 / self.seconds().max(1e-6)
+    }
+
+    /// Fails if any request of the load `name` has failed, because that would distort a benchmark.
+    #[doc(hidden)]
+    pub fn faultless(self, name: &str) -> Result<Self> {
+        let Some(FaultCountOf { fault, example, .. }) = self.faults.first() else { return Ok(self) };
+        Err(Error::Unavailable(format!("{name} failed: {fault} {example}")))
+    }
+}
+
+impl<K: Copy + Ord> std::fmt::Display for LoadStatsOf<K> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let (total, faults) = (self.total(), self.fault_count());
+        let LatencySummary { p50_ms, p99_ms, max_ms, .. } = total.latencies.summary();
+        write!(f, "{} requests, {}/s, ", grouped(total.good as f64), grouped(self.per_second(total.good)))?;
+        write!(f, "{faults} faults, p50 {p50_ms:.2} ms, p99 {p99_ms:.2} ms, max {max_ms:.2} ms")
     }
 }
 

@@ -119,6 +119,16 @@ impl Script {
         Self { first, stride: 1, ..Self::new(workload, fleet, connection, connections, seed) }
     }
 
+    /// Lets the scenario `churn` go on where an earlier load has ended, so that it registers no instance twice.
+    pub(super) fn resume(&mut self, expected: &[Expected]) {
+        let is_registered = |slot: u32| expected.get((slot % self.slots) as usize) == Some(&Expected::Registered);
+        if self.workload == Workload::Scenario(Scenario::Churn) {
+            let newest = (0..self.slots).find(|slot| is_registered(*slot) && !is_registered(slot + 1));
+            self.registered = (0..self.slots).filter(|slot| is_registered(*slot)).count() as u32;
+            self.next = newest.map_or(0, |slot| (slot + 1) % self.slots);
+        }
+    }
+
     /// Returns the numbers of the instances that this connection sends requests about.
     pub fn instances(&self) -> impl Iterator<Item = u32> + use<> {
         let (first, stride) = (self.first, self.stride);

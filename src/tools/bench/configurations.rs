@@ -14,26 +14,22 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use fastrand::Rng;
-use parking_lot::Mutex;
 use serde::Serialize;
-use tokio::runtime::Runtime;
-use tokio::task::JoinSet;
 
 use super::processor::Stopwatch;
 use super::restarts::{self, Costs, storing_mode};
 use super::server::{Server, memory_mib};
 use super::{Bench, TIMEOUT};
 use crate::error::{Error, Result};
+use crate::tools::allow_connections;
 use crate::tools::client::Session;
 use crate::tools::configurations::notifications::{self, Notifications, Plan};
-use crate::tools::configurations::{Catalog, ConfigGenerator, ConfigRequest, ConfigStats};
-use crate::tools::generator::{Pace, Settings, Until};
+use crate::tools::configurations::{Catalog, ConfigGenerator, ConfigRequest};
+use crate::tools::generator::Until;
 use crate::tools::lists::Verification;
-use crate::tools::load::subscribers::{self, Subscribers};
+use crate::tools::load::subscribers;
 use crate::tools::report::{Section, Table, figure, grouped};
 use crate::tools::stats::{LatencySummary, median};
-use crate::tools::workload::Workload;
-use crate::tools::{allow_connections, cores, runtime};
 
 const TEXT_BYTES: u32 = 1_024;
 /// A server with some number of texts is compared with one that has this many times as many instances.
@@ -110,17 +106,19 @@ impl Comparisons {
     /// Measures reads of one text and of many. The servers take turns, so that a change of the machine's speed affects
     /// all figures equally.
     pub(super) fn measure_reads(&mut self, bench: &Bench) -> Result<()> {
-        let (clients, name) = (Clients::new(bench)?, "config-read");
+        let name = "config-read";
         let bare = Server::bare(&bench.folder.path().join("config-bare"))?;
         let server = bench.start(name, storing_mode(bench))?;
-        let mut subjects = vec![(&bare, clients.generator(&bare.session, bare_catalog()), Vec::new())];
+        let mut subjects = vec![(&bare, generator(bench, &bare.session, bare_catalog()), Vec::new())];
         for count in [1, Sizes::of(bench).read_texts] {
-            subjects.push((&server, clients.publish(&server.session, count)?, Vec::new()));
+            subjects.push((&server, publish(bench, &server.session, count)?, Vec::new()));
         }
-        for round in 1..=bench.flags.rounds {
-            bench.progress.show(format!("reading configurations, round {round}"));
+        for _ in 0..bench.flags.rounds {
             for (server, generator, times) in &mut subjects {
-                times.push(clients.cpu_us_per_read(server, generator)?);
+                let (stopwatch, pace) = (Stopwatch::start(server.id()), Until::After(bench.flags.seconds).into());
+                let (stats, _) = generator.measure(ConfigRequest::Read, pace, &bench.progress)?;
+                bench.check_stop()?;
+                times.push(stopwatch.used_us() / stats.faultless("reading")?.total().good as f64);
             }
         }
         let mut medians = subjects.into_iter().map(|(_, generator, times)| (generator.catalog.count, median(times)));
@@ -167,10 +165,10 @@ impl Comparisons {
 
     /// Measures the notifications of a new server.
     fn notify(&mut self, bench: &Bench, plan: Plan, uses_grpc: bool) -> Result<Notifications> {
-        let (clients, name) = (Clients::new(bench)?, "config-listeners");
-        let (server, grpc) = start_with_grpc(bench, name)?;
-        let generator = clients.publish(if uses_grpc { &grpc } else { &server.session }, 1)?;
-        let found = clients.runtime.block_on(notifications::measure(&generator, plan, &bench.progress))?;
+        let name = "config-listeners";
+        let server = bench.start_with_grpc(name, storing_mode(bench))?;
+        let generator = publish(bench, &if uses_grpc { server.grpc_session() } else { server.session.clone() }, 1)?;
+        let found = bench.runtime.block_on(notifications::measure(&generator, plan, &bench.progress))?;
         bench.check_stop()?;
         if !found.is_good() {
             self.faults.extend(found.remarks());
@@ -212,14 +210,14 @@ impl Comparisons {
 
     /// Publishes `count` texts on a new server and restarts it. Also returns its memory in MiB before the restarts.
     fn restart_with_texts(&mut self, bench: &Bench, count: u32) -> Result<(f64, Costs)> {
-        let (clients, name) = (Clients::new(bench)?, "config-scale");
+        let name = "config-scale";
         let mut server = bench.start(name, storing_mode(bench))?;
-        let mut generator = clients.publish(&server.session, count)?;
+        let mut generator = publish(bench, &server.session, count)?;
         std::thread::sleep(bench.flags.rest);
         let published_mib = memory_mib(server.id());
         let costs = restarts::restart(bench, &mut server, name)?;
         generator.session = Arc::clone(&server.session);
-        let verification = clients.runtime.block_on(generator.verify(Duration::ZERO));
+        let verification = bench.runtime.block_on(generator.verify(Duration::ZERO));
         if !verification.is_good() {
             self.faults.push(verification.sentence());
         }
@@ -262,75 +260,27 @@ pub(super) fn bare_catalog() -> Catalog {
     catalog
 }
 
-/// Starts nacre with its data in the folder `name`. Also returns a session that uses gRPC.
-fn start_with_grpc(bench: &Bench, name: &str) -> Result<(Server, Arc<Session>)> {
-    bench.check_stop()?;
-    let server = Server::nacre_with_grpc(&bench.program, &bench.folder.path().join(name), storing_mode(bench))?;
-    let session = server.grpc_session();
-    Ok((server, session))
-}
-
 /// Measures how soon the subscribers of a service learn of a new or a removed instance.
 fn notify_subscribers(bench: &Bench, sizes: Sizes) -> Result<subscribers::Notifications> {
-    let (Clients { runtime, .. }, name) = (Clients::new(bench)?, "config-subscribers");
-    let (server, session) = start_with_grpc(bench, name)?;
-    let mut generator = bench.generator(&server, "nacre-bench-subscribed", 1, bench.flags.instances);
-    bench.run(&mut generator, Workload::RegisterAll, Until::Done, "registering instances")?;
-    let (mut running, mut rng, began) = (JoinSet::new(), Rng::with_seed(bench.flags.seed), Instant::now());
-    let mut subscribers =
-        Subscribers::start(sizes.clients, (&session, &generator.fleet), &mut rng, (&mut running, runtime.handle()));
-    while subscribers.changes() < sizes.changes {
-        bench.progress.show(format!("{} changes for the subscribers of a service", subscribers.changes()));
-        bench.check_stop()?;
-        if began.elapsed() > SUBSCRIBERS_PATIENCE {
-            return Err(Error::Unavailable(format!("{} clients can't subscribe at once", sizes.clients)));
-        }
-        std::thread::sleep(Duration::from_millis(20));
-        runtime.block_on(subscribers.change());
-    }
-    let found = runtime.block_on(subscribers.finish());
-    runtime.block_on(running.shutdown());
-    bench.discard(server, name);
-    Ok(found)
+    let server = bench.start_with_grpc("config-subscribers", storing_mode(bench))?;
+    let fleet = bench.populate(&server, "nacre-bench-subscribed", 1, bench.flags.instances)?.fleet;
+    let (session, mut rng, began) = (server.grpc_session(), Rng::with_seed(bench.flags.seed), Instant::now());
+    let goes_on = |done| done < sizes.changes && bench.check_stop().is_ok() && began.elapsed() < SUBSCRIBERS_PATIENCE;
+    let measuring = subscribers::measure(sizes.clients, (&session, &fleet), &mut rng, &bench.progress, goes_on);
+    let found = Some(bench.runtime.block_on(measuring)).filter(|found| found.changes == sizes.changes);
+    bench.check_stop()?;
+    found.ok_or_else(|| Error::Unavailable(format!("{} clients can't subscribe at once", sizes.clients)))
 }
 
-/// The clients of one measurement. Like those of the other parts, they get half of the processor cores.
-struct Clients<'a> {
-    bench: &'a Bench,
-    settings: Settings,
-    runtime: Runtime,
+fn generator(bench: &Bench, session: &Arc<Session>, catalog: Catalog) -> ConfigGenerator {
+    let (session, stop) = (Arc::clone(session), Arc::clone(&bench.stop));
+    ConfigGenerator { session, catalog: Arc::new(catalog), settings: bench.settings(bench.flags.connections), stop }
 }
 
-impl<'a> Clients<'a> {
-    fn new(bench: &'a Bench) -> Result<Self> {
-        let (flags, threads) = (&bench.flags, (cores() / 2).max(1));
-        let settings = Settings { connections: flags.connections, threads, timeout: TIMEOUT, seed: flags.seed };
-        Ok(Self { bench, settings, runtime: runtime(threads)? })
-    }
-
-    fn generator(&self, session: &Arc<Session>, catalog: Catalog) -> ConfigGenerator {
-        let (session, stop) = (Arc::clone(session), Arc::clone(&self.bench.stop));
-        ConfigGenerator { session, catalog: Arc::new(catalog), settings: self.settings, stop }
-    }
-
-    /// Publishes `count` configurations, and returns the generator for further requests about them.
-    fn publish(&self, session: &Arc<Session>, count: u32) -> Result<ConfigGenerator> {
-        self.bench.progress.show(format!("publishing {} configurations", grouped(count.into())));
-        let generator = self.generator(session, catalog(count));
-        self.runtime.block_on(generator.publish_all())?;
-        self.bench.check_stop().map(|()| generator)
-    }
-
-    /// Reads texts for the time of one measurement. Returns the server's processor time per read in microseconds.
-    fn cpu_us_per_read(&self, server: &Server, generator: &ConfigGenerator) -> Result<f64> {
-        let pace = Pace { until: Until::After(self.bench.flags.seconds), warm_up: Duration::ZERO, rate: None };
-        let (stats, stopwatch) = (Arc::new(Mutex::new(ConfigStats::default())), Stopwatch::start(server.id()));
-        self.runtime.block_on(generator.measure(ConfigRequest::Read, pace, &stats));
-        let (stats, used_us) = (stats.lock(), stopwatch.used_us());
-        self.bench.check_stop()?;
-        match stats.faults.first() {
-            None => Ok(used_us / stats.total().good as f64),
-            Some(fault) => Err(Error::Unavailable(format!("reading failed: {} {}", fault.fault, fault.example))),
-        }
-    }
+/// Publishes `count` configurations, and returns the generator for further requests about them.
+fn publish(bench: &Bench, session: &Arc<Session>, count: u32) -> Result<ConfigGenerator> {
+    bench.progress.show(format!("publishing {} configurations", grouped(count.into())));
+    let generator = generator(bench, session, catalog(count));
+    bench.runtime.block_on(generator.publish_all())?;
+    bench.check_stop().map(|()| generator)
 }

@@ -1,19 +1,19 @@
 //! Measures a service with many instances: how long it takes to register one more instance, and how fast clients can
 //! read the instance list.
 
-use std::time::Instant;
-
 use serde::Serialize;
 
 use super::server::Server;
 use super::{Bench, TIMEOUT};
 use crate::config::flags::Scenario;
-use crate::error::{Error, Result};
+use crate::error::Result;
 use crate::tools::client::{Connection, Request};
-use crate::tools::fleet::{Fleet, RequestKind};
-use crate::tools::generator::{Generator, Until};
+use crate::tools::fleet::Fleet;
+use crate::tools::fleet::RequestKind::{Deregister, Register};
+use crate::tools::generator::Until;
+use crate::tools::generator::engine::{Calls, Engine};
 use crate::tools::report::{Section, Table, figure, grouped};
-use crate::tools::stats::{Latencies, LatencySummary};
+use crate::tools::stats::LatencySummary;
 use crate::tools::workload::Workload;
 
 /// Number of instances in a small service. The benchmark compares how long a registration takes in a small service and
@@ -47,12 +47,8 @@ pub(super) fn measure(bench: &Bench) -> Result<LargeService> {
     let mut result = LargeService { instances, registrations: Vec::new(), lists_per_s: 0.0, list_gb_per_s: 0.0 };
     for mode in &bench.flags.modes {
         let server = bench.start(&format!("large-{}", mode.name()), *mode)?;
-        let register = |prefix: &str, instances| -> Result<Generator> {
-            let mut generator = bench.generator(&server, prefix, 1, instances);
-            bench.run(&mut generator, Workload::RegisterAll, Until::Done, "registering the instances of a service")?;
-            Ok(generator)
-        };
-        let (mut large, small) = (register("nacre-bench-large", instances)?, register("nacre-bench-small", SMALL)?);
+        let mut large = bench.populate(&server, "nacre-bench-large", 1, instances)?;
+        let small = bench.populate(&server, "nacre-bench-small", 1, SMALL)?;
         // Measure list requests in the first durability mode only. The mode makes no difference to them, because the
         // server reads instance lists from memory.
         if result.registrations.is_empty() {
@@ -62,8 +58,7 @@ pub(super) fn measure(bench: &Bench) -> Result<LargeService> {
             result.list_gb_per_s = stats.per_second(stats.total().body_bytes) / 1e9;
         }
         bench.progress.show(format!("registering one more instance, {}", mode.name()));
-        let measured = bench.runtime.block_on(register_in_turn(bench, &server, [&large.fleet, &small.fleet]));
-        let [large, small] = measured?.map(|latencies| latencies.summary());
+        let [large, small] = register_in_turn(bench, &server, [&large.fleet, &small.fleet])?;
         result.registrations.push(Registrations { mode: mode.name(), large, small });
     }
     Ok(result)
@@ -71,28 +66,18 @@ pub(super) fn measure(bench: &Bench) -> Result<LargeService> {
 
 /// Measures how long a registration takes in each of two services. For this purpose, an additional instance is
 /// registered and deregistered again and again, in both services in turn.
-async fn register_in_turn(bench: &Bench, server: &Server, fleets: [&Fleet; 2]) -> Result<[Latencies; 2]> {
-    let mut connection = Connection::new(&server.session, TIMEOUT);
-    let mut request = Request::default();
-    let mut all_latencies = [Latencies::default(), Latencies::default()];
-    let end = Instant::now() + bench.flags.seconds;
-    while Instant::now() < end {
-        bench.check_stop()?;
-        for (fleet, latencies) in fleets.iter().zip(&mut all_latencies) {
-            for kind in [RequestKind::Register, RequestKind::Deregister] {
-                fleet.write_request(kind, fleet.instances, &mut request);
-                let sent = Instant::now();
-                let answer = connection.send(&request).await;
-                if !answer.is_ok_and(|answer| answer.status == 200) {
-                    return Err(Error::Unavailable(format!("one more instance can't be registered: {answer:?}")));
-                }
-                if kind == RequestKind::Register {
-                    latencies.add(sent.elapsed());
-                }
-            }
-        }
-    }
-    Ok(all_latencies)
+fn register_in_turn(bench: &Bench, server: &Server, fleets: [&Fleet; 2]) -> Result<[LatencySummary; 2]> {
+    let request = |fleet: &Fleet, kind| {
+        let mut request = Request::default();
+        fleet.write_request(kind, fleet.instances, &mut request);
+        ((fleet.instances, kind), request)
+    };
+    let turn = fleets.map(|fleet| [request(fleet, Register), request(fleet, Deregister)]).concat();
+    let calls = vec![Calls::new(Connection::new(&server.session, TIMEOUT), turn.into_iter().cycle())];
+    let (_, stats) =
+        Engine::new(1, TIMEOUT, &bench.stop).run(calls, Until::After(bench.flags.seconds).into(), |_| {})?;
+    let mut kinds = bench.check_stop().and(stats.faultless("registering one more instance"))?.requests;
+    Ok(fleets.map(|fleet| kinds.entry((fleet.instances, Register)).or_default().latencies.summary()))
 }
 
 impl LargeService {

@@ -97,7 +97,12 @@ fn compare(
     let (services, prefix) = (bench.flags.services.min(MAX_SERVICES), format!("nacre-bench-{protocol}-{clients}"));
     let mut subjects = Vec::new();
     for (mode, server) in nodes {
-        let generator = bench.generator_for(server, super::fleet(&prefix, services, services * clients), clients);
+        let generator = Generator::new(
+            &server.session,
+            super::fleet(&prefix, services, services * clients),
+            bench.settings(clients),
+            &bench.stop,
+        );
         let generator = if protocol == "gRPC" { generator.over_grpc()? } else { generator };
         subjects.push(Subject { mode: *mode, server, generator, rounds: Vec::new() });
     }
@@ -107,7 +112,7 @@ fn compare(
             // Without the instances of the last round, every request is a real change.
             bench.run(generator, Workload::DeregisterAll, Until::Done, &name)?;
             let (stopwatch, time) = (Stopwatch::start(server.id()), bench.flags.seconds / TIME_DIVISOR);
-            let stats = bench.run_for(generator, Workload::Scenario(Scenario::Churn), time, &name)?;
+            let stats = bench.run(generator, Workload::Scenario(Scenario::Churn), Until::After(time), &name)?;
             let (used_us, total) = (stopwatch.used_us(), stats.total());
             let (rate, latency) = (stats.per_second(total.good), total.latencies.summary());
             rounds.push(Round { rate, latency, cpu_us: used_us / total.good as f64 });

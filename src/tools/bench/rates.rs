@@ -167,8 +167,7 @@ impl Subject {
         let flags = &bench.flags;
         let temporary = bench.temporary_generator(&server);
         let instances = flags.services * flags.instances;
-        let mut permanent = bench.generator(&server, "nacre-bench-permanent", flags.services, instances);
-        bench.run(&mut permanent, Workload::RegisterAll, Until::Done, "registering permanent instances")?;
+        let permanent = bench.populate(&server, "nacre-bench-permanent", flags.services, instances)?;
         Ok(Self { mode, server, permanent, temporary, measurements: Vec::new() })
     }
 

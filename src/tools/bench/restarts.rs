@@ -10,12 +10,10 @@ use super::machine::disk_bytes;
 use super::server::{Server, memory_mib};
 use crate::config::flags::Mode;
 use crate::error::{Error, Result};
-use crate::tools::generator::Until;
 use crate::tools::lists::Verification;
 use crate::tools::report::chart::bar_chart;
 use crate::tools::report::{Section, Table, figure, grouped};
 use crate::tools::stats::median;
-use crate::tools::workload::Workload;
 
 const INSTANCES_PER_SERVICE: u32 = 10;
 
@@ -72,8 +70,7 @@ pub(super) fn measure_size(bench: &Bench, instances: u32, verification: &mut Ver
     let (mode, name) = (storing_mode(bench), format!("restarts-{instances}"));
     let mut server = bench.start(&name, mode)?;
     let services = instances.div_ceil(INSTANCES_PER_SERVICE);
-    let mut generator = bench.generator(&server, "nacre-bench-restarts", services, instances);
-    bench.run(&mut generator, Workload::RegisterAll, Until::Done, "registering instances")?;
+    let generator = bench.populate(&server, "nacre-bench-restarts", services, instances)?;
     let costs = restart(bench, &mut server, &name)?;
     // The restarted server must still have everything that it acknowledged before it was killed.
     verification.add(bench.verify(&server, &generator));

@@ -1,6 +1,5 @@
 //! Sends requests about configurations, over `/v1/cs` like the Java client 1.4 or over gRPC like the Java client 2.5.
 
-use std::fmt;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -12,6 +11,7 @@ use tokio::sync::mpsc;
 
 use super::{Catalog, Reading};
 use crate::tools::client::{Answer, Connection, Fault, GrpcConnection, GrpcFault, Request, Session, encoded};
+use crate::tools::generator::engine::Failure;
 
 const PATH: &str = "/v1/cs/configs";
 /// How long the server may hold a long poll back.
@@ -23,49 +23,6 @@ const NO_HOLD_HEADERS: &str = "Long-Pulling-Timeout: 30000\r\nLong-Pulling-Timeo
 const RECHECK_INTERVAL: Duration = Duration::from_secs(180);
 /// The error code of gRPC for a configuration that doesn't exist.
 const CODE_NOT_FOUND: i64 = 300;
-
-/// The reason why a request has failed.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::tools) enum Failure {
-    /// The answer did not arrive in time. The server may still carry out the request.
-    Timeout,
-    /// The connection could not be opened, or it has ended.
-    NoAnswer(String),
-    /// The server has answered with an error, such as `status 500`, and with this explanation.
-    Refused(String, String),
-}
-
-impl fmt::Display for Failure {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Timeout => f.write_str("timeout"),
-            Self::NoAnswer(why) => f.write_str(why),
-            Self::Refused(error, explanation) => write!(f, "{error} {:.200}", explanation.trim_end()),
-        }
-    }
-}
-
-impl From<Fault> for Failure {
-    fn from(fault: Fault) -> Self {
-        if fault == Fault::Timeout { Self::Timeout } else { Self::NoAnswer(fault.to_string()) }
-    }
-}
-
-impl From<GrpcFault> for Failure {
-    fn from(fault: GrpcFault) -> Self {
-        match fault {
-            GrpcFault::NoAnswer(why) if why == "timeout" => Self::Timeout,
-            GrpcFault::NoAnswer(why) => Self::NoAnswer(why),
-            GrpcFault::Refused { code, message } => Self::Refused(format!("error {code}"), message),
-        }
-    }
-}
-
-impl From<Answer<'_>> for Failure {
-    fn from(answer: Answer<'_>) -> Self {
-        Self::Refused(format!("status {}", answer.status), String::from_utf8_lossy(answer.body).into_owned())
-    }
-}
 
 #[derive(Deserialize)]
 struct QueryAnswer {

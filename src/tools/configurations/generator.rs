@@ -1,29 +1,23 @@
 //! Sends requests about configurations over many connections, and verifies that the server has the acknowledged texts.
 
-use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use fastrand::Rng;
-use parking_lot::Mutex;
 use serde::Serialize;
-use tokio::task::JoinSet;
 
-use super::client::Failure;
 use super::{Catalog, ConfigClient, Wrong};
 use crate::error::{Error, Result};
 use crate::tools::client::Session;
-use crate::tools::generator::{Pace, Schedule, Settings};
-use crate::tools::report::grouped;
+use crate::tools::generator::engine::{Engine, Failure, PAUSE, Work, drive};
+use crate::tools::generator::{Pace, Settings, Until};
+use crate::tools::report::{Progress, grouped};
 use crate::tools::stats::LoadStatsOf;
 
 /// Number of times that a publication or removal outside the measurement is tried. The embedded database of Nacos
 /// refuses some publications when many clients publish at once.
 const ATTEMPTS: u32 = 5;
-/// Pause before failed requests are repeated, and after a lost connection. Without it, the generator would use a whole
-/// processor core while the server is down.
-const PAUSE: Duration = Duration::from_millis(20);
 /// Maximum number of wrong texts that a report names.
 const MAX_EXAMPLES: usize = 5;
 
@@ -49,22 +43,6 @@ impl ConfigRequest {
 
 /// The results of all requests of a load test with configurations.
 pub(in crate::tools) type ConfigStats = LoadStatsOf<ConfigRequest>;
-
-/// The reason why a request doesn't count as good.
-#[derive(Debug, Clone, PartialEq, Eq)]
-enum Problem {
-    Wrong(Wrong),
-    Failed(Failure),
-}
-
-impl fmt::Display for Problem {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Wrong(wrong) => f.write_str(wrong.name()),
-            Self::Failed(failure) => failure.fmt(f),
-        }
-    }
-}
 
 /// The result of comparing the texts of a server with those that it has acknowledged.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
@@ -106,7 +84,7 @@ impl TextVerification {
     }
 }
 
-/// Sends requests about the configurations of a catalog. The connections are tasks of the current runtime.
+/// Sends requests about the configurations of a catalog.
 #[derive(Clone)]
 pub(in crate::tools) struct ConfigGenerator {
     pub(in crate::tools) session: Arc<Session>,
@@ -126,74 +104,38 @@ impl ConfigGenerator {
         self.stop.load(Ordering::Relaxed)
     }
 
-    /// Sends requests of one type and adds their results to `stats`. Returns the number of wrong texts among the
-    /// answers, including those of the warm-up.
-    ///
-    /// Reads go to random keys, which must have been published and verified. For publications, each connection has keys
-    /// of its own and takes them in turn.
-    pub(in crate::tools) async fn measure(
+    /// Sends requests of one type. Also returns the number of wrong texts among the answers, including those of the
+    /// warm-up.
+    pub(in crate::tools) fn measure(
         &self,
         kind: ConfigRequest,
         pace: Pace,
-        stats: &Arc<Mutex<ConfigStats>>,
-    ) -> u64 {
-        let Settings { mut connections, timeout, .. } = self.settings;
-        if kind != ConfigRequest::Read {
-            connections = connections.min(self.catalog.count);
-        }
-        let schedule = Schedule::new(pace, connections, timeout, Arc::clone(&self.stop));
-        let run = Arc::new(Run { kind, connections, schedule, stats: Arc::clone(stats), wrong: AtomicU64::new(0) });
-        let mut workers = JoinSet::new();
-        for number in 0..connections {
-            let (generator, run) = (self.clone(), Arc::clone(&run));
-            workers.spawn(async move { generator.work(&run, number).await });
-        }
-        workers.join_all().await;
-        run.wrong.load(Ordering::Relaxed)
+        line: &Progress,
+    ) -> Result<(ConfigStats, u64)> {
+        let mut engine = Engine::new(self.settings.threads, self.settings.timeout, &self.stop);
+        let (workers, stats) =
+            engine.run(self.workers(kind), pace, |stats| line.show(format!("{}: {stats}", kind.name())))?;
+        Ok((stats, workers.iter().map(|worker| worker.wrong).sum()))
     }
 
-    /// Sends the requests of the connection `number` until the measurement ends.
-    async fn work(&self, run: &Run, number: u32) {
-        let (mut client, count) = (self.client(), self.catalog.count);
-        let mut rng = Rng::with_seed(self.settings.seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) ^ u64::from(number));
-        let mut own_keys = (number..count).step_by(run.connections as usize).cycle();
-        for index in 0.. {
-            let Some(turn) = run.schedule.turn(number, index).await else { return };
-            if turn.is_overdue {
-                run.stats.lock().add_fault(run.kind, "not sent in time", Some(turn.start.elapsed()), b"");
-                continue;
-            }
-            let key = if run.kind == ConfigRequest::Read { Some(rng.u32(..count)) } else { own_keys.next() };
-            let Some(key) = key else { return };
-            let sent = Instant::now();
-            let outcome = self.exchange(&mut client, run.kind, key).await;
-            let end = Instant::now();
-            if turn.counts {
-                let mut stats = run.stats.lock();
-                stats.send_delays.add(sent.saturating_duration_since(turn.start));
-                stats.extend_span(run.schedule.elapsed(turn.start), run.schedule.elapsed(end));
-                count_outcome(&mut stats, run.kind, end.saturating_duration_since(turn.start), &outcome);
-            }
-            match outcome {
-                Err(Problem::Wrong(_)) => _ = run.wrong.fetch_add(1, Ordering::Relaxed),
-                Err(Problem::Failed(Failure::NoAnswer(_))) => tokio::time::sleep(PAUSE).await,
-                Ok(_) | Err(Problem::Failed(_)) => {}
-            }
-        }
-    }
-
-    /// Sends one request and checks the answer. Returns the size of the text that was sent or received.
-    async fn exchange(&self, client: &mut ConfigClient, kind: ConfigRequest, key: u32) -> Result<usize, Problem> {
+    /// Returns the connections of an endless load. Reads go to random keys, which must have been published and verified.
+    /// For publications, each connection has keys of its own and takes them in turn.
+    pub(in crate::tools) fn workers(&self, kind: ConfigRequest) -> Vec<Worker> {
+        let (Settings { connections, seed, .. }, count) = (self.settings, self.catalog.count);
+        let reader = |number| {
+            let mut rng = Rng::with_seed(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) ^ u64::from(number));
+            self.worker(kind, std::iter::repeat_with(move || rng.u32(..count)))
+        };
+        let writer = |number| self.worker(kind, (number..count).step_by(connections as usize).cycle());
         match kind {
-            ConfigRequest::Read => {
-                let acknowledged = self.catalog.acknowledged(key);
-                let read = client.read_with(key, |text| text.map_or(0, <[u8]>::len)).await;
-                let (reading, bytes) = read.map_err(Problem::Failed)?;
-                self.catalog.check(key, reading, acknowledged).map(|_| bytes).map_err(Problem::Wrong)
-            }
-            ConfigRequest::Publish => client.publish(key).await.map_err(Problem::Failed),
-            ConfigRequest::Remove => client.remove(key).await.map(|()| 0).map_err(Problem::Failed),
+            ConfigRequest::Read => (0..connections).map(reader).collect(),
+            ConfigRequest::Publish | ConfigRequest::Remove => (0..connections.min(count)).map(writer).collect(),
         }
+    }
+
+    fn worker(&self, kind: ConfigRequest, keys: impl Iterator<Item = u32> + Send + 'static) -> Worker {
+        let catalog = Arc::clone(&self.catalog);
+        Worker { client: self.client(), catalog, kind, keys: Box::new(keys), wrong: 0, failed: None }
     }
 
     /// Publishes the next version of every configuration.
@@ -218,7 +160,7 @@ impl ConfigGenerator {
         loop {
             let failed = self.for_each(kind, &keys).await;
             let Some((_, problem)) = failed.first() else { return Ok(()) };
-            let is_hanging = failed.len() == keys.len() && *problem == Problem::Failed(Failure::Timeout);
+            let is_hanging = failed.len() == keys.len() && *problem == Failure::Timeout;
             if attempt == ATTEMPTS || is_hanging {
                 let count = grouped(failed.len() as f64);
                 return Err(Error::Unavailable(format!("{count} configurations can't be {participle}: {problem}")));
@@ -245,11 +187,11 @@ impl ConfigGenerator {
             tokio::time::sleep(PAUSE).await;
         };
         for (key, problem) in failed {
-            match problem {
-                Problem::Wrong(Wrong::NotFound) => found.missing += 1,
-                Problem::Wrong(Wrong::Older) => found.older += 1,
-                Problem::Wrong(Wrong::Foreign) => found.foreign += 1,
-                Problem::Failed(_) => found.unread += 1,
+            match &problem {
+                Failure::Refused(name, _) if name == Wrong::NotFound.name() => found.missing += 1,
+                Failure::Refused(name, _) if name == Wrong::Older.name() => found.older += 1,
+                Failure::Refused(name, _) if name == Wrong::Foreign.name() => found.foreign += 1,
+                _ => found.unread += 1,
             }
             if found.examples.len() < MAX_EXAMPLES {
                 found.examples.push(format!("{}: {problem}", self.catalog.data_id(key)));
@@ -259,53 +201,58 @@ impl ConfigGenerator {
     }
 
     /// Sends one request for each key. Returns the keys whose requests have failed, in ascending order.
-    async fn for_each(&self, kind: ConfigRequest, keys: &[u32]) -> Vec<(u32, Problem)> {
-        let mut workers = JoinSet::new();
-        for share in keys.chunks(keys.len().div_ceil(self.settings.connections as usize).max(1)) {
-            let (generator, share) = (self.clone(), share.to_vec());
-            workers.spawn(async move { generator.in_turn(kind, share).await });
-        }
-        let mut failed = workers.join_all().await.concat();
-        failed.sort_by_key(|(key, _)| *key);
-        failed
-    }
-
-    /// Sends one request for each key over a single connection. Returns the keys whose requests have failed.
-    async fn in_turn(&self, kind: ConfigRequest, keys: Vec<u32>) -> Vec<(u32, Problem)> {
-        let (mut client, mut failed) = (self.client(), Vec::new());
-        let mut keys = keys.into_iter();
-        while let Some(key) = keys.next() {
-            if kind == ConfigRequest::Publish && self.is_stopped() {
-                break;
-            }
-            let Err(problem) = self.exchange(&mut client, kind, key).await else { continue };
-            // When the server is gone or hangs, the other requests would only fail in the same way, and maybe slowly.
-            if matches!(problem, Problem::Failed(Failure::Timeout | Failure::NoAnswer(_))) {
-                failed.extend(keys.by_ref().map(|key| (key, problem.clone())));
-            }
-            failed.push((key, problem));
-        }
-        failed
+    async fn for_each(&self, kind: ConfigRequest, keys: &[u32]) -> Vec<(u32, Failure)> {
+        let shares = keys.chunks(keys.len().div_ceil(self.settings.connections as usize).max(1)).map(<[u32]>::to_vec);
+        let workers = shares.map(|share| Worker { failed: Some(Vec::new()), ..self.worker(kind, share.into_iter()) });
+        let stop = if kind == ConfigRequest::Publish { Arc::clone(&self.stop) } else { Arc::default() };
+        let workers = drive(workers.collect(), Until::Done.into(), (self.settings.timeout, stop), Arc::default()).await;
+        workers.into_iter().flat_map(|worker| worker.failed.unwrap_or_default()).collect()
     }
 }
 
-/// What the connections of one measurement share.
-struct Run {
+/// One connection, which sends a request for each of its keys.
+pub(in crate::tools) struct Worker {
+    client: ConfigClient,
+    catalog: Arc<Catalog>,
     kind: ConfigRequest,
-    connections: u32,
-    schedule: Schedule,
-    stats: Arc<Mutex<ConfigStats>>,
+    keys: Box<dyn Iterator<Item = u32> + Send>,
     /// Number of answers with a wrong text.
-    wrong: AtomicU64,
+    wrong: u64,
+    /// The keys whose requests have failed. `None` if the keys are endless.
+    failed: Option<Vec<(u32, Failure)>>,
 }
 
-fn count_outcome(stats: &mut ConfigStats, kind: ConfigRequest, latency: Duration, outcome: &Result<usize, Problem>) {
-    match outcome {
-        Ok(bytes) => stats.add_good(kind, latency, *bytes),
-        Err(Problem::Failed(Failure::NoAnswer(why))) => stats.add_fault(kind, why, None, b""),
-        Err(Problem::Failed(Failure::Refused(error, explanation))) => {
-            stats.add_fault(kind, error, Some(latency), explanation.as_bytes());
+impl Work for Worker {
+    type Kind = ConfigRequest;
+    type Request = u32;
+
+    fn next(&mut self) -> Option<(ConfigRequest, u32)> {
+        Some((self.kind, self.keys.next()?))
+    }
+
+    async fn send(&mut self, key: u32) -> Result<usize, Failure> {
+        let outcome = match self.kind {
+            ConfigRequest::Read => self.read(key).await,
+            ConfigRequest::Publish => self.client.publish(key).await,
+            ConfigRequest::Remove => self.client.remove(key).await.map(|()| 0),
+        };
+        if let (Err(failure), Some(failed)) = (&outcome, &mut self.failed) {
+            failed.push((key, failure.clone()));
+            // When the server is gone or hangs, the other requests would only fail in the same way, and maybe slowly.
+            if matches!(failure, Failure::Timeout | Failure::NoAnswer(..)) {
+                failed.extend(self.keys.by_ref().map(|key| (key, failure.clone())));
+            }
         }
-        Err(problem) => stats.add_fault(kind, &problem.to_string(), Some(latency), b""),
+        outcome
+    }
+}
+
+impl Worker {
+    async fn read(&mut self, key: u32) -> Result<usize, Failure> {
+        let acknowledged = self.catalog.acknowledged(key);
+        let (reading, bytes) = self.client.read_with(key, |text| text.map_or(0, <[u8]>::len)).await?;
+        let Err(wrong) = self.catalog.check(key, reading, acknowledged) else { return Ok(bytes) };
+        self.wrong += 1;
+        Err(Failure::Refused(wrong.name().into(), String::new()))
     }
 }

@@ -12,8 +12,9 @@
 
 use std::time::{Duration, Instant};
 
-use super::client::{Failure, md5};
+use super::client::md5;
 use super::{ConfigClient, Reading};
+use crate::tools::generator::engine::Failure;
 
 /// After each failure in a row, the listener waits longer by this time.
 const RETRY_STEP: Duration = Duration::from_millis(100);

@@ -12,6 +12,7 @@ use tokio::task::JoinSet;
 
 use super::{Catalog, ConfigGenerator, Listener, Notice};
 use crate::error::{Error, Result};
+use crate::tools::crowd::gather;
 use crate::tools::generator::Until;
 use crate::tools::report::{Progress, Section, Table, figure, grouped};
 use crate::tools::stats::{Latencies, LatencySummary};
@@ -19,8 +20,6 @@ use crate::tools::stats::{Latencies, LatencySummary};
 const KEY: u32 = 0;
 /// Time between two looks at the listeners.
 const CHECK_INTERVAL: Duration = Duration::from_millis(5);
-/// At most this many listeners connect at the same time, so that the server's queue of new connections doesn't overflow.
-const MAX_STARTING: u32 = 200;
 /// A server doesn't confirm that it holds a long poll. So the tool waits before each publication: for this time, and
 /// for [`PAUSE_PER_LISTENER`] more with each listener.
 const PAUSE: Duration = Duration::from_millis(10);
@@ -169,7 +168,17 @@ pub(in crate::tools) async fn measure(
 ) -> Result<Notifications> {
     let awaited = (generator.catalog.acknowledged(KEY), None);
     let watched = Arc::new(Mutex::new(Watched { awaited, ..Watched::default() }));
-    let mut listeners = start_listeners(generator, plan, &watched, progress).await?;
+    let mut listeners = JoinSet::new();
+    let start = |_| {
+        let (catalog, watched, mut known) = (Arc::clone(&generator.catalog), Arc::clone(&watched), Known::default());
+        let observe = move |notice| watched.lock().add(&catalog, &mut known, notice);
+        listeners.spawn(Listener::new(generator.client(), KEY, plan.read_delay, observe).run());
+    };
+    let look = || {
+        let watched = watched.lock();
+        (watched.ready, watched.fault.clone())
+    };
+    gather((plan.listeners, "listen"), (generator.settings.timeout, &generator.stop, progress), start, look).await?;
     let (mut publisher, began) = (generator.client(), Instant::now());
     // This opens the connection, which the first publication would otherwise have to wait for.
     let _ = publisher.read(KEY).await;
@@ -220,32 +229,4 @@ pub(in crate::tools) async fn measure(
         wrong_events: watched.wrong_events,
         fault: watched.fault.clone(),
     })
-}
-
-/// Starts the listeners, and waits until all of them have the first text and listen. Gives up when no further listener
-/// has got so far within the timeout of a request.
-async fn start_listeners(
-    generator: &ConfigGenerator,
-    plan: Plan,
-    watched: &Arc<Mutex<Watched>>,
-    progress: &Progress,
-) -> Result<JoinSet<()>> {
-    let (mut listeners, mut ready, mut advanced) = (JoinSet::new(), 0, Instant::now());
-    while ready < plan.listeners && !generator.is_stopped() {
-        progress.show(format!("{} of {} clients listen", grouped(ready.into()), grouped(plan.listeners.into())));
-        while listeners.len() < plan.listeners.min(ready + MAX_STARTING) as usize {
-            let (catalog, watched, mut known) = (Arc::clone(&generator.catalog), Arc::clone(watched), Known::default());
-            let observe = move |notice| watched.lock().add(&catalog, &mut known, notice);
-            listeners.spawn(Listener::new(generator.client(), KEY, plan.read_delay, observe).run());
-        }
-        tokio::time::sleep(CHECK_INTERVAL).await;
-        let watched = watched.lock();
-        if watched.ready > ready {
-            (ready, advanced) = (watched.ready, Instant::now());
-        } else if advanced.elapsed() > generator.settings.timeout {
-            let why = watched.fault.as_deref().unwrap_or("the server doesn't confirm their texts");
-            return Err(Error::Unavailable(format!("only {ready} of {} clients can listen: {why}", plan.listeners)));
-        }
-    }
-    Ok(listeners)
 }

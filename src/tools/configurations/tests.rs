@@ -12,7 +12,7 @@ use super::*;
 use crate::tools::client::Session;
 use crate::tools::client::fake::FakeServer;
 use crate::tools::client::fake_grpc::FakeGrpcServer;
-use crate::tools::generator::{Pace, Settings, Until};
+use crate::tools::generator::{Settings, Until};
 use crate::tools::report::Progress;
 
 const LONG: Duration = Duration::from_secs(60);
@@ -119,9 +119,8 @@ async fn lost_older_and_damaged_texts_are_found() {
     assert_eq!([found.acknowledged, found.missing, found.older, found.foreign, found.unread], [5, 1, 1, 1, 1]);
     assert!(found.sentence().contains("p-00001.yaml: an older text"), "{}", found.sentence());
 
-    let (pace, stats) = (Pace { until: Until::Count(200), warm_up: Duration::ZERO, rate: None }, Arc::default());
-    let wrong = generator.measure(ConfigRequest::Read, pace, &stats).await;
-    let stats = stats.lock();
+    let measure = move || generator.measure(ConfigRequest::Read, Until::Count(200).into(), &Progress::new());
+    let (stats, wrong) = tokio::task::spawn_blocking(measure).await.unwrap().unwrap();
     let refused = stats.faults.iter().find(|fault| fault.fault == "status 503").unwrap().count;
     assert_eq!((stats.faults.len(), stats.total().good + wrong + refused), (4, 200));
 }

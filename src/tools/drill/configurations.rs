@@ -32,6 +32,7 @@ use crate::error::{Error, Result};
 use crate::tools::RunInfo;
 use crate::tools::client::Session;
 use crate::tools::configurations::{Catalog, ConfigGenerator, ConfigRequest, ConfigStats, Listener};
+use crate::tools::generator::engine::drive;
 use crate::tools::generator::{Pace, Settings, Until};
 use crate::tools::report::Progress;
 
@@ -159,9 +160,10 @@ impl Drill<'_> {
             let stop = Instant::now();
             self.server.stop(self.flags.patience).await.map(|()| stop)
         };
+        let publishers = self.generator.workers(ConfigRequest::Publish);
         let stop = tokio::select! {
             stop = stopping => stop?,
-            _ = self.generator.measure(ConfigRequest::Publish, PUBLISHING, &stats) => {
+            _ = drive(publishers, PUBLISHING, (TIMEOUT, Arc::default()), Arc::clone(&stats)) => {
                 return Err(Error::Setup("the publishers have ended before the server".into()));
             }
         };

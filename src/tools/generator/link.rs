@@ -4,12 +4,12 @@
 //! load test to the next. If one is lost, the next request opens a new one and first registers its instances again, as
 //! real clients do. Before that, it looks in the lists whether the server has forgotten them.
 
-use std::io::ErrorKind;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::engine::Failure;
 use crate::grpc::payload::Payload;
-use crate::tools::client::{Answer, Connection, Fault, GrpcConnection, GrpcFault, Request, Session};
+use crate::tools::client::{Connection, Fault, GrpcConnection, GrpcFault, Request, Session};
 use crate::tools::fleet::{Fleet, RequestKind};
 use crate::tools::fleet_connection::connect;
 use crate::tools::lists::{InstanceList, ListedInstances};
@@ -22,27 +22,8 @@ pub(super) enum Link {
     Grpc(GrpcLink),
 }
 
-/// The result of a request.
-#[derive(Clone, Copy)]
-pub(super) enum Reply<'a> {
-    /// An HTTP answer with any status.
-    Http(Answer<'a>),
-    /// The content of a gRPC answer that reports a success.
-    Grpc(&'a [u8]),
-    /// The code and the message of a gRPC answer that reports an error.
-    Refused(i64, &'a str),
-    /// There was no answer. The text has details, if there are any.
-    Missing(Fault, &'a str),
-}
-
-impl<'a> Reply<'a> {
-    pub(super) fn body(self) -> &'a [u8] {
-        match self {
-            Self::Http(Answer { body, .. }) | Self::Grpc(body) => body,
-            Self::Refused(_, text) | Self::Missing(_, text) => text.as_bytes(),
-        }
-    }
-}
+/// The content of a successful answer. Otherwise the failure, and whether the server may have received the request.
+pub(super) type Reply<'a> = Result<&'a [u8], (Failure, bool)>;
 
 impl Link {
     /// Sends the request of a step.
@@ -50,7 +31,8 @@ impl Link {
         match self {
             Self::Http(connection, request) => {
                 fleet.write_request(step.kind, step.number, request);
-                connection.send(request).await.map_or_else(|fault| Reply::Missing(fault, ""), Reply::Http)
+                let answer = connection.send(request).await.map_err(|fault| (fault.into(), fault.may_have_arrived()));
+                Failure::unless_ok(answer?).map_err(|failure| (failure, true))
             }
             Self::Grpc(link) => link.send(fleet, step).await,
         }
@@ -101,21 +83,20 @@ impl GrpcLink {
     }
 
     async fn send(&mut self, fleet: &Fleet, step: Step) -> Reply<'_> {
-        let mut fault = Fault::Unreachable(ErrorKind::NotConnected);
-        if let Some(connection) = &self.open {
-            self.last = exchange(connection, fleet, step.kind, step.number).await;
+        let Some(connection) = &self.open else {
+            let why = self.last.as_ref().err().map(ToString::to_string).unwrap_or_default();
+            return Err((Failure::NoAnswer("not connected".into(), why), false));
+        };
+        self.last = exchange(connection, fleet, step.kind, step.number).await;
+        self.last.as_ref().map(Payload::json).map_err(|fault| {
+            let failure = match fault.clone().into() {
+                Failure::NoAnswer(why, _) => Failure::NoAnswer(Fault::Closed.to_string(), why),
+                other => other,
+            };
             // After a timeout the connection stays open, because its end would remove all its instances.
-            let is_late = matches!(&self.last, Err(GrpcFault::NoAnswer(why)) if why == "timeout");
-            fault = if is_late { Fault::Timeout } else { Fault::Closed };
-            if !is_late && self.last.as_ref().is_err_and(GrpcFault::loses_connection) {
-                self.open = None;
-            }
-        }
-        match &self.last {
-            Ok(answer) => Reply::Grpc(answer.json()),
-            Err(GrpcFault::Refused { code, message }) if fault.may_have_arrived() => Reply::Refused(*code, message),
-            Err(GrpcFault::NoAnswer(why) | GrpcFault::Refused { message: why, .. }) => Reply::Missing(fault, why),
-        }
+            self.open.take_if(|_| failure != Failure::Timeout && fault.loses_connection());
+            (failure, true)
+        })
     }
 }
 

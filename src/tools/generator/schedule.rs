@@ -33,27 +33,34 @@ pub enum Until {
 
 /// How long and how fast a load test sends requests. The fields are those of a [`Load`](super::Load).
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub(in crate::tools) struct Pace {
-    pub(in crate::tools) until: Until,
-    pub(in crate::tools) warm_up: Duration,
-    pub(in crate::tools) rate: Option<f64>,
+#[doc(hidden)]
+pub struct Pace {
+    pub until: Until,
+    pub warm_up: Duration,
+    pub rate: Option<f64>,
+}
+
+impl From<Until> for Pace {
+    fn from(until: Until) -> Self {
+        Self { until, warm_up: Duration::ZERO, rate: None }
+    }
 }
 
 /// The permission for a connection to send its next request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::tools) struct Turn {
+pub(super) struct Turn {
     /// The latency of the request is measured from this time. For a late request, this is the time at which the request
     /// should have been sent.
-    pub(in crate::tools) start: Instant,
+    pub(super) start: Instant,
     /// Whether the request is counted in the results. Requests of the warm-up are not counted.
-    pub(in crate::tools) counts: bool,
+    pub(super) counts: bool,
     /// Whether the request must not be sent because it is much too late.
-    pub(in crate::tools) is_overdue: bool,
+    pub(super) is_overdue: bool,
 }
 
 /// Decides when each connection of a load test sends its requests. All connections share one schedule.
 #[derive(Debug)]
-pub(in crate::tools) struct Schedule {
+pub(super) struct Schedule {
     pace: Pace,
     /// The start of the load test.
     start: Instant,
@@ -71,7 +78,7 @@ pub(in crate::tools) struct Schedule {
 
 impl Schedule {
     /// Creates the schedule of a load test that begins now.
-    pub(in crate::tools) fn new(pace: Pace, connections: u32, timeout: Duration, stop: Arc<AtomicBool>) -> Self {
+    pub(super) fn new(pace: Pace, connections: u32, timeout: Duration, stop: Arc<AtomicBool>) -> Self {
         let start = Instant::now();
         let (connections, sent) = (u64::from(connections), AtomicU64::new(0));
         Self { pace, start, counts_from: start + pace.warm_up, connections, timeout, sent, stop }
@@ -79,7 +86,7 @@ impl Schedule {
 
     /// Waits until a connection may send its request number `index`, counted from 0. Returns `None` when the load test
     /// has ended.
-    pub(in crate::tools) async fn turn(&self, connection: u32, index: u64) -> Option<Turn> {
+    pub(super) async fn turn(&self, connection: u32, index: u64) -> Option<Turn> {
         let Some(rate) = self.pace.rate else { return self.closed_loop_turn(Instant::now()) };
         let request = u64::from(connection) + index * self.connections;
         let counted = match self.pace.until {
@@ -122,7 +129,7 @@ impl Schedule {
     }
 
     /// Returns the time from the start of the load test to `at`.
-    pub(in crate::tools) fn elapsed(&self, at: Instant) -> Duration {
+    pub(super) fn elapsed(&self, at: Instant) -> Duration {
         at.saturating_duration_since(self.start)
     }
 

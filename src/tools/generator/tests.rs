@@ -1,7 +1,11 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
+use std::thread;
+
+use parking_lot::Mutex;
 
 use super::*;
+use crate::config::flags::Scenario;
 use crate::tools::client::fake::FakeServer;
 use crate::tools::fleet::RequestKind;
 use crate::tools::lists::verify;
@@ -92,6 +96,11 @@ async fn churn_is_accounted_for_to_the_last_request() {
     assert!(registered > deregistered && registered + deregistered == 500, "{registered} {deregistered}");
     let found = verify(&session, &generator.fleet, &generator.expected, Duration::ZERO).await;
     assert!(found.is_good() && found.registered > 0 && found.deregistered > 0, "{found:?}");
+    // Every request of a further load is a real change too.
+    let (generator, stats) = run(generator, Load::new(Workload::Scenario(Scenario::Churn), Until::Count(500))).await;
+    let added = registered + stats.requests[&RequestKind::Register].good;
+    let left = verify(&session, &generator.fleet, &generator.expected, Duration::ZERO).await.registered;
+    assert_eq!(left, added - (1_000 - added));
 }
 
 #[tokio::test]
@@ -126,8 +135,8 @@ async fn a_slow_answer_shows_in_all_requests_that_were_due_meanwhile() {
 
 #[tokio::test]
 async fn a_stopped_load_ends_at_once() {
-    let (_server, _session, generator) = generator(None).await;
-    generator.stop.store(true, Ordering::Relaxed);
+    let (_server, session, _) = generator(None).await;
+    let generator = Generator::new(&session, fleet(), SETTINGS, &Arc::new(true.into()));
     let (workload, until) = (Workload::Scenario(Scenario::Mixed), Until::After(Duration::from_secs(600)));
     let load = Load { workload, until, warm_up: Duration::ZERO, rate: Some(1.0) };
     assert_eq!(run(generator, load).await.1.total().good, 0);

@@ -4,7 +4,7 @@
 //! After the load, this list must have every acknowledged registration and no deregistered instance.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 
 use fastrand::Rng;
@@ -13,14 +13,14 @@ use serde::Serialize;
 use tokio::task::JoinSet;
 
 use super::Tool;
-use super::connected::MAX_STARTING;
-use crate::error::{Error, Result};
+use crate::error::Result;
+use crate::tools::crowd::gather;
 use crate::tools::generator::Generator;
 use crate::tools::lists::{ListedInstances, Verification};
 use crate::tools::naming_client::{Duty, NamingClient, Notice};
 use crate::tools::report::grouped;
 
-const CHECK_INTERVAL: Duration = Duration::from_millis(10);
+const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
 /// What one subscriber knows.
 #[derive(Default)]
@@ -36,7 +36,7 @@ struct View {
 /// The subscribers. They end when this value is dropped.
 pub(super) struct Audience {
     views: Vec<Arc<Mutex<View>>>,
-    running: JoinSet<()>,
+    _running: JoinSet<()>,
 }
 
 /// How the subscribers have ended.
@@ -53,47 +53,30 @@ pub(super) struct Outcome {
 
 impl Audience {
     /// Connects the subscribers and waits until all have subscribed.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`] when no further one succeeds within `--timeout`.
     pub(super) fn gather(tool: &Tool<'_>, stop: &AtomicBool) -> Result<Self> {
         let (count, fleet) = (tool.flags.subscribers, &tool.generator.fleet);
-        let mut audience = Self { views: Vec::new(), running: JoinSet::new() };
-        let (mut rng, mut subscribed, mut last_success) = (Rng::with_seed(tool.flags.seed), 0, Instant::now());
-        while subscribed < count && !stop.load(Ordering::Relaxed) {
-            tool.progress.show(format!("{subscribed} of {count} clients have subscribed"));
-            for number in audience.views.len() as u32..count.min(subscribed + MAX_STARTING) {
-                let service = number % fleet.services;
-                let view = Arc::new(Mutex::new(View { service, ..View::default() }));
-                audience.views.push(Arc::clone(&view));
-                let known = Arc::clone(fleet);
-                let observe = move |notice: Notice<'_>| {
-                    let mut view = view.lock();
-                    match notice {
-                        Notice::Done { .. } => view.has_subscribed = true,
-                        Notice::Failed(fault) => view.fault = Some(fault.to_string()),
-                        Notice::Notified(about, list) if about == service => {
-                            view.pushes += 1;
-                            view.list = ListedInstances::new(&known, service, list);
-                        }
-                        _ => {}
-                    }
-                };
-                let duty = Duty::Subscribe(service..service + 1);
-                let client = NamingClient::new(tool.session.clone(), fleet.clone(), duty, &mut rng, observe);
-                audience.running.spawn_on(client.run(), tool.runtime.handle());
-            }
-            std::thread::sleep(CHECK_INTERVAL);
-            let now = audience.views.iter().filter(|view| view.lock().has_subscribed).count() as u32;
-            if now > subscribed {
-                (subscribed, last_success) = (now, Instant::now());
-            } else if last_success.elapsed() > tool.flags.timeout {
-                let why = audience.views.iter().find_map(|view| view.lock().fault.clone());
-                let why = why.unwrap_or_else(|| "the server accepts no more connections".into());
-                return Err(Error::Unavailable(format!("only {subscribed} of {count} clients could subscribe: {why}")));
-            }
-        }
-        Ok(audience)
+        let (mut running, mut rng) = (JoinSet::new(), Rng::with_seed(tool.flags.seed));
+        let views = (0..count).map(|number| View { service: number % fleet.services, ..View::default() });
+        let views: Vec<_> = views.map(Mutex::new).map(Arc::new).collect();
+        let start = |number: u32| {
+            let Some(view) = views.get(number as usize).cloned() else { return };
+            let (service, known) = (number % fleet.services, Arc::clone(fleet));
+            let observe = move |notice: Notice<'_>| match (notice, &mut *view.lock()) {
+                (Notice::Done { .. }, view) => view.has_subscribed = true,
+                (Notice::Failed(fault), view) => view.fault = Some(fault.to_string()),
+                (Notice::Notified(about, list), view) if about == service => {
+                    view.pushes += 1;
+                    view.list = ListedInstances::new(&known, service, list);
+                }
+                _ => {}
+            };
+            let duty = Duty::Subscribe(service..service + 1);
+            running.spawn(NamingClient::new(tool.session.clone(), fleet.clone(), duty, &mut rng, observe).run());
+        };
+        let subscribed = || views.iter().filter(|view| view.lock().has_subscribed).count() as u32;
+        let look = || (subscribed(), views.iter().find_map(|view| view.lock().fault.clone()));
+        tool.runtime.block_on(gather((count, "subscribe"), (tool.flags.timeout, stop, &tool.progress), start, look))?;
+        Ok(Self { views, _running: running })
     }
 
     /// Waits up to `patience` until all subscribers have the lists that follow from the changes of `generator`. Returns
@@ -114,7 +97,7 @@ impl Audience {
             if outcome.wrong == 0 || began.elapsed() >= patience {
                 return (outcome.count > 0).then_some(outcome);
             }
-            std::thread::sleep(CHECK_INTERVAL * 5);
+            std::thread::sleep(CHECK_INTERVAL);
         }
     }
 }
@@ -146,7 +129,7 @@ mod tests {
         generator.expected = vec![Expected::Registered, Expected::Deregistered];
         let view = |numbers| View { pushes: 2, list: ListedInstances { numbers, unhealthy: 0 }, ..View::default() };
         let views = [vec![0], vec![], vec![0, 1]].map(|numbers| Arc::new(Mutex::new(view(numbers))));
-        let outcome = Audience { views: views.to_vec(), running: JoinSet::new() }.verify(&generator, Duration::ZERO);
+        let outcome = Audience { views: views.to_vec(), _running: JoinSet::new() }.verify(&generator, Duration::ZERO);
         let examples = vec!["missing: instance 0 of p-00000".to_owned()];
         assert_eq!(outcome, Some(Outcome { count: 3, pushes: 6, wrong: 2, examples }));
     }

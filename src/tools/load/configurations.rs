@@ -6,9 +6,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
 
-use parking_lot::Mutex;
 use serde::Serialize;
 
 use super::requests::Requests;
@@ -17,13 +15,10 @@ use crate::config::flags::{ConfigLoadFlags, LoadFlags, Scenario};
 use crate::error::Result;
 use crate::tools::client::Session;
 use crate::tools::configurations::notifications::{self, Notifications, Plan};
-use crate::tools::configurations::{Catalog, ConfigGenerator, ConfigRequest, ConfigStats, TextVerification};
+use crate::tools::configurations::{Catalog, ConfigGenerator, ConfigRequest, TextVerification};
 use crate::tools::naming_client::wait_for_grpc;
 use crate::tools::report::{Progress, Report, grouped};
 use crate::tools::{RunInfo, Verdict, allow_connections, runtime, stop_on_signal};
-
-/// Time between two updates of the progress line.
-const PROGRESS_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The results of a scenario for configurations, as they are written to the JSON report.
 #[derive(Debug, Serialize)]
@@ -109,35 +104,15 @@ async fn test(
             let notifications = notifications::measure(generator, plan, progress).await?;
             Measured::Listeners { notifications, interrupted: generator.stop.load(Ordering::Relaxed) }
         }
-        Scenario::ConfigPublish => measure_requests(generator, ConfigRequest::Publish, flags, progress).await,
-        _ => measure_requests(generator, ConfigRequest::Read, flags, progress).await,
+        scenario => {
+            let kind = if scenario == Scenario::ConfigPublish { ConfigRequest::Publish } else { ConfigRequest::Read };
+            let (stats, wrong_answers) = generator.measure(kind, pace(flags), progress)?;
+            let requests = Requests::new(generator.settings, flags.rate, stats, generator.stop.load(Ordering::Relaxed));
+            Measured::Requests { requests, wrong_answers }
+        }
     };
     progress.show("reading all texts to verify what was acknowledged");
     Ok((Some(measured), generator.verify(flags.verify_wait).await))
-}
-
-/// Sends requests of one type, and shows the requests per second on the terminal.
-async fn measure_requests(
-    generator: &ConfigGenerator,
-    kind: ConfigRequest,
-    flags: &LoadFlags,
-    progress: &Progress,
-) -> Measured {
-    let stats = Arc::new(Mutex::new(ConfigStats::default()));
-    let mut measuring = std::pin::pin!(generator.measure(kind, pace(flags), &stats));
-    let wrong_answers = loop {
-        if let Ok(wrong_answers) = tokio::time::timeout(PROGRESS_INTERVAL, &mut measuring).await {
-            break wrong_answers;
-        }
-        let (good, rate, faults) = {
-            let stats = stats.lock();
-            let good = stats.requests.get(&kind).map_or(0, |requests| requests.good);
-            (grouped(good as f64), grouped(stats.per_second(good)), stats.fault_count())
-        };
-        progress.show(format!("{}: {good} requests, {rate}/s, {faults} faults", flags.scenario.name()));
-    };
-    let (stats, interrupted) = (std::mem::take(&mut *stats.lock()), generator.stop.load(Ordering::Relaxed));
-    Measured::Requests { requests: Requests::new(generator.settings, flags.rate, stats, interrupted), wrong_answers }
 }
 
 impl Figures {

@@ -15,10 +15,11 @@ use parking_lot::Mutex;
 use serde::Serialize;
 use tokio::task::JoinSet;
 
-use super::subscribers::{Notifications, Subscribers};
+use super::subscribers::{self, Notifications};
 use super::{DEFAULT_DURATION, Tool};
 use crate::error::{Error, Result};
 use crate::tools::client::Session;
+use crate::tools::crowd::gather;
 use crate::tools::fleet::{Fleet, RequestKind};
 use crate::tools::fleet_connection::FleetConnection;
 use crate::tools::lists::Verification;
@@ -29,13 +30,10 @@ use crate::tools::{RunInfo, Verdict};
 
 /// Maximum number of clients. Each one needs a local port, and Linux has about 28,000 of them.
 pub(super) const MAX_CLIENTS: u32 = 25_000;
-/// How long the clients may take until all of them are registered for the first time.
+/// The tool gives up if no further client has registered for this long.
 const PATIENCE: Duration = Duration::from_secs(300);
 /// Time between two looks at the progress of the clients.
-const CHECK_INTERVAL: Duration = Duration::from_millis(20);
-/// At the start, at most this many clients connect at the same time. Real applications don't start in the same second
-/// either. After a restart of the server, however, all clients return at once.
-pub(super) const MAX_STARTING: u32 = 200;
+pub(super) const CHECK_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A period in which clients connect and register. The first one begins when the tool starts its clients, every other
 /// one when a client loses its connection. It ends when all clients are registered.
@@ -125,23 +123,20 @@ pub(super) fn run(mut tool: Tool<'_>, info: RunInfo, stop: &AtomicBool) -> Resul
     let fleet = Arc::clone(&tool.generator.fleet);
     let observations = Arc::new(Mutex::new(Observations::new(fleet.instances)));
     let mut clients = JoinSet::new();
-    let mut subscribers = None;
-    let watched = watch(&tool, &mut clients, &mut subscribers, &observations, stop);
+    let watched = tool.runtime.block_on(watch(&tool, &mut clients, &observations, stop));
     tool.generator.expected.fill(Expected::Registered);
-    let notifications = subscribers.map(|subscribers| tool.runtime.block_on(subscribers.finish()));
     let verification = if watched.is_ok() { tool.verify() } else { Verification::default() };
     tool.runtime.block_on(clients.shutdown());
     let Observations { returns, fault, .. } = observations.lock().clone();
     // Without this, the server would keep the instances for a while, because the clients could connect again.
     let cleaned = tool.runtime.block_on(deregister_all(&tool.session, &fleet));
-    watched?;
     let figures = Figures {
         info,
         services: fleet.services,
         clients: fleet.instances,
         returns,
         fault,
-        notifications,
+        notifications: watched?,
         interrupted: stop.load(Ordering::Relaxed),
         verification,
     };
@@ -166,46 +161,33 @@ async fn deregister_all(session: &Arc<Session>, fleet: &Arc<Fleet>) -> Result<()
 ///
 /// # Errors
 /// [`Error::Unavailable`] when some clients can't register at all.
-fn watch(
+async fn watch(
     tool: &Tool<'_>,
     running: &mut JoinSet<()>,
-    subscribers: &mut Option<Subscribers>,
     observations: &Arc<Mutex<Observations>>,
     stop: &AtomicBool,
-) -> Result<()> {
-    let (began, mut end) = (Instant::now(), None);
-    let (mut rng, mut started) = (Rng::with_seed(tool.flags.seed), 0);
-    while !stop.load(Ordering::Relaxed) && end.is_none_or(|end| Instant::now() < end) {
-        let (registered, clients, fault) = {
-            let observations = observations.lock();
-            (observations.registered, observations.clients, observations.fault.clone())
-        };
-        tool.progress.show(format!("{} of {} clients are registered", grouped(registered.into()), clients));
-        while started < clients.min(registered + MAX_STARTING) {
-            let (session, fleet) = (Arc::clone(&tool.session), Arc::clone(&tool.generator.fleet));
-            let to = Arc::clone(observations);
-            let observe = move |notice: Notice<'_>| to.lock().add(&notice);
-            let client = NamingClient::new(session, fleet, Duty::Register(started), &mut rng, observe);
-            running.spawn_on(client.run(), tool.runtime.handle());
-            started += 1;
-        }
-        if registered == clients && end.is_none() {
-            end = Some(Instant::now() + tool.flags.duration.unwrap_or(DEFAULT_DURATION));
-            if let count @ 1.. = tool.flags.subscribers {
-                let (server, runtime) = ((&tool.session, &tool.generator.fleet), tool.runtime.handle());
-                *subscribers = Some(Subscribers::start(count, server, &mut rng, (running, runtime)));
-            }
-        }
-        if let Some(subscribers) = subscribers {
-            tool.runtime.block_on(subscribers.change());
-        }
-        if end.is_none() && began.elapsed() > PATIENCE {
-            let why = fault.unwrap_or_else(|| "the server accepts no more connections".into());
-            return Err(Error::Unavailable(format!("only {registered} of {clients} clients could register: {why}")));
-        }
-        std::thread::sleep(CHECK_INTERVAL);
+) -> Result<Option<Notifications>> {
+    let (mut rng, session, fleet) = (Rng::with_seed(tool.flags.seed), &tool.session, &tool.generator.fleet);
+    let start = |number| {
+        let (to, duty) = (Arc::clone(observations), Duty::Register(number));
+        let observe = move |notice: Notice<'_>| to.lock().add(&notice);
+        running.spawn(NamingClient::new(session.clone(), fleet.clone(), duty, &mut rng, observe).run());
+    };
+    let look = || {
+        let seen = observations.lock();
+        (seen.registered, seen.fault.clone())
+    };
+    gather((fleet.instances, "register"), (PATIENCE, stop, &tool.progress), start, look).await?;
+    let (end, count) = (Instant::now() + tool.flags.duration.unwrap_or(DEFAULT_DURATION), tool.flags.subscribers);
+    let goes_on = || !stop.load(Ordering::Relaxed) && Instant::now() < end;
+    if count > 0 && !stop.load(Ordering::Relaxed) {
+        return Ok(Some(subscribers::measure(count, (session, fleet), &mut rng, &tool.progress, |_| goes_on()).await));
     }
-    Ok(())
+    while goes_on() {
+        tool.progress.show(format!("{} of {} clients are registered", look().0, fleet.instances));
+        tokio::time::sleep(CHECK_INTERVAL).await;
+    }
+    Ok(None)
 }
 
 /// The results of `nacre load --grpc`, as they are written to the JSON report.

@@ -9,14 +9,13 @@ use std::time::{Duration, Instant};
 use fastrand::Rng;
 use parking_lot::Mutex;
 use serde::Serialize;
-use tokio::runtime::Handle;
 use tokio::task::JoinSet;
 
 use crate::tools::client::Session;
 use crate::tools::fleet::{Fleet, RequestKind, address};
 use crate::tools::fleet_connection::FleetConnection;
 use crate::tools::naming_client::{Duty, NamingClient, Notice};
-use crate::tools::report::{Section, Table, figure, grouped};
+use crate::tools::report::{Progress, Section, Table, figure, grouped};
 use crate::tools::stats::{Latencies, LatencySummary};
 
 /// Time between two changes. A change has to reach all subscribers before the next one.
@@ -56,7 +55,7 @@ impl Watched {
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub(in crate::tools) struct Notifications {
     subscribers: u32,
-    changes: u32,
+    pub(in crate::tools) changes: u32,
     pub(in crate::tools) latency: LatencySummary,
     /// Number of times that a subscriber did not learn of a change before the next one.
     pub(in crate::tools) missed: u64,
@@ -75,85 +74,50 @@ impl Notifications {
     }
 }
 
-/// Connected clients that are subscribed to the first service of the fleet.
-pub(in crate::tools) struct Subscribers {
+/// Subscribes `count` clients to the first service, and changes it whenever all of them are subscribed and the last
+/// change is [`CHANGE_INTERVAL`] ago. `goes_on` gets the number of changes so far.
+pub(in crate::tools) async fn measure(
     count: u32,
-    watched: Arc<Mutex<Watched>>,
-    /// The connection that registers and deregisters the instance.
-    connection: FleetConnection,
-    /// The number of this instance. It belongs to the first service, but to no client of the fleet.
-    instance: u32,
-}
-
-impl Subscribers {
-    /// Creates the subscribers. They run as tasks in `running`.
-    pub(in crate::tools) fn start(
-        count: u32,
-        (session, fleet): (&Arc<Session>, &Arc<Fleet>),
-        rng: &mut Rng,
-        (running, runtime): (&mut JoinSet<()>, &Handle),
-    ) -> Self {
-        let watched = Arc::new(Mutex::new(Watched::new()));
-        let instance = fleet.instances.next_multiple_of(fleet.services.max(1));
-        let ip = address(instance).to_string();
-        for _ in 0..count {
-            let (watched, ip, known) = (watched.clone(), ip.clone(), Mutex::new(0));
-            let observe = move |notice: Notice<'_>| match notice {
-                Notice::Done { .. } => watched.lock().subscribed += 1,
-                Notice::Disconnected { was_done: true } => watched.lock().subscribed -= 1,
-                Notice::Notified(_, list) => {
-                    let has_instance = list.hosts.iter().any(|host| host.ip == ip);
-                    watched.lock().add_list(&mut known.lock(), has_instance);
-                }
-                _ => {}
-            };
-            let client = NamingClient::new(session.clone(), fleet.clone(), Duty::Subscribe(0..1), rng, observe);
-            running.spawn_on(client.run(), runtime);
+    (session, fleet): (&Arc<Session>, &Arc<Fleet>),
+    rng: &mut Rng,
+    progress: &Progress,
+    goes_on: impl Fn(u32) -> bool,
+) -> Notifications {
+    let (watched, mut running) = (Arc::new(Mutex::new(Watched::new())), JoinSet::new());
+    // This instance belongs to the first service, but to no client of the fleet.
+    let instance = fleet.instances.next_multiple_of(fleet.services.max(1));
+    for _ in 0..count {
+        let (watched, ip, known) = (watched.clone(), address(instance).to_string(), Mutex::new(0));
+        let observe = move |notice: Notice<'_>| match notice {
+            Notice::Done { .. } => watched.lock().subscribed += 1,
+            Notice::Disconnected { was_done: true } => watched.lock().subscribed -= 1,
+            Notice::Notified(_, list) => {
+                let has_instance = list.hosts.iter().any(|host| host.ip == ip);
+                watched.lock().add_list(&mut known.lock(), has_instance);
+            }
+            _ => {}
+        };
+        running.spawn(NamingClient::new(session.clone(), fleet.clone(), Duty::Subscribe(0..1), rng, observe).run());
+    }
+    let (mut connection, mut changes, mut changed) = (FleetConnection::new(session, fleet), 0, Instant::now());
+    while goes_on(changes) {
+        progress.show(format!("{changes} changes for the subscribers of a service"));
+        if watched.lock().subscribed == count && changed.elapsed() >= CHANGE_INTERVAL {
+            (changes, changed) = (changes + 1, Instant::now());
+            watched.lock().changed = changed;
+            watched.lock().changes = changes;
+            let kind = if changes % 2 == 1 { RequestKind::Register } else { RequestKind::Deregister };
+            // If this fails, the subscribers miss the change, which the report shows.
+            let _ = connection.send(kind, instance).await;
         }
-        Self { count, watched, connection: FleetConnection::new(session, fleet), instance }
+        tokio::time::sleep(super::connected::CHECK_INTERVAL).await;
     }
-
-    /// Changes the service if all clients are subscribed and the last change is at least [`CHANGE_INTERVAL`] ago.
-    pub(in crate::tools) async fn change(&mut self) {
-        let kind = {
-            let mut watched = self.watched.lock();
-            if watched.subscribed < self.count || watched.changed.elapsed() < CHANGE_INTERVAL {
-                return;
-            }
-            watched.changes += 1;
-            watched.changed = Instant::now();
-            if watched.changes % 2 == 1 { RequestKind::Register } else { RequestKind::Deregister }
-        };
-        self.send(kind).await;
-    }
-
-    /// Returns how often the service has been changed.
-    pub(in crate::tools) fn changes(&self) -> u32 {
-        self.watched.lock().changes
-    }
-
-    /// Removes the instance and returns the results.
-    pub(in crate::tools) async fn finish(mut self) -> Notifications {
-        let rest = CHANGE_INTERVAL.saturating_sub(self.watched.lock().changed.elapsed());
-        tokio::time::sleep(rest).await;
-        let notifications = {
-            let watched = self.watched.lock();
-            let expected = u64::from(watched.changes) * u64::from(self.count);
-            Notifications {
-                subscribers: self.count,
-                changes: watched.changes,
-                latency: watched.latencies.summary(),
-                missed: expected - watched.informed,
-            }
-        };
-        self.send(RequestKind::Deregister).await;
-        notifications
-    }
-
-    async fn send(&mut self, kind: RequestKind) {
-        // If this fails, the subscribers miss the change, which the report shows.
-        let _ = self.connection.send(kind, self.instance).await;
-    }
+    tokio::time::sleep(CHANGE_INTERVAL.saturating_sub(changed.elapsed())).await;
+    running.shutdown().await;
+    let _ = connection.send(RequestKind::Deregister, instance).await;
+    let Watched { latencies, informed, .. } = &*watched.lock();
+    let missed = u64::from(changes) * u64::from(count) - informed;
+    Notifications { subscribers: count, changes, latency: latencies.summary(), missed }
 }
 
 #[cfg(test)]

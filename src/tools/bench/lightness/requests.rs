@@ -77,8 +77,7 @@ pub(super) fn measure(bench: &Bench, verification: &mut Verification) -> Result<
     let mut nodes = Vec::new();
     for program in Program::all(bench) {
         let server = program.start(bench, "requests", Mode::Synced)?;
-        let mut permanent = bench.generator(&server, PREFIX, services, instances);
-        bench.run(&mut permanent, Workload::RegisterAll, Until::Done, "registering instances")?;
+        let permanent = bench.populate(&server, PREFIX, services, instances)?;
         nodes.push((server, permanent));
     }
     let mut rows = Vec::new();
@@ -148,7 +147,7 @@ impl<'a> Subject<'a> {
             Task::SyncedChange => (Workload::RegisterAll, time / 2),
         };
         let stopwatch = Stopwatch::start(self.server.id());
-        let mut requests = bench.run_for(&mut self.generator, workload, time, task.name())?.total().good;
+        let mut requests = bench.run(&mut self.generator, workload, Until::After(time), task.name())?.total().good;
         if task == Task::SyncedChange {
             requests += bench.run(&mut self.generator, Workload::DeregisterAll, Until::Done, task.name())?.total().good;
         }

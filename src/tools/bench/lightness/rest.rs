@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 use fastrand::Rng;
+use futures_util::FutureExt as _;
 use serde::Serialize;
 
 use super::Program;
@@ -13,23 +14,20 @@ use crate::config::flags::Mode;
 use crate::error::{Error, Result};
 use crate::tools::bench::processor::Stopwatch;
 use crate::tools::bench::server::{Server, memory_mib};
-use crate::tools::bench::{Bench, TIMEOUT, fleet};
+use crate::tools::bench::{Bench, TIMEOUT, fleet, threads};
+use crate::tools::crowd::gather;
 use crate::tools::lists::{Verification, verify};
 use crate::tools::naming_client::{Duty, NamingClient, Notice};
 use crate::tools::report::chart::bar_chart;
 use crate::tools::report::{Section, Table, figure, grouped};
+use crate::tools::runtime;
 use crate::tools::workload::Expected;
-use crate::tools::{cores, runtime};
 
 /// The clients start evenly over the time between two health checks. So their checks arrive evenly, like those of
 /// applications that were started at different times.
 const START_SPAN: Duration = Duration::from_secs(5);
 /// The processor time is measured for two health checks of each client.
 const WINDOW: Duration = Duration::from_secs(10);
-/// At most this many clients connect at the same time, so that a slow machine isn't overrun.
-const MAX_STARTING: u32 = 200;
-/// How long the clients may take until all of them are registered.
-const PATIENCE: Duration = Duration::from_secs(120);
 const INSTANCES_PER_SERVICE: u32 = 10;
 
 const NOTES: &[&str] = &[
@@ -105,32 +103,21 @@ fn with_clients(bench: &Bench, program: Program, clients: u32, verification: &mu
     let (session, counts) = (server.grpc_session(), Arc::new(Counts::default()));
     let fleet = Arc::new(fleet("nacre-bench-resting", clients.div_ceil(INSTANCES_PER_SERVICE), clients));
     // The clients end with this runtime.
-    let runtime = runtime((cores() / 2).max(1))?;
+    let runtime = runtime(threads())?;
     let span = if bench.flags.quick { bench.flags.seconds } else { START_SPAN };
-    let (began, mut rng, mut started) = (Instant::now(), Rng::with_seed(bench.flags.seed), 0);
-    loop {
-        let registered = counts.registered.load(Ordering::Relaxed);
-        if registered >= clients {
-            break;
-        }
-        if began.elapsed() > PATIENCE {
-            return Err(Error::Unavailable(format!("only {registered} of {name} could register")));
-        }
-        bench.progress.show(format!("connecting {name}"));
-        let due = (f64::from(clients) * began.elapsed().div_duration_f64(span)) as u32;
-        while started < due.min(clients).min(registered + MAX_STARTING) {
-            let counts = Arc::clone(&counts);
-            let observe = move |notice: Notice<'_>| match notice {
-                Notice::Done { .. } => _ = counts.registered.fetch_add(1, Ordering::Relaxed),
-                Notice::Disconnected { was_done: true } => _ = counts.lost.fetch_add(1, Ordering::Relaxed),
-                _ => {}
-            };
-            let duty = Duty::Register(started);
-            runtime.spawn(NamingClient::new(session.clone(), fleet.clone(), duty, &mut rng, observe).run());
-            started += 1;
-        }
-        bench.pause(Duration::from_micros(500))?;
-    }
+    let (began, mut rng) = (Instant::now(), Rng::with_seed(bench.flags.seed));
+    let start = |number| {
+        let (counts, due) = (Arc::clone(&counts), began + span * number / clients);
+        let observe = move |notice: Notice<'_>| match notice {
+            Notice::Done { .. } => _ = counts.registered.fetch_add(1, Ordering::Relaxed),
+            Notice::Disconnected { was_done: true } => _ = counts.lost.fetch_add(1, Ordering::Relaxed),
+            _ => {}
+        };
+        let client = NamingClient::new(session.clone(), fleet.clone(), Duty::Register(number), &mut rng, observe);
+        runtime.spawn(tokio::time::sleep_until(due.into()).then(|()| client.run()));
+    };
+    let look = || (counts.registered.load(Ordering::Relaxed), None);
+    runtime.block_on(gather((clients, "register"), (TIMEOUT, &bench.stop, &bench.progress), start, look))?;
     bench.progress.show(format!("watching {name}"));
     let nodes = [(program, Mode::Synced, server)];
     let row = watch(bench, &nodes, clients)?.pop();
