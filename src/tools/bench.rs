@@ -4,7 +4,7 @@
 //!
 //! | part | what it measures |
 //! |---|---|
-//! | `persistence` | the cost of each durability mode compared with `off`, over HTTP and gRPC |
+//! | `persistence` | the cost of each durability mode compared with `off`, and what it buys in a restart |
 //! | `rates` | requests per second, latencies, processor time and written bytes |
 //! | `restarts` | time to start again, memory and disk space, with several numbers of instances |
 //! | `large_service` | registrations and list requests in a service with many instances |
@@ -181,7 +181,7 @@ impl Bench {
         let runtime = super::runtime(threads())?;
         let stop = stop_on_signal(&runtime);
         // The connections to all nodes of a comparison are open at the same time.
-        allow_connections(flags.connections * 10);
+        allow_connections((flags.connections + 1_024) * 10);
         Ok(Self { flags, program, baseline, clients, progress: Progress::new(), runtime, stop, folder })
     }
 
@@ -294,6 +294,11 @@ impl Bench {
         Ok(())
     }
 
+    /// Waits for what nodes write late: their journals after up to 200 ms, and the mode `interval` after 100 ms.
+    fn let_nodes_write(&self) {
+        std::thread::sleep(Duration::from_millis(if self.flags.quick { 50 } else { 220 }));
+    }
+
     fn verify(&self, server: &Server, generator: &Generator) -> Verification {
         self.progress.show("reading all lists to verify what was acknowledged");
         self.runtime.block_on(verify(&server.session, &generator.fleet, &generator.expected, TIMEOUT / 10))
@@ -328,6 +333,7 @@ impl Figures {
         let has_instances = self.configurations.is_none() || self.verification != Verification::default();
         let mut remarks = if has_instances { self.verification.sentences() } else { Vec::new() };
         remarks.extend(self.configurations.iter().flat_map(configurations::Comparisons::remarks));
+        remarks.extend(self.persistence.iter().flat_map(persistence::Persistence::remarks));
         Report {
             overview: self.persistence.as_ref().map(persistence::Persistence::overview).unwrap_or_default(),
             title: format!("nacre {} on {}", self.version, self.began),

@@ -23,6 +23,7 @@ mod client;
 mod configurations;
 mod events;
 mod figures;
+pub(super) mod gap;
 mod guard;
 mod outline;
 mod process;

@@ -1,192 +1,155 @@
-//! Answers the question "what does persistence cost on this machine?".
+//! Answers the question "what does persistence cost on this machine, and what does it buy?".
 //!
-//! Clients register and deregister instances as fast as a node answers: one client and many, over HTTP and over gRPC.
-//! One client shows how long a change waits for the disk. Many clients show how much of the throughput is left when
-//! their changes share the writes. A node in each durability mode takes turns with one in the mode `off`, and each
-//! result is divided by that of `off` in the same round.
+//! A change is the registration or the deregistration of an instance. A node in each durability mode takes turns with
+//! one in the mode `off`: `on_schedule`, and at `full_load`. What a mode buys is measured by killing its node.
+
+mod full_load;
+mod interval;
+mod on_schedule;
+
+use std::time::Duration;
 
 use serde::Serialize;
 
-use super::Bench;
-use super::processor::Stopwatch;
+use super::processor::Sample;
 use super::server::Server;
+use super::{Bench, fleet};
 use crate::config::flags::{Mode, Scenario};
 use crate::error::Result;
-use crate::tools::generator::{Generator, Until};
+use crate::tools::drill::gap::{CLIENTS, Gap};
+use crate::tools::generator::{Generator, Pace, Until};
 use crate::tools::lists::Verification;
-use crate::tools::report::chart::{Chart, overview, spread_chart};
-use crate::tools::report::{Section, Table, figure};
-use crate::tools::stats::{LatencySummary, Spread, median};
+use crate::tools::report::chart::{Chart, bar_table, overview};
+use crate::tools::report::{Section, figure, grouped};
+use crate::tools::stats::{Latencies, Spread, median};
 use crate::tools::workload::Workload;
 
 const QUESTION: &str = "What does persistence cost on this machine?";
-/// Each client has one instance in each of at most this many services. More would only prolong the cleaning up.
-const MAX_SERVICES: u32 = 100;
-/// A measurement takes this fraction of `--seconds`, because there are so many of them.
-const TIME_DIVISOR: u32 = 4;
-
-const NOTES: &[&str] = &[
-    "A change is the registration or the deregistration of an instance. `of off` is the rate as a share of that of the \
-     mode `off` in the same round; `lowest` and `highest` are single rounds. `added ms` is how much longer the median \
-     change takes than with `off`, and `server us` is the processor time of the node per change.",
-];
-
-/// The results of one mode, with one protocol and one number of clients. Single numbers are medians of the rounds.
-#[derive(Debug, Clone, PartialEq, Serialize)]
-struct Row {
-    mode: &'static str,
-    protocol: &'static str,
-    clients: u32,
-    changes_per_s: Spread,
-    share_of_off: Spread,
-    p50_ms: f64,
-    p99_ms: f64,
-    /// The median latency, less that of the mode `off` in the same round.
-    added_ms: Spread,
-    server_cpu_us_per_change: f64,
-}
+/// Each client has one instance in each of at most this many services.
+const MAX_SERVICES: u32 = 10;
+const CHURN: Workload = Workload::Scenario(Scenario::Churn);
 
 /// The results of this part.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub(super) struct Persistence {
-    /// The length of one measurement.
-    seconds: f64,
-    rows: Vec<Row>,
+    #[serde(flatten)]
+    full_load: full_load::FullLoad,
+    on_schedule: Vec<on_schedule::Row>,
+    restarts: Vec<Gap>,
 }
 
-struct Round {
-    rate: f64,
-    latency: LatencySummary,
-    cpu_us: f64,
+pub(super) fn measure(bench: &Bench, verification: &mut Verification) -> Result<Persistence> {
+    let (mut modes, mut restarts) = ([&bench.flags.modes[..], &[Mode::Off]].concat(), Vec::new());
+    modes.sort_unstable();
+    modes.dedup();
+    let full_load = full_load::measure(bench, &modes, verification)?;
+    let on_schedule = on_schedule::measure(bench, &modes, verification)?;
+    for mode in modes {
+        let mut server = bench.start(&format!("killed-{}", mode.name()), mode)?;
+        let beats = if bench.flags.quick { Duration::from_millis(300) } else { Duration::from_secs(5) };
+        let gap =
+            bench.runtime.block_on(Gap::measure(mode.name(), server.session.clone(), beats, || server.restart()))?;
+        if mode != Mode::Off {
+            verification.add(Verification {
+                registered: CLIENTS.into(),
+                missing: gap.missing.into(),
+                ..Default::default()
+            });
+        }
+        restarts.push(gap);
+    }
+    Ok(Persistence { full_load, on_schedule, restarts })
 }
 
-/// A node, the generator of its changes, and the results so far.
+fn nodes(bench: &Bench, name: &str, modes: &[Mode]) -> Result<Vec<(Mode, Server)>> {
+    (0..).zip(modes).map(|(at, mode)| Ok((*mode, bench.start_with_grpc(&format!("{name}-{at}"), *mode)?))).collect()
+}
+
+/// A node, the generator of one load for it, and the results so far.
 struct Subject<'a> {
     mode: Mode,
     server: &'a Server,
     generator: Generator,
-    rounds: Vec<Round>,
+    slices: Vec<Sample>,
+    latencies: Latencies,
 }
 
-pub(super) fn measure(bench: &Bench, verification: &mut Verification) -> Result<Persistence> {
-    let mut modes = [&bench.flags.modes[..], &[Mode::Off]].concat();
-    modes.sort_unstable();
-    modes.dedup();
-    let mut nodes = Vec::new();
-    for mode in modes {
-        let folder = bench.folder.path().join(format!("persistence-{}", mode.name()));
-        nodes.push((mode, Server::nacre_with_grpc(&bench.program, &folder, mode)?));
+impl<'a> Subject<'a> {
+    /// Connects clients to each node, and lets them register the instances that they hold on average.
+    fn all(bench: &Bench, nodes: &'a [(Mode, Server)], protocol: &str, clients: u32) -> Result<Vec<Self>> {
+        let services = bench.flags.services.min(MAX_SERVICES);
+        let fleet = fleet(&format!("nacre-bench-{protocol}-{clients}"), services, services * clients);
+        let connect = |(mode, server): &'a (Mode, Server)| {
+            let generator = Generator::new(&server.session, fleet.clone(), bench.settings(clients), &bench.stop);
+            let mut generator = if protocol == "gRPC" { generator.over_grpc()? } else { generator };
+            bench.run(&mut generator, CHURN, Until::Count(fleet.instances.into()), "warming up")?;
+            Ok(Self { mode: *mode, server, generator, slices: Vec::new(), latencies: Latencies::default() })
+        };
+        nodes.iter().map(connect).collect::<Result<_>>().inspect(|_| bench.let_nodes_write())
     }
-    let (mut counts, mut rows) = (vec![1, bench.flags.connections], Vec::new());
-    counts.dedup();
-    for clients in counts {
-        for protocol in ["HTTP", "gRPC"] {
-            rows.extend(compare(bench, &nodes, (protocol, clients), verification)?);
-        }
+
+    fn median(&self, value: fn(&Sample) -> f64) -> f64 {
+        median(self.slices.iter().map(value))
     }
-    Ok(Persistence { seconds: (bench.flags.seconds / TIME_DIVISOR).as_secs_f64(), rows })
+
+    /// Returns the median latency, less that of `off` in the same round.
+    fn added_ms(&self, off: &Self) -> Spread {
+        Spread::of(self.slices.iter().zip(&off.slices).map(|(own, off)| own.latency.p50_ms - off.latency.p50_ms))
+    }
 }
 
-/// Measures all nodes with one protocol and one number of clients. The last node has the mode `off`.
-fn compare(
+/// Measures one slice of each subject, in random order.
+fn take_turns(
     bench: &Bench,
-    nodes: &[(Mode, Server)],
-    (protocol, clients): (&'static str, u32),
-    verification: &mut Verification,
-) -> Result<Vec<Row>> {
-    let (services, prefix) = (bench.flags.services.min(MAX_SERVICES), format!("nacre-bench-{protocol}-{clients}"));
-    let mut subjects = Vec::new();
-    for (mode, server) in nodes {
-        let generator = Generator::new(
-            &server.session,
-            super::fleet(&prefix, services, services * clients),
-            bench.settings(clients),
-            &bench.stop,
-        );
-        let generator = if protocol == "gRPC" { generator.over_grpc()? } else { generator };
-        subjects.push(Subject { mode: *mode, server, generator, rounds: Vec::new() });
+    all: &mut [Subject<'_>],
+    (pace, name): (Pace, &str),
+    rng: &mut fastrand::Rng,
+) -> Result<()> {
+    let mut order: Vec<_> = all.iter_mut().collect();
+    rng.shuffle(&mut order);
+    bench.progress.show(name);
+    for Subject { server, generator, slices, latencies, .. } in order {
+        slices.push(Sample::take(server, || {
+            let stats = bench.run(generator, CHURN, pace, name)?;
+            if pace.rate.is_some() {
+                latencies.merge(&stats.total().latencies);
+                bench.let_nodes_write();
+            }
+            Ok(stats)
+        })?);
     }
-    for _ in 0..bench.flags.rounds {
-        for Subject { mode, server, generator, rounds } in &mut subjects {
-            let name = format!("changes over {protocol}, {}", mode.name());
-            // Without the instances of the last round, every request is a real change.
-            bench.run(generator, Workload::DeregisterAll, Until::Done, &name)?;
-            let (stopwatch, time) = (Stopwatch::start(server.id()), bench.flags.seconds / TIME_DIVISOR);
-            let stats = bench.run(generator, Workload::Scenario(Scenario::Churn), Until::After(time), &name)?;
-            let (used_us, total) = (stopwatch.used_us(), stats.total());
-            let (rate, latency) = (stats.per_second(total.good), total.latencies.summary());
-            rounds.push(Round { rate, latency, cpu_us: used_us / total.good as f64 });
-        }
-    }
-    for Subject { server, generator, .. } in &mut subjects {
-        verification.add(bench.verify(server, generator));
-        bench.run(generator, Workload::DeregisterAll, Until::Done, "deregistering")?;
-    }
-    let off = subjects.last().map_or(&[][..], |off| &off.rounds);
-    let row = |Subject { mode, rounds, .. }: &Subject<'_>| {
-        let pairs = || rounds.iter().zip(off);
-        Row {
-            mode: mode.name(),
-            protocol,
-            clients,
-            changes_per_s: Spread::of(rounds.iter().map(|round| round.rate)),
-            share_of_off: Spread::of(pairs().map(|(own, off)| own.rate / off.rate)),
-            p50_ms: median(rounds.iter().map(|round| round.latency.p50_ms)),
-            p99_ms: median(rounds.iter().map(|round| round.latency.p99_ms)),
-            added_ms: Spread::of(pairs().map(|(own, off)| own.latency.p50_ms - off.latency.p50_ms)),
-            server_cpu_us_per_change: median(rounds.iter().map(|round| round.cpu_us)),
-        }
-    };
-    Ok(subjects.iter().map(row).collect())
-}
-
-impl Row {
-    fn load(&self) -> String {
-        format!("{} client{} over {}", self.clients, if self.clients == 1 { "" } else { "s" }, self.protocol)
-    }
+    Ok(())
 }
 
 impl Persistence {
     /// Returns the answer at a glance, as a part of the HTML page and as text.
     pub(super) fn overview(&self) -> (Chart, String) {
-        let stored: Vec<&Row> = self.rows.iter().filter(|row| row.mode != Mode::Off.name()).collect();
-        let groups = || stored.chunk_by(|a, b| a.load() == b.load());
-        let Some(first) = groups().next() else { return Default::default() };
-        let mut table = Table::new(&["mode"]);
-        let mut charts = Vec::new();
-        for group in groups() {
-            let load = group.first().map(|row| row.load()).unwrap_or_default();
-            let cell = |row: &&Row| {
-                let [share, lowest, highest] = row.share_of_off.cells();
-                (row.mode, format!("{share} ({lowest} to {highest})"))
-            };
-            table.column(load.clone(), group.iter().map(cell));
-            let bars: Vec<_> = group.iter().map(|row| (row.mode.to_owned(), row.share_of_off)).collect();
-            charts.push(spread_chart(&load, &bars));
-        }
-        let added: Vec<_> =
-            first.iter().map(|row| format!("{:.2} ms with {}", row.added_ms.median, row.mode)).collect();
-        let sentences = [
-            format!("Storing prolongs a single change over HTTP by {}.", added.join(", ")),
-            "These are the changes per second as a share of those with the mode off (lowest to highest round):"
-                .to_owned(),
-        ];
-        let text = format!("\n{QUESTION}\n\n{}\n\n{}\n", sentences.join("\n"), table.text());
-        (overview(QUESTION, &sentences, &charts), text)
+        let costs = self.on_schedule.iter().map(|row| {
+            let lag = if row.keeps_up { "" } else { " (can't keep up)" };
+            let values = vec![row.added_p50_ms, row.added_p99_ms, row.cpu_percent, row.written_bytes_per_s / 1e6];
+            (format!("{}, {}{lag}", grouped(row.target_per_s), row.mode), row.mode, values)
+        });
+        let head = ["changes per s", "added ms, median", "added ms, 99 %", "% of a core", "MB written per s"];
+        let gaps = self.restarts.iter().map(|gap| (gap.mode.to_owned(), gap.mode, vec![gap.gap_ms / 1e3]));
+        overview(QUESTION, [bar_table(&head, costs), bar_table(&["after kill -9", "s without complete lists"], gaps)])
     }
 
     pub(super) fn section(&self) -> Section {
-        let columns =
-            ["load, mode", "per s", "of off", "lowest", "highest", "p50 ms", "added ms", "p99 ms", "server us"];
-        let mut table = Table::new(&columns);
-        for row in &self.rows {
-            let mut cells = vec![format!("{}, {}", row.load(), row.mode), figure(row.changes_per_s.median, 0)];
-            cells.extend(row.share_of_off.cells());
-            cells.extend([row.p50_ms, row.added_ms.median, row.p99_ms].map(|ms| figure(ms, 2)));
-            cells.push(figure(row.server_cpu_us_per_change, 1));
-            table.row(cells);
-        }
-        let heading = format!("Changes in each durability mode, in rounds of {} s", self.seconds);
-        Section { heading, charts: Vec::new(), table, notes: NOTES }
+        self.full_load.section()
+    }
+
+    /// Says how sharp the figures are, and sums them up for the safest mode that was measured.
+    pub(super) fn remarks(&self) -> Vec<String> {
+        let [stored, .., off] = &self.restarts[..] else { return vec![self.full_load.remark()] };
+        let usual = |mode| self.on_schedule.iter().rfind(|row| row.mode == mode && row.target_per_s <= 100.0);
+        let sentence = usual(stored.mode).zip(usual(off.mode)).map(|(own, base)| {
+            let [ms, cpu] = [own.added_p50_ms, own.cpu_percent - base.cpu_percent].map(|added| figure(added.max(0.0), 2));
+            let (mode, rate, gap, long_gap) = (own.mode, own.target_per_s, stored.gap_ms / 1e3, off.gap_ms / 1e3);
+            format!(
+                "On this disk, at {rate} changes per second, the mode {mode} costs a change {ms} ms and the node {cpu} % \
+                 of a core, and the lists are complete {gap:.2} s after a kill instead of {long_gap:.2} s."
+            )
+        });
+        [self.full_load.remark()].into_iter().chain(sentence).collect()
     }
 }

@@ -1,4 +1,4 @@
-//! Measures the processor time of another process.
+//! Measures the processor time of another process, and what else a load costs it.
 //!
 //! Linux counts the time of each thread in nanoseconds, but forgets it when the thread ends. The sum for the whole
 //! process includes such threads, but is only shown in ticks of 10 ms. A [`Stopwatch`] uses the precise counts, unless
@@ -8,11 +8,32 @@ use std::collections::HashMap;
 use std::ffi::OsString;
 use std::fs;
 
-use super::server::cpu_us;
+use super::server::{Server, cpu_us, written_bytes};
+use crate::error::Result;
+use crate::tools::stats::{LatencySummary, LoadStats};
 
 /// The difference of two readings in ticks can be too high by this much, because the times in user mode and in the
 /// kernel are rounded separately.
 const TICKS_ERROR_US: f64 = 20_000.0;
+
+/// One measurement of a server under load. Values that are not available are `NaN`.
+pub(super) struct Sample {
+    pub(super) requests: f64,
+    pub(super) rate: f64,
+    pub(super) latency: LatencySummary,
+    pub(super) cpu_us: f64,
+    pub(super) written_bytes: f64,
+}
+
+impl Sample {
+    pub(super) fn take(server: &Server, load: impl FnOnce() -> Result<LoadStats>) -> Result<Self> {
+        let (stopwatch, written) = (Stopwatch::start(server.id()), written_bytes(server.id()));
+        let stats = load()?;
+        let (cpu_us, written_bytes, total) = (stopwatch.used_us(), written_bytes(server.id()) - written, stats.total());
+        let (rate, latency) = (stats.per_second(total.good), total.latencies.summary());
+        Ok(Self { requests: total.good as f64, rate, latency, cpu_us, written_bytes })
+    }
+}
 
 /// The processor time that a process had used at the beginning of a measurement.
 pub(super) struct Stopwatch {

@@ -6,8 +6,8 @@ use std::time::Duration;
 use serde::Serialize;
 
 use super::Bench;
-use super::processor::Stopwatch;
-use super::server::{Server, number_after, written_bytes};
+use super::processor::{Sample, Stopwatch};
+use super::server::{Server, number_after};
 use crate::config::flags::{Mode, Scenario};
 use crate::error::Result;
 use crate::tools::client::{Connection, Request};
@@ -16,12 +16,9 @@ use crate::tools::generator::{Generator, Until};
 use crate::tools::lists::Verification;
 use crate::tools::report::chart::bar_chart;
 use crate::tools::report::{Section, Table, figure};
-use crate::tools::stats::{LatencySummary, median};
+use crate::tools::stats::median;
 use crate::tools::workload::Workload;
 
-/// After registrations and deregistrations, the benchmark waits this long before it reads how many bytes the server has
-/// written to the disk. In the durability mode `interval`, the server writes up to 100 ms late.
-const WRITE_DELAY: Duration = Duration::from_millis(200);
 /// Number of open web console pages that the task [`Task::WatchedBeat`] simulates.
 const CONSOLE_PAGES: u32 = 5;
 
@@ -73,11 +70,8 @@ impl Task {
 
 /// The results of a single measurement with one server and one type of requests. Values that are not available are
 /// `NaN`.
-#[derive(Debug, Clone, Copy)]
 struct Measurement {
-    rate: f64,
-    latency: LatencySummary,
-    server_cpu_us: f64,
+    sample: Sample,
     load_cpu_us: f64,
     written_bytes: f64,
     rows_per_batch: f64,
@@ -186,35 +180,23 @@ impl Subject {
             Task::Reregister => (&mut self.permanent, Workload::Scenario(Scenario::Register), timed),
             Task::Mixed => (&mut self.permanent, Workload::Scenario(Scenario::Mixed), timed),
         };
-        let before = Counters::read(bench, &self.server);
-        let stopwatches = [self.server.id(), std::process::id()].map(Stopwatch::start);
-        let console = (task == Task::WatchedBeat).then(|| bench.runtime.spawn(watch_console(&self.server)));
+        let (before, own, mut changes) = (counters(bench, &self.server), Stopwatch::start(std::process::id()), 0.0);
         let name = format!("{}, {}", task.name(), self.mode.map_or("bare", Mode::name));
-        let stats = bench.run(generator, workload, until, &name);
-        if let Some(console) = console {
-            console.abort();
-        }
-        let stats = stats?;
-        let changes = [RequestKind::Register, RequestKind::Deregister].map(|kind| stats.requests.get(&kind));
-        let changes = changes.into_iter().flatten().map(|stats| stats.good).sum::<u64>() as f64;
-        if changes > 0.0 && self.mode.is_some() {
-            std::thread::sleep(WRITE_DELAY);
-        }
-        let [server_cpu_us, load_cpu_us] = stopwatches.map(|stopwatch| stopwatch.used_us());
-        let after = Counters::read(bench, &self.server);
-        let (total, requests) = (stats.total(), stats.total().good as f64);
-        self.measurements.push((
-            task,
-            Measurement {
-                rate: stats.per_second(total.good),
-                latency: total.latencies.summary(),
-                server_cpu_us: server_cpu_us / requests,
-                load_cpu_us: load_cpu_us / requests,
-                written_bytes: (after.written_bytes - before.written_bytes) / changes,
-                rows_per_batch: (after.rows - before.rows) / (after.batches - before.batches),
-                syncs: (after.syncs - before.syncs) / changes,
-            },
-        ));
+        let sample = Sample::take(&self.server, || {
+            let console = (task == Task::WatchedBeat).then(|| bench.runtime.spawn(watch_console(&self.server)));
+            let stats = bench.run(generator, workload, until, &name)?;
+            console.inspect(|console| console.abort());
+            let kinds = [RequestKind::Register, RequestKind::Deregister].map(|kind| stats.requests.get(&kind));
+            changes = kinds.into_iter().flatten().map(|stats| stats.good).sum::<u64>() as f64;
+            if changes > 0.0 && self.mode.is_some() {
+                bench.let_nodes_write();
+            }
+            Ok(stats)
+        })?;
+        let (load_cpu_us, written_bytes) = (own.used_us() / sample.requests, sample.written_bytes / changes);
+        let [rows, batches, syncs] = counters(bench, &self.server);
+        let (rows_per_batch, syncs) = ((rows - before[0]) / (batches - before[1]), (syncs - before[2]) / changes);
+        self.measurements.push((task, Measurement { sample, load_cpu_us, written_bytes, rows_per_batch, syncs }));
         if task == Task::Mixed {
             // When the time was over, some of the simulated clients were restarting. Their instances are missing.
             bench.run(&mut self.permanent, Workload::RegisterAll, Until::Done, "registering permanent instances")?;
@@ -228,7 +210,7 @@ impl Subject {
     }
 
     fn rates(&self, task: Task) -> Vec<f64> {
-        self.results(task).map(|measurement| measurement.rate).collect()
+        self.results(task).map(|measurement| measurement.sample.rate).collect()
     }
 
     /// Returns the report's row for one type of requests, or `None` if the server was not measured with this type.
@@ -243,9 +225,9 @@ impl Subject {
             rate_per_s: median(rates_per_s.iter().copied()),
             share_of_bare: median(rates_per_s.iter().zip(bare).map(|(rate, bare)| rate / bare)),
             rates_per_s,
-            p50_ms: middle(|result| result.latency.p50_ms),
-            p99_ms: middle(|result| result.latency.p99_ms),
-            server_cpu_us_per_request: middle(|result| result.server_cpu_us),
+            p50_ms: middle(|result| result.sample.latency.p50_ms),
+            p99_ms: middle(|result| result.sample.latency.p99_ms),
+            server_cpu_us_per_request: middle(|result| result.sample.cpu_us / result.sample.requests),
             load_cpu_us_per_request: middle(|result| result.load_cpu_us),
             written_bytes_per_change: middle(|result| result.written_bytes),
             rows_per_batch: middle(|result| result.rows_per_batch),
@@ -267,29 +249,11 @@ fn watch_console(server: &Server) -> impl Future<Output = ()> + use<> {
     }
 }
 
-/// Counters of a server process at one moment. Values that are not available are `NaN`.
-struct Counters {
-    written_bytes: f64,
-    /// Number of batches that the server has written to its store. A batch is a group of rows that are written
-    /// together, and `rows` is the number of rows in all batches.
-    batches: f64,
-    rows: f64,
-    /// Number of fdatasync calls, each of which waits for the disk.
-    syncs: f64,
-}
-
-impl Counters {
-    fn read(bench: &Bench, server: &Server) -> Self {
-        // Read nacre's metrics. The minimal HTTP server that nacre is compared with has none and just answers `ok`.
-        // Then the counters `batches`, `rows` and `syncs` become `NaN`.
-        let metrics = bench.runtime.block_on(server.get("/actuator/prometheus")).unwrap_or_default();
-        Self {
-            written_bytes: written_bytes(server.id()),
-            batches: number_after(&metrics, "nacre_store_batch_rows_count "),
-            rows: number_after(&metrics, "nacre_store_batch_rows_sum "),
-            syncs: number_after(&metrics, "nacre_store_sync_seconds_count "),
-        }
-    }
+/// Returns the rows, batches and fdatasync calls of a server's store so far. Those of the bare server are `NaN`.
+fn counters(bench: &Bench, server: &Server) -> [f64; 3] {
+    let metrics = bench.runtime.block_on(server.get("/actuator/prometheus")).unwrap_or_default();
+    ["nacre_store_batch_rows_sum ", "nacre_store_batch_rows_count ", "nacre_store_sync_seconds_count "]
+        .map(|name| number_after(&metrics, name))
 }
 
 impl Rates {

@@ -2,7 +2,7 @@
 
 use maud::{Markup, html};
 
-use super::grouped;
+use super::{Table, figure, grouped};
 use crate::tools::stats::Spread;
 
 /// A finished chart, as a part of an HTML page.
@@ -61,13 +61,33 @@ pub(in crate::tools) fn spread_chart(title: &str, bars: &[(String, Spread)]) -> 
     }
 }
 
-/// Joins a heading, sentences and charts into the overview of a report.
-pub(in crate::tools) fn overview(heading: &str, sentences: &[String], charts: &[Chart]) -> Chart {
-    html! {
-        h2 { (heading) }
-        @for sentence in sentences { p { (sentence) } }
-        @for chart in charts { (chart) }
-    }
+/// Returns a table with a bar in each cell, and its text. A row has a name, the class of its colour, and values.
+pub(in crate::tools) fn bar_table(
+    head: &[&str],
+    rows: impl Iterator<Item = (String, &'static str, Vec<f64>)> + Clone,
+) -> (Chart, String) {
+    let longest = |at| rows.clone().filter_map(|(.., values)| values.into_iter().nth(at)).fold(1e-9, f64::max);
+    let width = |at, value: f64| format!("width:{:.1}%", 65.0 * value.max(0.0) / longest(at));
+    let chart = html! {
+        table style={ "flex:" (head.len()) } {
+            tr { @for name in head { th { (name) } } }
+            @for (name, class, values) in rows.clone() {
+                tr class=(class) {
+                    td { (name) }
+                    @for (at, value) in (0..).zip(values) { td { b style=(width(at, value)) {} (figure(value, 2)) } }
+                }
+            }
+        }
+    };
+    let cells =
+        rows.map(|(name, _, values)| [vec![name], values.iter().map(|value| figure(*value, 2)).collect()].concat());
+    (chart, Table { rows: cells.collect(), ..Table::new(head) }.text())
+}
+
+/// Puts two results of [`bar_table`] side by side, as the overview of a report.
+pub(in crate::tools) fn overview(heading: &str, [left, right]: [(Chart, String); 2]) -> (Chart, String) {
+    let text = format!("\n{heading}\n\n{}\n{}\n", left.1, right.1);
+    (html! { h2 { (heading) } figure class="modes" { (left.0) (right.0) } }, text)
 }
 
 /// Values over time that a chart shows in one colour.

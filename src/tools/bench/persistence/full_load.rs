@@ -1,0 +1,142 @@
+//! Measures how much of the throughput of the mode `off` each mode keeps.
+//!
+//! One client shows how long a change waits for the disk, and many show what is left when their changes share the
+//! writes. In a round, each load goes to each node for one short *slice*, in random order. So the slices of every ratio
+//! are spread over the whole run. The *control* is a second node in the mode `off`, whose true ratio is 1.
+
+use std::time::{Duration, Instant};
+
+use serde::Serialize;
+
+use super::interval::{CONFIDENCE, GOAL, Interval};
+use super::{Subject, nodes, take_turns};
+use crate::config::flags::Mode;
+use crate::error::Result;
+use crate::tools::bench::Bench;
+use crate::tools::generator::Until;
+use crate::tools::lists::Verification;
+use crate::tools::report::{Section, Table, figure, grouped};
+use crate::tools::stats::Spread;
+
+/// So many clients write at once after the restart of a fleet.
+const FLEET: u32 = 1_024;
+/// The run ends after the time of this many slices, and after three minutes at the latest.
+const LIMIT: (u32, Duration) = (1_800, Duration::from_secs(180));
+const NOTES: &[&str] = &["`of off` is the rate as a share of that of `off`. `server us` is processor time per change."];
+
+/// The results of one mode under one load. Spreads and single numbers are medians of the slices.
+#[derive(Debug, Clone, PartialEq, Serialize)]
+struct Row {
+    mode: &'static str,
+    protocol: &'static str,
+    clients: u32,
+    changes_per_s: Spread,
+    slices_per_s: Vec<f64>,
+    share_of_off: Spread,
+    ratio: Interval,
+    p50_ms: f64,
+    p99_ms: f64,
+    added_ms: Spread,
+    server_cpu_us_per_change: f64,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize)]
+pub(super) struct FullLoad {
+    /// The length of one slice.
+    seconds: f64,
+    took_s: f64,
+    confidence: f64,
+    is_sharp: bool,
+    rows: Vec<Row>,
+    controls: Vec<Row>,
+}
+
+pub(super) fn measure(bench: &Bench, modes: &[Mode], verification: &mut Verification) -> Result<FullLoad> {
+    let (flags, nodes) = (&bench.flags, nodes(bench, "full-load", &[modes, &[Mode::Off]].concat())?);
+    let (mut loads, mut rng, slice) = (Vec::new(), fastrand::Rng::with_seed(flags.seed), flags.seconds / 20);
+    for clients in std::collections::BTreeSet::from([1, flags.connections, if flags.quick { 1 } else { FLEET }]) {
+        for protocol in ["HTTP", "gRPC"] {
+            loads.push((protocol, clients, Subject::all(bench, &nodes, protocol, clients)?));
+        }
+    }
+    let mut result = FullLoad { seconds: slice.as_secs_f64(), confidence: CONFIDENCE, ..FullLoad::default() };
+    let (began, limit) = (Instant::now(), if flags.quick { Duration::ZERO } else { LIMIT.1.min(slice * LIMIT.0) });
+    for round in 1.. {
+        (result.rows, result.controls) = (Vec::new(), Vec::new());
+        for (protocol, clients, subjects) in &mut loads {
+            let name = format!("full load, {} of at most {} s", began.elapsed().as_secs(), limit.as_secs());
+            take_turns(bench, subjects, (Until::After(slice).into(), &name), &mut rng)?;
+            let [.., off, control] = &subjects[..] else { continue };
+            result.rows.extend(subjects.iter().take(modes.len()).map(|own| Row::new(protocol, *clients, own, off)));
+            result.controls.push(Row { mode: "control", ..Row::new(protocol, *clients, control, off) });
+        }
+        result.is_sharp = result.rows.iter().chain(&result.controls).all(|row| row.ratio.is_sharp);
+        if round >= flags.rounds && (result.is_sharp || began.elapsed() >= limit) {
+            break;
+        }
+    }
+    result.took_s = began.elapsed().as_secs_f64();
+    for subject in loads.iter().flat_map(|(.., subjects)| subjects) {
+        verification.add(bench.verify(subject.server, &subject.generator));
+    }
+    Ok(result)
+}
+
+impl Row {
+    fn new(protocol: &'static str, clients: u32, own: &Subject<'_>, off: &Subject<'_>) -> Self {
+        let [rates, base] = [own, off].map(|subject| subject.slices.iter().map(|slice| slice.rate).collect::<Vec<_>>());
+        Self {
+            mode: own.mode.name(),
+            protocol,
+            clients,
+            changes_per_s: Spread::of(rates.iter().copied()),
+            share_of_off: Spread::of(rates.iter().zip(&base).map(|(own, off)| own / off)),
+            ratio: Interval::of(&rates, &base),
+            slices_per_s: rates,
+            p50_ms: own.median(|slice| slice.latency.p50_ms),
+            p99_ms: own.median(|slice| slice.latency.p99_ms),
+            added_ms: own.added_ms(off),
+            server_cpu_us_per_change: own.median(|slice| slice.cpu_us / slice.requests),
+        }
+    }
+
+    fn load(&self) -> String {
+        let plural = if self.clients == 1 { "" } else { "s" };
+        format!("{} client{plural} over {}", grouped(self.clients.into()), self.protocol)
+    }
+}
+
+impl FullLoad {
+    /// Says why the run has ended, and what the controls say about the intervals.
+    pub(super) fn remark(&self) -> String {
+        let ratios = self.rows.iter().chain(&self.controls).map(|row| row.ratio);
+        let widest = ratios.map(|ratio| ratio.high - ratio.estimate).fold(f64::NAN, f64::max);
+        let held = self.controls.iter().filter(|row| (row.ratio.low..=row.ratio.high).contains(&1.0)).count();
+        let end = match self.is_sharp {
+            _ if widest.is_nan() => return "The run at full load was too short for confidence intervals.".into(),
+            true => format!("every interval was within ±{GOAL} after {:.0} s", self.took_s),
+            false => format!("the time ran out after {:.0} s, with intervals of up to ±{widest:.3}", self.took_s),
+        };
+        format!("At full load, {end}. {held} of {} controls (off against off) include 1.", self.controls.len())
+    }
+
+    pub(super) fn section(&self) -> Section {
+        let interval = format!("{:.0} % interval", CONFIDENCE * 100.0);
+        let mut table =
+            Table::new(&["load, mode", "per s", "of off", &interval, "p50 ms", "added ms", "p99 ms", "server us"]);
+        let groups = self.rows.chunk_by(|a, b| a.load() == b.load()).zip(&self.controls);
+        for row in groups.flat_map(|(group, control)| group.iter().chain([control])) {
+            let [ratio, low, high] = [row.ratio.estimate, row.ratio.low, row.ratio.high].map(|value| figure(value, 2));
+            let interval = if row.ratio.low < row.ratio.high { format!("{low} to {high}") } else { "-".into() };
+            let mut cells =
+                vec![format!("{}, {}", row.load(), row.mode), grouped(row.changes_per_s.median), ratio, interval];
+            cells.extend(
+                [row.p50_ms, row.added_ms.median, row.p99_ms, row.server_cpu_us_per_change]
+                    .map(|value| figure(value, 2)),
+            );
+            table.row(cells);
+        }
+        let heading = format!("Changes at full load, in slices of {} s", self.seconds);
+        Section { heading, charts: Vec::new(), table, notes: NOTES }
+    }
+}

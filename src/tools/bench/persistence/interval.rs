@@ -1,0 +1,74 @@
+//! Estimates the ratio of two rates from paired slices, with a confidence interval.
+//!
+//! The estimate is the ratio of the sums, so rare stalls count as they do for users. A machine is slow or fast for
+//! seconds at a time, so neighbouring slices aren't independent. Therefore they are also joined into a few long blocks
+//! (the method of batch means). The larger error counts: that of the single slices or that of the blocks.
+
+use serde::Serialize;
+
+/// This share of all intervals holds the true ratio.
+pub(super) const CONFIDENCE: f64 = 0.95;
+/// An interval is sharp if it reaches no further than this to each side.
+pub(super) const GOAL: f64 = 0.05;
+const BLOCKS: usize = 6;
+/// The quantile of Student's distribution for [`CONFIDENCE`] and [`BLOCKS`].
+const QUANTILE: f64 = 2.571;
+/// Fewer pairs can agree by chance, or because all of them have missed the stalls.
+const MIN_PAIRS: usize = 5 * BLOCKS;
+
+/// With fewer pairs than blocks, the bounds are `NaN`.
+#[derive(Debug, Clone, Copy, PartialEq, Serialize)]
+pub(super) struct Interval {
+    pub(super) estimate: f64,
+    pub(super) low: f64,
+    pub(super) high: f64,
+    pub(super) is_sharp: bool,
+}
+
+impl Interval {
+    /// Compares `own` with `base`, whose slices are in the order of time.
+    pub(super) fn of(own: &[f64], base: &[f64]) -> Self {
+        let (pairs, total) = (base.len(), base.iter().sum::<f64>());
+        let estimate = own.iter().sum::<f64>() / total;
+        let residuals: Vec<f64> = own.iter().zip(base).map(|(own, base)| own - estimate * base).collect();
+        let error = |blocks: usize| {
+            let parts = (0..blocks).filter_map(|at| residuals.get(at * pairs / blocks..(at + 1) * pairs / blocks));
+            let squares: f64 = parts.map(|part| part.iter().sum::<f64>().powi(2)).sum();
+            (squares * blocks as f64 / (blocks - 1) as f64).sqrt() / total
+        };
+        let margin = if pairs < BLOCKS { f64::NAN } else { QUANTILE * error(BLOCKS).max(error(pairs)) };
+        Self {
+            estimate,
+            low: estimate - margin,
+            high: estimate + margin,
+            is_sharp: pairs >= MIN_PAIRS && margin <= GOAL,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn intervals_hold_the_true_ratio_as_often_as_they_claim() {
+        let mut rng = fastrand::Rng::with_seed(1);
+        // The noise of each slice, the chance of a stall, and the strength of slow spells that only hit one side.
+        for (noise, stalls, spells) in [(0.1, 0.0, 0.0), (0.6, 0.0, 0.0), (0.3, 0.05, 0.0), (0.2, 0.0, 0.3)] {
+            let (truth, mut held) = (0.7 * (1.0 - stalls), 0.0);
+            for _ in 0..1_000 {
+                let (mut own, mut base, mut spell) = (Vec::new(), Vec::new(), 0.0);
+                // A run ends as a real one does, which favours intervals that are narrow by chance.
+                while own.len() < 100 && !Interval::of(&own, &base).is_sharp {
+                    let [machine, first, second, third] = [(); 4].map(|()| rng.f64() - rng.f64());
+                    spell = 0.5 * spell + spells * third;
+                    own.push((2.0 + machine) * (1.0 + noise * first + spell) * 0.7 * f64::from(rng.f64() >= stalls));
+                    base.push((2.0 + machine) * (1.0 + noise * second));
+                }
+                let Interval { low, high, .. } = Interval::of(&own, &base);
+                held += f64::from((low..=high).contains(&truth)) / 1e3;
+            }
+            assert!((CONFIDENCE..0.999).contains(&held), "{held} with {noise}, {stalls}, {spells}");
+        }
+    }
+}
