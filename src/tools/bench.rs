@@ -181,7 +181,7 @@ impl Bench {
         let runtime = super::runtime(threads())?;
         let stop = stop_on_signal(&runtime);
         // The connections to all nodes of a comparison are open at the same time.
-        allow_connections((flags.connections + 1_024) * 10);
+        allow_connections(flags.connections * 10);
         Ok(Self { flags, program, baseline, clients, progress: Progress::new(), runtime, stop, folder })
     }
 

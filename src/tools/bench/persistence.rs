@@ -42,9 +42,8 @@ pub(super) fn measure(bench: &Bench, verification: &mut Verification) -> Result<
     let (mut modes, mut restarts) = ([&bench.flags.modes[..], &[Mode::Off]].concat(), Vec::new());
     modes.sort_unstable();
     modes.dedup();
-    let full_load = full_load::measure(bench, &modes, verification)?;
     let on_schedule = on_schedule::measure(bench, &modes, verification)?;
-    for mode in modes {
+    for &mode in &modes {
         let mut server = bench.start(&format!("killed-{}", mode.name()), mode)?;
         let beats = if bench.flags.quick { Duration::from_millis(300) } else { Duration::from_secs(5) };
         let gap =
@@ -58,6 +57,8 @@ pub(super) fn measure(bench: &Bench, verification: &mut Verification) -> Result<
         }
         restarts.push(gap);
     }
+    // This comes last, because the disk is still busy with its data for a while.
+    let full_load = full_load::measure(bench, &modes, verification)?;
     Ok(Persistence { full_load, on_schedule, restarts })
 }
 

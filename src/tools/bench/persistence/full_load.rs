@@ -1,14 +1,14 @@
 //! Measures how much of the throughput of the mode `off` each mode keeps.
 //!
 //! One client shows how long a change waits for the disk, and many show what is left when their changes share the
-//! writes. In a round, each load goes to each node for one short *slice*, in random order. So the slices of every ratio
-//! are spread over the whole run. The *control* is a second node in the mode `off`, whose true ratio is 1.
+//! writes. In a round, one load goes to each node for one short *slice*, in random order. The load with the widest
+//! interval gets the next round. The *control* is a second node in the mode `off`, whose true ratio is 1.
 
 use std::time::{Duration, Instant};
 
 use serde::Serialize;
 
-use super::interval::{CONFIDENCE, GOAL, Interval};
+use super::interval::{CONFIDENCE, GOAL, Interval, MIN_PAIRS};
 use super::{Subject, nodes, take_turns};
 use crate::config::flags::Mode;
 use crate::error::Result;
@@ -18,10 +18,10 @@ use crate::tools::lists::Verification;
 use crate::tools::report::{Section, Table, figure, grouped};
 use crate::tools::stats::Spread;
 
-/// So many clients write at once after the restart of a fleet.
-const FLEET: u32 = 1_024;
-/// The run ends after the time of this many slices, and after three minutes at the latest.
-const LIMIT: (u32, Duration) = (1_800, Duration::from_secs(180));
+/// The run ends after this many times `--seconds`, and after three minutes at the latest.
+const LIMIT: (u32, Duration) = (90, Duration::from_secs(180));
+/// A slice is longer for each so many clients, because every client should get several answers in it.
+const CLIENTS_PER_SLICE: u32 = 256;
 const NOTES: &[&str] = &["`of off` is the rate as a share of that of `off`. `server us` is processor time per change."];
 
 /// The results of one mode under one load. Spreads and single numbers are medians of the slices.
@@ -40,7 +40,7 @@ struct Row {
     server_cpu_us_per_change: f64,
 }
 
-#[derive(Debug, Clone, Default, PartialEq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Serialize)]
 pub(super) struct FullLoad {
     /// The length of one slice.
     seconds: f64,
@@ -53,33 +53,61 @@ pub(super) struct FullLoad {
 
 pub(super) fn measure(bench: &Bench, modes: &[Mode], verification: &mut Verification) -> Result<FullLoad> {
     let (flags, nodes) = (&bench.flags, nodes(bench, "full-load", &[modes, &[Mode::Off]].concat())?);
-    let (mut loads, mut rng, slice) = (Vec::new(), fastrand::Rng::with_seed(flags.seed), flags.seconds / 20);
-    for clients in std::collections::BTreeSet::from([1, flags.connections, if flags.quick { 1 } else { FLEET }]) {
+    let (mut loads, mut rng, slice) = (Vec::new(), fastrand::Rng::with_seed(flags.seed), flags.seconds / 80);
+    for clients in std::collections::BTreeSet::from([1, flags.connections]) {
         for protocol in ["HTTP", "gRPC"] {
-            loads.push((protocol, clients, Subject::all(bench, &nodes, protocol, clients)?));
+            loads.push(Load {
+                protocol,
+                clients,
+                subjects: Subject::all(bench, &nodes, protocol, clients)?,
+                rows: Vec::new(),
+            });
         }
     }
-    let mut result = FullLoad { seconds: slice.as_secs_f64(), confidence: CONFIDENCE, ..FullLoad::default() };
-    let (began, limit) = (Instant::now(), if flags.quick { Duration::ZERO } else { LIMIT.1.min(slice * LIMIT.0) });
-    for round in 1.. {
-        (result.rows, result.controls) = (Vec::new(), Vec::new());
-        for (protocol, clients, subjects) in &mut loads {
-            let name = format!("full load, {} of at most {} s", began.elapsed().as_secs(), limit.as_secs());
-            take_turns(bench, subjects, (Until::After(slice).into(), &name), &mut rng)?;
-            let [.., off, control] = &subjects[..] else { continue };
-            result.rows.extend(subjects.iter().take(modes.len()).map(|own| Row::new(protocol, *clients, own, off)));
-            result.controls.push(Row { mode: "control", ..Row::new(protocol, *clients, control, off) });
-        }
-        result.is_sharp = result.rows.iter().chain(&result.controls).all(|row| row.ratio.is_sharp);
-        if round >= flags.rounds && (result.is_sharp || began.elapsed() >= limit) {
+    let (began, limit) =
+        (Instant::now(), if flags.quick { Duration::ZERO } else { LIMIT.1.min(flags.seconds * LIMIT.0) });
+    while let Some(load) = loads.iter_mut().max_by_key(|load| load.need(flags.rounds as usize)) {
+        if load.rounds() >= flags.rounds as usize && (load.is_sharp() || began.elapsed() >= limit) {
             break;
         }
+        let name = format!("full load, {} of at most {} s", began.elapsed().as_secs(), limit.as_secs());
+        let until = Until::After(slice * load.clients.div_ceil(CLIENTS_PER_SLICE));
+        take_turns(bench, &mut load.subjects, (until.into(), &name), &mut rng)?;
+        let [.., off, _] = &load.subjects[..] else { break };
+        load.rows = load.subjects.iter().map(|own| Row::new(load.protocol, load.clients, own, off)).collect();
     }
-    result.took_s = began.elapsed().as_secs_f64();
-    for subject in loads.iter().flat_map(|(.., subjects)| subjects) {
-        verification.add(bench.verify(subject.server, &subject.generator));
+    let (took_s, is_sharp) = (began.elapsed().as_secs_f64(), loads.iter().all(Load::is_sharp));
+    let (mut rows, mut controls) = (Vec::new(), Vec::new());
+    for mut load in loads {
+        load.subjects.iter().for_each(|subject| verification.add(bench.verify(subject.server, &subject.generator)));
+        controls.extend(load.rows.pop().map(|row| Row { mode: "control", ..row }));
+        rows.extend(load.rows);
     }
-    Ok(result)
+    Ok(FullLoad { seconds: slice.as_secs_f64(), took_s, confidence: CONFIDENCE, is_sharp, rows, controls })
+}
+
+/// One kind of load on all nodes. The last two subjects and rows are those of `off` and of the control.
+struct Load<'a> {
+    protocol: &'static str,
+    clients: u32,
+    subjects: Vec<Subject<'a>>,
+    rows: Vec<Row>,
+}
+
+impl Load<'_> {
+    fn rounds(&self) -> usize {
+        self.subjects.first().map_or(0, |subject| subject.slices.len())
+    }
+
+    fn is_sharp(&self) -> bool {
+        self.rows.iter().all(|row| row.ratio.is_sharp)
+    }
+
+    /// Orders the loads by the rounds that they still lack, and then by their widest interval in millionths.
+    fn need(&self, rounds: usize) -> (usize, Option<u64>) {
+        let widths = self.rows.iter().map(|row| ((row.ratio.high - row.ratio.low) * 1e6) as u64);
+        (rounds.max(MIN_PAIRS).saturating_sub(self.rounds()), widths.max())
+    }
 }
 
 impl Row {

@@ -14,7 +14,7 @@ const BLOCKS: usize = 6;
 /// The quantile of Student's distribution for [`CONFIDENCE`] and [`BLOCKS`].
 const QUANTILE: f64 = 2.571;
 /// Fewer pairs can agree by chance, or because all of them have missed the stalls.
-const MIN_PAIRS: usize = 5 * BLOCKS;
+pub(super) const MIN_PAIRS: usize = 100;
 
 /// With fewer pairs than blocks, the bounds are `NaN`.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize)]
@@ -59,7 +59,7 @@ mod tests {
             for _ in 0..1_000 {
                 let (mut own, mut base, mut spell) = (Vec::new(), Vec::new(), 0.0);
                 // A run ends as a real one does, which favours intervals that are narrow by chance.
-                while own.len() < 100 && !Interval::of(&own, &base).is_sharp {
+                while own.len() < MIN_PAIRS || own.len() < 200 && !Interval::of(&own, &base).is_sharp {
                     let [machine, first, second, third] = [(); 4].map(|()| rng.f64() - rng.f64());
                     spell = 0.5 * spell + spells * third;
                     own.push((2.0 + machine) * (1.0 + noise * first + spell) * 0.7 * f64::from(rng.f64() >= stalls));
