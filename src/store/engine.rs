@@ -19,6 +19,8 @@
 //! - Any call into sled may panic, and dropping the database may also block for ever. Panics are caught, and the drop
 //!   runs on a thread of its own.
 
+mod naps;
+
 use std::any::Any;
 use std::cell::Cell;
 use std::fs::{DirBuilder, File};
@@ -29,8 +31,9 @@ use std::sync::Once;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
+use self::naps::Naps;
 use super::folder::{DB_FILE, explained, is_same_file, sync_dir};
 use super::runway::Runway;
 
@@ -64,6 +67,7 @@ pub(super) struct Engine {
     unsynced_bytes: Cell<usize>,
     has_failed_sync: Cell<bool>,
     runway: Runway,
+    naps: Naps,
     #[cfg(test)]
     pub(super) faults: InjectedFaults,
 }
@@ -103,6 +107,7 @@ impl Engine {
             unsynced_bytes: Cell::new(0),
             has_failed_sync: Cell::new(false),
             runway: Runway::default(),
+            naps: Naps::default(),
             #[cfg(test)]
             faults: InjectedFaults::default(),
         })
@@ -149,7 +154,7 @@ impl Engine {
         // sled only reports what it hasn't written earlier by itself.
         let written = flatten(catch_panic(|| db.flush()))?.max(self.buffered_bytes.take());
         self.unsynced_bytes.update(|bytes| bytes + written);
-        Ok(())
+        catch_panic(|| self.naps.after_flush(Instant::now(), db.flush_async()))
     }
 
     /// Waits until everything that was flushed is on disk. After the first failure every further call fails as well,

@@ -19,7 +19,6 @@ pub(super) const STARTED: &str = "started successfully";
 /// A running server. Dropping this value kills the process.
 pub(super) struct Server {
     child: Child,
-    command: Command,
     /// The file with the server's output.
     log: PathBuf,
     /// Sends requests to this server without a login.
@@ -61,9 +60,9 @@ impl Server {
 
     fn serve_command(program: &Path, folder: &Path, mode: Mode) -> Command {
         let mut command = command(program);
-        command.args(["serve", "--bind", "127.0.0.1", "--durability", mode.name(), "--home"]);
+        command.args(["serve", "--bind", "127.0.0.1", "--port", "0", "--durability", mode.name(), "--home"]);
         // By default, nacre doesn't serve its metrics, so switch them on.
-        command.arg(folder).env("MANAGEMENT_ENDPOINTS_WEB_EXPOSURE_INCLUDE", "prometheus").env("SERVER_PORT", "0");
+        command.arg(folder).env("MANAGEMENT_ENDPOINTS_WEB_EXPOSURE_INCLUDE", "prometheus");
         command
     }
 
@@ -110,13 +109,7 @@ impl Server {
             let text = fs::read_to_string(&log).unwrap_or_default();
             if let Some(address) = started_address(&text) {
                 let server = client::Server::parse(&address.to_string(), false)?;
-                return Ok(Self {
-                    child,
-                    command,
-                    log,
-                    session: Session::anonymous(server),
-                    start_time: began.elapsed(),
-                });
+                return Ok(Self { child, log, session: Session::anonymous(server), start_time: began.elapsed() });
             }
             let has_ended = child.try_wait().is_ok_and(|status| status.is_some());
             if has_ended || began.elapsed() > START_TIMEOUT {
@@ -137,14 +130,6 @@ impl Server {
     pub(super) fn kill(&mut self) {
         // An error only means that the process has ended already, so it can be ignored.
         let _ = self.child.kill().and_then(|()| self.child.wait());
-    }
-
-    /// Kills nacre and starts it again on the same port.
-    pub(super) fn restart(&mut self) -> Result<()> {
-        self.kill();
-        let mut command = std::mem::replace(&mut self.command, Command::new(""));
-        command.env("SERVER_PORT", self.session.server.address.port().to_string());
-        Self::start(command, &self.log.with_file_name("")).map(|started| *self = started)
     }
 
     /// Sends a GET request and returns the body of the answer.
