@@ -19,11 +19,11 @@ const DEFAULTS: [(&str, &str); 3] = [
     ("--dir", env!("CARGO_TARGET_TMPDIR")),
 ];
 
-fn main() -> ExitCode {
+fn main() -> std::io::Result<ExitCode> {
     let mut args: Vec<String> = std::env::args().skip(1).collect();
     // Test runners call every test program with `--list`. This one has no tests to list.
     if args.iter().any(|arg| arg == "--list") {
-        return ExitCode::SUCCESS;
+        return Ok(ExitCode::SUCCESS);
     }
     let program = value(&args, "--program").unwrap_or(env!("CARGO_BIN_EXE_nacre")).to_owned();
     if args.iter().any(|arg| arg == "--bench") {
@@ -39,15 +39,7 @@ fn main() -> ExitCode {
             bench.args([flag, default]);
         }
     }
-    match bench.status() {
-        Ok(status) if status.success() => ExitCode::SUCCESS,
-        Ok(_) => ExitCode::FAILURE,
-        #[allow(clippy::print_stderr, reason = "a program whose output is its purpose")]
-        Err(error) => {
-            eprintln!("configurations: {} can't be run: {error}", bench.get_program().display());
-            ExitCode::FAILURE
-        }
-    }
+    Ok(if bench.status()?.success() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
 /// Returns the value of a flag that is written as `--flag VALUE` or as `--flag=VALUE`.

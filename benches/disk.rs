@@ -30,8 +30,6 @@ mod long_run;
 #[path = "rooms/population.rs"]
 mod population;
 
-use std::process::ExitCode;
-
 use common::{client, loads, server, servers, wait};
 use nacre::store::COMPACT_MIN_BYTES;
 
@@ -43,22 +41,12 @@ type Result<T> = std::result::Result<T, String>;
 const MIB: usize = 1 << 20;
 const PARTS: [&str; 3] = ["store", "one", "three"];
 
-fn main() -> ExitCode {
+fn main() -> Result<()> {
     let args: Vec<String> = std::env::args().skip(1).collect();
     // Test runners call every test program with `--list`. This one has no tests to list.
     if args.iter().any(|arg| arg == "--list") {
-        return ExitCode::SUCCESS;
+        return Ok(());
     }
-    match run(&args) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(why) => {
-            eprintln!("disk: {why}");
-            ExitCode::FAILURE
-        }
-    }
-}
-
-fn run(args: &[String]) -> Result<()> {
     let is_full = args.iter().any(|arg| arg == "--bench");
     let value = |name: &str| args.iter().position(|arg| arg == name).map(|at| args.get(at + 1).map_or("", |text| text));
     let number = |name: &str, full: usize, small: usize| match value(name) {

@@ -142,7 +142,7 @@ struct Bench {
 }
 
 /// The results of the benchmark, as they are written to the JSON report.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Default, Serialize)]
 struct Figures {
     tool: &'static str,
     version: &'static str,
@@ -196,13 +196,7 @@ impl Bench {
             rounds: self.flags.rounds,
             seconds: self.flags.seconds.as_secs_f64(),
             fdatasync: machine::fdatasync_latency(self.folder.path(), if self.flags.quick { 20 } else { 400 })?,
-            persistence: None,
-            lightness: None,
-            rates: None,
-            restarts: Vec::new(),
-            large_service: None,
-            configurations: None,
-            verification: Verification::default(),
+            ..Figures::default()
         };
         for part in &self.flags.only {
             match part {
@@ -224,14 +218,17 @@ impl Bench {
 
     /// Starts nacre with its data in the folder `name`. If the folder has data of an earlier start, nacre uses it.
     fn start(&self, name: &str, mode: Mode) -> Result<Server> {
-        self.check_stop()?;
-        self.progress.show(format!("starting a server in the mode {}", mode.name()));
-        Server::nacre(&self.program, &self.folder.path().join(name), mode)
+        self.start_on(name, mode, 0, false)
     }
 
     fn start_with_grpc(&self, name: &str, mode: Mode) -> Result<Server> {
+        self.start_on(name, mode, 0, true)
+    }
+
+    fn start_on(&self, name: &str, mode: Mode, port: u16, has_grpc: bool) -> Result<Server> {
         self.check_stop()?;
-        Server::nacre_with_grpc(&self.program, &self.folder.path().join(name), mode)
+        self.progress.show(format!("starting a server in the mode {}", mode.name()));
+        Server::nacre(&self.program, &self.folder.path().join(name), mode, port, has_grpc)
     }
 
     /// Ends a server and removes its folder `name`. Large data would take much disk space until the end of the run.
@@ -311,10 +308,8 @@ impl Bench {
 
 impl Figures {
     fn report(&self) -> Report {
-        let load = format!(
-            "{} connections on the same machine; each task is measured {} times for {} s, and medians are shown",
-            self.connections, self.rounds, self.seconds
-        );
+        let Self { connections, rounds, seconds, .. } = self;
+        let load = format!("{connections} connections on the same machine, --rounds {rounds}, --seconds {seconds}");
         let disk = format!(
             "fdatasync after an append of 4 KiB takes p50 {:.2} ms, p99 {:.2} ms",
             self.fdatasync.p50_ms, self.fdatasync.p99_ms

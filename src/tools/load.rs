@@ -74,8 +74,17 @@ pub fn run_with(flags: &LoadFlags, configurations: &ConfigLoadFlags) -> Result<V
     let cleaned = if flags.keep { Ok(()) } else { tool.deregister_all(&stop) };
     drop(tool);
     let (stats, verification) = measured?;
-    let figures = Figures::new(info, flags, settings, stats, verification, stop.load(Ordering::Relaxed));
-    let figures = Figures { subscribers, ..figures };
+    let figures = Figures {
+        info,
+        scenario: flags.scenario.name(),
+        protocol: if flags.target.grpc { "gRPC" } else { "HTTP" },
+        services: flags.services,
+        instances_per_service: flags.instances,
+        forgotten: stats.forgotten,
+        requests: Requests::new(settings, flags.rate, stats, stop.load(Ordering::Relaxed)),
+        verification,
+        subscribers,
+    };
     let verdict = figures.report().publish(&figures, flags.target.json.as_deref(), None)?;
     cleaned?;
     Ok(verdict)
@@ -212,27 +221,6 @@ struct Figures {
 }
 
 impl Figures {
-    fn new(
-        info: RunInfo,
-        flags: &LoadFlags,
-        settings: Settings,
-        stats: LoadStats,
-        verification: Verification,
-        interrupted: bool,
-    ) -> Self {
-        Self {
-            info,
-            scenario: flags.scenario.name(),
-            protocol: if flags.target.grpc { "gRPC" } else { "HTTP" },
-            subscribers: None,
-            services: flags.services,
-            instances_per_service: flags.instances,
-            forgotten: stats.forgotten,
-            requests: Requests::new(settings, flags.rate, stats, interrupted),
-            verification,
-        }
-    }
-
     fn report(&self) -> Report {
         let fleet = format!("{} with {} instances each", grouped(self.services.into()), self.instances_per_service);
         Report {

@@ -38,6 +38,12 @@ fn a_quick_bench_measures_every_mode_and_cleans_up() {
         }
     }
     assert_eq!((&costs[15]["protocol"], &costs[15]["clients"]), (&"gRPC".into(), &4.into()));
+    let [paced, kills, controls] =
+        ["on_schedule", "restarts", "controls"].map(|name| json["persistence"][name].as_array().unwrap());
+    assert_eq!((paced.len(), kills.len(), controls.len()), (4 * 4, 4, 2 * 2));
+    assert_eq!((number(&paced[15]["target_per_s"]), number(&paced[15]["changes"])), (10_000.0, 750.0));
+    assert!(kills[0]["missing"] == 0 && number(&kills[0]["gap_ms"]) > 0.0, "{kills:?}");
+    assert!(text.lines().nth_back(1).unwrap().starts_with("On this disk, at 100 changes per second"), "{text}");
     let rows = json["rates"]["rows"].as_array().unwrap();
     // Beats, lists and repeated registrations are measured in one mode, the other three tasks in all four.
     assert_eq!(rows.len(), 1 + 4 + 4 * 3);
@@ -71,6 +77,24 @@ fn a_quick_bench_measures_every_mode_and_cleans_up() {
         assert!(page.contains(text), "the page does not contain {text}");
     }
     assert!(!page.contains("<script") && !page.contains("http://") && !page.contains("NaN"), "{page}");
+}
+
+#[test]
+fn the_part_persistence_ends_with_its_time_and_is_bad_if_a_storing_node_forgets() {
+    let home = tempdir().unwrap();
+    let script = home.path().join("forgetful");
+    fs::write(&script, format!("#!/bin/sh\nrm -rf data\nexec '{}' \"$@\"\n", env!("CARGO_BIN_EXE_nacre"))).unwrap();
+    fs::set_permissions(&script, std::os::unix::fs::PermissionsExt::from_mode(0o755)).unwrap();
+    let flags = "bench --only persistence --modes written --seconds 50ms --rounds 6 --connections 2 --program forgetful --json -";
+    let output = nacre(home.path(), &flags.split(' ').collect::<Vec<_>>(), &[]);
+    let text = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.code() == Some(1) && text.ends_with("BAD\n"), "{text}");
+    let json = &serde_json::from_slice::<Value>(&output.stdout).unwrap()["persistence"];
+    assert_eq!(text.contains("the time ran out"), json["is_sharp"] == false, "{text}");
+    assert!(number(&json["restarts"][0]["missing"]) > 0.0, "{text}");
+    for row in ["rows", "controls"].iter().flat_map(|name| json[name].as_array().unwrap()) {
+        assert!(["low", "estimate", "high"].map(|name| number(&row["ratio"][name])).is_sorted(), "{row}");
+    }
 }
 
 #[test]

@@ -52,7 +52,7 @@ pub enum Part {
     ConfigListeners,
     /// Memory and time to restart with configurations, compared with ten times as many instances (see --scale)
     ConfigScale,
-    /// What each durability mode costs compared with `off`, over HTTP and gRPC, for one client and for many
+    /// What each durability mode costs compared with `off`, at four rates and at full load, and what it buys
     Persistence,
     /// Memory and CPU time of an empty node and with gRPC clients at rest; CPU time of requests, compared with minimal
     /// servers
@@ -62,10 +62,11 @@ pub enum Part {
 /// Flags of `nacre bench`.
 #[derive(Debug, Clone, Default, PartialEq, clap::Args)]
 pub struct BenchFlags {
-    /// How long to send requests in each measurement
+    /// How long to send requests in each measurement; the part persistence uses fractions of it
     #[arg(long, value_name = "SPAN", default_value = "2s", value_parser = span)]
     pub seconds: Duration,
-    /// How many times to measure each type of request; the report shows the median results
+    /// How many times to measure each type of request; the report shows the median results. At full load, the part
+    /// persistence goes on until its ratios are within ±0.05, or for 90 times --seconds and at most three minutes
     #[arg(long, value_name = "N", default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..=100))]
     pub rounds: u32,
     /// Number of connections

@@ -41,7 +41,7 @@ impl Program {
     fn start(self, bench: &Bench, name: &str, mode: Mode) -> Result<Server> {
         bench.check_stop()?;
         let program = bench.baseline.as_ref().filter(|_| self == Self::Baseline).unwrap_or(&bench.program);
-        Server::nacre_with_grpc(program, &bench.folder.path().join(format!("{}-{name}", self.name())), mode)
+        Server::nacre(program, &bench.folder.path().join(format!("{}-{name}", self.name())), mode, 0, true)
     }
 }
 

@@ -44,16 +44,18 @@ pub(super) fn measure(bench: &Bench, verification: &mut Verification) -> Result<
     modes.dedup();
     let on_schedule = on_schedule::measure(bench, &modes, verification)?;
     for &mode in &modes {
-        let mut server = bench.start(&format!("killed-{}", mode.name()), mode)?;
+        let name = format!("killed-{}", mode.name());
+        let server = bench.start(&name, mode)?;
+        let (session, port) = (server.session.clone(), server.session.server.address.port());
+        let restart = || {
+            drop(server);
+            bench.start_on(&name, mode, port, false)
+        };
         let beats = if bench.flags.quick { Duration::from_millis(300) } else { Duration::from_secs(5) };
-        let gap =
-            bench.runtime.block_on(Gap::measure(mode.name(), server.session.clone(), beats, || server.restart()))?;
+        let gap = bench.runtime.block_on(Gap::measure(mode.name(), session, beats, restart))?;
         if mode != Mode::Off {
-            verification.add(Verification {
-                registered: CLIENTS.into(),
-                missing: gap.missing.into(),
-                ..Default::default()
-            });
+            verification.registered += u64::from(CLIENTS);
+            verification.missing += u64::from(gap.missing);
         }
         restarts.push(gap);
     }

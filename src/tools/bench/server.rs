@@ -42,28 +42,14 @@ pub fn command(program: &Path) -> Command {
 }
 
 impl Server {
-    /// Starts the nacre binary `program` with its data in `folder` and default settings, except for the durability
-    /// mode.
-    pub(super) fn nacre(program: &Path, folder: &Path, mode: Mode) -> Result<Self> {
-        let mut command = Self::serve_command(program, folder, mode);
-        command.env("NACRE_GRPC_PORT", "off");
-        Self::start(command, folder)
-    }
-
-    /// Does the same as [`Server::nacre`], but the server also opens its usual port for gRPC, for as many clients as
-    /// the benchmark can have.
-    pub(super) fn nacre_with_grpc(program: &Path, folder: &Path, mode: Mode) -> Result<Self> {
-        let mut command = Self::serve_command(program, folder, mode);
-        command.env("SERVER_TOMCAT_MAX_CONNECTIONS", "30000");
-        Self::start(command, folder)
-    }
-
-    fn serve_command(program: &Path, folder: &Path, mode: Mode) -> Command {
+    /// Starts the nacre binary `program` with its data in `folder`. Port 0 is any free port.
+    pub(super) fn nacre(program: &Path, folder: &Path, mode: Mode, port: u16, has_grpc: bool) -> Result<Self> {
         let mut command = command(program);
-        command.args(["serve", "--bind", "127.0.0.1", "--port", "0", "--durability", mode.name(), "--home"]);
-        // By default, nacre doesn't serve its metrics, so switch them on.
-        command.arg(folder).env("MANAGEMENT_ENDPOINTS_WEB_EXPOSURE_INCLUDE", "prometheus");
-        command
+        command.args(["serve", "--bind", "127.0.0.1", "--port", &port.to_string(), "--durability", mode.name()]);
+        // By default, nacre doesn't serve its metrics, and accepts fewer clients than the benchmark can have.
+        command.arg("--home").arg(folder).env("MANAGEMENT_ENDPOINTS_WEB_EXPOSURE_INCLUDE", "prometheus");
+        command.env("SERVER_TOMCAT_MAX_CONNECTIONS", "30000").envs((!has_grpc).then_some(("NACRE_GRPC_PORT", "off")));
+        Self::start(command, folder)
     }
 
     /// Starts the bare server that nacre is compared with. It is an HTTP server that answers every request with `ok`.

@@ -25,12 +25,12 @@ pub(in crate::tools) struct Gap {
 }
 
 impl Gap {
-    /// `restart` blocks until the server is back. The heartbeats are spread evenly over their `interval`.
-    pub(in crate::tools) async fn measure(
+    /// `restart` kills the server and returns the new one. The heartbeats are spread evenly over their `interval`.
+    pub(in crate::tools) async fn measure<S>(
         mode: &'static str,
         session: Arc<Session>,
         interval: Duration,
-        restart: impl FnOnce() -> Result<()>,
+        restart: impl FnOnce() -> Result<S>,
     ) -> Result<Self> {
         let fleet = Arc::new(Fleet::new(10, CLIENTS, "nacre-bench", ("public", "DEFAULT_GROUP"), Some(interval)));
         let (log, mut tasks) = (Arc::new(EventLog::new()), tokio::task::JoinSet::new());
@@ -41,7 +41,7 @@ impl Gap {
         }
         tokio::time::sleep(AGE).await;
         let stop = log.now();
-        restart()?;
+        let _server = restart()?;
         tasks.spawn(survey_lists(session, fleet, log.clone(), CHECK_INTERVAL, Arc::default()));
         while log.complete_for(stop).is_zero() && log.now() < stop + PATIENCE {
             tokio::time::sleep(CHECK_INTERVAL).await;

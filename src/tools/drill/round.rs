@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use fastrand::Rng;
+use futures_util::stream::{self, StreamExt as _};
 use serde::Serialize;
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
@@ -148,22 +149,10 @@ impl<'a> Drill<'a> {
             }
             return result;
         }
-        // Send several requests at the same time.
-        let mut sending = JoinSet::new();
-        let mut instances = instances.fuse();
-        loop {
-            while sending.len() < PARALLEL_REQUESTS
-                && let Some(instance) = instances.next()
-            {
-                let mut client = self.client(instance);
-                sending.spawn(async move { client.send(kind).await });
-            }
-            match sending.join_next().await {
-                Some(Ok(Err(fault))) => result = Err(Error::Unavailable(format!("a client failed: {fault}"))),
-                Some(_) => {}
-                None => return result,
-            }
-        }
+        let sending = instances.map(|instance| self.client(instance)).map(async |mut client| client.send(kind).await);
+        let sent: Vec<_> = stream::iter(sending).buffer_unordered(PARALLEL_REQUESTS).collect().await;
+        let fault = sent.into_iter().rev().find_map(Result::err);
+        fault.map_or(Ok(()), |fault| Err(Error::Unavailable(format!("a client failed: {fault}"))))
     }
 
     /// Starts the tasks of all simulated clients of Nacos 1.x. The random seed decides when each of them sends its

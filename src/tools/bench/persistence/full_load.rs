@@ -20,6 +20,8 @@ use crate::tools::stats::Spread;
 
 /// The run ends after this many times `--seconds`, and after three minutes at the latest.
 const LIMIT: (u32, Duration) = (90, Duration::from_secs(180));
+/// A slice takes this fraction of `--seconds`, and at least this time.
+const SLICE: (u32, Duration) = (80, Duration::from_millis(10));
 /// A slice is longer for each so many clients, because every client should get several answers in it.
 const CLIENTS_PER_SLICE: u32 = 256;
 const NOTES: &[&str] = &["`of off` is the rate as a share of that of `off`. `server us` is processor time per change."];
@@ -42,7 +44,7 @@ struct Row {
 
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub(super) struct FullLoad {
-    /// The length of one slice.
+    /// The length of a slice of one client.
     seconds: f64,
     took_s: f64,
     confidence: f64,
@@ -53,19 +55,15 @@ pub(super) struct FullLoad {
 
 pub(super) fn measure(bench: &Bench, modes: &[Mode], verification: &mut Verification) -> Result<FullLoad> {
     let (flags, nodes) = (&bench.flags, nodes(bench, "full-load", &[modes, &[Mode::Off]].concat())?);
-    let (mut loads, mut rng, slice) = (Vec::new(), fastrand::Rng::with_seed(flags.seed), flags.seconds / 80);
+    let (mut loads, mut rng) = (Vec::new(), fastrand::Rng::with_seed(flags.seed));
     for clients in std::collections::BTreeSet::from([1, flags.connections]) {
         for protocol in ["HTTP", "gRPC"] {
-            loads.push(Load {
-                protocol,
-                clients,
-                subjects: Subject::all(bench, &nodes, protocol, clients)?,
-                rows: Vec::new(),
-            });
+            let subjects = Subject::all(bench, &nodes, protocol, clients)?;
+            loads.push(Load { protocol, clients, subjects, rows: Vec::new() });
         }
     }
-    let (began, limit) =
-        (Instant::now(), if flags.quick { Duration::ZERO } else { LIMIT.1.min(flags.seconds * LIMIT.0) });
+    let limit = if flags.quick { Duration::ZERO } else { LIMIT.1.min(flags.seconds * LIMIT.0) };
+    let (began, slice) = (Instant::now(), SLICE.1.max(flags.seconds / SLICE.0));
     while let Some(load) = loads.iter_mut().max_by_key(|load| load.need(flags.rounds as usize)) {
         if load.rounds() >= flags.rounds as usize && (load.is_sharp() || began.elapsed() >= limit) {
             break;
@@ -155,16 +153,11 @@ impl FullLoad {
         let groups = self.rows.chunk_by(|a, b| a.load() == b.load()).zip(&self.controls);
         for row in groups.flat_map(|(group, control)| group.iter().chain([control])) {
             let [ratio, low, high] = [row.ratio.estimate, row.ratio.low, row.ratio.high].map(|value| figure(value, 2));
-            let interval = if row.ratio.low < row.ratio.high { format!("{low} to {high}") } else { "-".into() };
-            let mut cells =
-                vec![format!("{}, {}", row.load(), row.mode), grouped(row.changes_per_s.median), ratio, interval];
-            cells.extend(
-                [row.p50_ms, row.added_ms.median, row.p99_ms, row.server_cpu_us_per_change]
-                    .map(|value| figure(value, 2)),
-            );
-            table.row(cells);
+            let interval = if row.mode != "off" && low != high { format!("{low} to {high}") } else { "-".into() };
+            let (name, rate) = (format!("{}, {}", row.load(), row.mode), grouped(row.changes_per_s.median));
+            let times = [row.p50_ms, row.added_ms.median, row.p99_ms, row.server_cpu_us_per_change];
+            table.row([[name, rate, ratio, interval], times.map(|time| figure(time, 2))].concat());
         }
-        let heading = format!("Changes at full load, in slices of {} s", self.seconds);
-        Section { heading, charts: Vec::new(), table, notes: NOTES }
+        Section { heading: "Changes at full load".into(), charts: Vec::new(), table, notes: NOTES }
     }
 }
