@@ -17,10 +17,10 @@
 
 #[path = "cluster/agreed.rs"]
 mod agreed;
-#[path = "common/all.rs"]
-mod common;
 #[path = "cluster/figures.rs"]
 mod figures;
+#[path = "nodes/harness.rs"]
+mod harness;
 #[path = "cluster/run.rs"]
 mod run;
 #[path = "cluster/writes.rs"]
@@ -29,7 +29,7 @@ mod writes;
 use std::time::Duration;
 
 use clap::{Parser, value_parser};
-use common::{client, loads, server, servers, wait};
+use harness::{client, loads, server, servers, wait};
 use run::{Shape, measure};
 
 /// Use the same memory allocator as nacre.

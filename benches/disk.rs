@@ -18,8 +18,8 @@
     reason = "a program whose output is its purpose; what goes wrong ends it"
 )]
 
-#[path = "common/all.rs"]
-mod common;
+#[path = "nodes/harness.rs"]
+mod harness;
 #[path = "disk/instances.rs"]
 mod instances;
 #[path = "disk/load.rs"]
@@ -30,7 +30,7 @@ mod long_run;
 #[path = "rooms/population.rs"]
 mod population;
 
-use common::{client, loads, server, servers, wait};
+use harness::{client, loads, server, servers, wait};
 use nacre::store::COMPACT_MIN_BYTES;
 
 #[global_allocator]

@@ -17,15 +17,15 @@
     reason = "a benchmark, whose output is its purpose"
 )]
 
-#[path = "common/all.rs"]
-mod common;
+#[path = "nodes/harness.rs"]
+mod harness;
 
 use std::path::Path;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use client::Client;
-use common::{client, server, wait};
+use harness::{client, server, wait};
 use rusqlite::Connection;
 use serde_json::Value;
 use server::Server;

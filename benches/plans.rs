@@ -8,8 +8,8 @@
 
 #![allow(clippy::print_stdout, reason = "a program whose output is its purpose")]
 
-#[path = "common/all.rs"]
-mod common;
+#[path = "nodes/harness.rs"]
+mod harness;
 
 use std::error::Error;
 use std::fs;
@@ -17,7 +17,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use common::{client, server, wait};
+use harness::{client, server, wait};
 use server::Server;
 
 type Result<T> = std::result::Result<T, Box<dyn Error>>;

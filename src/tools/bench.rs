@@ -293,7 +293,7 @@ impl Bench {
 
     /// Waits for what nodes write late: their journals after up to 200 ms, and the mode `interval` after 100 ms.
     fn let_nodes_write(&self) {
-        std::thread::sleep(Duration::from_millis(if self.flags.quick { 50 } else { 220 }));
+        std::thread::sleep(Duration::from_millis(if self.flags.quick { 120 } else { 220 }));
     }
 
     fn verify(&self, server: &Server, generator: &Generator) -> Verification {

@@ -86,7 +86,7 @@ pub fn watch(flags: &DrillFlags, watch: &WatchFlags) -> Result<Verdict> {
 }
 
 /// Runs `work`, but fails at once when the user interrupts the drill.
-async fn until_signal<T>(work: impl Future<Output = Result<T>>) -> Result<T> {
+pub(super) async fn until_signal<T>(work: impl Future<Output = Result<T>>) -> Result<T> {
     tokio::select! {
         result = work => result,
         () = signal() => Err(Error::Unavailable("interrupted".into())),

@@ -17,10 +17,11 @@ use super::{Bench, fleet};
 use crate::config::flags::{Mode, Scenario};
 use crate::error::Result;
 use crate::tools::drill::gap::{CLIENTS, Gap};
+use crate::tools::drill::until_signal;
 use crate::tools::generator::{Generator, Pace, Until};
 use crate::tools::lists::Verification;
 use crate::tools::report::chart::{Chart, bar_table, overview};
-use crate::tools::report::{Section, figure, grouped};
+use crate::tools::report::{Section, grouped};
 use crate::tools::stats::{Latencies, Spread, median};
 use crate::tools::workload::Workload;
 
@@ -52,7 +53,7 @@ pub(super) fn measure(bench: &Bench, verification: &mut Verification) -> Result<
             bench.start_on(&name, mode, port, false)
         };
         let beats = if bench.flags.quick { Duration::from_millis(300) } else { Duration::from_secs(5) };
-        let gap = bench.runtime.block_on(Gap::measure(mode.name(), session, beats, restart))?;
+        let gap = bench.runtime.block_on(until_signal(Gap::measure(mode.name(), session, beats, restart)))?;
         if mode != Mode::Off {
             verification.registered += u64::from(CLIENTS);
             verification.missing += u64::from(gap.missing);
@@ -146,11 +147,15 @@ impl Persistence {
         let [stored, .., off] = &self.restarts[..] else { return vec![self.full_load.remark()] };
         let usual = |mode| self.on_schedule.iter().rfind(|row| row.mode == mode && row.target_per_s <= 100.0);
         let sentence = usual(stored.mode).zip(usual(off.mode)).map(|(own, base)| {
-            let [ms, cpu] = [own.added_p50_ms, own.cpu_percent - base.cpu_percent].map(|added| figure(added.max(0.0), 2));
+            let cost = match (own.added_p50_ms, own.cpu_percent - base.cpu_percent) {
+                (ms @ 0.005.., cpu @ 0.05..) => format!("adds {ms:.2} ms to a change and takes {cpu:.1} % of a core"),
+                (ms @ 0.005.., _) => format!("adds {ms:.2} ms to a change"),
+                _ => "delays a change by less than this run can measure".into(),
+            };
             let (mode, rate, gap, long_gap) = (own.mode, own.target_per_s, stored.gap_ms / 1e3, off.gap_ms / 1e3);
             format!(
-                "On this disk, at {rate} changes per second, the mode {mode} costs a change {ms} ms and the node {cpu} % \
-                 of a core, and the lists are complete {gap:.2} s after a kill instead of {long_gap:.2} s."
+                "On this disk, at {rate} changes per second, the mode {mode} {cost}, and the lists are complete \
+                 {gap:.2} s after a kill instead of {long_gap:.2} s."
             )
         });
         [self.full_load.remark()].into_iter().chain(sentence).collect()

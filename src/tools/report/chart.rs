@@ -67,7 +67,7 @@ pub(in crate::tools) fn bar_table(
     rows: impl Iterator<Item = (String, &'static str, Vec<f64>)> + Clone,
 ) -> (Chart, String) {
     let longest = |at| rows.clone().filter_map(|(.., values)| values.into_iter().nth(at)).fold(1e-9, f64::max);
-    let width = |at, value: f64| format!("width:{:.1}%", 65.0 * value.max(0.0) / longest(at));
+    let width = |at, value: f64| format!("width:{:.1}%", 52.0 * value.max(0.0) / longest(at));
     let chart = html! {
         table style={ "flex:" (head.len()) } {
             tr { @for name in head { th { (name) } } }

@@ -1,12 +1,12 @@
 //! Estimates the ratio of two rates from paired slices, with a confidence interval.
 //!
-//! The estimate is the ratio of the sums, so rare stalls count as they do for users. A machine is slow or fast for
-//! seconds at a time, so neighbouring slices aren't independent. Therefore they are also joined into a few long blocks
-//! (the method of batch means). The larger error counts: that of the single slices or that of the blocks.
+//! The estimate is the ratio of the sums, so rare stalls count as they do for users. Pairing cancels what slows both
+//! sides. A slow spell of the disk hits only one, for several pairs in a row. So the pairs are also joined into a few
+//! blocks (batch means), and the larger error counts. Spells nearly as long as a block still make intervals too narrow.
 
 use serde::Serialize;
 
-/// At least this share of all intervals holds the true ratio.
+/// The share of all intervals that should hold the true ratio.
 pub(super) const CONFIDENCE: f64 = 0.95;
 /// An interval is sharp if it reaches no further than this to each side.
 pub(super) const GOAL: f64 = 0.05;
