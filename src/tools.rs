@@ -17,7 +17,7 @@
 //! | `configurations` | publishes, reads and listens to configurations, and checks their texts |
 //! | `reader`, `source` | read all that a server has, in the way of its version |
 //! | [`workload`] | which requests a connection sends, and in which order |
-//! | [`generator`] | sends a workload over many connections; its `engine` runs all loads |
+//! | [`generator`] | sends a workload over many connections; its `engine` schedules and times the requests |
 //! | `crowd` | starts many clients that stay connected |
 //! | [`stats`] | latencies, rates and errors |
 //! | [`lists`] | compares the instance lists of a server with the changes that the server acknowledged |

@@ -180,7 +180,7 @@ impl Bench {
         let folder = folder.map_err(|error| Error::Setup(format!("no folder for the data: {error}")))?;
         let runtime = super::runtime(threads())?;
         let stop = stop_on_signal(&runtime);
-        // The connections to all nodes of a comparison are open at the same time.
+        // A comparison keeps its connections to five nodes open, over both protocols.
         allow_connections(flags.connections * 10);
         Ok(Self { flags, program, baseline, clients, progress: Progress::new(), runtime, stop, folder })
     }

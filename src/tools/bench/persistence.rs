@@ -115,6 +115,7 @@ fn take_turns(
     for Subject { server, generator, slices, latencies, .. } in order {
         slices.push(Sample::take(server, || {
             let stats = bench.run(generator, CHURN, pace, name)?;
+            // A turn on schedule is charged for its late writes too. At full load, that wait would be most of the run.
             if pace.rate.is_some() {
                 latencies.merge(&stats.total().latencies);
                 bench.let_nodes_write();
