@@ -100,6 +100,8 @@ fn a_watching_drill_finds_lost_instances_lost_changes_and_failed_calls() {
     let (target, other) = (Target(Server::start(&[])), Server::start(&["--durability", "off"]));
     let _applications = [ORDERS, STOCK].map(|instance| Application::start(target.0.address(), instance));
     let metadata = format!("%7B%22zone%22:%22%3Cb%3E%22,%22apiKey%22:%22{SECRET}%22%7D");
+    // An update creates a missing instance, and the registration of the application would then replace it.
+    target.send("GET", ORDERS);
     target.send("PUT", &format!("{ORDERS}&weight=3&enabled=false&metadata={metadata}"));
     target.send("GET", STOCK);
     // No application would register this instance again.
