@@ -2,8 +2,33 @@
 groups:
   - name: nacre
     rules:
+      # A node is any target of the job `nacre`, or one that has had the metrics of nacre within a week.
+      - alert: NacreNodeDown
+        expr: up{job="nacre"} == 0 or (up == 0 and on (job, instance) last_over_time(nacre_build_info[7d]))
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} doesn't answer, so its other alerts say nothing."
+      # Service discovery drops a dead target, and its `up` with it.
+      - alert: NacreAbsent
+        expr: absent(nacre_build_info) unless on () up{job="nacre"}
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "Prometheus gets the metrics of no node."
+      - alert: NacreMemberMissing
+        expr: max by (job) (sum without (state) (nacre_cluster_members{state!="UP"})) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Members of {{ $labels.job }} that don't answer another one: {{ $value }}."
+      # While all nodes are down, nobody knows better, so an outage stays.
       - alert: NacreServiceOutage
-        expr: max by (job, namespace_id, group, service_name) (nacre_service_outage) == 1
+        expr: >
+          max by (job, namespace_id, group, service_name) (
+            nacre_service_outage
+            or (ALERTS{alertname="NacreServiceOutage"} and on (job) max by (job) (up) == 0)
+          ) == 1
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.namespace_id }}/{{ $labels.group }}/{{ $labels.service_name }} has no usable instance."

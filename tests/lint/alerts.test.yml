@@ -97,3 +97,38 @@ tests:
         exp_alerts:
           - exp_labels: { instance: a, severity: warning }
             exp_annotations: { summary: "The notifications of a don't reach their receiver." }
+  - interval: 1m
+    input_series:
+      - { series: 'up{job="j",instance="a"}', values: "1x9 0x20" }
+      - { series: 'up{job="another",instance="b"}', values: "0x30" }
+      - { series: 'nacre_build_info{job="j",instance="a"}', values: "1x9 stale" }
+      - { series: 'nacre_service_outage{job="j",instance="a",namespace_id="dev",group="G",service_name="orders"}', values: "1x9 stale" }
+    alert_rule_test:
+      - { alertname: NacreNodeDown, eval_time: 8m }
+      - { alertname: NacreAbsent, eval_time: 8m }
+      - alertname: NacreNodeDown
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: { job: j, instance: a, severity: critical }
+            exp_annotations: { summary: "a doesn't answer, so its other alerts say nothing." }
+      - alertname: NacreAbsent
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: { severity: critical }
+            exp_annotations: { summary: "Prometheus gets the metrics of no node." }
+      - alertname: NacreServiceOutage
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: { job: j, namespace_id: dev, group: G, service_name: orders, severity: critical }
+            exp_annotations: { summary: "dev/G/orders has no usable instance." }
+  - interval: 1m
+    input_series:
+      - { series: 'nacre_cluster_members{job="j",instance="a",state="UP"}', values: "3x6 2 2 3 2x20" }
+      - { series: 'nacre_cluster_members{job="j",instance="a",state="DOWN"}', values: "0x6 1 1 0 1x20" }
+    alert_rule_test:
+      - { alertname: NacreMemberMissing, eval_time: 8m }
+      - alertname: NacreMemberMissing
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: { job: j, severity: warning }
+            exp_annotations: { summary: "Members of j that don't answer another one: 1." }
