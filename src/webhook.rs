@@ -1,22 +1,23 @@
 //! Sends a notification to a receiver over HTTP, and implements `nacre notify test`.
 //!
-//! The URL of a chat's robot is a secret, so no message of this module contains it. Redirects are not followed. The
-//! variables `HTTPS_PROXY`, `NO_PROXY` and `SSL_CERT_FILE` work as in other programs.
+//! The URL of a chat's robot is a secret, so no message of this module contains it.
 
+mod client;
 mod message;
+mod refusal;
 
-use std::sync::Arc;
-use std::time::Duration;
+use std::error::Error as StdError;
+use std::io::Read as _;
+use std::time::{Duration, SystemTime};
 
+use reqwest::header::{CONTENT_TYPE, RETRY_AFTER};
 use serde_json::Value;
-use tokio_rustls::rustls::crypto::aws_lc_rs;
-use ureq::tls::{Certificate, RootCerts, TlsConfig};
-use ureq::{Agent, Proxy};
 
 use crate::config::{AddedSettings, Config, NotifySettings, Receiver};
 use crate::error::{Error, Result, one_line};
 use crate::model::journal::{Action, Entry, Kind, Subject};
-use crate::model::release;
+pub(crate) use message::Telling;
+pub(crate) use refusal::Obstacle;
 
 /// A receiver has this long for its whole answer.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -24,6 +25,12 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_ANSWER_BYTES: u64 = 64 << 10;
 /// At most this many characters of a refusal are shown.
 const SHOWN_CHARS: usize = 200;
+
+/// Why the receiver has not taken a message.
+pub(crate) struct Failure {
+    pub(crate) reason: String,
+    pub(crate) obstacle: Obstacle,
+}
 
 /// Sends a test message to the receiver that `config` names, and returns a line that says so.
 ///
@@ -37,8 +44,8 @@ pub fn send_test(config: &Config) -> Result<String> {
     let entry = Entry::new(now_ms(), Subject::named(Kind::Node, "test"), Action::Began);
     let entry = Entry { detail: "this is a test, and nothing is wrong".into(), ..entry };
     let node = format!("{}:{}", config.ip.as_deref().unwrap_or("localhost"), config.port);
-    let failed = |reason| Error::Unavailable(format!("the test message was not delivered: {reason}"));
-    send(&settings, &node, &[entry]).map_err(failed)?;
+    let failed = |Failure { reason, .. }| Error::Unavailable(format!("the test message was not delivered: {reason}"));
+    send(&settings, &node, &[entry], Telling::Whole).map_err(failed)?;
     Ok(format!("The receiver has taken a test message in the form {}.", settings.receiver().name()))
 }
 
@@ -46,51 +53,32 @@ fn now_ms() -> u64 {
     u64::try_from(jiff::Timestamp::now().as_millisecond()).unwrap_or_default()
 }
 
-/// Sends one message about `entries` in the name of `node`, and blocks until it is answered. The error says why the
-/// receiver has not taken it.
-pub(crate) fn send(settings: &NotifySettings, node: &str, entries: &[Entry]) -> Result<(), String> {
-    let message = message::of(settings, node, entries, now_ms());
-    let mut request = agent(&settings.url).post(&message.url).content_type("application/json; charset=utf-8");
+/// Sends one message about `entries` in the name of `node`, and blocks until it is answered.
+pub(crate) fn send(settings: &NotifySettings, node: &str, entries: &[Entry], telling: Telling) -> Result<(), Failure> {
+    let failed = |error: &dyn StdError| {
+        // Only the innermost error says what has happened, and the outer ones repeat the URL.
+        let cause = std::iter::successors(error.source(), |error| (*error).source()).last().unwrap_or(error);
+        Failure { reason: shown(&cause.to_string(), settings), obstacle: Obstacle::Receiver }
+    };
+    let message = message::of(settings, node, (entries, telling), now_ms());
+    let client = client::to(&settings.url, |name| std::env::var(name).ok()).map_err(|error| failed(&*error))?;
+    let mut request =
+        client.post(&message.url).timeout(TIMEOUT).header(CONTENT_TYPE, "application/json; charset=utf-8");
     for (name, value) in &message.headers {
         request = request.header(*name, value);
     }
-    let mut answer = request.send(&message.body).map_err(|error| match error {
-        ureq::Error::BadUri(_) | ureq::Error::Http(_) => "the URL is not valid".to_owned(),
-        error => shown(&error.to_string(), settings),
-    })?;
-    let body = answer.body_mut().with_config().limit(MAX_ANSWER_BYTES).read_to_vec();
-    let (status, receiver) = (answer.status().as_u16(), settings.receiver());
-    let body = match body {
-        Ok(body) => String::from_utf8_lossy(&body).into_owned(),
-        Err(ureq::Error::BodyExceedsLimit(_)) => String::new(),
-        Err(error) => return Err(shown(&error.to_string(), settings)),
-    };
-    if (200..300).contains(&status) && is_taken(receiver, &body) {
+    let mut answer = request.body(message.body).send().map_err(|error| failed(&error.without_url()))?;
+    let mut body = Vec::new();
+    answer.by_ref().take(MAX_ANSWER_BYTES).read_to_end(&mut body).map_err(|error| failed(&error))?;
+    let (status, body) = (answer.status().as_u16(), String::from_utf8_lossy(&body));
+    if (200..300).contains(&status) && is_taken(settings.receiver(), &body) {
         return Ok(());
     }
-    Err(format!("the receiver has answered with status {status}: {}", shown(&body, settings)))
-}
-
-fn agent(url: &str) -> Agent {
-    let uses_tls = url.get(..6).is_some_and(|start| start.eq_ignore_ascii_case("https:"));
-    let found = if uses_tls { rustls_native_certs::load_native_certs().certs } else { Vec::new() };
-    let roots: Vec<_> = found.iter().map(|root| Certificate::from_der(root).to_owned()).collect();
-    let tls = TlsConfig::builder()
-        .unversioned_rustls_crypto_provider(Arc::new(aws_lc_rs::default_provider()))
-        .root_certs(RootCerts::new_with_certs(&roots));
-    // A proxy can't reach this machine's own addresses.
-    let host =
-        url.parse::<ureq::http::Uri>().ok().and_then(|url| Some(url.host()?.trim_matches(['[', ']']).to_owned()));
-    let is_local =
-        host.is_some_and(|host| host == "localhost" || host.parse().is_ok_and(|ip: std::net::IpAddr| ip.is_loopback()));
-    let config = Agent::config_builder()
-        .tls_config(tls.build())
-        .proxy(Proxy::try_from_env().filter(|_| !is_local))
-        .timeout_global(Some(TIMEOUT))
-        .max_redirects(0)
-        .http_status_as_error(false)
-        .user_agent(format!("nacre/{}", release::VERSION));
-    config.build().into()
+    let retry_after = answer.headers().get(RETRY_AFTER).and_then(|value| value.to_str().ok());
+    Err(Failure {
+        reason: format!("the receiver has answered with status {status}: {}", shown(&body, settings)),
+        obstacle: Obstacle::of(status, retry_after, &body, SystemTime::now()),
+    })
 }
 
 /// Whether the body of an answer with a good status says that the message was taken. Chats refuse with status 200.

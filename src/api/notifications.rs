@@ -1,13 +1,15 @@
 //! Sends chosen entries of the journal to the receiver that the settings name.
 //!
 //! A task follows the journal. Its cursor is a memo, and only passes an entry that has been delivered, so each is
-//! delivered at least once. Entries that come close together share one message.
+//! delivered at least once, unless the receiver refuses its text (see `sieve`).
+//! Entries that come close together share one message.
 //!
 //! In a cluster, every member has most entries, and each follows its own journal. Before a member sends, it asks the
 //! others. It leaves an entry to a member with a lower address that has it too, and skips those that another one has
 //! delivered. So there is no sender to elect, and none to lose.
 
 mod outbox;
+mod sieve;
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -23,7 +25,7 @@ use crate::commit::date_ms;
 use crate::config::NotifySettings;
 use crate::error::Result;
 use crate::journal::{Filter, Journal, MAX_PAGE, Memo, Visible};
-use crate::webhook;
+use crate::webhook::{self, Failure, Obstacle};
 use outbox::Outbox;
 pub(crate) use outbox::{Progress, Token};
 
@@ -141,14 +143,17 @@ impl Sender<'_> {
             shared.failure.lock().take_if(|_| shared.waiting() == 0);
             return;
         }
-        let sent = tokio::task::spawn_blocking(move || webhook::send(&settings, &own, &entries)).await;
-        let failure = sent.unwrap_or_else(|_| Err("the node is stopping".into())).err();
-        shared.outbox.lock().finish(failure.is_none(), app.clock.now_ms());
-        if let Some(reason) = &failure {
-            tracing::warn!("a notification could not be delivered, and will be sent again: {reason}");
+        let telling = shared.outbox.lock().telling();
+        let sent = tokio::task::spawn_blocking(move || webhook::send(&settings, &own, &entries, telling)).await;
+        let stopping = |_| Err(Failure { reason: "the node is stopping".into(), obstacle: Obstacle::Receiver });
+        let failure = sent.unwrap_or_else(stopping).err();
+        let is_done = shared.outbox.lock().finish(failure.as_ref().map(|one| one.obstacle), app.clock.now_ms());
+        if let Some(Failure { reason, .. }) = &failure {
+            let next = if is_done { "a notice has taken its place" } else { "will be sent again" };
+            tracing::warn!("a notification could not be delivered, and {next}: {reason}");
         }
         (if failure.is_some() { &shared.failed } else { &shared.delivered }).fetch_add(1, Relaxed);
-        *shared.failure.lock() = failure;
+        *shared.failure.lock() = failure.filter(|_| !is_done).map(|failure| failure.reason);
     }
 
     fn store_cursor(&mut self) {

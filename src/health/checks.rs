@@ -164,7 +164,8 @@ impl Checker {
                 Some(done) = self.running.join_next_with_id() => {
                     let (id, result) = done.unwrap_or_else(|error| {
                         tracing::error!(%error, "a health check has panicked");
-                        (error.id(), Some(CheckResult::Unknown.into()))
+                        // An answer that a parser can't take is no sign of health.
+                        (error.id(), Some(CheckResult::Fail.into()))
                     });
                     self.finish(id, result);
                 }

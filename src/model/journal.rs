@@ -108,6 +108,11 @@ impl Kind {
     /// The kinds whose subject is a service or belongs to one.
     pub(crate) const OF_SERVICES: [Self; 3] = [Self::Instance, Self::Service, Self::Outage];
 
+    /// Returns the place of the kind in a message. What needs an operator comes first.
+    pub(crate) fn rank(self) -> usize {
+        [Self::Outage, Self::Trouble].iter().take_while(|urgent| **urgent != self).count()
+    }
+
     /// Reads a list such as `outage,trouble`. The error says what is allowed.
     pub(crate) fn list(text: &str) -> Result<Vec<Self>, String> {
         let words = text.split(',').map(str::trim).filter(|word| !word.is_empty());
@@ -143,7 +148,7 @@ impl Why {
 }
 
 /// The thing that an entry is about. Names that it doesn't have are empty.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Subject {
     pub(crate) kind: Kind,
     #[serde(rename = "namespaceId")]

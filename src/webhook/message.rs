@@ -36,6 +36,14 @@ const MAX_NAME_CHARS: usize = 80;
 /// The entries in the JSON for any receiver take no more bytes than this. Many servers refuse more than 100 KB.
 const MAX_ENTRIES_BYTES: usize = 60_000;
 
+/// How much a message tells of its entries.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Telling {
+    Whole,
+    /// It only counts them, and has no text of users.
+    Counts,
+}
+
 pub(super) struct Message {
     pub(super) url: String,
     pub(super) headers: Vec<(&'static str, String)>,
@@ -43,8 +51,13 @@ pub(super) struct Message {
 }
 
 /// Builds the message about `entries` that `node` sends at `now_ms`.
-pub(super) fn of(settings: &NotifySettings, node: &str, entries: &[Entry], now_ms: u64) -> Message {
-    let (mut url, mut headers, text) = (settings.url.clone(), Vec::new(), text(node, entries));
+pub(super) fn of(
+    settings: &NotifySettings,
+    node: &str,
+    (entries, telling): (&[Entry], Telling),
+    now_ms: u64,
+) -> Message {
+    let (mut url, mut headers, text) = (settings.url.clone(), Vec::new(), text(node, entries, telling));
     let (secret, seconds) = (Some(&*settings.secret).filter(|secret| !secret.is_empty()), now_ms / 1_000);
     let receiver = settings.receiver();
     let body = match receiver {
@@ -52,7 +65,7 @@ pub(super) fn of(settings: &NotifySettings, node: &str, entries: &[Entry], now_m
             let mut bytes = 0;
             let fits = |entry: &&Entry| {
                 bytes += serde_json::to_vec(entry).map_or(0, |json| json.len());
-                bytes <= MAX_ENTRIES_BYTES
+                bytes <= MAX_ENTRIES_BYTES && telling == Telling::Whole
             };
             let listed: Vec<_> = entries.iter().take_while(fits).collect();
             json!({ "node": node, "text": text, "count": entries.len(), "entries": listed })
@@ -95,18 +108,21 @@ fn signature(key: &[u8], text: &str) -> String {
 }
 
 /// Returns the text for people. It begins with `nacre`, so that a robot can have that as its keyword.
-fn text(node: &str, entries: &[Entry]) -> String {
+fn text(node: &str, entries: &[Entry], telling: Telling) -> String {
     let mut text = format!("nacre {}", harmless(node));
-    if entries.len() > 1 {
+    if entries.len() > 1 || telling == Telling::Counts {
         let mut counts = BTreeMap::new();
         for entry in entries {
-            *counts.entry((entry.subject.kind, entry.action)).or_insert(0) += 1;
+            *counts.entry((entry.subject.kind.rank(), entry.subject.kind, entry.action)).or_insert(0) += 1;
         }
         let counts: Vec<_> = counts
             .iter()
-            .map(|((kind, action), count)| format!("{count} × {} {}", kind.word(), action.word()))
+            .map(|((_, kind, action), count)| format!("{count} × {} {}", kind.word(), action.word()))
             .collect();
         text = format!("{text}: {}", counts.join(", "));
+    }
+    if let (Telling::Counts, Some(first)) = (telling, entries.first()) {
+        return format!("{text}\nThe full text was refused. The journal has it, as entry {}.", first.id);
     }
     let mut shown = 0;
     for mut entry in entries.iter().take(MAX_LINES).cloned() {
@@ -151,7 +167,7 @@ mod tests {
     fn message(url: &str, name: &str, count: usize) -> (Message, Value) {
         let settings = NotifySettings { url: url.into(), secret: "SECret".into(), ..Default::default() };
         let entries = vec![Entry::new(0, Subject::named(Kind::Outage, name), Action::Began); count];
-        let message = of(&settings, "n:1", &entries, 1_700_000_000_000);
+        let message = of(&settings, "n:1", (&entries, Telling::Whole), 1_700_000_000_000);
         let body = serde_json::from_str(&message.body).unwrap();
         (message, body)
     }

@@ -5,7 +5,9 @@ use std::collections::{BTreeSet, HashMap, VecDeque};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
+use super::sieve::Sieve;
 use crate::model::journal::{Action, Entry, Kind};
+use crate::webhook::{Obstacle, Telling};
 
 /// No more entries are read while this many wait.
 const MAX_WAITING: usize = 10_000;
@@ -19,6 +21,10 @@ const APART_MS: u64 = 4_000;
 const FIRST_RETRY_MS: u64 = 2_000;
 /// The pause between two attempts grows to at most this many ms.
 const MAX_RETRY_MS: u64 = 300_000;
+/// A receiver can ask for a pause of at most this many ms.
+const MAX_PAUSE_MS: u64 = 3_600_000;
+/// After this many failures in a row, a refusal for an unknown reason may be about the text.
+const PLAIN_RETRIES: u32 = 2;
 /// A member asks the others this often while it waits for one of them.
 const ASK_MS: u64 = 1_000;
 /// Two members have the same entry if the times of their own observations differ by no more than this many ms.
@@ -83,6 +89,11 @@ pub(super) struct Outbox {
     next_ms: u64,
     /// The attempts that have failed since the last success.
     failures: u32,
+    /// Whether the receiver has asked for the present pause. No other member takes over then.
+    is_held: bool,
+    /// Whether the receiver has refused even a notice since the last success, so that no text is to blame.
+    refuses_all: bool,
+    sieve: Sieve,
     /// The time of the last entry with each hash, and how many with that hash came right before it.
     recent: HashMap<u64, (u64, u64)>,
     delivered: BTreeSet<Token>,
@@ -110,7 +121,11 @@ impl Outbox {
     }
 
     pub(super) fn forget_failures(&mut self) {
-        (self.failures, self.next_ms) = (0, 0);
+        (self.failures, self.next_ms, self.sieve) = (0, 0, Sieve::Idle);
+    }
+
+    pub(super) fn telling(&self) -> Telling {
+        self.sieve.telling()
     }
 
     pub(super) fn add(&mut self, entries: Vec<Entry>, since_ms: u64) {
@@ -163,7 +178,7 @@ impl Outbox {
     }
 
     pub(super) fn progress(&self, tokens: &[Token]) -> Vec<Progress> {
-        let (sending, waiting): (Vec<_>, Vec<_>) = self.waiting.iter().partition(|one| one.is_sending);
+        let (sending, waiting): (Vec<_>, Vec<_>) = self.waiting.iter().partition(|one| one.is_sending || self.is_held);
         let [sending, waiting] =
             [sending, waiting].map(|some| some.iter().map(|one| one.token).collect::<BTreeSet<_>>());
         let progress = |token: &Token| match token {
@@ -183,12 +198,12 @@ impl Outbox {
         if !is_complete || now_ms < self.next_ms {
             return None;
         }
-        self.next_ms = now_ms + ASK_MS;
+        (self.next_ms, self.is_held) = (now_ms + ASK_MS, false);
         Some(self.waiting.iter().map(|one| one.token).collect())
     }
 
-    /// Returns the entries that this member has to send now. Each of the `peers` is a pair: whether that member has
-    /// a lower address than this one, and its progress with each waiting entry.
+    /// Returns the entries that this member has to send now, the urgent ones first. Each of the `peers` is a pair:
+    /// whether that member has a lower address than this one, and its progress with each waiting entry.
     pub(super) fn claim(&mut self, peers: &[(bool, Vec<Progress>)]) -> Vec<Entry> {
         let mut done = Vec::new();
         for (index, one) in self.waiting.iter_mut().enumerate() {
@@ -200,17 +215,40 @@ impl Outbox {
         if self.waiting.is_empty() {
             self.failures = 0;
         }
-        self.waiting.iter().filter(|one| one.is_sending).map(|one| one.entry.clone()).collect()
+        match self.sieve.chosen() {
+            Some(ids) if self.waiting.iter().any(|one| one.is_sending && ids.contains(&one.entry.id)) => {
+                self.waiting.iter_mut().for_each(|one| one.is_sending &= ids.contains(&one.entry.id));
+            }
+            _ => self.sieve = Sieve::Idle,
+        }
+        let mut entries: Vec<_> =
+            self.waiting.iter().filter(|one| one.is_sending).map(|one| one.entry.clone()).collect();
+        entries.sort_by_key(|entry| entry.subject.kind.rank());
+        entries
     }
 
-    /// Notes how the attempt for the claimed entries has ended.
-    pub(super) fn finish(&mut self, has_succeeded: bool, now_ms: u64) {
-        let done = self.waiting.iter_mut().map(|one| std::mem::take(&mut one.is_sending) && has_succeeded).collect();
+    /// Notes how the attempt for the claimed entries has ended. Returns whether they are done: delivered or given up.
+    pub(super) fn finish(&mut self, obstacle: Option<Obstacle>, now_ms: u64) -> bool {
+        self.refuses_all = obstacle.is_some() && (self.refuses_all || self.telling() == Telling::Counts);
+        let may_be_text = self.failures >= PLAIN_RETRIES || !matches!(self.sieve, Sieve::Idle);
+        let sent = self.waiting.iter().filter(|one| one.is_sending).map(|one| &one.entry);
+        let (is_done, has_advanced) = match obstacle {
+            None => (self.sieve.taken(), true),
+            Some(Obstacle::Content) => (self.sieve.refused(sent), !self.refuses_all),
+            Some(Obstacle::Unknown) if may_be_text => (self.sieve.refused(sent), false),
+            Some(Obstacle::Unknown | Obstacle::Receiver | Obstacle::Pause(_)) => (false, false),
+        };
+        let done = self.waiting.iter_mut().map(|one| std::mem::take(&mut one.is_sending) && is_done).collect();
         self.remove(done);
-        let pause_ms =
-            if has_succeeded { APART_MS } else { (FIRST_RETRY_MS << self.failures.min(16)).min(MAX_RETRY_MS) };
-        self.failures = if has_succeeded { 0 } else { self.failures.saturating_add(1) };
-        self.next_ms = now_ms + pause_ms;
+        (self.next_ms, self.failures) = if has_advanced || is_done {
+            (now_ms + APART_MS, 0)
+        } else {
+            (now_ms + (FIRST_RETRY_MS << self.failures.min(16)).min(MAX_RETRY_MS), self.failures.saturating_add(1))
+        };
+        if let Some(Obstacle::Pause(ms)) = obstacle {
+            (self.next_ms, self.is_held) = (self.next_ms.max(now_ms + ms.min(MAX_PAUSE_MS)), true);
+        }
+        is_done
     }
 
     /// Removes the entries that are `done`, which has a flag for each.
@@ -250,7 +288,7 @@ mod tests {
             }
             if outbox.due(now_ms).is_some() {
                 sent.push((now_ms / 1_000, outbox.claim(&[]).len()));
-                outbox.finish(works, now_ms);
+                outbox.finish((!works).then_some(Obstacle::Receiver), now_ms);
             }
         }
         sent
@@ -269,6 +307,54 @@ mod tests {
         assert_eq!(pauses, [2, 4, 8, 16, 32, 64, 128, 256, 300, 300]);
     }
 
+    /// Sends entries with these `names` to a receiver that `refuses` by time and text. Returns the texts that it took.
+    fn taken(names: &str, obstacle: Obstacle, refuses: impl Fn(u64, &str) -> bool) -> Vec<String> {
+        let (mut outbox, mut taken) = (Outbox::default(), Vec::new());
+        for (id, name) in (1..).zip(names.split(' ')) {
+            let kind = if name == "down" { Kind::Outage } else { Kind::Configuration };
+            outbox.add(vec![Entry { subject: Subject::named(kind, name), ..outage(id, name) }], 0);
+        }
+        for now_ms in (0..900_000).step_by(500) {
+            if outbox.due(now_ms).is_some() {
+                let names: Vec<_> = outbox.claim(&[]).into_iter().map(|entry| entry.subject.name).collect();
+                let text = if outbox.telling() == Telling::Whole { names.join(" ") } else { names.len().to_string() };
+                let is_refused = refuses(now_ms, &text);
+                outbox.finish(is_refused.then_some(obstacle), now_ms);
+                taken.extend((!is_refused).then_some(text));
+            }
+        }
+        assert_eq!(outbox.len(), 0);
+        taken
+    }
+
+    #[test]
+    fn a_refused_text_becomes_a_notice_and_holds_up_no_other() {
+        for obstacle in [Obstacle::Content, Obstacle::Unknown] {
+            assert_eq!(taken("a bad b bad down", obstacle, |_, text| text.contains("bad")), ["down b", "2", "a"]);
+        }
+    }
+
+    #[test]
+    fn a_receiver_that_refuses_everything_for_a_while_loses_nothing() {
+        for until_ms in (0..300_000).step_by(4_000) {
+            for obstacle in [Obstacle::Content, Obstacle::Unknown] {
+                let all = taken("a b c", obstacle, |now_ms, _| now_ms < until_ms).concat();
+                assert!(['a', 'b', 'c'].iter().all(|name| all.matches(*name).count() == 1), "{until_ms}: {all}");
+            }
+        }
+    }
+
+    #[test]
+    fn all_members_keep_the_pause_that_the_receiver_asks_for() {
+        let mut outbox = Outbox::default();
+        outbox.add(vec![outage(1, "orders")], 0);
+        let tokens = outbox.due(2_000).unwrap();
+        outbox.claim(&[]);
+        outbox.finish(Some(Obstacle::Pause(30_000)), 2_000);
+        assert_eq!((outbox.due(31_999), outbox.progress(&tokens)), (None, vec![Progress::Sending]));
+        assert!(outbox.due(32_000).is_some());
+    }
+
     #[test]
     fn members_agree_on_the_changes_of_an_instance_that_comes_and_goes() {
         let of_member = |actions: &[Action]| {
@@ -279,7 +365,7 @@ mod tests {
         };
         let mut first = of_member(&[Action::Registered, Action::Deregistered]);
         first.claim(&[]);
-        first.finish(true, 0);
+        first.finish(None, 0);
         let tokens = of_member(&[Action::Registered, Action::Removed, Action::Registered]).due(QUIET_MS).unwrap();
         assert_eq!(first.progress(&tokens), [Progress::Delivered, Progress::Delivered, Progress::None]);
     }
@@ -298,9 +384,9 @@ mod tests {
         assert_eq!(turn(&mut high, &low, true, 2_000), 0);
         assert_eq!(turn(&mut low, &high, false, 2_000), 1);
         assert_eq!(turn(&mut high, &low, true, 3_000), 0);
-        low.finish(false, 3_000);
+        low.finish(Some(Obstacle::Receiver), 3_000);
         assert_eq!(turn(&mut high, &low, true, 4_000), 1);
-        high.finish(true, 4_000);
+        high.finish(None, 4_000);
         assert_eq!((turn(&mut low, &high, false, 5_000), low.len(), high.len()), (0, 0, 0));
         assert_eq!(low.take_lasting(0), high.take_lasting(0));
         assert_eq!(low.take_lasting(LASTING_MS + 7), [(Token::of(&outage(3, "orders")), false)]);

@@ -1,15 +1,24 @@
 //! Checks the health of a MySQL server by logging in and running a command (`spec/health.md` 2.6).
+//!
+//! `mysql_common` has the packets and the login methods. The socket is the check's own, so it closes however the check
+//! ends, and the server's greeting can decide about TLS. A whole client library needs a second connection for that, and
+//! servers block an address that breaks off too many handshakes.
+
+mod connection;
+mod login;
+mod tls;
 
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use mysql_async::prelude::Queryable;
-use mysql_async::{Conn, Error, OptsBuilder, Row, Value};
+use mysql_common::constants::Command;
+use mysql_common::io::ParseBuf;
 use tokio::time::timeout;
 
 use super::result::{CheckResult, Finding};
 use super::target;
 use crate::model::check::Reason;
+use connection::{Connection, END, Fault, OK};
 
 /// Time limit for connecting to the MySQL server and logging in.
 const LOGIN_LIMIT: Duration = Duration::from_millis(1_500);
@@ -20,11 +29,6 @@ const LEAVE_LIMIT: Duration = Duration::from_millis(500);
 /// The SQL command that operators usually set for the MySQL health check. The answer `ON` means that the server is a
 /// replica. The check then fails, because clients want to write to the main server.
 const READ_ONLY_QUERY: &str = "show global variables where variable_name='read_only'";
-/// Maximum size of a packet from the MySQL server, in bytes.
-const MAX_PACKET: usize = 1 << 20;
-/// Session timeout in seconds. Without this value, the MySQL library would ask the server for it with an additional
-/// query.
-const SESSION_TIMEOUT_S: usize = 28_800;
 
 /// Login data for the health check of a MySQL server, and the SQL command that the check runs. `None` has the same
 /// meaning as an empty text.
@@ -37,43 +41,48 @@ pub(super) struct Login<'a> {
 
 /// Checks the MySQL server at `address`. Each check opens a new connection, whereas Nacos keeps one open.
 pub(super) async fn check(address: SocketAddr, login: Login<'_>) -> Finding {
-    let checked = async {
-        let options = OptsBuilder::default()
-            .ip_or_hostname(address.ip().to_string())
-            .tcp_port(address.port())
-            .user(login.user)
-            .pass(login.password)
-            .prefer_socket(false)
-            .stmt_cache_size(0)
-            .max_allowed_packet(Some(MAX_PACKET))
-            .wait_timeout(Some(SESSION_TIMEOUT_S));
-        let start = Instant::now();
-        let connected = timeout(LOGIN_LIMIT, Conn::new(options)).await.map_err(|_| CheckResult::Busy)?;
-        let mut connection = connected.map_err(|error| result_of(&error, address.is_ipv4()))?;
-        let command = login.command.unwrap_or_default();
-        let answered = timeout(COMMAND_LIMIT, connection.query_first::<Row, _>(command)).await;
-        let elapsed_ms = start.elapsed().as_secs_f64() * 1_000.0;
-        let first = answered.map_err(|_| CheckResult::Busy)?.map_err(|error| result_of(&error, address.is_ipv4()))?;
-        // The result is already known, so errors while closing the connection don't matter.
-        let _ = timeout(LEAVE_LIMIT, connection.disconnect()).await;
-        Ok(Finding::new(evaluate(command, first.as_ref(), elapsed_ms), Reason::MysqlReadOnly))
-    };
-    checked.await.unwrap_or_else(|result| result)
+    run(address, login).await.unwrap_or_else(|fault| match fault {
+        // An error message, for example about a wrong password, makes the instance unhealthy at once.
+        Fault::Server(code) => Finding::new(CheckResult::FailNow, Reason::MysqlError(code)),
+        Fault::Io(error) => target::result_of(&error, address.is_ipv4()).into(),
+        Fault::Timeout => CheckResult::Busy.into(),
+        Fault::Tls | Fault::Unreadable => CheckResult::Fail.into(),
+    })
 }
 
-fn evaluate(command: &str, first: Option<&Row>, elapsed_ms: f64) -> CheckResult {
-    let second = first.and_then(|row| row.as_ref(1));
-    let replica = command == READ_ONLY_QUERY && matches!(second, Some(Value::Bytes(text)) if text == b"ON");
-    if replica { CheckResult::Fail } else { CheckResult::Ok(elapsed_ms) }
+async fn run(address: SocketAddr, login: Login<'_>) -> Result<Finding, Fault> {
+    let (start, command) = (Instant::now(), login.command.unwrap_or_default());
+    let mut connection = timeout(LOGIN_LIMIT, login::open(address, login)).await.map_err(|_| Fault::Timeout)??;
+    let answered = timeout(COMMAND_LIMIT, first_row(&mut connection, command)).await.map_err(|_| Fault::Timeout)?;
+    let elapsed_ms = start.elapsed().as_secs_f64() * 1_000.0;
+    // The result is already known, so errors while closing the connection don't matter.
+    let _ = timeout(LEAVE_LIMIT, connection.command(Command::COM_QUIT, "")).await;
+    let row = answered?.unwrap_or_default();
+    let mut values = ParseBuf(&row);
+    let second = values.checked_eat_lenenc_str().and_then(|_| values.checked_eat_lenenc_str());
+    let is_replica = command == READ_ONLY_QUERY && second == Some(b"ON");
+    Ok(Finding::new(if is_replica { CheckResult::Fail } else { CheckResult::Ok(elapsed_ms) }, Reason::MysqlReadOnly))
 }
 
-/// Converts an error of the MySQL library to the result of the check. An error message from the server, for example
-/// about a wrong password, makes the instance unhealthy at once.
-fn result_of(error: &Error, ipv4: bool) -> Finding {
-    match error {
-        Error::Server(error) => Finding::new(CheckResult::FailNow, Reason::MysqlError(error.code)),
-        Error::Io(mysql_async::IoError::Io(error)) => target::result_of(error, ipv4).into(),
-        _ => CheckResult::Fail.into(),
+/// Runs `command`, and returns its first row. All results are read, because each may end with an error.
+async fn first_row(connection: &mut Connection, command: &str) -> Result<Option<Vec<u8>>, Fault> {
+    let is_end = |packet: &[u8]| matches!(packet, [END, _, _, _, _]);
+    connection.command(Command::COM_QUERY, command).await?;
+    let mut first = None;
+    loop {
+        let mut packet = connection.receive().await?;
+        if packet.first() != Some(&OK) {
+            // The descriptions of the columns come before the rows.
+            while !is_end(&connection.receive().await?) {}
+            packet = connection.receive().await?;
+            while !is_end(&packet) {
+                first.get_or_insert(packet);
+                packet = connection.receive().await?;
+            }
+        }
+        if !connection::announces_more(&packet).ok_or(Fault::Unreadable)? {
+            return Ok(first);
+        }
     }
 }
 

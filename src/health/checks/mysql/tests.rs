@@ -1,5 +1,12 @@
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::{TcpListener, TcpStream};
+use std::sync::Arc;
+
+use mysql_common::packets::AuthPlugin;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::net::TcpListener;
+use tokio_rustls::TlsAcceptor;
+use tokio_rustls::rustls::ServerConfig;
+use tokio_rustls::rustls::crypto::aws_lc_rs;
+use tokio_rustls::rustls::pki_types::PrivateKeyDer;
 
 use super::*;
 use crate::health::checks::tests::check_with;
@@ -56,12 +63,12 @@ fn read_only(value: &str) -> Vec<u8> {
     [columns.concat(), packet(5, &row), packet(6, &end)].concat()
 }
 
-async fn skip_packet(stream: &mut TcpStream) -> Option<()> {
+async fn skip_packet(stream: &mut (impl AsyncRead + Unpin)) -> Option<Vec<u8>> {
     let mut head = [0; 4];
     stream.read_exact(&mut head).await.ok()?;
     let mut body = vec![0; u32::from_le_bytes([head[0], head[1], head[2], 0]) as usize];
     stream.read_exact(&mut body).await.ok()?;
-    Some(())
+    Some(body)
 }
 
 /// Starts a server that sends the given packets one by one. Before each further packet, it waits for a packet of the
@@ -112,4 +119,94 @@ async fn results_for_servers_that_are_not_mysql() {
     let port = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap().port();
     assert_eq!(check("127.0.0.1", port.into(), LOGIN).await, CheckResult::FailNow);
     assert_eq!(check("127.0.0.1", 70_000, LOGIN).await, CheckResult::Fail);
+}
+
+/// Sends each of the `lines`, and returns the client's answers until it closes the connection.
+async fn converse(stream: &mut (impl AsyncRead + AsyncWrite + Unpin), lines: &[Vec<u8>]) -> Vec<Vec<u8>> {
+    let mut answers = Vec::new();
+    for line in lines {
+        stream.write_all(line).await.unwrap();
+        answers.extend(timeout(Duration::from_secs(20), skip_packet(stream)).await.expect("an answer or the end"));
+    }
+    answers
+}
+
+/// Runs a check against `server`, and returns the results of both.
+async fn against<T>(server: impl AsyncFnOnce(TcpListener) -> T) -> (CheckResult, T) {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let port = listener.local_addr().unwrap().port();
+    tokio::join!(check("127.0.0.1", port.into(), LOGIN), server(listener))
+}
+
+async fn dialogue(lines: &[Vec<u8>]) -> (CheckResult, Vec<Vec<u8>>) {
+    against(async |listener| converse(&mut listener.accept().await.unwrap().0, lines).await).await
+}
+
+fn switch(number: u8, method: &str, nonce: &[u8]) -> Vec<u8> {
+    packet(number, &[b"\xfe", method.as_bytes(), b"\0", nonce].concat())
+}
+
+fn greeting_with_tls() -> Vec<u8> {
+    greeting().into_iter().map(|byte| if byte == 0x82 { 0x8a } else { byte }).collect()
+}
+
+#[tokio::test]
+async fn ed25519_signs_the_whole_nonce_even_if_it_ends_with_zero() {
+    let (result, answers) = dialogue(&[greeting(), switch(2, "client_ed25519", &[0; 32]), done(4), done(1)]).await;
+    assert!(matches!(result, CheckResult::Ok(_)));
+    assert_eq!(answers[1], *AuthPlugin::Ed25519.gen_data(LOGIN.password, &[0; 32]).unwrap());
+}
+
+#[tokio::test]
+async fn a_method_that_reveals_the_password_or_takes_too_long_is_refused() {
+    let salt = |factor: u8| packet(4, &[&[1, b'P', factor][..], &[7; 18]].concat());
+    let (result, answers) = dialogue(&[greeting(), switch(2, "parsec", &[1; 32]), salt(0), done(6), done(1)]).await;
+    assert!(matches!(result, CheckResult::Ok(_)) && answers[2].len() == 96);
+    assert_eq!(dialogue(&[greeting(), switch(2, "parsec", &[1; 32]), salt(20)]).await.0, CheckResult::FailNow);
+    let (result, answers) = dialogue(&[greeting(), switch(2, "mysql_clear_password", &[])]).await;
+    assert_eq!((result, answers.len()), (CheckResult::FailNow, 1));
+}
+
+#[tokio::test]
+async fn a_result_that_never_ends_leaves_no_connection_open() {
+    let rows = read_only("OFF");
+    let (result, answers) = dialogue(&[greeting(), done(2), rows[..rows.len() - 9].to_vec()]).await;
+    assert_eq!((result, answers.len()), (CheckResult::Busy, 2));
+}
+
+#[tokio::test]
+async fn an_error_in_a_later_statement_counts() {
+    let answer = [packet(1, &[0, 0, 0, 10, 0, 0, 0]), sql_error(2)].concat();
+    assert_eq!(dialogue(&[greeting(), done(2), answer]).await.0, CheckResult::FailNow);
+}
+
+#[tokio::test]
+async fn tls_is_used_if_the_server_offers_it() {
+    let made = rcgen::generate_simple_self_signed(["another.name".to_owned()]).unwrap();
+    let key = PrivateKeyDer::try_from(made.signing_key.serialize_der()).unwrap();
+    let builder = ServerConfig::builder_with_provider(aws_lc_rs::default_provider().into());
+    let config = builder
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .with_no_client_auth()
+        .with_single_cert(vec![made.cert.der().clone()], key);
+    let (result, answers) = against(async |listener| {
+        let (mut plain, _) = listener.accept().await.unwrap();
+        converse(&mut plain, &[greeting_with_tls()]).await;
+        let mut stream = TlsAcceptor::from(Arc::new(config.unwrap())).accept(plain).await.unwrap();
+        let lines = [vec![], switch(3, "caching_sha2_password", &[1; 20]), packet(5, &[1, 4]), done(7), done(1)];
+        converse(&mut stream, &lines).await
+    })
+    .await;
+    assert!(matches!(result, CheckResult::Ok(_)) && answers[2] == b"p\0", "{result:?}");
+}
+
+#[tokio::test]
+async fn a_server_whose_tls_is_too_old_is_checked_without_it() {
+    let (result, _) = against(async |listener| {
+        converse(&mut listener.accept().await.unwrap().0, &[greeting_with_tls()]).await;
+        converse(&mut listener.accept().await.unwrap().0, &[greeting_with_tls(), done(2), done(1)]).await
+    })
+    .await;
+    assert!(matches!(result, CheckResult::Ok(_)), "{result:?}");
 }
