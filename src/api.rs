@@ -10,7 +10,7 @@
 //! out; a transport never makes or opens one. Conditions on the state, such as "only if the service is empty", are part of
 //! the command. On a member, `age` refuses a change that has waited through a pause, and `unrepeated` waits for the peers.
 //!
-//! `answered` counts and logs every request after its answer. `outages` and `notifications` are tasks that work with the
+//! `answered` counts and logs every request after its answer. `incidents`, `misses` and `notifications` are tasks that work with the
 //! journal.
 //!
 //! This module imports neither `http` nor `grpc`.
@@ -25,15 +25,16 @@ pub(crate) mod clients;
 pub(crate) mod configurations;
 pub(crate) mod current;
 pub(crate) mod fitness;
+pub(crate) mod incidents;
 #[doc(hidden)]
 pub mod instances;
 pub(crate) mod journal;
 pub mod live;
 pub(crate) mod members;
+pub(crate) mod misses;
 pub(crate) mod names;
 pub(crate) mod namespaces;
 pub(crate) mod notifications;
-pub(crate) mod outages;
 pub mod records;
 pub(crate) mod room;
 pub(crate) mod selection;

@@ -34,6 +34,7 @@ mod logging;
 mod moment;
 mod resolve;
 mod restore;
+mod setbacks;
 mod stamp;
 mod status;
 #[cfg(test)]

@@ -282,9 +282,9 @@ fn node_state(view: &View) -> Markup {
 fn side(view: &View) -> Markup {
     let words = view.words;
     let may_count = view.may(READ_NAMESPACE);
-    let (summaries, outages) = (view.summaries(), journal::outages::current(view));
+    let (summaries, incidents) = (view.summaries(), journal::incidents::current(view));
     let unwell = summaries.iter().filter(|summary| summary.trouble().is_some()).map(|summary| summary.service.key());
-    let troubled = unwell.chain(outages.iter().map(|outage| &outage.loss.service));
+    let troubled = unwell.chain(incidents.iter().map(|incident| &incident.service));
     let troubled = troubled.filter(|key| may_count && *key.namespace == *view.namespace).collect::<HashSet<_>>().len();
     let current = path_in_menu(view);
     html! {

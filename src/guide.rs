@@ -114,7 +114,7 @@ pub mod variants {}
 #[doc = include_str!("guide/change-sets.md")]
 pub mod change_sets {}
 
-/// What has happened on a node: entries, past lists, outages and notifications.
+/// What has happened on a node: entries, past lists, incidents, misses and notifications.
 ///
 #[doc = include_str!("guide/links.md")]
 #[doc = include_str!("guide/journal.md")]

@@ -41,7 +41,8 @@ use parking_lot::Mutex;
 use crate::commit::feed::Feed;
 use crate::commit::room::Room;
 use crate::error::{Error, Result};
-use crate::model::journal::{Entry, Loss};
+use crate::model::ServiceKey;
+use crate::model::journal::{Entry, Loss, Setback};
 use crate::model::restart::RestoreReport;
 use crate::registry::Registry;
 pub(crate) use database::Database;
@@ -169,16 +170,16 @@ impl Journal {
         }
     }
 
-    /// Whether [`take_losses`](Self::take_losses) has anything to look at.
-    pub(crate) fn may_have_losses(&self) -> bool {
-        self.shared.feed.may_have_losses() || !self.shared.losses.lock().is_empty()
+    /// Whether [`take_setbacks`](Self::take_setbacks) has anything to look at.
+    pub(crate) fn may_have_setbacks(&self) -> bool {
+        self.shared.feed.may_have_setbacks() || !self.shared.losses.lock().is_empty()
     }
 
-    /// Returns the services that have lost their last usable instance since the previous call.
-    pub(crate) fn take_losses(&self) -> Vec<Loss> {
-        let mut losses = std::mem::take(&mut *self.shared.losses.lock());
-        losses.extend(self.shared.feed.take_losses());
-        losses
+    /// Returns what has gone wrong with services since the previous call.
+    pub(crate) fn take_setbacks(&self) -> Vec<(ServiceKey, Setback)> {
+        let unseen = std::mem::take(&mut *self.shared.losses.lock()).into_iter();
+        let unseen = unseen.map(|loss| (loss.service.clone(), Setback { loss: Some(loss), ..Setback::default() }));
+        unseen.chain(self.shared.feed.take_setbacks()).collect()
     }
 
     pub(crate) fn condition(&self) -> Condition {

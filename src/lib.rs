@@ -23,7 +23,7 @@
 //!                                                                                Change -> health: timers for beats
 //!                                                                                       -> push -> subscribers, listeners
 //!                                                                                       -> cluster -> other nodes
-//!                                                                                       -> journal -> outages, notifications
+//!                                                                                       -> journal -> incidents, notifications
 //!  beat:       api -> registry (one atomic operation, never the disk)
 //!  connected:  grpc -> api -> registry (a beat every 5 s for each instance of an open connection)
 //!  subscribe:  api -> push -> answer

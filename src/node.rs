@@ -52,7 +52,9 @@ use crate::api::live::LiveSettings;
 use crate::api::records::Console;
 use crate::api::records::events::Events;
 use crate::api::state::NodeState;
-use crate::api::{Actuator, Collect, age, configurations, fitness, notifications, outages, room, subscriptions};
+use crate::api::{
+    Actuator, Collect, age, configurations, fitness, incidents, misses, notifications, room, subscriptions,
+};
 use crate::cluster::driver::{Driver, PendingChanges};
 use crate::cluster::members::Members;
 use crate::cluster::ownership;
@@ -305,7 +307,8 @@ fn serve(runtime: &Runtime, setup: ServerSetup, hangups: Signal, may_restart: bo
         fitness::start(&app);
         age::start(&app)?;
         tokio::spawn(configurations::prune::run(app.clone(), restore::data_dir(&config)));
-        tokio::spawn(outages::run(app.clone()));
+        tokio::spawn(incidents::run(app.clone()));
+        tokio::spawn(misses::run(app.clone()));
         tokio::spawn(notifications::run(app.clone()));
         app.console.restart.serve(restore::wall_now_ms());
         if let Some(cluster) = &app.cluster {
@@ -317,7 +320,7 @@ fn serve(runtime: &Runtime, setup: ServerSetup, hangups: Signal, may_restart: bo
         }
         if let Some(listener) = metrics_listener {
             let (context, app) = (app.context.clone(), app.clone());
-            let collect = Arc::new(move || Ok((app.actuator.collect)()? + &outages::metrics::page(&app, None)));
+            let collect = Arc::new(move || Ok((app.actuator.collect)()? + &incidents::metrics::page(&app, None)));
             let alone = MetricsServer { context, collect };
             tokio::spawn(serve_metrics(server.clone(), listener, alone));
         }

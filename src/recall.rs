@@ -39,7 +39,7 @@ pub fn run(flags: &JournalFlags, out: &mut dyn Write, remarks: &mut dyn Write) -
     let mut kinds = Kind::list(flags.kind.as_deref().unwrap_or_default())
         .map_err(|list| Error::Input(format!("--kind must be {list}")))?;
     if kinds.is_empty() && name.is_some() {
-        kinds = Kind::OF_SERVICES.into();
+        kinds = [&Kind::OF_SERVICES[..], &[Kind::Miss]].concat();
     }
     let filter = Filter {
         kinds,

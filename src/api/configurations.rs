@@ -29,12 +29,14 @@ pub(crate) mod texts;
 pub(crate) mod transfer;
 pub(crate) mod variants;
 
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize};
 
 use tokio::sync::Mutex;
 
 use super::current::Standing;
+use super::misses::{self, Asker};
 use super::{Admitted, App};
 use crate::auth::access::{Access, Action, Names};
 use crate::config::ConfigurationSettings;
@@ -136,7 +138,7 @@ fn find<T>(app: &App, admitted: &Admitted, key: &Key, look: impl Fn() -> Option<
 /// labels don't count.
 pub(crate) fn read(
     app: &App,
-    admitted: &Admitted,
+    (admitted, asker): (&Admitted, Asker<'_>),
     key: &Key,
     tag: Option<&str>,
     reader: impl Fn() -> Reader,
@@ -148,18 +150,20 @@ pub(crate) fn read(
             table.visible(key, || Reader::with_tag(reader().address, tag)).filter(|one| one.content.variant().is_some())
         }
     })
+    .inspect(|found| misses::note_read(app, admitted, key, asker, found.is_some()))
 }
 
 /// Returns the same as [`read`] without a tag if the node is current, and that wouldn't fail or find nothing.
 #[inline]
 pub(crate) fn read_at_once(
     app: &App,
-    admitted: &Admitted,
+    (admitted, address): (&Admitted, IpAddr),
     key: &Key,
     reader: impl FnOnce() -> Reader,
 ) -> Option<Arc<Configuration>> {
     let is_at_once = admitted.standing() == Standing::Current && may(app, admitted, Action::Read, key);
-    is_at_once.then(|| app.registry.configurations().visible(key, reader))?
+    let found = is_at_once.then(|| app.registry.configurations().visible(key, reader))?;
+    found.inspect(|_| misses::note_read(app, admitted, key, Asker { address, app: "" }, true))
 }
 
 /// Returns the current text of a key, whatever variants it has.

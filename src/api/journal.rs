@@ -23,9 +23,14 @@ pub(crate) fn condition(app: &App) -> Condition {
     app.journal().map(Journal::condition).unwrap_or_default()
 }
 
-fn may_see(app: &App, admitted: &Admitted, subject: &Subject) -> bool {
+pub(super) fn may_see(app: &App, admitted: &Admitted, subject: &Subject) -> bool {
     let access = match subject.kind {
-        Kind::Instance | Kind::Service | Kind::Outage => READ,
+        Kind::Instance | Kind::Service | Kind::Outage | Kind::Incident => READ,
+        // Only the entry says which of the two was asked for.
+        Kind::Miss => {
+            let as_kind = |kind| may_see(app, admitted, &Subject { kind, ..subject.clone() });
+            return as_kind(Kind::Service) || as_kind(Kind::Configuration);
+        }
         Kind::Configuration => Access::Configuration(Action::Read),
         Kind::Account => READ_ACCOUNTS,
         Kind::Namespace | Kind::Switch | Kind::Node | Kind::Trouble => LOGGED_IN,
@@ -51,9 +56,15 @@ pub(crate) fn entries(app: &Arc<App>, admitted: &Admitted, filter: Filter) -> Re
     if filter.from_ms.zip(filter.to_ms).is_some_and(|(from_ms, to_ms)| from_ms > to_ms) {
         return Err(Error::Input("from must not be later than to".into()));
     }
-    let (reader, admitted) = (app.clone(), admitted.clone());
-    let visible: Visible = Box::new(move |subject| may_see(&reader, &admitted, subject));
-    app.journal()?.read(move |database| database.page(&filter, &visible))
+    let (node, reader) = (app.clone(), admitted.clone());
+    let visible: Visible = Box::new(move |subject| may_see(&node, &reader, subject));
+    let mut page = app.journal()?.read(move |database| database.page(&filter, &visible))?;
+    page.entries.retain_mut(|Entry { subject, hints, .. }| {
+        let may_see = |subject: &Subject| may_see(app, admitted, subject);
+        hints.suspects.retain(|suspect| may_see(&suspect.change.subject));
+        hints.near.as_ref().is_none_or(|near| may_see(near) && may_see(&Subject { kind: near.kind, ..subject.clone() }))
+    });
+    Ok(page)
 }
 
 /// Returns the number of the change of a configuration that `entry` is about, if the history still has it.

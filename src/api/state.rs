@@ -13,8 +13,9 @@ use super::backups::Backups;
 use super::configurations;
 use super::current::Rounds;
 use super::fitness::Unfit;
+use super::incidents::Incidents;
+use super::misses::Misses;
 use super::notifications::Notifications;
-use super::outages::Outages;
 use super::room::{Disks, GivenWay};
 use super::survey::MAX_SURVEYS;
 use super::survey::clients::Connections;
@@ -50,7 +51,8 @@ pub(crate) struct NodeState {
     /// This stays empty in an `App` that another program has built.
     pub(super) journal: OnceLock<Journal>,
     pub(crate) journal_settings: JournalSettings,
-    pub(super) outages: Outages,
+    pub(super) incidents: Incidents,
+    pub(super) misses: Misses,
     pub(crate) notifications: Notifications,
     pub(crate) backups: Backups,
 }
@@ -84,7 +86,8 @@ impl NodeState {
             searches_of_watches: super::watches::queue(),
             journal: OnceLock::new(),
             journal_settings: added.map(|added| added.journal.clone()).unwrap_or_default(),
-            outages: Outages::default(),
+            incidents: Incidents::default(),
+            misses: Misses::default(),
             notifications,
             backups: Backups::new(config.data_dir.clone()),
         })

@@ -23,8 +23,8 @@ use tokio::time::timeout;
 
 use super::clients::Clients;
 use super::configurations::listen::Listening;
+use super::incidents::Sight;
 use super::notifications::Progress;
-use super::outages::Sight;
 use super::{Admitted, App};
 use crate::cluster::peer::{Bounds, Outgoing, Peers};
 use crate::model::check::FailedCheck;

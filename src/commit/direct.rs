@@ -2,6 +2,7 @@
 //! Rows that a real node would write to disk are returned to the caller.
 
 use super::batch::{Batch, Stored};
+use super::feed::Recorder;
 use super::resolve::{self, Visible};
 use super::status::Status;
 use super::{Request, restore};
@@ -24,17 +25,29 @@ pub struct Done {
 /// Carries out `command`. `now_ms` is the current time of the `AwakeClock`, the clock for heartbeats, and `stamp` is
 /// the time at which the client sent its request.
 pub fn carry_out(registry: &Registry, command: Command, stamp: Stamp, now_ms: u64) -> Done {
-    run(registry, Request { command, stamp, waiter: None, agreed: None, author: None }, now_ms)
+    run(registry, Request { command, stamp, waiter: None, agreed: None, author: None }, now_ms, None)
 }
 
 /// Carries out `command` as an entry of the Raft log.
 #[doc(hidden)]
 pub fn carry_out_agreed(registry: &Registry, command: Command, now_ms: u64) -> Done {
     let (stamp, agreed) = (Stamp::default(), Some("null".into()));
-    run(registry, Request { command, stamp, waiter: None, agreed, author: None }, now_ms)
+    run(registry, Request { command, stamp, waiter: None, agreed, author: None }, now_ms, None)
 }
 
-fn run(registry: &Registry, request: Request, now_ms: u64) -> Done {
+/// Carries out `command` while all clocks show `now_ms`, and tells the `feed`.
+#[cfg(test)]
+pub(crate) fn carry_out_into(feed: &super::feed::Feed, registry: &Registry, command: Command, now_ms: u64) -> Done {
+    let stamp = Stamp { time_us: now_ms * 1_000, node: 1 };
+    run(
+        registry,
+        Request { command, stamp, waiter: None, agreed: None, author: None },
+        now_ms,
+        Some(feed.recorder_at(now_ms)),
+    )
+}
+
+fn run(registry: &Registry, request: Request, now_ms: u64, recorder: Option<Recorder<'_>>) -> Done {
     let visible = if request.agreed.is_some() { Visible::agreed(registry) } else { Visible::everything(registry) };
     let resolved = resolve::resolve(visible, &request.command, request.stamp, now_ms);
     let outcome = match &resolved {
@@ -44,7 +57,7 @@ fn run(registry: &Registry, request: Request, now_ms: u64) -> Done {
     let mut batch = Batch::default();
     batch.push(request, resolved, registry);
     let rows = batch.rows().cloned().collect();
-    let changes = batch.apply(registry, now_ms, &Stored::Yes, &Status::default(), None).changes;
+    let changes = batch.apply(registry, now_ms, &Stored::Yes, &Status::default(), recorder).changes;
     Done { rows, changes, outcome }
 }
 

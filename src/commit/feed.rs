@@ -17,12 +17,12 @@ use std::sync::Arc;
 use parking_lot::{Mutex, MutexGuard};
 
 use super::resolve::Step;
+use super::setbacks::Setbacks;
 use super::{Author, date_ms};
-use crate::model::address::with_port;
 use crate::model::command::{Cause, Command};
 use crate::model::configuration::RecordKey;
 use crate::model::configuration::variant::BETA;
-use crate::model::journal::{Loss, Why};
+use crate::model::journal::{Setback, Why};
 use crate::model::settings::{Setting, SettingKey};
 use crate::model::{Instance, Row, ServiceKey};
 use crate::registry::{Before, Change, Registry, Service, Slot};
@@ -99,16 +99,7 @@ struct State {
     /// The gap of all services: its beginning in Unix ms, its cause, and the count of changes since `looked_ms`.
     gap: Option<(u64, Why, i64)>,
     looked_ms: u64,
-    /// The usable instance that each service has lost most recently. The service may still have other usable ones.
-    lost: HashMap<u64, Lost, foldhash::fast::RandomState>,
-}
-
-struct Lost {
-    service: Arc<Service>,
-    slot: Arc<Slot>,
-    at_ms: u64,
-    cause: Why,
-    is_orderly: bool,
+    setbacks: Setbacks,
 }
 
 impl Deed {
@@ -117,7 +108,7 @@ impl Deed {
 
     pub(super) fn of(command: &Command, author: Author, is_agreed: bool) -> Self {
         let cause = match Cause::from(command) {
-            _ if matches!(command, Command::Bury(..)) => Why::Death,
+            Cause::Death => Why::Death,
             Cause::Beat => Why::Beat,
             Cause::Silence => Why::Silence,
             Cause::Check => Why::Check,
@@ -164,19 +155,19 @@ impl Feed {
         self.0.lock().interrupt(from_ms, cause);
     }
 
-    pub(crate) fn may_have_losses(&self) -> bool {
-        !self.0.lock().lost.is_empty()
+    pub(crate) fn may_have_setbacks(&self) -> bool {
+        !self.0.lock().setbacks.is_empty()
     }
 
-    /// Returns the services that have lost their last usable instance since the previous call.
-    pub(crate) fn take_losses(&self) -> Vec<Loss> {
-        let lost = std::mem::take(&mut self.0.lock().lost);
-        let last = lost.into_values().filter(|lost| !lost.service.has_usable());
-        last.map(|Lost { service, slot, at_ms, cause, is_orderly }| {
-            let instance = with_port(slot.ip(), slot.port());
-            Loss { service: service.key().clone(), at_ms, instance, cause, is_orderly }
-        })
-        .collect()
+    /// Returns what has gone wrong with services since the previous call.
+    pub(crate) fn take_setbacks(&self) -> Vec<(ServiceKey, Setback)> {
+        let taken = self.0.lock().setbacks.take();
+        taken.collect()
+    }
+
+    #[cfg(test)]
+    pub(super) fn recorder_at(&self, at_ms: u64) -> Recorder<'_> {
+        Recorder { at_ms, ..self.recorder() }
     }
 }
 
@@ -238,13 +229,13 @@ impl Recorder<'_> {
         let change = apply(step);
         match &change {
             Some(Change::Put { service, slot, before: Before::Missing, .. }) => {
-                self.note_instance((service, slot), None, Some(slot.instance()), deed, cause);
+                self.note_instance((registry, service, slot), None, Some(slot.instance()), deed, cause);
             }
             Some(Change::Put { service, slot, before: Before::Other(before), .. }) => {
-                self.note_instance((service, slot), Some(before), Some(slot.instance()), deed, cause);
+                self.note_instance((registry, service, slot), Some(before), Some(slot.instance()), deed, cause);
             }
             Some(Change::Removed { service, slot, .. }) => {
-                self.note_instance((service, slot), Some(&slot.instance()), None, deed, cause);
+                self.note_instance((registry, service, slot), Some(&slot.instance()), None, deed, cause);
             }
             _ => {}
         }
@@ -270,6 +261,12 @@ impl Recorder<'_> {
             Row::Configuration(..) | Row::Setting(..) | Row::Cluster(..) => None,
             Row::Service(key, _) => registry.find_service(key),
         };
+        // In the Raft log, only its author tells the deletion of an empty service from the automatic removal.
+        if let (Row::Service(_, None), Some(service)) = (row, &service)
+            && (deed.cause == Why::Request || deed.author.is_some())
+        {
+            self.state.setbacks.note_deletion(service);
+        }
         let is_routine = deed.is_routine && service.as_ref().is_some_and(|service| !service.is_stored());
         if service.as_ref().is_none_or(|service| !is_routine || self.admits(service)) {
             self.push(Deed { is_routine, ..deed.clone() }, Noted::Row(Box::new(row.clone()), service.is_some()));
@@ -278,22 +275,18 @@ impl Recorder<'_> {
 
     fn note_instance(
         &mut self,
-        (service, slot): (&Arc<Service>, &Arc<Slot>),
+        (registry, service, slot): (&Registry, &Arc<Service>, &Arc<Slot>),
         before: Option<&Arc<Instance>>,
         after: Option<Arc<Instance>>,
         deed: &Deed,
         cause: Why,
     ) {
-        if before.is_some_and(|before| before.is_usable()) && after.as_ref().is_none_or(|after| !after.is_usable()) {
-            // A peer's removal of a connected client looks the same after its death, until that peer says otherwise.
-            let is_unsure =
-                cause == Why::Peer && after.is_none() && slot.with(|last| last.connected_client().is_some());
-            let is_orderly = matches!(cause, Why::Request | Why::Peer)
-                && after.as_ref().is_none_or(|after| after.healthy)
-                && !is_unsure;
-            let lost = Lost { service: service.clone(), slot: slot.clone(), at_ms: self.at_ms, cause, is_orderly };
-            self.state.lost.insert(service.number(), lost);
-        }
+        self.state.setbacks.note(
+            (registry, service, slot),
+            (before.map(Arc::as_ref), after.as_deref()),
+            cause,
+            self.at_ms,
+        );
         // Operators also drain by a registration, and other members learn of every drain from a peer.
         let is_drain = before.zip(after.as_ref()).is_some_and(|(before, after)| before.enabled != after.enabled);
         let is_routine = deed.is_routine && !is_drain;

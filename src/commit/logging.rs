@@ -24,7 +24,7 @@ fn health_reason(cause: Cause) -> Option<&'static str> {
         Cause::Silence => Some("no beat came"),
         Cause::Check => Some("found by checks"),
         Cause::HealthRequest => Some("set from outside"),
-        Cause::Empty | Cause::Peer | Cause::Request => None,
+        Cause::Death | Cause::Empty | Cause::Peer | Cause::Request => None,
     }
 }
 

@@ -3,6 +3,7 @@
 use super::keys::{key, live, secret, settings};
 use super::value::{self, one_of, size, whole};
 use crate::model::journal::Kind;
+use crate::model::mutes::Mutes;
 
 settings! {
     /// How much the journal keeps, and what the node derives from it.
@@ -11,6 +12,10 @@ settings! {
         pub(crate) max_bytes: u64 = key("nacre.journal.max-bytes", "256MB"), size("1MB", "64GB");
         /// For how many ms a service has to be without a usable instance before that is an outage.
         pub(crate) outage_ms: u64 = key("nacre.journal.outage-ms", "30000"), whole(1_000, 3_600_000);
+        /// A service is unstable if it has crashes at three moments within this many ms.
+        pub(crate) unstable_ms: u64 = key("nacre.incidents.unstable-ms", "300000"), whole(1_000, 3_600_000);
+        /// A service is reduced if half of its instances are not replaced within this many ms.
+        pub(crate) reduced_ms: u64 = key("nacre.incidents.reduced-ms", "120000"), whole(1_000, 3_600_000);
         /// No more services than this have metrics of their own.
         pub(crate) metric_services: usize = key("nacre.metrics.max-services", "1000"), whole(0, 1_000_000);
     }
@@ -18,7 +23,14 @@ settings! {
 
 impl Default for JournalSettings {
     fn default() -> Self {
-        Self { retention_days: 30, max_bytes: 256 << 20, outage_ms: 30_000, metric_services: 1_000 }
+        Self {
+            retention_days: 30,
+            max_bytes: 256 << 20,
+            outage_ms: 30_000,
+            unstable_ms: 300_000,
+            reduced_ms: 120_000,
+            metric_services: 1_000,
+        }
     }
 }
 
@@ -32,9 +44,10 @@ settings! {
         pub(crate) secret: String = secret("nacre.notify.secret"), value::text;
         /// `None` if the host of the URL decides.
         pub(crate) format: Option<Receiver> = live("nacre.notify.format", ""), value::optional(one_of(&RECEIVERS));
-        pub(crate) kinds: Vec<Kind> = live("nacre.notify.kinds", "outage,trouble"), kinds;
+        pub(crate) kinds: Vec<Kind> = live("nacre.notify.kinds", "outage,incident,trouble"), kinds;
         /// An empty list allows all.
         pub(crate) namespaces: Vec<String> = live("nacre.notify.namespaces", ""), names;
+        pub(crate) mutes: Mutes = live("nacre.incidents.mute", ""), Mutes::parse;
     }
 }
 

@@ -1,7 +1,8 @@
 //! Draws the journal: the page of all changes, and the box with the latest ones on the overview.
 
+pub(super) mod incidents;
 mod lines;
-pub(super) mod outages;
+pub(super) mod misses;
 pub(super) mod timeline;
 mod words;
 

@@ -1,5 +1,6 @@
 //! Draws the overview, which is the first page of the console. It shows charts of the last minutes, recent events, and
-//! the services that need attention. With `events=all` in the address, it is the page of the journal.
+//! the services that need attention. With `events=all` in the address, it is the page of the journal. With
+//! `attention=all`, it lists all services that need attention.
 
 mod first_steps;
 mod tiles;
@@ -8,15 +9,15 @@ use std::collections::HashSet;
 
 use maud::{Markup, html};
 
-use super::journal::{self, outages};
+use super::journal::{self, incidents, misses};
 use super::services::row_class;
-use super::table::choice;
+use super::table::{choice, paginate};
 use super::view::View;
 use super::widgets::{Severity, badge, duration, element_id, health_bar, namespace_badge, number};
 use super::words::fill;
 use super::{Content, backups, restart};
 use crate::api;
-use crate::api::outages::Watch;
+use crate::api::incidents::Incident;
 use crate::api::records::summary::{ServiceSummary, Trouble};
 use crate::auth::access::READ;
 use crate::telemetry::history::Span;
@@ -29,10 +30,16 @@ pub(super) fn draw(view: &View) -> Content {
     if view.params().raw("events") == Some("all") {
         return journal::draw(view);
     }
+    let incidents = incidents::current(view);
+    if view.params().raw("attention") == Some("all") {
+        return Content::new(
+            words.attention,
+            html! { div.head { h1 { (words.overview) } } (attention(view, &incidents, true)) },
+        );
+    }
     let (span, range) =
         if view.params().raw("range") == Some("hour") { (Span::Hour, "hour") } else { (Span::Minutes, "") };
     let ranges = [("", html! { (words.five_minutes) }), ("hour", html! { (words.one_hour) })];
-    let outages = outages::current(view);
     let main = html! {
         div.head {
             div { h1 { (words.overview) } p { (uptime(view)) } }
@@ -40,10 +47,11 @@ pub(super) fn draw(view: &View) -> Content {
         }
         (tiles::draw(view, span))
         div.split {
+            @if api::services::count(&view.app).services == 0 && incidents.is_empty() { (first_steps::draw(view)) }
+            @else { (attention(view, &incidents, false)) }
             (journal::recent(view))
-            @if api::services::count(&view.app).services == 0 && outages.is_empty() { (first_steps::draw(view)) }
-            @else { (attention(view, &outages)) }
         }
+        (misses::draw(view))
     };
     Content::new(words.overview, main)
 }
@@ -58,38 +66,57 @@ fn uptime(view: &View) -> Markup {
     }
 }
 
-/// Draws the box "Needs attention" of the overview page. It lists the `outages`, and then the services with unhealthy
-/// instances that the user may read, the most serious problems first.
-fn attention(view: &View, outages: &[Watch]) -> Markup {
+/// A row of the box "Needs attention".
+enum Concern<'a> {
+    Incident(&'a Incident),
+    Unhealthy(Trouble, &'a ServiceSummary),
+}
+
+/// Draws the box "Needs attention". It lists the `incidents`, and then the services with unhealthy instances that the
+/// user may read, the most serious problems first. Unless it `has_pages`, it ends with a link to the rest.
+fn attention(view: &View, incidents: &[Incident], has_pages: bool) -> Markup {
     let (words, summaries) = (view.words, view.summaries());
     let mut troubled: Vec<_> =
         summaries.iter().filter_map(|service| service.trouble().map(|trouble| (trouble, service))).collect();
-    let listed: HashSet<_> = outages.iter().map(|outage| &outage.loss.service).collect();
+    let listed: HashSet<_> = incidents.iter().map(|incident| &incident.service).collect();
     troubled
         .retain(|(_, summary)| !listed.contains(summary.service.key()) && view.may_for(READ, summary.service.key()));
-    let count = outages.len() + troubled.len();
     troubled.sort_by_key(|(trouble, _)| *trouble);
+    let troubled = troubled.into_iter().map(|(trouble, summary)| Concern::Unhealthy(trouble, summary));
+    let all: Vec<_> = incidents.iter().map(Concern::Incident).chain(troubled).collect();
+    let (shown, footer) = if has_pages {
+        paginate(view, &all)
+    } else {
+        let link =
+            html! { a href=(view.here(&[("attention", "all")])) { (fill(words.show_all_of, &[&number(all.len())])) } };
+        (all.get(..MOST_TROUBLED).unwrap_or(&all), link)
+    };
     html! {
         section.card #attention {
             header {
                 h2 { (words.attention) }
-                @if count > 0 { (badge(Severity::Bad, &number(count))) }
+                @if !all.is_empty() { (badge(Severity::Bad, &number(all.len()))) }
                 span.end { a href=(view.href("services", &[])) { (words.all_services) } }
             }
-            @if count == 0 { div.empty { p { (words.all_well) } } }
-            @else {
-                table { tbody { @for outage in outages.iter().take(MOST_TROUBLED) { (outages::row(view, outage)) }
-                @for (trouble, summary) in troubled.iter().take(MOST_TROUBLED.saturating_sub(outages.len())) {
-                    @let key = summary.service.key();
-                    tr id=(element_id(&["attention", &key.namespace, &key.name])) class=(row_class(summary)) {
-                        td.long {
-                            a href=(view.service_href(key, "")) { (key.plain_name()) } (namespace_badge(view, key)) br;
-                            small { (explain(view, *trouble, summary)) }
-                        }
-                        td { (health_bar(words, summary)) }
-                    }
-                } } }
+            @if all.is_empty() { div.empty { p { (words.all_well) } } }
+            @else { table { tbody { @for concern in shown { (row(view, concern)) } } } }
+            @if shown.len() < all.len() { footer { (footer) } }
+        }
+    }
+}
+
+fn row(view: &View, concern: &Concern<'_>) -> Markup {
+    let (trouble, summary, key) = match concern {
+        Concern::Incident(incident) => return incidents::row(view, incident),
+        Concern::Unhealthy(trouble, summary) => (*trouble, summary, summary.service.key()),
+    };
+    html! {
+        tr id=(element_id(&["attention", &key.namespace, &key.name])) class=(row_class(summary)) {
+            td.long {
+                a href=(view.service_href(key, "")) { (key.plain_name()) } (namespace_badge(view, key)) br;
+                small { (explain(view, trouble, summary)) }
             }
+            td { (health_bar(view.words, summary)) }
         }
     }
 }

@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use maud::{Markup, html};
 
-use super::journal::timeline;
+use super::journal::{incidents, timeline};
 use super::tabs::{Tab, tabs};
 use super::view::View;
 use super::words::fill;
@@ -45,7 +45,9 @@ pub(super) fn draw(view: &View) -> Content {
         if params.given("part") == Some("timeline") {
             let head =
                 html! { (breadcrumbs(view, key.group())) h1.long { (key.plain_name()) } p { (words.no_such_service) } };
-            return Content::new(key.plain_name(), html! { div.head { div { (head) } } (timeline::draw(view, &key)) });
+            let main =
+                html! { div.head { div { (head) } } (incidents::of_service(view, &key)) (timeline::draw(view, &key)) };
+            return Content::new(key.plain_name(), main);
         }
         let main = html! {
             div.head { div { (breadcrumbs(view, "")) h1 { (words.no_such_service) } } }
@@ -77,6 +79,7 @@ pub(super) fn draw(view: &View) -> Content {
             div { (breadcrumbs(view, key.group())) h1.long { (key.plain_name()) } }
             @if view.may_write() { (settings::deletion(view, &service)) }
         }
+        (incidents::of_service(view, key))
         (protection_notice(view, &service))
         (links)
         (draw_tab(view, &service))

@@ -4,17 +4,29 @@
 //! list therefore shows the same rows again. When the search box contains an IP address, the page lists the instances
 //! with this address instead. Configurations whose names contain the text stand above the list.
 
+use std::collections::{HashMap, HashSet};
+
 use maud::{Markup, html};
 
 use super::form::{Dialog, field, hidden, metadata_field};
+use super::journal::incidents;
 use super::table::{Sorting, choice, filters, paginate, search_field, table};
 use super::view::View;
 use super::widgets::{PLUS, Severity, badge, duration, element_id, health_bar, icon, number};
 use super::words::{Text, fill};
 use super::{Content, by_address, configurations};
+use crate::api::incidents::Form;
 use crate::api::records::summary::{ServiceSummary, Trouble};
 use crate::auth::access::READ;
 use crate::model::{DEFAULT_GROUP, Metadata};
+
+/// A service in the list.
+#[derive(Clone, Copy)]
+struct Line<'a> {
+    summary: &'a ServiceSummary,
+    /// The place of its incident among all, the most urgent first, and its form.
+    incident: Option<(usize, Form)>,
+}
 
 pub(super) fn draw(view: &View) -> Content {
     let words = view.words;
@@ -23,17 +35,27 @@ pub(super) fn draw(view: &View) -> Content {
     if by_address::is_address(name) {
         return by_address::draw(view, name);
     }
-    let summaries = view.summaries();
-    let all: Vec<&ServiceSummary> = summaries.iter().filter(|service| service.is_in(&view.namespace)).collect();
-    let instances: usize = all.iter().map(|service| service.counts.instances).sum();
+    let (summaries, incidents) = (view.summaries(), incidents::current(view));
+    let forms: HashMap<_, _> = incidents.iter().enumerate().map(|(at, one)| (&one.service, (at, one.form))).collect();
+    let present: HashSet<_> =
+        summaries.iter().map(|one| one.service.key()).filter(|key| forms.contains_key(key)).collect();
+    let absent: Vec<_> = incidents
+        .iter()
+        .filter(|one| !present.contains(&one.service))
+        .map(|one| ServiceSummary::of_absent(&one.service))
+        .collect();
+    let all = summaries.iter().chain(&absent).filter(|service| service.is_in(&view.namespace));
+    let all: Vec<_> =
+        all.map(|summary| Line { summary, incident: forms.get(summary.service.key()).copied() }).collect();
+    let instances: usize = all.iter().map(|line| line.summary.counts.instances).sum();
     let contains = |text: &str, part: &str| text.to_lowercase().contains(&part.to_lowercase());
     let mut named = all.clone();
-    named.retain(|summary| {
+    named.retain(|Line { summary, .. }| {
         let key = summary.service.key();
         contains(key.plain_name(), name) && contains(key.group(), group)
     });
-    // By default, the list leaves out services without instances. But somebody who searches for a name also wants to
-    // find such a service.
+    // By default, the list leaves out services without instances, unless they are down. But somebody who searches
+    // for a name also wants to find such a service.
     let default = if name.is_empty() { "active" } else { "all" };
     let state_name = params.optional("state", default);
     let [active, ..] = &STATES;
@@ -42,8 +64,7 @@ pub(super) fn draw(view: &View) -> Content {
         let count = named.iter().filter(|service| (state.includes)(service)).count();
         (state.name, html! { ((state.text)(words)) small { (number(count)) } })
     });
-    let mut matching: Vec<&ServiceSummary> =
-        named.iter().copied().filter(|service| (state.includes)(service)).collect();
+    let mut matching: Vec<Line<'_>> = named.iter().copied().filter(|service| (state.includes)(service)).collect();
     let sorting = Sorting::read(view, "state");
     sort(view, &mut matching, &sorting);
     let (shown, footer) = paginate(view, &matching);
@@ -78,26 +99,36 @@ struct StateFilter {
     /// The value of the URL parameter `state` that selects this filter.
     name: &'static str,
     text: Text,
-    includes: fn(&ServiceSummary) -> bool,
+    includes: fn(&Line<'_>) -> bool,
 }
 
 const STATES: [StateFilter; 4] = [
-    StateFilter { name: "active", text: |words| words.active, includes: |service| service.counts.instances > 0 },
-    StateFilter { name: "unhealthy", text: |words| words.unhealthy, includes: |service| service.trouble().is_some() },
-    StateFilter { name: "empty", text: |words| words.empty, includes: |service| service.counts.instances == 0 },
+    StateFilter {
+        name: "active",
+        text: |words| words.active,
+        includes: |line| line.summary.counts.instances > 0 || line.incident.is_some(),
+    },
+    StateFilter {
+        name: "unhealthy",
+        text: |words| words.unhealthy,
+        includes: |line| line.summary.trouble().is_some() || line.incident.is_some(),
+    },
+    StateFilter { name: "empty", text: |words| words.empty, includes: |line| line.summary.counts.instances == 0 },
     StateFilter { name: "all", text: |words| words.all, includes: |_| true },
 ];
 
 /// Sorts the services by the chosen column. Services with equal values stay in the order of their names.
-fn sort(view: &View, services: &mut [&ServiceSummary], sorting: &Sorting) {
+fn sort(view: &View, services: &mut [Line<'_>], sorting: &Sorting) {
     match &*sorting.column {
-        "name" => services.sort_by_key(|summary| summary.service.key().plain_name().to_lowercase()),
-        "group" => services.sort_by_key(|summary| summary.service.key().group().to_lowercase()),
-        "clusters" => services.sort_by_key(|summary| summary.counts.clusters),
-        "subscribers" => services.sort_by_key(|summary| subscribers(view, summary)),
+        "name" => services.sort_by_key(|Line { summary, .. }| summary.service.key().plain_name().to_lowercase()),
+        "group" => services.sort_by_key(|Line { summary, .. }| summary.service.key().group().to_lowercase()),
+        "clusters" => services.sort_by_key(|Line { summary, .. }| summary.counts.clusters),
+        "subscribers" => services.sort_by_key(|Line { summary, .. }| subscribers(view, summary)),
         // The column shows how long ago the last change was, so the latest change is the smallest value.
-        "changed" => services.sort_by_key(|summary| u64::MAX - summary.counts.changed_ms),
-        _ => services.sort_by_key(|summary| summary.trouble().map_or((1, Trouble::Protected), |trouble| (0, trouble))),
+        "changed" => services.sort_by_key(|Line { summary, .. }| u64::MAX - summary.counts.changed_ms),
+        _ => services.sort_by_key(|Line { summary, incident }| {
+            (incident.map_or(usize::MAX, |(place, _)| place), summary.trouble().is_none(), summary.trouble())
+        }),
     }
     if sorting.is_descending {
         services.reverse();
@@ -108,7 +139,7 @@ fn subscribers(view: &View, summary: &ServiceSummary) -> usize {
     view.survey.subscriber_counts.get(&summary.service.key().name).copied().unwrap_or_default()
 }
 
-fn services_table(view: &View, sorting: &Sorting, services: &[&ServiceSummary]) -> Markup {
+fn services_table(view: &View, sorting: &Sorting, services: &[Line<'_>]) -> Markup {
     let words = view.words;
     let head = |column, text, class| sorting.head(view, column, text, class);
     let heads = html! {
@@ -118,12 +149,15 @@ fn services_table(view: &View, sorting: &Sorting, services: &[&ServiceSummary]) 
     table(heads, html! { @for service in services { (row(view, service)) } })
 }
 
-fn row(view: &View, summary: &ServiceSummary) -> Markup {
+fn row(view: &View, Line { summary, incident }: &Line<'_>) -> Markup {
+    let class = if incident.is_some() { Severity::Bad.class() } else { row_class(summary) };
+    let part = if incident.is_some() && summary.counts.instances == 0 { "timeline" } else { "" };
     let (words, key) = (view.words, summary.service.key());
     html! {
-        tr id=(element_id(&["service", &key.name])) class=(row_class(summary)) {
+        tr id=(element_id(&["service", &key.name])) class=(class) {
             td.long {
-                a href=(view.service_href(key, "")) { (key.plain_name()) } " "
+                a href=(view.service_href(key, part)) { (key.plain_name()) } " "
+                @if let Some((_, form)) = incident { (incidents::mark(view, *form)) " " }
                 @match summary.trouble() {
                     Some(Trouble::Dead) => (badge(Severity::Bad, words.no_healthy)),
                     Some(Trouble::Protected) => (badge(Severity::Warn, words.protected)),

@@ -94,6 +94,7 @@ words! {
     ms_p99: "ms p99" / "毫秒 p99";
     attention: "Needs attention" / "需要关注";
     all_services: "All services" / "全部服务";
+    show_all_of: "Show all {}" / "查看全部 {} 个";
     all_well: "All services are well." / "所有服务均正常。";
     dead_effect: "no healthy instance: clients of 1.x receive all of them" / "无健康实例：1.x 客户端会得到全部实例";
     unhealthy_count: "{} unhealthy" / "{} 个不健康";

@@ -13,6 +13,7 @@ use super::configuration::Listening;
 use super::payload::Payload;
 use super::watches::Watching;
 use crate::api::Admitted;
+use crate::api::misses::Asker;
 use crate::model::Metadata;
 use crate::model::address::ip_of;
 use crate::net::conn::Conn;
@@ -115,6 +116,11 @@ impl Client {
     /// Returns the address that decides about beta texts. As in Nacos, it is the one that the client has reported.
     pub(super) fn address(&self) -> IpAddr {
         self.reported.get().copied().unwrap_or(self.conn.peer().ip())
+    }
+
+    /// Describes the client for a miss.
+    pub(super) fn asker(&self) -> Asker<'_> {
+        Asker { address: self.conn.peer().ip(), app: self.outbox.client().map_or("", |info| &*info.app) }
     }
 
     /// Keeps the login of an admitted request, if it has one.

@@ -94,7 +94,7 @@ impl Grpc {
     async fn query_text(&self, call: Call<'_>) -> Result<Message> {
         let (key, client) = (call.key()?, call.client);
         let tag = call.request.tag();
-        let found = read(&self.app, &call.admitted, &key, tag, || call.reader())?;
+        let found = read(&self.app, (&call.admitted, call.client.asker()), &key, tag, || call.reader())?;
         // What a client reads for a tag says nothing about the text that it listens to.
         let note_read =
             |md5: &str| client.listener().filter(|_| tag.is_none()).inspect(|listener| listener.note_read(&key, md5));

@@ -94,7 +94,14 @@ impl Grpc {
     /// Returns an answer with the instances of a service. A service that doesn't exist has none.
     pub(super) fn list_answer(&self, call: &Call<'_>, topic: &Topic, healthy_only: bool) -> Result<Message> {
         let Topic { service, clusters } = topic;
-        let list = lists::since_2x(&self.app, &call.admitted, service, ListForm::Grpc, healthy_only, clusters)?;
+        let list = lists::since_2x(
+            &self.app,
+            (&call.admitted, || call.client.asker()),
+            service,
+            ListForm::Grpc,
+            healthy_only,
+            clusters,
+        )?;
         let json = with_service_info(&call.request.request_id, &[]);
         Message::with_list(call.answer_kind, json, list).checked(&service.namespace, &service.name)
     }

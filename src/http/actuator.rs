@@ -79,7 +79,7 @@ pub fn prometheus(call: &Call<'_>) -> Result<Step> {
     }
     let (app, admitted) = (call.app.clone(), call.admitted()?.into_owned());
     Ok(Step::Blocking(Box::new(move || {
-        let page = (app.actuator.collect)()? + &crate::api::outages::metrics::page(&app, Some(&admitted));
+        let page = (app.actuator.collect)()? + &crate::api::incidents::metrics::page(&app, Some(&admitted));
         Ok(Step::Answer(Reply::metrics(page)))
     })))
 }

@@ -19,6 +19,7 @@ use super::routes::{Heartbeats, Route};
 use crate::api::accounts;
 use crate::api::admit::{Admitted, Credentials};
 use crate::api::instances::Dialect;
+use crate::api::misses::Asker;
 use crate::api::services::{self, Service};
 #[doc(hidden)]
 pub use crate::api::{App, services::check_format};
@@ -174,6 +175,12 @@ impl<'a> Call<'a> {
     #[inline]
     pub(crate) fn find(&self, named: &RequestedService<'_>) -> Result<Option<Arc<Service>>> {
         self.admitted().map(|_| services::find(self.app, named.namespace, &named.name))
+    }
+
+    /// Describes the client for a miss. The two halves of a client library name their application in different ways.
+    pub(crate) fn asker(&self) -> Asker<'_> {
+        let header = || self.headers.get("client-appname")?.to_str().ok();
+        Asker { address: self.peer, app: self.params.given("app").or_else(header).unwrap_or_default() }
     }
 
     /// Whether the request goes to `/v1`, and the operator wants that to answer like Nacos 2.

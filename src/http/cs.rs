@@ -22,6 +22,7 @@ use super::proxied::{self, FORWARDED_FOR};
 use super::reply::Reply;
 use crate::api::configurations::publish::{self, Publication, Publisher};
 use crate::api::configurations::texts::{self, Form, SMALL_BYTES};
+use crate::api::misses::Asker;
 use crate::api::{App, configurations};
 use crate::error::Result;
 use crate::model::address::ip_of;
@@ -149,14 +150,16 @@ pub(super) fn read_then(
 ) -> Result<Step> {
     let tag = tag(call);
     if tag.is_none()
-        && let Some(found) = configurations::read_at_once(call.app, &*call.admitted()?, &key, || reader(call))
+        && let Some(found) =
+            configurations::read_at_once(call.app, (&*call.admitted()?, call.peer), &key, || reader(call))
         && found.content.text.size() <= SMALL_BYTES
     {
         return Ok(Step::Answer(answer(&found, texts::unpack(call.app, &found.content.text, form(&found))?.into())));
     }
-    let (tag, reader) = (tag.map(str::to_owned), reader(call));
+    let (tag, reader, name) = (tag.map(str::to_owned), reader(call), call.asker().app.to_owned());
     wait(call, |app, by| async move {
-        Ok(Step::Answer(match configurations::read(&app, &by.admitted, &key, tag.as_deref(), || reader.clone())? {
+        let caller = (&by.admitted, Asker { address: by.peer, app: &name });
+        Ok(Step::Answer(match configurations::read(&app, caller, &key, tag.as_deref(), || reader.clone())? {
             Some(found) => answer(&found, texts::load(&app, by.peer, found.content.text, form(&found)).await?),
             None => missing(),
         }))

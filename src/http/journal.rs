@@ -9,8 +9,8 @@ use jiff::tz::TimeZone;
 use super::call::{Call, Step};
 use super::params::Params;
 use super::reply::Reply;
+use crate::api::incidents;
 use crate::api::journal::{self, Filter, MAX_PAGE};
-use crate::api::outages;
 use crate::error::{Error, Result};
 use crate::model::GROUP_SEPARATOR;
 use crate::model::journal::Kind;
@@ -41,8 +41,8 @@ pub(crate) fn filter(params: &Params<'_>) -> Result<Filter> {
     let (service, data_id) = (params.given("serviceName"), params.given("dataId"));
     match (kinds.is_empty(), service, data_id) {
         (_, Some(_), Some(_)) => return Err(Error::Input("serviceName and dataId exclude each other".into())),
-        (true, Some(_), _) => kinds = Kind::OF_SERVICES.into(),
-        (true, _, Some(_)) => kinds = vec![Kind::Configuration],
+        (true, Some(_), _) => kinds = [&Kind::OF_SERVICES[..], &[Kind::Miss]].concat(),
+        (true, _, Some(_)) => kinds = vec![Kind::Configuration, Kind::Miss],
         _ => {}
     }
     let (group, name) = service.and_then(|name| name.split_once(GROUP_SEPARATOR)).unzip();
@@ -97,7 +97,7 @@ pub(super) fn instances(call: &Call<'_>) -> Result<Step> {
 
 /// Handles `DELETE /v1/journal/outage`.
 pub(super) fn dismiss(call: &Call<'_>) -> Result<Step> {
-    outages::dismiss(call.app, &call.admitted()?.into_owned().at(call.peer), &call.service()?.key())?;
+    incidents::dismiss(call.app, &call.admitted()?.into_owned().at(call.peer), &call.service()?.key())?;
     Ok(Step::Answer(Reply::ok()))
 }
 

@@ -28,8 +28,10 @@ const WAL_FILE: &str = JOURNAL_FILES[3];
 const WAL_INDEX_FILE: &str = JOURNAL_FILES[4];
 /// A transaction waits this long for other programs that read the file.
 const READER_WAIT: Duration = Duration::from_secs(1);
-/// The version of the tables. A file with a later one stays untouched.
+/// The version of new tables. A file with an unknown one stays untouched.
 const VERSION: i64 = 1;
+/// The same tables, once they have an incident or a miss. Release 0.2.0 would take these kinds for damage.
+pub(super) const VERSION_WITH_MORE_KINDS: i64 = 2;
 /// When one database replaces another, it takes over at most this many of the latest entries.
 const MOVED_ENTRIES: i64 = 50_000;
 
@@ -405,7 +407,7 @@ fn has_wal(dir: &Path) -> bool {
 fn is_new(connection: &Connection) -> Result<bool> {
     match connection.query_row("PRAGMA user_version", [], |row| row.get(0))? {
         0 => Ok(true),
-        VERSION => Ok(false),
+        VERSION | VERSION_WITH_MORE_KINDS => Ok(false),
         ..0 => Err(damage("the version of the journal")),
         _ => Err(failure(rusqlite::ffi::SQLITE_AUTH, "a later release of nacre has written it".into())),
     }

@@ -9,8 +9,8 @@ use std::collections::{BTreeSet, HashMap};
 use rusqlite::{Result, Row, params};
 use serde::{Deserialize, Serialize};
 
-use super::database::{Database, damage, signed, unsigned};
-use crate::model::journal::{Action, Entry, Kind, Subject, Why};
+use super::database::{Database, VERSION_WITH_MORE_KINDS, damage, signed, unsigned};
+use crate::model::journal::{Action, Entry, Hints, Kind, Subject, Why};
 
 /// The largest number of entries on one page.
 pub(crate) const MAX_PAGE: usize = 1_000;
@@ -20,6 +20,8 @@ pub(super) const ENTRY_BYTES: u64 = 160;
 const LATEST: i64 = 2_000;
 /// One page of a reader that follows the journal looks at no more entries than this.
 const FOLLOWED: i64 = 10_000;
+/// The search for suspects looks at no more changes than this.
+const MAX_DELIBERATE: i64 = 10_000;
 
 /// Says whether the reader may see the entries of a subject.
 pub(crate) type Visible = Box<dyn Fn(&Subject) -> bool + Send>;
@@ -78,14 +80,19 @@ fn subject(row: &Row<'_>) -> Result<Subject> {
 }
 
 fn entry(row: &Row<'_>) -> Result<Entry> {
+    let (subject, stored) = (subject(row)?, text(row, 9)?);
+    // Hints are the last line of the column `detail`. In other kinds, a user may have written such a line.
+    let parts = stored.rsplit_once('\n').filter(|_| subject.kind.is_incident() || subject.kind == Kind::Miss);
+    let (detail, hints) = parts.unwrap_or((stored, "{}"));
     Ok(Entry {
         id: row.get(0)?,
-        subject: subject(row)?,
+        subject,
+        hints: serde_json::from_str(hints).map_err(|_| damage("the hints of an entry"))?,
         user: row.get(5)?,
         time_ms: unsigned(row, 6)?,
         action: Action::named(text(row, 7)?).ok_or_else(|| damage("the action of an entry"))?,
         instance: row.get(8)?,
-        detail: row.get(9)?,
+        detail: detail.to_owned(),
         cause: Why::named(text(row, 10)?),
         address: row.get(11)?,
         reference: row.get::<_, Option<i64>>(12)?.map(|number| number as u64),
@@ -138,6 +145,9 @@ impl Database {
         let id = match self.first(find, names, |row| row.get(0))? {
             Some(id) => id,
             None => {
+                if matches!(kind, Kind::Incident | Kind::Miss) {
+                    self.connection()?.pragma_update(None, "user_version", VERSION_WITH_MORE_KINDS)?;
+                }
                 self.run("INSERT INTO subjects VALUES (NULL, ?, ?, ?, ?, ?)", names)?;
                 self.connection()?.last_insert_rowid()
             }
@@ -154,7 +164,9 @@ impl Database {
         if matches!(entry.subject.kind, Kind::Node | Kind::Trouble) {
             self.own_bytes += ENTRY_BYTES + entry.detail.len() as u64;
         }
-        let Entry { time_ms, action, instance, detail, cause, address, reference, .. } = entry;
+        let Entry { time_ms, action, instance, detail, cause, address, reference, hints, .. } = entry;
+        let with_hints = (*hints != Hints::default()).then(|| format!("{detail}\n{}", serde_json::json!(hints)));
+        let detail = with_hints.as_ref().unwrap_or(detail);
         let (id, time_ms, cause, reference) =
             (self.marks.last_id, signed(*time_ms), cause.map(Why::word), reference.map(signed));
         let values =
@@ -192,6 +204,25 @@ impl Database {
         self.all(&format!("{ENTRY} WHERE id > ? ORDER BY id LIMIT ?"), [id, limit], |row| {
             Ok((entry(row)?, row.get(13)?))
         })
+    }
+
+    /// Returns the publications and the changes of operators since `from_ms`, the newest first.
+    pub(crate) fn deliberate_changes(&self, from_ms: u64) -> Result<Vec<Entry>> {
+        // Operators also set a weight by a registration, which is routine.
+        let sql = format!(
+            "{ENTRY} WHERE time_ms >= ? AND (NOT is_routine OR detail LIKE '%weight: %') AND action != 'registered' \
+             AND kind IN ('configuration', 'service', 'instance', 'switch') ORDER BY time_ms DESC LIMIT ?"
+        );
+        self.all(&sql, [signed(from_ms), MAX_DELIBERATE], entry)
+    }
+
+    /// Returns the latest few entries about exactly this subject.
+    pub(crate) fn latest_about(&self, Subject { kind, namespace, group, name }: &Subject) -> Result<Vec<Entry>> {
+        let sql = "SELECT entries.id FROM subjects CROSS JOIN entries ON subject = subjects.id \
+            WHERE (namespace, name, group_name, kind) = (?, ?, ?, ?) ORDER BY time_ms DESC LIMIT 20";
+        let ids: Vec<i64> = self.all(sql, [namespace, name, group, kind.word()], |row| row.get(0))?;
+        let by_id = format!("{ENTRY} WHERE id = ?");
+        ids.into_iter().filter_map(|id| self.first(&by_id, [id], entry).transpose()).collect()
     }
 
     /// Finds the entries that pass `filter` and are `visible`.

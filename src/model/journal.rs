@@ -47,6 +47,10 @@ worded! {
         Outage = "outage",
         /// A condition of the node that needs an operator.
         Trouble = "trouble",
+        /// A time in which a service is unstable or reduced.
+        Incident = "incident",
+        /// A request for a name that doesn't exist, while a near one does.
+        Miss = "miss",
     }
 }
 
@@ -72,6 +76,7 @@ worded! {
         Began = "began",
         Ended = "ended",
         Dismissed = "dismissed",
+        Requested = "requested",
     }
 }
 
@@ -106,11 +111,16 @@ worded! {
 
 impl Kind {
     /// The kinds whose subject is a service or belongs to one.
-    pub(crate) const OF_SERVICES: [Self; 3] = [Self::Instance, Self::Service, Self::Outage];
+    pub(crate) const OF_SERVICES: [Self; 4] = [Self::Instance, Self::Service, Self::Outage, Self::Incident];
+
+    /// Whether the entries are about an incident of any form.
+    pub(crate) fn is_incident(self) -> bool {
+        matches!(self, Self::Outage | Self::Incident)
+    }
 
     /// Returns the place of the kind in a message. What needs an operator comes first.
     pub(crate) fn rank(self) -> usize {
-        [Self::Outage, Self::Trouble].iter().take_while(|urgent| **urgent != self).count()
+        [Self::Outage, Self::Incident, Self::Trouble].iter().take_while(|urgent| **urgent != self).count()
     }
 
     /// Reads a list such as `outage,trouble`. The error says what is allowed.
@@ -174,6 +184,10 @@ impl Subject {
         Self { kind: Kind::Configuration, namespace, group, name }
     }
 
+    pub(crate) fn names(&self) -> [&str; 3] {
+        [&self.namespace, &self.group, &self.name]
+    }
+
     /// Returns the service, if the subject is one or belongs to one.
     pub(crate) fn service(&self) -> Option<ServiceKey> {
         let name = || [&self.group, GROUP_SEPARATOR, &self.name].concat();
@@ -187,8 +201,7 @@ impl Subject {
 
 impl fmt::Display for Subject {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let names = [&self.namespace, &self.group, &self.name].map(String::as_str);
-        let names: Vec<_> = names.into_iter().filter(|name| !name.is_empty()).collect();
+        let names: Vec<_> = self.names().into_iter().filter(|name| !name.is_empty()).collect();
         f.write_str(format!("{} {}", self.kind.word(), names.join("/")).trim_end())
     }
 }
@@ -212,14 +225,64 @@ pub(crate) struct Entry {
     pub(crate) user: Option<String>,
     /// The IP address that the request came from.
     pub(crate) address: Option<String>,
-    /// For a configuration, the number of the change in its history. For an outage, the time of its [`Loss`].
+    /// For a configuration, the number of the change in its history. For an outage, the time of its [`Loss`], and for
+    /// another incident, the time of its first entry.
     pub(crate) reference: Option<u64>,
+    #[serde(flatten)]
+    pub(crate) hints: Hints,
+}
+
+/// What an entry says about other subjects than its own. A reader needs the right to each of them.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Hints {
+    /// The changes that may have caused an incident, the most likely first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) suspects: Vec<Suspect>,
+    /// What exists in place of the subject of a miss.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) near: Option<Box<Subject>>,
+}
+
+/// A change shortly before an incident.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Suspect {
+    /// The time from the change to the failure.
+    pub(crate) before_ms: u64,
+    #[serde(flatten)]
+    pub(crate) change: Entry,
+}
+
+impl fmt::Display for Suspect {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Entry { subject, action, instance, user, .. } = &self.change;
+        let what = instance.as_ref().map_or_else(|| subject.to_string(), |instance| format!("instance {instance}"));
+        let verb = if self.change.is_publication() { "published" } else { action.word() };
+        write!(f, "{} s after {what} was {verb}", self.before_ms / 1_000)?;
+        user.iter().try_for_each(|user| write!(f, " by {user}"))
+    }
 }
 
 impl Entry {
     pub(crate) fn new(time_ms: u64, subject: Subject, action: Action) -> Self {
         let (instance, detail, user, address) = (None, String::new(), None, None);
-        Self { id: 0, time_ms, subject, action, instance, detail, cause: None, user, address, reference: None }
+        Self {
+            id: 0,
+            time_ms,
+            subject,
+            action,
+            instance,
+            detail,
+            cause: None,
+            user,
+            address,
+            reference: None,
+            hints: Hints::default(),
+        }
+    }
+
+    pub(crate) fn is_publication(&self) -> bool {
+        self.subject.kind == Kind::Configuration && self.action != Action::Removed
     }
 
     /// Returns the cause if people need to be told. Most changes come from a request, so that is only said of an outage.
@@ -236,6 +299,9 @@ impl fmt::Display for Entry {
         let parts: Vec<_> = parts.into_iter().flatten().filter(|part| !part.is_empty()).collect();
         if !parts.is_empty() {
             write!(f, ": {}", parts.join(", "))?;
+        }
+        for (index, suspect) in self.hints.suspects.iter().enumerate() {
+            write!(f, "{} {suspect}", if index == 0 { "; it began to fail" } else { ", and" })?;
         }
         match (&self.user, &self.address) {
             (Some(user), Some(address)) => write!(f, " (by {user} from {address})"),
@@ -257,6 +323,36 @@ pub(crate) struct Loss {
     pub(crate) cause: Why,
     /// Whether the instance was deregistered or drained, as far as this node knows.
     pub(crate) is_orderly: bool,
+}
+
+/// Says that a usable instance has ended without order: it was neither deregistered nor drained.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Crash {
+    /// Unix time in ms.
+    pub(crate) at_ms: u64,
+    /// The instance as `ip:port`.
+    pub(crate) instance: String,
+    pub(crate) cause: Why,
+    /// How many usable instances the service had before, without those that had just come as replacements.
+    pub(crate) size: usize,
+    /// Whether the instance was restored and never heard, so that it has ended at an unknown time.
+    pub(crate) is_belated: bool,
+}
+
+impl Crash {
+    /// No more crashes than this are kept of one service and one moment.
+    pub(crate) const MAX_AT_ONCE: usize = 16;
+}
+
+/// What has gone wrong with one service since the previous look.
+#[derive(Debug, Default)]
+pub(crate) struct Setback {
+    /// Whether an operator has deleted the service. The other fields are empty then.
+    pub(crate) is_deleted: bool,
+    pub(crate) loss: Option<Loss>,
+    pub(crate) crashes: Vec<Crash>,
+    /// For how many ms the lost instance has lived, if it was ephemeral and the only one of its service all that time.
+    pub(crate) alone_ms: Option<u64>,
 }
 
 impl Instance {

@@ -15,6 +15,7 @@ use std::task::{Context, Poll, Waker};
 
 use parking_lot::Mutex;
 
+use super::audience::Audience;
 use crate::error::{Error, Result};
 use crate::model::configuration::Key;
 use crate::model::configuration::variant::Reader;
@@ -82,6 +83,7 @@ struct Index {
     of_key: HashMap<Key, BTreeMap<u64, Arc<Shared>>>,
     bytes_of_peer: HashMap<IpAddr, usize>,
     bytes: usize,
+    audience: Audience,
 }
 
 /// The part of a listener that the index refers to.
@@ -125,6 +127,7 @@ impl Listeners {
     pub(super) fn note(&self, changes: &[Change]) {
         for change in changes {
             let Change::Configuration(key) = change else { continue };
+            self.note_audience(key);
             for listener in self.index.lock().of_key.get(key).iter().flat_map(|all| all.values()) {
                 let mut state = listener.state.lock();
                 for watch in Watch::spellings(key) {
@@ -136,6 +139,25 @@ impl Listeners {
                 }
             }
         }
+    }
+
+    /// Remembers the present and the coming listeners of a key that has changed.
+    pub(crate) fn note_audience(&self, key: &Key) {
+        let Index { of_key, audience, .. } = &mut *self.index.lock();
+        audience.note_change(key);
+        for listener in of_key.get(key).iter().flat_map(|all| all.values()) {
+            audience.note_listener(key, [listener.identity.peer, listener.identity.reader.address]);
+        }
+    }
+
+    /// Stops remembering the coming listeners of the keys that have not changed since the previous call.
+    pub(crate) fn age_audience(&self) {
+        self.index.lock().audience.age();
+    }
+
+    /// Returns the changed keys that a client at `address` has listened to, even if it is gone.
+    pub(crate) fn changed_keys_at(&self, address: IpAddr) -> Vec<Key> {
+        self.index.lock().audience.keys_at(address)
     }
 
     /// Returns the number of pairs of a listener and a key.
@@ -201,6 +223,7 @@ impl Listener {
         index.bytes += bytes;
         index.set_bytes(peer, of_peer);
         for watch in new {
+            index.audience.note_listener(&watch.key, [peer, self.identity().reader.address]);
             index.of_key.entry(watch.key.clone()).or_default().insert(self.number, Arc::clone(&self.shared));
         }
         // Anything longer than an MD5 differs from every text, so the rest of it needn't be kept.

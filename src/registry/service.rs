@@ -135,7 +135,7 @@ impl State {
 }
 
 impl Service {
-    pub(super) fn new(key: ServiceKey) -> Self {
+    pub(crate) fn new(key: ServiceKey) -> Self {
         Self {
             number: digest::of_service(&key),
             key,
@@ -236,6 +236,10 @@ impl Service {
     /// Whether clients find an instance to send their requests to.
     pub(crate) fn has_usable(&self) -> bool {
         self.any(|slot| slot.with(Instance::is_usable))
+    }
+
+    pub(crate) fn count(&self, test: impl Fn(&Instance) -> bool) -> usize {
+        self.state.read().slots.iter().filter(|slot| slot.with(&test)).count()
     }
 
     /// Counts clusters and instances. This looks at every instance.

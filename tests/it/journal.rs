@@ -2,6 +2,7 @@
 
 mod clocks;
 mod failures;
+mod misses;
 mod outages;
 mod past;
 

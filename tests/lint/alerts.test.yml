@@ -132,3 +132,14 @@ tests:
         exp_alerts:
           - exp_labels: { job: j, severity: warning }
             exp_annotations: { summary: "Members of j that don't answer another one: 1." }
+  - interval: 1m
+    input_series:
+      - { series: 'nacre_service_unstable{namespace_id="dev",group="G",service_name="orders"}', values: "0x30" }
+      - { series: 'nacre_service_reduced{namespace_id="dev",group="G",service_name="orders"}', values: "0x9 1x20" }
+    alert_rule_test:
+      - { alertname: NacreServiceDegraded, eval_time: 8m }
+      - alertname: NacreServiceDegraded
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: { namespace_id: dev, group: G, service_name: orders, severity: warning }
+            exp_annotations: { summary: "dev/G/orders keeps crashing, or has lost half of its instances." }

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::meant::{Choice, Place, listed, meant};
+use crate::api::misses::{self, Asker};
 use crate::api::{Admitted, App};
 use crate::error::Result;
 use crate::model::{Instance, InstanceKey, ServiceKey};
@@ -51,14 +52,18 @@ pub(crate) fn printed_with_env(app: &App, service: &Service, key: &ListKey<'_>, 
 }
 
 /// Returns the list of a service in a form of Nacos 2.x or 3.x. A service that doesn't exist has no instances.
-pub(crate) fn since_2x(
+pub(crate) fn since_2x<'a>(
     app: &App,
-    _: &Admitted,
+    (admitted, asker): (&Admitted, impl FnOnce() -> Asker<'a>),
     service: &ServiceKey,
     form: ListForm,
     healthy_only: bool,
     clusters: &str,
 ) -> Result<DatedList> {
+    if let Some(found) = app.registry.find_service(service).filter(|found| !found.is_empty()) {
+        return printed(app, &found, &list_key(app, form, healthy_only, clusters));
+    }
+    misses::note_service(app, admitted, service, asker());
     dated_list(app, service, form, healthy_only, clusters)
 }
 

@@ -54,6 +54,8 @@ impl Token {
         // Only the member that has removed an instance knows why.
         let action = if matches!(action, Action::Deregistered | Action::Expired) { &Action::Removed } else { action };
         let json = match (subject.kind, reference) {
+            // Members may begin the same incident a moment apart.
+            (Kind::Incident, _) => serde_json::to_vec(&(subject, action)),
             (Kind::Outage, _) | (_, Some(_)) => serde_json::to_vec(&(subject, action, reference)),
             // What happens to one node is never the same as what happens to another.
             (Kind::Node, _) => serde_json::to_vec(&fastrand::u64(..)),
@@ -61,7 +63,7 @@ impl Token {
         };
         let hash =
             Sha256::digest(json.unwrap_or_default()).iter().take(8).fold(0, |hash, byte| hash << 8 | u64::from(*byte));
-        Self(hash, reference.filter(|_| subject.kind == Kind::Outage).unwrap_or(*time_ms))
+        Self(hash, reference.filter(|_| subject.kind.is_incident()).unwrap_or(*time_ms))
     }
 
     fn is_in(self, tokens: &BTreeSet<Token>) -> bool {
@@ -259,7 +261,7 @@ impl Outbox {
                 continue;
             }
             self.note_delivered(one.token);
-            if one.entry.subject.kind == Kind::Outage {
+            if one.entry.subject.kind.is_incident() {
                 self.lasting.push((one.token, false));
             }
         }

@@ -142,7 +142,7 @@ impl Events {
     /// replicates the removal to this node.
     fn is_removal_of_unheard(&self, change: &Change) -> bool {
         match change {
-            Change::Removed { service, slot, cause: Cause::Silence | Cause::Peer } => {
+            Change::Removed { service, slot, cause: Cause::Silence | Cause::Death | Cause::Peer } => {
                 slot.is_ephemeral() && !self.registry.is_heard(service, slot)
             }
             _ => false,
@@ -216,7 +216,7 @@ fn difference(before: &Instance, now: &Instance, cause: Cause) -> (Kind, Reason)
             Cause::Check => Reason::Check,
             Cause::HealthRequest | Cause::Request => Reason::Request,
             Cause::Peer => Reason::Peer,
-            Cause::Empty => Reason::None,
+            Cause::Empty | Cause::Death => Reason::None,
         };
         return (if now.healthy { Kind::Recovered } else { Kind::Unhealthy }, reason);
     }
@@ -310,7 +310,7 @@ mod tests {
     #[test]
     fn restored_instances_that_never_beat_are_counted() {
         let world = World::new();
-        for port in 1..=4 {
+        for port in 1..=5 {
             world.registry.apply(Row::Instance(key(port), Some(Arc::default())), 0, false);
         }
         world.registry.find(&key(1)).unwrap().touch(START_MS + 3_000);
@@ -324,6 +324,8 @@ mod tests {
         assert_eq!(world.events.never_heard(), 2);
         world.run(Command::Deregister(key(4)), 40_000);
         assert_eq!(world.events.never_heard(), 2, "its client has said goodbye");
+        world.run(Command::Bury(key(5), Stamp::default()), 40_000);
+        assert_eq!(world.events.never_heard(), 3, "its port is closed");
     }
 
     #[test]

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 
 use crate::api::App;
-use crate::model::ServiceSettings;
+use crate::model::{ServiceKey, ServiceSettings};
 use crate::registry::{Counts, Service};
 
 /// Counting all instances takes some time. The console reuses the result for 20 times as long. For example, if counting
@@ -66,12 +66,19 @@ impl Summaries {
 }
 
 fn summarize_services(app: &App) -> Arc<[ServiceSummary]> {
-    let summary =
-        |service: Arc<Service>| ServiceSummary { counts: service.counts(), settings: service.settings(), service };
-    app.registry.services().into_iter().map(summary).collect()
+    app.registry.services().into_iter().map(ServiceSummary::of).collect()
 }
 
 impl ServiceSummary {
+    fn of(service: Arc<Service>) -> Self {
+        Self { counts: service.counts(), settings: service.settings(), service }
+    }
+
+    /// Stands in for a service that the registry has removed because it was empty.
+    pub(crate) fn of_absent(key: &ServiceKey) -> Self {
+        Self::of(Arc::new(Service::new(key.clone())))
+    }
+
     pub(crate) fn is_in(&self, namespace: &str) -> bool {
         *self.service.key().namespace == *namespace
     }

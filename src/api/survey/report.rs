@@ -9,8 +9,8 @@ use super::clients::{self, Connection, Visible};
 use crate::api::App;
 use crate::api::clients::Wanted;
 use crate::api::configurations::listen::{self, Listening};
+use crate::api::incidents::{self, Sight};
 use crate::api::notifications::{Progress, Token};
-use crate::api::outages::{self, Sight};
 use crate::model::check::FailedCheck;
 use crate::model::client::{Client, ClientId};
 use crate::model::configuration::Key;
@@ -86,7 +86,7 @@ impl Question {
             }
             Self::Client { visible, address } => report.clients = clients::at(app, visible, *address),
             Self::WantedClients(wanted) => report.wanted_clients = wanted.on_this_node(app).into_iter().collect(),
-            Self::Outages(keys) => report.sights = outages::sights(app, keys),
+            Self::Outages(keys) => report.sights = incidents::sights(app, keys),
             Self::Deliveries(tokens) => report.deliveries = app.state().notifications.progress(tokens),
             Self::Listeners(key) => report.listeners = listen::describe(app, Some(key), None),
             Self::ListenersOfAll(keys) => {

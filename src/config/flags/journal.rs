@@ -29,7 +29,7 @@ pub struct JournalFlags {
     /// Only entries about this service
     #[arg(long, value_name = "NAME")]
     pub(crate) service: Option<String>,
-    /// Only these kinds: instance, service, configuration, namespace, account, switch, node, outage, trouble
+    /// Only these kinds: instance, service, configuration, namespace, account, switch, node, outage, incident, trouble, miss
     #[arg(long, value_name = "KIND,...")]
     pub(crate) kind: Option<String>,
     /// Only entries whose service, data id, user or role has this text in its name

@@ -82,7 +82,12 @@ pub(super) fn draw(view: &View, stored: &Stored) -> Markup {
             footer { (footer) }
         }
         section.card #compared {
-            header { h2 { (own.differences) } span.soft { (name(view, from)) " → " (name(view, to)) } }
+            header {
+                h2 { (own.differences) } span.soft { (name(view, from)) " → " (name(view, to)) }
+                @if let Some(from) = from.filter(|from| to.is_some_and(|to| to.variant == from.variant && to.number > from.number)) {
+                    span.end { (rollback_button(view, stored, from, own.restore_earlier)) }
+                }
+            }
             div.diff data-kept data-before=[address(from)] data-after=(address(to).unwrap_or_default()) {}
         }
         @if stored.may_write { (rollback(view, stored)) }
@@ -111,8 +116,6 @@ fn row(view: &View, stored: &Stored, step: &Step<'_>, chosen: [Option<u64>; 2]) 
     let (words, own, number) = (view.words, words::of(view), step.number.to_string());
     let [from, to] = chosen.map(|number| number.map(|number| number.to_string()).unwrap_or_default());
     let link = |from: &str, to: &str| view.here(&[("from", from), ("to", to)]) + "#compared";
-    let replaced = step.variant.map_or(stored.current.as_deref(), |name| stored.variant(name));
-    let replaced_md5 = replaced.map(|one| one.content.text.md5.hex()).unwrap_or_default();
     let pick = |label: &str, is_chosen: bool, from: &str, to: &str| {
         html! { td.tick { a.dot href=(link(from, to)) aria-label=(label) title=(label) aria-current=[is_chosen.then_some("true")] {} } }
     };
@@ -133,14 +136,23 @@ fn row(view: &View, stored: &Stored, step: &Step<'_>, chosen: [Option<u64>; 2]) 
             td.act {
                 @match step.text {
                     Some((Version::Current | Version::Variant, _)) => (badge(Severity::Good, own.is_current)),
-                    Some((version @ Version::History(entry), content)) if stored.may_write => {
-                        button.small type="button" data-opens="rollback" data-fills=(field_values([("nid", &*entry.to_string()), ("casMd5", &*replaced_md5)]))
-                            data-restores=(text::address(view, &stored.key, version, content)) { (own.roll_back_more) }
-                    },
-                    _ => {},
+                    _ => (rollback_button(view, stored, step, own.roll_back_more)),
                 }
             }
         }
+    }
+}
+
+/// Draws the button that brings back the text of a step, if that is possible.
+fn rollback_button(view: &View, stored: &Stored, step: &Step<'_>, label: &str) -> Markup {
+    let Some((version @ Version::History(entry), content)) = step.text.filter(|_| stored.may_write) else {
+        return html! {};
+    };
+    let replaced = step.variant.map_or(stored.current.as_deref(), |name| stored.variant(name));
+    let replaced_md5 = replaced.map(|one| one.content.text.md5.hex()).unwrap_or_default();
+    html! {
+        button.small type="button" data-opens="rollback" data-fills=(field_values([("nid", &*entry.to_string()), ("casMd5", &*replaced_md5)]))
+            data-restores=(text::address(view, &stored.key, version, content)) { (label) }
     }
 }
 

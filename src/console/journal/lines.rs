@@ -6,9 +6,9 @@ use super::words::{self, Words};
 use crate::api::journal;
 use crate::console::table;
 use crate::console::view::{View, in_namespace};
-use crate::console::widgets::{DATE_AND_TIME, Severity, badge, number, status, time};
+use crate::console::widgets::{DATE_AND_TIME, Severity, badge, duration, number, status, time};
 use crate::console::words::fill;
-use crate::model::journal::{Action, Entry, Kind, Why};
+use crate::model::journal::{Action, Entry, Kind, Suspect, Why};
 
 const DAY_MS: u64 = 86_400_000;
 
@@ -22,6 +22,8 @@ pub(super) fn kind(own: &Words, kind: Kind) -> &'static str {
         Kind::Switch => own.switch,
         Kind::Node => own.node,
         Kind::Outage => own.outage,
+        Kind::Incident => own.incident,
+        Kind::Miss => own.miss,
         Kind::Trouble => own.trouble,
     }
 }
@@ -45,7 +47,12 @@ pub(super) fn cause(own: &Words, cause: Why) -> &'static str {
 }
 
 fn action(own: &Words, entry: &Entry) -> Markup {
-    let (severity, text) = match entry.action {
+    let (severity, text) = verb(own, entry);
+    status(severity, text)
+}
+
+fn verb(own: &Words, entry: &Entry) -> (Severity, &'static str) {
+    match entry.action {
         Action::Registered => (Severity::Idle, own.registered),
         Action::Unhealthy => (Severity::Warn, own.unhealthy),
         Action::Recovered => (Severity::Good, own.recovered),
@@ -65,8 +72,8 @@ fn action(own: &Words, entry: &Entry) -> Markup {
         Action::Began => (Severity::Bad, own.began),
         Action::Ended => (Severity::Good, own.ended),
         Action::Dismissed => (Severity::Idle, own.dismissed),
-    };
-    status(severity, text)
+        Action::Requested => (Severity::Warn, own.requested),
+    }
 }
 
 /// Draws the name of the subject. It leads to the list of that moment, or to the diff if the history still has it.
@@ -88,6 +95,23 @@ fn name(view: &View, entry: &Entry) -> Markup {
     }
 }
 
+/// Draws a line for each suspect. The name of a configuration leads to its diff.
+pub(super) fn suspects(view: &View, suspects: &[Suspect]) -> Markup {
+    let own = words::of(view);
+    html! {
+        @for Suspect { before_ms, change } in suspects {
+            br; small.suspect {
+                b { (fill(own.suspect, &[&duration(view.words, *before_ms)])) } " "
+                (kind(own, change.subject.kind)) " " (name(view, change)) " "
+                @if let Some(instance) = &change.instance { code { (instance) } " " }
+                @if change.is_publication() { (own.published) } @else { (verb(own, change).1) }
+                @if let Some(user) = &change.user { " " (fill(own.by_user, &[user])) }
+                @if !change.detail.is_empty() { " (" (change.detail) ")" }
+            }
+        }
+    }
+}
+
 /// Returns the cause, unless it goes without saying, and the detail.
 fn remark(own: &Words, entry: &Entry) -> String {
     let parts = entry.notable_cause().map(|why| cause(own, why)).into_iter().chain([entry.detail.as_str()]);
@@ -104,7 +128,10 @@ pub(super) fn table(view: &View, entries: &[Entry]) -> Markup {
                 td.whole { (kind(own, entry.subject.kind)) }
                 td.long title=[Some(&entry.subject.group).filter(|group| !group.is_empty())] { (name(view, entry)) }
                 td { (action(own, entry)) }
-                td.long { @if let Some(instance) = &entry.instance { code { (instance) } " " } small { (remark(own, entry)) } }
+                td.long {
+                    @if let Some(instance) = &entry.instance { code { (instance) } " " }
+                    small { (remark(own, entry)) } (suspects(view, &entry.hints.suspects))
+                }
                 td.long {
                     @if let Some(user) = &entry.user { (fill(own.by_user, &[user])) " " }
                     @if let Some(address) = &entry.address { small.whole { (address) } }

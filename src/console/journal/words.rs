@@ -40,6 +40,8 @@ words! {
     switch: "switches" / "开关";
     node: "server" / "节点";
     outage: "outage" / "服务中断";
+    incident: "incident" / "服务异常";
+    miss: "miss" / "名称不匹配";
     trouble: "trouble" / "节点故障";
 
     // Actions
@@ -61,6 +63,7 @@ words! {
     began: "began" / "开始";
     ended: "ended" / "结束";
     dismissed: "dismissed" / "已忽略";
+    requested: "requested" / "被请求";
 
     // Causes
     by_request: "on request" / "由请求触发";
@@ -77,7 +80,20 @@ words! {
     by_clock: "the clock was set" / "系统时钟被调整";
     by_age: "a day has passed" / "已超过一天";
 
-    // Outages
+    // Misses
+    misses: "Asked for, but not found" / "请求的名称不存在";
+    asked_by: "asked for from" / "请求来自";
+    exists_instead: "Open what exists" / "查看已有的那一个";
+
+    // Incidents
+    down: "no usable instance" / "无可用实例";
+    unstable: "unstable" / "不稳定";
+    reduced: "reduced" / "实例减半";
+    crashing_since: "Recent crashes: {}. Crashing since" / "最近异常退出 {} 次，开始于";
+    reduced_since: "Only {} of {} instances since" / "{1} 个实例只剩 {0} 个，开始于";
+    first_instance: "The first to fail was" / "第一个出问题的实例：";
+    suspect: "Suspect, {} earlier:" / "可疑变更（{}前）：";
+    published: "published" / "已发布";
     unusable_since: "No usable instance since" / "无可用实例，开始于";
     last_instance: "The last one was" / "最后一个实例：";
     waiting: "Subscribers waiting: {}" / "等待中的订阅者：{}";

@@ -19,7 +19,14 @@ pub(in crate::http) fn list(call: &Call<'_>) -> Result<Step> {
     }
     let healthy_only = call.params.given("healthyOnly").is_some_and(number::strict_bool);
     let clusters = call.params.optional("clusters", "");
-    let list = lists::since_2x(call.app, &*call.admitted()?, &service.key(), ListForm::V2, healthy_only, clusters)?;
+    let list = lists::since_2x(
+        call.app,
+        (&*call.admitted()?, || call.asker()),
+        &service.key(),
+        ListForm::V2,
+        healthy_only,
+        clusters,
+    )?;
     Ok(Step::Answer(Reply::list(list)))
 }
 

@@ -20,6 +20,8 @@ pub enum Cause {
     /// A client or an operator sent a request, for example a registration. Requests that only set the health of an
     /// instance have the cause [`Cause::HealthRequest`].
     Request,
+    /// An instance was removed because the connection of its client has ended and its port is closed.
+    Death,
 }
 
 impl From<&Command> for Cause {
@@ -27,6 +29,7 @@ impl From<&Command> for Cause {
         match command {
             Command::TurnHealthy(_) => Cause::Beat,
             Command::TurnUnhealthy { .. } | Command::Expire { .. } => Cause::Silence,
+            Command::Bury(..) => Cause::Death,
             Command::CheckedHealth { .. } => Cause::Check,
             Command::SetHealth(..) => Cause::HealthRequest,
             Command::CleanService(_) => Cause::Empty,

@@ -14,7 +14,7 @@ use bytes::Bytes;
 use regex::Regex;
 
 use super::*;
-use crate::api::outages;
+use crate::api::incidents;
 use crate::backup;
 use crate::cluster::message::Failure;
 use crate::config::generated::{cell, check_guide, code_list, table_head, with_part};
@@ -98,7 +98,7 @@ async fn full_page() -> String {
     };
     let mut process = Page::default();
     nacos::show_process(1, &usage, &mut process);
-    [member(&world).await.page().unwrap(), outages::metrics::page(&world.app, None), process.text()].concat()
+    [member(&world).await.page().unwrap(), incidents::metrics::page(&world.app, None), process.text()].concat()
 }
 
 fn parse(page: &str) -> BTreeMap<&str, Metric<'_>> {

@@ -1,4 +1,4 @@
-//! Tests outages and their notifications, with a receiver on the loopback interface.
+//! Tests incidents and their notifications, with a receiver on the loopback interface.
 
 use std::collections::HashMap;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -13,6 +13,7 @@ use hmac::{Hmac, KeyInit, Mac};
 use serde_json::Value;
 
 use super::{KEEP, PATIENCE, change, entries, lines, nacre, send, wait_for_lines};
+use crate::auth::{PROPERTIES, Site};
 use crate::cluster::trio::Trio;
 use crate::metrics::OPENED;
 use crate::server::Server;
@@ -93,6 +94,13 @@ fn register(server: &Server, service: &str, metadata: &str) {
     change(server, "POST", &format!("ns/instance?serviceName={service}&ip=10.0.0.1&port=80&{metadata}"));
 }
 
+/// Registers two instances that die together. A single short-lived one would be a job.
+fn register_dying_pair(server: &Server, service: &str, metadata: &str) {
+    register(server, service, KEEP);
+    change(server, "POST", &format!("ns/instance?serviceName={service}&ip=10.0.0.2&port=80&{metadata}"));
+    register(server, service, metadata);
+}
+
 #[test]
 fn an_outage_is_shown_and_sent_once_and_outlasts_a_restart() {
     let receiver = Receiver::start();
@@ -111,7 +119,8 @@ fn an_outage_is_shown_and_sent_once_and_outlasts_a_restart() {
     wait_for_lines(&server, "kind=outage", "name action cause", &["needed began request"]);
     let overview = server.client().get("/nacos/").unwrap().text();
     assert!(overview.contains("No usable instance since") && !overview.contains("All services are well"), "{overview}");
-    register(&server, "dead", DYING);
+    register(&server, "job", DYING);
+    register_dying_pair(&server, "dead", DYING);
     let began = ["needed began request", "dead began silence"];
     wait_for_lines(&server, "kind=outage", "name action cause", &began);
     let metrics = server.client().get("/nacos/actuator/prometheus").unwrap().text();
@@ -154,7 +163,7 @@ fn instances_that_die_while_the_node_is_down_are_an_outage_and_those_that_return
 #[test]
 fn a_member_that_gets_no_answers_begins_no_outage() {
     let trio = Trio::start("nacre.journal.outage-ms=10000");
-    register(&trio.servers[2], "elsewhere", &DYING.replace("delete.timeout=1000", "delete.timeout=3000"));
+    register_dying_pair(&trio.servers[2], "elsewhere", &DYING.replace("delete.timeout=1000", "delete.timeout=3000"));
     trio.servers[..2].iter().for_each(|server| server.signal("STOP"));
     // This takes longer than the outage would.
     wait_until(2 * PATIENCE, "a trouble", || {
@@ -172,7 +181,7 @@ fn a_cluster_sends_an_outage_once_although_its_sender_dies_and_none_for_a_rollin
     let mut trio = Trio::start(&receiver.properties(15_000));
     register(&trio.servers[0], "steady", KEEP);
     receiver.refuses.store(true, Relaxed);
-    register(&trio.servers[1], "dead", DYING);
+    register_dying_pair(&trio.servers[1], "dead", DYING);
     receiver.wait_for_refusals(1);
     let sender = receiver.requests.lock().unwrap()[0].0["node"].as_str().unwrap().to_owned();
     let sender = trio.addresses().iter().position(|address| address.to_string() == sender).unwrap();
@@ -196,4 +205,67 @@ fn a_cluster_sends_an_outage_once_although_its_sender_dies_and_none_for_a_rollin
         assert_eq!(entries(server, "kind=trouble"), [] as [Value; 0]);
     }
     assert_eq!(receiver.taken().concat(), ["outage dead began", "outage dead dismissed"]);
+}
+
+/// Lets 127.0.0.1 listen to a configuration for a moment. `query` may have a token.
+fn listen(server: &Server, data_id: &str, query: &str) {
+    change(server, "POST", &format!("cs/configs/listener?Listening-Configs={data_id}%02G%02%01&{query}"));
+}
+
+#[test]
+fn a_cluster_tells_of_a_crash_loop_once_with_its_suspect_until_the_service_is_deleted() {
+    let receiver = Receiver::start();
+    let trio = Trio::start(&receiver.properties(2_000));
+    register(&trio.servers[0], "pay", KEEP);
+    for data_id in ["pay.yaml", "unheard.yaml"] {
+        change(&trio.servers[2], "POST", &format!("cs/configs?dataId={data_id}&group=G&content=a"));
+    }
+    listen(&trio.servers[2], "pay.yaml", "");
+    for server in &trio.servers {
+        change(server, "POST", &format!("ns/instance?serviceName=pay&ip=127.0.0.1&port=1&{DYING}"));
+        // Each crash is a moment of its own.
+        std::thread::sleep(Duration::from_secs(6));
+    }
+    receiver.wait_for("incident pay began");
+    let text = receiver.requests.lock().unwrap()[0].0["text"].to_string();
+    assert!(
+        text.contains("s after configuration public/G/pay.yaml was published") && !text.contains("unheard"),
+        "{text}"
+    );
+    trio.servers.iter().for_each(|server| wait_for_lines(server, "kind=incident", "action", &["began"]));
+    change(&trio.servers[1], "DELETE", "ns/service?serviceName=pay");
+    trio.servers.iter().for_each(|server| wait_for_lines(server, "kind=incident", "action", &["began", "ended"]));
+    receiver.wait_for("incident pay ended");
+    assert_eq!(receiver.taken(), [["incident pay began"], ["incident pay ended"]]);
+}
+
+#[test]
+fn suspects_outlast_a_restart_and_need_the_right_to_read_them() {
+    let mut site = Site::of(Server::configured(
+        &[],
+        &format!("{PROPERTIES}\nnacre.journal.outage-ms=1000\nnacre.incidents.reduced-ms=1000"),
+    ));
+    let ann = site.user("ann", "secret-password", &[("dev:*:*", "r")]);
+    let admin = format!("accessToken={}", site.admin);
+    change(&site.server, "POST", &format!("cs/configs?dataId=hidden&group=G&content=a&{admin}"));
+    listen(&site.server, "hidden", &admin);
+    for (port, life) in [(1, KEEP), (2, DYING)] {
+        change(
+            &site.server,
+            "POST",
+            &format!("ns/instance?namespaceId=dev&serviceName=s&ip=127.0.0.1&port={port}&{life}&{admin}"),
+        );
+    }
+    wait_for_lines(&site.server, &format!("kind=incident&{admin}"), "action", &["began"]);
+    site.server.kill9();
+    site.server.restart();
+    for (token, may_see) in [(&site.admin, true), (&ann, false)] {
+        for page in ["/v1/journal?kind=incident", "/service?namespaceId=dev&serviceName=s"] {
+            wait_until(PATIENCE, page, || {
+                let text = site.by(token, "GET", page).text();
+                let is_named = text.contains(r#""name":"hidden""#) || text.contains(">hidden<");
+                if text.contains("reduced") && is_named == may_see { Ok(()) } else { Err(text) }
+            });
+        }
+    }
 }

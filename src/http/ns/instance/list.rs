@@ -5,6 +5,7 @@
 //! whenever the list changes.
 
 use crate::api::instances::lists::{self, ListForm, ListKey};
+use crate::api::misses;
 use crate::api::subscriptions::subscribe_udp;
 use crate::error::Result;
 use crate::http::call::{Call, RequestedService, Step};
@@ -37,7 +38,11 @@ pub fn list_of(call: &Call<'_>, named: RequestedService<'_>) -> Result<Step> {
         cache_ms: u64::try_from(cache_ms).unwrap_or_default(),
         clusters,
     };
-    let Some(service) = call.find(&named)? else {
+    let found = call.find(&named)?;
+    if found.as_ref().is_none_or(|service| service.is_empty()) {
+        misses::note_service(call.app, &*call.admitted()?, &named.key(), call.asker());
+    }
+    let Some(service) = found else {
         return Step::json(unknown_service(&named.name, key.clusters, key.cache_ms));
     };
     let env = call.params.optional("env", "");

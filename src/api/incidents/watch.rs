@@ -1,14 +1,18 @@
 //! Decides what becomes of one service that has no usable instance. This reads no clock and asks nobody.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 
+use super::series::Series;
 use crate::model::ServiceKey;
-use crate::model::journal::{Action, Entry, Kind, Loss, Subject, Why};
+use crate::model::configuration::Key;
+use crate::model::journal::{Action, Entry, Kind, Loss, Subject, Suspect, Why};
 
-/// An outage ends after this many ms at the latest.
-const LONGEST_MS: u64 = 86_400_000;
+/// An incident ends after this many ms at the latest.
+pub(super) const LONGEST_MS: u64 = 86_400_000;
 /// Two members have seen the same loss if their times differ by no more than this many ms.
-const SAME_LOSS_MS: u64 = 10_000;
+pub(super) const SAME_LOSS_MS: u64 = 10_000;
 /// After this many ms, every settled member has noticed a loss.
 const NOTICED_MS: u64 = 3_000;
 /// At most this many subscribers of a service are named.
@@ -21,18 +25,38 @@ pub(crate) struct Watch {
     pub(super) phase: Phase,
     /// Whether this member may have missed changes of the service, because it was down or cut off.
     pub(super) is_hearsay: bool,
-    /// The number of subscribers on all members at the last comparison.
+    /// Whether the service is a job, which only has an outage if somebody subscribes.
+    #[serde(default)]
+    pub(super) is_job: bool,
+    #[serde(default)]
+    pub(super) suspects: Vec<Suspect>,
+    /// Since when an instance has been usable again, in Unix ms. A restart begins this time anew.
     #[serde(skip)]
-    pub(crate) subscribers: usize,
-    /// The names of a few of those subscribers.
+    pub(super) back_ms: Option<u64>,
     #[serde(skip)]
-    pub(crate) waiting: Vec<String>,
+    pub(super) subscribers: Subscribers,
     /// How far the date has jumped forward since the loss, in ms.
     #[serde(skip)]
     pub(super) jumped_ms: i64,
 }
 
-/// A watch only moves forward through these. Times are Unix ms.
+/// The subscribers of a service on all members, as of the last comparison.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub(crate) struct Subscribers {
+    pub(crate) count: usize,
+    /// The names of a few of them.
+    pub(crate) names: Vec<String>,
+}
+
+impl Subscribers {
+    pub(super) fn of(sights: &[Sight]) -> Self {
+        let names: BTreeSet<_> = sights.iter().flat_map(|sight| &sight.waiting).collect();
+        let names = names.into_iter().take(NAMED_SUBSCRIBERS).cloned().collect();
+        Self { count: sights.iter().map(|sight| sight.subscribers).sum(), names }
+    }
+}
+
+/// An incident only moves forward through these. Times are Unix ms.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) enum Phase {
     /// An instance may yet come back in time.
@@ -47,6 +71,28 @@ pub(super) enum Phase {
     },
 }
 
+/// Why an incident ends without a dismissal.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Ending {
+    Well,
+    Deleted,
+    Muted,
+    Age,
+}
+
+impl Ending {
+    /// Completes an `entry`. `well` is its detail for a recovery.
+    pub(super) fn explain(self, entry: Entry, well: &str) -> Entry {
+        let (detail, cause) = match self {
+            Self::Well => (well, None),
+            Self::Deleted => ("the service was deleted", None),
+            Self::Muted => ("the service is muted", None),
+            Self::Age => ("", Some(Why::Age)),
+        };
+        Entry { detail: detail.into(), cause, ..entry }
+    }
+}
+
 /// What one member sees of a service.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Sight {
@@ -56,11 +102,26 @@ pub(crate) struct Sight {
     pub(super) subscribers: usize,
     pub(super) waiting: Vec<String>,
     pub(super) watch: Option<Watch>,
+    #[serde(default)]
+    pub(super) series: Option<Series>,
+    /// The changed configurations that the addresses of the lost instances have listened to on this member.
+    #[serde(default)]
+    pub(super) listened: BTreeSet<Key>,
 }
 
 impl Watch {
     pub(super) fn new(loss: Loss, is_hearsay: bool) -> Self {
-        Self { loss, phase: Phase::Waiting, is_hearsay, subscribers: 0, waiting: Vec::new(), jumped_ms: 0 }
+        let (suspects, subscribers) = Default::default();
+        Self {
+            loss,
+            phase: Phase::Waiting,
+            is_hearsay,
+            is_job: false,
+            suspects,
+            back_ms: None,
+            subscribers,
+            jumped_ms: 0,
+        }
     }
 
     /// Returns how many ms have really passed between the loss and the date `now_ms`.
@@ -81,7 +142,8 @@ impl Watch {
 
     /// Whether this is an outage, or will be one unless an instance comes back.
     pub(super) fn is_alarming(&self) -> bool {
-        self.is_open() || (self.phase == Phase::Waiting && (!self.loss.is_orderly || self.subscribers > 0))
+        let is_expected = self.loss.is_orderly || self.is_job;
+        self.is_open() || (self.phase == Phase::Waiting && (!is_expected || self.subscribers.count > 0))
     }
 
     pub(super) fn is_due(&self, now_ms: u64, grace_ms: u64) -> bool {
@@ -102,7 +164,7 @@ impl Watch {
         let entry = match (&self.phase, &phase) {
             (Phase::Waiting, Phase::Open { at_ms }) => {
                 let seconds = self.age_ms(*at_ms) / 1_000;
-                let detail = format!("no usable instance for {seconds} s, subscribers: {}", self.subscribers);
+                let detail = format!("no usable instance for {seconds} s, subscribers: {}", self.subscribers.count);
                 let (instance, cause) = (Some(self.loss.instance.clone()), Some(self.loss.cause));
                 Some(Entry { instance, cause, detail, ..self.entry(*at_ms, Action::Began) })
             }
@@ -116,24 +178,21 @@ impl Watch {
     }
 
     /// Returns the entry for the end of the watch, if it was an outage.
-    pub(super) fn end(&self, now_ms: u64, is_back: bool) -> Option<Entry> {
-        let ended = self.is_open().then(|| self.entry(now_ms, Action::Ended))?;
-        let detail = format!("an instance is usable again after {} s", self.age_ms(now_ms) / 1_000);
-        Some(if is_back { Entry { detail, ..ended } } else { Entry { cause: Some(Why::Age), ..ended } })
+    pub(super) fn end(&self, at_ms: u64, ending: Ending) -> Option<Entry> {
+        let well = format!("an instance is usable again after {} s", self.age_ms(at_ms) / 1_000);
+        self.is_open().then(|| ending.explain(self.entry(at_ms, Action::Ended), &well))
     }
 
     /// Takes in what all members see, this one included, and adds the new `entries`. Returns `false` if there is nothing
     /// to watch any more.
     pub(super) fn compare(&mut self, sights: &[Sight], now_ms: u64, is_due: bool, entries: &mut Vec<Entry>) -> bool {
-        self.subscribers = sights.iter().map(|sight| sight.subscribers).sum();
-        self.waiting = sights.iter().flat_map(|sight| sight.waiting.iter().cloned()).collect();
-        self.waiting.sort();
-        self.waiting.dedup();
-        self.waiting.truncate(NAMED_SUBSCRIBERS);
+        self.subscribers = Subscribers::of(sights);
         if sights.iter().any(|sight| sight.has_usable) {
             return true;
         }
         let others = || sights.iter().filter_map(|sight| sight.watch.as_ref());
+        // A member that has joined lately takes every service for a young one.
+        self.is_job &= others().all(|other| other.is_job);
         let is_near = |other: &Watch, own: &Watch| other.loss.at_ms.abs_diff(own.loss.at_ms) <= SAME_LOSS_MS;
         if self.is_hearsay {
             // What the others have seen replaces this watch. An outage that they don't have is over.
@@ -215,7 +274,8 @@ mod tests {
             cases.into_iter().enumerate()
         {
             let (service, mut entries) = (own.loss.service.clone(), Vec::new());
-            let theirs = Sight { service, is_settled: true, has_usable, subscribers, waiting: Vec::new(), watch };
+            let (waiting, series, listened) = Default::default();
+            let theirs = Sight { service, is_settled: true, has_usable, subscribers, waiting, watch, series, listened };
             let mine = Sight { has_usable: false, subscribers: 0, watch: Some(own.clone()), ..theirs.clone() };
             let is_kept = own.compare(&[mine, theirs], 130_000, is_due, &mut entries);
             let found: Vec<_> = entries.iter().map(|entry| (entry.action, entry.reference.unwrap() / 1_000)).collect();
@@ -227,7 +287,7 @@ mod tests {
     fn an_outage_ends_after_a_day() {
         let outage = watch(5, Why::Death, Phase::Open { at_ms: 30_005 });
         assert!(!outage.is_outdated(LONGEST_MS) && outage.is_outdated(LONGEST_MS + 5));
-        assert_eq!(outage.end(LONGEST_MS + 5, false).unwrap().cause, Some(Why::Age));
-        assert_eq!(watch(5, Why::Death, Phase::Waiting).end(10, true), None);
+        assert_eq!(outage.end(LONGEST_MS + 5, Ending::Age).unwrap().cause, Some(Why::Age));
+        assert_eq!(watch(5, Why::Death, Phase::Waiting).end(10, Ending::Well), None);
     }
 }

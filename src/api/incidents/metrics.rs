@@ -3,17 +3,20 @@
 use std::collections::HashMap;
 use std::sync::atomic::Ordering::Relaxed;
 
+use super::Form;
 use crate::api::{Admitted, App, journal};
 use crate::auth::access::{Names, READ};
 use crate::model::journal::{Kind, Subject};
 use crate::model::{Instance, ServiceKey};
 use crate::telemetry::page::Page;
 
+const OUTAGE: Form = Form::Down { is_outage: true };
+
 #[derive(Default, Clone, Copy)]
 struct Figures {
     usable: u64,
     subscribers: u64,
-    has_outage: bool,
+    incident: Option<Form>,
 }
 
 /// Returns the metrics as text. A caller who was `admitted` only gets the services that they may read. This looks at
@@ -21,24 +24,20 @@ struct Figures {
 pub(crate) fn page(app: &App, admitted: Option<&Admitted>) -> String {
     let mut services = HashMap::<ServiceKey, Figures>::new();
     for service in app.registry.services() {
-        let figures = services.entry(service.key().clone()).or_default();
-        service.any(|slot| {
-            figures.usable += u64::from(slot.with(Instance::is_usable));
-            false
-        });
+        services.entry(service.key().clone()).or_default().usable = service.count(Instance::is_usable) as u64;
     }
     for (key, count) in app.push.counts() {
         services.entry(key).or_default().subscribers = count as u64;
     }
     let mut outages = 0;
-    for (key, _) in app.state().outages.watches.lock().iter().filter(|(_, watch)| watch.is_open()) {
-        services.entry(key.clone()).or_default().has_outage = true;
-        outages += 1;
+    for incident in super::all(app) {
+        services.entry(incident.service).or_default().incident = Some(incident.form);
+        outages += u64::from(incident.form == OUTAGE);
     }
     let may_read = |key: &ServiceKey| admitted.is_none_or(|admitted| admitted.would_have(app, READ, || Names::of(key)));
     let mut services: Vec<_> = services.into_iter().filter(|(key, _)| may_read(key)).collect();
     // What matters most stays within the limit. The names come last, so that the choice is the same at each scrape.
-    let rank = |figures: &Figures| (!figures.has_outage, figures.subscribers == 0, figures.usable == 0);
+    let rank = |figures: &Figures| (figures.incident.is_none(), figures.subscribers == 0, figures.usable == 0);
     services.sort_unstable_by(|a, b| (rank(&a.1), &a.0).cmp(&(rank(&b.1), &b.0)));
     let left_out = services.len().saturating_sub(app.state().journal_settings.metric_services);
     services.truncate(services.len() - left_out);
@@ -56,7 +55,13 @@ pub(crate) fn page(app: &App, admitted: Option<&Admitted>) -> String {
         one.usable
     });
     for_each("nacre_service_subscribers", "Subscribers of the service on this node.", |one| one.subscribers);
-    for_each("nacre_service_outage", "Whether the service has an outage.", |one| one.has_outage.into());
+    for_each("nacre_service_outage", "Whether the service has an outage.", |one| (one.incident == Some(OUTAGE)).into());
+    for_each("nacre_service_unstable", "Whether the instances of the service crash again and again.", |one| {
+        matches!(one.incident, Some(Form::Unstable { .. })).into()
+    });
+    for_each("nacre_service_reduced", "Whether half of the instances have crashed and were not replaced.", |one| {
+        matches!(one.incident, Some(Form::Reduced { .. })).into()
+    });
     page.gauge("nacre_services_without_metrics", "Services beyond nacre.metrics.max-services.")
         .count(&[], left_out as u64);
     page.gauge("nacre_outages", "Services that have an outage.").count(&[], outages);

@@ -1,0 +1,350 @@
+//! Keeps the incidents of all services, and decides when each begins and ends. This reads no clock and asks nobody.
+//!
+//! A service in trouble has a [`Watch`] for the form *down*, a [`Series`] for the other two, or both. These rules make
+//! one incident of them:
+//! - An outage stays open until an instance has been usable for a while, and much longer if the service is unstable.
+//! - While there is an outage, no milder form begins or ends.
+
+use std::collections::{BTreeSet, HashMap};
+
+use super::series::Series;
+use super::watch::{Ending, Phase, Sight, Watch};
+use super::{Form, Incident, suspects};
+use crate::config::JournalSettings;
+use crate::journal::Memo;
+use crate::model::configuration::Key;
+use crate::model::journal::{Action, Entry, Kind, Setback};
+use crate::model::mutes::Mutes;
+use crate::model::{Instance, ServiceKey};
+use crate::registry::Registry;
+
+/// The topics of the memos that hold the watches and the series.
+pub(super) const TOPICS: [&str; 2] = ["outage", "crashes"];
+/// At most this many services are watched. From half of that on, a service that was emptied in order gets no watch.
+const MAX_WATCHES: usize = 20_000;
+/// One comparison is about no more services than this.
+const MAX_COMPARED: usize = 2_000;
+/// The instance of a job lives for less than this many times the wait before an outage.
+const JOB_TIMES: u64 = 20;
+/// For this many ms after a setback, a member asks the others for their crashes.
+const STIRRED_MS: u64 = 10_000;
+
+/// The state of this member at one look.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Now {
+    /// Unix time in ms.
+    pub(super) ms: u64,
+    pub(super) is_settled: bool,
+    /// Whether it misses the clients of most others, so that their instances expire here although they live.
+    pub(super) is_apart: bool,
+}
+
+/// What has to go to the journal.
+#[derive(Default)]
+pub(super) struct News {
+    pub(super) entries: Vec<Entry>,
+    /// The services whose memos are outdated.
+    changed: BTreeSet<ServiceKey>,
+    /// For each service whose incident has begun, the keys that its lost instances have listened to.
+    listened: HashMap<ServiceKey, BTreeSet<Key>>,
+}
+
+#[derive(Default)]
+pub(super) struct Board {
+    rules: JournalSettings,
+    watches: HashMap<ServiceKey, Watch>,
+    series: HashMap<ServiceKey, Series>,
+    pub(super) mutes: Mutes,
+}
+
+fn usable(registry: &Registry, key: &ServiceKey) -> usize {
+    registry.find_service(key).map_or(0, |service| service.count(Instance::is_usable))
+}
+
+impl Board {
+    /// Begins with the memos of the two [`TOPICS`].
+    pub(super) fn restored(rules: JournalSettings, [watches, series]: [Vec<(String, String)>; 2]) -> Self {
+        let watches = watches.iter().filter_map(|(_, json)| serde_json::from_str::<Watch>(json).ok());
+        let series = series.iter().filter_map(|(_, json)| serde_json::from_str::<Series>(json).ok());
+        Self {
+            rules,
+            watches: watches.map(|watch| (watch.loss.service.clone(), Watch { is_hearsay: true, ..watch })).collect(),
+            series: series.map(|series| (series.service.clone(), series)).collect(),
+            mutes: Mutes::default(),
+        }
+    }
+
+    pub(super) fn memos(&self, news: &News) -> Vec<Memo> {
+        let mut memos = Vec::new();
+        for service in &news.changed {
+            let series = self.series.get(service).filter(|series| series.has_substance());
+            let values = [self.watches.get(service).map(serde_json::to_string), series.map(serde_json::to_string)];
+            for (topic, value) in TOPICS.into_iter().zip(values) {
+                let key = serde_json::to_string(service).unwrap_or_default();
+                memos.push(Memo { topic, key, value: value.and_then(Result::ok) });
+            }
+        }
+        memos
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.watches.is_empty() && self.series.is_empty()
+    }
+
+    fn services(&self) -> impl Iterator<Item = &ServiceKey> {
+        self.watches.keys().chain(self.series.keys().filter(|key| !self.watches.contains_key(key)))
+    }
+
+    fn is_open(&self, key: &ServiceKey) -> bool {
+        self.watches.get(key).is_some_and(Watch::is_open) || self.series.get(key).is_some_and(Series::is_open)
+    }
+
+    /// Whether the service has an outage, even a dismissed one.
+    fn has_outage(&self, key: &ServiceKey) -> bool {
+        self.watches.get(key).is_some_and(|watch| watch.phase != Phase::Waiting)
+    }
+
+    fn is_muted(&self, key: &ServiceKey) -> bool {
+        self.mutes.cover([&key.namespace, key.group(), key.plain_name()])
+    }
+
+    /// Keeps a jump of the date from beginning or ending an incident.
+    pub(super) fn shift(&mut self, jump_ms: i64) {
+        for watch in self.watches.values_mut() {
+            watch.jumped_ms += jump_ms;
+            watch.back_ms = watch.back_ms.map(|ms| ms.saturating_add_signed(jump_ms));
+        }
+        self.series.values_mut().for_each(|series| series.shift(jump_ms));
+    }
+
+    /// Takes in the latest `setbacks`, and ends what is over.
+    pub(super) fn look(&mut self, registry: &Registry, setbacks: Vec<(ServiceKey, Setback)>, now: Now) -> News {
+        let mut news = News::default();
+        for (key, setback) in setbacks {
+            if setback.is_deleted {
+                self.close(&key, now.ms, Ending::Deleted, &mut news);
+            } else if !self.is_muted(&key) {
+                self.note(key, setback, now, &mut news);
+            }
+        }
+        for key in self.services().cloned().collect::<Vec<_>>() {
+            if self.is_muted(&key) {
+                self.close(&key, now.ms, Ending::Muted, &mut news);
+            } else if self.review(&key, usable(registry, &key), now, &mut news.entries) {
+                news.changed.insert(key);
+            }
+        }
+        news
+    }
+
+    fn close(&mut self, key: &ServiceKey, now_ms: u64, ending: Ending, news: &mut News) {
+        news.entries.extend(self.watches.remove(key).and_then(|watch| watch.end(now_ms, ending)));
+        news.entries.extend(self.series.remove(key).and_then(|mut series| series.end(now_ms, ending)));
+        news.changed.insert(key.clone());
+    }
+
+    fn note(&mut self, key: ServiceKey, Setback { loss, crashes, alone_ms, .. }: Setback, now: Now, news: &mut News) {
+        let limit = |is_harmless| if is_harmless { MAX_WATCHES / 2 } else { MAX_WATCHES };
+        let mut is_job = alone_ms.is_some_and(|ms| ms < JOB_TIMES * self.rules.outage_ms);
+        if loss.is_some() || !crashes.is_empty() {
+            news.changed.insert(key.clone());
+        }
+        // Even without a crash, a series remembers that the service is no job, however soon its next instance dies.
+        if self.series.contains_key(&key) || self.series.len() < limit(is_job || crashes.is_empty()) {
+            let series = self.series.entry(key.clone()).or_insert_with(|| Series::new(key.clone(), now.ms));
+            is_job &= series.is_job;
+            (series.is_job, series.stirred_ms) = (is_job, now.ms);
+            crashes.into_iter().filter(|_| !now.is_apart).for_each(|crash| series.witness(crash));
+        }
+        if let Some(loss) = loss.filter(|loss| !self.has_outage(&key) && self.watches.len() < limit(loss.is_orderly)) {
+            self.watches.insert(key, Watch { is_job, ..Watch::new(loss, !now.is_settled) });
+        }
+    }
+
+    /// Ends the watch and the series of a service if they are over. Returns whether its memos have changed.
+    fn review(&mut self, key: &ServiceKey, usable: usize, now: Now, entries: &mut Vec<Entry>) -> bool {
+        let (rules, mut has_changed) = (&self.rules, false);
+        if let Some(series) = self.series.get_mut(key) {
+            has_changed = series.update(usable, self.watches.contains_key(key), now.ms, rules);
+        }
+        if let Some(watch) = self.watches.get_mut(key) {
+            watch.back_ms = (usable > 0).then(|| watch.back_ms.unwrap_or(now.ms));
+            let calm_ms = match watch.phase {
+                Phase::Waiting => 0,
+                _ if self.series.get(key).is_some_and(Series::is_unstable) => rules.unstable_ms,
+                _ => rules.outage_ms,
+            };
+            // The end has the date of the return, so the entries of an outage enclose the time that it has lasted.
+            let well = watch.back_ms.filter(|ms| now.ms >= ms + calm_ms).map(|ms| (ms, Ending::Well));
+            if let Some((at_ms, ending)) = well.or(watch.is_outdated(now.ms).then_some((now.ms, Ending::Age))) {
+                entries.extend(watch.end(at_ms, ending));
+                has_changed |= self.watches.remove(key).is_some();
+            }
+        }
+        let has_outage = self.has_outage(key);
+        let Some(series) = self.series.get_mut(key) else { return has_changed };
+        if series.phase != Phase::Waiting && series.is_well(now.ms, rules) && !has_outage {
+            entries.extend(series.end(now.ms, Ending::Well));
+            has_changed = true;
+        }
+        let is_spent = !series.has_substance() && now.ms.abs_diff(series.stirred_ms) >= rules.unstable_ms;
+        // A member notices late that it is apart, so it doesn't trust the crashes before that either.
+        if is_spent || series.is_outdated(now.ms) || (now.is_apart && series.phase == Phase::Waiting) {
+            has_changed |= series.has_substance();
+            entries.extend(series.end(now.ms, Ending::Age));
+            self.series.remove(key);
+        }
+        has_changed
+    }
+
+    /// Returns the services that have to be compared with the other members: those whose outage is due, or all that
+    /// may change.
+    pub(super) fn to_compare(&self, now: Now, wants_all: bool) -> Vec<ServiceKey> {
+        let is_due =
+            |key| now.is_settled && self.watches.get(key).is_some_and(|one| one.is_due(now.ms, self.rules.outage_ms));
+        let is_lively = |one: &Series| {
+            now.ms.abs_diff(one.stirred_ms) < STIRRED_MS || one.is_open() || one.form(now.ms, &self.rules).is_some()
+        };
+        let may_change = |key| self.watches.contains_key(key) || self.series.get(key).is_some_and(is_lively);
+        let mut keys: Vec<_> = self.services().filter(|key| is_due(*key) || (wants_all && may_change(*key))).collect();
+        keys.sort_by_cached_key(|key| (!is_due(*key), self.is_open(key), *key));
+        keys.into_iter().take(MAX_COMPARED).cloned().collect()
+    }
+
+    /// Says what this member sees of the `asked` services, and of those that have an incident here. The caller adds
+    /// subscribers and listeners.
+    pub(super) fn sights(&self, registry: &Registry, asked: &[ServiceKey], is_settled: bool) -> Vec<Sight> {
+        let open = self.services().filter(|key| self.is_open(key)).take(MAX_COMPARED);
+        let keys: BTreeSet<&ServiceKey> = asked.iter().take(MAX_COMPARED).chain(open).collect();
+        let sight = |key: &ServiceKey| {
+            let (watch, series) = (self.watches.get(key).cloned(), self.series.get(key).cloned());
+            let (has_usable, (subscribers, waiting, listened)) = (usable(registry, key) > 0, Default::default());
+            Sight { service: key.clone(), is_settled, has_usable, subscribers, waiting, watch, series, listened }
+        };
+        keys.into_iter().map(sight).collect()
+    }
+
+    /// Decides with what all members see. Call [`name_suspects`](Self::name_suspects) on the result.
+    pub(super) fn compare(&mut self, registry: &Registry, sights: Vec<Sight>, now: Now) -> News {
+        let (mut by_service, mut news) = (HashMap::<ServiceKey, Vec<Sight>>::new(), News::default());
+        for sight in sights.into_iter().filter(|sight| !self.is_muted(&sight.service)) {
+            by_service.entry(sight.service.clone()).or_default().push(sight);
+        }
+        for (key, sights) in by_service {
+            let (before, known) = (self.state_of(&key), news.entries.len());
+            if !now.is_settled {
+                self.catch_up(&key, &sights, usable(registry, &key), now.ms);
+            }
+            if let Some(watch) = self.watches.get_mut(&key) {
+                let is_due = now.is_settled && watch.is_due(now.ms, self.rules.outage_ms);
+                let is_kept = watch.compare(&sights, now.ms, is_due, &mut news.entries);
+                watch.is_hearsay &= !now.is_settled;
+                if !is_kept {
+                    self.watches.remove(&key);
+                }
+            }
+            // A member that has missed the beginning of an outage has no watch while an instance is back.
+            let has_outage = self.has_outage(&key) || sights.iter().flat_map(|sight| &sight.watch).any(Watch::is_open);
+            if let Some(series) = self.series.get_mut(&key) {
+                news.entries.extend(series.compare(&sights, now.is_settled && !has_outage, now.ms, &self.rules));
+            }
+            if news.entries.iter().skip(known).any(|entry| entry.action == Action::Began) {
+                news.listened.insert(key.clone(), sights.into_iter().flat_map(|sight| sight.listened).collect());
+            }
+            if self.state_of(&key) != before {
+                news.changed.insert(key);
+            }
+        }
+        news
+    }
+
+    /// Returns the parts of a service's memos that a comparison can change.
+    fn state_of(&self, key: &ServiceKey) -> impl PartialEq + use<> {
+        let watch = self.watches.get(key).map(|one| (one.loss.clone(), one.phase.clone(), one.is_job));
+        (watch, self.series.get(key).map(|one| (one.crashes().count(), one.phase.clone(), one.is_job)))
+    }
+
+    /// Takes over an incident that began while this member was away. It may never have known the service.
+    fn catch_up(&mut self, key: &ServiceKey, sights: &[Sight], usable: usize, now_ms: u64) {
+        let open = sights.iter().flat_map(|sight| &sight.watch).find(|watch| watch.is_open() && !watch.is_hearsay);
+        if let Some(open) = open.filter(|open| !open.is_outdated(now_ms) && usable == 0) {
+            self.watches.entry(key.clone()).or_insert_with(|| Watch::new(open.loss.clone(), true));
+        }
+        let mut settled = sights.iter().filter(|sight| sight.is_settled).flat_map(|sight| &sight.series);
+        if let Some(open) = settled.find(|series| series.is_open())
+            && self.series.get(key).is_none_or(|own| own.phase == Phase::Waiting)
+        {
+            self.series.insert(key.clone(), open.as_hearsay());
+        }
+    }
+
+    /// Returns the times of the failures that the suspects of an incident may have caused, the first one first.
+    fn failures_ms(&self, key: &ServiceKey) -> Vec<u64> {
+        let series = self.series.get(key);
+        let crashes = series.and_then(Series::first).into_iter().chain(series.into_iter().flat_map(Series::crashes));
+        crashes.map(|crash| crash.at_ms).chain(self.watches.get(key).map(|watch| watch.loss.at_ms)).collect()
+    }
+
+    /// Returns the time from which changes can be suspects, if an incident has begun.
+    pub(super) fn suspects_from_ms(&self, news: &News) -> Option<u64> {
+        Some(news.listened.keys().flat_map(|key| self.failures_ms(key)).min()?.saturating_sub(suspects::SPAN_MS))
+    }
+
+    /// Gives the incidents that have begun their suspects among the `changes`.
+    pub(super) fn name_suspects(&mut self, news: &mut News, changes: &[Entry]) {
+        for entry in news.entries.iter_mut().filter(|entry| entry.action == Action::Began) {
+            let Some((key, listened)) = entry.subject.service().and_then(|key| news.listened.get_key_value(&key))
+            else {
+                continue;
+            };
+            let found = suspects::among(changes, key, listened, &self.failures_ms(key));
+            let kept = match entry.subject.kind {
+                Kind::Outage => self.watches.get_mut(key).map(|watch| &mut watch.suspects),
+                _ => self.series.get_mut(key).map(|series| &mut series.suspects),
+            };
+            kept.into_iter().for_each(|kept| kept.clone_from(&found));
+            entry.hints.suspects = found;
+        }
+    }
+
+    /// Moves the incident of a service to the phase `dismissed`. Returns `None` if it has none.
+    pub(super) fn dismiss(&mut self, key: &ServiceKey, dismissed: &Phase) -> Option<News> {
+        if !self.watches.contains_key(key) && self.series.get(key)?.phase == Phase::Waiting {
+            return None;
+        }
+        let mut news = News { changed: [key.clone()].into(), ..News::default() };
+        news.entries.extend(self.watches.get_mut(key).and_then(|watch| watch.enter(dismissed.clone())));
+        news.entries.extend(self.series.get_mut(key).and_then(|series| series.dismiss(dismissed)));
+        Some(news)
+    }
+
+    /// Returns the services that are in trouble at present, each in its worst form.
+    pub(super) fn incidents(&self, registry: &Registry, now_ms: u64) -> Vec<Incident> {
+        let incident = |key: &ServiceKey| {
+            let (watch, service) = (self.watches.get(key), key.clone());
+            let down = watch.filter(|watch| watch.is_alarming() && usable(registry, key) == 0);
+            let series = self.series.get(key).filter(|_| self.is_open(key) && !down.is_some_and(Watch::is_open));
+            if let Some(series) = series
+                && let Some((form, first)) = series.form(now_ms, &self.rules).zip(series.first().cloned())
+            {
+                let suspects =
+                    watch.filter(|_| !series.is_open()).map_or(&series.suspects, |watch| &watch.suspects).clone();
+                let (since_ms, instance, cause, subscribers) =
+                    (first.at_ms, first.instance, first.cause, series.subscribers.clone());
+                return Some(Incident { service, form, since_ms, instance, cause, subscribers, suspects });
+            }
+            let form = Form::Down { is_outage: down?.is_open() };
+            let Watch { loss, subscribers, suspects, .. } = down?.clone();
+            Some(Incident {
+                service,
+                form,
+                since_ms: loss.at_ms,
+                instance: loss.instance,
+                cause: loss.cause,
+                subscribers,
+                suspects,
+            })
+        };
+        self.services().filter_map(incident).collect()
+    }
+}

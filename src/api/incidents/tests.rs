@@ -1,0 +1,164 @@
+//! Plays stories of one service through the real commands, feed and board, on a simulated clock.
+
+use std::collections::BTreeMap;
+
+use super::*;
+use crate::commit::direct::carry_out_into;
+use crate::commit::feed::Feed;
+use crate::config::JournalSettings;
+use crate::model::command::Command;
+use crate::model::configuration::Key;
+use crate::model::journal::{Action, Entry, Subject};
+use crate::model::mutes::Mutes;
+use crate::model::{Instance, InstanceKey};
+use crate::registry::Registry;
+
+const START_MS: u64 = 1_800_000_000_000;
+
+fn service() -> ServiceKey {
+    ServiceKey::new("prod", "G@@pay")
+}
+
+#[derive(Default)]
+struct Node {
+    registry: Registry,
+    feed: Feed,
+    board: Board,
+    memos: BTreeMap<(&'static str, String), String>,
+    changes: Vec<Entry>,
+    subscribers: usize,
+    is_apart: bool,
+    seconds: u64,
+    unsettled_s: u64,
+    jumped_ms: u64,
+    /// Each entry with its second. Those of one second share a message.
+    told: Vec<String>,
+}
+
+impl Node {
+    fn now(&self) -> Now {
+        let ms = START_MS + self.seconds * 1_000 + self.jumped_ms;
+        Now { ms, is_settled: self.seconds >= self.unsettled_s + 30, is_apart: self.is_apart }
+    }
+
+    fn run(&self, command: Command) {
+        carry_out_into(&self.feed, &self.registry, command, self.now().ms).outcome.unwrap();
+    }
+
+    fn publish(&mut self, news: News) {
+        for memo in self.board.memos(&news) {
+            match memo.value {
+                Some(value) => self.memos.insert((memo.topic, memo.key), value),
+                None => self.memos.remove(&(memo.topic, memo.key)),
+            };
+        }
+        let short =
+            |entry: &Entry| entry.to_string().replace(" prod/G/pay ", " ").replace(", its process has ended", " died");
+        self.told.extend(news.entries.iter().map(|entry| format!("{} {}", self.seconds, short(entry))));
+    }
+
+    fn sights(&self, keys: &[ServiceKey]) -> Vec<Sight> {
+        let listened = || [Key::new("prod", "G", "pay.yaml").unwrap()].into();
+        let sights = self.board.sights(&self.registry, keys, self.now().is_settled).into_iter();
+        sights.map(|sight| Sight { subscribers: self.subscribers, listened: listened(), ..sight }).collect()
+    }
+
+    fn tick(&mut self, peer: Option<&Node>) {
+        self.unsettled_s = if self.is_apart { self.seconds } else { self.unsettled_s };
+        let now = self.now();
+        let news = self.board.look(&self.registry, self.feed.take_setbacks(), now);
+        self.publish(news);
+        let keys = self.board.to_compare(now, true);
+        let sights = [&*self].into_iter().chain(peer).flat_map(|node| node.sights(&keys)).collect();
+        let mut news = self.board.compare(&self.registry, sights, now);
+        self.board.name_suspects(&mut news, &self.changes);
+        self.publish(news);
+        self.seconds += 1;
+    }
+
+    /// Carries out one step of a story. Instances are named by their ports, as in `3` or `1-4`.
+    fn step(&mut self, step: &str) {
+        let (verb, what) = step.split_once(' ').unwrap_or((step, ""));
+        let each = |command: &dyn Fn(InstanceKey) -> Command| {
+            let (first, last) = what.split_once('-').unwrap_or((what, what));
+            for port in first.parse().unwrap()..=last.parse().unwrap() {
+                self.run(command(InstanceKey {
+                    service: service(),
+                    cluster: "DEFAULT".into(),
+                    ip: "h".into(),
+                    port,
+                    ephemeral: true,
+                }));
+            }
+        };
+        match verb {
+            "start" => each(&|key| Command::Register(key, Instance::default())),
+            "stop" => each(&Command::Deregister),
+            "kill" => each(&|key| Command::Bury(key.clone(), self.registry.fact(&key).unwrap().version.stamp)),
+            "delete" => self.run(Command::DeleteService(service())),
+            "clean" => self.run(Command::CleanService(service())),
+            "wait" => (0..what.parse().unwrap()).for_each(|_: u64| self.tick(None)),
+            "subscribe" => self.subscribers += 1,
+            "mute" => self.board.mutes = Mutes::parse(what).unwrap(),
+            "cut" | "join" => self.is_apart = verb == "cut",
+            "publish" => {
+                let subject = Subject::of_configuration(&Key::new("prod", "G", what).unwrap());
+                self.changes.insert(0, Entry::new(self.now().ms, subject, Action::Updated));
+            }
+            "dismiss" => {
+                let news = self.board.dismiss(&service(), &Phase::Dismissed { at_ms: 0, user: None, address: None });
+                self.publish(news.unwrap());
+            }
+            "jump" => {
+                self.jumped_ms += 2 * watch::LONGEST_MS;
+                self.board.shift(2 * watch::LONGEST_MS.cast_signed());
+            }
+            "restart" => {
+                let of = |topic| self.memos.iter().filter(move |(key, _)| key.0 == topic);
+                let stored = TOPICS.map(|topic| of(topic).map(|(key, value)| (key.1.clone(), value.clone())).collect());
+                self.board = Board::restored(JournalSettings::default(), stored);
+                (self.feed, self.unsettled_s) = (Feed::default(), self.seconds);
+                self.registry.begin(self.now().ms);
+            }
+            _ => panic!("unknown step {step}"),
+        }
+    }
+}
+
+#[test]
+fn each_story_has_its_messages() {
+    for story in include_str!("stories.txt").split("\n\n").skip(1) {
+        let mut node = Node::default();
+        for line in story.lines().filter(|line| !line.starts_with(['#', '>'])) {
+            let (times, steps) = line.split_once(" times: ").unwrap_or(("1", line));
+            (0..times.parse().unwrap()).flat_map(|_: u32| steps.split(", ")).for_each(|step| node.step(step));
+        }
+        node.step("wait 700");
+        assert_eq!(node.told, story.lines().filter_map(|line| line.strip_prefix("> ")).collect::<Vec<_>>(), "{story}");
+        assert!(node.board.is_empty() && node.memos.is_empty(), "something is left of {story}");
+    }
+}
+
+#[test]
+fn members_count_each_crash_once_whichever_has_seen_it() {
+    let (mut one, mut other) = (Node::default(), Node::default());
+    let mut both = |first: &str, second: &str, seconds| {
+        one.step(first);
+        other.step(second);
+        for _ in 0..seconds {
+            one.tick(Some(&other));
+            other.tick(Some(&one));
+        }
+    };
+    both("start 1-9", "start 1-9", 100);
+    both("kill 1", "kill 1", 6);
+    both("kill 2", "wait 0", 8);
+    both("wait 0", "kill 2", 6);
+    both("stop 3", "kill 3", 10);
+    both("dismiss", "wait 0", 400);
+    let began = |at: u64| {
+        format!("{at} incident began: h:1 died, unstable with 3 crashes in the last {} s, subscribers: 0", at - 100)
+    };
+    assert_eq!(other.told, [began(120), "130 incident dismissed".into()]);
+    assert_eq!(one.told, [began(121), "130 incident dismissed".into()]);
+}

@@ -1,0 +1,114 @@
+//! Collects for each service how its usable instances have ended. Incidents are made of that.
+//!
+//! Unlike the notes of the journal, this has no gaps, because a flood of changes adds a bounded amount to each service.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use foldhash::fast::RandomState;
+
+use crate::model::address::with_port;
+use crate::model::journal::{Crash, Loss, Setback, Why};
+use crate::model::{Instance, ServiceKey};
+use crate::registry::{Registry, Service, Slot};
+
+/// A death is noticed late, so its replacement may be there first. An instance counts as one for this many ms.
+const NEWCOMER_MS: u64 = 60_000;
+/// Instances that have come within this many ms of each other were started together, and don't replace each other.
+const TOGETHER_MS: u64 = 3_000;
+
+/// The maps have the numbers of services as their keys.
+#[derive(Default)]
+pub(super) struct Setbacks {
+    lost: HashMap<u64, Lost, RandomState>,
+    deleted: Vec<ServiceKey>,
+    /// When a service got its ephemeral instance, in Unix ms, as long as it has had no other.
+    alone_since_ms: HashMap<u64, u64, RandomState>,
+}
+
+/// The usable instance that a service has lost most recently, and the crashes up to then.
+struct Lost {
+    service: Arc<Service>,
+    slot: Arc<Slot>,
+    at_ms: u64,
+    cause: Why,
+    is_orderly: bool,
+    alone_ms: Option<u64>,
+    /// The [size](Crash::size) before the first end that may have been a crash.
+    size: Option<usize>,
+    crashes: Vec<Crash>,
+}
+
+impl Setbacks {
+    pub(super) fn is_empty(&self) -> bool {
+        self.lost.is_empty() && self.deleted.is_empty()
+    }
+
+    pub(super) fn note_deletion(&mut self, service: &Service) {
+        self.lost.remove(&service.number());
+        self.deleted.push(service.key().clone());
+    }
+
+    /// Notes a change of an instance that has taken effect.
+    pub(super) fn note(
+        &mut self,
+        (registry, service, slot): (&Registry, &Arc<Service>, &Arc<Slot>),
+        (before, after): (Option<&Instance>, Option<&Instance>),
+        cause: Why,
+        at_ms: u64,
+    ) {
+        let number = service.number();
+        let alone_since_ms = match (before, after) {
+            (Some(_), Some(_)) => self.alone_since_ms.get(&number).copied(),
+            (None, _) if slot.is_ephemeral() && service.len() == 1 => self.alone_since_ms.insert(number, at_ms),
+            _ => self.alone_since_ms.remove(&number),
+        };
+        let Some(last) = before.filter(|before| before.is_usable() && !after.is_some_and(Instance::is_usable)) else {
+            return;
+        };
+        // A peer's removal of a connected client looks the same after its death, until that peer says otherwise.
+        let is_unsure = cause == Why::Peer && after.is_none() && last.connected_client().is_some();
+        let is_orderly =
+            matches!(cause, Why::Request | Why::Peer) && after.is_none_or(|after| after.healthy) && !is_unsure;
+        let (mut size, mut crashes) =
+            self.lost.remove(&number).map(|lost| (lost.size, lost.crashes)).unwrap_or_default();
+        if !is_orderly && cause != Why::Request {
+            let size = *size.get_or_insert_with(|| size_with(service, last, at_ms));
+            if !is_unsure && crashes.len() < Crash::MAX_AT_ONCE {
+                let is_belated = slot.is_ephemeral() && !registry.is_heard(service, slot);
+                crashes.push(Crash { at_ms, instance: with_port(slot.ip(), slot.port()), cause, size, is_belated });
+            }
+        }
+        let (service, slot, alone_ms) = (service.clone(), slot.clone(), alone_since_ms.map(|ms| ms.abs_diff(at_ms)));
+        self.lost.insert(number, Lost { service, slot, at_ms, cause, is_orderly, alone_ms, size, crashes });
+    }
+
+    /// Takes what was noted. The work is done by the iterator, so that it needs no lock.
+    pub(super) fn take(&mut self) -> impl Iterator<Item = (ServiceKey, Setback)> + use<> {
+        let deleted = std::mem::take(&mut self.deleted).into_iter();
+        let lost = std::mem::take(&mut self.lost).into_values().filter_map(Lost::into_setback);
+        deleted.map(|key| (key, Setback { is_deleted: true, ..Setback::default() })).chain(lost)
+    }
+}
+
+impl Lost {
+    /// Returns `None` if instances have only left in order, and others remain.
+    fn into_setback(self) -> Option<(ServiceKey, Setback)> {
+        let Self { service, slot, at_ms, cause, is_orderly, alone_ms, size, crashes } = self;
+        let loss = (!service.has_usable()).then(|| Loss {
+            service: service.key().clone(),
+            at_ms,
+            instance: with_port(slot.ip(), slot.port()),
+            cause,
+            is_orderly,
+        });
+        (loss.is_some() || size.is_some())
+            .then(|| (service.key().clone(), Setback { is_deleted: false, loss, crashes, alone_ms }))
+    }
+}
+
+/// Counts the `dead` instance and the usable ones that are not its replacements.
+fn size_with(service: &Service, dead: &Instance, at_ms: u64) -> usize {
+    let newcomers_from_ms = (dead.version.stamp.wall_ms() + TOGETHER_MS).max(at_ms.saturating_sub(NEWCOMER_MS));
+    1 + service.count(|one| one.is_usable() && one.version.stamp.wall_ms() < newcomers_from_ms)
+}

@@ -1,0 +1,76 @@
+//! Tests what the journal says about requests for names that are nearly right.
+
+use super::{KEEP, PATIENCE, change, entries, lines, nacre, send, wait_for_lines};
+use crate::auth::{PROPERTIES, Site};
+use crate::server::Server;
+use crate::wait::wait_until;
+
+/// Returns the address at which a service or a configuration is made or read. `name` is such as `ns dev/G/orders`.
+fn target(name: &str, is_read: bool) -> String {
+    let [area, namespace, group, name] = name.split([' ', '/']).collect::<Vec<_>>()[..] else { panic!("{name}") };
+    let service = format!("namespaceId={namespace}&groupName={group}&serviceName={name}");
+    match (area, is_read) {
+        ("cs", _) => format!("cs/configs?tenant={namespace}&group={group}&dataId={name}&content=a"),
+        (_, true) => format!("ns/instance/list?{service}"),
+        (_, false) => format!("ns/instance?{service}&ip=10.0.0.1&port=80&{KEEP}"),
+    }
+}
+
+#[test]
+fn a_miss_names_what_exists_and_the_property_once() {
+    // What exists, what a client asks for, and the advice if that is a miss.
+    let cases = [
+        ("ns 7f/G/a", "ns public/G/a", "service 7f/G/a exists; set spring.cloud.nacos.discovery.namespace=7f"),
+        ("ns 7f/G/b,ns 00/G/b", "ns Shop/G/b", "namespace=7f (the id of the namespace, not its name)"),
+        ("ns 7f/G/c", "ns 7f/H/c", "discovery.group=G"),
+        ("ns 7f/G/d", "ns 7f/G/D", "ask for d, or change its spring.application.name"),
+        ("cs /G/e.yaml", "cs 7f/G/e.yaml", "leave spring.cloud.nacos.config.namespace empty"),
+        ("cs /G/f.yml", "cs /G/f,cs /G/f.properties,cs /G/f-dev.properties", "config.file-extension=yml"),
+        ("cs /G/g.yaml", "cs /G/g", "name g.yaml in spring.config.import"),
+        ("cs /G/h", "cs /G/h.yaml", "name h in spring.config.import"),
+        ("cs /G/i.yaml,cs 7f/G/i-dev.yaml", "cs /G/i,cs /G/i.yaml,cs /G/i-dev.yaml", ""),
+        ("cs /G/j", "cs /G/j,cs /G/j.yaml", ""),
+        ("cs /G/k", "ns public/G/k,cs /G/unlike", ""),
+        ("ns 7f/G/muted", "ns public/G/muted", ""),
+    ];
+    let mut server = Server::configured(&[], "nacre.incidents.mute=muted");
+    change(&server, "POST", "console/namespaces?customNamespaceId=7f&namespaceName=Shop");
+    cases.iter().flat_map(|case| case.0.split(',')).for_each(|name| change(&server, "POST", &target(name, false)));
+    let advice: Vec<_> = cases.iter().map(|case| case.2).filter(|advice| !advice.is_empty()).collect();
+    for round in 1..=2 {
+        cases
+            .iter()
+            .flat_map(|case| case.1.split(','))
+            .for_each(|name| drop(send(&server, "GET", &target(name, true))));
+        // The provider may also come after the request.
+        send(&server, "GET", &(target(&format!("ns 7f/H/last{round}"), true) + "&app=cart"));
+        change(&server, "POST", &target(&format!("ns 7f/G/last{round}"), false));
+        wait_for_lines(&server, &format!("kind=miss&name=last{round}"), "address", &["127.0.0.1"]);
+        wait_until(PATIENCE, "all misses", || {
+            let found = lines(&entries(&server, "kind=miss"), "detail");
+            let has_all = advice.iter().all(|text| found.iter().any(|one| one.contains(text)));
+            if has_all && found.len() == advice.len() + round { Ok(()) } else { Err(format!("{found:#?}")) }
+        });
+        server.term();
+        server.restart();
+    }
+    let (_, printed) = nacre(&["journal", "--server", &server.address().to_string(), "--service", "last1"]);
+    assert!(
+        printed.contains("miss 7f/H/last1 requested: by cart, not found, but service 7f/G/last1 exists"),
+        "{printed}"
+    );
+}
+
+#[test]
+fn a_miss_is_only_shown_to_those_who_may_read_both_names() {
+    let site = Site::of(Server::configured(&[], PROPERTIES));
+    let ann = site.user("ann", "secret-password", &[("dev:*:*", "r")]);
+    for (made, asked, names) in
+        [("cs prod/G/a", "cs dev/G/a", &["a ann"][..]), ("cs dev/H/b", "cs dev/G/b", &["a ann", "b ann"])]
+    {
+        assert_eq!(site.by(&site.admin, "POST", &format!("/v1/{}", target(made, false))).status, 200);
+        assert_eq!(site.by(&ann, "GET", &format!("/v1/{}", target(asked, true))).status, 404);
+        wait_for_lines(&site.server, &format!("kind=miss&accessToken={}", site.admin), "name user", names);
+    }
+    assert_eq!(lines(&entries(&site.server, &format!("kind=miss&accessToken={ann}")), "name"), ["b"]);
+}
