@@ -45,11 +45,15 @@ pub(super) fn draw(view: &View) -> Content {
             div { h1 { (words.overview) } p { (uptime(view)) } }
             (choice(view, words.time_range, "range", range, ranges))
         }
-        (tiles::draw(view, span))
-        div.split {
-            @if api::services::count(&view.app).services == 0 && incidents.is_empty() { (first_steps::draw(view)) }
-            @else { (attention(view, &incidents, false)) }
-            (journal::recent(view))
+        @if incidents.is_empty() {
+            (tiles::draw(view, span))
+            div.split {
+                (journal::recent(view))
+                @if api::services::count(&view.app).services == 0 { (first_steps::draw(view)) }
+                @else { (attention(view, &[], false)) }
+            }
+        } @else {
+            (attention(view, &incidents, false)) (tiles::draw(view, span)) (journal::recent(view))
         }
         (misses::draw(view))
     };

@@ -53,7 +53,7 @@ impl Node {
             };
         }
         let short =
-            |entry: &Entry| entry.to_string().replace(" prod/G/pay ", " ").replace(", its process has ended", " died");
+            |entry: &Entry| entry.to_string().replace(" prod/G/pay ", " ").replace(", its client was silent", " died");
         self.told.extend(news.entries.iter().map(|entry| format!("{} {}", self.seconds, short(entry))));
     }
 
@@ -94,7 +94,9 @@ impl Node {
         match verb {
             "start" => each(&|key| Command::Register(key, Instance::default())),
             "stop" => each(&Command::Deregister),
-            "kill" => each(&|key| Command::Bury(key.clone(), self.registry.fact(&key).unwrap().version.stamp)),
+            "kill" => {
+                each(&|key| Command::Expire { last_beat_ms: self.registry.find(&key).unwrap().last_beat_ms(), key })
+            }
             "delete" => self.run(Command::DeleteService(service())),
             "clean" => self.run(Command::CleanService(service())),
             "wait" => (0..what.parse().unwrap()).for_each(|_: u64| self.tick(None)),
@@ -127,6 +129,7 @@ impl Node {
 
 #[test]
 fn each_story_has_its_messages() {
+    let mut faults = Vec::new();
     for story in include_str!("stories.txt").split("\n\n").skip(1) {
         let mut node = Node::default();
         for line in story.lines().filter(|line| !line.starts_with(['#', '>'])) {
@@ -134,9 +137,12 @@ fn each_story_has_its_messages() {
             (0..times.parse().unwrap()).flat_map(|_: u32| steps.split(", ")).for_each(|step| node.step(step));
         }
         node.step("wait 700");
-        assert_eq!(node.told, story.lines().filter_map(|line| line.strip_prefix("> ")).collect::<Vec<_>>(), "{story}");
-        assert!(node.board.is_empty() && node.memos.is_empty(), "something is left of {story}");
+        let is_clean = node.board.is_empty() && node.memos.is_empty();
+        if !is_clean || !story.lines().filter_map(|line| line.strip_prefix("> ")).eq(&node.told) {
+            faults.push(format!("{story}\ntold: {:#?}, nothing is left: {is_clean}", node.told));
+        }
     }
+    assert!(faults.is_empty(), "{}", faults.join("\n\n"));
 }
 
 #[test]

@@ -222,6 +222,9 @@ impl Watch {
                 entries.extend(self.enter(best.phase));
             }
         }
+        if self.phase == Phase::Waiting && self.loss.cause == Why::Peer && !self.loss.is_orderly {
+            self.find_cause(sights, is_due || self.age_ms(now_ms) >= NOTICED_MS);
+        }
         if is_due && self.phase == Phase::Waiting {
             if !self.is_alarming() {
                 return false;
@@ -230,11 +233,30 @@ impl Watch {
         }
         true
     }
+
+    /// Explains a loss that every member only knows from another, because instances have ended on several at once.
+    /// If all have noticed it and none has seen a crash, it was orderly.
+    fn find_cause(&mut self, sights: &[Sight], is_noticed: bool) {
+        let all = sights.iter().flat_map(|sight| &sight.series).flat_map(|one| one.crashes().chain(one.first()));
+        let near = all.filter(|crash| crash.at_ms.abs_diff(self.loss.at_ms) <= SAME_LOSS_MS);
+        if let Some(crash) = near.min_by_key(|crash| (crash.cause == Why::Peer, crash.instance != self.loss.instance)) {
+            self.loss.cause = crash.cause;
+            return;
+        }
+        // Members of release 0.2.0 report no crashes. A crash of this instance at another time may be due to a clock.
+        let has_none = |sight: &Sight| {
+            sight.series.as_ref().is_some_and(|one| one.crashes().all(|crash| crash.instance != self.loss.instance))
+        };
+        if is_noticed && sights.len() > 1 && sights.iter().all(has_none) {
+            (self.loss.cause, self.loss.is_orderly) = (Why::Request, true);
+        }
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::model::journal::Crash;
 
     fn watch(at_ms: u64, cause: Why, phase: Phase) -> Watch {
         let (service, is_orderly) = (ServiceKey::new("public", "g@@s"), cause == Why::Request);
@@ -280,6 +302,37 @@ mod tests {
             let is_kept = own.compare(&[mine, theirs], 130_000, is_due, &mut entries);
             let found: Vec<_> = entries.iter().map(|entry| (entry.action, entry.reference.unwrap() / 1_000)).collect();
             assert_eq!((is_kept, found), (stays, expected), "case {number}");
+        }
+    }
+
+    #[test]
+    fn instances_that_end_on_two_members_at_once_are_an_outage_only_if_one_has_crashed() {
+        for cause in [None, Some(Why::Death)] {
+            let (mut own, mut entries) = (watch(100_000, Why::Peer, Phase::Waiting), Vec::new());
+            let (service, (waiting, listened)) = (own.loss.service.clone(), Default::default());
+            let (watch, series) = (Some(own.clone()), Some(Series::new(service.clone(), 100_000)));
+            let mine = Sight {
+                service,
+                is_settled: true,
+                has_usable: false,
+                subscribers: 0,
+                waiting,
+                watch,
+                series,
+                listened,
+            };
+            let mut theirs = mine.clone();
+            if let Some((series, cause)) = theirs.series.as_mut().zip(cause) {
+                series.witness(Crash {
+                    at_ms: 99_900,
+                    instance: "10.0.0.1:80".into(),
+                    cause,
+                    size: 2,
+                    is_belated: false,
+                });
+            }
+            own.compare(&[mine, theirs], 130_000, true, &mut entries);
+            assert_eq!(entries.first().and_then(|entry| entry.cause), cause);
         }
     }
 

@@ -238,6 +238,7 @@ mod tests {
     use crate::commit::direct::carry_out;
     use crate::model::command::{Address, Command, Patch};
     use crate::model::fact::Stamp;
+    use crate::model::lifetime::{ConnectedClient, Lifetime};
     use crate::model::{InstanceKey, Row, ServiceSettings};
 
     const START_MS: u64 = 100_000;
@@ -310,7 +311,7 @@ mod tests {
     #[test]
     fn restored_instances_that_never_beat_are_counted() {
         let world = World::new();
-        for port in 1..=5 {
+        for port in 1..=4 {
             world.registry.apply(Row::Instance(key(port), Some(Arc::default())), 0, false);
         }
         world.registry.find(&key(1)).unwrap().touch(START_MS + 3_000);
@@ -324,6 +325,9 @@ mod tests {
         assert_eq!(world.events.never_heard(), 2);
         world.run(Command::Deregister(key(4)), 40_000);
         assert_eq!(world.events.never_heard(), 2, "its client has said goodbye");
+        let client = ConnectedClient { node: 1, return_ms: 15_000, is_reachable: true, registered: None };
+        let connected = Instance { lifetime: Lifetime::Connection(client.into()), ..Instance::default() };
+        world.registry.apply(Row::Instance(key(5), Some(connected.into())), 0, false);
         world.run(Command::Bury(key(5), Stamp::default()), 40_000);
         assert_eq!(world.events.never_heard(), 3, "its port is closed");
     }

@@ -126,7 +126,7 @@ words! {
     deleted: "deleted" / "已删除";
     nothing: "no text" / "无内容";
     show_changes: "Show this change" / "查看此次变更";
-    restore_earlier: "Return to the earlier text…" / "恢复到较早的版本…";
+    restore_earlier: "Return to the earlier text …" / "恢复到较早的版本…";
     roll_back_more: "Roll back …" / "回滚……";
     roll_back: "Roll back" / "回滚";
     roll_back_one: "Roll back {}" / "回滚 {}";

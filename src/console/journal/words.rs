@@ -82,7 +82,7 @@ words! {
 
     // Misses
     misses: "Asked for, but not found" / "请求的名称不存在";
-    asked_by: "asked for from" / "请求来自";
+    asked_by: "requested by" / "请求来自";
     exists_instead: "Open what exists" / "查看已有的那一个";
 
     // Incidents
