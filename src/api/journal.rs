@@ -56,15 +56,9 @@ pub(crate) fn entries(app: &Arc<App>, admitted: &Admitted, filter: Filter) -> Re
     if filter.from_ms.zip(filter.to_ms).is_some_and(|(from_ms, to_ms)| from_ms > to_ms) {
         return Err(Error::Input("from must not be later than to".into()));
     }
-    let (node, reader) = (app.clone(), admitted.clone());
-    let visible: Visible = Box::new(move |subject| may_see(&node, &reader, subject));
-    let mut page = app.journal()?.read(move |database| database.page(&filter, &visible))?;
-    page.entries.retain_mut(|Entry { subject, hints, .. }| {
-        let may_see = |subject: &Subject| may_see(app, admitted, subject);
-        hints.suspects.retain(|suspect| may_see(&suspect.change.subject));
-        hints.near.as_ref().is_none_or(|near| may_see(near) && may_see(&Subject { kind: near.kind, ..subject.clone() }))
-    });
-    Ok(page)
+    let (reader, admitted) = (app.clone(), admitted.clone());
+    let visible: Visible = Box::new(move |subject| may_see(&reader, &admitted, subject));
+    app.journal()?.read(move |database| database.page(&filter, &visible))
 }
 
 /// Returns the number of the change of a configuration that `entry` is about, if the history still has it.

@@ -12,10 +12,10 @@ use crate::model::journal::{Crash, Loss, Setback, Why};
 use crate::model::{Instance, ServiceKey};
 use crate::registry::{Registry, Service, Slot};
 
-/// A death is noticed late, so its replacement may be there first. An instance counts as one for this many ms.
-const NEWCOMER_MS: u64 = 60_000;
-/// Instances that have come within this many ms of each other were started together, and don't replace each other.
-const TOGETHER_MS: u64 = 3_000;
+/// A death is noticed late, so its replacement may be there first. An instance counts as one for this many seconds.
+const NEWCOMER_S: u16 = 60;
+/// Instances that have come within this many seconds were started together, and don't replace each other.
+const TOGETHER_S: u16 = 3;
 
 /// The maps have the numbers of services as their keys.
 #[derive(Default)]
@@ -57,6 +57,9 @@ impl Setbacks {
         cause: Why,
         at_ms: u64,
     ) {
+        if before.is_none() {
+            slot.note_arrival(at_ms);
+        }
         let number = service.number();
         let alone_since_ms = match (before, after) {
             (Some(_), Some(_)) => self.alone_since_ms.get(&number).copied(),
@@ -73,7 +76,7 @@ impl Setbacks {
         let (mut size, mut crashes) =
             self.lost.remove(&number).map(|lost| (lost.size, lost.crashes)).unwrap_or_default();
         if !is_orderly && cause != Why::Request {
-            let size = *size.get_or_insert_with(|| size_with(service, last, at_ms));
+            let size = *size.get_or_insert_with(|| size_with(service, slot, at_ms));
             if !is_unsure && crashes.len() < Crash::MAX_AT_ONCE {
                 let is_belated = slot.is_ephemeral() && !registry.is_heard(service, slot);
                 crashes.push(Crash { at_ms, instance: with_port(slot.ip(), slot.port()), cause, size, is_belated });
@@ -108,7 +111,7 @@ impl Lost {
 }
 
 /// Counts the `dead` instance and the usable ones that are not its replacements.
-fn size_with(service: &Service, dead: &Instance, at_ms: u64) -> usize {
-    let newcomers_from_ms = (dead.version.stamp.wall_ms() + TOGETHER_MS).max(at_ms.saturating_sub(NEWCOMER_MS));
-    1 + service.count(|one| one.is_usable() && one.version.stamp.wall_ms() < newcomers_from_ms)
+fn size_with(service: &Service, dead: &Slot, at_ms: u64) -> usize {
+    let established_s = dead.age_s(at_ms).saturating_sub(TOGETHER_S).min(NEWCOMER_S);
+    1 + service.count_usable(|slot| slot.age_s(at_ms) >= established_s)
 }

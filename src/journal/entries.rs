@@ -4,7 +4,7 @@
 //! which is enough for a filter that many pass. Otherwise each subject that passes is asked for its latest entries. So
 //! the time for a page grows with the number of subjects, and not with that of entries.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap, HashSet};
 
 use rusqlite::{Result, Row, params};
 use serde::{Deserialize, Serialize};
@@ -106,10 +106,12 @@ struct Search<'s> {
     visible: &'s Visible,
     /// The results for the subjects that were tested already.
     known: HashMap<i64, bool>,
+    /// The tested subjects whose kind is `miss`.
+    misses: HashSet<i64>,
 }
 
 impl Search<'_> {
-    fn passes(&self, row: &Row<'_>) -> Result<bool> {
+    fn passes(&mut self, row: &Row<'_>) -> Result<bool> {
         let Filter { kinds, namespace, group, exact_name, user, .. } = self.filter;
         for (column, wanted) in [(2, namespace), (3, group), (4, exact_name), (5, user)] {
             if wanted.is_some() && wanted.as_deref() != Some(text(row, column)?) {
@@ -117,9 +119,23 @@ impl Search<'_> {
             }
         }
         let (kind, name) = (text(row, 1)?, text(row, 4)?);
+        if kind == Kind::Miss.word() {
+            self.misses.insert(row.get(0)?);
+        }
         Ok((kinds.is_empty() || kinds.iter().any(|wanted| wanted.word() == kind))
             && self.part.as_ref().is_none_or(|part| name.to_lowercase().contains(part))
             && (self.visible)(&subject(row)?))
+    }
+
+    /// Whether the reader may see an entry of a subject that has passed. A miss needs the right to both of its names.
+    fn shows(&self, database: &Database, subject: i64, id: i64) -> Result<bool> {
+        if !self.misses.contains(&subject) {
+            return Ok(true);
+        }
+        let names = database.entry(id)?.and_then(|miss| Some((miss.subject, miss.hints.near?)));
+        Ok(names.is_some_and(|(asked, near)| {
+            (self.visible)(&near) && (self.visible)(&Subject { kind: near.kind, ..asked })
+        }))
     }
 
     fn wants(&mut self, database: &Database, subject: i64) -> Result<bool> {
@@ -221,14 +237,13 @@ impl Database {
         let sql = "SELECT entries.id FROM subjects CROSS JOIN entries ON subject = subjects.id \
             WHERE (namespace, name, group_name, kind) = (?, ?, ?, ?) ORDER BY time_ms DESC LIMIT 20";
         let ids: Vec<i64> = self.all(sql, [namespace, name, group, kind.word()], |row| row.get(0))?;
-        let by_id = format!("{ENTRY} WHERE id = ?");
-        ids.into_iter().filter_map(|id| self.first(&by_id, [id], entry).transpose()).collect()
+        ids.into_iter().filter_map(|id| self.entry(id).transpose()).collect()
     }
 
     /// Finds the entries that pass `filter` and are `visible`.
     pub(crate) fn page(&self, filter: &Filter, visible: &Visible) -> Result<Page> {
         let part = filter.name.as_deref().map(str::to_lowercase);
-        let mut search = Search { filter, part, visible, known: HashMap::new() };
+        let mut search = Search { filter, part, visible, known: HashMap::new(), misses: HashSet::new() };
         let kept_from_ms = self.marks.entries_from_ms.max(self.marks.begun_ms);
         let instances_from_ms = self.lists_from_ms().max(kept_from_ms);
         let mut page = Page { last: self.marks.last_id, kept_from_ms, instances_from_ms, ..Page::default() };
@@ -242,11 +257,17 @@ impl Database {
             ids.truncate(filter.size);
             page.next = ids.last().copied();
         }
-        let by_id = format!("{ENTRY} WHERE id = ?");
         for id in ids {
-            page.entries.extend(self.first(&by_id, [id], entry)?);
+            page.entries.extend(self.entry(id)?);
+        }
+        for entry in &mut page.entries {
+            entry.hints.suspects.retain(|suspect| visible(&suspect.change.subject));
         }
         Ok(page)
+    }
+
+    fn entry(&self, id: i64) -> Result<Option<Entry>> {
+        self.first(&format!("{ENTRY} WHERE id = ?"), [id], entry)
     }
 
     /// Returns the position that a page lies before. If the entry `before` has been removed, the one that was written
@@ -265,7 +286,10 @@ impl Database {
         let mut ids = Vec::new();
         for [id, time_ms, subject] in rows {
             *last = id;
-            if (times.0..=times.1).contains(&time_ms) && search.wants(self, subject)? {
+            if (times.0..=times.1).contains(&time_ms)
+                && search.wants(self, subject)?
+                && search.shows(self, subject, id)?
+            {
                 ids.push(id);
             }
             if ids.len() >= search.filter.size {
@@ -287,7 +311,7 @@ impl Database {
             && let Some(row) = rows.next()?
         {
             seen += 1;
-            if search.wants(self, row.get(1)?)? {
+            if search.wants(self, row.get(1)?)? && search.shows(self, row.get(1)?, row.get(0)?)? {
                 ids.push(row.get(0)?);
             }
         }
@@ -308,7 +332,7 @@ impl Database {
                 if worst(&best).is_some_and(|worst| position < worst) {
                     break;
                 }
-                best.insert(position);
+                best.extend(search.shows(self, subject, position.1)?.then_some(position));
                 if best.len() > wanted {
                     best.pop_first();
                 }
@@ -317,9 +341,10 @@ impl Database {
         Ok(best.into_iter().rev().map(|(_, id)| id).collect())
     }
 
-    fn subjects(&self, search: &Search<'_>) -> Result<Vec<i64>> {
+    fn subjects(&self, search: &mut Search<'_>) -> Result<Vec<i64>> {
+        let filter = search.filter;
         let passing = |row: &Row<'_>| Ok(search.passes(row)?.then_some(row.get(0)?));
-        let mut found: Vec<Option<i64>> = match (&search.filter.namespace, &search.filter.exact_name) {
+        let mut found: Vec<Option<i64>> = match (&filter.namespace, &filter.exact_name) {
             (Some(namespace), Some(name)) => {
                 self.all(&format!("{SUBJECT} WHERE namespace = ? AND name = ?"), [namespace, name], passing)
             }

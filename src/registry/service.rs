@@ -238,8 +238,8 @@ impl Service {
         self.any(|slot| slot.with(Instance::is_usable))
     }
 
-    pub(crate) fn count(&self, test: impl Fn(&Instance) -> bool) -> usize {
-        self.state.read().slots.iter().filter(|slot| slot.with(&test)).count()
+    pub(crate) fn count_usable(&self, test: impl Fn(&Slot) -> bool) -> usize {
+        self.state.read().slots.iter().filter(|slot| slot.with(Instance::is_usable) && test(slot)).count()
     }
 
     /// Counts clusters and instances. This looks at every instance.

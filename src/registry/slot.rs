@@ -12,7 +12,7 @@
 //! ```
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU16, AtomicU64, Ordering};
 
 use parking_lot::RwLock;
 
@@ -30,6 +30,8 @@ pub struct Slot {
     ephemeral: bool,
     /// Whether the instance has been removed from its service.
     gone: AtomicBool,
+    /// The second in which the instance was added. It wraps around after 18 hours, so that it fits into the padding.
+    arrival_s: AtomicU16,
     /// Time of the last heartbeat in ms on the clock for heartbeats (`AwakeClock`). The upper bits hold the flags
     /// [`FADING`], [`REMOVING`], [`LATE`] and [`PRESUMED_DEAD`].
     last_beat: AtomicU64,
@@ -90,6 +92,7 @@ impl Slot {
             ip: key.ip.as_ref().into(),
             port: key.port,
             ephemeral: key.ephemeral,
+            arrival_s: AtomicU16::new(0),
             gone: AtomicBool::new(false),
             last_beat: AtomicU64::new(if is_dead { PRESUMED_DEAD } else { now_ms }),
             born,
@@ -101,6 +104,15 @@ impl Slot {
     /// The version (number of changes) that the service had when the instance was added.
     pub(super) fn born(&self) -> u64 {
         self.born
+    }
+
+    pub(crate) fn note_arrival(&self, date_ms: u64) {
+        self.arrival_s.store((date_ms / 1_000) as u16, Ordering::Relaxed);
+    }
+
+    /// Returns the seconds since the arrival. For an old or restored instance, this can be any number.
+    pub(crate) fn age_s(&self, date_ms: u64) -> u16 {
+        ((date_ms / 1_000) as u16).wrapping_sub(self.arrival_s.load(Ordering::Relaxed))
     }
 
     /// The name of the cluster that the instance belongs to.

@@ -12,10 +12,10 @@ use super::watch::{Ending, Phase, Sight, Watch};
 use super::{Form, Incident, suspects};
 use crate::config::JournalSettings;
 use crate::journal::Memo;
+use crate::model::ServiceKey;
 use crate::model::configuration::Key;
 use crate::model::journal::{Action, Entry, Kind, Setback};
 use crate::model::mutes::Mutes;
-use crate::model::{Instance, ServiceKey};
 use crate::registry::Registry;
 
 /// The topics of the memos that hold the watches and the series.
@@ -58,7 +58,7 @@ pub(super) struct Board {
 }
 
 fn usable(registry: &Registry, key: &ServiceKey) -> usize {
-    registry.find_service(key).map_or(0, |service| service.count(Instance::is_usable))
+    registry.find_service(key).map_or(0, |service| service.count_usable(|_| true))
 }
 
 impl Board {

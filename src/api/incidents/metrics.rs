@@ -6,8 +6,8 @@ use std::sync::atomic::Ordering::Relaxed;
 use super::Form;
 use crate::api::{Admitted, App, journal};
 use crate::auth::access::{Names, READ};
+use crate::model::ServiceKey;
 use crate::model::journal::{Kind, Subject};
-use crate::model::{Instance, ServiceKey};
 use crate::telemetry::page::Page;
 
 const OUTAGE: Form = Form::Down { is_outage: true };
@@ -24,7 +24,7 @@ struct Figures {
 pub(crate) fn page(app: &App, admitted: Option<&Admitted>) -> String {
     let mut services = HashMap::<ServiceKey, Figures>::new();
     for service in app.registry.services() {
-        services.entry(service.key().clone()).or_default().usable = service.count(Instance::is_usable) as u64;
+        services.entry(service.key().clone()).or_default().usable = service.count_usable(|_| true) as u64;
     }
     for (key, count) in app.push.counts() {
         services.entry(key).or_default().subscribers = count as u64;

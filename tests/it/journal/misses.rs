@@ -73,4 +73,5 @@ fn a_miss_is_only_shown_to_those_who_may_read_both_names() {
         wait_for_lines(&site.server, &format!("kind=miss&accessToken={}", site.admin), "name user", names);
     }
     assert_eq!(lines(&entries(&site.server, &format!("kind=miss&accessToken={ann}")), "name"), ["b"]);
+    assert!(site.by(&ann, "GET", "/v1/journal?kind=miss&pageSize=1").text().contains(r#""next":null"#));
 }

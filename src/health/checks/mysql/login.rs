@@ -25,6 +25,8 @@ const UNSUPPORTED_METHOD: u16 = 1251;
 const MAX_ROUNDS: u32 = 8_192;
 /// A server's public key has at most this many bytes, for the same reason.
 const MAX_KEY_BYTES: usize = 1_024;
+/// The usual key of 2,048 bits encrypts this many bytes. The library panics at more.
+const MAX_SEALED_BYTES: usize = 214;
 
 /// Returns a connection that is ready for a command.
 pub(super) async fn open(address: SocketAddr, login: Login<'_>) -> Result<Connection, Fault> {
@@ -92,7 +94,7 @@ impl Challenge<'_> {
                 ([MORE, HASH_IS_KNOWN], Sha2) => continue,
                 ([MORE, SEND_PASSWORD], Sha2) if connection.is_encrypted => whole.clone(),
                 ([MORE, SEND_PASSWORD], Sha2) => vec![SEND_KEY],
-                ([MORE, key @ ..], Sha2) if key.len() <= MAX_KEY_BYTES => {
+                ([MORE, key @ ..], Sha2) if key.len() <= MAX_KEY_BYTES && whole.len() <= MAX_SEALED_BYTES => {
                     let masked: Vec<u8> = whole.iter().zip(self.nonce.iter().cycle()).map(|(a, b)| a ^ b).collect();
                     mysql_common::crypto::encrypt(&masked, key)
                 }
