@@ -9,10 +9,12 @@ use super::Form;
 use super::watch::{Ending, LONGEST_MS, Phase, SAME_LOSS_MS, Sight, Subscribers};
 use crate::config::JournalSettings;
 use crate::model::ServiceKey;
-use crate::model::journal::{Action, Crash, Entry, Kind, Subject, Suspect};
+use crate::model::journal::{Action, Crash, Entry, Kind, Subject, Suspect, Why};
 
 /// Crashes of different instances within this many ms are one moment, because their beats come that far apart.
 const MOMENT_MS: u64 = 5_000;
+/// A process needs at least this many ms to come back and die again.
+const AGAIN_MS: u64 = 1_000;
 /// This many moments make a service unstable.
 const MOMENTS: usize = 3;
 /// A series keeps the latest this many crashes.
@@ -52,8 +54,10 @@ struct Shortfall {
     halved_ms: Option<u64>,
 }
 
+/// Every member notices a silence at its own time. A death is found by one, and reaches the others at once.
 fn is_same(one: &Crash, other: &Crash) -> bool {
-    one.instance == other.instance && one.at_ms.abs_diff(other.at_ms) <= SAME_LOSS_MS
+    let span_ms = if [one.cause, other.cause] == [Why::Death; 2] { AGAIN_MS } else { SAME_LOSS_MS };
+    one.instance == other.instance && one.at_ms.abs_diff(other.at_ms) < span_ms
 }
 
 impl Series {
@@ -135,7 +139,8 @@ impl Series {
         for crash in self.crashes().filter(|crash| !crash.is_belated) {
             let is_later = moment.first().is_none_or(|first| crash.at_ms >= first.at_ms + MOMENT_MS);
             // One process can be in several clusters of a service, and these instances end within a second.
-            let is_again = moment.iter().any(|one| one.instance == crash.instance && crash.at_ms >= one.at_ms + 1_000);
+            let is_again =
+                moment.iter().any(|one| one.instance == crash.instance && crash.at_ms >= one.at_ms + AGAIN_MS);
             if is_later || is_again {
                 count += 1;
                 moment.clear();

@@ -8,7 +8,7 @@ use crate::commit::feed::Feed;
 use crate::config::JournalSettings;
 use crate::model::command::Command;
 use crate::model::configuration::Key;
-use crate::model::journal::{Action, Entry, Subject};
+use crate::model::journal::{Action, Crash, Entry, Subject};
 use crate::model::mutes::Mutes;
 use crate::model::{Instance, InstanceKey};
 use crate::registry::Registry;
@@ -167,4 +167,28 @@ fn members_count_each_crash_once_whichever_has_seen_it() {
     };
     assert_eq!(other.told, [began(120), "130 incident dismissed".into()]);
     assert_eq!(one.told, [began(121), "130 incident dismissed".into()]);
+}
+
+#[test]
+fn a_quick_crash_loop_counts_in_full_although_each_run_connects_to_another_member() {
+    let sights = [0, 3_000, 6_000].map(|at_ms| {
+        let mut series = series::Series::new(service(), at_ms);
+        series.witness(Crash { at_ms, instance: "h:1".into(), cause: Why::Death, size: 2, is_belated: false });
+        let (has_usable, subscribers, waiting, watch, listened) = Default::default();
+        Sight {
+            service: service(),
+            is_settled: true,
+            series: Some(series),
+            has_usable,
+            subscribers,
+            waiting,
+            watch,
+            listened,
+        }
+    });
+    let (mut own, rules) = (sights[0].series.clone().unwrap(), JournalSettings::default());
+    for now_ms in [7_000, 9_000] {
+        own.compare(&sights, true, now_ms, &rules);
+        assert_eq!(own.form(now_ms, &rules), Some(Form::Unstable { crashes: 3 }));
+    }
 }

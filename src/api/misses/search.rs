@@ -4,6 +4,7 @@ use std::collections::HashMap;
 
 use super::inbox::{Asked, Families, Forms};
 use super::near;
+use crate::model::DEFAULT_APP;
 use crate::model::configuration::Key;
 use crate::model::journal::{Action, Entry, Hints, Kind, Subject};
 use crate::registry::Registry;
@@ -57,7 +58,8 @@ impl Search {
         {
             return None;
         }
-        let by = if matches!(&**app, "" | "unknown" | "-") { String::new() } else { format!("by {app}, ") };
+        let by =
+            if matches!(&**app, "" | "unknown" | "-" | DEFAULT_APP) { String::new() } else { format!("by {app}, ") };
         Some(Entry {
             detail: by + &near::advice(subject, found, is_named(found)),
             user: user.as_deref().map(str::to_owned),
