@@ -38,6 +38,21 @@ pub(crate) fn last_beat_ms(app: &App, service: &Service, slot: &Slot) -> u64 {
     app.wall_now_ms().saturating_sub(app.clock.now_ms().saturating_sub(app.registry.silent_from_ms(service, slot)))
 }
 
+/// Finds the service whose list a client wants. One that has no instances may be a miss.
+#[inline]
+pub(crate) fn wanted<'a>(
+    app: &App,
+    (admitted, asker): (&Admitted, impl FnOnce() -> Asker<'a>),
+    namespace: &str,
+    name: &str,
+) -> Option<Arc<Service>> {
+    let found = app.registry.service(namespace, name);
+    if found.as_ref().is_none_or(|service| service.is_empty()) {
+        misses::note_service(app, admitted, &ServiceKey::new(namespace, name), asker());
+    }
+    found
+}
+
 /// Returns the list of a service in the form that `key` names. Fails if it is too large for an answer.
 #[inline]
 pub(crate) fn printed(app: &App, service: &Service, key: &ListKey<'_>) -> Result<DatedList> {
@@ -54,17 +69,16 @@ pub(crate) fn printed_with_env(app: &App, service: &Service, key: &ListKey<'_>, 
 /// Returns the list of a service in a form of Nacos 2.x or 3.x. A service that doesn't exist has no instances.
 pub(crate) fn since_2x<'a>(
     app: &App,
-    (admitted, asker): (&Admitted, impl FnOnce() -> Asker<'a>),
+    caller: (&Admitted, impl FnOnce() -> Asker<'a>),
     service: &ServiceKey,
     form: ListForm,
     healthy_only: bool,
     clusters: &str,
 ) -> Result<DatedList> {
-    if let Some(found) = app.registry.find_service(service).filter(|found| !found.is_empty()) {
-        return printed(app, &found, &list_key(app, form, healthy_only, clusters));
+    match wanted(app, caller, &service.namespace, &service.name) {
+        Some(found) => printed(app, &found, &list_key(app, form, healthy_only, clusters)),
+        None => dated_list(app, service, form, healthy_only, clusters),
     }
-    misses::note_service(app, admitted, service, asker());
-    dated_list(app, service, form, healthy_only, clusters)
 }
 
 /// Like [`since_2x`], for a subscriber who has been admitted before.

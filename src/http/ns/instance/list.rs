@@ -5,7 +5,6 @@
 //! whenever the list changes.
 
 use crate::api::instances::lists::{self, ListForm, ListKey};
-use crate::api::misses;
 use crate::api::subscriptions::subscribe_udp;
 use crate::error::Result;
 use crate::http::call::{Call, RequestedService, Step};
@@ -38,10 +37,7 @@ pub fn list_of(call: &Call<'_>, named: RequestedService<'_>) -> Result<Step> {
         cache_ms: u64::try_from(cache_ms).unwrap_or_default(),
         clusters,
     };
-    let found = call.find(&named)?;
-    if found.as_ref().is_none_or(|service| service.is_empty()) {
-        misses::note_service(call.app, &*call.admitted()?, &named.key(), call.asker());
-    }
+    let found = lists::wanted(call.app, (&*call.admitted()?, || call.asker()), named.namespace, &named.name);
     let Some(service) = found else {
         return Step::json(unknown_service(&named.name, key.clusters, key.cache_ms));
     };
