@@ -6,9 +6,12 @@
 //!
 //! A *use case* is one thing that a caller can ask for, such as a registration. Each is one function in `instances`,
 //! `services`, `subscriptions`, `watches`, `configurations`, `namespaces`, `accounts`, `members` or `journal`. It takes an
-//! [`Admitted`], which only `admit` can make. A use case that changes something returns a command, and `change` carries it
-//! out; a transport never makes or opens one. Conditions on the state, such as "only if the service is empty", are part of
-//! the command. On a member, `age` refuses a change that has waited through a pause, and `unrepeated` waits for the peers.
+//! [`Admitted`], which only `admit` can make. A use case is whole: it checks, makes a command, carries it out with the
+//! private function `change`, and returns plain values. So no transport ever has a command. Conditions on the state, such
+//! as "only if the service is empty", are part of the command.
+//!
+//! On a member, `forwarding` decides which node handles a request, `age` refuses a change that has waited through a
+//! pause, and `unrepeated` waits for the peers.
 //!
 //! `answered` counts and logs every request after its answer. `incidents`, `misses` and `notifications` are tasks that work with the
 //! journal.
@@ -25,6 +28,7 @@ pub(crate) mod clients;
 pub(crate) mod configurations;
 pub(crate) mod current;
 pub(crate) mod fitness;
+pub(crate) mod forwarding;
 pub(crate) mod incidents;
 #[doc(hidden)]
 pub mod instances;
@@ -32,7 +36,7 @@ pub(crate) mod journal;
 pub mod live;
 pub(crate) mod members;
 pub(crate) mod misses;
-pub(crate) mod names;
+mod names;
 pub(crate) mod namespaces;
 pub(crate) mod notifications;
 pub mod records;
@@ -55,8 +59,14 @@ use crate::error::Result;
 use crate::model::command::{Command, Outcome};
 use crate::model::fact::Stamp;
 
-/// Carries out the command of a request. `stamp` is given if the request got its time earlier or on another node.
-pub(crate) async fn change(app: &App, admitted: &Admitted, command: Command, stamp: Option<Stamp>) -> Result<Outcome> {
+/// Carries out the command of a request, by the rules that all use cases share.
+async fn change(app: &App, admitted: &Admitted, command: Command) -> Result<Outcome> {
+    if admitted.has_names_of_1x() {
+        names::check_for_1x(app, &command)?;
+    }
+    if let Some(forwarded) = admitted.forwarded() {
+        forwarded.note(&command.instances());
+    }
     configurations::preload::check_change(app, admitted, &command)?;
     names::check(app, &command)?;
     room::check_growth(app, &command)?;
@@ -69,17 +79,21 @@ pub(crate) async fn change(app: &App, admitted: &Admitted, command: Command, sta
         Some(group) if group.is_agreed(&command) => {
             age::until_old(app, admitted, Box::pin(group.run_by(command, admitted.author(app)))).await?
         }
-        Some(_) | None => app.run_by(command, stamp, admitted.author(app)).await?,
+        Some(_) | None => app.run_by(command, admitted.stamp(), admitted.author(app)).await?,
     };
     if let Outcome::Updated(keys) = &outcome {
         changed.extend_from_slice(keys);
     }
-    unrepeated::spread(app, changed, stamp).await.map(|()| outcome)
+    unrepeated::spread(app, changed, admitted.stamp()).await?;
+    if let (Some(forwarded), Outcome::Updated(keys)) = (admitted.forwarded(), &outcome) {
+        forwarded.note(keys);
+    }
+    Ok(outcome)
 }
 
 /// Queues a command about ephemeral instances at once, and returns a future for its outcome. Commands take effect in
 /// the order of these calls.
-pub(crate) fn enqueue(
+fn enqueue(
     app: &App,
     admitted: &Admitted,
     command: Command,

@@ -10,7 +10,7 @@
 //! 4. The handlers are in [`ns`] (instances and services), [`core`] (the cluster), [`cs`] (configurations), [`console`]
 //!    and [`actuator`]. They implement the API of Nacos 1.4. The modules [`v2`] and [`v3`] offer most of the same
 //!    operations in the forms of Nacos 2.x and 3.x. A handler gets the request as a [`call::Call`], and returns what to
-//!    do next as a [`call::Step`].
+//!    do next as a [`call::Step`]. For a change, that is to wait for its use case (`change`).
 //! 5. [`reply`] turns results and errors into HTTP answers. No other module chooses a status code.
 //!
 //! The path of a source file resembles the URL path: `http/ns/instance.rs` handles `/v1/ns/instance`.
@@ -22,6 +22,7 @@ mod availability;
 pub(crate) mod backup;
 pub mod body;
 pub mod call;
+mod change;
 pub mod console;
 pub mod core;
 mod cors;

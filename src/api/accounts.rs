@@ -1,16 +1,17 @@
 //! The use cases of logins, users, roles and permissions (`spec/auth.md` 2 and 6).
 
+use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use super::{Admitted, App};
+use crate::api::{self, Admitted, App};
 use crate::auth::access::{self, is_admin};
 use crate::auth::keyring::{OWN, Offer};
 use crate::auth::password::{self, Attempt, Verdict};
 use crate::auth::token::Claims;
 use crate::auth::{Auth, Login, digest, now_s};
 use crate::error::{Error, Result};
-use crate::model::account::{ADMIN_USER, AccountChange, DEFAULT_PASSWORD};
+use crate::model::account::{ADMIN_USER, AccountChange, DEFAULT_PASSWORD, PasswordHash};
 use crate::model::command::Command;
 use crate::model::settings::User;
 
@@ -31,6 +32,9 @@ const DEFAULT_PASSWORD_HASH: &str = "$2a$10$HUiYEolj8ZytcTeEm5wuKOlZQ9TLdaUpjXyU
 /// The lifetime in seconds of a token that grants nothing. Its client soon logs in again, and so gets a real token as
 /// soon as there is one for it.
 const STAND_IN_TTL_S: u64 = 10;
+
+/// The role, the pattern and the actions of a permission.
+pub(crate) type Permission = (Arc<str>, Arc<str>, Arc<str>);
 
 /// The result of a successful login.
 pub(crate) struct Issued {
@@ -53,8 +57,7 @@ pub(crate) fn roles_of(app: &App, user: &str) -> Vec<Arc<str>> {
     app.registry.settings().roles_of(user)
 }
 
-/// Returns the role, the pattern and the actions of each permission.
-pub(crate) fn permissions(app: &App) -> Vec<(Arc<str>, Arc<str>, Arc<str>)> {
+pub(crate) fn permissions(app: &App) -> Vec<Permission> {
     app.registry.settings().permissions()
 }
 
@@ -95,11 +98,6 @@ pub(crate) fn accept_key(app: &App, offer: Offer) -> Result<()> {
     }
     app.auth.policy().borrow_key(&offer.from, offer.loan);
     Ok(())
-}
-
-/// Carries out a change that has passed its checks.
-pub(crate) fn change(change: AccountChange) -> Command {
-    Command::Account(change)
 }
 
 /// Checks whether a password is the right one for a user. If the result isn't known from an earlier check, this waits
@@ -156,50 +154,72 @@ pub(crate) fn stored_hash(app: &App, user: &str) -> Option<String> {
     }
 }
 
-/// Work that hashes a password and returns the change. It takes about 50 ms, so it must not run in the async runtime.
-pub(crate) type Hashing = Box<dyn FnOnce() -> Result<AccountChange> + Send>;
-
 /// Creates a user without any role.
-pub(crate) fn create_user(app: &App, _: &Admitted, user: &str, password: &str) -> Result<Hashing> {
-    check_text("username", user, MAX_NAME_CHARS)?;
-    check_text("password", password, MAX_PASSWORD_CHARS)?;
-    if app.registry.settings().user(user).is_some() {
+pub(crate) async fn create_user(app: &App, admitted: &Admitted, user: Arc<str>, password: String) -> Result<()> {
+    check_text("username", &user, MAX_NAME_CHARS)?;
+    check_text("password", &password, MAX_PASSWORD_CHARS)?;
+    if app.registry.settings().user(&user).is_some() {
         return Err(Error::Input(format!("user '{user}' already exist!")));
     }
-    let (user, password) = (user.into(), password.to_owned());
-    Ok(Box::new(move || Ok(AccountChange::AddUser { user, hash: password::hash(&password)? })))
+    let hash = hashed(app, admitted, password).await?;
+    change(app, admitted, AccountChange::AddUser { user, hash }).await
 }
 
 /// Sets a new password.
 ///
 /// # Errors
 /// [`Error::Denied`] unless the caller is that user, an admin or a member.
-pub(crate) fn set_password(app: &App, admitted: &Admitted, user: &str, password: &str) -> Result<Hashing> {
+pub(crate) async fn set_password(app: &App, admitted: &Admitted, user: Arc<str>, password: String) -> Result<()> {
     let settings = app.registry.settings();
-    if !admitted.is_member() && !admitted.user().is_some_and(|caller| **caller == *user || is_admin(settings, caller)) {
+    if !admitted.is_member() && !admitted.user().is_some_and(|caller| *caller == user || is_admin(settings, caller)) {
         return Err(Error::Denied("only an admin may set the password of another user".into()));
     }
-    check_text("newPassword", password, MAX_PASSWORD_CHARS)?;
-    if !admitted.vouch(settings.user(user).is_some())? {
+    check_text("newPassword", &password, MAX_PASSWORD_CHARS)?;
+    if !admitted.vouch(settings.user(&user).is_some())? {
         return Err(Error::Input(format!("user {user} not exist!")));
     }
-    let (user, password) = (user.into(), password.to_owned());
-    Ok(Box::new(move || Ok(AccountChange::SetPassword { user, hash: password::hash(&password)? })))
+    let hash = hashed(app, admitted, password).await?;
+    change(app, admitted, AccountChange::SetPassword { user, hash }).await
+}
+
+/// Hashes a new password. That takes about 50 ms, so it waits for a thread outside of the async runtime.
+async fn hashed(app: &App, admitted: &Admitted, password: String) -> Result<PasswordHash> {
+    let client = admitted.address().unwrap_or(Ipv4Addr::UNSPECIFIED.into());
+    app.state().slow_answers.run(client, move || password::hash(&password)).await?
+}
+
+/// Deletes a user who is no admin, together with the user's roles.
+pub(crate) async fn delete_user(app: &App, admitted: &Admitted, user: Arc<str>) -> Result<()> {
+    change(app, admitted, AccountChange::DeleteUser { user }).await
 }
 
 /// Gives a role to a user.
-pub(crate) fn grant(_: &Admitted, role: &str, user: &str) -> Result<AccountChange> {
-    check_text("role", role, MAX_NAME_CHARS)?;
-    Ok(AccountChange::Grant { role: role.into(), user: user.into() })
+pub(crate) async fn grant(app: &App, admitted: &Admitted, role: Arc<str>, user: Arc<str>) -> Result<()> {
+    check_text("role", &role, MAX_NAME_CHARS)?;
+    change(app, admitted, AccountChange::Grant { role, user }).await
+}
+
+/// Takes a role away from one user, or from all.
+pub(crate) async fn revoke(app: &App, admitted: &Admitted, role: Arc<str>, user: Option<Arc<str>>) -> Result<()> {
+    change(app, admitted, AccountChange::Revoke { role, user }).await
 }
 
 /// Adds a permission to a role.
-pub(crate) fn permit(_: &Admitted, role: Arc<str>, resource: Arc<str>, action: Arc<str>) -> Result<AccountChange> {
+pub(crate) async fn permit(app: &App, admitted: &Admitted, (role, resource, action): Permission) -> Result<()> {
     check_text("resource", &resource, MAX_RESOURCE_CHARS)?;
     if !ACTIONS.contains(&&*action) {
         return Err(Error::Input("action must be r, w or rw".into()));
     }
-    Ok(AccountChange::Permit { role, resource, action })
+    change(app, admitted, AccountChange::Permit { role, resource, action }).await
+}
+
+/// Removes a permission from a role.
+pub(crate) async fn forbid(app: &App, admitted: &Admitted, (role, resource, action): Permission) -> Result<()> {
+    change(app, admitted, AccountChange::Forbid { role, resource, action }).await
+}
+
+async fn change(app: &App, admitted: &Admitted, change: AccountChange) -> Result<()> {
+    api::change(app, admitted, Command::Account(change)).await.map(drop)
 }
 
 /// Checks the name or the password of a new account. Fails if the text is blank, too long or contains a control

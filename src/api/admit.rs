@@ -11,23 +11,36 @@ use std::time::Instant;
 use super::App;
 use super::current::{self, Standing};
 use super::fitness::Trouble;
+use super::forwarding::Forwarded;
 use crate::auth::access::{Access, Action, Names, Refusal, Target};
 use crate::auth::token::TokenError;
 use crate::auth::{Area, Login};
 use crate::commit::Author;
 use crate::error::Error;
 use crate::model::configuration::Signature;
+use crate::model::fact::Stamp;
 use crate::model::settings::Switches;
 use crate::model::status::ServerStatus;
 
 /// The words of Nacos for a caller who lacks a right.
 pub(crate) const FORBIDDEN: &str = "authorization failed!";
 
-/// The proof that a request has been admitted. It holds the caller, the area that the request is for,
-/// whether the node is current for the request, the client's address if the request changes something, and when
-/// the request was read.
+/// The proof that a request has been admitted, with what a use case must know about its caller and its arrival.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Admitted(Who, Area, Standing, Option<IpAddr>, Option<Instant>);
+pub struct Admitted {
+    who: Who,
+    area: Area,
+    /// Whether the node is current for the request.
+    standing: Standing,
+    /// The client's address, if the request changes something.
+    address: Option<IpAddr>,
+    read_at: Option<Instant>,
+    /// When the request came into the cluster, if it is of a kind that members forward.
+    stamp: Option<Stamp>,
+    /// This is set if another nacre member has forwarded the request.
+    forwarded: Option<Forwarded>,
+    has_names_of_1x: bool,
+}
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Who {
@@ -39,14 +52,18 @@ enum Who {
 }
 
 impl Admitted {
+    fn new(who: Who, area: Area, standing: Standing) -> Self {
+        Self { who, area, standing, address: None, read_at: None, stamp: None, forwarded: None, has_names_of_1x: false }
+    }
+
     /// Returns the proof for what the node does by itself, after it has found itself current. The journal shows
     /// `task` in the place of a user.
     pub(super) fn of_node(task: &'static str) -> Self {
-        Self(Who::Node(task), Area::Admin, Standing::Current, None, None)
+        Self::new(Who::Node(task), Area::Admin, Standing::Current)
     }
 
     pub(crate) fn login(&self) -> Option<&Login> {
-        match &self.0 {
+        match &self.who {
             Who::User(login) => Some(login),
             Who::Anybody | Who::Member | Who::Node(_) => None,
         }
@@ -58,47 +75,70 @@ impl Admitted {
 
     /// Makes `user` the caller of a request that a member has admitted and forwarded. Only a member is believed.
     pub(crate) fn on_behalf_of(self, app: &App, user: Option<&str>) -> Self {
-        let user = user.filter(|_| self.is_member());
-        let Self(_, area, standing, address, read) = self;
-        user.map_or(self, |user| {
-            Self(Who::User(Arc::new(Login::of(app.registry.settings(), user))), area, standing, address, read)
-        })
+        let Some(user) = user.filter(|_| self.is_member()) else { return self };
+        Self { who: Who::User(Arc::new(Login::of(app.registry.settings(), user))), ..self }
     }
 
     /// Adds the standing that the node had before it admitted the request.
     pub(crate) fn with_standing(self, standing: Standing) -> Self {
-        Self(self.0, self.1, standing, self.3, self.4)
+        Self { standing, ..self }
     }
 
     /// Adds the address of the client, which the journal shows beside a change.
     pub(crate) fn at(self, address: IpAddr) -> Self {
-        Self(self.0, self.1, self.2, Some(address.to_canonical()), self.4)
+        Self { address: Some(address.to_canonical()), ..self }
     }
 
     /// Adds the time at which the transport began to read the request.
     pub(crate) fn since(self, read: Instant) -> Self {
-        Self(self.0, self.1, self.2, self.3, Some(read))
+        Self { read_at: Some(read), ..self }
+    }
+
+    /// Lets the request create only such services as Nacos 1.x allows.
+    pub(crate) fn with_names_of_1x(self) -> Self {
+        Self { has_names_of_1x: true, ..self }
+    }
+
+    pub(super) fn has_names_of_1x(&self) -> bool {
+        self.has_names_of_1x
+    }
+
+    /// Notes when the request came into the cluster, and whether that was at another member.
+    pub(super) fn set_arrival(&mut self, stamp: Stamp, forwarded: Option<Forwarded>) {
+        (self.stamp, self.forwarded) = (Some(stamp), forwarded);
+    }
+
+    pub(super) fn stamp(&self) -> Option<Stamp> {
+        self.stamp
+    }
+
+    pub(crate) fn forwarded(&self) -> Option<&Forwarded> {
+        self.forwarded.as_ref()
+    }
+
+    pub(super) fn address(&self) -> Option<IpAddr> {
+        self.address
     }
 
     pub(super) fn read_at(&self) -> Option<Instant> {
-        self.4
+        self.read_at
     }
 
     /// Returns the author of a change that the caller asks for now.
     pub(super) fn author(&self, app: &App) -> Author {
         // Only an entry of the Raft log needs a time, because the members apply it at different ones.
         let time_us = if app.has_group() { crate::commit::date_us() } else { 0 };
-        let user = if let Who::Node(task) = self.0 { Some(task.into()) } else { self.user().cloned() };
-        self.3.map(|address| Signature { time_us, user, address })
+        let user = if let Who::Node(task) = self.who { Some(task.into()) } else { self.user().cloned() };
+        self.address.map(|address| Signature { time_us, user, address })
     }
 
     pub(crate) fn standing(&self) -> Standing {
-        self.2
+        self.standing
     }
 
     /// Fails unless the node is current. Only then may it say that something agreed doesn't exist.
     pub(crate) fn require_current(&self) -> Result<(), Error> {
-        if self.2 == Standing::Current { Ok(()) } else { Err(self.2.refusal()) }
+        if self.standing == Standing::Current { Ok(()) } else { Err(self.standing.refusal()) }
     }
 
     /// Passes on whether something agreed `exists`. Fails instead of saying no, unless the node is current.
@@ -107,7 +147,7 @@ impl Admitted {
     }
 
     pub(crate) fn is_member(&self) -> bool {
-        matches!(self.0, Who::Member | Who::Node(_))
+        matches!(self.who, Who::Member | Who::Node(_))
     }
 
     /// Fails unless the caller has a further right in the same area. Rights count as they are now.
@@ -117,13 +157,13 @@ impl Admitted {
         access: Access,
         names: impl FnOnce() -> Names<'n>,
     ) -> Result<(), Denial> {
-        admit(app, Need { status: None, area: self.1, access }, || self.credentials(), |_| names()).map(drop)
+        admit(app, Need { status: None, area: self.area, access }, || self.credentials(), |_| names()).map(drop)
     }
 
     /// Whether [`require`](Self::require) would succeed. Nothing is logged.
     #[inline]
     pub(crate) fn would_have<'n>(&self, app: &App, access: Access, names: impl FnOnce() -> Names<'n>) -> bool {
-        would_admit(app, Need { status: None, area: self.1, access }, || self.credentials(), |_| names())
+        would_admit(app, Need { status: None, area: self.area, access }, || self.credentials(), |_| names())
     }
 
     pub(super) fn credentials(&self) -> Credentials<'static> {
@@ -279,7 +319,7 @@ pub(crate) fn admit<'r>(
 ) -> Result<Admitted, Denial> {
     let log = |user: &str, needed: &str| tracing::info!(user, needed, "a user lacks the rights for a request");
     let standing = if app.consensus.is_none() { Standing::Current } else { Standing::Unsure };
-    decide(app, need, credentials, names, log).map(|who| Admitted(who, need.area, standing, None, None))
+    decide(app, need, credentials, names, log).map(|who| Admitted::new(who, need.area, standing))
 }
 
 /// Whether such a request would be admitted. Nothing is logged, because nobody has sent it.

@@ -1,8 +1,7 @@
 //! The use cases of instances, and the one home of every rule about them.
 //!
-//! A transport makes a [`Request`], and calls `register`, `update` or `deregister`. These return the command that
-//! carries the request out. The rules are methods of the request that only read the registry, so a test or a simulation
-//! needs no node for them.
+//! A transport makes a [`Request`], and calls `register`, `update` or `deregister`, which carry it out. The rules are
+//! methods of the request that only read the registry, so a test or a simulation needs no node for them.
 //!
 //! - `meant` says which instance a request means.
 //! - `updates` has the table of what an update does for each dialect and kind of instance.
@@ -23,12 +22,12 @@ pub use beats::record_beat;
 pub use updates::Verb;
 
 use super::services::check_format;
-use super::{Admitted, App};
+use crate::api::{self, Admitted, App};
 use crate::error::{Error, Refusal, Result};
-use crate::model::command::{Address, Command, MetadataChange, Patch, Scope};
+use crate::model::command::{Address, Command, MetadataChange, Outcome, Patch, Scope};
 use crate::model::lifetime::Lifetime;
 use crate::model::weight::{MAX_WEIGHT, bounded_weight, is_weight};
-use crate::model::{Instance, InstanceKey, MAX_ROW_BYTES, Metadata, ServiceKey, format};
+use crate::model::{HealthChecker, Instance, InstanceKey, MAX_ROW_BYTES, Metadata, ServiceKey, format};
 use crate::registry::Registry;
 use meant::{Choice, meant};
 
@@ -149,7 +148,7 @@ impl Request {
 }
 
 /// Registers an instance that belongs to no connection.
-pub(crate) fn register(app: &App, _: &Admitted, request: Request) -> Result<Command> {
+pub(crate) async fn register(app: &App, admitted: &Admitted, request: Request) -> Result<()> {
     let is_of_connection = request.dialect == Dialect::Connection;
     let mut command = request.registration(&app.registry, app.commit.time().node())?;
     if is_of_connection && let Command::Register(_, instance) = &mut command {
@@ -160,12 +159,13 @@ pub(crate) fn register(app: &App, _: &Admitted, request: Request) -> Result<Comm
             instance.id = None;
         }
     }
-    Ok(updates::for_all_members(app, command))
+    api::change(app, admitted, updates::for_all_members(app, command)).await.map(drop)
 }
 
 /// Changes an instance, see [`Request::update`].
-pub(crate) fn update(app: &App, _: &Admitted, request: Request, verb: Verb) -> Result<Command> {
-    request.update(&app.registry, verb).map(|command| updates::for_all_members(app, command))
+pub(crate) async fn update(app: &App, admitted: &Admitted, request: Request, verb: Verb) -> Result<()> {
+    let command = updates::for_all_members(app, request.update(&app.registry, verb)?);
+    api::change(app, admitted, command).await.map(drop)
 }
 
 /// Fails unless an instance of any kind has the address of `key`.
@@ -175,29 +175,49 @@ pub(crate) fn require(app: &App, _: &Admitted, key: InstanceKey) -> Result<()> {
 }
 
 /// Removes an instance that belongs to no connection of the caller.
-pub(crate) fn deregister(app: &App, _: &Admitted, request: Request) -> Result<Command> {
-    request.removal(&app.registry)
+pub(crate) async fn deregister(app: &App, admitted: &Admitted, request: Request) -> Result<()> {
+    let command = request.removal(&app.registry)?;
+    api::change(app, admitted, command).await.map(drop)
 }
 
 /// Takes back all that operators have set for the instance of a connected client.
-pub(crate) fn reset_override(app: &App, _: &Admitted, key: InstanceKey) -> Command {
-    Command::ResetOverride(ephemeral_key(app, key))
+pub(crate) async fn reset_override(app: &App, admitted: &Admitted, key: InstanceKey) -> Result<()> {
+    api::change(app, admitted, Command::ResetOverride(ephemeral_key(app, key))).await.map(drop)
 }
 
 /// Returns the key of the ephemeral instance at the address of `key`.
-pub(crate) fn ephemeral_key(app: &App, key: InstanceKey) -> InstanceKey {
+pub(super) fn ephemeral_key(app: &App, key: InstanceKey) -> InstanceKey {
     meant(&app.registry, InstanceKey { ephemeral: true, ..key }, Choice::Named)
 }
 
 /// Sets the health of an instance that has no health checks. For a persistent instance this goes through Raft,
 /// because no check would tell a member that is away.
-pub(crate) fn set_health(app: &App, _: &Admitted, key: InstanceKey, healthy: bool) -> Command {
+pub(crate) async fn set_health(
+    app: &App,
+    admitted: &Admitted,
+    key: InstanceKey,
+    dialect: Dialect,
+    healthy: bool,
+) -> Result<()> {
+    if dialect == Dialect::Nacos2 {
+        require_no_checks(app, &key)?;
+    }
     let address = address_of(meant(&app.registry, key, Choice::PersistentFirst));
-    if app.has_group() && app.registry.is_unchecked(&address.instance_key(false)) {
+    let command = if app.has_group() && app.registry.is_unchecked(&address.instance_key(false)) {
         Command::Patch(address, Patch { healthy: Some(healthy), ..Patch::default() })
     } else {
         Command::SetHealth(address, healthy)
+    };
+    api::change(app, admitted, command).await.map(drop)
+}
+
+/// Gives the one refusal that Nacos 2 has for a cluster with checks and for one that doesn't exist.
+fn require_no_checks(app: &App, InstanceKey { service, cluster, .. }: &InstanceKey) -> Result<()> {
+    let settings = app.registry.find_service(service).and_then(|found| found.cluster(cluster)?.settings);
+    if settings.is_some_and(|settings| settings.checker == HealthChecker::None) {
+        return Ok(());
     }
+    Err(Error::Input(format!("health check is still working, service: {}, cluster: {cluster}", service.name)))
 }
 
 /// The instances of a service whose metadata a request changes.
@@ -208,14 +228,14 @@ pub(crate) enum Among {
     Listed(Vec<InstanceKey>),
 }
 
-/// Changes the metadata of several instances of a service.
-pub(crate) fn change_metadata(
+/// Changes the metadata of several instances of a service, and returns those that it has changed.
+pub(crate) async fn change_metadata(
     app: &App,
-    _: &Admitted,
+    admitted: &Admitted,
     (service, among): (ServiceKey, Among),
     dialect: Dialect,
     change: MetadataChange,
-) -> Command {
+) -> Result<Vec<InstanceKey>> {
     let choice = if dialect == Dialect::Nacos1 { Choice::AsIn14 { names_kind: true } } else { Choice::NamedFirst };
     let scope = match among {
         Among::Kind(ephemeral) => Scope::All(ephemeral),
@@ -228,7 +248,8 @@ pub(crate) fn change_metadata(
             Some(found) => Scope::Instances(found.view().slots.iter().map(|slot| slot.key(&service)).collect()),
         },
     };
-    Command::ChangeMetadata(service, scope, change)
+    let outcome = api::change(app, admitted, Command::ChangeMetadata(service, scope, change)).await?;
+    Ok(if let Outcome::Updated(keys) = outcome { keys } else { Vec::new() })
 }
 
 fn address_of(InstanceKey { service, cluster, ip, port, .. }: InstanceKey) -> Address {

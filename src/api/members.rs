@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::{Admitted, App};
+use crate::api::{self, Admitted, App};
 use crate::cluster::ownership::Owner;
 pub(crate) use crate::consensus::{GROUP, GroupState};
 use crate::error::Result;
@@ -52,6 +52,6 @@ pub(crate) async fn make_snapshot(app: &App, _: &Admitted) -> Result<()> {
     }
 }
 
-pub(crate) fn change_switch(_: &Admitted, change: SwitchChange) -> Command {
-    Command::Switch(change)
+pub(crate) async fn change_switch(app: &App, admitted: &Admitted, change: SwitchChange) -> Result<()> {
+    api::change(app, admitted, Command::Switch(change)).await.map(drop)
 }

@@ -11,7 +11,7 @@ use crate::model::member::Member;
 use crate::registry::{check_service_name, is_service_name, is_storable_name};
 
 /// Fails if `command` would create a service that Nacos 1.x refuses.
-pub(crate) fn check_for_1x(app: &App, command: &Command) -> Result<()> {
+pub(super) fn check_for_1x(app: &App, command: &Command) -> Result<()> {
     new_wide_name(app, command).map_or(Ok(()), check_service_name)
 }
 

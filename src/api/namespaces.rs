@@ -5,10 +5,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::{Admitted, App};
+use crate::api::{self, Admitted, App};
 use crate::error::{Error, Result};
 use crate::model::DEFAULT_NAMESPACE;
-use crate::model::command::{Command, LabelChange, LabelText};
+use crate::model::command::{Command, LabelChange, LabelText, Outcome};
 use crate::model::settings::Namespace;
 
 /// The maximum length of the ID of a namespace, in characters.
@@ -38,9 +38,19 @@ pub(crate) fn with_configurations(app: &App) -> BTreeMap<Box<str>, usize> {
     app.registry.configurations().counts().into_iter().map(|(id, count)| ((*id).into(), count)).collect()
 }
 
-/// Creates, renames or removes a label.
-pub(crate) fn change(_: &Admitted, change: LabelChange) -> Command {
-    Command::Label(change)
+/// Creates a label. Returns `false` if the namespace has one already.
+pub(crate) async fn create(app: &App, admitted: &Admitted, id: Arc<str>, label: LabelText) -> Result<bool> {
+    Ok(api::change(app, admitted, Command::Label(LabelChange::Create(id, label))).await? != Outcome::Exists)
+}
+
+/// Replaces a label, if it exists.
+pub(crate) async fn rename(app: &App, admitted: &Admitted, id: Arc<str>, label: LabelText) -> Result<()> {
+    api::change(app, admitted, Command::Label(LabelChange::Rename(id, label))).await.map(drop)
+}
+
+/// Removes a label, if it exists.
+pub(crate) async fn remove(app: &App, admitted: &Admitted, id: Arc<str>) -> Result<()> {
+    api::change(app, admitted, Command::Label(LabelChange::Remove(id))).await.map(drop)
 }
 
 /// Returns a function that counts the configurations of a namespace. An empty ID stands for the public one.

@@ -1,10 +1,13 @@
 //! The use cases of services and their clusters.
+//!
+//! Nacos reports a wrong name before unreadable settings. So the checks of names are functions of their own, which a
+//! transport can also ask while it decodes.
 
 use std::ops::Range;
 use std::sync::Arc;
 
 use super::selection::Selection;
-use super::{Admitted, App};
+use crate::api::{self, Admitted, App};
 use crate::error::{Error, Refusal, Result};
 use crate::model::command::Command;
 use crate::model::{ClusterKey, ClusterSettings, GROUP_SEPARATOR, ServiceKey, ServiceSettings, format, group_end};
@@ -15,58 +18,64 @@ use crate::wire::filter::Filter;
 /// The name that selects the services of all groups.
 const EVERY_GROUP: &str = "*";
 
-/// Creates a service. If it exists already, that is the error, also if the `settings` are invalid.
-pub(crate) fn create(app: &App, _: &Admitted, key: ServiceKey, settings: Result<ServiceSettings>) -> Result<Command> {
-    if is_sure(app, &settings) && app.registry.find_service(&key).is_some() {
-        return Err(Refusal::ServiceExists.about(&key.name));
+/// Creates a service, unless it exists already.
+pub(crate) async fn create(app: &App, admitted: &Admitted, key: ServiceKey, settings: ServiceSettings) -> Result<()> {
+    // The registry of a member may be out of date, so there the leader decides.
+    if !app.has_group() {
+        require_new(app, &key)?;
     }
-    Ok(Command::CreateService(key, settings?))
+    api::change(app, admitted, Command::CreateService(key, settings)).await.map(drop)
 }
 
-/// Replaces the settings of a service. If it doesn't exist, that is the error, also if the `settings` are invalid.
-pub(crate) fn update(app: &App, _: &Admitted, key: ServiceKey, settings: Result<ServiceSettings>) -> Result<Command> {
-    if is_sure(app, &settings) && app.registry.find_service(&key).is_none() {
-        return Err(Refusal::NoServiceToUpdate.about(&key.name));
+/// Replaces the settings of a service that exists.
+pub(crate) async fn update(app: &App, admitted: &Admitted, key: ServiceKey, settings: ServiceSettings) -> Result<()> {
+    if !app.has_group() {
+        require_known(app, &key)?;
     }
-    Ok(Command::UpdateService(key, settings?))
-}
-
-/// Whether this node may rely on its own registry to find out if a service exists.
-///
-/// In a cluster this registry may be out of date, so the Raft leader has to decide. But a request with invalid settings
-/// fails in any case. Only its error message depends on whether the service exists, and for this the registry of this
-/// node is good enough.
-fn is_sure(app: &App, settings: &Result<ServiceSettings>) -> bool {
-    settings.is_err() || app.consensus.is_none()
+    api::change(app, admitted, Command::UpdateService(key, settings)).await.map(drop)
 }
 
 /// Removes a service with the instances that it has now, except those of connected clients.
-pub(crate) fn delete(app: &App, _: &Admitted, key: ServiceKey) -> Command {
-    if app.consensus.is_some() && app.members.require_level(format::LAYERS).is_ok() {
+pub(crate) async fn delete(app: &App, admitted: &Admitted, key: ServiceKey) -> Result<()> {
+    let command = if app.has_group() && app.members.require_level(format::LAYERS).is_ok() {
         Command::DeleteServiceAsOf(key, app.commit.time().stamp())
     } else {
         Command::DeleteService(key)
-    }
+    };
+    api::change(app, admitted, command).await.map(drop)
 }
 
 /// Removes a service, unless it has instances.
-pub(crate) fn delete_if_empty(_: &Admitted, key: ServiceKey) -> Command {
-    Command::DeleteEmptyService(key)
+pub(crate) async fn delete_if_empty(app: &App, admitted: &Admitted, key: ServiceKey) -> Result<()> {
+    api::change(app, admitted, Command::DeleteEmptyService(key)).await.map(drop)
 }
 
-/// Creates a cluster in an existing service, or replaces its settings. As in Nacos, the names are checked before the
-/// `settings`.
-pub(crate) fn update_cluster(
+/// Creates a cluster in an existing service, or replaces its settings.
+pub(crate) async fn update_cluster(
     app: &App,
-    _: &Admitted,
+    admitted: &Admitted,
     key: ClusterKey,
-    settings: Result<ClusterSettings>,
-) -> Result<Command> {
+    settings: ClusterSettings,
+) -> Result<()> {
+    check_cluster_key(app, &key)?;
+    api::change(app, admitted, Command::UpdateCluster(key, settings)).await.map(drop)
+}
+
+/// Fails if this node has the service that is to be created.
+pub(crate) fn require_new(app: &App, key: &ServiceKey) -> Result<()> {
+    if app.registry.find_service(key).is_none() { Ok(()) } else { Err(Refusal::ServiceExists.about(&key.name)) }
+}
+
+/// Fails unless this node has the service that is to be updated.
+pub(crate) fn require_known(app: &App, key: &ServiceKey) -> Result<()> {
+    if app.registry.find_service(key).is_some() { Ok(()) } else { Err(Refusal::NoServiceToUpdate.about(&key.name)) }
+}
+
+/// Fails unless this node has the service, and the cluster exists or has a valid name.
+pub(crate) fn check_cluster_key(app: &App, key: &ClusterKey) -> Result<()> {
     let unknown = || Error::Refused(format!("service not found:{}", key.service.name));
-    if app.registry.find_service(&key.service).ok_or_else(unknown)?.cluster(&key.name).is_none() {
-        check_cluster_name(&key.name)?;
-    }
-    Ok(Command::UpdateCluster(key, settings?))
+    let service = app.registry.find_service(&key.service).ok_or_else(unknown)?;
+    if service.cluster(&key.name).is_some() { Ok(()) } else { check_cluster_name(&key.name) }
 }
 
 /// Returns a service with its instances, if it exists. `name` has the form `group@@name`.

@@ -21,7 +21,11 @@ use super::survey::MAX_SURVEYS;
 use super::survey::clients::Connections;
 use crate::config::{AddedSettings, Config, JournalSettings, NamedBy, Parsed, StoreSettings, V1Like};
 use crate::journal::Journal;
-use crate::net::work_queue::WorkQueue;
+use crate::net::work_queue::{WorkQueue, spare_threads};
+
+/// How many slow requests may wait for a thread, for example searches. Each client address has at most one of them in
+/// the queue.
+pub(crate) const SLOW_ANSWERS_WAITING: usize = 64;
 
 /// The settings and the state that the use cases of a node share.
 pub(crate) struct NodeState {
@@ -48,6 +52,8 @@ pub(crate) struct NodeState {
     pub(super) lookout: OnceLock<Arc<Lookout>>,
     pub(super) rounds: Arc<Rounds>,
     pub(super) searches_of_watches: WorkQueue,
+    /// Does the slow work of requests, such as an export or the hashing of a new password.
+    pub(crate) slow_answers: WorkQueue,
     /// This stays empty in an `App` that another program has built.
     pub(super) journal: OnceLock<Journal>,
     pub(crate) journal_settings: JournalSettings,
@@ -84,6 +90,11 @@ impl NodeState {
             lookout: OnceLock::new(),
             rounds: Arc::default(),
             searches_of_watches: super::watches::queue(),
+            slow_answers: WorkQueue::new(
+                spare_threads(),
+                SLOW_ANSWERS_WAITING,
+                "too many slow requests at once, try again later",
+            ),
             journal: OnceLock::new(),
             journal_settings: added.map(|added| added.journal.clone()).unwrap_or_default(),
             incidents: Incidents::default(),

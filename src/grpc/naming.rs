@@ -11,7 +11,7 @@ use super::requests::{Call, Refusal};
 use crate::api::instances::connected::{Done, Link};
 use crate::api::instances::lists::{self, ListForm};
 use crate::api::instances::{self, Dialect, Request};
-use crate::api::{self, services};
+use crate::api::services;
 use crate::error::{Error, Result};
 use crate::model::command::Patch;
 use crate::model::{InstanceKey, ServiceKey};
@@ -52,12 +52,11 @@ impl Grpc {
     pub(super) async fn register_persistent(&self, mut call: Call<'_>) -> Result<Payload, Refusal> {
         let record = call.request.instance.take().ok_or_else(no_instance)?;
         let request = request_of(&call, service_of(&call)?, record, false);
-        let command = match &*call.request.action {
-            "registerInstance" => instances::register(&self.app, &call.admitted, request)?,
-            "deregisterInstance" => instances::deregister(&self.app, &call.admitted, request)?,
+        match &*call.request.action {
+            "registerInstance" => instances::register(&self.app, &call.admitted, request).await?,
+            "deregisterInstance" => instances::deregister(&self.app, &call.admitted, request).await?,
             action => return Err(unsupported(action).into()),
-        };
-        api::change(&self.app, &call.admitted, command, None).await?;
+        }
         Ok(instance_answer(&call))
     }
 

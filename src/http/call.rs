@@ -14,7 +14,9 @@ use hyper::header::{HeaderMap, HeaderName, USER_AGENT};
 use super::auth;
 use super::like_2;
 use super::params::Params;
-use super::reply::{Failure, Reply};
+#[doc(hidden)]
+pub use super::released::Then;
+use super::reply::Reply;
 use super::routes::{Heartbeats, Route};
 use crate::api::accounts;
 use crate::api::admit::{Admitted, Credentials};
@@ -24,7 +26,6 @@ use crate::api::services::{self, Service};
 #[doc(hidden)]
 pub use crate::api::{App, services::check_format};
 use crate::error::{Error, Result};
-use crate::model::command::Command;
 use crate::model::settings::Switches;
 use crate::model::{DEFAULT_CLUSTER, DEFAULT_GROUP, DEFAULT_NAMESPACE, GROUP_SEPARATOR, ServiceKey, group_end, joined};
 use crate::wire::agent::Agent;
@@ -87,8 +88,10 @@ impl Caller {
 pub enum Step {
     /// Send this answer to the client.
     Answer(Reply),
-    /// Carry out the command, then send the answer that [`Then`] describes.
-    Write(Command, Then),
+    /// Carry out the command, then send the answer that [`Then`] describes. This is for programs with handlers and a
+    /// router of their own. The handlers here return [`Step::Wait`] for a change.
+    #[doc(hidden)]
+    Write(crate::model::command::Command, Then),
     /// Run this slow closure on a worker thread. The closure returns another step, which the router carries out next.
     Blocking(Work),
     /// Run this closure on a worker thread. It builds a page of the web console.
@@ -108,28 +111,10 @@ pub enum Step {
 /// A slow closure that must not run on the threads of the async runtime. It returns what the router has to do next.
 pub type Work = Box<dyn FnOnce() -> Result<Step> + Send>;
 
-/// The answer that is sent after a command has been carried out.
-pub enum Then {
-    /// Send this fixed answer.
-    Answer(Reply),
-    /// Send the list of the instances that the command has changed.
-    Updated,
-    /// Answer `true` if the command has created something, and `false` if that existed already.
-    Made,
-    /// Answer `ok` in the form of Nacos 2.x. If the command is refused for a reason without a code of its own,
-    /// answer with this failure.
-    Confirm(Failure),
-}
-
 /// A function that handles the requests of one route.
 pub type Handler = fn(&Call<'_>) -> Result<Step>;
 
 impl Step {
-    /// Makes the router carry out `command` and then answer `ok`.
-    pub fn write(command: Command) -> Result<Step> {
-        Ok(Step::Write(command, Then::Answer(Reply::ok())))
-    }
-
     /// Makes the router answer with this JSON text.
     pub fn json(body: impl Into<Bytes>) -> Result<Step> {
         Ok(Step::Answer(Reply::json(body)))

@@ -92,12 +92,7 @@ fn rule<'c>(call: &'c Call<'_>) -> Result<Option<Rule<'c>>> {
 
 pub(super) fn publisher(call: &Call<'_>) -> Result<Publisher> {
     let named_user = call.params.given("src_user").or(call.params.given("srcUser")).map(str::to_owned);
-    Ok(Publisher {
-        admitted: call.admitted()?.into_owned().at(call.peer),
-        peer: call.peer,
-        address: address(call),
-        named_user,
-    })
+    Ok(Publisher { admitted: call.author()?, peer: call.peer, address: address(call), named_user })
 }
 
 fn condition(call: &Call<'_>) -> Condition {

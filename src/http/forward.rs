@@ -1,17 +1,7 @@
-//! Forwards a client's request to the owner, the node that is responsible for the service, and returns the owner's
-//! answer to the client (`spec/distro.md` 5).
+//! Translates forwarded requests and their answers to HTTP and back (`spec/distro.md` 5).
 //!
-//! ```text
-//!  client -> this node: gives the request a stamp -> owner: applies the request, unless it knows a later change
-//!  client <- this node: stores the resulting fact <- owner: sends its answer and the resulting fact
-//! ```
-//!
-//! A *stamp* is the time of a change: of two changes, the one with the later stamp wins. A *fact* is the resulting
-//! state of an instance with its stamp. This node stores the fact before it answers, so that the client finds its own
-//! change here.
-//!
-//! If the owner can't be reached or can't store anything, this node applies the request itself, with the same stamp.
-//! The owner may still apply it later. That changes nothing, because both changes have the same stamp.
+//! [`forwarding`] decides which member handles a request, and takes it there. A Nacos node gets the client's request as
+//! it is. Between nacre nodes, further headers carry the stamp and the caller, and the answer ends with the new facts.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -25,23 +15,18 @@ use hyper::header::{
     PROXY_AUTHENTICATE, PROXY_AUTHORIZATION, TE, TRAILER, TRANSFER_ENCODING, UPGRADE,
 };
 
-use super::call::{CLIENT_AGENT, Call};
+use super::call::{CLIENT_AGENT, Call, RequestedService};
+use super::ns::instance;
 use super::params::BodyParams;
 use super::proxied;
 use super::reply::Reply;
-use super::routes::{Executor, FindService};
-use crate::api::{App, age};
-use crate::cluster::message::Failure;
-use crate::cluster::ownership::Owner;
-use crate::cluster::peer::query::Query;
-use crate::cluster::peer::{Bounds, Incoming, Outgoing, REQUEST_SOURCE};
-use crate::cluster::{Cluster, encoding};
-use crate::consensus::Consensus;
+use super::routes::Executor;
+use crate::api::Admitted;
+use crate::api::forwarding::{
+    self, Bounds, Destination, Incoming, Marks, Outgoing, Purpose, Query, REQUEST_SOURCE, Receipt, Request, Sender,
+};
 use crate::model::clock::LATEST_US;
-use crate::model::command::Facts;
 use crate::model::fact::Stamp;
-use crate::model::member::State;
-use crate::model::{InstanceKey, ServiceKey};
 
 /// Limits for a forwarded request: the time to connect, the total time, and the size of the answer. Nacos uses the same
 /// times. Most answers are short, but the answer to a change of many instances lists all of them.
@@ -66,9 +51,6 @@ const STAMP: HeaderName = HeaderName::from_static("nacre-stamp");
 /// the new state of the instances that the request has changed. The header gives the length of the second part in
 /// bytes.
 const FACTS: HeaderName = HeaderName::from_static("nacre-facts");
-/// A node that sends or receives a forwarded request may first have to apply more entries of the Raft log. It waits for
-/// that at most this long, and then goes on with the request anyway.
-const SETTLE: Duration = Duration::from_millis(600);
 /// Parameters that describe how the other parameters are encoded. This node always encodes a forwarded request as
 /// UTF-8, so it replaces these two.
 const READING: [&str; 2] = ["encoding", "nofix"];
@@ -105,82 +87,64 @@ const NOT_OF_REQUEST: [HeaderName; 18] = [
     STAMP,
 ];
 
-/// Says which node handles a request.
-enum Destination {
-    /// This node handles the request.
-    Here,
-    /// Another node owns the service, and handles the request.
-    Owner,
-    /// The request is refused with this answer.
-    Refused(Reply),
-}
-
-/// Forwards `call` to the owner of the service, which is the node that is responsible for it, and returns the owner's
-/// answer. Returns `None` if this node has to handle the request itself. Also stores in `origin` when and through which
-/// node the request came into the cluster.
-pub(super) async fn ask_owner(call: &Call<'_>, origin: &mut Origin) -> Option<Reply> {
-    let cluster = call.app.cluster.as_ref()?;
-    if super::ns::instance::may_be_update(call)
+/// Returns the answer of the member that owns the service, or `None` if this node has to handle the request itself.
+/// `admitted` learns when and through which node the request came into the cluster.
+pub(super) async fn ask_owner(call: &Call<'_>, admitted: &mut Admitted) -> Option<Reply> {
+    if instance::may_be_update(call)
         && !is_from_nacre_node(call)
-        && let Ok(key) = super::ns::instance::ephemeral_key(call)
+        && let Ok(key) = instance::named_key(call)
     {
-        Box::pin(cluster.refresh(key)).await;
+        Box::pin(forwarding::refresh(call.app, admitted, key)).await;
     }
     let find_service = match call.route.executor {
         Executor::Any => return None,
         Executor::Owner(find_service) | Executor::OwnerIfEphemeral(find_service) => find_service,
     };
-    *origin = Origin::of(call, cluster, find_service);
-    if let Some((group, index)) = origin.forwarded.as_ref().and_then(|forwarded| forwarded.lacks(call.app)) {
-        if !group.has_caught_up() {
-            // The sender has the later data, and handles the request sooner than this node could get them.
-            return Some(Reply::misdirected(call.peer, call.path));
-        }
-        Box::pin(group.wait_for(index, SETTLE)).await;
-    }
-    match destination(call, cluster, find_service) {
-        Destination::Here => None,
-        Destination::Refused(reply) => Some(reply),
-        Destination::Owner => {
-            let stamp = origin.stamp.unwrap_or_else(|| call.app.commit.time().stamp());
-            Box::pin(forward(call, cluster, find_service, stamp)).await
-        }
-    }
-}
-
-/// Decides which node handles `call`. A request is forwarded at most once: if another member has forwarded it to this
-/// node, this node handles it. That is true even if this node believes that a third member is the owner, because the
-/// members may disagree for a moment.
-fn destination(call: &Call<'_>, cluster: &Cluster, find_service: FindService) -> Destination {
-    if !call.switches.distro_enabled {
-        return Destination::Here;
-    }
     // If the service name is missing or invalid, the handler on this node answers with the right error.
-    let Ok(service) = find_service(call) else { return Destination::Here };
-    if cluster.obstacle().is_some() && is_from_nacre_node(call) {
-        // This node has not loaded its data yet, so it refuses the forwarded request. The node that has forwarded the
-        // request then handles it. If this node handled a heartbeat now, it would register the instance again and lose
-        // the changes that an operator has made to it.
-        return Destination::Refused(Reply::misdirected(call.peer, call.path));
-    }
-    if cluster.members().ownership().is_owner(&service.name) || is_decided_by_group(call) || is_about_connected(call) {
-        return Destination::Here;
-    }
-    if !call.agent_text().contains(SERVER) {
-        return Destination::Owner;
-    }
-    let source = call.headers.get(REQUEST_SOURCE).and_then(|source| source.to_str().ok());
-    if source.is_some_and(|source| cluster.members().state(source).is_some()) {
-        Destination::Here
-    } else {
-        Destination::Refused(Reply::misdirected(call.peer, call.path))
+    let service = find_service(call).ok()?;
+    let request = described(call, &service);
+    match forwarding::destination(call.app, admitted, call.switches, &request, || instance::named_key(call).ok()).await
+    {
+        Destination::Here => None,
+        Destination::Sender => Some(Reply::misdirected(call.peer, call.path)),
+        Destination::Owner => {
+            if call.is_beat() {
+                instance::hear(call, find_service);
+            }
+            let (encode, decode) = (|marks| outgoing(call, marks), |answer, is_nacre| decoded(call, answer, is_nacre));
+            Box::pin(forwarding::forward(call.app, admitted, &request, encode, decode)).await
+        }
     }
 }
 
-/// Whether `call` changes the instance of a connected client. The owner may not know this instance yet, because such
-/// clients register through any node.
-fn is_about_connected(call: &Call<'_>) -> bool {
-    !call.is_beat() && super::ns::instance::ephemeral_key(call).is_ok_and(|key| call.app.registry.is_connected(&key))
+/// Reads what the destination of `call` depends on.
+fn described<'a>(call: &'a Call<'_>, service: &'a RequestedService<'_>) -> Request<'a> {
+    let kind_matters = matches!(call.route.executor, Executor::OwnerIfEphemeral(_));
+    let purpose = if call.is_beat() {
+        Purpose::Beat
+    } else if kind_matters && *call.method == Method::POST && !instance::may_be_update(call) {
+        Purpose::Registration
+    } else {
+        Purpose::Change
+    };
+    // An update of Nacos 2 finds its instance whatever kind it names.
+    let finds_any_kind = *call.method == Method::PUT && call.is_like_2();
+    Request {
+        namespace: service.namespace,
+        service: &service.name,
+        purpose,
+        is_persistent: kind_matters && !finds_any_kind && !instance::is_ephemeral(call),
+        sender: call.agent_text().contains(SERVER).then(|| sender(call)),
+    }
+}
+
+fn sender<'a>(call: &'a Call<'_>) -> Sender<'a> {
+    let (headers, is_nacre) = (call.headers, is_from_nacre_node(call));
+    let marks = (is_nacre && call.app.auth.is_peer(call.app, headers, call.peer)).then(|| Marks {
+        stamp: headers.get(STAMP).and_then(|stamp| parse_stamp(stamp.to_str().ok()?)),
+        applied_index: applied_index(headers),
+    });
+    Sender { address: headers.get(REQUEST_SOURCE).and_then(|source| source.to_str().ok()), is_nacre, marks }
 }
 
 /// Whether `call` was forwarded by a nacre node. This only looks at headers, which a client could forge.
@@ -188,77 +152,18 @@ fn is_from_nacre_node(call: &Call<'_>) -> bool {
     call.headers.contains_key(CLIENT_AGENT) && call.agent_text().contains(SERVER)
 }
 
-/// Whether `call` changes a persistent instance in a cluster. Such changes go through the Raft log, and any node can
-/// send them there. So this node doesn't forward the request to the owner of the service.
-fn is_decided_by_group(call: &Call<'_>) -> bool {
-    call.app.consensus.is_some()
-        && matches!(call.route.executor, Executor::OwnerIfEphemeral(_))
-        && !super::ns::instance::is_ephemeral(call)
-        // An update of Nacos 2 finds its instance whatever kind it names.
-        && !(*call.method == Method::PUT && call.is_like_2())
-}
-
-/// Forwards `call` to the node that is responsible for the service (its owner) and returns the owner's answer. `stamp`
-/// is the time at which the request came into the cluster. Returns `None` if this node has to handle the request
-/// itself.
-async fn forward(call: &Call<'_>, cluster: &Cluster, find_service: FindService, stamp: Stamp) -> Option<Reply> {
-    let name = find_service(call).ok()?.name;
-    if call.is_beat() {
-        // The heartbeat is forwarded to the node that is responsible for the service. But this node records it as well.
-        // So it knows that the client is alive, even if the other node fails.
-        super::ns::instance::hear(call, find_service);
+/// Returns the owner's answer for the client, and the receipt of a nacre node. Returns `None` if the owner has not
+/// handled the request.
+fn decoded(call: &Call<'_>, answer: Incoming, is_nacre: bool) -> Option<(Reply, Option<Receipt>)> {
+    if was_not_handled(&answer) || (is_nacre && is_unknown(call, &answer)) {
+        return None;
     }
-    let (members, peers) = (cluster.members(), cluster.peers());
-    // If the owner refuses the connection, this node marks it as DOWN, and another member becomes the owner. The next
-    // round of this loop then tries the new owner.
-    for _ in 0..members.ownership().healthy().len() {
-        // The owner can't tell that a request has waited here through a pause.
-        if age::is_old(call.app, &*call.admitted().ok()?) {
-            return None;
-        }
-        let view = members.ownership();
-        let Owner::Peer(owner) = view.owner(&name) else { return None };
-        if members.state(owner) == Some(State::Suspicious) || peers.links.is_to_avoid(owner) {
-            return None;
-        }
-        let permit = peers.forward_permit(owner)?;
-        let heard = members.heard(owner);
-        let is_nacre = members.is_nacre(owner);
-        let outgoing = outgoing(call, is_nacre.then_some(stamp))?;
-        let group = call.app.consensus.as_ref().filter(|_| depends_on_log(call));
-        match peers.forward(permit, outgoing).await {
-            Ok(answer) if was_not_handled(&answer) => return None,
-            Ok(answer) if is_nacre && is_unknown(call, &answer) => return None,
-            Ok(answer) if is_nacre => {
-                if let (Some(group), Some(index)) = (group, applied_index(&answer.headers)) {
-                    group.wait_for(index, SETTLE).await;
-                }
-                let content_type = answer.headers.get(CONTENT_TYPE);
-                let (body, facts) = split(&answer);
-                if let Ok(facts) = encoding::decode::<Facts>(call.app.commit.time(), &facts) {
-                    // The node that has handled the request has already stored the change, so the client gets that
-                    // node's answer in any case. An error here only means that this node has not stored the change yet.
-                    let _ = cluster.merge(facts).await;
-                }
-                return Some(Reply::of_owner(answer.status, content_type, body));
-            }
-            Ok(answer) => return Some(Reply::forwarded(answer.status, answer.body)),
-            Err(failure) => {
-                let refused = failure == Failure::Refused;
-                let now_ms = call.app.clock.now_ms();
-                if refused {
-                    members.note_refusal(owner, heard, now_ms);
-                } else {
-                    members.note_failure(owner, now_ms);
-                }
-                tracing::debug!(to = &**owner, path = call.path, %failure, "could not forward a request to the owner of its service");
-                if !refused {
-                    return None;
-                }
-            }
-        }
+    if !is_nacre {
+        return Some((Reply::forwarded(answer.status, answer.body), None));
     }
-    None
+    let (body, facts) = split(&answer);
+    let reply = Reply::of_owner(answer.status, answer.headers.get(CONTENT_TYPE), body);
+    Some((reply, Some(Receipt { facts, applied_index: applied_index(&answer.headers) })))
 }
 
 /// Whether `answer` says that the owner of the service doesn't know the instance that has sent a heartbeat. The owner
@@ -286,95 +191,18 @@ fn was_not_handled(answer: &Incoming) -> bool {
     answer.is_too_large() || answer.is_not_there() || (answer.is_bad_request() && contains(answer, MISDIRECTED))
 }
 
-/// Whether both nodes must have applied the same entries of the Raft log for a forwarded request. A heartbeat never
-/// waits for that. Neither does the registration of an ephemeral instance, once deletions spare younger instances.
-fn depends_on_log(call: &Call<'_>) -> bool {
-    let registers = || {
-        *call.method == Method::POST
-            && matches!(call.route.executor, Executor::OwnerIfEphemeral(_))
-            && !super::ns::instance::may_be_update(call)
-    };
-    !(call.is_beat() || (registers() && call.app.registry.has_layers()))
-}
-
 /// Returns the index of the last Raft log entry that the sender of these headers has applied, or `None` if the headers
 /// don't contain it.
 fn applied_index(headers: &HeaderMap) -> Option<u64> {
     headers.get(APPLIED_INDEX)?.to_str().ok()?.parse().ok()
 }
 
-/// Returns the header that tells another node how far this node has applied the Raft log. The other node waits until it
-/// has applied the log as far. So a client that changes something through one node finds the change on every node.
-fn applied_index_header(app: &App) -> Option<(HeaderName, HeaderValue)> {
-    let index = app.consensus.as_ref()?.applied_index()?;
-    Some((APPLIED_INDEX, index.into()))
-}
-
-/// When a request came into the cluster, and through which node. Both fields are `None` for routes whose requests are
-/// never forwarded, and on a node without a cluster.
-#[derive(Default)]
-pub(super) struct Origin {
-    /// The time at which the client's request arrived at this node, or at the node that has forwarded it to this one.
-    /// Of two conflicting changes, the one with the later time wins.
-    pub(super) stamp: Option<Stamp>,
-    /// The data that another nacre node has added to the request when it forwarded the request to this node. `None` if
-    /// no nacre node has forwarded the request.
-    pub(super) forwarded: Option<Forwarded>,
-}
-
-impl Origin {
-    fn of(call: &Call<'_>, cluster: &Cluster, find_service: FindService) -> Self {
-        let time = call.app.commit.time();
-        let forwarded = Forwarded::of(call, cluster, find_service);
-        let given = forwarded.as_ref().and_then(|forwarded| forwarded.stamp);
-        given.iter().for_each(|stamp| time.see(stamp.time_us));
-        Self { stamp: Some(given.unwrap_or_else(|| time.stamp())), forwarded }
-    }
-}
-
-/// The data that a nacre node adds to a request when it forwards the request to another node.
-pub(super) struct Forwarded {
-    service: ServiceKey,
-    /// The time at which the forwarding node received the request from the client. Of two conflicting changes, the one
-    /// with the later time wins.
-    stamp: Option<Stamp>,
-    /// The index of the last Raft log entry that the forwarding node has applied. The client may have seen the effect
-    /// of this entry on that node, so this node has to apply the entry before it answers.
-    applied_index: Option<u64>,
-}
-
-impl Forwarded {
-    fn of(call: &Call<'_>, cluster: &Cluster, find_service: FindService) -> Option<Self> {
-        if !is_from_nacre_node(call) {
-            return None;
-        }
-        let from = call.headers.get(REQUEST_SOURCE)?.to_str().ok()?;
-        let is_member = cluster.members().is_nacre(from) && call.app.auth.is_peer(call.app, call.headers, call.peer);
-        let service = find_service(call).ok().filter(|_| is_member)?.key();
-        let stamp = call.headers.get(STAMP).and_then(|stamp| parse_stamp(stamp.to_str().ok()?));
-        let applied_index = applied_index(call.headers).filter(|_| depends_on_log(call));
-        Some(Self { service, stamp, applied_index })
-    }
-
-    /// Returns the Raft group and the index of the log entry that this node still has to apply before it handles the
-    /// request. Returns `None` if this node has already applied that entry.
-    fn lacks<'a>(&self, app: &'a App) -> Option<(&'a Consensus, u64)> {
-        let (Some(group), Some(index)) = (&app.consensus, self.applied_index) else { return None };
-        group.applied_index().is_none_or(|at| at < index).then_some((group, index))
-    }
-
-    /// Appends to `reply` the new state of all instances that the request has changed. The node that has forwarded the
-    /// request stores this state before it answers the client.
-    pub(super) fn add_facts(&self, app: &App, instances: &[InstanceKey], reply: Reply) -> Reply {
-        let facts = app.cluster.as_ref().map(|cluster| cluster.facts(&self.service, instances)).unwrap_or_default();
-        // The new state of the changed instances is appended to the answer for the node that has forwarded the request.
-        // If encoding this state fails, that node gets the changes a little later by replication.
-        let encoded = encoding::encode(app.commit.time(), &facts).unwrap_or_default();
-        let reply = reply.followed_by(&encoded).with_header((FACTS, encoded.len().into()));
-        match applied_index_header(app) {
-            Some(header) => reply.with_header(header),
-            None => reply,
-        }
+/// Appends the receipt to the answer to a forwarded request.
+pub(super) fn with_receipt(reply: Reply, Receipt { facts, applied_index }: Receipt) -> Reply {
+    let reply = reply.followed_by(&facts).with_header((FACTS, facts.len().into()));
+    match applied_index {
+        Some(index) => reply.with_header((APPLIED_INDEX, index.into())),
+        None => reply,
     }
 }
 
@@ -391,17 +219,16 @@ fn parse_stamp(text: &str) -> Option<Stamp> {
     (stamp.time_us <= LATEST_US).then_some(stamp)
 }
 
-/// Builds the request that is sent to the owner of the service. `stamp` is the time at which the request came into the
-/// cluster. It is `None` if the owner is a Nacos node, which can't use it. Returns `None` when the request is too large
-/// to be forwarded.
-fn outgoing(call: &Call<'_>, stamp: Option<Stamp>) -> Option<Outgoing> {
+/// Builds the request that is sent to the owner of the service. There are no `marks` if that is a Nacos node. Returns
+/// `None` when the request is too large to be forwarded.
+fn outgoing(call: &Call<'_>, marks: Option<Marks>) -> Option<Outgoing> {
     let in_body = BodyParams::of(call.method, call.headers.get(CONTENT_TYPE)) != BodyParams::None;
     let bytes = call.params.iter().map(|(name, value)| name.len() + 2 * value.len() + 2).sum::<usize>();
     let query = with_params(call, Query::of(&[call.path], bytes + 32));
     let mut headers = headers_of(call);
-    let is_nacre = stamp.is_some();
-    if let Some(Stamp { time_us, node }) = stamp {
-        headers.extend(applied_index_header(call.app));
+    let is_nacre = marks.is_some();
+    if let Some(Marks { stamp: Some(Stamp { time_us, node }), applied_index }) = marks {
+        headers.extend(applied_index.map(|index| (APPLIED_INDEX, HeaderValue::from(index))));
         headers.insert(STAMP, HeaderValue::from_str(&format!("{time_us}.{node}")).unwrap_or(NO_AGENT));
         if !call.is_beat() || call.params.given("beat").is_some() {
             let user = call.caller.user().map(|user| STANDARD.encode(user.as_bytes()));

@@ -97,7 +97,7 @@ pub(super) fn instances(call: &Call<'_>) -> Result<Step> {
 
 /// Handles `DELETE /v1/journal/outage`.
 pub(super) fn dismiss(call: &Call<'_>) -> Result<Step> {
-    incidents::dismiss(call.app, &call.admitted()?.into_owned().at(call.peer), &call.service()?.key())?;
+    incidents::dismiss(call.app, &call.author()?, &call.service()?.key())?;
     Ok(Step::Answer(Reply::ok()))
 }
 

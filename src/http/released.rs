@@ -1,11 +1,35 @@
-//! Keeps the released methods of this module that take a part of the registry. Handlers ask `api` instead.
+//! Keeps the released items of this module that deal with commands or the registry. Handlers ask `api` instead.
 
 use std::sync::Arc;
 
-use super::call::RequestedService;
+use super::call::{RequestedService, Step};
 use super::params::Params;
+use super::reply::{Failure, Reply};
 use crate::auth::access::{Access, Refusal};
+use crate::error::Result;
+use crate::model::command::Command;
 use crate::registry::{Registry, Service, Settings};
+
+/// The answer that is sent after a command has been carried out.
+pub enum Then {
+    /// Send this fixed answer.
+    Answer(Reply),
+    /// Send the list of the instances that the command has changed.
+    Updated,
+    /// Answer `true` if the command has created something, and `false` if that existed already.
+    Made,
+    /// Answer `ok` in the form of Nacos 2.x. If the command is refused for a reason without a code of its own,
+    /// answer with this failure.
+    Confirm(Failure),
+}
+
+impl Step {
+    /// Returns the step that carries out `command` and then answers `ok`.
+    #[doc(hidden)]
+    pub fn write(command: Command) -> Result<Step> {
+        Ok(Step::Write(command, Then::Answer(Reply::ok())))
+    }
+}
 
 impl RequestedService<'_> {
     /// Looks the service up in the registry. Returns `None` if it doesn't exist.

@@ -3,7 +3,7 @@
 //! ```text
 //!  request -> find its route -> may requests be served now? -> read the body -> parameters -> login and rights
 //!          -> the owner of the service, if that is another node
-//!          -> or the handler -> a step to take: answer, write a command, wait ... -> response
+//!          -> or the handler -> a step to take: answer, wait for a use case ... -> response
 //! ```
 //!
 //! Heartbeats and requests for instance lists never have to wait. They are answered when the future of the request is
@@ -25,8 +25,7 @@ use hyper::{Method, Request, Response};
 use super::answered::Answered;
 use super::auth::peer;
 use super::body;
-use super::call::{Call, Caller, Step, Then};
-use super::forward::{self, Origin};
+use super::call::{Call, Caller, Step};
 use super::hold::Holds;
 use super::long_line::LongQuery;
 use super::params::{Params, UNCOUNTED_BYTES};
@@ -34,30 +33,25 @@ use super::path::{self, Path};
 use super::reply::{Failure, Reply};
 use super::routes::{self, Route, left_out};
 use super::sources::Sources;
-use super::{auth, availability, cors, discovery, like_2};
+use super::{auth, availability, cors, discovery, forward, like_2};
 use crate::api::admit::{Admitted, FORBIDDEN, needed_right};
 use crate::api::answered::Counter;
 use crate::api::current::Standing;
+use crate::api::state::SLOW_ANSWERS_WAITING;
 use crate::api::{self, App};
 use crate::auth::access::{Access, PEER};
 #[doc(hidden)]
 pub use crate::console::routes::traffic;
 use crate::error::{Error, Result};
-use crate::model::InstanceKey;
-use crate::model::command::Outcome;
 use crate::model::settings::Switches;
 use crate::net::conn::Conn;
 use crate::net::work_queue::{WorkQueue, spare_threads};
-use crate::wire::statuses;
 
 /// How many large messages of other members may wait for a thread that decodes or encodes them.
 const BULK_WAITING: usize = 16;
 /// How many pages of the web console may wait for a thread that builds them. Each client address has at most one page
 /// in the queue.
 const PAGES_WAITING: usize = 256;
-/// How many slow requests to the API may wait for a thread, for example searches. Each client address
-/// has at most one of them in the queue.
-const SLOW_ANSWERS_WAITING: usize = 64;
 
 /// The Java client repeats a refused long poll without any pause, so such a refusal waits for this long.
 const REFUSAL_PAUSE: Duration = Duration::from_millis(600);
@@ -76,8 +70,6 @@ pub struct Router {
     bulk: WorkQueue,
     /// Builds the pages of the web console.
     pages: WorkQueue,
-    /// Builds slow answers of the API, such as exports.
-    slow_answers: WorkQueue,
     /// Collects the metrics.
     metrics: WorkQueue,
 }
@@ -92,18 +84,8 @@ impl Router {
         let queue = |max_waiting, refusal| WorkQueue::new(spare_threads(), max_waiting, refusal);
         let bulk = queue(BULK_WAITING, "too many members at once, try again later");
         let pages = queue(PAGES_WAITING, "too many pages at once, try again later");
-        let slow_answers = queue(SLOW_ANSWERS_WAITING, "too many slow requests at once, try again later");
         let metrics = queue(SLOW_ANSWERS_WAITING, "too many requests for metrics at once, try again later");
-        Self {
-            app,
-            paths,
-            holds: Holds::of(max_connections),
-            sources: Sources::default(),
-            bulk,
-            pages,
-            slow_answers,
-            metrics,
-        }
+        Self { app, paths, holds: Holds::of(max_connections), sources: Sources::default(), bulk, pages, metrics }
     }
 
     /// Answers one request.
@@ -218,17 +200,14 @@ impl Router {
                 Err(error) => return Reply::unread(&error),
             }
         };
-        let (mut origin, mut admitted) = (Origin::default(), None);
-        let step = self.call_handler(route, (head, began), &body, conn, switches, (&mut origin, &mut admitted)).await;
+        let mut admitted = None;
+        let step = self.call_handler(route, (head, began), &body, conn, switches, &mut admitted).await;
         // Writing to the store can take a while. The body is no longer needed for that, so its memory is freed now.
         drop(body);
+        let is_forwarded = admitted.as_ref().is_some_and(|pass| pass.forwarded().is_some());
         match step {
-            Ok(Step::Answer(reply))
-                if origin.forwarded.is_none() && !route.is_long_poll && !is_stale(route, &admitted) =>
-            {
-                reply
-            }
-            step => Box::pin(self.finish(step, conn, admitted, origin, route, head)).await,
+            Ok(Step::Answer(reply)) if !is_forwarded && !route.is_long_poll && !is_stale(route, &admitted) => reply,
+            step => Box::pin(self.finish(step, conn, admitted, route, head)).await,
         }
     }
 
@@ -247,7 +226,7 @@ impl Router {
         body: &Bytes,
         conn: &Conn,
         switches: &Switches,
-        (origin, admitted): (&mut Origin, &mut Option<Admitted>),
+        admitted: &mut Option<Admitted>,
     ) -> Result<Step> {
         let Parts { method, headers, uri, .. } = head;
         let query = uri.query().or_else(|| head.extensions.get().map(|LongQuery(query)| &**query));
@@ -268,19 +247,24 @@ impl Router {
                 decision.map(|pass| if is_exempt { pass.with_standing(Standing::Current) } else { pass })
             }
         };
-        match (decision, route.refusal_page) {
-            (Ok(pass), _) => call.caller = Caller::Admitted(admitted.insert(pass.since(began)).clone()),
+        let admitted = match (decision, route.refusal_page) {
+            (Ok(pass), _) => admitted.insert(pass.since(began)),
             (Err(refusal), Some(page)) => return page(&call, refusal),
             (Err(refusal), None) => return Ok(Step::Answer(refusal)),
-        }
-        if route.reads_agreed() && admitted.as_ref().is_some_and(|pass| pass.standing() == Standing::Behind) {
+        };
+        call.caller = Caller::Admitted(admitted.clone());
+        if route.reads_agreed() && admitted.standing() == Standing::Behind {
             return Err(Standing::Behind.refusal());
         }
         if let Some(reply) = availability::send_away(&call) {
             return Ok(Step::Answer(reply));
         }
-        if let Some(reply) = forward::ask_owner(&call, origin).await {
-            return Ok(Step::Answer(reply));
+        if app.is_member() {
+            if let Some(reply) = forward::ask_owner(&call, admitted).await {
+                return Ok(Step::Answer(reply));
+            }
+            // The use case needs the stamp that the request has just got.
+            call.caller = Caller::Admitted(admitted.clone());
         }
         if route.is_agreed && route.method != Method::GET { change_agreed(&call) } else { call.handle() }
     }
@@ -293,17 +277,15 @@ impl Router {
         step: Result<Step>,
         conn: &Conn,
         admitted: Option<Admitted>,
-        origin: Origin,
         route: &Route,
         head: &Parts,
     ) -> Reply {
-        let mut changed = Vec::new();
-        let is_stale = is_stale(route, &admitted);
-        let mut result = self.take_steps(step, conn, admitted, &origin, (route, head), &mut changed).await;
-        if is_stale {
+        let forwarded = admitted.as_ref().and_then(Admitted::forwarded);
+        let mut result = self.take_steps(step, conn, route).await;
+        if is_stale(route, &admitted) {
             result = availability::mark_stale(route, result);
         }
-        let reply = match (result, &origin.forwarded) {
+        let reply = match (result, forwarded) {
             (Ok(reply), _) => reply,
             // The node that has forwarded the request then handles it, with the same stamp.
             (Err(Error::Storage(_) | Error::Limit(_) | Error::Unavailable(_)), Some(_)) => {
@@ -323,27 +305,19 @@ impl Router {
         if route.is_long_poll && reply.is_client_error() {
             tokio::time::sleep(REFUSAL_PAUSE).await;
         }
-        match origin.forwarded {
-            Some(forwarded) => forwarded.add_facts(&self.app, &changed, reply),
+        match forwarded {
+            Some(forwarded) => forward::with_receipt(reply, forwarded.receipt(&self.app)),
             None => reply,
         }
     }
 
-    /// Does what the handler of a request has asked for, such as storing a change, until there is an answer for the
-    /// client. For a forwarded request, `changed` gets the keys of all changed instances.
-    async fn take_steps(
-        &self,
-        mut step: Result<Step>,
-        conn: &Conn,
-        admitted: Option<Admitted>,
-        origin: &Origin,
-        (route, head): (&Route, &Parts),
-        changed: &mut Vec<InstanceKey>,
-    ) -> Result<Reply> {
-        let (command, then) = loop {
+    /// Does what the handler of a request has asked for, until there is an answer for the client.
+    async fn take_steps(&self, mut step: Result<Step>, conn: &Conn, route: &Route) -> Result<Reply> {
+        loop {
             match step? {
                 Step::Answer(reply) => return Ok(reply),
-                Step::Write(command, then) => break (command, then),
+                // No other program can add a route to this router, and no handler here has a command.
+                Step::Write(..) => return Err(Error::Setup("a handler must call a use case".into())),
                 Step::Later(wait, reply) => return Ok(self.holds.hold(wait, conn, reply).await),
                 Step::Hold(wait, earlier, reply) => return self.holds.hold_until(wait, conn, earlier, reply).await,
                 Step::Wait(wait) => step = wait.await,
@@ -352,36 +326,11 @@ impl Router {
                 Step::Blocking(work) if route.is_metrics => {
                     step = self.metrics.run(conn.peer().ip(), work).await.flatten()
                 }
-                Step::Blocking(work) => step = self.slow_answers.run(conn.peer().ip(), work).await.flatten(),
+                Step::Blocking(work) => {
+                    step = self.app.state().slow_answers.run(conn.peer().ip(), work).await.flatten()
+                }
             }
-        };
-        if !route.is_wrapped && !like_2::applies(&self.app, route, &head.headers) {
-            api::names::check_for_1x(&self.app, &command)?;
         }
-        changed.extend(origin.forwarded.iter().flat_map(|_| command.instances()));
-        let admitted = admitted.ok_or_else(|| Error::Denied("the request was not admitted".into()))?;
-        let (user, address) = origin.forwarded.as_ref().map(|_| forward::caller(&head.headers)).unwrap_or_default();
-        let is_believed =
-            |_: &IpAddr| admitted.is_member() || self.app.auth.is_peer(&self.app, &head.headers, conn.peer().ip());
-        let address = address.filter(is_believed).unwrap_or(conn.peer().ip());
-        let admitted = admitted.on_behalf_of(&self.app, user.as_deref()).at(address);
-        let outcome = match (api::change(&self.app, &admitted, command, origin.stamp).await, &then) {
-            (Err(error), Then::Confirm(usual)) if error.is_refusal() => {
-                return Ok(Reply::failure(Failure::of(&error, *usual), error.message()));
-            }
-            (outcome, _) => outcome?,
-        };
-        if let Outcome::Updated(keys) = &outcome {
-            changed.extend(keys.iter().cloned());
-        }
-        let json = |data: Vec<u8>| if route.is_wrapped { Reply::success(&data) } else { Reply::json(data) };
-        Ok(match (outcome, then) {
-            (Outcome::Updated(keys), Then::Updated) => json(statuses::updated(&keys)),
-            (_, Then::Updated) => json(statuses::updated([])),
-            (_, Then::Answer(reply)) => reply,
-            (_, Then::Confirm(_)) => Reply::success(b"\"ok\""),
-            (outcome, Then::Made) => Reply::json(if outcome == Outcome::Exists { "false" } else { "true" }),
-        })
     }
 }
 
@@ -412,6 +361,7 @@ fn is_stale(route: &Route, admitted: &Option<Admitted>) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::http::ns::instance;
     use crate::http::world::{World, send};
     use crate::net::server::{Limits, Server};
 
@@ -431,7 +381,8 @@ mod tests {
         tokio::spawn(async move { Server::new(Limits::default()).run(listener, answer, std::future::pending()).await });
         // This work stands for an export that only ends after the metrics have arrived.
         let (end, ended) = std::sync::mpsc::channel::<()>();
-        let export = router.slow_answers.run(address.ip(), move || ended.recv_timeout(Duration::from_secs(60)));
+        let export =
+            world.app.state().slow_answers.run(address.ip(), move || ended.recv_timeout(Duration::from_secs(60)));
         let scrape = async {
             let status = send("127.0.0.1", address, "GET /nacos/actuator/prometheus", b"").await.status;
             (status, end.send(()))
@@ -447,8 +398,10 @@ mod tests {
     #[test]
     fn a_change_needs_little_room_while_it_waits() {
         let step = Ok(Step::Answer(Reply::json("true")));
-        let bytes =
-            size_of_change(|router, conn, route, head| router.finish(step, conn, None, Origin::default(), route, head));
+        let of_router = size_of_change(|router, conn, route, head| router.finish(step, conn, None, route, head));
+        let registration = World::of_one().with_call("serviceName=s&ip=10.0.0.9&port=80", instance::register);
+        let Ok(Step::Wait(use_case)) = registration else { panic!("a registration should wait") };
+        let bytes = of_router + size_of_val(&*use_case);
         assert!(bytes <= 4096, "{bytes} bytes");
     }
 

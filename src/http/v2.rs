@@ -5,7 +5,7 @@
 //! and this module translates the result:
 //!
 //! ```text
-//!  request -> are all parameters there? -> handler of the 1.x API -> command -> {"code":0,"message":"success",...}
+//!  request -> are all parameters there? -> handler of the 1.x API -> use case -> {"code":0,"message":"success",...}
 //!                                                 |                     |
 //!                                               error                 error -> {"code":21008,"message":...}
 //! ```
@@ -19,7 +19,7 @@ pub(super) mod namespace;
 pub(super) mod operator;
 pub mod service;
 
-use super::call::{Call, Handler, Step, Then};
+use super::call::{Call, Handler, Step};
 use super::reply::{Failure, Reply};
 use crate::error::{Error, Result};
 use crate::wire::number;
@@ -49,22 +49,33 @@ pub(super) fn missing_parameter(name: &str) -> Step {
     Step::Answer(Reply::failure(Failure::MissingParameter, &format!("the parameter '{name}' is missing")))
 }
 
-/// Answers a request by `handler`, which may be a handler of the 1.x API. If it returns a command, the answer is `ok`
-/// as soon as the command has been carried out.
-///
-/// The parameters `required` must not be blank.
+/// Answers a request by `handler`. The parameters `required` must not be blank.
 pub(super) fn handle(call: &Call<'_>, required: &[&str], handler: Handler) -> Result<Step> {
     if let Some(refusal) = lacks(call, required) {
         return Ok(refusal);
     }
-    let usual = Failure::InvalidParameter;
-    match check_flags(call).and_then(|()| handler(call)) {
-        Ok(Step::Write(command, Then::Answer(_))) => Ok(Step::Write(command, Then::Confirm(usual))),
-        Err(error) if error.is_refusal() => {
-            Ok(Step::Answer(Reply::failure(Failure::of(&error, usual), error.message())))
-        }
-        step => step,
+    check_flags(call).and_then(|()| handler(call)).or_else(|error| refuse(error, Failure::InvalidParameter))
+}
+
+/// Like [`handle`], for a handler that changes something and then answers with the `ok` of the 1.x API.
+pub(super) fn confirm(call: &Call<'_>, required: &[&str], handler: Handler) -> Result<Step> {
+    confirm_or(Failure::InvalidParameter, call, required, handler)
+}
+
+/// Like [`confirm`]. If the use case refuses for a reason without a code of its own, the failure is the `usual` one.
+fn confirm_or(usual: Failure, call: &Call<'_>, required: &[&str], handler: Handler) -> Result<Step> {
+    Ok(handle(call, required, handler)?.map_change(move |result| match result {
+        Ok(_) => answer(b"\"ok\""),
+        Err(error) => refuse(error, usual),
+    }))
+}
+
+/// Encodes a refusal. Any other error is left to the router.
+fn refuse(error: Error, usual: Failure) -> Result<Step> {
+    if !error.is_refusal() {
+        return Err(error);
     }
+    Ok(Step::Answer(Reply::failure(Failure::of(&error, usual), error.message())))
 }
 
 #[cfg(test)]

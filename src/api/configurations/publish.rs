@@ -69,7 +69,7 @@ impl Publisher {
     }
 
     pub(super) async fn run(&self, app: &App, change: ConfigurationChange) -> Result<Outcome> {
-        api::change(app, &self.admitted, Command::Configuration(change), None).await
+        api::change(app, &self.admitted, Command::Configuration(change)).await
     }
 }
 
@@ -375,5 +375,5 @@ pub(super) fn lacks_level(app: &App) -> bool {
 /// Lets the nodes say "not found" again after a store was damaged. Only an admin may decide that.
 pub(crate) async fn end_doubt(app: &App, admitted: &Admitted) -> Result<()> {
     admitted.require(app, ADMIN, || Names::group("*", "*"))?;
-    api::change(app, admitted, Command::Configuration(ConfigurationChange::EndDoubt), None).await.map(drop)
+    api::change(app, admitted, Command::Configuration(ConfigurationChange::EndDoubt)).await.map(drop)
 }

@@ -6,15 +6,17 @@
 use std::sync::Arc;
 
 use super::meant::{Place, listed};
-use crate::api::{Admitted, App};
+use crate::api::{self, Admitted, App};
+use crate::error::Result;
+use crate::model::InstanceKey;
 use crate::model::command::Command;
 use crate::registry::{Arrival, Slot};
 
 /// The instance of a heartbeat that has been recorded.
 pub(crate) struct Heard {
     pub(crate) slot: Arc<Slot>,
-    /// The command that makes it healthy again, if it needs one.
-    pub(crate) healing: Option<Box<Command>>,
+    /// Its key, if it has to be [healed](heal) before the client gets its answer.
+    pub(crate) to_heal: Option<InstanceKey>,
 }
 
 /// Records the heartbeat of a listed instance at `now_ms`. Returns whether a command has to make it healthy again, or
@@ -40,8 +42,13 @@ pub(crate) fn beat(app: &App, _: &Admitted, (namespace, name): (&str, &str), pla
     if let Some(cluster) = app.cluster.as_ref().filter(|_| slot.is_ephemeral()) {
         cluster.note_beat(name, || slot.key(service.key()));
     }
-    let healing = heals.then(|| Box::new(Command::TurnHealthy(slot.key(service.key()))));
-    Some(Heard { slot, healing })
+    let to_heal = heals.then(|| slot.key(service.key()));
+    Some(Heard { slot, to_heal })
+}
+
+/// Makes an instance healthy again after its heartbeat. This is apart from [`beat`], so that the others never wait.
+pub(crate) async fn heal(app: &App, admitted: &Admitted, key: InstanceKey) -> Result<()> {
+    api::change(app, admitted, Command::TurnHealthy(key)).await.map(drop)
 }
 
 /// Records a heartbeat that this node forwards to the owner of the service. So this node knows that the client is alive,

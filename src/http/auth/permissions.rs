@@ -6,11 +6,9 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use super::forms;
-use super::users::change_account;
 use crate::api::accounts;
 use crate::error::Result;
 use crate::http::call::{Call, Step};
-use crate::model::account::AccountChange;
 
 /// One permission in the JSON answer of [`list`].
 #[derive(Serialize)]
@@ -36,20 +34,19 @@ pub(in crate::http) fn exists(call: &Call<'_>) -> Result<Step> {
 
 /// Handles `POST permissions`: adds a permission to a role. At least one user must have this role.
 pub fn permit(call: &Call<'_>) -> Result<Step> {
-    let (role, resource, action) = permission(call)?;
-    change_account(
-        forms::done(call, "add permission ok!"),
-        accounts::permit(&*call.admitted()?, role, resource, action)?,
-    )
+    let permission = permission(call)?;
+    let done = forms::done(call, "add permission ok!");
+    call.change(|app, by| async move { accounts::permit(&app, &by, permission).await.map(|()| Step::Answer(done)) })
 }
 
 /// Handles `DELETE permissions`: removes a permission from a role.
 pub fn forbid(call: &Call<'_>) -> Result<Step> {
-    let (role, resource, action) = permission(call)?;
-    change_account(forms::done(call, "delete permission ok!"), AccountChange::Forbid { role, resource, action })
+    let permission = permission(call)?;
+    let done = forms::done(call, "delete permission ok!");
+    call.change(|app, by| async move { accounts::forbid(&app, &by, permission).await.map(|()| Step::Answer(done)) })
 }
 
 /// Reads the parameters `role`, `resource` and `action`.
-fn permission(call: &Call<'_>) -> Result<(Arc<str>, Arc<str>, Arc<str>)> {
+fn permission(call: &Call<'_>) -> Result<accounts::Permission> {
     Ok((call.present("role")?.into(), call.present("resource")?.into(), call.present("action")?.into()))
 }

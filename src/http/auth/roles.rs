@@ -6,11 +6,9 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use super::forms;
-use super::users::change_account;
 use crate::api::accounts;
 use crate::error::Result;
 use crate::http::call::{Call, Step};
-use crate::model::account::AccountChange;
 
 /// One pair of a role and a user who has it, in the JSON answer of [`list`].
 #[derive(Serialize)]
@@ -38,15 +36,16 @@ pub fn search(call: &Call<'_>) -> Result<Step> {
 
 /// Handles `POST roles`: gives a role to an existing user. Nobody can get the admin role in this way.
 pub fn grant(call: &Call<'_>) -> Result<Step> {
-    let (role, user) = (call.present("role")?, call.present("username")?);
-    change_account(forms::done(call, "add role ok!"), accounts::grant(&*call.admitted()?, role, user)?)
+    let (role, user) = (call.present("role")?.into(), call.present("username")?.into());
+    let done = forms::done(call, "add role ok!");
+    call.change(|app, by| async move { accounts::grant(&app, &by, role, user).await.map(|()| Step::Answer(done)) })
 }
 
 /// Handles `DELETE roles`: takes a role away from one user, or from all users if the request names no user. The admin
 /// role can't be taken away.
 pub fn revoke(call: &Call<'_>) -> Result<Step> {
-    let role = call.present("role")?;
-    let user = call.params.raw("username").filter(|name| !name.is_empty());
-    let message = format!("delete role of user {} ok!", user.unwrap_or_default());
-    change_account(forms::done(call, &message), AccountChange::Revoke { role: role.into(), user: user.map(Into::into) })
+    let role = call.present("role")?.into();
+    let user = call.params.raw("username").filter(|name| !name.is_empty()).map(Arc::<str>::from);
+    let done = forms::done(call, &format!("delete role of user {} ok!", user.as_deref().unwrap_or_default()));
+    call.change(|app, by| async move { accounts::revoke(&app, &by, role, user).await.map(|()| Step::Answer(done)) })
 }

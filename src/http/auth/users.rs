@@ -6,14 +6,13 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use super::forms;
+use crate::api::accounts;
 #[doc(hidden)]
 pub use crate::api::accounts::MAX_NAME_CHARS;
-use crate::api::accounts::{self, Hashing};
 use crate::api::admit::Denial;
 use crate::error::{Error, Result};
-use crate::http::call::{Call, Step, Then};
+use crate::http::call::{Call, Step};
 use crate::http::reply::Reply;
-use crate::model::account::AccountChange;
 
 /// One user in the JSON answer of [`list`].
 #[derive(Serialize)]
@@ -40,10 +39,10 @@ pub fn search(call: &Call<'_>) -> Result<Step> {
 
 /// Handles `POST users`: creates a user without any role.
 pub fn create(call: &Call<'_>) -> Result<Step> {
-    let (user, password) = (call.present("username")?, call.present("password")?);
-    hash_and_change(
-        forms::done(call, "create user ok!"),
-        accounts::create_user(call.app, &*call.admitted()?, user, password)?,
+    let (user, password) = (call.present("username")?.into(), call.present("password")?.into());
+    let done = forms::done(call, "create user ok!");
+    call.change(
+        |app, by| async move { accounts::create_user(&app, &by, user, password).await.map(|()| Step::Answer(done)) },
     )
 }
 
@@ -59,27 +58,19 @@ pub(in crate::http) fn first_admin(call: &Call<'_>) -> Result<Step> {
 
 /// Handles `PUT users`: sets a new password. Users can change their own password, and admins can change all passwords.
 pub fn change_password(call: &Call<'_>) -> Result<Step> {
-    let (user, password) = (call.present("username")?, call.present("newPassword")?);
-    match accounts::set_password(call.app, &*call.admitted()?, user, password) {
-        Err(Error::Denied(_)) if !forms::is_of_3x(call) => Ok(Step::Answer(Reply::not_yours())),
-        hashing => hash_and_change(forms::done(call, "update user ok!"), hashing?),
-    }
+    let (user, password) = (call.present("username")?.into(), call.present("newPassword")?.into());
+    let (done, is_of_3x) = (forms::done(call, "update user ok!"), forms::is_of_3x(call));
+    call.change(|app, by| async move {
+        match accounts::set_password(&app, &by, user, password).await {
+            Err(Error::Denied(_)) if !is_of_3x => Ok(Step::Answer(Reply::not_yours())),
+            result => result.map(|()| Step::Answer(done)),
+        }
+    })
 }
 
 /// Handles `DELETE users`: deletes a user together with the user's roles. Admins can't be deleted.
 pub fn delete(call: &Call<'_>) -> Result<Step> {
-    change_account(
-        forms::done(call, "delete user ok!"),
-        AccountChange::DeleteUser { user: call.present("username")?.into() },
-    )
-}
-
-/// Returns the next step of a request: store `change`, and then send `answer`.
-pub(super) fn change_account(answer: Reply, change: AccountChange) -> Result<Step> {
-    Ok(Step::Write(accounts::change(change), Then::Answer(answer)))
-}
-
-/// Runs `hashing` on another thread, stores its change, and sends `answer`.
-fn hash_and_change(answer: Reply, hashing: Hashing) -> Result<Step> {
-    Ok(Step::Blocking(Box::new(move || change_account(answer, hashing()?))))
+    let user = call.present("username")?.into();
+    let done = forms::done(call, "delete user ok!");
+    call.change(|app, by| async move { accounts::delete_user(&app, &by, user).await.map(|()| Step::Answer(done)) })
 }

@@ -6,9 +6,8 @@
 
 use crate::api::namespaces;
 use crate::error::{Error, Result};
-use crate::http::call::{Call, Step, Then};
-use crate::http::reply::Reply;
-use crate::model::command::{LabelChange, LabelText};
+use crate::http::call::{Call, Step};
+use crate::model::command::LabelText;
 use crate::wire::configuration::Api;
 use crate::wire::{json, namespace, wrapped};
 
@@ -73,22 +72,20 @@ pub fn create(call: &Call<'_>) -> Result<Step> {
     let name = call.present("namespaceName")?;
     let Ok(id) = namespaces::new_id(call.params.given("customNamespaceId")) else { return answer_bool(false) };
     let text = label_text(call, name, "Namespace creation failed")?;
-    Ok(Step::Write(namespaces::change(&*call.admitted()?, LabelChange::Create(id, text)), Then::Made))
-}
-
-fn write(call: &Call<'_>, change: LabelChange) -> Result<Step> {
-    Ok(Step::Write(namespaces::change(&*call.admitted()?, change), Then::Answer(Reply::json("true"))))
+    call.change(|app, by| async move { answer_bool(namespaces::create(&app, &by, id, text).await?) })
 }
 
 /// Handles `PUT namespaces`: changes the name and the description of a namespace. As in Nacos, the answer is `true`
 /// even if the namespace doesn't exist.
 pub fn rename(call: &Call<'_>) -> Result<Step> {
-    let (id, name) = (call.present("namespace")?, call.present("namespaceShowName")?);
-    write(call, LabelChange::Rename(id.into(), label_text(call, name, "Namespace update failed")?))
+    let (id, name) = (call.present("namespace")?.into(), call.present("namespaceShowName")?);
+    let text = label_text(call, name, "Namespace update failed")?;
+    call.change(|app, by| async move { namespaces::rename(&app, &by, id, text).await.and(answer_bool(true)) })
 }
 
 /// Handles `DELETE namespaces`: deletes the name and the description of a namespace, but not its services. As in Nacos,
 /// the answer is `true` even if the namespace doesn't exist.
 pub fn remove(call: &Call<'_>) -> Result<Step> {
-    write(call, LabelChange::Remove(call.present("namespaceId")?.into()))
+    let id = call.present("namespaceId")?.into();
+    call.change(|app, by| async move { namespaces::remove(&app, &by, id).await.and(answer_bool(true)) })
 }

@@ -9,12 +9,13 @@ use tokio::net::TcpStream;
 use super::*;
 use crate::api::App;
 use crate::cluster::members::Members;
+use crate::cluster::ownership::Owner;
 use crate::cluster::peer::fake::{Does, Fake, answer, nobody};
 use crate::http::auth::Options;
 use crate::http::world;
-use crate::model::member::Member;
+use crate::model::member::{Member, State};
 use crate::model::settings::{Setting, SettingKey, Switches};
-use crate::model::{InstanceKey, Row};
+use crate::model::{InstanceKey, Row, ServiceKey};
 
 const OWN: &str = "127.0.0.1:1";
 

@@ -1,13 +1,13 @@
 //! Handles the requests about instances in which Nacos 2 differs.
 
 use crate::api::instances::lists::{self, ListForm};
+use crate::api::services;
 use crate::error::{Error, Refusal, Result};
 use crate::http::call::{Call, Step};
-use crate::http::ns::{health, instance};
+use crate::http::ns::instance;
 use crate::http::reply::Reply;
 use crate::http::v2;
 use crate::model::command::MetadataChange;
-use crate::model::{DEFAULT_CLUSTER, HealthChecker};
 use crate::wire::number;
 
 /// Handles `GET instance/list`. A client that names a UDP port gets the list of Nacos 1.4, which is that of its pushes.
@@ -57,17 +57,19 @@ fn no_instance(call: &Call<'_>) -> Result<Step> {
 
 /// Handles `PUT instance`.
 pub(in crate::http) fn update(call: &Call<'_>) -> Result<Step> {
-    let step = instance::replace(call);
-    let is_unknown = step.as_ref().is_err_and(|error| Refusal::of(error) == Some(Refusal::UnknownInstance));
-    if !is_unknown || call.find(&call.service()?)?.is_some() {
-        return step;
-    }
-    let (key, ephemeral) = (call.service()?.key(), instance::is_ephemeral(call));
-    let (namespace, group, name) = (&key.namespace, key.group(), key.plain_name());
-    Err(Error::Refused(format!(
-        "service not found, namespace: {namespace}, service: Service{{namespace='{namespace}', group='{group}', \
-         name='{name}', ephemeral={ephemeral}, revision=0}}"
-    )))
+    let step = instance::replace(call)?;
+    let (app, key, ephemeral) = (call.app.clone(), call.service()?.key(), instance::is_ephemeral(call));
+    Ok(step.map_change(move |result| {
+        let is_unknown = result.as_ref().is_err_and(|error| Refusal::of(error) == Some(Refusal::UnknownInstance));
+        if !is_unknown || services::find(&app, &key.namespace, &key.name).is_some() {
+            return result;
+        }
+        let (namespace, group, name) = (&key.namespace, key.group(), key.plain_name());
+        Err(Error::Refused(format!(
+            "service not found, namespace: {namespace}, service: Service{{namespace='{namespace}', group='{group}', \
+             name='{name}', ephemeral={ephemeral}, revision=0}}"
+        )))
+    }))
 }
 
 /// Handles `PUT instance/metadata/batch`, which selects instances as `/v2` does.
@@ -78,15 +80,4 @@ pub(in crate::http) fn merge_metadata(call: &Call<'_>) -> Result<Step> {
 /// Handles `DELETE instance/metadata/batch`.
 pub(in crate::http) fn remove_metadata(call: &Call<'_>) -> Result<Step> {
     v2::metadata::change(call, MetadataChange::Remove)
-}
-
-/// Handles `PUT health/instance`. Nacos 2 has one refusal for a cluster with checks and for one that doesn't exist.
-pub(in crate::http) fn set_health(call: &Call<'_>) -> Result<Step> {
-    let step = health::set(call)?;
-    let (named, cluster) = (call.service_unchecked()?, call.params.optional("clusterName", DEFAULT_CLUSTER));
-    let settings = call.find(&named)?.and_then(|service| service.cluster(cluster)?.settings);
-    if settings.is_some_and(|settings| settings.checker == HealthChecker::None) {
-        return Ok(step);
-    }
-    Err(Error::Input(format!("health check is still working, service: {}, cluster: {cluster}", named.name)))
 }

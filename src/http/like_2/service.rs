@@ -6,17 +6,16 @@ use crate::api::instances::lists;
 use crate::api::services::{self, ServiceView};
 use crate::error::{Error, Refusal, Result};
 use crate::http::call::{Call, Step};
-use crate::http::cs::wait;
+use crate::http::change::ok;
 use crate::http::ns::pattern::Pattern;
 use crate::http::ns::service::not_found;
 use crate::http::ns::{argument, catalog};
-use crate::http::reply::Reply;
 use crate::model::ClusterSettings;
 use crate::push::list::host;
+use crate::wire;
 use crate::wire::answer::check_hosts;
 use crate::wire::catalog::ServiceSummary;
 use crate::wire::v2::HostJson;
-use crate::{api, wire};
 
 /// Returns the names and settings of the clusters that have instances.
 fn populated(view: &ServiceView) -> Vec<(&str, &ClusterSettings)> {
@@ -40,13 +39,13 @@ pub(in crate::http) fn detail(call: &Call<'_>) -> Result<Step> {
 /// Handles `DELETE service`: removes a service, unless it has instances.
 pub(in crate::http) fn delete(call: &Call<'_>) -> Result<Step> {
     let key = argument::service(call)?.key();
-    wait(call, |app, by| async move {
-        match api::change(&app, &by.admitted, services::delete_if_empty(&by.admitted, key.clone()), None).await {
+    call.change(|app, by| async move {
+        match services::delete_if_empty(&app, &by, key.clone()).await {
             Err(error) if Refusal::of(&error) == Some(Refusal::ServiceInUse) => Err(Error::Input(format!(
                 "Service {} is not empty, can't be delete. Please unregister instance first",
                 key.name
             ))),
-            outcome => outcome.map(|_| Step::Answer(Reply::ok())),
+            result => result.map(ok),
         }
     })
 }

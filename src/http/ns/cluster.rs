@@ -4,6 +4,7 @@
 use crate::api::services;
 use crate::error::Result;
 use crate::http::call::{Call, Step, not_a_number};
+use crate::http::change::ok;
 use crate::model::{ClusterKey, ClusterSettings};
 use crate::wire::{checker, metadata, number};
 
@@ -19,7 +20,9 @@ pub(in crate::http) fn update_with_ports(call: &Call<'_>, is_allowed: fn(i32) ->
     let named = call.service_unchecked()?;
     let port_text = call.params.required("checkPort")?;
     let key = ClusterKey { service: named.key(), name: cluster.into() };
-    Step::write(services::update_cluster(call.app, &*call.admitted()?, key, settings(call, port_text, is_allowed))?)
+    // As in Nacos, a wrong name is reported before unreadable settings.
+    let settings = services::check_cluster_key(call.app, &key).and_then(|()| settings(call, port_text, is_allowed))?;
+    call.change(|app, by| async move { services::update_cluster(&app, &by, key, settings).await.map(ok) })
 }
 
 fn settings(call: &Call<'_>, port_text: &str, is_allowed: fn(i32) -> bool) -> Result<ClusterSettings> {

@@ -3,16 +3,12 @@
 
 use crate::api::{instances, services};
 use crate::error::{Error, Result};
-use crate::http::call::{Call, Step, Then};
-use crate::http::reply::Reply;
+use crate::http::call::{Call, Step};
+use crate::http::change::ok;
 use crate::model::{DEFAULT_CLUSTER, InstanceKey};
 
 /// Handles `PUT health/instance` and `PUT health`: marks an instance as healthy or unhealthy.
 pub fn set(call: &Call<'_>) -> Result<Step> {
-    set_then(call, Then::Answer(Reply::ok()))
-}
-
-pub(in crate::http) fn set_then(call: &Call<'_>, then: Then) -> Result<Step> {
     let missing = || Error::Input("Param 'healthy' is required.".into());
     let healthy = call.word("healthy").or_else(|| call.word("valid")).ok_or_else(missing)?;
     let service = call.service_unchecked()?;
@@ -20,7 +16,8 @@ pub(in crate::http) fn set_then(call: &Call<'_>, then: Then) -> Result<Step> {
     let port = call.integer("port")?;
     let cluster = call.params.optional("clusterName", DEFAULT_CLUSTER);
     let key = InstanceKey { service: service.key(), cluster: cluster.into(), ip: ip.into(), port, ephemeral: false };
-    Ok(Step::Write(instances::set_health(call.app, &*call.admitted()?, key, healthy), then))
+    let dialect = call.dialect();
+    call.change(|app, by| async move { instances::set_health(&app, &by, key, dialect, healthy).await.map(ok) })
 }
 
 /// Handles `GET health/server`: answers with a short text that contains the number of services. Load balancers use this

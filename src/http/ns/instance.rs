@@ -5,6 +5,7 @@ mod list;
 mod metadata;
 
 pub use list::{list, list_of};
+pub(in crate::http) use metadata::change_metadata;
 pub use metadata::{merge_metadata, remove_metadata};
 
 use std::borrow::Cow;
@@ -17,7 +18,8 @@ use crate::api::instances::lists::{self, Slot};
 use crate::api::instances::{self, Dialect, Request, Verb, beats::Heard};
 use crate::api::services::{self, check_format};
 use crate::error::{Error, Result};
-use crate::http::call::{Call, RequestedService, Step, Then, missing};
+use crate::http::call::{Call, RequestedService, Step, missing};
+use crate::http::change::ok;
 use crate::http::reply::Reply;
 use crate::model::command::Patch;
 use crate::model::{DEFAULT_CLUSTER, DEFAULT_NAMESPACE, Instance, InstanceKey, ServiceKey};
@@ -70,7 +72,8 @@ pub(in crate::http) fn is_ephemeral(call: &Call<'_>) -> bool {
 
 /// Handles `POST instance`: registers an instance (`spec/instance-api.md` 5.1).
 pub fn register(call: &Call<'_>) -> Result<Step> {
-    Step::write(instances::register(call.app, &*call.admitted()?, described(call)?)?)
+    let request = described(call)?;
+    call.change(|app, by| async move { instances::register(&app, &by, request).await.map(ok) })
 }
 
 /// Whether a request may be an operator's change of the one instance that it names.
@@ -89,7 +92,7 @@ pub fn deregister(call: &Call<'_>) -> Result<Step> {
     // Nacos checks these first.
     call.ip().and_then(|_| call.integer("port")).and_then(|_| call.decimal("weight"))?;
     let request = addressed(call, &call.service()?, call.dialect())?;
-    Step::write(instances::deregister(call.app, &*call.admitted()?, request)?)
+    call.change(|app, by| async move { instances::deregister(&app, &by, request).await.map(ok) })
 }
 
 /// Handles `PUT instance`: replaces an instance (`spec/instance-api.md` 5.3). If the instance doesn't exist, Java
@@ -97,21 +100,18 @@ pub fn deregister(call: &Call<'_>) -> Result<Step> {
 /// connected clients, and the dialect of Nacos 2, have other rules.
 pub fn replace(call: &Call<'_>) -> Result<Step> {
     let request = Request { may_create: !call.agent().is_modern_java(), ..described(call)? };
-    Step::write(instances::update(call.app, &*call.admitted()?, request, Verb::Put)?)
+    call.change(|app, by| async move { instances::update(&app, &by, request, Verb::Put).await.map(ok) })
 }
 
 /// Handles `DELETE instance/override`: takes back all that operators have set for the instance of a connected client.
 pub(in crate::http) fn reset_override(call: &Call<'_>) -> Result<Step> {
-    Step::write(instances::reset_override(call.app, &*call.admitted()?, named_key(call)?))
+    let key = named_key(call)?;
+    call.change(|app, by| async move { instances::reset_override(&app, &by, key).await.map(ok) })
 }
 
-fn named_key(call: &Call<'_>) -> Result<InstanceKey> {
+/// Returns the key of the one instance that a request names.
+pub(in crate::http) fn named_key(call: &Call<'_>) -> Result<InstanceKey> {
     Ok(key_of(call, call.service()?.key(), call.ip()?, call.integer("port")?))
-}
-
-/// Returns the key of the ephemeral instance at the address that a request names.
-pub(in crate::http) fn ephemeral_key(call: &Call<'_>) -> Result<InstanceKey> {
-    named_key(call).map(|key| instances::ephemeral_key(call.app, key))
 }
 
 /// Handles `PATCH instance`: changes the given properties of an instance and keeps all others (`spec/instance-api.md`
@@ -132,7 +132,7 @@ pub(in crate::http) fn patch_in(call: &Call<'_>, dialect: Dialect) -> Result<Ste
         healthy: call.word("healthy"),
         enabled: call.word("enabled"),
     };
-    Step::write(instances::update(call.app, &admitted, request.naming(named), Verb::Patch)?)
+    call.change(|app, by| async move { instances::update(&app, &by, request.naming(named), Verb::Patch).await.map(ok) })
 }
 
 /// Handles `GET instance`: answers with the properties of one instance (`spec/instance-api.md` 5.5).
@@ -227,10 +227,10 @@ pub(in crate::http) fn beat_known(
     answer: impl FnOnce(&Slot) -> Reply,
 ) -> Result<Option<Step>> {
     let heard = instances::beats::beat(call.app, &*call.admitted()?, (named.namespace, &named.name), place);
-    Ok(heard.map(|Heard { slot, healing }| match healing {
-        Some(command) => Step::Write(*command, Then::Answer(answer(&slot))),
-        None => Step::Answer(answer(&slot)),
-    }))
+    let Some(Heard { slot, to_heal }) = heard else { return Ok(None) };
+    let answer = Step::Answer(answer(&slot));
+    let Some(key) = to_heal else { return Ok(Some(answer)) };
+    call.change(|app, by| async move { instances::beats::heal(&app, &by, key).await.map(|()| answer) }).map(Some)
 }
 
 /// The instance that a heartbeat is for.
@@ -300,7 +300,9 @@ fn register_by_beat(call: &Call<'_>, named: &RequestedService<'_>, cluster: &str
         ephemeral: beat.ephemeral,
     };
     let request = Request::new(key, call.dialect()).naming(fields).of_library();
-    Ok(Step::Write(instances::register(call.app, &*call.admitted()?, request)?, Then::Answer(Reply::json(answer))))
+    call.change(
+        |app, by| async move { instances::register(&app, &by, request).await.and_then(|()| Step::json(answer)) },
+    )
 }
 
 #[cfg(test)]

@@ -11,30 +11,33 @@ use super::argument;
 use crate::api::services;
 use crate::error::{Error, Refusal, Result};
 use crate::http::call::{Call, RequestedService, Step};
+use crate::http::change::ok;
 use crate::http::percent::unescape;
 use crate::model::{Selector, ServiceSettings};
 use crate::wire::{metadata, number, selector, service as shape};
 
 /// Handles `POST service`: creates a service. It is an error if the service exists already.
 pub fn create(call: &Call<'_>) -> Result<Step> {
-    let named = argument::service(call)?;
-    let protect_threshold = threshold(call)?;
-    let settings = settings_of(call, protect_threshold);
-    Step::write(services::create(call.app, &*call.admitted()?, named.key(), settings)?)
+    let key = argument::service(call)?.key();
+    let settings = settings_of(call, threshold(call)?);
+    // As in Nacos, a wrong name is reported before unreadable settings.
+    let settings = settings.or_else(|unreadable| services::require_new(call.app, &key).and(Err(unreadable)))?;
+    call.change(|app, by| async move { services::create(&app, &by, key, settings).await.map(ok) })
 }
 
 /// Handles `DELETE service`: removes a service with its clusters and instances.
 pub fn delete(call: &Call<'_>) -> Result<Step> {
-    Step::write(services::delete(call.app, &*call.admitted()?, argument::service(call)?.key()))
+    let key = argument::service(call)?.key();
+    call.change(|app, by| async move { services::delete(&app, &by, key).await.map(ok) })
 }
 
 /// Handles `PUT service`: replaces the protect threshold, the metadata and the selector of a service. The request must
 /// contain the threshold. If it contains no metadata or no selector, the old ones are deleted.
 pub fn update(call: &Call<'_>) -> Result<Step> {
-    let named = call.service_unchecked()?;
-    let protect_threshold = lenient_threshold(call.params.required("protectThreshold")?)?;
-    let settings = settings_of(call, protect_threshold);
-    Step::write(services::update(call.app, &*call.admitted()?, named.key(), settings)?)
+    let key = call.service_unchecked()?.key();
+    let settings = settings_of(call, lenient_threshold(call.params.required("protectThreshold")?)?);
+    let settings = settings.or_else(|unreadable| services::require_known(call.app, &key).and(Err(unreadable)))?;
+    call.change(|app, by| async move { services::update(&app, &by, key, settings).await.map(ok) })
 }
 
 /// Handles `GET service`: answers with the settings of a service and of its clusters.

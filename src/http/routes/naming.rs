@@ -44,10 +44,8 @@ pub(super) fn naming() -> Vec<Route> {
             .by_owner(find_dom)
             .with_heartbeats(Heartbeats::All),
         get("/v1/ns/api/allDomNames", legacy::all_names, READ_ALL).for_clients(),
-        put("/v1/ns/health", health::set, WRITE).or_like_2(like_2::instance::set_health).by_owner(find_service),
-        put("/v1/ns/health/instance", health::set, WRITE)
-            .or_like_2(like_2::instance::set_health)
-            .by_owner(find_service),
+        put("/v1/ns/health", health::set, WRITE).by_owner(find_service),
+        put("/v1/ns/health/instance", health::set, WRITE).by_owner(find_service),
         get("/v1/ns/health/server", health::server, OPEN),
         post("/v1/ns/service", service::create, WRITE),
         delete("/v1/ns/service", service::delete, WRITE).or_like_2(like_2::service::delete),

@@ -1,9 +1,9 @@
 //! Handles requests to `/v2/ns/instance`, `/v2/ns/catalog` and `/v2/ns/health`.
 
-use super::{answer, handle, lacks};
+use super::{answer, confirm, confirm_or, handle, lacks};
 use crate::api::instances::lists::{self, ListForm};
 use crate::error::{Error, Result};
-use crate::http::call::{Call, Step, Then};
+use crate::http::call::{Call, Step};
 use crate::http::ns::{catalog, health, instance};
 use crate::http::reply::{Failure, Reply};
 use crate::push::list::host;
@@ -16,18 +16,18 @@ pub(in crate::http) const ADDRESS: [&str; 3] = ["serviceName", "ip", "port"];
 
 /// Handles `POST instance`: registers an instance.
 pub fn register(call: &Call<'_>) -> Result<Step> {
-    handle(call, &ADDRESS, instance::register)
+    confirm(call, &ADDRESS, instance::register)
 }
 
 /// Handles `DELETE instance`: removes an instance. The answer is the same if the instance doesn't exist.
 pub fn deregister(call: &Call<'_>) -> Result<Step> {
-    handle(call, &ADDRESS, instance::deregister)
+    confirm(call, &ADDRESS, instance::deregister)
 }
 
 /// Handles `PUT instance`: changes the given properties of an instance and keeps all others. Nacos also resets the
 /// weight and `enabled` if the request doesn't contain them.
 pub fn update(call: &Call<'_>) -> Result<Step> {
-    handle(call, &ADDRESS, instance::patch)
+    confirm(call, &ADDRESS, instance::patch)
 }
 
 /// Handles `PATCH instance`, which does the same as [`update`]. As in Nacos, it answers with a plain `ok`.
@@ -87,7 +87,5 @@ pub(in crate::http) fn list_of(call: &Call<'_>, form: ListForm) -> Result<Step> 
 
 /// Handles `PUT health` and `PUT health/instance`: marks an instance as healthy or unhealthy.
 pub fn set_health(call: &Call<'_>) -> Result<Step> {
-    handle(call, &["healthy", "serviceName", "ip", "port"], |call| {
-        health::set_then(call, Then::Confirm(Failure::HealthNotSet))
-    })
+    confirm_or(Failure::HealthNotSet, call, &["healthy", "serviceName", "ip", "port"], health::set)
 }

@@ -4,9 +4,10 @@
 //! instances of the service. Nacos also changes all of them if the list is unreadable. Here that is an error.
 
 use super::handle;
-use crate::api::instances::{self, Among, Dialect};
+use crate::api::instances::{Among, Dialect};
 use crate::error::{Error, Result};
-use crate::http::call::{Call, Step, Then};
+use crate::http::call::{Call, Step};
+use crate::http::ns::instance::change_metadata;
 use crate::model::command::MetadataChange;
 use crate::model::{Metadata, ServiceKey};
 use crate::wire::{batch, metadata};
@@ -26,9 +27,7 @@ pub(in crate::http) fn change(call: &Call<'_>, make: fn(Metadata) -> MetadataCha
     let service = call.service()?.key();
     let pairs = metadata::parse(call.params.required("metadata")?)?.unwrap_or_default();
     let among = among(call, &service)?;
-    let command =
-        instances::change_metadata(call.app, &*call.admitted()?, (service, among), Dialect::Nacos3, make(pairs));
-    Ok(Step::Write(command, Then::Updated))
+    change_metadata(call, (service, among), Dialect::Nacos3, make(pairs))
 }
 
 fn among(call: &Call<'_>, service: &ServiceKey) -> Result<Among> {

@@ -3,14 +3,13 @@
 //! member what it has just changed at another.
 
 use super::{answer, lacks, missing_parameter};
-use crate::api::{self, namespaces};
+use crate::api::namespaces;
 use crate::error::Result;
-use crate::http::call::{Call, Step, Then};
+use crate::http::call::{Call, Step};
 use crate::http::cs::search::slowly;
-use crate::http::cs::wait;
 use crate::http::reply::Reply;
 use crate::model::DEFAULT_NAMESPACE;
-use crate::model::command::{LabelChange, LabelText, Outcome};
+use crate::model::command::LabelText;
 use crate::wire::configuration::Api;
 use crate::wire::{json, namespace};
 
@@ -31,10 +30,6 @@ fn with_label(call: &Call<'_>, handler: impl FnOnce(LabelText) -> Result<Step>) 
         return Ok(refusal);
     }
     handler(namespaces::label(call.present(NAME)?, call.params.raw("namespaceDesc"))?)
-}
-
-fn write(call: &Call<'_>, change: LabelChange) -> Result<Step> {
-    Ok(Step::Write(namespaces::change(&*call.admitted()?, change), Then::Answer(Reply::success(b"true"))))
 }
 
 /// Handles `GET list`: answers with the public namespace and all that somebody has created.
@@ -80,9 +75,8 @@ pub(in crate::http) fn create(call: &Call<'_>, api: Api) -> Result<Step> {
             Err(error) => return Ok(Step::Answer(Reply::illegal_namespace(error.message()))),
         };
         with_label(call, |label| {
-            wait(call, |app, by| async move {
-                let command = namespaces::change(&by.admitted, LabelChange::Create(id.clone(), label));
-                if api::change(&app, &by.admitted, command, None).await? == Outcome::Exists {
+            call.change(|app, by| async move {
+                if !namespaces::create(&app, &by, id.clone(), label).await? {
                     return Ok(Step::Answer(refuse_taken(&format!("the namespace {id} exists already"))));
                 }
                 answer(b"true")
@@ -95,10 +89,18 @@ pub(in crate::http) fn create(call: &Call<'_>, api: Api) -> Result<Step> {
 
 /// Handles `PUT`: changes the name and the description. As in Nacos, it is no error if the namespace doesn't exist.
 pub(in crate::http) fn rename(call: &Call<'_>) -> Result<Step> {
-    with_id(call, |id| with_label(call, |label| write(call, LabelChange::Rename(id.unwrap_or_default().into(), label))))
+    with_id(call, |id| {
+        let id = id.unwrap_or_default().into();
+        with_label(call, |label| {
+            call.change(|app, by| async move { namespaces::rename(&app, &by, id, label).await.and(answer(b"true")) })
+        })
+    })
 }
 
 /// Handles `DELETE`: removes the name and the description. As in Nacos, it is no error if the namespace doesn't exist.
 pub(in crate::http) fn remove(call: &Call<'_>) -> Result<Step> {
-    with_id(call, |id| write(call, LabelChange::Remove(id.unwrap_or_default().into())))
+    with_id(call, |id| {
+        let id = id.unwrap_or_default().into();
+        call.change(|app, by| async move { namespaces::remove(&app, &by, id).await.and(answer(b"true")) })
+    })
 }

@@ -2,7 +2,7 @@
 
 use super::clients::{api_of, with_clients};
 use super::instance::flag;
-use super::{answer, handle};
+use super::{answer, confirm};
 use crate::api::clients::{self, Wanted, Which};
 use crate::error::{Error, Result};
 use crate::http::call::{Call, Step};
@@ -21,7 +21,7 @@ pub(in crate::http) fn switches(call: &Call<'_>) -> Result<Step> {
 
 /// Handles `PUT switches`: changes a switch. Unlike in Nacos, a request that would change nothing is an error.
 pub(in crate::http) fn change_switch(call: &Call<'_>) -> Result<Step> {
-    handle(call, &["entry", "value"], |call| {
+    confirm(call, &["entry", "value"], |call| {
         let unknown = || Error::Input(format!("no switch '{}' can be changed", call.params.optional("entry", "")));
         operator::switches::write(call)?.ok_or_else(unknown)
     })

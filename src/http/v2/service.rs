@@ -1,9 +1,10 @@
 //! Handles requests to `/v2/ns/service`.
 
-use super::{answer, handle};
+use super::{answer, confirm, handle};
 use crate::api::services::{self, Service, ServiceView};
 use crate::error::{Error, Result};
 use crate::http::call::{Call, Step};
+use crate::http::change::ok;
 use crate::http::ns::service;
 use crate::model::ServiceSettings;
 use crate::wire::json;
@@ -20,28 +21,26 @@ fn settings(call: &Call<'_>) -> Result<ServiceSettings> {
 /// Handles `POST service`: creates a service. It is an error if the service exists already. The parameter `ephemeral`
 /// has no effect, because a service can have ephemeral and persistent instances at the same time.
 pub fn create(call: &Call<'_>) -> Result<Step> {
-    handle(call, &["serviceName"], |call| {
-        Step::write(services::create(
-            call.app,
-            &*call.admitted()?,
-            call.service_unchecked()?.key(),
-            Ok(settings(call)?),
-        )?)
+    confirm(call, &["serviceName"], |call| {
+        let (key, settings) = (call.service_unchecked()?.key(), settings(call)?);
+        call.change(|app, by| async move { services::create(&app, &by, key, settings).await.map(ok) })
     })
 }
 
 /// Handles `DELETE service`: removes a service. Unlike the 1.x API, this refuses to remove a service with instances.
 pub fn delete(call: &Call<'_>) -> Result<Step> {
-    handle(call, &["serviceName"], |call| {
-        Step::write(services::delete_if_empty(&*call.admitted()?, call.service_unchecked()?.key()))
+    confirm(call, &["serviceName"], |call| {
+        let key = call.service_unchecked()?.key();
+        call.change(|app, by| async move { services::delete_if_empty(&app, &by, key).await.map(ok) })
     })
 }
 
 /// Handles `PUT service`: replaces the protect threshold, the metadata and the selector of a service. What the request
 /// doesn't contain gets its default value.
 pub fn update(call: &Call<'_>) -> Result<Step> {
-    handle(call, &["serviceName"], |call| {
-        Step::write(services::update(call.app, &*call.admitted()?, call.service()?.key(), Ok(settings(call)?))?)
+    confirm(call, &["serviceName"], |call| {
+        let (key, settings) = (call.service()?.key(), settings(call)?);
+        call.change(|app, by| async move { services::update(&app, &by, key, settings).await.map(ok) })
     })
 }
 

@@ -7,7 +7,6 @@ use crate::cluster::members::Members;
 use crate::http::routes::ROUTES;
 use crate::http::world::{World, options, send};
 use crate::model::ServiceKey;
-use crate::model::command::Command;
 use crate::model::member::{Extend, Member};
 
 const INSTANCE: &str = "serviceName=orders&groupName=shop&ip=10.0.0.1&port=80";
@@ -183,8 +182,8 @@ async fn a_wide_name_waits_until_every_member_keeps_it() {
     let report = |address, extend| world.app.members.note_report(address, extend, 0);
     let create = async || {
         let admitted = world.with_call("", |call| call.admitted().unwrap().into_owned());
-        let command = Command::CreateService(ServiceKey::new("public", "G@@a/b"), Default::default());
-        crate::api::change(&world.app, &admitted, command, None).await
+        let key = ServiceKey::new("public", "G@@a/b");
+        crate::api::services::create(&world.app, &admitted, key, Default::default()).await
     };
     let current = Extend { nacre: Some(1), ..world.app.members.own().extend };
     report("10.0.0.2:8848", current.clone());

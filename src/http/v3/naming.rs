@@ -15,7 +15,7 @@ use crate::http::paging::{ListPage, indexes};
 use crate::http::reply::{Failure, Reply};
 use crate::http::v2::clients::with_survey;
 use crate::http::v2::instance::{ADDRESS, flag};
-use crate::http::v2::{self, handle};
+use crate::http::v2::{self, confirm, handle};
 use crate::push::list::{host, with_further_entries};
 use crate::wire::v2::{Api, HostJson};
 use crate::wire::{checker, clients, json, selector};
@@ -86,7 +86,7 @@ pub(in crate::http) fn instances(call: &Call<'_>) -> Result<Step> {
 
 /// Handles `PUT instance` and `PUT instance/partial`: changes the given properties of an instance.
 pub(in crate::http) fn update_instance(call: &Call<'_>) -> Result<Step> {
-    handle(call, &ADDRESS, |call| instance::patch_in(call, Dialect::Nacos3))
+    confirm(call, &ADDRESS, |call| instance::patch_in(call, Dialect::Nacos3))
 }
 
 /// Handles `GET health/checkers`: answers with the types of health checks and their default settings.
@@ -101,7 +101,7 @@ pub(in crate::http) fn selector_types(_: &Call<'_>) -> Result<Step> {
 
 /// Handles `PUT cluster`: replaces the settings of a cluster within a service.
 pub(in crate::http) fn update_cluster(call: &Call<'_>) -> Result<Step> {
-    handle(call, &["serviceName", "clusterName", "checkPort", "useInstancePort4Check", "healthChecker"], |call| {
+    confirm(call, &["serviceName", "clusterName", "checkPort", "useInstancePort4Check", "healthChecker"], |call| {
         cluster::update_with_ports(call, |_| true)
     })
 }

@@ -4,8 +4,10 @@
 use parking_lot::Mutex;
 
 use super::*;
+use crate::cluster::encoding;
 use crate::commit::ClusterTime;
 use crate::http::world::{Heard, send};
+use crate::model::command::Facts;
 use crate::model::fact::{Fact, Version};
 use crate::model::{Instance, Metadata};
 

@@ -1,12 +1,13 @@
 //! Handles requests to `instance/metadata/batch`, which change the metadata of many instances of a service at once
 //! (`spec/instance-api.md` 5.12).
 
-use crate::api::instances::{self, Among};
+use crate::api::instances::{self, Among, Dialect};
 use crate::error::Result;
-use crate::http::call::{Call, Step, Then};
+use crate::http::call::{Call, Step};
+use crate::http::reply::Reply;
 use crate::model::command::MetadataChange;
 use crate::model::{InstanceKey, Metadata, ServiceKey};
-use crate::wire::{batch, metadata as texts};
+use crate::wire::{batch, metadata as texts, statuses};
 
 /// Handles `PUT instance/metadata/batch`: adds the given pairs to the metadata of the selected instances.
 pub fn merge_metadata(call: &Call<'_>) -> Result<Step> {
@@ -31,9 +32,21 @@ fn change(call: &Call<'_>, make: fn(Metadata) -> MetadataChange) -> Result<Step>
         Some(_) => Among::Listed(Vec::new()),
         None => Among::Listed(listed_instances(call, &service)?),
     };
-    let command =
-        instances::change_metadata(call.app, &*call.admitted()?, (service, among), call.dialect(), make(metadata));
-    Ok(Step::Write(command, Then::Updated))
+    change_metadata(call, (service, among), call.dialect(), make(metadata))
+}
+
+/// Changes the metadata of the `selected` instances, and answers with those that were changed.
+pub(in crate::http) fn change_metadata(
+    call: &Call<'_>,
+    selected: (ServiceKey, Among),
+    dialect: Dialect,
+    change: MetadataChange,
+) -> Result<Step> {
+    let is_wrapped = call.route.is_wrapped;
+    call.change(|app, by| async move {
+        let updated = statuses::updated(&instances::change_metadata(&app, &by, selected, dialect, change).await?);
+        Ok(Step::Answer(if is_wrapped { Reply::success(&updated) } else { Reply::json(updated) }))
+    })
 }
 
 /// Returns the keys of the instances in the parameter `instances`. As in Nacos, a text that can't be parsed counts as

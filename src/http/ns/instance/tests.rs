@@ -3,7 +3,6 @@ use std::sync::Arc;
 use super::*;
 use crate::http::world::World;
 use crate::model::Row;
-use crate::model::command::Command;
 
 const LIGHT: &str = "serviceName=g@@s&ip=10.0.0.9&port=80";
 const FULL: &str =
@@ -16,8 +15,8 @@ fn answer(step: Step) -> String {
     }
 }
 
-#[test]
-fn a_beat_of_an_instance_that_is_being_removed_is_answered_as_if_it_were_unknown() {
+#[tokio::test]
+async fn a_beat_of_an_instance_that_is_being_removed_is_answered_as_if_it_were_unknown() {
     for healthy in [true, false] {
         let world = World::of_one();
         let service = ServiceKey::new(DEFAULT_NAMESPACE, "g@@s");
@@ -31,6 +30,8 @@ fn a_beat_of_an_instance_that_is_being_removed_is_answered_as_if_it_were_unknown
         }
         assert!(world.app.registry.find(&key).unwrap().decide_removal(1));
         assert!(answer(beat(LIGHT)).contains("20404"));
-        assert!(matches!(beat(FULL), Step::Write(Command::Register(again, _), _) if again == key));
+        let Step::Wait(registration) = beat(FULL) else { panic!("a full beat should register its instance") };
+        assert!(answer(registration.await.unwrap()).contains("10200"));
+        assert!(answer(beat(LIGHT)).contains("10200"));
     }
 }

@@ -4,6 +4,7 @@
 use crate::api::members::change_switch;
 use crate::error::Result;
 use crate::http::call::{Call, Step};
+use crate::http::change::ok;
 use crate::http::reply::Reply;
 use crate::model::command::SwitchChange;
 use crate::wire::switches;
@@ -24,5 +25,6 @@ pub(in crate::http) fn write(call: &Call<'_>) -> Result<Option<Step>> {
     let debug = call.boolean("debug", false)?;
     let (entry, value) = (call.present("entry")?, call.present("value")?);
     let Some(switch) = switches::parse(entry, value)? else { return Ok(None) };
-    Step::write(change_switch(&*call.admitted()?, SwitchChange { switch, debug })).map(Some)
+    call.change(|app, by| async move { change_switch(&app, &by, SwitchChange { switch, debug }).await.map(ok) })
+        .map(Some)
 }
