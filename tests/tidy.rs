@@ -13,6 +13,8 @@
 
 #[path = "tidy/citations.rs"]
 mod citations;
+#[path = "tidy/commands.rs"]
+mod commands;
 #[path = "tidy/permissions.rs"]
 mod permissions;
 #[path = "tidy/source.rs"]
@@ -66,7 +68,7 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
             "webhook",
         ],
     ),
-    ("http", &["api", "auth", "net", "wire", "config", "telemetry", "registry", "push", "cluster", "consensus"]),
+    ("http", &["api", "auth", "net", "wire", "config", "telemetry", "registry", "push", "cluster"]),
     ("grpc", &["api", "auth", "net", "wire", "telemetry", "push"]),
     ("console", &["http", "api", "auth", "wire", "config", "telemetry"]),
     ("tools", &["config::flags", "grpc::payload"]),
@@ -149,7 +151,6 @@ const MAY_PASS_API: &[&str] = &[
     "http::core::links",
     "http::core::raft",
     "http::core::sync",
-    "http::forward",
     "http::ns::distro",
     "http::ns::service::status",
     "http::routes::members",
@@ -209,11 +210,10 @@ fn rooms_import_only_what_the_table_allows() {
     );
 }
 
-/// Returns the line and the text of each place at which `source` makes a command or reaches past `api`.
+/// Returns the line and the text of each place at which `source` reaches past `api`.
 fn passes_api(source: &Source) -> Vec<(usize, String)> {
     let parts = BEHIND_API.join("|");
-    let pattern =
-        format!(r"\bCommand::|\bCommand as\b|\bapp\s*\.\s*(?:{parts})\b|\bApp \{{[^}}]*\b(?:{parts})\b[^}}]*\.\.");
+    let pattern = format!(r"\bapp\s*\.\s*(?:{parts}|run|run_stamped)\b|\bApp \{{[^}}]*\b(?:{parts})\b[^}}]*\.\.");
     let pattern = Regex::new(&pattern).expect("a valid expression");
     let is_code = |line: usize| source.idents.iter().any(|at| at.line == line && !at.test);
     let places = pattern.find_iter(&source.text).map(|found| {
@@ -233,11 +233,8 @@ fn transports_only_call_use_cases() {
             faults.extend(passes_api(&source).iter().map(|(line, what)| format!("{}:{line}: {what}", source.file)));
         }
     }
-    report(
-        "A transport makes a command or reaches past `api`. Call a use case, or add one (src/guide/contributing.md).",
-        &faults,
-    );
-    let text = "use crate::registry::Slot;\nfn a() { call.app\n.commit.x(); key.cluster; }\nfn b() { Command::Nothing }\n\
+    report("A transport reaches past `api`. Call a use case, or add one (src/guide/contributing.md).", &faults);
+    let text = "use crate::registry::Slot;\nfn a() { call.app\n.commit.x(); key.cluster; }\nfn b() { app.run(one) }\n\
                 fn c() { let App { cluster, .. } = app; }\n// app.consensus\n#[cfg(test)]\nfn d() { app.registry }\n";
     let lines: Vec<usize> = passes_api(&source::parse("src/http/a.rs", text)).iter().map(|(line, _)| *line).collect();
     assert_eq!(lines, [2, 4, 5, 1]);

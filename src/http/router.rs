@@ -207,7 +207,7 @@ impl Router {
         let is_forwarded = admitted.as_ref().is_some_and(|pass| pass.forwarded().is_some());
         match step {
             Ok(Step::Answer(reply)) if !is_forwarded && !route.is_long_poll && !is_stale(route, &admitted) => reply,
-            step => Box::pin(self.finish(step, conn, admitted, route, head)).await,
+            step => Box::pin(self.finish(step, conn, &admitted, route, head)).await,
         }
     }
 
@@ -276,13 +276,13 @@ impl Router {
         &self,
         step: Result<Step>,
         conn: &Conn,
-        admitted: Option<Admitted>,
+        admitted: &Option<Admitted>,
         route: &Route,
         head: &Parts,
     ) -> Reply {
         let forwarded = admitted.as_ref().and_then(Admitted::forwarded);
         let mut result = self.take_steps(step, conn, route).await;
-        if is_stale(route, &admitted) {
+        if is_stale(route, admitted) {
             result = availability::mark_stale(route, result);
         }
         let reply = match (result, forwarded) {
@@ -398,7 +398,7 @@ mod tests {
     #[test]
     fn a_change_needs_little_room_while_it_waits() {
         let step = Ok(Step::Answer(Reply::json("true")));
-        let of_router = size_of_change(|router, conn, route, head| router.finish(step, conn, None, route, head));
+        let of_router = size_of_change(|router, conn, route, head| router.finish(step, conn, &None, route, head));
         let registration = World::of_one().with_call("serviceName=s&ip=10.0.0.9&port=80", instance::register);
         let Ok(Step::Wait(use_case)) = registration else { panic!("a registration should wait") };
         let bytes = of_router + size_of_val(&*use_case);

@@ -31,6 +31,8 @@ async fn a_beat_of_an_instance_that_is_being_removed_is_answered_as_if_it_were_u
         assert!(world.app.registry.find(&key).unwrap().decide_removal(1));
         assert!(answer(beat(LIGHT)).contains("20404"));
         let Step::Wait(registration) = beat(FULL) else { panic!("a full beat should register its instance") };
+        // The committer finishes the removal before it takes the next command.
+        world.app.registry.apply(Row::Instance(key, None), 1, true);
         assert!(answer(registration.await.unwrap()).contains("10200"));
         assert!(answer(beat(LIGHT)).contains("10200"));
     }
