@@ -34,10 +34,10 @@
 //! Four examples show how the modules work together.
 //!
 //! ### An ephemeral instance is registered through a node that doesn't own its service
-//! 1. `http::router` finds the route of the request and sees that another node owns the service. The request gets a
+//! 1. `http::forward` asks `api::forwarding`, which finds that another node owns the service. The request gets a
 //!    *stamp*, the current time of the cluster clock (`commit::ClusterTime`). Of two changes, the one with the later
 //!    stamp wins, on every node and in whatever order they arrive.
-//! 2. `http::forward` sends the request and its stamp to the owner.
+//! 2. `api::forwarding` sends the request and its stamp to the owner.
 //! 3. On the owner, `commit` turns the request into a row, stores the row, applies it to the registry and acknowledges
 //!    the request. If the owner already knows a later change of the instance, the request changes nothing.
 //! 4. The owner's answer contains a *fact*: the new state of the instance with its stamp. The first node merges the
@@ -115,7 +115,7 @@
 //! - A change is only visible and acknowledged after it is as durable as the configuration demands. There is one
 //!   exception: while the store is broken, changes of the health of instances still take effect, and are stored later.
 //! - A use case takes a value that only `api::admit` makes, so no transport can leave out the check.
-//! - A transport makes no command, and reaches the registry, the committer and the cluster only through `api`. The routes
+//! - A transport has no command, and reaches the registry, the committer and the cluster only through `api`. The routes
 //!   between members are the exception. [`guide::contributing`] shows how to add to each layer.
 //! - A member that is not fit says so, and sends its clients away if it knows of a fit one (`api::fitness`).
 //! - Only `commit` changes the registry or appends to the store.
