@@ -64,6 +64,7 @@ async fn change(app: &App, admitted: &Admitted, command: Command) -> Result<Outc
     if admitted.has_names_of_1x() {
         names::check_for_1x(app, &command)?;
     }
+    // The member that has forwarded the request gets the state of these instances, even if the change fails.
     if let Some(forwarded) = admitted.forwarded() {
         forwarded.note(&command.instances());
     }
@@ -85,6 +86,7 @@ async fn change(app: &App, admitted: &Admitted, command: Command) -> Result<Outc
         changed.extend_from_slice(keys);
     }
     unrepeated::spread(app, changed, admitted.stamp()).await?;
+    // A change of metadata only names its instances in its outcome.
     if let (Some(forwarded), Outcome::Updated(keys)) = (admitted.forwarded(), &outcome) {
         forwarded.note(keys);
     }

@@ -39,6 +39,7 @@ pub struct Admitted {
     stamp: Option<Stamp>,
     /// This is set if another nacre member has forwarded the request.
     forwarded: Option<Forwarded>,
+    /// Whether a service that the request creates must have a name that Nacos 1.x allows.
     has_names_of_1x: bool,
 }
 

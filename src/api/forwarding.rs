@@ -130,7 +130,8 @@ impl Request<'_> {
     fn shared_log<'a>(&self, app: &'a App) -> Option<&'a Consensus> {
         app.consensus.as_ref().filter(|_| match self.purpose {
             Purpose::Beat => false,
-            // With layers, the deletion of a service spares younger instances.
+            // From the format level `LAYERS` on, a deletion of the service that the owner applies late spares the
+            // instances that were registered after it. So a registration needn't wait for that entry.
             Purpose::Registration => !app.registry.has_layers(),
             Purpose::Change => true,
         })

@@ -25,6 +25,7 @@ impl Call<'_> {
         let admitted = self.admitted()?.into_owned();
         let (user, address) = admitted.forwarded().map(|_| forward::caller(self.headers)).unwrap_or_default();
         let author = admitted.on_behalf_of(self.app, user.as_deref()).at(address.unwrap_or(self.peer));
+        // `/v2`, `/v3` and the `/v1` of Nacos 2 allow more characters in the name of a service.
         Ok(if self.route.is_wrapped || self.is_like_2() { author } else { author.with_names_of_1x() })
     }
 }

@@ -46,7 +46,7 @@ pub(crate) fn beat(app: &App, _: &Admitted, (namespace, name): (&str, &str), pla
     Some(Heard { slot, to_heal })
 }
 
-/// Makes an instance healthy again after its heartbeat. This is apart from [`beat`], so that the others never wait.
+/// Makes an instance healthy again after its heartbeat. [`beat`] leaves this out, so that it never waits.
 pub(crate) async fn heal(app: &App, admitted: &Admitted, key: InstanceKey) -> Result<()> {
     api::change(app, admitted, Command::TurnHealthy(key)).await.map(drop)
 }
