@@ -10,7 +10,7 @@ export const HOSTILE = `"><img src=x onerror=alert(1)>`;
 const BEAT_MS = 5_000;
 const DEPLOY_PAUSE_MS = 3_000;
 /** Without this, instances that get no beats would expire after 30 s. */
-const STAYS_WITHOUT_BEATS = { "preserved.ip.delete.timeout": "86400000" };
+export const STAYS_WITHOUT_BEATS = { "preserved.ip.delete.timeout": "86400000" };
 
 /**
  * `healthy`, `unhealthy` and `offline` are numbers of instances, spread over `clusters`. Addresses are 10.0.NET.1 and so on.

@@ -5,6 +5,7 @@ import { createServer } from "node:http";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { LANGUAGES, NARROW, THEMES, accessibilityFaults, openBrowser, openTab, overhang } from "./browser.mjs";
+import { STAYS_WITHOUT_BEATS } from "./data.mjs";
 import { connectClient } from "./grpc.mjs";
 import { startServer } from "./server.mjs";
 import { becomes } from "./until.mjs";
@@ -19,7 +20,8 @@ before(async () => {
   await admin("POST", "auth/users", { username: "reader", password: "only-reads" });
   await admin("POST", "auth/roles", { username: "reader", role: "readers" });
   await admin("POST", "auth/permissions", { role: "readers", resource: ":*:*", action: "r" });
-  await admin("POST", "ns/instance", { serviceName: "orders", ip: "10.0.0.1", port: 80 });
+  const metadata = JSON.stringify(STAYS_WITHOUT_BEATS);
+  await admin("POST", "ns/instance", { serviceName: "orders", ip: "10.0.0.1", port: 80, metadata });
   browser = await openBrowser();
 });
 
