@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { accessibilityFaults, openBrowser, openTab } from "./browser.mjs";
+import { STAYS_WITHOUT_BEATS } from "./data.mjs";
 import { startCluster, startServer } from "./server.mjs";
 import { becomes } from "./until.mjs";
 
@@ -41,8 +42,9 @@ test("three servers are listed with what the API says of them", async () => {
 });
 
 test("each service has one owner", async () => {
+  const metadata = JSON.stringify(STAYS_WITHOUT_BEATS);
   for (let n = 0; n < 30; n++) {
-    await servers[n % 3].call("POST", "ns/instance", { serviceName: `owned-${n}`, ip: "10.0.0.1", port: 80 });
+    await servers[n % 3].call("POST", "ns/instance", { serviceName: `owned-${n}`, ip: "10.0.0.1", port: 80, metadata });
   }
   const tab = await openTab(browser);
   await tab.goto(`${servers[1].url}cluster`);

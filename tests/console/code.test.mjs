@@ -12,7 +12,7 @@ const clients = (tab) => tab.getByRole("group", { name: "Client" }).getByRole("l
 
 test("the command for curl finds the instances, whatever the namespace is called", async (t) => {
   const service = { serviceName: "quoted", groupName: "PAY", namespaceId: `it's "A" & $B` };
-  await console.server.call("POST", "ns/instance", { ...service, ip: "10.0.0.1", port: 80 });
+  await console.clients.register({ ...service, ip: "10.0.0.1", port: 80 });
   const tab = await console.open(t, address(service));
   await clients(tab).getByText("curl").click();
   await tab.waitForURL(/client=curl/);
