@@ -26,10 +26,14 @@ link add own type veth peer name other
 addr add 192.0.2.1/32 dev own
 link set own up
 link set other up"""
+# Each JVM locks a file in this folder, whatever TMPDIR says, and names it after its process id. These ids repeat from
+# job to job, and a JVM that finds its file locked warns on its standard output. So each job gets its own folder.
+JVM_FOLDER = "/tmp/hsperfdata_root"
+SET_UP = f'echo "{NETWORK}" | ip -batch - && mkdir -p {JVM_FOLDER} && mount -t tmpfs -o mode=755 jvm {JVM_FOLDER}'
 # The shell stays as the first process, which has to collect the orphans and would ignore most signals as a test.
 ISOLATED = [
     *("unshare", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"),
-    *("sh", "-c", f'echo "{NETWORK}" | ip -batch - && "$@"; exit $?', "sh"),
+    *("sh", "-c", f'{SET_UP} && "$@"; exit $?', "sh"),
 ]
 RESULT_LINE = re.compile(r"^(\d+) passed, (\d+) failed(?:, (\d+) skipped)?$", re.MULTILINE)
 RUST_RESULT_LINE = re.compile(r"^test result: \w+\. (\d+) passed; (\d+) failed; (\d+) ignored", re.MULTILINE)

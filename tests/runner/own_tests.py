@@ -2,6 +2,7 @@
 
 import contextlib
 import io
+import shlex
 import subprocess
 import sys
 import tempfile
@@ -11,9 +12,10 @@ from pathlib import Path
 
 import lanes
 import parts
-from job import Count, Job, count_one, count_rust, count_script
+from job import JVM_FOLDER, Count, Job, can_isolate, count_one, count_rust, count_script
 from report import Report
 
+WITNESS = Path(__file__).parent.parent / "interop/witness/grpc.py"
 RUST = "echo 'test result: ok. {} passed; 0 failed; 0 ignored'"
 
 
@@ -51,6 +53,27 @@ class Runner(unittest.TestCase):
         kept, unused = parts.without_slow(jobs, {"it cluster::", "lib push::"})
         self.assertEqual(([job.name for job in kept], unused), (["it push::c", "lib cluster::d"], ["lib push::"]))
 
+    @unittest.skipUnless(can_isolate(), "only root can isolate jobs")
+    def test_a_job_with_its_own_process_ids_finds_no_file_of_another_jvm(self):
+        with tempfile.NamedTemporaryFile(dir=JVM_FOLDER) as other:
+            self.assertEqual(run(f"test ! -e {other.name}")[0], 0)
+
+    def test_a_story_ends_with_the_line_that_it_cannot_read(self):
+        cases = [
+            ("echo '[0.002s][warning] locked'; cat", "[0.002s][warning] locked"),
+            ("echo '[1]'; cat", "[1]"),
+            (r"printf '\377\n'; cat", r"\xff"),
+            ("head -c 5000000 /dev/zero; cat", "limit"),
+            ("read command", "ended early"),
+        ]
+        for client, shown in cases:
+            story = [sys.executable, "-B", str(WITNESS), "1", "15", "sh", "-c", client]
+            status, output = run(shlex.join(story), count_script)
+            (failure,) = (line for line in output.splitlines() if line.startswith("FAIL "))
+            self.assertEqual(status, 1)
+            self.assertIn(shown, failure)
+            self.assertNotIn("it hung", output)
+
     def test_a_hanging_job_is_named_and_ended_with_its_children(self):
         seconds = f"300.{time.time_ns()}"
         status, output = run(f"sleep {seconds} & sleep {seconds}", limit_s=1)
@@ -65,5 +88,5 @@ class Runner(unittest.TestCase):
 if __name__ == "__main__":
     result = unittest.main(exit=False).result
     failed = len(result.failures) + len(result.errors)
-    print(Count(result.testsRun - failed, failed))
+    print(Count(result.testsRun - failed - len(result.skipped), failed, len(result.skipped)))
     sys.exit(failed)

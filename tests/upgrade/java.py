@@ -43,8 +43,9 @@ class Clients:
         classes = class_path(version)
         self.service = service
         self.answers = queue.Queue()
-        # These are the lists that subscribers have received.
-        self.notified = []
+        self.lists = []
+        # The line at which the reader has given up.
+        self.unreadable = None
         self.home = tempfile.TemporaryDirectory()
         java = Path(os.environ["JAVA_HOME"], "bin/java") if os.environ.get("JAVA_HOME") else "java"
         command = [java, "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx256m", f"-Duser.home={self.home.name}"]
@@ -57,7 +58,7 @@ class Clients:
         command += ["-cp", classes, "nacre.interop.Clients", ports, "public", "DEFAULT_GROUP", service]
         variables = {**os.environ, "NACRE_AUTH_ADMIN_PASSWORD": password} if password else None
         self.process = subprocess.Popen(
-            command, env=variables, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
+            command, env=variables, stdin=subprocess.PIPE, stdout=subprocess.PIPE, errors="replace"
         )
         threading.Thread(target=self.read, daemon=True).start()
 
@@ -71,14 +72,33 @@ class Clients:
 
     def read(self):
         for line in self.process.stdout:
-            message = json.loads(line)
+            try:
+                message = json.loads(line)
+            except ValueError:
+                message = None
+            if not isinstance(message, dict):
+                self.unreadable = line
+                break
             if "notified" in message:
-                self.notified.append(message["notified"])
+                self.lists.append(message["notified"])
             else:
                 self.answers.put(message)
         self.answers.put({"error": "the program has ended"})
 
+    def check_readable(self):
+        # This is no `Failure`, because `eventually` would try again.
+        if self.unreadable:
+            raise ChildProcessError(f"this line of the clients is no JSON object: {self.unreadable[:1000]!r}")
+
+    @property
+    def notified(self):
+        """The lists that subscribers have received."""
+        self.check_readable()
+        return self.lists
+
     def ask(self, client, command, *instance):
+        self.check_readable()
         print(client, command, *map(json.dumps, instance), file=self.process.stdin, flush=True)
         answer = self.answers.get(timeout=LIMIT_S)
+        self.check_readable()
         that("error" not in answer, f"{client} {command}: {answer}")

@@ -178,8 +178,7 @@ class Story:
 
             self.expected.append(mortal)
             await self.checks.wait_for("an_instance_of_another_process_reaches_the_subscriber", come())
-        other.process.kill()
-        await other.process.wait()
+        await other.kill()
         self.expected.remove(mortal)
         await self.checks.wait_for("the_subscriber_learns_that_the_process_was_killed", self.subscriber_knows_all())
 

@@ -11,13 +11,14 @@ from its standard input, one a line. The first word names a client. The program 
 
 It prints one JSON object a line: for each command a list of instances (`{"hosts": [...]}`, empty if the command doesn't
 ask for one) or `{"error": "..."}`, and `{"notified": [...]}` when a subscriber gets a list. It ends when its input ends.
+Any other line, or an earlier end, fails the story at once, because all later checks would only wait in vain.
 """
 
 import asyncio
 import json
 import time
 
-from checks import Failure
+from checks import Failure, that
 
 MAX_LINE_BYTES = 4 << 20
 
@@ -25,6 +26,7 @@ MAX_LINE_BYTES = 4 << 20
 class Program:
     def __init__(self):
         self.process = None
+        self.may_end = False
         self.answers = asyncio.Queue()
         # The lists that subscribers got, each with its time.
         self.notified = []
@@ -35,15 +37,25 @@ class Program:
         self.reader = asyncio.ensure_future(self.read())
 
     async def read(self):
-        while line := await self.process.stdout.readline():
+        try:
+            while line := await self.process.stdout.readline():
+                self.take(line)
+            that(self.may_end, "the program has ended early")
+        except (Failure, ValueError) as error:
+            print(f"FAIL program_can_be_read: {error}", flush=True)
+            # Of a task's exceptions, only this kind ends the event loop.
+            raise SystemExit(1) from error
+
+    def take(self, line):
+        try:
             message = json.loads(line)
-            if "notified" in message:
-                self.notified.append((time.monotonic(), message["notified"]))
-            else:
-                self.answers.put_nowait(message)
-        while True:
-            await self.answers.put({"error": "the program has ended"})
-            await asyncio.sleep(0.1)
+        except ValueError:
+            message = None
+        that(isinstance(message, dict), f"this line is no JSON object: {line[:1000]!r}")
+        if "notified" in message:
+            self.notified.append((time.monotonic(), message["notified"]))
+        else:
+            self.answers.put_nowait(message)
 
     async def ask(self, client, command, instance=None):
         """Returns the list of instances that the client got."""
@@ -63,5 +75,11 @@ class Program:
 
     async def end(self):
         """Closes the program's input and returns its exit status."""
+        self.may_end = True
         self.process.stdin.close()
         return await self.process.wait()
+
+    async def kill(self):
+        self.may_end = True
+        self.process.kill()
+        await self.process.wait()
