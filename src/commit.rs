@@ -2,14 +2,13 @@
 //! the write path: every change of the store and of the registry goes through this module.
 //!
 //! ```text
-//!  command -> queue -> rows -> store (append and sync) -> registry -> answer
-//!                                                                   -> listeners, journal
+//!  command -> queue -> rows -> store (append and sync) -> registry -> journal, listeners -> answer
 //! ```
 //!
 //! One thread, the committer, takes commands from a bounded queue. First it reads the registry to find out which rows a
 //! command has to write. While the disk is busy, further commands arrive. They form the next batch, so one sync to disk
-//! serves many commands. When a batch is on disk, the committer applies its rows to the registry and answers the
-//! callers. Then it reports the changes to the listeners: health checks, pushes and peers.
+//! serves many commands. When a batch is on disk, the committer applies its rows to the registry and reports the
+//! changes to the listeners: health checks, pushes and peers. Then it answers the callers.
 //!
 //! Two rules always hold:
 //!
@@ -20,6 +19,34 @@
 //!
 //! When the disk fails, the commands of the batch fail too. Then the committer tries to write the whole registry to a
 //! new store. It repeats this until it succeeds, with growing pauses.
+//!
+//! # Example
+//!
+//! An acknowledged registration is there after the next start:
+//!
+//! ```
+//! # use std::sync::Arc;
+//! # use nacre::model::{Instance, InstanceKey, ServiceKey, clock::AwakeClock, command::Command};
+//! # use nacre::{commit, registry::Registry, store};
+//! # #[tokio::main(flavor = "current_thread")]
+//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! let folder = tempfile::tempdir()?;
+//! let service = ServiceKey::new("public", "DEFAULT_GROUP@@orders");
+//! let key = InstanceKey { service, cluster: "DEFAULT".into(), ip: "127.0.0.1".into(), port: 80, ephemeral: true };
+//!
+//! for is_restart in [false, true] {
+//!     let registry = Arc::new(Registry::default());
+//!     let options = commit::Options::new(store::Options::new(folder.path()));
+//!     let started = commit::start(registry.clone(), AwakeClock::starting_at(1), options, Vec::new(), &|_| {})?;
+//!     assert_eq!(registry.find(&key).is_some(), is_restart);
+//!
+//!     started.commit.run(Command::Register(key.clone(), Instance::default())).await?;
+//!     started.commit.stop();
+//!     started.thread.join().expect("the committer doesn't panic")?;
+//! }
+//! # Ok(())
+//! # }
+//! ```
 
 mod answers;
 mod apply;
@@ -122,8 +149,8 @@ pub enum OnFailure {
     Memory,
 }
 
-/// A function that is called with every change of the registry, in order, after the change has taken effect. It runs on
-/// the thread that carries out all changes, so it must not block.
+/// A function that is called with every change of the registry, in order, after the change has taken effect and before
+/// it is acknowledged. It runs on the thread that carries out all changes, so it must not block.
 pub type Listener = Box<dyn Fn(&[Change]) + Send>;
 
 struct Request {
@@ -530,10 +557,11 @@ impl Committer {
             // already been checked.
             tracing::error!(%error, "the store refused some rows; these changes are in memory only");
         }
-        answers::deliver(answers, &self.status);
+        // The listeners come first, because the next request of a caller could otherwise overtake its change.
         if !changes.is_empty() {
             self.listeners.iter().for_each(|listener| listener(&changes));
         }
+        answers::deliver(answers, &self.status);
     }
 
     fn refusal(&self) -> Error {

@@ -11,6 +11,8 @@ mod subscriptions;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use futures_util::FutureExt;
+
 use super::*;
 use crate::model::command::{Address, MetadataChange, Patch, Scope};
 use crate::model::lifetime::Lifetime;
@@ -411,6 +413,28 @@ fn a_deregistration_sees_a_service_created_in_the_same_batch() {
         assert_eq!(answers.iter().map(Result::is_ok).collect::<Vec<_>>(), [true, false, true, true]);
     }
     world.stop();
+}
+
+#[test]
+fn a_change_is_not_acknowledged_before_the_listeners_know_it() {
+    let dir = tempfile::tempdir().unwrap();
+    let meeting = Arc::new(std::sync::Barrier::new(2));
+    let in_listener = meeting.clone();
+    let listener: Listener = Box::new(move |_| {
+        in_listener.wait();
+        in_listener.wait();
+    });
+    let options = Options::new(StoreOptions::new(dir.path()));
+    let Started { commit, thread, .. } =
+        start(Arc::default(), AwakeClock::starting_at(1), options, vec![listener], &|_| {}).unwrap();
+    let command = Command::Register(key("g@@s", "10.0.0.1"), Instance::default());
+    let mut answer = Box::pin(commit.enqueue(command, commit.time().stamp()).unwrap());
+    meeting.wait();
+    assert_eq!(answer.as_mut().now_or_never(), None);
+    meeting.wait();
+    commit.stop();
+    thread.join().unwrap().unwrap();
+    assert_eq!(answer.now_or_never(), Some(Ok(Outcome::Done)));
 }
 
 #[test]
