@@ -1,7 +1,8 @@
 """Builds nacre and its tests, and shares the build of the dependencies between the clones on one machine.
 
-A new clone begins with a copy of the compiled dependencies that an earlier run has left in the user's cache. Cargo
-checks them like any others, and compiles what doesn't fit. Nothing that is compiled from the repository is shared.
+A new clone begins with a copy of the compiled dependencies that an earlier run has left in the user's cache. Every run
+leaves them there, also those that plain `cargo test` has built in its clone. Cargo checks them like any others, and
+compiles what doesn't fit. Nothing that is compiled from the repository is shared.
 """
 
 from __future__ import annotations
@@ -23,6 +24,7 @@ CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "nacre-
 OPTIMIZED = ["--config", "profile.dev.package.nacre.opt-level=1"]
 # These files of cargo belong to the dependencies, except for those with nacre's name.
 SHARED = (".fingerprint/*", "build/*", "deps/*.rlib", "deps/*.rmeta", "deps/*.so", "deps/*.dylib", "deps/*.d")
+OWN = re.compile(r"(lib)?nacre[-_]")
 
 
 class BuildError(Exception):
@@ -78,11 +80,11 @@ def take_dependencies() -> None:
 
 
 def share_dependencies() -> None:
-    """Replaces the shared build, unless it is made of the same dependencies by the same compiler."""
+    """Replaces the shared build, unless it has as many of the same dependencies, from the same compiler."""
     compiler = subprocess.run(["rustc", "-vV"], capture_output=True, check=True).stdout
     inputs = b"".join(Path(file).read_bytes() for file in ("Cargo.toml", "Cargo.lock", ".cargo/config.toml"))
     shared = CACHE / f"dependencies-{hashlib.sha256(compiler + inputs).hexdigest()[:16]}"
-    if shared.exists():
+    if count_units(shared) >= count_units(TARGET / "debug"):
         return
     try:
         CACHE.mkdir(parents=True, exist_ok=True)
@@ -97,12 +99,17 @@ def share_dependencies() -> None:
         print(f"== the build of the dependencies can't be shared: {error}")
 
 
+def count_units(build: Path) -> int:
+    """Counts what cargo has finished of the dependencies. Tests, clippy and rustdoc each need units of their own."""
+    return sum(not OWN.match(file.parent.name) for file in build.glob(".fingerprint/*/*.json"))
+
+
 def copy_dependencies(to: Path) -> None:
     for pattern in SHARED:
         folder = to / pattern.partition("/")[0]
         folder.mkdir(parents=True, exist_ok=True)
         for path in (TARGET / "debug").glob(pattern):
-            if re.match(r"(lib)?nacre-", path.name):
+            if OWN.match(path.name):
                 continue
             if path.is_dir():
                 shutil.copytree(path, folder / path.name, symlinks=True)

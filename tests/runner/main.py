@@ -77,7 +77,7 @@ def run(names: list[str], is_short: bool, report: Report) -> None:
     with report.step("run the tests that have limits on times"):
         alone = lanes.Lane((job for job in jobs if parts.is_quiet(job, quiet)), lanes.one_at_a_time)
         lanes.run([alone], LOGS, report.note)
-    if "rust" in names and "lint" in names:
+    with report.step("share the build of the dependencies"):
         builds.share_dependencies()
 
 
