@@ -53,6 +53,11 @@ class Runner(unittest.TestCase):
         kept, unused = parts.without_slow(jobs, {"it cluster::", "lib push::"})
         self.assertEqual(([job.name for job in kept], unused), (["it push::c", "lib cluster::d"], ["lib push::"]))
 
+    def test_a_guide_is_only_a_job_if_one_of_its_blocks_runs(self):
+        block, unrun = "\n```sh\nls\n```\n", "\n<!-- not run: slow -->"
+        guides = ["", unrun + block, block, unrun + block + "\n<!-- terminal -->" + block]
+        self.assertEqual([parts.has_commands(guide) for guide in guides], [False, False, True, True])
+
     @unittest.skipUnless(can_isolate(), "only root can isolate jobs")
     def test_a_job_with_its_own_process_ids_finds_no_file_of_another_jvm(self):
         with tempfile.NamedTemporaryFile(dir=JVM_FOLDER) as other:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -27,8 +28,13 @@ def items(part: str) -> list[str]:
         return sorted(map(str, Path("tests/console").glob("*.test.mjs")))
     if part == "guides":
         guides = sorted(Path("src/guide").glob("*.md"))
-        return ["README.md", *(str(guide) for guide in guides if "\n```sh\n" in guide.read_text())]
+        return ["README.md", *(str(guide) for guide in guides if has_commands(guide.read_text()))]
     return {"upgrade": ["cluster", "single"], "proxies": ["nginx", "haproxy"], "kits": ["jar", "wheel", "source"]}[part]
+
+
+def has_commands(guide: str) -> bool:
+    """Whether the text has a block that tests/guides/commands.py runs."""
+    return any(not line.startswith("<!-- not run: ") for line in re.findall(r"^(.*)\n```sh$", guide, re.MULTILINE))
 
 
 def script_jobs(part: str, chosen: list[str]) -> list[Job]:

@@ -133,8 +133,10 @@ fn tests_with_limits_on_real_time_run_alone() {
         &faults,
     );
     let count = |name: &str| all.iter().flat_map(|source| &source.functions).filter(|one| one.name == name).count();
-    let unclear: Vec<String> = quiet.into_iter().filter(|name| count(name) != 1).map(str::to_owned).collect();
-    report(&format!("Each line of {QUIET} must name exactly one test."), &unclear);
+    let is_guide = |name: &str| text(&format!("src/guide/{name}")).is_some();
+    let unclear: Vec<String> =
+        quiet.into_iter().filter(|name| count(name) != 1 && !is_guide(name)).map(str::to_owned).collect();
+    report(&format!("Each line of {QUIET} must name exactly one test, or a guide."), &unclear);
 }
 
 #[test]
