@@ -80,8 +80,8 @@ fn released_metrics_exist() {
     if !cfg!(target_os = "linux") {
         return report_skipped("some metrics of the process only exist on Linux");
     }
-    // Some metrics only exist in a cluster, after a restart or after a change.
-    let mut trio = Trio::start(OPENED);
+    // Some metrics only exist in a cluster, with backups, after a restart or after a change.
+    let mut trio = Trio::start(&format!("{OPENED}\nnacre.backup.dir=backups"));
     let server = &mut trio.servers[0];
     assert!(server.term().success());
     server.restart();

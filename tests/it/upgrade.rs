@@ -3,6 +3,8 @@
 //! `tests/upgrade/make_data.py` makes the archives and describes their content. Each contains the answers that the old
 //! program gave before it ended, and the current program must give the same ones.
 
+mod side_files;
+
 use std::collections::BTreeMap;
 use std::fs;
 use std::net::Ipv4Addr;
@@ -44,6 +46,9 @@ struct Expected {
     /// Releases without gRPC have no steps.
     #[serde(default)]
     steps: Vec<Step>,
+    /// The entries in the journal of the first node. They are recorded from 0.3.0 on.
+    #[serde(default)]
+    journal: Vec<Value>,
 }
 
 /// One step of the story in `tests/upgrade/overrides.py`.

@@ -181,16 +181,29 @@ def bound_of(syntax: Syntax, trait: Json, members: list[Json]) -> str:
 
 
 def of_trait(paths: Paths, path: str, trait: Json) -> Iterator[str]:
-    """Calls each method, and implements the trait with only the methods that the release demanded."""
-    required = []
+    """Uses each member, and implements the trait with only the methods and bounds that the release demanded."""
+    syntax, scope = Syntax(paths), Scope((f"S: {path}",))
+    required, types = [], {}
     for member in map(paths.item, trait["items"]):
-        function = member["inner"]["function"]
-        yield of_function(Syntax(paths, "S"), Scope((f"S: {path}",)), f"<S as {path}>::{member['name']}", function)
-        if not function["has_body"]:
-            required.append(stub(Syntax(paths), member["name"], function))
-    yield f"item!(struct S; impl {path} for S {{ {' '.join(required)} }});"
-    if trait["bounds"]:
-        yield Scope((f"S: {path}",)).line(["a: S"], f"impl {Syntax(paths).bounds(trait['bounds'])}", "a")
+        name, (kind, content) = member["name"], variant_of(member["inner"])
+        if kind == "assoc_type":
+            types[name] = syntax.bounds(content["bounds"]) or "Sized"
+            required.append(f"type {name} = {name};")
+            yield scope.line([f"a: S::{name}"], f"impl {types[name]}", "a")
+            continue
+        yield of_function(Syntax(paths, "S"), scope, f"<S as {path}>::{name}", content)
+        if not content["has_body"]:
+            required.append(stub(syntax, name, content))
+    supertraits, body = syntax.bounds(trait["bounds"]), " ".join(required)
+    if types:
+        # Each associated type is a parameter, so the line fails if the trait demands more of it.
+        own, parameters = f"S{angled(types)}", angled(f"{name}: {bounds}" for name, bounds in types.items())
+        head = f"impl{parameters} {path} for {own} where Self: {supertraits}"
+        yield f"item!(struct {own}({', '.join(types)}); {head} {{ {body} }});"
+    else:
+        yield f"item!(struct S; impl {path} for S {{ {body} }});"
+    if supertraits:
+        yield scope.line(["a: S"], f"impl {supertraits}", "a")
     if trait["is_dyn_compatible"]:
         yield Scope().line([f"a: &dyn {path}"], "", "")
 
@@ -199,4 +212,5 @@ def stub(syntax: Syntax, name: str, function: Json) -> str:
     signature = function["sig"]
     inputs = [f"{'self' if label == 'self' else '_'}: {syntax.type(each)}" for label, each in signature["inputs"]]
     output = syntax.type(signature["output"]) if signature["output"] else ""
-    return Scope().widened(syntax, function["generics"]).function(inputs, output, "loop {}", f"fn {name}")
+    body = "async { loop {} }" if output.startswith("impl Future") else "loop {}"
+    return Scope().widened(syntax, function["generics"]).function(inputs, output, body, f"fn {name}")

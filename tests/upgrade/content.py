@@ -93,6 +93,14 @@ def create_instances(node, namespace, service):
         register(port=14, metadata="null")
 
 
+def beat(node, namespace):
+    """Without a beat, a restored instance turns unhealthy when the other namespace registers its address."""
+    service = {"namespaceId": namespace, "serviceName": EPHEMERAL}
+    for cluster in ("c-1", "DEFAULT"):
+        for host in node.get("ns/catalog/instances", **service, clusterName=cluster, pageNo=1, pageSize=100)["list"]:
+            node.call("PUT", "ns/instance/beat", **service, clusterName=cluster, ip=host["ip"], port=host["port"])
+
+
 def change_instances(node, namespace, service):
     call = instance_calls(node, namespace, service)
     call("DELETE", "ns/instance", port=2)

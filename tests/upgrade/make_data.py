@@ -12,8 +12,9 @@ Each archive contains these files:
 
     node0/, ...              the data folder of each node
     backup.jsonl             the result of `nacre store export` for the first node
+    backups/                 the last timed backup of the first node, from 0.3.0 on; it may lack the namespace `last`
     application.properties   the settings of the nodes
-    expected.json            the answers of the first node, passwords, a token, and steps of overrides.py
+    expected.json            the first node's answers and journal, passwords, a token, and steps of overrides.py
 
 The token is valid for ten years and the history of configurations is kept for a hundred, which is the most that a node
 allows. All keys and passwords exist only for tests.
@@ -33,6 +34,7 @@ from pathlib import Path
 import content
 import java
 import overrides
+import side_files
 from content import EARLY, EPHEMERAL, LATE, NAMESPACES
 from nodes import eventually, start, temporary_nodes, that, wait_up
 from programs import HERE, Release, releases
@@ -81,9 +83,13 @@ def fill(release, program, nodes, stack):
         first.stop()
         subprocess.run([program, "store", "compact", first.data], check=True)
         start(nodes, program)
+        content.beat(first, EARLY)
     content.create_instances(first, LATE, EPHEMERAL)
     content.set_health(nodes)
     content.let_an_instance_expire(first)
+    if release.has_side_files():
+        side_files.cause_an_incident_and_a_miss(first)
+        side_files.leave_one_unhealthy(first)
     content.stop_health_checks(first)
     steps = []
     if release.has_grpc():
@@ -114,14 +120,17 @@ def fill(release, program, nodes, stack):
     uses_of_level_5 = (content.exceed_quota, content.amend, content.roll_back) if release.level >= 5 else ()
     of_level_5 = [use(first) for use in uses_of_level_5] + (content.vary(first) if release.level >= 5 else [])
     time.sleep(SETTLE_S)
+    expected = {"token": first.token, "logins": content.logins(), "steps": steps}
+    if release.has_side_files():
+        side_files.wait_for_ages(first)
+        expected["journal"] = side_files.entries(first)
     subscribers = record(first, content.questions_about_subscribers())
     that(all(answer["count"] == 2 for answer in subscribers.values()), f"subscribers are missing: {subscribers}")
     answers = record(first, [*content.questions(), *of_level_5])
     if release.has_configurations():
         answers.update(record(first, content.questions_about_configurations(first)))
     answers.update(record(first, [content.write_last(first)]))
-    logins = content.logins()
-    return {"token": first.token, "logins": logins, "answers": answers, "subscribers": subscribers, "steps": steps}
+    return {**expected, "answers": answers, "subscribers": subscribers}
 
 
 def without_owner(entry):
@@ -133,7 +142,10 @@ def without_owner(entry):
 def make(release, program, name):
     ports, properties = (PORTS, CLUSTER_PROPERTIES) if name == "cluster" else (PORTS[:1], PROPERTIES)
     # The archive lacks the password property. Otherwise a node that has lost the user would create it again.
-    with temporary_nodes(ports, f"{properties}nacre.auth.admin.password={content.ADMIN_PASSWORD}\n") as nodes:
+    unrecorded = f"nacre.auth.admin.password={content.ADMIN_PASSWORD}\n"
+    if release.has_side_files():
+        unrecorded += side_files.PROPERTIES
+    with temporary_nodes(ports, properties + unrecorded) as nodes:
         with contextlib.ExitStack() as stack:
             expected = fill(release, program, nodes, stack)
             for node in nodes:
@@ -144,6 +156,8 @@ def make(release, program, name):
         folder = nodes[0].home / "archive"
         for node in nodes:
             shutil.copytree(node.data, folder / node.home.name)
+        if release.has_side_files():
+            shutil.copytree(nodes[0].home / "backups", folder / "backups")
         subprocess.run([program, "store", "export", nodes[0].data, folder / "backup.jsonl"], check=True)
         (folder / "application.properties").write_text(properties)
         (folder / "expected.json").write_text(json.dumps(expected, indent=1))

@@ -35,6 +35,10 @@ class Release(NamedTuple):
     def has_configurations(self):
         return self.level >= 4
 
+    def has_side_files(self):
+        """Whether it writes the files of side_files.py. They came without a new format level."""
+        return self.level >= 5 and self.commit != "136ca71"
+
     def works_beside_later_releases(self):
         return self.level >= 2
 

@@ -1,0 +1,133 @@
+//! Opens what releases from 0.3.0 on keep beside their store: a journal of version 2, the ages of the history, timed
+//! backups, and the note about unhealthy instances. `tests/upgrade/side_files.py` lets a node write them.
+
+use std::fs;
+use std::net::Ipv4Addr;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+
+use serde_json::Value;
+
+use super::{ARCHIVES, Archive, LIMIT, YEAR_MS, archives, files, get, write_new};
+use crate::cluster::trio::Trio;
+use crate::server::Server;
+use crate::wait::wait_until;
+
+const SINGLE_NODES: [&str; 2] = ["stopped", "killed"];
+
+/// Unpacks the archives with these names that have such files.
+fn with_side_files(names: &[&str]) -> Vec<Archive> {
+    let all = names.iter().copied().flat_map(archives);
+    let found: Vec<_> = all.filter(|archive| !archive.expected.journal.is_empty()).collect();
+    assert!(found.len() >= names.len());
+    found
+}
+
+/// Returns the name of the latest backup in a folder.
+fn latest_backup(folder: &Path) -> PathBuf {
+    let names = fs::read_dir(folder).unwrap().map(|entry| PathBuf::from(entry.unwrap().file_name()));
+    let whole = names.filter(|name| name.extension().is_some_and(|ending| ending == "jsonl"));
+    whole.max_by_key(|name| series_and_number(name).1).expect("a backup")
+}
+
+fn series_and_number(backup: &Path) -> (String, u64) {
+    let parts: Vec<_> = backup.file_stem().unwrap().to_str().unwrap().split('-').collect();
+    (parts[2].to_owned(), parts[3].parse().unwrap())
+}
+
+fn assert_has_journal(server: &Server, archive: &Archive) {
+    let file = rusqlite::Connection::open(archive.data(0).join("journal.db")).unwrap();
+    assert!(file.query_row("PRAGMA user_version", [], |row| row.get::<_, i64>(0)).unwrap() >= 2);
+    wait_until(LIMIT, "all recorded entries", || {
+        let page = get(server, &archive.expected.token, "/nacos/v1/journal?pageSize=1000&after=0")?;
+        let entries = page["entries"].as_array().unwrap();
+        let missing = archive.expected.journal.iter().find(|entry| !entries.contains(entry));
+        missing.map_or(Ok(()), |entry| Err(format!("{entry} is missing")))
+    });
+}
+
+#[test]
+fn a_journal_with_an_incident_and_a_miss_keeps_every_entry() {
+    for archive in with_side_files(&SINGLE_NODES) {
+        assert_has_journal(&archive.start(YEAR_MS, |home| archive.copy_data(0, home)), &archive);
+    }
+    for archive in with_side_files(&["cluster"]) {
+        let mut trio = Trio::stopped(&archive.properties(YEAR_MS), |_, _| Ipv4Addr::LOCALHOST);
+        for (number, server) in trio.servers.iter().enumerate() {
+            archive.copy_data(number, &server.home());
+        }
+        trio.start_again(&[0, 1, 2]);
+        assert_has_journal(&trio.servers[0], &archive);
+    }
+}
+
+/// A node only shows that it knows the ages when it erases entries. So this test adds the whole retention to each age.
+#[test]
+fn the_ages_of_the_history_go_on() {
+    for archive in with_side_files(&SINGLE_NODES) {
+        let file = archive.data(0).join("history.ages");
+        let mut bytes = fs::read(&file).unwrap();
+        let (entries, sum) = bytes.split_last_chunk_mut().unwrap();
+        assert_eq!(*sum, crc32fast::hash(entries).to_le_bytes());
+        for [_, age_s] in entries.as_chunks_mut().0.as_chunks_mut().0 {
+            *age_s = (u64::from_le_bytes(*age_s) + 100 * YEAR_MS / 1_000).to_le_bytes();
+        }
+        *sum = crc32fast::hash(entries).to_le_bytes();
+        fs::write(&file, bytes).unwrap();
+
+        let server = archive.start(YEAR_MS, |home| archive.copy_data(0, home));
+        let mut histories = archive.expected.answers.clone();
+        histories.retain(|target, answer| target.contains("/cs/history?") && answer["totalCount"].as_u64() > Some(0));
+        assert!(!histories.is_empty());
+        for target in histories.keys() {
+            wait_until(LIMIT, target, || {
+                let left = get(&server, &archive.expected.token, target)?["totalCount"].take();
+                if left == 0 { Ok(()) } else { Err(format!("{left} entries are left")) }
+            });
+        }
+    }
+}
+
+#[test]
+fn an_instance_that_was_unhealthy_at_an_orderly_stop_stays_so() {
+    for archive in with_side_files(&["stopped"]) {
+        let server = archive.start(YEAR_MS, |home| archive.copy_data(0, home));
+        let target = "/nacos/v1/ns/instance?namespaceId=unwell&serviceName=orders&clusterName=c-1&ip=127.0.0.1&port=1";
+        assert_eq!(get(&server, &archive.expected.token, target).unwrap()["healthy"], false);
+    }
+}
+
+#[test]
+fn a_timed_backup_imports_whole() {
+    for mut archive in with_side_files(&ARCHIVES) {
+        // The node has ended right after these writes.
+        archive.expected.answers.retain(|target, _| !target.contains("namespaceId=last"));
+        let folder = archive.path("backups");
+        archive.assert_imports_whole(&folder.join(latest_backup(&folder)));
+    }
+}
+
+#[test]
+fn the_series_of_timed_backups_goes_on() {
+    for archive in with_side_files(&SINGLE_NODES) {
+        let folder = archive.path("backups");
+        let latest = latest_backup(&folder);
+        let before = files(&folder);
+        let mut server = Server::stopped(&[], |home| archive.copy_data(0, home));
+        // An upgrade keeps the inode of this file. Unpacking changes it, which would make the folder a copy.
+        let file = server.home().join("data/backup-series");
+        let mut note: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
+        note["inode"] = fs::metadata(&file).unwrap().ino().into();
+        fs::write(&file, note.to_string()).unwrap();
+
+        let timer = format!("nacre.backup.dir={}\nnacre.backup.every-ms=500", folder.display());
+        server.configure(&(archive.properties(YEAR_MS) + &timer));
+        server.restart();
+        write_new(&server, &archive.expected.token, 1);
+        wait_until(LIMIT, "a backup with a higher number", || {
+            if latest_backup(&folder) == latest { Err(server.log()) } else { Ok(()) }
+        });
+        assert_eq!(series_and_number(&latest_backup(&folder)).0, series_and_number(&latest).0);
+        assert!(fs::read(folder.join(&latest)).unwrap() == before[&latest]);
+    }
+}

@@ -1,0 +1,55 @@
+"""Lets a node write the files that it keeps beside its store from 0.3.0 on.
+
+These are a journal of version 2, the ages of the history, timed backups with the file that names their series, and the
+note of an orderly stop about unhealthy instances.
+"""
+
+import struct
+
+from content import BRIEF, CONFIG_GROUP, EPHEMERAL, LASTING, instance_calls, publish
+from nodes import eventually, that
+
+NAMESPACE = "troubled"
+SUSPECT = "orders.yaml"
+# A node counts the ages once a minute, and an entry has the age 0 at its first count.
+AGES_LIMIT_S = 300
+PROPERTIES = """\
+nacre.backup.dir=backups
+nacre.backup.every-ms=5000
+nacre.backup.keep=1
+nacre.incidents.reduced-ms=1000
+"""
+
+
+def entries(node, **query):
+    return node.get("journal", pageSize=1000, **query)["entries"]
+
+
+def cause_an_incident_and_a_miss(node):
+    """Either kind of entry raises the journal to version 2. The incident has a suspect, and stays open."""
+    publish(node, NAMESPACE, SUSPECT, "pool: 0")
+    call = instance_calls(node, NAMESPACE, EPHEMERAL)
+    call("POST", "ns/instance", port=1, metadata=LASTING)
+    node.call("POST", "cs/configs/listener", **{"Listening-Configs": f"{SUSPECT}\2{CONFIG_GROUP}\2\2{NAMESPACE}\1"})
+    call("POST", "ns/instance", port=2, metadata=BRIEF)
+    node.hosts("DEFAULT_GROUP@@Orders", NAMESPACE)
+    eventually(lambda: that(entries(node, kind="miss"), "the journal has no miss"))
+    eventually(lambda: that(SUSPECT in str(entries(node, kind="incident")), "no incident names the suspect"))
+
+
+def leave_one_unhealthy(node):
+    instance_calls(node, "unwell", EPHEMERAL)("POST", "ns/instance", port=1, healthy=False, metadata=LASTING)
+
+
+def wait_for_ages(node):
+    """Waits until the file has all present entries of the history, each with an age above 0."""
+    file = node.data / "history.ages"
+
+    def read():
+        return list(struct.iter_unpack("<QQ", file.read_bytes()[:-4])) if file.exists() else []
+
+    def check(before):
+        ages = read()
+        that(ages != before and all(age_s > 0 for _, age_s in ages), f"{file.name} has {ages}")
+
+    eventually(check, read(), limit_s=AGES_LIMIT_S)
