@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import contextlib
+import os
 import re
 import time
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from job import Count, Result, read
 
-SLOWEST = 20
+SHOWN_JOBS = 12
 # Of a failed job, this many lines are shown from the beginning of the failure, and as many from the end of the output.
 SHOWN_LINES = 40
 FAILURE = re.compile(r"^thread '.* panicked|^FAIL|^error|^test at |^Traceback")
@@ -28,11 +29,25 @@ def excerpt(output: str) -> list[str]:
     return [*beginning, *(["..."] if len(rest) > SHOWN_LINES else []), *rest[-SHOWN_LINES:]]
 
 
+def processor_s() -> float:
+    """Returns the processor time of the run and of all its processes that have ended."""
+    times = os.times()
+    return times.user + times.system + times.children_user + times.children_system
+
+
+def print_times(title: str, rows: Iterable[tuple[str, float, float]]) -> None:
+    """Prints names with their duration and their processor time."""
+    say(title)
+    print(" duration  processor")
+    for name, took_s, used_s in rows:
+        print(f"{took_s:7.1f} s  {used_s:7.1f} s  {name}")
+
+
 class Report:
     def __init__(self) -> None:
         self.began = time.monotonic()
         self.results: list[Result] = []
-        self.steps: list[tuple[str, float]] = []
+        self.steps: list[tuple[str, float, float]] = []
         self.faults: list[str] = []
 
     @contextlib.contextmanager
@@ -40,10 +55,11 @@ class Report:
         """Measures a step of the run, such as a build."""
         say(name)
         began = time.monotonic()
+        used_s = processor_s()
         try:
             yield
         finally:
-            self.steps.append((name, time.monotonic() - began))
+            self.steps.append((name, time.monotonic() - began, processor_s() - used_s))
 
     def fail(self, fault: str) -> None:
         """Notes a failure of the run itself."""
@@ -67,12 +83,12 @@ class Report:
 
     def finish(self) -> int:
         """Prints the summary, and returns the exit status of the run."""
-        say(f"the {SLOWEST} slowest tests")
-        for result in sorted(self.results, key=lambda result: -result.took_s)[:SLOWEST]:
-            print(f"{result.took_s:7.1f} s  {result.name}")
-        say("the steps of the run")
-        for name, took_s in [*self.steps, ("all together", time.monotonic() - self.began)]:
-            print(f"{took_s:7.1f} s  {name}")
+        jobs = [(one.name, one.took_s, one.processor_s) for one in self.results]
+        print_times("the longest jobs", sorted(jobs, key=lambda job: -job[1])[:SHOWN_JOBS])
+        # Jobs that wait run side by side, so it is these that make a run long.
+        print_times("the jobs with most processor time", sorted(jobs, key=lambda job: -job[2])[:SHOWN_JOBS])
+        whole = ("all together", time.monotonic() - self.began, processor_s())
+        print_times("the steps of the run", [*self.steps, whole])
         for fault in [*self.faults, *(f"{one.name}: {one.fault}" for one in self.results if one.fault)]:
             say(f"FAIL {fault}")
         total = sum((result.count for result in self.results), Count(failed=len(self.faults)))
