@@ -17,7 +17,8 @@ SCRIPT_LIMIT_S = float(os.environ.get("TEST_LIMIT_S", 1200))
 # The short tier has only these items of the parts that are scripts. The first client uses HTTP and the second gRPC.
 # Neither has to be compiled.
 SHORT_ITEMS = {"interop": ["python-0.1.17", "python-3.2.0"], "kits": ["source"]}
-LINTERS = ["rustfmt", "clippy", "rustdoc", "promtool", "shellcheck", "ruff", "eslint", "mypy", "checkstyle"]
+# Clippy comes last, because it is the one that can use several cores when the tests have ended.
+LINTERS = ["rustfmt", "promtool", "shellcheck", "ruff", "eslint", "mypy", "checkstyle", "rustdoc", "clippy"]
 
 
 def items(part: str) -> list[str]:
