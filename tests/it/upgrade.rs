@@ -69,10 +69,18 @@ struct Archive {
     expected: Expected,
 }
 
+/// Returns the commit and the level of each release, the latest first. The unreleased data follow.
+fn releases() -> impl Iterator<Item = &'static str> {
+    include_str!("../upgrade/releases").lines().rev().filter(|line| !line.starts_with('#')).chain(UNRELEASED)
+}
+
 /// Unpacks the archive with this name for each release.
 fn archives(name: &str) -> impl Iterator<Item = Archive> {
-    let releases = include_str!("../upgrade/releases").lines().filter(|line| !line.starts_with('#'));
-    releases.chain(UNRELEASED).map(move |line| {
+    archives_of(releases(), name)
+}
+
+fn archives_of(releases: impl Iterator<Item = &'static str>, name: &str) -> impl Iterator<Item = Archive> {
+    releases.map(move |line| {
         let (commit, level) = line.split_once(' ').expect("a commit and a level");
         let file = format!("{}/tests/upgrade/data/{commit}/{name}.tar.gz", env!("CARGO_MANIFEST_DIR"));
         println!("opening {file}");
@@ -381,10 +389,20 @@ async fn the_changes_of_an_operator_outlast_the_next_registration_and_can_be_tak
     }
 }
 
-/// The members get new ports here. `tests/upgrade/run` upgrades members that keep their addresses.
 #[test]
-fn the_folders_of_a_killed_cluster_open_whole_although_one_member_is_behind() {
-    for archive in archives("cluster") {
+fn a_killed_cluster_of_the_latest_release_opens_whole() {
+    assert_killed_clusters_open_whole(releases().take(1));
+}
+
+#[test]
+fn killed_clusters_of_earlier_releases_open_whole() {
+    assert_killed_clusters_open_whole(releases().skip(1));
+}
+
+/// One member of each cluster is behind the others. The members get new ports here, and `tests/upgrade/run` upgrades
+/// members that keep their addresses.
+fn assert_killed_clusters_open_whole(releases: impl Iterator<Item = &'static str>) {
+    for archive in archives_of(releases, "cluster") {
         let Expected { token, answers, .. } = &archive.expected;
         let mut trio = Trio::stopped(&archive.properties(YEAR_MS), |_, _| Ipv4Addr::LOCALHOST);
         // The member that is behind gets the first address, so that it would win where the address decides.
