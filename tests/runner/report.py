@@ -85,7 +85,7 @@ class Report:
         """Prints the summary, and returns the exit status of the run."""
         jobs = [(one.name, one.took_s, one.processor_s) for one in self.results]
         print_times("the longest jobs", sorted(jobs, key=lambda job: -job[1])[:SHOWN_JOBS])
-        # Jobs that wait run side by side, so it is these that make a run long.
+        # Processor time decides how long a run takes, because other jobs run while one waits.
         print_times("the jobs with most processor time", sorted(jobs, key=lambda job: -job[2])[:SHOWN_JOBS])
         whole = ("all together", time.monotonic() - self.began, processor_s())
         print_times("the steps of the run", [*self.steps, whole])
