@@ -116,7 +116,7 @@ pub struct Options {
     pub batch_rows: usize,
     /// What happens to the commands of clients while the store on disk is broken.
     pub on_failure: OnFailure,
-    /// After a downtime of more than this many ms, all ephemeral instances are unhealthy at first. Each becomes healthy
+    /// After a downtime of more than this many ms, all ephemeral instances are presumed dead. Each becomes healthy
     /// when its client sends the next heartbeat.
     pub max_downtime_ms: u64,
     /// Number of this node. It is part of the version of each changed instance, so it must be unique within a cluster.

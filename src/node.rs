@@ -14,6 +14,7 @@ mod address_server;
 mod backups;
 mod cluster;
 mod consensus;
+mod downtime;
 mod figures;
 mod files;
 mod grpc;
@@ -307,6 +308,7 @@ fn serve(runtime: &Runtime, setup: ServerSetup, hangups: Signal, may_restart: bo
         fitness::start(&app);
         age::start(&app)?;
         tokio::spawn(configurations::prune::run(app.clone(), restore::data_dir(&config)));
+        tokio::spawn(downtime::judge(app.clone(), config.restore.max_downtime_ms));
         tokio::spawn(incidents::run(app.clone()));
         tokio::spawn(misses::run(app.clone()));
         tokio::spawn(notifications::run(app.clone()));

@@ -272,7 +272,10 @@ impl Push {
         let mut changed = HashSet::new();
         for change in changes {
             match change {
-                Change::Put { service, .. } | Change::Removed { service, .. } | Change::Unchanged { service } => {
+                Change::Put { service, .. }
+                | Change::Removed { service, .. }
+                | Change::Unchanged { service }
+                | Change::Presumption { service } => {
                     if !changed.contains(service.key()) {
                         changed.insert(service.key().clone());
                     }

@@ -211,7 +211,7 @@ impl Store {
             damage: (!found.damage.is_empty()).then(|| found.damage.join("; ")),
             last_alive_ms: checkpoint.map(|checkpoint| checkpoint.alive_ms),
             complete_ms: checkpoint.map(|checkpoint| checkpoint.complete_ms),
-            downtime_ms: checkpoint.map(|checkpoint| wall_now_ms.saturating_sub(checkpoint.alive_ms)),
+            downtime_ms: checkpoint.and_then(|checkpoint| wall_now_ms.checked_sub(checkpoint.alive_ms)),
             sequence: last_batch,
             ahead_ms: checkpoint.map_or(0, |checkpoint| checkpoint.ahead_ms),
             created: found.created,

@@ -75,6 +75,7 @@ impl PendingChanges {
                     }
                 }
                 Change::Configuration(_) => {}
+                Change::Presumption { .. } => {}
                 Change::Unlisted(key) => drop(pending.instances.insert(key.clone())),
                 Change::ServiceCreated { service } => drop(pending.created.insert(service.key().clone())),
                 _ => {}

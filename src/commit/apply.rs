@@ -42,6 +42,16 @@ pub(super) fn apply(step: Step, cause: Cause, user: Option<&str>, registry: &Reg
         Step::SetHealth { service, slot, healthy, .. } => {
             set_health(service, slot, healthy, cause, user, registry, now_ms)
         }
+        // An earlier step that has made the instance healthy has told the subscribers already.
+        Step::Revive(service, slot) => slot.is_presumed_dead().then(|| {
+            slot.end_presumption();
+            service.note_presumption();
+            Change::Presumption { service }
+        }),
+        Step::Conceal(service) => {
+            service.note_presumption();
+            Some(Change::Presumption { service })
+        }
         Step::Renew(slot) => {
             slot.touch(now_ms);
             None

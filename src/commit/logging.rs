@@ -63,7 +63,7 @@ pub(super) fn log_change(change: &Change, user: Option<&str>) {
             tracing::info!(target: SERVICE, user, "[SERVICE-UPDATE] namespace: {}, service: {}", key.namespace, key.name);
         }
         Change::ServiceCreated { .. } | Change::Unchanged { .. } | Change::Unlisted(_) | Change::Settings { .. } => {}
-        Change::Configuration(_) => {}
+        Change::Configuration(_) | Change::Presumption { .. } => {}
     }
 }
 

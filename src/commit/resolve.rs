@@ -78,6 +78,10 @@ pub(super) enum Step {
         /// for heartbeats). If a later heartbeat has arrived since then, the instance doesn't become unhealthy.
         last_beat_ms: u64,
     },
+    /// Ends the presumption that an instance is dead, because its client is back. This isn't written to disk.
+    Revive(Arc<Service>, Arc<Slot>),
+    /// Takes an unhealthy instance of this service out of the lists of clients, because it is presumed dead now.
+    Conceal(Arc<Service>),
     /// Records that the client of this instance is alive, because it has registered the instance again. This isn't
     /// written to disk.
     Renew(Arc<Slot>),
@@ -126,6 +130,12 @@ impl Step {
             found: Lookup { service: Some(service), slot: Some(slot) },
             source: Source::Peer { heard_ms: 0 },
         })
+    }
+
+    /// Creates the step that follows a sign of life. Returns `None` unless the instance is presumed dead.
+    fn revive(found: &Lookup) -> Option<Self> {
+        let slot = found.slot.as_ref().filter(|slot| slot.is_presumed_dead())?;
+        Some(Step::Revive(found.service.clone()?, slot.clone()))
     }
 
     /// Returns the size of the row if it is a new or a clearly larger instance, or the settings of a service or cluster.

@@ -109,8 +109,8 @@ pub(super) fn apply(registry: &Registry, row: Row, now_ms: u64) -> u64 {
 ///
 /// | downtime | the last stop has `noted` the instance | health until its client is heard |
 /// |---|---|---|
-/// | short | no | healthy |
-/// | short | yes | as noted |
+/// | short or unknown | no | healthy |
+/// | short or unknown | yes | as noted |
 /// | over [`Options::max_downtime_ms`] | | presumed dead |
 ///
 /// Returns the number of instances that are unhealthy because the downtime `was_long`.

@@ -113,7 +113,7 @@ settings! {
     /// How the node restores its data when it starts again.
     pub struct RestoreSettings {
         /// Longest downtime in ms after which restored instances are healthy at first. After a longer downtime, they
-        /// are unhealthy until their first heartbeat.
+        /// are left out of the lists of clients until their first heartbeat.
         pub max_downtime_ms: u64 = key("nacre.restore.max-downtime-ms", "300000"), whole(0, MAX_MS);
         /// Longest time in ms that a starting node waits for another member to send its data.
         pub peer_wait_ms: u64 = key("nacre.restore.peer-wait-ms", "1000"), whole(0, 600_000);

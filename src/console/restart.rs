@@ -34,7 +34,7 @@ enum Outcome {
     Damaged(u64),
     /// The store had failed before the node stopped. Changes after this Unix time in ms are missing.
     Incomplete(u64),
-    /// The node was down for so long that instances count as unhealthy until their next heartbeat.
+    /// The node was down for so long that instances are presumed dead until their clients are back.
     LongDowntime,
     /// The node restored everything.
     Complete,
@@ -79,12 +79,16 @@ impl Outcome {
 fn outcome(view: &View) -> Outcome {
     let console = view.console();
     let peer = api::members::loaded_from(&view.app);
-    Outcome::of(&console.restart.report, view.app.state().store_settings.durability, peer)
+    Outcome::of(console.restart.current_report(), view.app.state().store_settings.durability, peer)
 }
 
 /// Formats the time during which clients got no answer. It began when the node was last known to be alive and ended
 /// when the node accepted requests again.
 fn downtime(words: &Words, restart: &Restart) -> String {
+    if restart.report.is_downtime_unknown() {
+        let corrected_ms = restart.current_report().downtime_ms;
+        return corrected_ms.map_or_else(|| words.unknown_time.to_owned(), |ms| short_duration(words, ms));
+    }
     let from_ms = restart.report.last_alive_ms.unwrap_or(restart.started_ms);
     let to_ms = restart.serving_ms().unwrap_or(restart.started_ms);
     short_duration(words, to_ms.saturating_sub(from_ms))
@@ -134,6 +138,7 @@ fn headline_card(view: &View) -> Markup {
         section.card.hero {
             h1 { (outcome.headline(words, &downtime(words, restart))) }
             p { (explain(words, &outcome, restart)) }
+            @if restart.current_report().is_downtime_unknown() { p { (words.clock_not_set) } }
             @if let Outcome::Damaged(_) = outcome { (damage(words, &restart.report)) }
             (timeline(words, restart))
         }
@@ -150,7 +155,7 @@ fn explain(words: &Words, outcome: &Outcome, restart: &Restart) -> Markup {
             Outcome::FromPeer(_) => (words.from_peer_effect),
             Outcome::Damaged(_) => (fill(words.restored_rest, &[&instances, &services])),
             Outcome::Incomplete(complete_ms) => { (words.incomplete_effect) " " (time(*complete_ms, TIME_FORMAT)) },
-            Outcome::LongDowntime => (fill(words.long_effect, &[&number(restart.report.unhealthy_until_beat), &instances])),
+            Outcome::LongDowntime => (fill(words.long_effect, &[&number(restart.current_report().unhealthy_until_beat), &instances])),
             Outcome::Complete => {
                 (fill(words.restored_all, &[&instances, &services]))
                 @if restart.lost_clients() == 0 { " " (words.nobody_registers) }

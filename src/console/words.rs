@@ -131,8 +131,10 @@ words! {
     damage_verify: "To see what is wrong with them:" / "查看损坏详情：";
     back_incomplete: "Back after {}, but the store had failed before" / "{}后恢复，但此前存储已出现故障";
     incomplete_effect: "The store took no more writes after" / "存储停止写入的时间：";
-    back_after_long: "Back after {}: unhealthy until the first heartbeat" / "{}后恢复：收到首次心跳前为不健康";
-    long_effect: "{} of {} instances were healthy before. After such a long time nobody knows how they are." / "此前 {1} 个实例中有 {0} 个健康。停机时间过长，当前状态未知。";
+    back_after_long: "Back after {}: instances wait for their clients" / "{}后恢复：实例等待其客户端恢复";
+    long_effect: "{} of {} instances are presumed dead after such a long time. Callers get each one again when its client is back." / "停机时间过长，{1} 个实例中有 {0} 个被推定为已失效。其客户端恢复后，调用方才会再次获得这些实例。";
+    unknown_time: "an unknown time" / "未知时长";
+    clock_not_set: "The clock shows a time before the last stop. The downtime is judged when the clock is set." / "时钟早于上次停机的时间。时钟校准后才能判断停机时长。";
     nothing_stored: "Nothing is stored: a restart forgets everything" / "未存储任何数据：重启后全部丢失";
     nothing_stored_effect: "Clients register again after a restart. Until then others don't find them." / "重启后客户端需要重新注册，在此之前其他客户端找不到它们。";
     last_alive: "last seen alive" / "最后存活时间";

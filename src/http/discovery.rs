@@ -61,8 +61,8 @@ impl Scope {
     }
 }
 
-/// Returns the JSON array of all instances in `scope`. As in Nacos, this includes unhealthy and disabled ones. Each
-/// instance is printed at once, because a list of a million instances would need much memory.
+/// Returns the JSON array of all instances in `scope`. As in Nacos, this includes unhealthy and disabled ones, but
+/// none that is presumed dead. Each is printed at once, because a list of a million instances would need much memory.
 fn print(app: &App, scope: &Scope) -> Result<Vec<u8>> {
     let in_service = |name: &str| scope.service.as_deref().is_none_or(|wanted| wanted == plain_name(name));
     let namespaces = services::namespaces(app, scope.namespace.as_deref()).into_iter();
@@ -70,12 +70,13 @@ fn print(app: &App, scope: &Scope) -> Result<Vec<u8>> {
     let services = services.filter(|service| in_service(&service.key().name));
     let slots = services.flat_map(|service| service.slots().into_iter().map(move |slot| (service.clone(), slot)));
     let mut out = b"[".to_vec();
-    for (at, (service, slot)) in slots.enumerate() {
-        if at > 0 {
+    for (service, slot) in slots {
+        let Some(instance) = slot.for_clients() else { continue };
+        if out.len() > 1 {
             out.push(b',');
         }
         let (place, address) = ((service.key(), &**slot.cluster()), (slot.ip(), slot.port()));
-        targets::write_of(place, address, slot.instance().metadata.as_ref(), &mut out);
+        targets::write_of(place, address, instance.metadata.as_ref(), &mut out);
         answer::check(out.len(), MAX_BYTES)?;
     }
     out.push(b']');

@@ -2,6 +2,7 @@
 //! from its disk and when it began to serve clients.
 
 use std::path::PathBuf;
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use serde::Serialize;
@@ -24,7 +25,7 @@ pub struct RestoreReport {
     pub time_ms: u64,
     /// Number of entries, such as instances and settings, that were lost because the files on disk are damaged.
     pub skipped_rows: u64,
-    /// Number of instances that are unhealthy at first, because the node was down for a long time. Each of them becomes
+    /// Number of instances that are presumed dead, because the node was down for a long time. Each of them becomes
     /// healthy with its next heartbeat.
     pub unhealthy_until_beat: u64,
     /// A description of the damage, if data on disk were damaged or missing. `None` means that all data could be read.
@@ -39,7 +40,7 @@ pub struct RestoreReport {
     /// to disk had failed before the node stopped.
     pub complete_ms: Option<u64>,
     /// For how many ms the node was down, according to the system clock. The value is `None` if the disk doesn't say
-    /// when the node last ran, for example at its first start.
+    /// when the node last ran, for example at its first start, or if the clock showed an earlier time than that.
     pub downtime_ms: Option<u64>,
     /// Number of the latest batch on disk. A batch is a group of changes that were written together, and batches are
     /// numbered in order.
@@ -50,6 +51,13 @@ pub struct RestoreReport {
     pub ahead_ms: u64,
     /// Whether the node found no data on disk, and so began with an empty store.
     pub created: bool,
+}
+
+impl RestoreReport {
+    /// Whether the clock showed a time before the last stop, so that nobody knows how long the node was down.
+    pub(crate) fn is_downtime_unknown(&self) -> bool {
+        self.last_alive_ms.is_some() && self.downtime_ms.is_none()
+    }
 }
 
 /// How many objects the node has read from its disk at the start.
@@ -77,6 +85,8 @@ pub struct Restart {
     /// Time at which the node began to serve clients, or 0 if it has not begun yet.
     serving_ms: AtomicU64,
     lost_clients: AtomicU64,
+    /// Replaces `report` if the downtime was unknown at the start, and the clock has been set since.
+    corrected: OnceLock<RestoreReport>,
 }
 
 impl Restart {
@@ -84,6 +94,17 @@ impl Restart {
     /// clients.
     pub fn new(report: RestoreReport, restored: RestoredCounts, started_ms: u64) -> Self {
         Self { report, restored, started_ms, ..Self::default() }
+    }
+
+    /// Returns the report with all that is known about the downtime by now.
+    pub(crate) fn current_report(&self) -> &RestoreReport {
+        self.corrected.get().unwrap_or(&self.report)
+    }
+
+    /// Records a downtime that was unknown at the start, and how many instances are presumed dead because of it.
+    pub(crate) fn correct(&self, downtime_ms: u64, unhealthy_until_beat: u64) {
+        let downtime_ms = Some(downtime_ms);
+        self.corrected.get_or_init(|| RestoreReport { downtime_ms, unhealthy_until_beat, ..self.report.clone() });
     }
 
     /// Records that the node serves clients from now on.

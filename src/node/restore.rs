@@ -84,6 +84,7 @@ pub(super) fn finish(
         time_ms = report.time_ms,
         skipped_rows = report.skipped_rows,
         downtime_ms = report.downtime_ms,
+        downtime_unknown = report.is_downtime_unknown().then_some(true),
         created = report.created,
         damage = report.damage,
         services = registry.service_count(),

@@ -3,6 +3,10 @@
 //! [`wire::service_info`](crate::wire::service_info) for those of later versions.
 //!
 //! Clients get these lists in answers to their queries and after changes of the service. Both contain the same data.
+//!
+//! An instance that is presumed dead is left out, as by a server that has forgotten it. Listing it as unhealthy would be
+//! worse: the clients for Go and Python keep their own list if they get an empty one, but accept one without a healthy
+//! instance, and then all their calls fail.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -66,7 +70,7 @@ pub(crate) fn dated(service: &Service, key: &ListKey<'_>, now_ms: u64) -> Result
 
 /// Fails and logs a warning if the list that [`build`] would return is too large for an answer.
 pub(crate) fn check_size(service: &Service, view: &ServiceView, key: &ListKey<'_>) -> Result<()> {
-    let (all, ServiceKey { namespace, name }) = (with_further_entries(view.instances()), service.key());
+    let (all, ServiceKey { namespace, name }) = (with_further_entries(view.instances_for_clients()), service.key());
     check_hosts(0, name, chosen(&all, key.clusters).into_iter().map(host)).inspect_err(|_| {
         tracing::warn!(namespace = &**namespace, name = &**name, "a list is too large and is not sent")
     })
@@ -81,7 +85,7 @@ fn build_and_keep(service: &Service, view: &ServiceView, key: &ListKey<'_>, now_
 /// Builds the JSON text with the instances of a service. They are taken from `view`, a copy of the service at one
 /// moment. `env` is a parameter of the client's request, which is repeated in the text.
 pub fn build(service: &Service, view: &ServiceView, key: &ListKey<'_>, env: &str, now_ms: u64) -> Bytes {
-    let all = with_further_entries(view.instances());
+    let all = with_further_entries(view.instances_for_clients());
     let held = chosen(&all, key.clusters);
     if matches!(key.form, ListForm::Grpc | ListForm::V2 | ListForm::V3) {
         return build_service_info(service, view, key, &held, now_ms);
@@ -102,17 +106,13 @@ pub fn build(service: &Service, view: &ServiceView, key: &ListKey<'_>, env: &str
     }
     let protected = is_protected(view, &held);
     let enabled = held.into_iter().filter(|(_, instance)| instance.enabled);
-    let (healthy, unhealthy): (Vec<_>, Vec<_>) = enabled.partition(|one| is_shown_healthy(one, protected));
+    let (healthy, unhealthy): (Vec<_>, Vec<_>) = enabled.partition(|(_, instance)| instance.healthy || protected);
     let unhealthy = unhealthy.into_iter().filter(|_| !key.healthy_only).map(|one| (host(one), false));
     list.full(unhealthy.chain(healthy.into_iter().map(|one| (host(one), true)))).into()
 }
 
 fn is_protected(view: &ServiceView, held: &[&Held]) -> bool {
-    registry::is_protected(&view.settings, held.iter().map(|(slot, instance)| (slot, instance.healthy)))
-}
-
-fn is_shown_healthy((slot, instance): &Held, is_protected: bool) -> bool {
-    instance.healthy || (is_protected && !slot.is_presumed_dead())
+    registry::is_protected(&view.settings, held.iter().map(|(_, instance)| instance.healthy))
 }
 
 /// Builds the list of the instances `held` in the form of Nacos 2.x or 3.x. A request for healthy instances only gets
@@ -123,7 +123,7 @@ fn build_service_info(service: &Service, view: &ServiceView, key: &ListKey<'_>, 
     let has_threshold = view.settings.protect_threshold > 0.0 && !held.is_empty() && !key.healthy_only;
     let protected = has_threshold && is_protected(view, held);
     let shown = held.iter().filter(|(_, instance)| instance.enabled && (instance.healthy || !key.healthy_only));
-    let hosts = shown.map(|one| (host(one), is_shown_healthy(one, protected)));
+    let hosts = shown.map(|one| (host(one), one.1.healthy || protected));
     print_service_info(&service.key().name, key, protected, service.sending_ms(view, now_ms), hosts)
 }
 

@@ -305,9 +305,10 @@ impl Streams {
                 Change::Put { slot, before: Before::Other(before), .. } if slot.with(|now| now.looks_like(before)) => {
                     continue;
                 }
-                Change::Put { service, .. } | Change::Removed { service, .. } | Change::Settings { service, .. } => {
-                    service
-                }
+                Change::Put { service, .. }
+                | Change::Removed { service, .. }
+                | Change::Settings { service, .. }
+                | Change::Presumption { service } => service,
                 Change::Unchanged { .. }
                 | Change::Unlisted(_)
                 | Change::Configuration(_)

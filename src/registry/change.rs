@@ -61,6 +61,12 @@ pub enum Change {
     Unlisted(InstanceKey),
     /// Clients may now read another text under this key, or none.
     Configuration(Key),
+    /// An instance has begun or ceased to be presumed dead, and nothing else about it has changed. Only subscribers have
+    /// to know.
+    Presumption {
+        /// The service that the instance belongs to.
+        service: Arc<Service>,
+    },
 }
 
 /// What was registered at the address of an instance before the instance was added or replaced.

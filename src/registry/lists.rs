@@ -138,4 +138,9 @@ impl ServiceView {
     pub fn instances(&self) -> Vec<(Arc<Slot>, Arc<Instance>)> {
         self.slots.iter().map(|slot| (slot.clone(), slot.instance())).collect()
     }
+
+    /// Returns the same instances, but without those that are presumed dead.
+    pub(crate) fn instances_for_clients(&self) -> Vec<(Arc<Slot>, Arc<Instance>)> {
+        self.slots.iter().filter_map(|slot| Some((slot.clone(), slot.for_clients()?))).collect()
+    }
 }

@@ -485,6 +485,12 @@ impl Service {
         *self.lists.write() = Lists::default();
     }
 
+    /// Drops the kept lists, because an instance has begun or ceased to be presumed dead.
+    pub(crate) fn note_presumption(&self) {
+        let _locked = self.state.write();
+        self.changed();
+    }
+
     /// Adds an instance, or replaces its content if it exists. `found` is the result of an earlier search for the
     /// instance. Returns the instance and what was registered before. If the instance is new or `renew` is set, its
     /// client counts as alive at `now_ms`.

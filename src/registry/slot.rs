@@ -67,8 +67,8 @@ const TIME: u64 = PRESUMED_DEAD - 1;
 pub enum Arrival {
     /// The heartbeat came in time.
     InTime,
-    /// The heartbeat came after the node had decided to make the instance unhealthy. The caller has to make the
-    /// instance healthy again.
+    /// The heartbeat came after the node had decided to make the instance unhealthy, or had presumed it dead. The
+    /// caller has to make the instance healthy again.
     Late,
     /// The heartbeat came after the node had decided to remove the instance. The caller has to answer that the instance
     /// is unknown, so that the client registers it again.
@@ -167,10 +167,19 @@ impl Slot {
     pub(super) fn set(&self, instance: Arc<Instance>) -> Arc<Instance> {
         self.digest.store(digest::of_instance(self.address(), self.ephemeral, &instance), Ordering::Relaxed);
         self.lateness_ms.store(lateness_ms(&instance), Ordering::Relaxed);
-        if instance.healthy {
+        let is_healthy = instance.healthy;
+        let before = std::mem::replace(&mut *self.instance.write(), instance);
+        if is_healthy {
             self.end_presumption();
         }
-        std::mem::replace(&mut *self.instance.write(), instance)
+        before
+    }
+
+    /// Returns the content of the instance unless it is presumed dead, because clients don't get it then.
+    pub(crate) fn for_clients(&self) -> Option<Arc<Instance>> {
+        // `set` ends the presumption last. Reading it first keeps a returning instance from showing as unhealthy.
+        let is_presumed_dead = self.is_presumed_dead();
+        Some(self.instance()).filter(|instance| instance.healthy || !is_presumed_dead)
     }
 
     /// The hash of the address of the instance. It is equal on all nodes, see [`digest::of_address`].
@@ -192,9 +201,9 @@ impl Slot {
     /// Notes a heartbeat that the client sent at `now_ms`. This takes no lock.
     #[must_use = "a beat that comes too late must not be acknowledged"]
     pub fn beat(&self, now_ms: u64) -> Arrival {
-        let noted = self.update(|before| (before & REMOVING == 0).then_some(now_ms));
+        let noted = self.update(|before| (before & REMOVING == 0).then_some(now_ms | before & PRESUMED_DEAD));
         match noted {
-            Ok(before) if before & FADING == 0 => Arrival::InTime,
+            Ok(before) if before & (FADING | PRESUMED_DEAD) == 0 => Arrival::InTime,
             Ok(_) => Arrival::Late,
             Err(_) => Arrival::TooLate,
         }
@@ -242,8 +251,8 @@ impl Slot {
         self.decide(last_beat_ms, REMOVING)
     }
 
-    /// Whether this instance is restored and unheard, and the downtime was long or its port has a new tenant. No protect
-    /// threshold shows it as healthy then. This ends with a heartbeat, or when the instance becomes healthy.
+    /// Whether this instance is restored and unheard, and the downtime was long or its port has a new tenant. Clients
+    /// don't get it then. The committer ends this when the client is back, because the lists change.
     pub(crate) fn is_presumed_dead(&self) -> bool {
         self.last_beat.load(Ordering::Relaxed) & PRESUMED_DEAD != 0
     }

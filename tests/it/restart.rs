@@ -133,7 +133,7 @@ fn health(client: &mut Client) -> Vec<(u64, bool)> {
 }
 
 #[test]
-fn after_a_long_downtime_instances_are_unhealthy_until_their_next_beat() {
+fn after_a_long_downtime_instances_are_left_out_until_their_clients_are_back() {
     let mut server = Server::configured(&[], "nacre.restore.max-downtime-ms=1\n");
     let mut client = server.client();
     for (port, ephemeral, healthy) in [(1, true, true), (2, true, true), (3, false, true), (4, false, false)] {
@@ -146,11 +146,14 @@ fn after_a_long_downtime_instances_are_unhealthy_until_their_next_beat() {
     server.restart();
     let mut client = server.client();
     assert!(server.restore_report()["downtime_ms"].as_u64().is_some_and(|ms| ms > 1), "{}", server.restore_report());
-    assert_eq!(health(&mut client), [(1, false), (2, false), (3, true), (4, false)], "no client has sent a beat yet");
+    assert_eq!(health(&mut client), [(3, true), (4, false)], "no client has sent a beat yet");
     let target = format!("/nacos/v1/ns/instance/beat?{}", parameters(1, true, true));
     let answer = client.send("PUT", &target, &[], None).expect("an answer");
     assert!(is_beat_ok(&answer), "{}", answer.text());
-    assert_eq!(health(&mut client), [(1, true), (2, false), (3, true), (4, false)], "one client has sent a beat");
+    assert_eq!(health(&mut client), [(1, true), (3, true), (4, false)], "one client has sent a beat");
+    let target = format!("/nacos/v1/ns/instance?{}", parameters(2, true, true));
+    assert_eq!(client.send("POST", &target, &[], None).expect("an answer").text(), "ok");
+    assert_eq!(health(&mut client), [(1, true), (2, true), (3, true), (4, false)], "the other has registered anew");
     server.wait_for_output("unhealthy_until_beat=2");
 }
 

@@ -173,6 +173,7 @@ type Subject<'c> = (&'c Arc<Service>, Option<&'c Arc<Slot>>);
 fn describe(change: &Change) -> Option<(Subject<'_>, Kind, Reason)> {
     Some(match change {
         Change::Put { before: Before::Same, .. } | Change::Unchanged { .. } | Change::Unlisted(_) => return None,
+        Change::Presumption { .. } => return None,
         Change::Configuration(_) => return None,
         Change::Put { service, slot, before: Before::Missing, cause } => {
             ((service, Some(slot)), Kind::Registered, peer_or_none(*cause))

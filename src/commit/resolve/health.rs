@@ -54,21 +54,17 @@ fn change_health(key: &InstanceKey, found: Lookup, healthy: bool) -> Result<Reso
 pub(super) fn turn_healthy(registry: &Registry, key: &InstanceKey) -> Resolved {
     let found = registry.look_up(key);
     let is_healed = found.slot.as_deref().is_some_and(|slot| !is_marked(slot));
-    let step = is_healed.then(|| Step::health(found, true)).flatten();
-    Resolved::unchecked(step)
+    let revival = Step::revive(&found);
+    Resolved::unchecked(is_healed.then(|| Step::health(found, true)).flatten().or(revival))
 }
 
 /// Makes an instance unhealthy, because its client has been silent since `last_beat_ms`. Does nothing if a later
 /// heartbeat has arrived.
 pub(super) fn turn_unhealthy(registry: &Registry, key: &InstanceKey, last_beat_ms: u64) -> Resolved {
-    let step = silent(registry, key, last_beat_ms).and_then(|found| match found {
-        // The lists change even if it is unhealthy already, because the protect threshold no longer covers it.
-        Lookup { service: Some(service), slot: Some(slot) } if slot.is_presumed_dead() => {
-            Some(Step::SetHealth { service, slot, healthy: false, last_beat_ms })
-        }
-        found => Step::health(found, false),
-    });
-    Resolved::unchecked(step)
+    let Some(found) = silent(registry, key, last_beat_ms) else { return Resolved::nothing() };
+    let is_presumed_dead = found.slot.as_deref().is_some_and(Slot::is_presumed_dead);
+    let concealment = found.service.clone().filter(|_| is_presumed_dead).map(Step::Conceal);
+    Resolved::unchecked(Step::health(found, false).or(concealment))
 }
 
 /// Removes an instance, because its client has been silent since `last_beat_ms`. Does nothing if a later heartbeat has

@@ -74,9 +74,10 @@ fn register_numbered(
     // A client that sends heartbeats takes nothing over from a connected one.
     let known = known.filter(|known| by_connection || known.connected_client().is_none());
     numbers.assign(visible, (key, &mut instance), service, known.as_deref());
+    let revival = Step::revive(&found);
     if by_connection {
         instance = connected::registered(visible.registry, key, instance);
-    } else if let Some(known) = known {
+    } else if let Some(known) = known.filter(|_| revival.is_none()) {
         instance.healthy = known.healthy;
     }
     // Some clients register the same instance again and again. If nothing has changed, a node without peers doesn't
@@ -90,11 +91,14 @@ fn register_numbered(
     let is_same = |known: &Instance| *known == instance && !connected::is_copy(known);
     let is_known = !has_peers && found.slot.as_ref().is_some_and(|slot| slot.with(is_same));
     if service_row.is_none() && is_known {
-        return Ok(if by_connection { Resolved::renew(found) } else { Resolved::notify(found, true) });
+        let mut resolved = if by_connection { Resolved::renew(found) } else { Resolved::notify(found, true) };
+        resolved.steps.extend(revival);
+        return Ok(resolved);
     }
     let mut steps = Vec::with_capacity(2);
     steps.extend(service_row.map(Step::row));
     steps.push(Step::put(key.clone(), instance, found, true));
+    steps.extend(revival);
     Resolved::steps(steps)
 }
 

@@ -193,6 +193,10 @@ impl Merger<'_> {
     fn handle_known(&mut self, found: Lookup, reported_ms: u64, health: Option<bool>) {
         let Some(slot) = found.slot.clone() else { return };
         let (heard_ms, timeout_ms) = (reported_ms.max(heard_ms(&found)), slot.with(Instance::beat_timeout_ms));
+        // No report of good health will come for an instance that its client or an operator has declared unhealthy.
+        if !slot.with(Instance::may_be_healthy) && self.is_recent(heard_ms, timeout_ms) {
+            self.steps.extend(Step::revive(&found));
+        }
         if reported_ms >= slot.last_beat_ms() + SAME_BEAT_MS {
             self.steps.push(Step::RecordBeat(slot, reported_ms));
         }

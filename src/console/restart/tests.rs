@@ -29,7 +29,7 @@ fn every_start_has_its_headline() {
     let lossy = RestoreReport { skipped_rows: 12, ..damaged };
     assert_eq!(synced(lossy), "Back after 2.4 s, but 12 rows were damaged");
     let long = RestoreReport { unhealthy_until_beat: 3, ..report() };
-    assert_eq!(synced(long), "Back after 2.4 s: unhealthy until the first heartbeat");
+    assert_eq!(synced(long), "Back after 2.4 s: instances wait for their clients");
     let incomplete = RestoreReport { complete_ms: Some(9_000), ..report() };
     assert_eq!(synced(incomplete), "Back after 2.4 s, but the store had failed before");
     assert_eq!(headline(&created, Durability::Off, None), "Nothing is stored: a restart forgets everything");
@@ -46,6 +46,10 @@ fn the_timeline_shows_what_was_recorded() {
     assert!(text.contains("<b>2.3 s later</b>") && text.contains("<b>110 ms</b>"), "{text}");
     assert!(text.contains(":12.450</time>") && text.contains("9 rows restored"), "{text}");
     assert_eq!(downtime(&ENGLISH, &restart), "2.4 s");
+    let unset = Restart::new(RestoreReport { downtime_ms: None, ..report() }, RestoredCounts::default(), 9_000);
+    assert_eq!(downtime(&ENGLISH, &unset), "an unknown time");
+    unset.correct(7_500, 0);
+    assert_eq!(downtime(&ENGLISH, &unset), "7.5 s");
     let set_back = Restart::new(report(), RestoredCounts::default(), 9_000);
     let text = timeline(&ENGLISH, &set_back).into_string();
     assert!(!text.contains("later") && text.contains(":09.000</time>"), "the clock went back: {text}");

@@ -10,6 +10,7 @@ use crate::error::{Error, Result};
 use crate::http::call::{Call, Step};
 use crate::http::cors;
 use crate::http::reply::Reply;
+use crate::model::restart::RestoreReport;
 use crate::model::status::ServerStatus;
 use crate::telemetry::{host, levels};
 use crate::wire::push as shape;
@@ -47,8 +48,15 @@ fn metrics_of(app: &App, status: ServerStatus) -> Result<Step> {
 
 /// Handles `GET restore`: answers what this node restored from its store at the last start. Nacos has no such path.
 pub fn restore(call: &Call<'_>) -> Result<Step> {
-    let report = serde_json::to_vec(&call.app.console.restart.report);
-    Step::json(report.map_err(|e| Error::Refused(e.to_string()))?)
+    #[derive(serde::Serialize)]
+    struct Answer<'a> {
+        #[serde(flatten)]
+        report: &'a RestoreReport,
+        downtime_unknown: bool,
+    }
+    let report = call.app.console.restart.current_report();
+    let answer = serde_json::to_vec(&Answer { report, downtime_unknown: report.is_downtime_unknown() });
+    Step::json(answer.map_err(|e| Error::Refused(e.to_string()))?)
 }
 
 /// Handles `GET push/state`: answers how many notifications were sent to subscribers and how many of them failed

@@ -128,7 +128,7 @@ fn backups(metrics: &NodeMetrics, page: &mut Page) {
 }
 
 fn restore(metrics: &NodeMetrics, page: &mut Page) {
-    let report = &metrics.console.restart.report;
+    let report = metrics.console.restart.current_report();
     page.gauge("nacre_restore_rows", "Rows that the last start restored.").count(&[], report.rows);
     page.gauge("nacre_restore_bytes", "Size of the rows that the last start read from the store.")
         .count(&[], report.bytes);

@@ -115,7 +115,7 @@ fn downtime_is_counted_from_the_last_tick() {
     assert_eq!((report.last_alive_ms, report.downtime_ms), (Some(NOW_MS - 500_000), Some(500_000)));
     tick(&mut store, NOW_MS + 1000);
     close(store);
-    assert_eq!(open(dir.path()).report.downtime_ms, Some(0), "the clock went back");
+    assert_eq!(open(dir.path()).report.downtime_ms, None, "the clock went back");
 }
 
 #[test]

@@ -1,4 +1,6 @@
-//! States which restored instances are healthy after a start, for providers and consumers of both transports.
+//! States how restored instances are listed after a start, for providers and consumers of both transports.
+//!
+//! A restart is never worse than forgetting: clients don't get an instance that is presumed dead, but operators see it.
 
 use std::fs;
 use std::time::Duration;
@@ -6,8 +8,9 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
-use super::client::Client;
+use super::client::{Client, addresses};
 use super::{Node, query};
+use crate::clock::wrong_by;
 
 const IP: &str = "10.0.0.1";
 const DOWNTIME: &str = "NACRE_RESTORE_MAX_DOWNTIME_MS";
@@ -28,7 +31,7 @@ enum Listed {
     Healthy,
     /// Only the protect threshold shows it as healthy.
     Unhealthy,
-    /// No list shows it as healthy.
+    /// It is presumed dead, so only the catalog has it.
     Dead,
 }
 
@@ -95,10 +98,16 @@ impl Scene {
         };
         let mut client = Client::connect(self.node.port).await;
         let list = client.succeed("ServiceQueryRequest", query(name)).await["serviceInfo"].take();
-        let is_offered = list["hosts"][0]["healthy"].as_bool().expect("the instance is listed");
+        let is_offered = list["hosts"][0].is_object();
         for hosts in [&get("v1", "")["hosts"], &get("v2", "")["data"]["hosts"], &get("v3/client", "")["data"]] {
-            assert_eq!(hosts[0]["healthy"], is_offered, "{name}");
+            assert_eq!(hosts[0]["healthy"].as_bool(), is_offered.then_some(true), "{name}");
         }
+        assert_eq!(list["hosts"][0]["healthy"].as_bool(), is_offered.then_some(true), "{name}");
+        assert_eq!(client.subscribe(name).await.len(), usize::from(is_offered), "{name}");
+        let targets = self.node.server.client().get(&format!("/nacos/prometheus/namespaceId/public/service/{name}"));
+        assert_eq!(targets.unwrap().text().contains(IP), is_offered, "{name}");
+        let catalog = format!("catalog/instances?serviceName=G@@{name}&clusterName=DEFAULT&pageNo=1&pageSize=9");
+        assert_eq!(self.node.http("GET", &catalog)["list"][0]["ip"], IP, "{name}");
         assert_eq!(get("v1", "&healthyOnly=true")["hosts"][0].is_object(), is_offered, "{name}");
         match (is_offered, list["reachProtectionThreshold"] == true) {
             (true, false) => Listed::Healthy,
@@ -170,5 +179,56 @@ async fn the_first_list_after_a_start() {
     }
     for played in new_services {
         played.await.unwrap();
+    }
+}
+
+/// Returns the number of instances in the next list that differs in that from the `last` one.
+async fn next_size(subscriber: &mut Client, last: usize) -> usize {
+    loop {
+        let (kind, message) = subscriber.next().await;
+        if kind == "NotifySubscriberRequest" && addresses(&message).len() != last {
+            return addresses(&message).len();
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_downtime_is_judged_when_the_clock_is_set() {
+    let Some(behind) = wrong_by(-86_400) else { return };
+    for (set_to, first) in [("+0", Listed::Healthy), ("+1h", Listed::Dead)] {
+        let mut scene = Scene::new(true).await;
+        for (name, port, healthy) in [("well", 1, true), ("ill", 2, false), ("back", 3, true)] {
+            scene.register(name, port, healthy).await;
+        }
+        let server = &mut scene.node.server;
+        let clock = server.home().join("clock");
+        fs::write(&clock, "-1d").unwrap();
+        behind
+            .iter()
+            .filter(|(name, _)| *name != "FAKETIME")
+            .for_each(|(name, value)| server.set_variable(name, value));
+        server.set_variable("FAKETIME_TIMESTAMP_FILE", clock.to_str().unwrap());
+        server.set_variable("FAKETIME_CACHE_DURATION", "1");
+        scene.restart(Restart::Orderly).await;
+        let report = scene.node.server.restore_report();
+        assert!(report["downtime_unknown"] == true && report["downtime_ms"].is_null(), "{report}");
+        assert_eq!(scene.listed("well").await, Listed::Healthy);
+        scene.come_back("back", 3).await;
+        let mut caller = Client::connect(scene.node.port).await;
+        assert_eq!(caller.subscribe("ill").await.len(), 1);
+
+        fs::write(clock.with_extension("new"), set_to).unwrap();
+        fs::rename(clock.with_extension("new"), &clock).unwrap();
+        scene.node.server.wait_for_output("the clock has been set");
+        let report = scene.node.server.restore_report();
+        let is_long = report["downtime_ms"].as_u64().unwrap() > 3_500_000;
+        assert!(report["downtime_unknown"] == false && is_long == (first == Listed::Dead), "{report}");
+        assert_eq!((scene.listed("well").await, scene.listed("back").await), (first, Listed::Healthy));
+        if is_long {
+            assert_eq!(next_size(&mut caller, 1).await, 0, "it was unhealthy before, but the list has changed");
+            scene.register("ill", 2, false).await;
+            assert_eq!(next_size(&mut caller, 0).await, 1, "its client repeats the same registration");
+            assert_eq!(scene.listed("ill").await, Listed::Unhealthy);
+        }
     }
 }
