@@ -8,11 +8,13 @@
 //! send this header.
 
 pub mod access;
+mod checks;
 pub(crate) mod keyring;
 pub(crate) mod lockout;
 pub mod password;
 mod signature;
 pub mod token;
+mod trace;
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -32,9 +34,10 @@ use crate::registry::Settings;
 use keyring::{Keyring, Loan};
 use password::{Attempt, Passwords};
 use token::{Claims, TokenError, Tokens};
+use trace::Trace;
 
-/// How many password checks may wait for a free thread. Each client address has at most one check in the queue. A check
-/// takes about 50 ms, so the last one waits for about 3 s.
+/// How many password checks may wait for a free thread. Each client address has at most one check in the queue, and
+/// equal checks count once. A check takes about 50 ms, so the last one waits for about 3 s.
 const MAX_WAITING_LOGINS: usize = 64;
 
 /// When this many tokens are remembered as verified, all of them are forgotten.
@@ -102,6 +105,7 @@ pub struct Auth {
     guarded: AtomicU8,
     policy: RwLock<Arc<Policy>>,
     pub(crate) passwords: Passwords,
+    pub(crate) trace: Trace,
     /// Whether the default password of Nacos is refused, because this node is about to replace it.
     pub(crate) bars_default_password: AtomicBool,
     /// Checks the passwords of clients that are not logged in. One thread is enough, because the node remembers a right
@@ -184,6 +188,7 @@ impl Auth {
             guarded: AtomicU8::new(guarded(&options, areas)),
             policy: RwLock::new(Arc::new(Policy::new(options, None)?)),
             passwords: Passwords::new()?,
+            trace: Trace::default(),
             bars_default_password: AtomicBool::new(false),
             logins: queue(),
             renewed_logins: queue(),

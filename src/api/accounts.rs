@@ -1,6 +1,6 @@
 //! The use cases of logins, users, roles and permissions (`spec/auth.md` 2 and 6).
 
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -100,9 +100,18 @@ pub(crate) fn accept_key(app: &App, offer: Offer) -> Result<()> {
     Ok(())
 }
 
-/// Checks whether a password is the right one for a user. If the result isn't known from an earlier check, this waits
-/// for a free thread that compares the password with the stored hash.
-pub(crate) async fn check_password(app: &Arc<App>, attempt: &Attempt) -> Result<Verdict> {
+/// Checks whether a password is the right one for a user, and logs a successful login with the `address` of its client.
+pub(crate) async fn check_password(app: &Arc<App>, attempt: &Attempt, address: IpAddr) -> Result<Verdict> {
+    let verdict = verdict_on(app, attempt).await?;
+    if verdict == Verdict::Right && app.auth.has_logins() {
+        app.auth.trace.note(&attempt.user, address, is_administrator(app, &attempt.user), app.clock.now_ms());
+    }
+    Ok(verdict)
+}
+
+/// If the result isn't known from an earlier check, this waits for a free thread that compares the password with the
+/// stored hash, or for an equal attempt that does so.
+async fn verdict_on(app: &Arc<App>, attempt: &Attempt) -> Result<Verdict> {
     // bcrypt repeats a password with a zero byte in between, so such repetitions fit its hash too.
     let is_default = attempt.user == ADMIN_USER && attempt.password.split('\0').next() == Some(DEFAULT_PASSWORD);
     if is_default && app.auth.bars_default_password.load(Ordering::Acquire) {
@@ -113,7 +122,17 @@ pub(crate) async fn check_password(app: &Arc<App>, attempt: &Attempt) -> Result<
     }
     let (node, checked) = (app.clone(), attempt.clone());
     let check = move || node.auth.passwords.check(&checked, node.clock.now_ms());
-    app.auth.queue_for(attempt).run(attempt.source.network(), check).await
+    // A refusal only concerns this client. The next equal attempt then takes its turn.
+    let compare = || async {
+        match app.auth.queue_for(attempt).run(attempt.source.network(), check).await {
+            Ok(verdict @ (Verdict::Right | Verdict::Wrong)) => Ok(verdict == Verdict::Right),
+            refusal => Err(refusal),
+        }
+    };
+    match app.auth.passwords.shared_result(attempt).get_or_try_init(compare).await {
+        Ok(is_right) => Ok(app.auth.passwords.adopt(attempt, *is_right, app.clock.now_ms())),
+        Err(refusal) => refusal,
+    }
 }
 
 /// Issues a token for an `attempt` whose password is right.

@@ -8,7 +8,7 @@
 //! 2. The same password was wrong from this source before: reject it.
 //! 3. The source has made too many wrong guesses for this user: make it wait.
 //! 4. The user logged in with this password from any other source before: accept it.
-//! 5. Otherwise compare the password with the hash, and count a wrong password as a guess.
+//! 5. Otherwise compare the password with the hash, or wait for an equal comparison. A wrong password counts as a guess.
 //!
 //! Rule 1 comes before rule 3, so an attacker can't lock out a user who has logged in from the same network. But the
 //! attacker can go on guessing this user's password without waiting, because the right one is always accepted. So users
@@ -17,13 +17,15 @@
 //! A client may repeat an outdated password for ever. Because of rule 2 this counts as one guess only, so the client
 //! doesn't lock out others in its network.
 
-use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use bcrypt::Version;
 use hmac::{Hmac, KeyInit, Mac};
 use sha2::Sha256;
+use tokio::sync::OnceCell;
 
+use super::checks::SharedChecks;
 use super::lockout::{Lockout, Source};
 use crate::error::{Error, Result};
 use crate::model::account::PasswordHash;
@@ -83,6 +85,7 @@ pub struct Passwords {
     /// Computes the digests. Its secret key is random and never leaves this process, so nobody can find out a password
     /// from a stolen digest.
     digest: Hmac<Sha256>,
+    shared: SharedChecks,
 }
 
 impl Passwords {
@@ -96,6 +99,7 @@ impl Passwords {
             right_from_source: DigestSet::new(),
             wrong_from_source: DigestSet::new(),
             digest,
+            shared: SharedChecks::default(),
         })
     }
 
@@ -130,9 +134,24 @@ impl Passwords {
         if let Some(verdict) = self.recall(attempt, now_ms) {
             return verdict;
         }
-        let from_source = self.digest_of(attempt, Some(attempt.source));
         let fits = fits(&attempt.password, attempt.stored_hash.as_deref().unwrap_or(UNKNOWN_USER_HASH));
-        if fits && attempt.stored_hash.is_some() {
+        self.remember(attempt, fits && attempt.stored_hash.is_some(), now_ms)
+    }
+
+    /// Returns the place where the attempts that are equal to this one share whether their password is right.
+    pub(crate) fn shared_result(&self, attempt: &Attempt) -> Arc<OnceCell<bool>> {
+        self.shared.result_of(self.digest_of(attempt, None), attempt.is_logged_in)
+    }
+
+    /// Decides about `attempt` with the result of an equal one.
+    pub(crate) fn adopt(&self, attempt: &Attempt, is_right: bool, now_ms: u64) -> Verdict {
+        // The source may have used up its guesses while this attempt waited.
+        self.recall(attempt, now_ms).unwrap_or_else(|| self.remember(attempt, is_right, now_ms))
+    }
+
+    fn remember(&self, attempt: &Attempt, is_right: bool, now_ms: u64) -> Verdict {
+        let from_source = self.digest_of(attempt, Some(attempt.source));
+        if is_right {
             self.right.insert(self.digest_of(attempt, None));
             self.right_from_source.insert(from_source);
             return Verdict::Right;

@@ -113,7 +113,7 @@ async fn try_password(
     let Some((user, password)) = password_of(call).filter(|_| decision == Err(Denial::NoLogin)) else {
         return Ok(decision);
     };
-    match accounts::check_password(call.app, &call.app.auth.attempt(call, &user, &password)).await {
+    match accounts::check_password(call.app, &call.app.auth.attempt(call, &user, &password), call.peer).await {
         Ok(Verdict::Right) => {
             let login = accounts::login(call.app, &user);
             Ok(admit_with(call, access, || Credentials::Login(login)))

@@ -51,17 +51,18 @@ pub(super) fn check_login(
     succeed: impl FnOnce(&App, &Attempt) -> Result<Reply> + Send + 'static,
 ) -> Result<Step> {
     let (app, currency) = (Arc::clone(call.app), call.admitted()?.require_current());
+    let address = call.peer;
     Ok(Step::Wait(Box::pin(async move {
         let user = &attempt.user;
-        match accounts::check_password(&app, &attempt).await? {
+        match accounts::check_password(&app, &attempt, address).await? {
             Verdict::Right => Ok(Step::Answer(succeed(&app, &attempt)?)),
             Verdict::Wrong => {
-                tracing::info!(user, "a login failed: the password is wrong or the user doesn't exist");
+                tracing::info!(user, %address, "a login failed: the password is wrong or the user doesn't exist");
                 // A member that is not current may lack the user or the new password.
                 currency.and(Err(Denial::NoLogin.into()))
             }
             Verdict::Wait(wait_s) => {
-                tracing::info!(user, wait_s, "a login was refused after too many wrong passwords");
+                tracing::info!(user, %address, wait_s, "a login was refused after too many wrong passwords");
                 Ok(Step::Answer(Reply::locked_out(wait_s)))
             }
         }
