@@ -276,6 +276,7 @@ impl Consensus {
         let consensus = Self { inner: Arc::new(inner) };
         consensus.inner.wake.notify_one();
         tokio::spawn(membership::run(consensus.clone()));
+        tokio::spawn(async_ledger::watch(Arc::downgrade(&consensus.inner)));
         tokio::spawn(election::run(consensus.inner.clone()));
         let pause = Duration::from_millis(consensus.inner.options.heartbeat_ms / 2);
         tokio::spawn(snapshot::schedule::limit_log(Arc::downgrade(&consensus.inner), pause));

@@ -23,7 +23,7 @@
 //! - After a failed write nobody knows what is on disk. The store then refuses writes until [`Store::start_generation`]
 //!   has begun a new file.
 //! - Damage is reported, and the damaged files are kept. Only the rows of damaged batches are lost.
-//! - Another store that appears in the folder stays untouched (`claim`).
+//! - Another store that appears in the folder stays untouched (`claim`), and so does a bare mount point (`mount`).
 //!
 //! `spec/reliability.md`, sections 0 and 3, has the measurements behind these rules.
 
@@ -36,6 +36,7 @@ mod format1;
 pub mod ledger;
 mod lock;
 mod log;
+pub(crate) mod mount;
 mod newest;
 mod options;
 mod pending;

@@ -4,11 +4,12 @@
 //! the whole ledger is written to a new file. This is repeated until it succeeds, and the caller of the write waits
 //! meanwhile.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use parking_lot::Mutex;
 
+use super::Inner;
 use super::snapshot::Snapshots;
 use super::types::{Fault, write_fault};
 use crate::model::format::{self, Level};
@@ -17,6 +18,22 @@ use crate::store::room::{self, Room};
 
 /// Shortest and longest pause between two attempts to write the Raft log to a new file after a failure.
 const HEAL_BACKOFF: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(2));
+
+/// The pause between two looks at the files of the Raft log.
+const WATCH_PAUSE: Duration = Duration::from_secs(1);
+
+/// Writes the Raft log anew if its files vanish. A member of an idle cluster has no write that would notice that, and
+/// would lose its vote and its identity at the next start.
+pub(super) async fn watch(inner: Weak<Inner>) {
+    loop {
+        tokio::time::sleep(WATCH_PAUSE).await;
+        let ledger = inner.upgrade().map(|inner| inner.base.ledger.clone());
+        let Some(ledger) = ledger.filter(AsyncLedger::is_on_disk) else { return };
+        if ledger.with_healing(Ledger::check_in_place).await.is_err() {
+            return;
+        }
+    }
+}
 
 /// The [`Ledger`], which keeps the Raft log on disk, for use from asynchronous code. Clones share the same ledger. All
 /// operations fail after it has been closed.
@@ -67,7 +84,15 @@ impl AsyncLedger {
             ledger.raise_level(level);
             ledger.write(writing)
         };
-        let Err(reason) = self.with(write).await? else { return Ok(()) };
+        self.with_healing(write).await
+    }
+
+    /// Runs `work`. If that fails, writes the whole log anew until it succeeds.
+    async fn with_healing(
+        &self,
+        work: impl FnOnce(&mut Ledger) -> Result<(), String> + Send + 'static,
+    ) -> Result<(), Fault> {
+        let Err(reason) = self.with(work).await? else { return Ok(()) };
         let reason = room::with_advice(&reason);
         *self.failure.lock() = Some(reason.as_str().into());
         tracing::error!(reason, "can't write the Raft log; this node takes no part in its group until that works");

@@ -20,7 +20,7 @@ use crate::error::{Error, Result, with_remedy};
 use crate::model::account::{ADMIN_ROLE, ADMIN_USER, AccountChange, DEFAULT_PASSWORD};
 use crate::model::command::Command;
 use crate::model::encoding;
-use crate::store::{KEY_FILE, replace_file};
+use crate::store::{KEY_FILE, claim, replace_file};
 
 const KEY_BYTES: usize = 32;
 /// A password with fewer characters than this causes a warning.
@@ -89,10 +89,12 @@ fn load_or_create_key(data_dir: &Path) -> Result<Vec<u8>> {
     let path = data_dir.join(KEY_FILE);
     let fault = |what: &str| Error::Setup(format!("the token key in {}: {what}", path.display()));
     match File::open(&path) {
-        Ok(file) => read_key(file, &path).map_err(|what| fault(&what)),
+        // An operator may have put another key there since the start.
+        Ok(file) => read_key(file, &path).inspect(|_| claim::note_file(&path)).map_err(|what| fault(&what)),
         Err(error) if error.kind() == ErrorKind::NotFound => {
             let key = password::random::<KEY_BYTES>()?;
-            let written = fs::create_dir_all(data_dir)
+            let written = claim::check(data_dir)
+                .and_then(|()| fs::create_dir_all(data_dir))
                 .and_then(|()| replace_file(&path, |file| writeln!(file, "{}", STANDARD.encode(key))));
             written.map_err(|error| fault(&with_remedy(&error, data_dir)))?;
             Ok(key.to_vec())

@@ -70,7 +70,9 @@ impl Stored {
         if let Err(error) = replace_file(&data_dir.join(FILE), |file| file.write_all(&json::to_vec(self))) {
             tracing::warn!(%error, "{FILE} can't be written; after a restart, the members have to lend their keys again");
             // The old file might vouch for a key that has been replaced.
-            let _ = claim::check(data_dir).and_then(|()| std::fs::remove_file(data_dir.join(FILE)));
+            if claim::check(data_dir).and_then(|()| std::fs::remove_file(data_dir.join(FILE))).is_ok() {
+                claim::note_file(&data_dir.join(FILE));
+            }
         }
     }
 }

@@ -6,12 +6,16 @@
 //! | the path of | leads to | finding |
 //! |---|---|---|
 //! | the folder | nothing, or another folder without the files of a node | the log writes everything anew |
+//! | the folder | the same, but on another file system | the disk is away, see [`mount`] |
 //! | the folder | another folder with such files | another store |
+//! | the folder | another device with all that the log has stored, and its signature | the disk is back |
 //! | a generation | one that the log has neither read nor begun | another store |
 //! | the tail | another file, or a checkpoint that the log has not written | another store |
 //!
 //! Like the lock of its folder, a claim holds for the whole process: whoever changes a file below a data folder by its
 //! path calls [`check`] first. No finding is remembered, so the node recovers when the other store goes away.
+
+mod companions;
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -24,8 +28,11 @@ use parking_lot::Mutex;
 
 use super::LEDGER_FOLDER;
 use super::folder::{CURRENT, Folder, KEY_FILE, is_same_file};
+use super::mount::{self, Mount};
 use super::room::JOURNAL_FILES;
 use super::tail::{Checkpoint, Tail};
+use companions::Companions;
+pub(crate) use companions::{note_file, read_own};
 
 /// A start keeps at most this many generations open. It knows older ones by their names.
 const MAX_OPEN: usize = 16;
@@ -38,12 +45,16 @@ static CLAIMS: Mutex<Vec<Weak<Claim>>> = Mutex::new(Vec::new());
 pub(crate) struct Claim {
     folder: Folder,
     own: Mutex<Own>,
+    companions: Companions,
+    /// The random number with which this run signs the tail.
+    signature: u128,
 }
 
 /// The files are open because the system may give the number of a closed and removed file to a new one.
 #[derive(Debug)]
 struct Own {
     dir: File,
+    mount: Mount,
     /// The file of each generation. It is `None` while the log creates or removes the generation.
     generations: BTreeMap<u64, Option<Generation>>,
     tail: Option<Arc<Tail>>,
@@ -67,6 +78,15 @@ fn conf_changed(folder: &Folder, first: u64) -> Option<(i64, i64)> {
 }
 
 impl Own {
+    fn open(folder: &Folder) -> io::Result<Self> {
+        let dir = File::open(folder.path())?;
+        let newest_first = folder.generations().map_err(io::Error::other)?.into_iter().rev().enumerate();
+        let generations = newest_first
+            .map(|(age, first)| (first, Generation::open(folder, first).filter(|_| age < MAX_OPEN)))
+            .collect();
+        Ok(Self { dir, mount: Mount::of(folder.path()), generations, tail: None })
+    }
+
     fn has_foreign_tail(&self, path: &Path) -> bool {
         self.tail.as_ref().is_some_and(|tail| if tail.is_at(path) { tail.is_overwritten() } else { path.exists() })
     }
@@ -77,10 +97,10 @@ pub(crate) fn covering(path: &Path) -> Vec<Arc<Claim>> {
     CLAIMS.lock().iter().filter_map(Weak::upgrade).filter(|claim| path.starts_with(claim.folder.path())).collect()
 }
 
-/// Fails if `path` is in the folder of a log, and that folder has vanished or holds another store.
+/// Fails if `path` is in the folder of a log, and that folder has vanished, is away or holds another store.
 pub(crate) fn check(path: &Path) -> io::Result<()> {
     covering(path).iter().try_for_each(|claim| {
-        claim.check_alone()?;
+        claim.check_usable()?;
         let dir = claim.folder.path();
         if is_same_file(&claim.own.lock().dir, dir) { Ok(()) } else { Err(io::Error::other(vanished(dir))) }
     })
@@ -94,16 +114,40 @@ pub(super) fn vanished(dir: &Path) -> String {
 impl Claim {
     /// Claims what is in `folder` now. The caller holds its lock, and is about to read it.
     pub(super) fn take(folder: &Folder) -> io::Result<Arc<Self>> {
-        let dir = File::open(folder.path())?;
-        let newest_first = folder.generations().map_err(io::Error::other)?.into_iter().rev().enumerate();
-        let generations = newest_first
-            .map(|(age, first)| (first, Generation::open(folder, first).filter(|_| age < MAX_OPEN)))
-            .collect();
-        let claim = Arc::new(Self { folder: folder.clone(), own: Mutex::new(Own { dir, generations, tail: None }) });
+        let (own, signature) = (Mutex::new(Own::open(folder)?), uuid::Uuid::new_v4().as_u128());
+        let claim = Arc::new(Self { folder: folder.clone(), own, companions: Companions::default(), signature });
+        claim.companions.open_all(folder.path());
         let mut claims = CLAIMS.lock();
         claims.retain(|earlier| earlier.strong_count() > 0);
         claims.push(Arc::downgrade(&claim));
         Ok(claim)
+    }
+
+    /// Whether the path of the folder leads to another file system than the one with the claimed files.
+    pub(super) fn is_away(&self) -> bool {
+        let (own, dir) = (self.own.lock(), self.folder.path());
+        if is_same_file(&own.dir, dir) {
+            return false;
+        }
+        // A folder that was removed can't return, so it doesn't matter whether its device was mounted anew before.
+        let is_removed = own.dir.metadata().is_ok_and(|found| found.nlink() == 0);
+        let now = Mount::of(dir);
+        if is_removed { !now.has_same_device(&own.mount) } else { now != own.mount }
+    }
+
+    /// Whether the folder is on another device now, and has a tail that this run has signed. That is so after a remount,
+    /// but also if somebody has mounted an earlier snapshot.
+    pub(super) fn may_be_remounted(&self) -> bool {
+        let is_moved = !Mount::of(self.folder.path()).has_same_device(&self.own.lock().mount);
+        is_moved && Tail::signature(&self.folder.tail()) == Some(self.signature)
+    }
+
+    /// Claims what is in the folder now, because these are the log's own files on a remounted disk.
+    pub(super) fn take_again(&self) -> io::Result<()> {
+        let own = Own::open(&self.folder)?;
+        *self.own.lock() = own;
+        self.companions.open_all(self.folder.path());
+        Ok(())
     }
 
     /// Fails if another store is in the folder.
@@ -114,6 +158,12 @@ impl Claim {
              The node leaves that store untouched. Restart the node to use it, or take it away again",
             self.folder.path().display()
         )))
+    }
+
+    /// Fails if another store is in the folder, or its disk is away.
+    fn check_usable(&self) -> io::Result<()> {
+        self.check_alone()?;
+        if self.is_away() { Err(io::Error::other(mount::away(self.folder.path()))) } else { Ok(()) }
     }
 
     /// Returns the name of a file that belongs to another store.
@@ -151,16 +201,17 @@ impl Claim {
     }
 
     /// Creates the folder if it has vanished, claims it, and lets go of the generations that are gone. Fails if another
-    /// store is in the way.
+    /// store is in the way, or the disk is away.
     pub(super) fn renew(&self) -> io::Result<()> {
         // The Raft log lies below the data folder, which only the store may create.
         self.folder.path().parent().map_or(Ok(()), check)?;
-        self.check_alone()?;
+        self.check_usable()?;
         self.folder.create().map_err(|error| io::Error::other(error.message()))?;
         let dir = File::open(self.folder.path())?;
-        self.check_alone()?;
+        self.check_usable()?;
         let mut own = self.own.lock();
         own.dir = dir;
+        own.mount = Mount::of(self.folder.path());
         own.generations.retain(|first, _| self.folder.generation(*first).try_exists().unwrap_or(true));
         Ok(())
     }
@@ -180,11 +231,14 @@ impl Claim {
         changed
     }
 
-    /// Opens or creates the tail, writes `checkpoint` to it, and claims it.
+    /// Opens or creates the tail, writes `checkpoint` to it, and claims it. If the folder has been emptied, the files
+    /// beside the log are put back first.
     pub(super) fn open_tail(&self, checkpoint: &Checkpoint) -> io::Result<Arc<Tail>> {
         check(self.folder.path())?;
         self.own.lock().tail = None;
+        self.companions.put_back()?;
         let tail = Arc::new(Tail::open(&self.folder.tail(), checkpoint)?);
+        tail.sign(self.signature)?;
         self.own.lock().tail = Some(tail.clone());
         Ok(tail)
     }

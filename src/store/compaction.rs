@@ -116,7 +116,9 @@ impl Store {
         survey.live = disk.compactor.live.unwrap_or(Live { others: rows * disk.totals.row_bytes(), ..Live::default() });
         survey.is_lavish = compact_min_bytes > COMPACT_MIN_BYTES || compact_factor > COMPACT_FACTOR;
         (survey.store, survey.copy) = (store, disk.log.unfinished_copy().map_or(0, |copy| copy.file_bytes()));
-        let survey = self.room.measure(&self.options.dir, survey);
+        // The size of another disk says nothing about the room for the data.
+        let last = self.room.survey().filter(|_| disk.log.is_away());
+        let survey = last.unwrap_or_else(|| self.room.measure(&self.options.dir, survey));
         self.stats.row_bytes.store(survey.live.all() / rows.max(1), Relaxed);
 
         let compactor = &mut disk.compactor;

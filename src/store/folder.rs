@@ -262,6 +262,7 @@ pub fn replace_file<T>(path: &Path, write: impl FnOnce(&mut File) -> io::Result<
     let written = write(&mut file).and_then(|value| {
         file.sync_all()?;
         fs::rename(&new, path)?;
+        claim::note_file(path);
         let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty());
         sync_dir(parent.unwrap_or(Path::new(".")))?;
         Ok(value)

@@ -188,6 +188,11 @@ impl Ledger {
         self.disk.as_mut().map_or(Ok(()), |disk| disk.rewrite(&self.content))
     }
 
+    /// Fails like a write if the files have just been found to be gone or replaced.
+    pub(crate) fn check_in_place(&mut self) -> Result<(), String> {
+        self.disk.as_mut().filter(|disk| disk.log.is_writable()).map_or(Ok(()), |disk| disk.log.check_in_place())
+    }
+
     /// Whether the Raft data of this node are stored on disk and not only in memory.
     pub fn is_on_disk(&self) -> bool {
         self.disk.is_some()

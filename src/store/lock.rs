@@ -18,7 +18,7 @@ impl Drop for Lock {
     fn drop(&mut self) {
         // Unlock explicitly instead of only closing the file. A child process that is just being started may share the
         // file handle, and would then still hold the lock.
-        let _ = self.0.unlock();
+        self.release();
     }
 }
 
@@ -52,6 +52,11 @@ impl Lock {
         // find the folder locked. The write may fail on a full disk, which does no harm.
         let _ = file.set_len(0).and_then(|()| writeln!(file, "{}", std::process::id()));
         Ok(Self(file))
+    }
+
+    pub(super) fn release(&self) {
+        // If this fails, the lock ends with the process.
+        let _ = self.0.unlock();
     }
 
     /// Whether a process has locked the folder `dir`. This check changes nothing.

@@ -46,7 +46,7 @@ pub(super) use reading::{Generations, LogReport, last_checkpoint, read};
 /// next writes would fail anyway.
 const MIN_FREE_BYTES: u64 = 1 << 20;
 /// This empty file shows that the log has held configurations, even if damage has taken every record that says so.
-const CONFIGURATIONS_MARK: &str = "has-configurations";
+pub(super) const CONFIGURATIONS_MARK: &str = "has-configurations";
 
 /// While a compaction is unfinished, this file holds the number of its first batch. It only saves work: the data are
 /// complete with any number, and without the file.
@@ -128,14 +128,18 @@ impl Log {
     }
 
     /// Begins a new generation, which is a new folder with an empty database. The log accepts batches from then on.
-    /// This is necessary after each start and after each failure. It fails while another store is in the folder.
+    /// This is necessary after each start and after each failure. It fails while another store is in the folder, or
+    /// its disk is away.
     pub(super) fn begin_generation(&mut self) -> Result<(), String> {
         if self.engine.take().is_some_and(|engine| engine.sync().is_err()) {
             self.mark_doubtful();
         }
+        self.follow_remount().map_err(|error| error.to_string())?;
         self.claim.renew().inspect_err(|_| self.make_way()).map_err(|error| error.to_string())?;
         if !self.lock.is_in_place(self.folder.path()) {
             self.mark_doubtful();
+            // After a remount, the path may lead to the very file that is locked.
+            self.lock.release();
             self.lock = Lock::take(self.folder.path()).map_err(|error| error.message().to_owned())?;
         }
         if self.tail.take_if(|tail| !tail.is_at(&self.folder.tail())).is_some() {
@@ -166,6 +170,16 @@ impl Log {
         self.first = self.next;
         self.engine = Some(engine);
         Ok(())
+    }
+
+    /// Claims the folder again if its disk is back under another device number. It must have exactly the batches of this
+    /// log, because an earlier snapshot or the work of another node must stay untouched.
+    fn follow_remount(&mut self) -> std::io::Result<()> {
+        let (true, Current::Names(first)) = (self.claim.may_be_remounted(), self.folder.current()) else {
+            return Ok(());
+        };
+        let has_no_more = last_checkpoint(self.folder.path()).is_some_and(|end| end.batch <= self.last);
+        if has_no_more && self.generations_from(first).verify().is_ok() { self.claim.take_again() } else { Ok(()) }
     }
 
     /// Removes folders that an interrupted start or compaction has left behind, because new folders will need their
@@ -225,6 +239,11 @@ impl Log {
         self.claim.check_alone().is_err()
     }
 
+    /// Whether the path of the folder leads to another file system than that of the log.
+    pub(super) fn is_away(&self) -> bool {
+        self.claim.is_away()
+    }
+
     fn sync_older(&self) -> std::io::Result<()> {
         let sources = self.folder.sources().unwrap_or_default();
         sources
@@ -272,12 +291,12 @@ impl Log {
     /// Marks all further records with at least `level`, so that releases which don't know this level refuse the log.
     /// Call this before data of that level are appended.
     pub(super) fn raise_level(&mut self, level: Level) {
-        if self.level < format::CONFIGURATIONS
-            && level >= format::CONFIGURATIONS
-            && self.has_folder()
-            && let Err(error) = std::fs::File::create(self.folder.path().join(CONFIGURATIONS_MARK))
-        {
-            tracing::warn!(%error, "the file {CONFIGURATIONS_MARK} can't be created");
+        if self.level < format::CONFIGURATIONS && level >= format::CONFIGURATIONS && self.has_folder() {
+            let path = self.folder.path().join(CONFIGURATIONS_MARK);
+            match std::fs::File::create(&path) {
+                Ok(_) => claim::note_file(&path),
+                Err(error) => tracing::warn!(%error, "the file {CONFIGURATIONS_MARK} can't be created"),
+            }
         }
         self.level = self.level.max(level);
     }

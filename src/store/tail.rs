@@ -5,7 +5,8 @@
 //! acknowledged.
 //!
 //! The file has two slots of 80 bytes, which are written alternately. If a crash interrupts a write, the other slot is
-//! still valid. The file never grows, so it can be written even when the disk is full.
+//! still valid. The file never grows, so it can be written even when the disk is full. Between the slots lies the
+//! *signature* of the run that has opened the file. It only serves that run to recognize its files after a remount.
 
 use std::fs::{File, OpenOptions};
 use std::io;
@@ -22,6 +23,7 @@ const SLOT_BYTES: usize = 80;
 /// beginnings in bytes. The slots are in different disk sectors of 512 bytes, so an interrupted write damages only one
 /// of them.
 const SLOT_DISTANCE: u64 = 512;
+const SIGNATURE_AT: u64 = 256;
 
 /// The content of the file `tail`. It says where the log ends and when the node was last running.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -96,6 +98,17 @@ impl Tail {
         tail.file.sync_all()?;
         path.parent().map_or(Ok(()), sync_dir)?;
         Ok(tail)
+    }
+
+    pub(super) fn sign(&self, signature: u128) -> io::Result<()> {
+        self.file.write_all_at(&signature.to_le_bytes(), SIGNATURE_AT)
+    }
+
+    /// Returns the signature in the file at `path`.
+    pub(super) fn signature(path: &Path) -> Option<u128> {
+        let mut bytes = [0; 16];
+        File::open(path).ok()?.read_exact_at(&mut bytes, SIGNATURE_AT).ok()?;
+        Some(u128::from_le_bytes(bytes))
     }
 
     /// Writes `checkpoint` to the older one of the two slots in the file, without waiting for the disk. A file that

@@ -6,7 +6,9 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
+use crate::cluster::trio::Trio;
 use crate::server::Server;
+use crate::wait::wait_until;
 
 fn mode(folder: &Path) -> u32 {
     fs::metadata(folder).unwrap().mode() & 0o7777
@@ -124,4 +126,36 @@ fn a_folder_of_another_user_names_the_command_that_helps() {
 fn a_start_beside_the_database_of_nacos_says_that_it_is_not_read() {
     let server = Server::start_with(&[], |home| fs::create_dir_all(home.join("data/derby-data")).unwrap());
     server.wait_for_output("derby-data has data of Nacos, which nacre doesn't read");
+}
+
+#[test]
+fn a_folder_that_is_written_anew_gets_all_that_it_had() {
+    let properties = "nacos.core.auth.admin.enabled=true\nnacre.auth.admin.password=river-lamp-seven\n\
+                      nacos.core.auth.server.identity.key=k\nnacos.core.auth.server.identity.value=a-secret-of-members\n\
+                      nacre.backup.dir=backups\n";
+    let trio = Trio::start(properties);
+    let (server, text) = (&trio.servers[0], "/nacos/v1/cs/configs?dataId=a&group=G&content=quince");
+    assert_eq!(server.client().send("POST", text, &[], None).unwrap().status, 200);
+    let data = server.home().join("data");
+    let wait_for_all = || {
+        for name in [
+            "token.key",
+            "token.loans",
+            "member-levels.json",
+            "backup-series",
+            "has-configurations",
+            "CURRENT",
+            "protocol/raft/naming_persistent_service/CURRENT",
+        ] {
+            wait_until(Duration::from_secs(30), name, || {
+                data.join(name).exists().then_some(()).ok_or_else(|| server.log())
+            });
+        }
+        fs::read(data.join("token.key")).unwrap()
+    };
+    let key = wait_for_all();
+    server.signal("STOP");
+    fs::remove_dir_all(&data).unwrap();
+    server.signal("CONT");
+    assert_eq!((wait_for_all(), mode(&data.join("token.key"))), (key, 0o600));
 }

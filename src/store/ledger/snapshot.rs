@@ -91,7 +91,7 @@ impl SnapshotStore {
             Self::Memory(kept) => *kept.lock() = None,
             Self::Folder(dir) => match claim::check(dir).and_then(|()| fs::remove_file(dir.join(SNAPSHOT))) {
                 Err(error) if error.kind() == ErrorKind::NotFound => {}
-                removed => removed.and_then(|()| sync_dir(dir))?,
+                removed => removed.inspect(|()| claim::note_file(&dir.join(SNAPSHOT))).and_then(|()| sync_dir(dir))?,
             },
         }
         Ok(())

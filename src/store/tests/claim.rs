@@ -53,7 +53,8 @@ fn member(dir: &Path, rows: &[Row]) -> (Store, Ledger) {
         ledger.write(vote(number)).unwrap();
         ledger.save_snapshot(snapshot(number)).unwrap();
     }
-    fs::write(dir.join(KEY_FILE), rows.len().to_string()).unwrap();
+    replace_file(&dir.join(KEY_FILE), |file| std::io::Write::write_all(file, rows.len().to_string().as_bytes()))
+        .unwrap();
     (store, ledger)
 }
 
@@ -149,6 +150,8 @@ fn lost_and_unrelated_files_are_no_other_store() {
         let _ = ledger.rewrite();
         store.start_generation(&mut ours.iter().cloned()).unwrap();
         ledger.rewrite().unwrap();
+        assert_eq!(ledger.snapshot(), Ok(Some(snapshot(0))), "case {case}");
+        assert_eq!(fs::read_to_string(data.join(KEY_FILE)).unwrap(), "1", "case {case}");
         drop((store, ledger));
         let again = open(&data);
         assert_eq!((again.content, again.report.damage), (content_of(&ours), None), "case {case}");

@@ -11,7 +11,7 @@ use super::{Job, behind};
 use crate::error::{Error, Result};
 use crate::model::configuration::{Record, RecordKey};
 use crate::model::{Row, format};
-use crate::store::{KEY_FILE, replace_file};
+use crate::store::{KEY_FILE, claim, replace_file};
 
 const MISSING_KEY: &str = "the export lacks the key of the tokens, so a restore locks running clients out";
 
@@ -76,6 +76,15 @@ pub(super) fn token_key(dir: &Path) -> Result<Option<String>> {
     }
 }
 
+/// Like [`token_key`], for a running node whose folder may be away or hold another store.
+fn key_of_node(dir: &Path) -> Result<Option<String>> {
+    if claim::check(dir).is_ok() {
+        return token_key(dir);
+    }
+    let own = claim::read_own(&dir.join(KEY_FILE)).map_err(|error| Error::Storage(error.to_string()))?;
+    Ok(own.map(|bytes| String::from_utf8_lossy(&bytes).trim().to_owned()))
+}
+
 /// Writes `rows` to the file `path` as lines of JSON. People can read this file, and [`import()`](super::import()) can
 /// import it again.
 ///
@@ -90,7 +99,7 @@ impl Export {
     /// Returns the export of the `rows` that a running node has now, with the key of the tokens in `key_dir`.
     pub(crate) fn of_node(rows: Vec<Row>, is_member: bool, key_dir: Option<&Path>) -> Self {
         // If the disk is failing, a backup without the key is much better than none.
-        let key = key_dir.map_or(Ok(None), token_key).inspect_err(|error| tracing::warn!("{MISSING_KEY}: {error}"));
+        let key = key_dir.map_or(Ok(None), key_of_node).inspect_err(|error| tracing::warn!("{MISSING_KEY}: {error}"));
         let behind = is_member.then(|| behind::of_member(rows.iter())).flatten();
         Self::new(rows, Some(reading::wall_now_ms()), key.unwrap_or_default(), behind)
     }

@@ -92,6 +92,7 @@ impl Draft {
             SnapshotStore::Folder(dir) => {
                 claim::check(dir)?;
                 fs::rename(dir.join(UNFINISHED), dir.join(SNAPSHOT))?;
+                claim::note_file(&dir.join(SNAPSHOT));
                 sync_dir(dir)?;
             }
         }
