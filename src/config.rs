@@ -37,6 +37,7 @@ mod settings;
 mod sources;
 mod summary;
 mod template;
+pub(crate) mod tilde;
 mod tls;
 mod token_key;
 mod value;
@@ -158,7 +159,7 @@ impl Config {
     /// Reads the configuration. Creates and changes no files.
     pub fn load(flags: &Flags, environment: impl IntoIterator<Item = (String, String)>) -> Result<Self> {
         let mut sources = Sources::new(flags, environment);
-        let home = home(flags, &sources)?;
+        let home = home(flags, &mut sources)?;
         sources.warnings.extend(ignored::files(&home));
         sources.add_file(&properties_path(&home))?;
         ignored::report(&mut sources, &properties_path(&home))?;
@@ -178,7 +179,7 @@ impl Config {
         ApiSettings::read(&mut sources)?;
         JournalSettings::read(&mut sources)?;
         NotifySettings::read(&mut sources)?;
-        backup::BackupSettings::read(&mut sources)?;
+        backup::check(&mut sources, &home)?;
         let has_peers = members.iter().any(|member| !member.is_own(ip.as_deref(), bind, port));
         let standalone = !has_peers && named_by != NamedBy::AddressServer;
         if standalone && sources.variable("MODE") == Some("cluster") {
@@ -187,7 +188,7 @@ impl Config {
         if let Some(mode) = server.function_mode {
             sources.warnings.push(format!("nacos.functionMode={mode} switches nothing off: nacre serves both parts"));
         }
-        let data_dir = data_dir(&sources, &home, &server.data_dir)?;
+        let data_dir = data_dir(&mut sources, &home, &server.data_dir)?;
         sources.warnings.extend(predecessor::warnings(&home, &data_dir, Path::new(predecessor::IMAGE_HOME)));
         Ok(Self {
             port,
@@ -256,7 +257,7 @@ fn properties_path(home: &Path) -> PathBuf {
 
 /// Finds the home folder, which contains `conf/`, `data/` and `logs/`. The properties file can't set it, because that
 /// file is in the home folder itself.
-fn home(flags: &Flags, sources: &Sources) -> Result<PathBuf> {
+fn home(flags: &Flags, sources: &mut Sources) -> Result<PathBuf> {
     let variable = sources.variable("NACOS_HOME").map(PathBuf::from);
     let (path, source) = match (&flags.home, variable) {
         (Some(path), _) => (path.clone(), Source::Flag("--home")),
@@ -264,18 +265,25 @@ fn home(flags: &Flags, sources: &Sources) -> Result<PathBuf> {
         (None, None) => (PathBuf::from("."), Source::Default),
     };
     let shown = value::shown(&path.to_string_lossy());
-    folder(&path).map_err(|allowed| Error::Setup(format!("nacos.home={shown} (from {source}): must be {allowed}")))
+    let found = tilde::resolve_and_warn(Path::new(""), &path, &mut sources.warnings).and_then(|path| folder(&path));
+    found.map_err(|allowed| Error::Setup(format!("nacos.home={shown} (from {source}): must be {allowed}")))
 }
 
 /// Finds the folder of the store. A relative path from a flag is relative to the working directory, like every path on
 /// a command line. Any other relative path is relative to the home folder.
-fn data_dir(sources: &Sources, home: &Path, given: &str) -> Result<PathBuf> {
-    let path = match (given, sources.source(DATA_DIR_KEY)) {
-        ("", _) => home.join("data"),
-        (path, Source::Flag(_)) => PathBuf::from(path),
-        (path, _) => home.join(path),
+fn data_dir(sources: &mut Sources, home: &Path, given: &str) -> Result<PathBuf> {
+    let (base, given) = match (given, sources.source(DATA_DIR_KEY)) {
+        ("", _) => (home, "data"),
+        (path, Source::Flag(_)) => (Path::new(""), path),
+        (path, _) => (home, path),
     };
-    folder(&path).map_err(|allowed| sources.refuse(DATA_DIR_KEY, &allowed))
+    folder_of(sources, DATA_DIR_KEY, base, given)
+}
+
+/// Returns the folder that the property `key` names by the text `given`. A relative path is below `base`.
+fn folder_of(sources: &mut Sources, key: &str, base: &Path, given: &str) -> Result<PathBuf> {
+    let found = tilde::resolve_and_warn(base, Path::new(given), &mut sources.warnings).and_then(|path| folder(&path));
+    found.map_err(|allowed| sources.refuse(key, &allowed))
 }
 
 /// Returns the absolute path of a folder. The folder need not exist, but it is an error if `path` is a file. The error

@@ -1,7 +1,11 @@
 //! Declares the settings of the backups that a node makes by itself.
 
+use std::path::Path;
+
 use super::keys::{key, settings};
 use super::value::{self, whole};
+use super::{Sources, tilde};
+use crate::error::Result;
 
 settings! {
     /// Where a node writes its backups, how often, and how many of them it keeps.
@@ -11,4 +15,11 @@ settings! {
         pub(crate) every_ms: u64 = key("nacre.backup.every-ms", "3600000"), whole(100, 2_592_000_000);
         pub(crate) keep: usize = key("nacre.backup.keep", "24"), whole(1, 100_000);
     }
+}
+
+/// Checks the settings. A folder that can't be used stops no start, because its disk may come later.
+pub(super) fn check(sources: &mut Sources, home: &Path) -> Result<()> {
+    let settings = BackupSettings::read(sources)?;
+    let found = tilde::resolve_and_warn(home, Path::new(&settings.dir), &mut sources.warnings);
+    found.map(drop).map_err(|allowed| sources.refuse("nacre.backup.dir", &allowed))
 }

@@ -3,7 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
-use super::folder;
+use super::folder_of;
 use super::keys::{key, live, settings};
 use super::sources::{Source, Sources};
 use super::value::{self, boolean, one_of, size, whole};
@@ -89,7 +89,7 @@ impl LogSettings {
             // reports the problem.
             "" => home.join("logs"),
             _ if !log.files => PathBuf::new(),
-            dir => folder(&home.join(dir)).map_err(|allowed| sources.refuse(DIR_KEY, &allowed))?,
+            dir => folder_of(sources, DIR_KEY, home, dir)?,
         };
         let files = LogFileSettings { dir, limits, access: log.access.then_some(access) };
         Ok(Self { filter, format: log.format, files: log.files.then_some(files) })

@@ -2,15 +2,17 @@
 
 use crate::api::App;
 use crate::backup::{Options, Running, Timer};
-use crate::config::Parsed;
-use crate::error::Result;
+use crate::config::{Parsed, tilde};
+use crate::error::{Error, Result};
 
 pub(super) fn start(config: &Parsed, app: &App) -> Result<Option<Running>> {
     let settings = &config.added.backup;
     if settings.dir.is_empty() {
         return Ok(None);
     }
-    let (dir, data_dir) = (config.home.join(&settings.dir), super::restore::data_dir(config));
+    let dir = tilde::resolve(&config.home, settings.dir.as_ref());
+    let dir = dir.map_err(|allowed| Error::Setup(format!("nacre.backup.dir must be {allowed}")))?;
+    let data_dir = super::restore::data_dir(config);
     let options = Options { dir, data_dir, every_ms: settings.every_ms, keep: settings.keep };
     let timer = app.state().backups.timer.get_or_init(|| Timer::new(options, app.clock.clone())).clone();
     timer.start(app.commit.clone(), app.has_group(), app.console.restart.report.created).map(Some)
