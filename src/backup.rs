@@ -5,8 +5,8 @@
 //! state of one moment. Texts are shared with the registry and not copied.
 //!
 //! ```text
-//!  round:  rows -> as in the latest backup, which is still sound? -> yes ---------------------------> rotate
-//!                                                                 -> no -> write -> verify -> rename -> rotate
+//!  round:  rows -> as in the latest backup, which is still sound? -> yes -------------------------------------> rotate
+//!                                                                 -> no -> rotate -> write -> verify -> rename -> rotate
 //! ```
 //!
 //! The rounds run on a thread of their own, for which nothing waits. So a disk that hangs only makes the backup overdue.
@@ -31,12 +31,14 @@ use crate::error::{Error, Result};
 use crate::model::clock::AwakeClock;
 pub(crate) use crate::store::tools::Export;
 use round::Rounds;
-pub(crate) use series::name_of_download;
+pub(crate) use series::{OtherSeries, name_of_download};
 
 /// A failed round is repeated after this many ms, unless the interval is shorter.
 const RETRY_MS: u64 = 60_000;
 /// A backup is overdue when it is late by a whole interval, within these bounds in ms.
 const PATIENCE_MS: (u64, u64) = (30_000, 3_600_000);
+/// Between two rounds, the timer looks at this interval whether the data folder still names the series.
+const LOOK_PAUSE: Duration = Duration::from_secs(1);
 
 /// The settings of the timer.
 #[derive(Debug, Clone)]
@@ -56,6 +58,8 @@ pub(crate) struct Report {
     /// The date of the last round that has succeeded. The latest backup had all data at that time.
     pub(crate) checked_ms: Option<u64>,
     pub(crate) kept: usize,
+    /// The other series in the folder that no node has continued since the start.
+    pub(crate) idle_series: Vec<OtherSeries>,
     pub(crate) failures: u64,
     /// Why the last round has failed.
     failure: Option<String>,
@@ -122,8 +126,17 @@ impl Timer {
         loop {
             self.publish(&rounds, &outcome);
             let wait = Duration::from_millis(outcome.ok().flatten().unwrap_or(retry_ms));
-            if stop.recv_timeout(wait) != Err(RecvTimeoutError::Timeout) {
-                return;
+            let waiting = Instant::now();
+            loop {
+                if stop.recv_timeout(wait.saturating_sub(waiting.elapsed()).min(LOOK_PAUSE))
+                    != Err(RecvTimeoutError::Timeout)
+                {
+                    return;
+                }
+                if waiting.elapsed() >= wait {
+                    break;
+                }
+                rounds.keep_saved();
             }
             let began = Instant::now();
             outcome = match take(commit, is_member, self.options.data_dir.as_deref()) {
@@ -141,6 +154,7 @@ impl Timer {
     fn publish(&self, rounds: &Rounds<'_>, outcome: &Result<Option<u64>, String>) {
         let mut report = self.report();
         (report.latest, report.kept, report.checked_ms) = (rounds.latest(), rounds.kept(), rounds.checked_ms());
+        report.idle_series = rounds.idle_series().to_vec();
         match outcome {
             Ok(Some(wait_ms)) => (report.failure, report.due_ms) = (None, self.clock.now_ms() + wait_ms),
             Ok(None) => {}

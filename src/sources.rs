@@ -12,14 +12,15 @@ use std::path::Path;
 
 use crate::error::{Error, Result};
 use crate::model::configuration::Kind;
+use crate::model::encoding;
 use crate::wire::archive::layout;
 use crate::wire::dump;
 use crate::wire::source::{Choice, Source};
 
 /// The size of the largest file in bytes. Most of a dump may be history and other tables. A backup has no limit.
 const MAX_FILE_BYTES: u64 = 256 << 20;
-/// This many bytes at its beginning show whether a file is a backup.
-const HEAD_BYTES: u64 = 256;
+/// This many bytes at its beginning show whether a file is a backup, also if it is compressed.
+const HEAD_BYTES: u64 = 4_096;
 
 /// Reads the folder or the file at `path`.
 pub(crate) fn of_path(path: &Path, choice: &Choice) -> Result<Source> {
@@ -45,7 +46,8 @@ fn read(path: &Path, choice: &Choice) -> Result<Source> {
     let unreadable = |error| Error::Input(format!("{shown} can't be read: {error}"));
     let (mut file, mut bytes) = (File::open(path).map_err(unreadable)?, Vec::new());
     file.by_ref().take(HEAD_BYTES).read_to_end(&mut bytes).map_err(unreadable)?;
-    if backup::is_backup(&bytes) {
+    // An upload is not unpacked like this, because its limit would then say nothing about the memory that it takes.
+    if backup::is_backup(&bytes) || backup::is_compressed_backup(&bytes) {
         let source = backup::read(bytes.chain(file), choice).and_then(|source| source.aim(choice));
         return source.map_err(|error| within(&shown, &error));
     }
@@ -68,7 +70,7 @@ pub(crate) fn of_files(files: Vec<(String, Vec<u8>)>, choice: &Choice) -> Result
         Collection::Archive => layout::of_archive(bytes, choice),
         Collection::Backup => backup::read(bytes.as_slice(), choice),
         Collection::Dump => of_dump(name, bytes, choice),
-        Collection::Compressed => Err(Error::Input("it is compressed with gzip; unpack it first".into())),
+        Collection::Compressed(program) => Err(Error::Input(encoding::compressed(program).to_string())),
     };
     source.and_then(|source| source.aim(choice)).map_err(|error| within(name, &error))
 }
@@ -78,7 +80,8 @@ enum Collection {
     Archive,
     Backup,
     Dump,
-    Compressed,
+    /// It has the name of the program.
+    Compressed(&'static str),
 }
 
 impl Collection {
@@ -86,8 +89,8 @@ impl Collection {
         let name = name.to_lowercase();
         if bytes.starts_with(b"PK\x03\x04") || name.ends_with(".zip") {
             Some(Self::Archive)
-        } else if bytes.starts_with(b"\x1f\x8b") {
-            Some(Self::Compressed)
+        } else if let Some(program) = encoding::compression(bytes) {
+            Some(Self::Compressed(program))
         } else if backup::is_backup(bytes) {
             Some(Self::Backup)
         } else {

@@ -9,8 +9,8 @@ use tokio::sync::Semaphore;
 use super::App;
 use super::admit::Admitted;
 use super::current::Standing;
-pub(crate) use crate::backup::Timer;
 use crate::backup::{self, name_of_download};
+pub(crate) use crate::backup::{OtherSeries, Timer};
 use crate::commit::date_ms;
 use crate::error::{Error, Result};
 

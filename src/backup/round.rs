@@ -2,21 +2,27 @@
 //!
 //! A backup is written under a hidden name, and gets its own after it has been read back. So every file with the name of
 //! a backup was whole once, also after a kill.
+//!
+//! The folder may be mounted object storage, so a file is written once from its beginning, and closed before it is read.
+//! No file stays open between two rounds, and nothing is written while the disk of the folder is away.
 
+use std::collections::HashMap;
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, Write};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use super::series::{Backup, Series, outdated};
+use super::series::{Backup, Files, OtherSeries, Series, outdated};
 use super::{Export, Options};
+use crate::store::SERIES_FILE;
+use crate::store::mount::{self, Mount};
 use crate::store::room::Room;
 use crate::store::tools::{Bytes, check_importable};
 
 /// The name of an unfinished backup is its own between these two texts.
 const UNFINISHED: (&str, &str) = (".", ".unfinished");
-/// A backup is synced after this many bytes. One sync of a large file would hold up those of a store on the same disk.
+/// A backup on the disk of the data is synced after this many bytes. One sync of a large file would hold up the store's.
 const SYNC_BYTES: usize = 4 << 20;
 
 /// What the timer remembers from one round to the next.
@@ -24,15 +30,32 @@ pub(super) struct Rounds<'a> {
     options: &'a Options,
     room: &'a Room,
     series: Series,
+    /// Whether the data folder lacks the latest state of the series.
+    is_unsaved: bool,
     /// The backups of the series at the last look, the oldest first.
     backups: Vec<Backup>,
+    /// The file system of the folder at the last look.
+    mount: Option<Mount>,
+    /// The other series in the folder that have not grown during this run.
+    idle: Vec<OtherSeries>,
+    /// The number of the latest backup that each other series had when it was first seen, by its id.
+    first_seen: HashMap<String, u64>,
 }
 
 impl<'a> Rounds<'a> {
     /// Continues the series of the data folder, or begins one. `created_ms` is the date of a store that is new.
     pub(super) fn new(options: &'a Options, room: &'a Room, created_ms: Option<u64>) -> Self {
         let series = options.data_dir.as_deref().and_then(Series::load).unwrap_or_else(|| Series::new(created_ms));
-        Self { options, room, series, backups: Vec::new() }
+        Self {
+            options,
+            room,
+            series,
+            is_unsaved: false,
+            backups: Vec::new(),
+            mount: None,
+            idle: Vec::new(),
+            first_seen: HashMap::new(),
+        }
     }
 
     pub(super) fn latest(&self) -> Option<(u64, u64)> {
@@ -41,6 +64,10 @@ impl<'a> Rounds<'a> {
 
     pub(super) fn kept(&self) -> usize {
         self.backups.len()
+    }
+
+    pub(super) fn idle_series(&self) -> &[OtherSeries] {
+        &self.idle
     }
 
     pub(super) fn checked_ms(&self) -> Option<u64> {
@@ -67,10 +94,26 @@ impl<'a> Rounds<'a> {
         // An empty backup of a node on the wrong volume would look like the one to restore.
         let has_never_had_data = export.is_empty() && self.series.number == 0;
         if !has_never_had_data && !self.has_sound(&digest) {
+            self.make_room()?;
             self.add(export, digest, now_ms).map_err(|error| error.to_string())?;
         }
         self.series.checked_ms = Some(now_ms);
         self.save();
+        self.remove_outdated()
+    }
+
+    /// Removes the backups beyond the settings before a write, which may need their room. There are only such backups
+    /// after a change of the settings, or an interruption. They go if the later ones that stay are sound.
+    fn make_room(&mut self) -> Result<(), String> {
+        let outdated = outdated(&self.backups, self.options.keep);
+        let Some(oldest) = outdated.first() else { return Ok(()) };
+        let later = self.backups.iter().filter(|backup| *backup > oldest && !outdated.contains(backup));
+        let damaged = later.copied().collect::<Vec<_>>().into_iter().any(|backup| !self.check(backup));
+        // Without the damaged backup, an earlier one is within the settings, and has to be verified too.
+        if damaged { self.make_room() } else { self.remove_outdated() }
+    }
+
+    fn remove_outdated(&mut self) -> Result<(), String> {
         for backup in outdated(&self.backups, self.options.keep) {
             remove(&self.path(backup))?;
             self.backups.retain(|kept| *kept != backup);
@@ -83,54 +126,97 @@ impl<'a> Rounds<'a> {
     }
 
     /// Backups go on while the data folder can't be written. The next start may then begin a new series.
-    fn save(&self) {
-        if let Some(Err(error)) = self.options.data_dir.as_deref().map(|dir| self.series.save(dir)) {
+    fn save(&mut self) {
+        if let Err(error) = self.try_to_save() {
             tracing::warn!(%error, "the data folder can't note which backups are its own");
+        }
+    }
+
+    fn try_to_save(&mut self) -> io::Result<()> {
+        let saved = self.options.data_dir.as_deref().map_or(Ok(()), |dir| self.series.save(dir));
+        self.is_unsaved = saved.is_err();
+        saved
+    }
+
+    /// Notes the series again if the data folder was written anew, or could not be written.
+    pub(super) fn keep_saved(&mut self) {
+        if self.is_unsaved || self.options.data_dir.as_ref().is_some_and(|dir| !dir.join(SERIES_FILE).exists()) {
+            // The store reports why its folder can't be written.
+            let _ = self.try_to_save();
         }
     }
 
     /// Creates the folder, finds the backups of the series in it, and removes what an interrupted round has left.
     fn look(&mut self) -> Result<(), String> {
-        let (dir, mut unfinished) = (&self.options.dir, Vec::new());
-        let unusable = |error: io::Error| format!("the folder can't be used: {error}");
+        let (dir, unusable) = (&self.options.dir, |error: io::Error| format!("the folder can't be used: {error}"));
+        let (files, mount) = (list(dir).map_err(unusable)?, Mount::of(dir));
+        if self.is_away(&mount, &files) {
+            return Err(mount::away(dir));
+        }
+        self.mount = Some(mount);
         DirBuilder::new().recursive(true).mode(0o700).create(dir).map_err(unusable)?;
         rustix::fs::access(dir, rustix::fs::Access::WRITE_OK).map_err(|error| unusable(error.into()))?;
-        self.backups.clear();
-        for entry in fs::read_dir(dir).map_err(unusable)? {
-            let entry = entry.map_err(unusable)?;
-            let name = entry.file_name().to_string_lossy().into_owned();
+        for name in files.keys() {
             let inner = name.strip_prefix(UNFINISHED.0).and_then(|name| name.strip_suffix(UNFINISHED.1));
-            match self.series.parse(inner.unwrap_or(&name)) {
-                Some(_) if inner.is_some() => unfinished.push(entry.path()),
-                Some(backup) => {
-                    self.backups.extend(entry.metadata().map(|file| Backup { bytes: file.len(), ..backup }))
-                }
-                None => {}
+            if inner.is_some_and(|inner| self.series.parse(inner).is_some()) {
+                remove(&dir.join(name))?;
             }
         }
+        self.series.follow(&files);
+        let own = files.iter().filter_map(|(name, bytes)| Some(Backup { bytes: *bytes, ..self.series.parse(name)? }));
+        self.backups = own.collect();
         self.backups.sort_unstable();
         if self.series.is_shared(&self.backups) {
             tracing::warn!("a copy of this data folder has made later backups, so this node begins a new series");
-            (self.series, self.backups) = (Series::new(None), Vec::new());
-            return Ok(());
+            self.series.give_up();
+            self.backups.clear();
         }
-        if self.backups.is_empty() && self.series.number > 0 {
-            // The real folder may be mounted later. Counting on would hide that a copy has written there.
-            self.series = Series::new(None);
-        }
-        unfinished.iter().try_for_each(|path| remove(path))
+        self.note_others(&files);
+        Ok(())
     }
 
-    /// Whether the latest backup has the data with this digest, and would still import. If it has been damaged, it is
-    /// renamed, so that it takes the place of no sound one.
+    /// Whether the folder is on another file system than at the last look, and the node's own are not among its `files`.
+    fn is_away(&self, mount: &Mount, files: &Files) -> bool {
+        let Some(before) = self.mount.as_ref().filter(|before| *before != mount) else { return false };
+        // A disk that is mounted late is the right one if it has an earlier series, or if nothing has been written yet.
+        // But the bare mount point may have such a series too, from a run that began without its disk.
+        let is_late = mount.is_within(before) && (self.backups.is_empty() || self.series.has_paused_among(files));
+        !is_late && !self.series.is_among(files)
+    }
+
+    /// Names each other series once. Nothing rotates it unless another node continues it.
+    fn note_others(&mut self, files: &Files) {
+        self.idle = self.series.others(files);
+        let known = std::mem::take(&mut self.first_seen);
+        for OtherSeries { id, files, bytes, number, latest } in &self.idle {
+            if !known.contains_key(id) {
+                tracing::warn!(
+                    series = id,
+                    files,
+                    bytes,
+                    latest,
+                    "this node doesn't continue these backups; unless another node does, they stay until you remove them"
+                );
+            }
+            self.first_seen.insert(id.clone(), *known.get(id).unwrap_or(number));
+        }
+        self.idle.retain(|other| self.first_seen.get(&other.id).is_some_and(|number| other.number <= *number));
+    }
+
+    /// Whether the latest backup has the data with this digest, and would still import.
     fn has_sound(&mut self, digest: &str) -> bool {
-        let latest =
-            self.backups.last().filter(|latest| latest.number == self.series.number && self.series.digest == digest);
-        let Some(path) = latest.map(|latest| self.path(*latest)) else { return false };
+        let latest = self.backups.last().filter(|latest| latest.number == self.series.number);
+        latest.copied().is_some_and(|latest| self.series.digest == digest && self.check(latest))
+    }
+
+    /// Whether a backup would still import. If it has been damaged, it is renamed, so that it takes the place of no sound
+    /// one.
+    fn check(&mut self, backup: Backup) -> bool {
+        let path = self.path(backup);
         let Err(why) = verify(&path) else { return true };
         let is_renamed = fs::rename(&path, path.with_extension("damaged")).is_ok();
-        tracing::warn!(file = %path.display(), is_renamed, "the latest backup is written again: {why}");
-        self.backups.pop();
+        tracing::warn!(file = %path.display(), is_renamed, "a backup is damaged, and no longer counts: {why}");
+        self.backups.retain(|kept| *kept != backup);
         false
     }
 
@@ -142,23 +228,31 @@ impl<'a> Rounds<'a> {
         self.save();
         let backup = Backup { number: self.series.number, date_ms, bytes };
         let draft = self.options.dir.join([UNFINISHED.0, &self.series.name(backup), UNFINISHED.1].concat());
-        let (file, path) = (File::options().write(true).create_new(true).mode(0o600).open(&draft)?, self.path(backup));
-        let written = export.write(&mut Paced { file: &file, unsynced: 0 }).and_then(|()| {
-            file.sync_all()?;
-            verify(&draft)?;
-            fs::rename(&draft, &path)
-        });
+        let (file, path) = (self.create(&draft)?, self.path(backup));
+        let written = self.fill(file, export).and_then(|()| verify(&draft)).and_then(|()| fs::rename(&draft, &path));
         // If the draft can't be removed now, the next round does that.
         written.inspect_err(|_| drop(fs::remove_file(&draft)))?;
-        match File::open(&self.options.dir)?.sync_all() {
-            // Some network file systems can't sync a folder.
-            Err(error) if matches!(error.kind(), io::ErrorKind::InvalidInput | io::ErrorKind::Unsupported) => {}
-            synced => synced?,
-        }
+        sync(&File::open(&self.options.dir)?)?;
         self.backups.push(backup);
         let time_ms = began.elapsed().as_millis() as u64;
         tracing::info!(file = %path.display(), bytes, time_ms, "a backup has been written and verified");
         Ok(())
+    }
+
+    fn create(&self, draft: &Path) -> io::Result<File> {
+        // Measuring a large backup takes seconds, so the last look may be outdated.
+        if self.mount != Some(Mount::of(&self.options.dir)) {
+            return Err(io::Error::other(mount::away(&self.options.dir)));
+        }
+        File::options().write(true).create_new(true).mode(0o600).open(draft)
+    }
+
+    /// Writes and closes a backup.
+    fn fill(&self, file: File, export: &Export) -> io::Result<()> {
+        // On object storage, each sync may upload the whole file again, or end it.
+        let sync_bytes = if self.is_on_data_disk() { SYNC_BYTES } else { usize::MAX };
+        export.write(&mut Paced { file: &file, unsynced: 0, sync_bytes })?;
+        sync(&file)
     }
 
     /// Fails if a backup of this size would fill its disk, or take room that the store needs.
@@ -179,8 +273,13 @@ impl<'a> Rounds<'a> {
         if bytes <= left {
             return Ok(());
         }
+        let idle = match self.idle.iter().max_by_key(|other| other.bytes) {
+            Some(other) => format!(" (the series {} takes {}, and is not continued)", other.id, Bytes(other.bytes)),
+            None => String::new(),
+        };
         Err(io::Error::other(format!(
-            "no space left: it needs {}, but {what} {}; remove old backups, or give them a larger disk",
+            "no space left: it needs {}, but {what} {}; lower nacre.backup.keep, remove old backups{idle}, or give them a \
+             larger disk",
             Bytes(bytes),
             Bytes(left)
         )))
@@ -201,20 +300,44 @@ impl<'a> Rounds<'a> {
 struct Paced<'a> {
     file: &'a File,
     unsynced: usize,
+    sync_bytes: usize,
 }
 
 impl Write for Paced<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        if self.unsynced >= SYNC_BYTES {
-            self.flush()?;
+        if self.unsynced >= self.sync_bytes {
+            self.unsynced = 0;
+            sync(self.file)?;
         }
         self.file.write(bytes).inspect(|written| self.unsynced += written)
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        self.unsynced = 0;
-        self.file.sync_data()
+        Ok(())
     }
+}
+
+fn sync(file: &File) -> io::Result<()> {
+    match file.sync_all() {
+        // Some network file systems can't sync, or can't sync a folder.
+        Err(error) if matches!(error.kind(), io::ErrorKind::InvalidInput | io::ErrorKind::Unsupported) => Ok(()),
+        synced => synced,
+    }
+}
+
+/// Returns the files in `dir`. A folder that doesn't exist has none.
+fn list(dir: &Path) -> io::Result<Files> {
+    let entries = match fs::read_dir(dir) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Files::new()),
+        entries => entries?,
+    };
+    let mut files = Files::new();
+    for entry in entries {
+        let entry = entry?;
+        // Another member may just have removed the file.
+        files.extend(entry.metadata().map(|file| (entry.file_name().to_string_lossy().into_owned(), file.len())));
+    }
+    Ok(files)
 }
 
 /// Reads a backup from its disk as an import would.

@@ -9,11 +9,16 @@
 //! | the data folder is | which shows because |
 //! |---|---|
 //! | new, imported or damaged | the store has removed the file, or there never was one |
-//! | a copy | the file has another inode than it says |
+//! | a copy | the file has another inode than it says, and the mark beside it another time of change |
 //! | a clone or an earlier state of its volume | the series has backups that this folder has not written |
+//!
+//! Either sign alone would mislead: some file systems number their files anew at each mount, and `chown` changes the time.
+//!
+//! A series also pauses while the folder for backups has none of its files, as before a late mount. Counting on would hide
+//! that a clone has written to the real folder. It goes on where it was when its files are back.
 
-use std::collections::BTreeSet;
-use std::fs::File;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, File};
 use std::io::{self, Write};
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
@@ -28,6 +33,13 @@ use crate::store::{SERIES_FILE, replace_file, utc};
 /// neither a downtime nor a jump of the clock uses them up.
 const DAYS: usize = 30;
 const DAY_MS: u64 = 86_400_000;
+/// An empty file in the data folder. No copy can keep its time of change, but a remount does.
+pub(super) const MARK_FILE: &str = "backup-series.mark";
+/// A data folder remembers this many paused series.
+const MAX_PAUSED: usize = 8;
+
+/// The name and the size of each file in the folder for backups.
+pub(super) type Files = BTreeMap<String, u64>;
 
 /// What a data folder remembers of its backups.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -35,11 +47,26 @@ const DAY_MS: u64 = 86_400_000;
 pub(super) struct Series {
     id: u64,
     inode: u64,
+    mark_changed: Option<(i64, i64)>,
     /// The number of the last backup that was begun, and the digest of its data. The first one has the number 1.
     pub(super) number: u64,
     pub(super) digest: String,
     /// The date from which the interval counts, in Unix ms.
     pub(super) checked_ms: Option<u64>,
+    /// The earlier series of this data folder whose files were missing, the latest first.
+    #[serde(default)]
+    paused: Vec<Series>,
+}
+
+/// The backups in the folder that belong to one other series.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct OtherSeries {
+    pub(crate) id: String,
+    pub(crate) files: usize,
+    pub(crate) bytes: u64,
+    /// The number and the name of its latest backup.
+    pub(super) number: u64,
+    pub(crate) latest: String,
 }
 
 /// One backup of a series.
@@ -55,6 +82,24 @@ pub(crate) fn name_of_download(date_ms: u64) -> String {
     format!("nacre-{}.jsonl", utc(date_ms))
 }
 
+fn name(id: u64, backup: Backup) -> String {
+    format!("nacre-{}-{id:012x}-{:06}.jsonl", utc(backup.date_ms), backup.number)
+}
+
+/// Returns the series and the backup that have exactly this name. The size is unknown.
+fn parse(file_name: &str) -> Option<(u64, Backup)> {
+    let mut parts = file_name.strip_suffix(".jsonl")?.split('-');
+    let date = DateTime::strptime("%Y%m%dT%H%M%SZ", parts.nth(1)?).ok()?;
+    let date_ms = u64::try_from(TimeZone::UTC.to_timestamp(date).ok()?.as_millisecond()).ok()?;
+    let id = u64::from_str_radix(parts.next()?, 16).ok()?;
+    let backup = Backup { number: parts.next()?.parse().ok()?, date_ms, bytes: 0 };
+    (name(id, backup) == file_name).then_some((id, backup))
+}
+
+fn mark_changed(data_dir: &Path) -> Option<(i64, i64)> {
+    fs::metadata(data_dir.join(MARK_FILE)).ok().map(|found| (found.ctime(), found.ctime_nsec()))
+}
+
 impl Series {
     pub(super) fn new(checked_ms: Option<u64>) -> Self {
         // The first 48 bits of such a UUID come from the system's source of randomness.
@@ -64,27 +109,71 @@ impl Series {
     pub(super) fn load(data_dir: &Path) -> Option<Self> {
         let file = File::open(data_dir.join(SERIES_FILE)).ok()?;
         let inode = file.metadata().ok()?.ino();
-        serde_json::from_reader(io::BufReader::new(file)).ok().filter(|series: &Self| series.inode == inode)
+        let series: Self = serde_json::from_reader(io::BufReader::new(file)).ok()?;
+        let has_same_mark = series.mark_changed.is_some() && series.mark_changed == mark_changed(data_dir);
+        (series.inode == inode || has_same_mark).then_some(series)
     }
 
     pub(super) fn save(&self, data_dir: &Path) -> io::Result<()> {
+        if mark_changed(data_dir).is_none() {
+            replace_file(&data_dir.join(MARK_FILE), |_| Ok(()))?;
+        }
         replace_file(&data_dir.join(SERIES_FILE), |file| {
-            let bound = Self { inode: file.metadata()?.ino(), ..self.clone() };
+            let bound = Self { inode: file.metadata()?.ino(), mark_changed: mark_changed(data_dir), ..self.clone() };
             file.write_all(&serde_json::to_vec(&bound)?)
         })
     }
 
     pub(super) fn name(&self, backup: Backup) -> String {
-        format!("nacre-{}-{:012x}-{:06}.jsonl", utc(backup.date_ms), self.id, backup.number)
+        name(self.id, backup)
     }
 
     /// Returns the backup of this series that has exactly this name. Its size is unknown.
     pub(super) fn parse(&self, name: &str) -> Option<Backup> {
-        let mut parts = name.strip_suffix(".jsonl")?.split('-');
-        let date = DateTime::strptime("%Y%m%dT%H%M%SZ", parts.nth(1)?).ok()?;
-        let date_ms = u64::try_from(TimeZone::UTC.to_timestamp(date).ok()?.as_millisecond()).ok()?;
-        Some(Backup { number: parts.nth(1)?.parse().ok()?, date_ms, bytes: 0 })
-            .filter(|backup| self.name(*backup) == name)
+        parse(name).filter(|(id, _)| *id == self.id).map(|(_, backup)| backup)
+    }
+
+    /// Whether one of the `files` is a backup of this series, even if it has got another ending, as by `gzip`.
+    pub(super) fn is_among(&self, files: &Files) -> bool {
+        let stem = |name: &str| format!("{}.jsonl", name.split('.').next().unwrap_or_default());
+        files.keys().any(|name| self.parse(&stem(name)).is_some())
+    }
+
+    pub(super) fn has_paused_among(&self, files: &Files) -> bool {
+        self.paused.iter().any(|paused| paused.is_among(files))
+    }
+
+    /// Goes on with the series of this data folder that is among the `files`, or with a new one.
+    pub(super) fn follow(&mut self, files: &Files) {
+        let resumed = self.paused.iter().position(|paused| paused.is_among(files));
+        if self.is_among(files) || (resumed.is_none() && self.number == 0) {
+            return;
+        }
+        let mut paused = std::mem::take(&mut self.paused);
+        let next = resumed.map_or_else(|| Self::new(None), |at| paused.remove(at));
+        let last = std::mem::replace(self, next);
+        self.paused = Some(last).filter(|last| last.number > 0).into_iter().chain(paused).take(MAX_PAUSED).collect();
+    }
+
+    /// Leaves this series to another data folder for good, and begins a new one.
+    pub(super) fn give_up(&mut self) {
+        *self = Self { paused: std::mem::take(&mut self.paused), ..Self::new(None) };
+    }
+
+    /// Returns the other series among the `files`.
+    pub(super) fn others(&self, files: &Files) -> Vec<OtherSeries> {
+        let mut others = BTreeMap::<u64, OtherSeries>::new();
+        for (name, bytes) in files {
+            let Some((id, backup)) = parse(name).filter(|(id, _)| *id != self.id) else { continue };
+            let other =
+                others.entry(id).or_insert_with(|| OtherSeries { id: format!("{id:012x}"), ..OtherSeries::default() });
+            other.files += 1;
+            other.bytes += bytes;
+            if backup.number >= other.number {
+                (other.number, other.latest) = (backup.number, name.clone());
+            }
+        }
+        others.into_values().collect()
     }
 
     /// Whether another folder has written one of these ordered `backups`.

@@ -1,8 +1,9 @@
 //! Tests of rounds on real files, with dates that the tests choose.
 
 use std::fs;
+use std::os::unix::fs::MetadataExt;
 
-use super::series::{Backup, outdated};
+use super::series::{Backup, MARK_FILE, outdated};
 use super::*;
 use crate::model::Row;
 use crate::model::settings::{Setting, SettingKey};
@@ -86,8 +87,21 @@ fn a_backup_that_would_not_import_is_dropped_and_displaces_none() {
     let options = options(home.path(), "data");
     (1..=2).for_each(|version| round(&options, version).unwrap());
     let twice = Row::Service(crate::model::ServiceKey::new("n", "g@@s"), Some(Arc::default()));
-    let error = run(&Options { keep: 1, ..options.clone() }, vec![twice; 2], MIDNIGHT + HOUR).unwrap_err();
+    let error = run(&options, vec![twice; 2], MIDNIGHT + HOUR).unwrap_err();
     assert_eq!((&*error, versions(&options)), ("the file would not import: line 3: this row occurs twice", vec![1, 2]));
+}
+
+#[test]
+fn backups_beyond_the_settings_go_before_a_write_if_the_later_ones_are_sound() {
+    for (rotten, expected) in [(&[][..], &[4, 5][..]), (&[4], &[3, 4, 0]), (&[1, 2, 3, 4], &[1, 0, 0, 0, 0])] {
+        let home = tempfile::tempdir().unwrap();
+        let options = options(home.path(), "data");
+        (1..=5).for_each(|version| round(&Options { keep: 24, ..options.clone() }, version).unwrap());
+        rotten.iter().for_each(|at| fs::write(&files(&options)[*at], "rotten").unwrap());
+        let twice = Row::Service(crate::model::ServiceKey::new("n", "g@@s"), Some(Arc::default()));
+        run(&options, vec![twice; 2], MIDNIGHT + HOUR).unwrap_err();
+        assert_eq!(versions(&options), expected, "{rotten:?}");
+    }
 }
 
 #[test]
@@ -96,19 +110,25 @@ fn a_folder_that_may_lack_the_data_leaves_the_earlier_backups_alone() {
         let (mut store, _) = Store::open(store::Options::new(data), 1, &mut drop, &|_| {}).unwrap();
         store.start_generation(&mut std::iter::empty()).unwrap();
     }
+    fn copy_in_place(file: &Path) {
+        let changed = |file: &Path| fs::metadata(file).map(|found| (found.ctime(), found.ctime_nsec())).unwrap();
+        let (before, copy) = (changed(file), file.with_extension("copy"));
+        // The times of files advance in steps of several ms.
+        while fs::copy(file, &copy).map(|_| changed(&copy)).unwrap() == before {}
+        fs::rename(copy, file).unwrap();
+    }
     type Fate = fn(&Path);
-    let fates: [(&str, Fate, &[u64]); 6] = [
+    let fates: [(&str, Fate, &[u64]); 8] = [
         ("restarted", |_| {}, &[4, 5]),
         ("empty", |data| fs::rename(data, data.with_extension("old")).unwrap(), &[1, 2, 4, 5]),
         ("without a store", |data| fs::remove_file(data.join("CURRENT")).unwrap(), &[1, 2, 4, 5]),
         ("damaged", |data| fs::write(data.join("tail"), "x").unwrap(), &[1, 2, 4, 5]),
         ("set back", |data| fs::rename(data.join("earlier"), data.join(SERIES_FILE)).unwrap(), &[1, 2, 4, 5]),
+        ("with new inodes", |data| copy_in_place(&data.join(SERIES_FILE)), &[4, 5]),
+        ("with new times", |data| copy_in_place(&data.join(MARK_FILE)), &[4, 5]),
         (
             "copied",
-            |data| {
-                fs::copy(data.join(SERIES_FILE), data.join("copy")).unwrap();
-                fs::rename(data.join("copy"), data.join(SERIES_FILE)).unwrap();
-            },
+            |data| [SERIES_FILE, MARK_FILE].iter().for_each(|name| copy_in_place(&data.join(name))),
             &[1, 2, 4, 5],
         ),
     ];
@@ -127,13 +147,47 @@ fn a_folder_that_may_lack_the_data_leaves_the_earlier_backups_alone() {
 }
 
 #[test]
-fn backups_that_a_late_mount_brings_back_stay() {
+fn a_series_goes_on_after_a_late_mount_unless_a_clone_has_continued_it() {
+    for (has_clone, expected) in [(false, &[6, 7][..]), (true, &[2, 3, 6, 7])] {
+        let home = tempfile::tempdir().unwrap();
+        let (options, series) = (options(home.path(), "data"), home.path().join("data").join(SERIES_FILE));
+        (1..=2).for_each(|version| round(&options, version).unwrap());
+        if has_clone {
+            fs::hard_link(&series, series.with_extension("own")).unwrap();
+            round(&options, 3).unwrap();
+            fs::rename(series.with_extension("own"), &series).unwrap();
+        }
+        round(&Options { dir: home.path().join("bare"), ..options.clone() }, 4).unwrap();
+        (5..=7).for_each(|version| round(&options, version).unwrap());
+        assert_eq!(versions(&options), expected);
+    }
+}
+
+#[test]
+fn compressed_backups_stay_and_keep_their_series() {
     let home = tempfile::tempdir().unwrap();
     let options = options(home.path(), "data");
-    (1..=2).for_each(|version| round(&options, version).unwrap());
-    round(&Options { dir: home.path().join("bare"), ..options.clone() }, 3).unwrap();
-    (4..=6).for_each(|version| round(&options, version).unwrap());
-    assert_eq!(versions(&options), [1, 2, 5, 6]);
+    for version in 1..=3 {
+        round(&options, version).unwrap();
+        let latest = files(&options).pop().unwrap();
+        assert!(latest.to_str().unwrap().ends_with(&format!("-{version:06}.jsonl")), "{latest:?}");
+        fs::rename(&latest, latest.with_extension("jsonl.gz")).unwrap();
+    }
+    assert_eq!(versions(&options), [1, 2, 3]);
+}
+
+#[test]
+fn other_series_are_named_until_they_grow() {
+    let (home, room) = (tempfile::tempdir().unwrap(), Room::default());
+    let [own, gone, peer] = ["own", "gone", "peer"].map(|data| options(home.path(), data));
+    [(&gone, 1), (&gone, 2), (&peer, 3), (&own, 4)].iter().for_each(|(node, version)| round(node, *version).unwrap());
+    let mut rounds = Rounds::new(&own, &room, None);
+    rounds.begin(MIDNIGHT).unwrap();
+    assert_eq!(rounds.idle_series().len(), 2);
+    round(&peer, 5).unwrap();
+    rounds.begin(MIDNIGHT).unwrap();
+    let [idle] = rounds.idle_series() else { panic!("{:?}", rounds.idle_series()) };
+    assert_eq!((idle.files, own.dir.join(&idle.latest)), (2, files(&own).remove(1)));
 }
 
 #[test]

@@ -5,7 +5,7 @@ use maud::{Markup, html};
 use super::view::View;
 use super::widgets::{Severity, duration, number, size, status};
 use super::words::{fill, words};
-use crate::api::backups::{self, Timer};
+use crate::api::backups::{self, OtherSeries, Timer};
 use crate::auth::access::READ_ACCOUNTS;
 
 words! {
@@ -24,7 +24,14 @@ words! {
     next_in: "in {}, if anything has changed" / "{}后（如有变更）";
     kept: "Kept" / "保留份数";
     folder: "Folder" / "目录";
+    idle: "Not continued" / "未续写的系列";
+    idle_hint: "No server has added to these series since the start. They stay until you remove them." / "自启动以来没有节点续写这些系列。它们会一直保留，直到你手动删除。";
+    idle_files: "{} kept, {}" / "保留 {} 份，共 {}";
+    idle_more: "and {} more" / "另有 {} 个";
 }
+
+/// The page names this many other series, those with the latest backups first.
+const MAX_IDLE_SERIES: usize = 10;
 
 fn of(view: &View) -> &'static Words {
     if view.words.code == "zh" { &CHINESE } else { &ENGLISH }
@@ -81,6 +88,18 @@ fn facts(view: &View, timer: &Timer) -> Markup {
             @if timer.trouble().is_none() { dt { (own.next) } dd { (fill(own.next_in, &[&duration(view.words, due_in_ms)])) } }
             dt { (own.kept) } dd { (number(report.kept)) }
             dt { (own.folder) } dd { code { (timer.options.dir.display()) } }
+            @if !report.idle_series.is_empty() { dt { (own.idle) } dd #idle-series { (idle_series(own, report.idle_series)) } }
         }
+    }
+}
+
+fn idle_series(own: &Words, mut all: Vec<OtherSeries>) -> Markup {
+    all.sort_by(|a, b| b.latest.cmp(&a.latest));
+    html! {
+        @for other in all.iter().take(MAX_IDLE_SERIES) {
+            div.long { code { (other.latest) } " " small { (fill(own.idle_files, &[&number(other.files), &size(other.bytes)])) } }
+        }
+        @if all.len() > MAX_IDLE_SERIES { div { (fill(own.idle_more, &[&number(all.len() - MAX_IDLE_SERIES)])) } }
+        small { (own.idle_hint) }
     }
 }

@@ -41,6 +41,29 @@ pub(crate) fn read_text(saved: impl Read, max_bytes: u64) -> io::Result<String> 
     String::from_utf8(read(saved, max_bytes)?).map_err(|_| not_utf8())
 }
 
+/// This many bytes at the beginning of a file show whether it is compressed.
+pub(crate) const COMPRESSION_BYTES: u64 = 10;
+pub(crate) const GZIP: &str = "gzip";
+
+/// Returns the name of the program that has compressed a file with this beginning.
+pub(crate) fn compression(start: &[u8]) -> Option<&'static str> {
+    match start {
+        [0x1f, 0x8b, ..] => Some(GZIP),
+        [0x28, 0xb5, 0x2f, 0xfd, ..] => Some("zstd"),
+        [0xfd, b'7', b'z', b'X', b'Z', 0, ..] => Some("xz"),
+        [b'B', b'Z', b'h', _, b'1', b'A', b'Y', b'&', b'S', b'Y', ..] => Some("bzip2"),
+        [0x04, 0x22, 0x4d, 0x18, ..] => Some("lz4"),
+        [b'7', b'z', 0xbc, 0xaf, 0x27, 0x1c, ..] => Some("7-Zip"),
+        [b'P', b'K', 3, 4, ..] => Some("ZIP"),
+        _ => None,
+    }
+}
+
+/// Returns the error for a file that `program` has compressed.
+pub(crate) fn compressed(program: &str) -> io::Error {
+    io::Error::new(ErrorKind::Unsupported, format!("it is compressed with {program}; unpack it first"))
+}
+
 /// Returns the error for a text in another encoding.
 pub(crate) fn not_utf8() -> io::Error {
     io::Error::new(ErrorKind::InvalidData, "it is not UTF-8; save it as UTF-8")

@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::io::Read;
 
+use flate2::read::MultiGzDecoder;
+
 use crate::error::{Error, Result};
 use crate::model::command::LabelText;
 use crate::model::configuration::{Record, RecordKey, Text};
@@ -15,6 +17,14 @@ use crate::wire::source::{self, Choice, Source, Wanted};
 pub(super) fn is_backup(bytes: &[u8]) -> bool {
     let head = encoding::read(bytes.get(..64).unwrap_or(bytes), u64::MAX).unwrap_or_default();
     head.trim_ascii_start().starts_with(br#"{"nacre":"export""#)
+}
+
+/// Whether a file begins like a backup that gzip has compressed.
+pub(super) fn is_compressed_backup(bytes: &[u8]) -> bool {
+    let mut head = Vec::new();
+    // These bytes end in the middle of the file. What was unpacked up to there is enough.
+    let _ = MultiGzDecoder::new(bytes).take(64).read_to_end(&mut head);
+    is_backup(&head)
 }
 
 pub(super) fn read(file: impl Read, choice: &Choice) -> Result<Source> {

@@ -34,6 +34,7 @@ mod logs;
 mod members;
 mod metrics;
 mod migrate;
+mod mounts;
 mod newer_naming;
 mod owned;
 mod parsers;

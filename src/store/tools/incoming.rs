@@ -33,15 +33,21 @@ pub(super) fn read(job: &Job<'_>, from: Option<&Path>, on_row: &mut OnRow<'_>) -
             None
         }
         Some(path) => {
-            let unreadable = |error| Error::Input(format!("{} can't be read: {error}", path.display()));
+            let unreadable = |error| unreadable(&path.display(), &error);
             Some(read_export(&mut File::open(path).and_then(saved::lines).map_err(unreadable)?, &mut incoming)?)
         }
         None => {
-            let unreadable = |error| Error::Input(format!("standard input can't be read: {error}"));
+            let unreadable = |error| unreadable(&"standard input", &error);
             Some(read_export(&mut saved::lines(io::stdin().lock()).map_err(unreadable)?, &mut incoming)?)
         }
     };
     Ok(header)
+}
+
+/// Returns [`Error::Refused`] for a file that may well be sound, but whose compression nacre can't undo.
+fn unreadable(name: &dyn fmt::Display, error: &io::Error) -> Error {
+    let text = format!("{name} can't be read: {error}");
+    if error.kind() == io::ErrorKind::Unsupported { Error::Refused(text) } else { Error::Input(text) }
 }
 
 /// Fails unless the export in the file `path` would import.

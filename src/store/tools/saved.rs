@@ -2,15 +2,26 @@
 //!
 //! They change the encoding, the line breaks, and the spaces and empty lines around the rows. None of this is data, so it
 //! is undone before the import computes the checksum. Every other change still makes the checksum wrong.
+//!
+//! A file of gzip is unpacked on the way. Other kinds of compression are named, so that nobody takes them for damage.
 
 use std::io::{self, BufRead, BufReader, Cursor, Read};
+
+use flate2::read::MultiGzDecoder;
 
 use super::incoming::MAX_LINE_BYTES;
 use crate::model::encoding;
 
 /// Returns a reader of the lines of an export in UTF-8, each with a single `\n` at its end.
-pub(super) fn lines<R: Read>(saved: R) -> io::Result<impl BufRead + use<R>> {
-    Ok(Lines { text: BufReader::new(encoding::reader(saved)?), line: Cursor::default() })
+pub(super) fn lines<'r>(mut saved: impl Read + 'r) -> io::Result<impl BufRead + 'r> {
+    let mut start = Vec::new();
+    saved.by_ref().take(encoding::COMPRESSION_BYTES).read_to_end(&mut start)?;
+    let plain: Box<dyn Read + 'r> = match encoding::compression(&start) {
+        None => Box::new(Cursor::new(start).chain(saved)),
+        Some(encoding::GZIP) => Box::new(MultiGzDecoder::new(Cursor::new(start).chain(saved))),
+        Some(program) => return Err(encoding::compressed(program)),
+    };
+    Ok(Lines { text: BufReader::new(encoding::reader(plain)?), line: Cursor::default() })
 }
 
 struct Lines<R> {

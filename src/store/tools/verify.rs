@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use super::texts::TextCheck;
 use super::{Job, incoming, reading};
-use crate::error::{Result, one_line};
+use crate::error::{Error, Result, one_line};
 use crate::store::format1;
 use crate::store::reader::LostBatches;
 
@@ -63,10 +63,11 @@ impl Verdict {
 /// If the path in `job` is a file, or `-` for standard input, this performs the checks of an import on that backup.
 ///
 /// # Errors
-/// [`Error::Setup`](crate::error::Error::Setup) when there is no store or another version of nacre wrote it.
+/// [`Error::Setup`] when there is no store or another version of nacre wrote it, and [`Error::Refused`] for a backup that
+/// has to be unpacked first.
 pub fn verify(job: &Job<'_>) -> Result<Verdict> {
     if job.dir.as_os_str() == "-" || job.dir.exists() && !job.dir.is_dir() {
-        return Ok(verify_backup(job));
+        return verify_backup(job);
     }
     let reading = reading::read(job)?;
     if format1::is_in(&job.dir) {
@@ -88,7 +89,7 @@ pub fn verify(job: &Job<'_>) -> Result<Verdict> {
     })
 }
 
-fn verify_backup(job: &Job<'_>) -> Verdict {
+fn verify_backup(job: &Job<'_>) -> Result<Verdict> {
     let file = Some(&*job.dir).filter(|path| path.as_os_str() != "-");
     let (mut rows, mut texts) = (0, TextCheck::default());
     let read = incoming::read(job, file, &mut |row| {
@@ -98,11 +99,20 @@ fn verify_backup(job: &Job<'_>) -> Verdict {
     });
     let (rows, damage, header) = match read {
         Ok(header) => (rows, texts.broken().take(MAX_PLACES).collect(), header),
+        Err(error @ Error::Refused(_)) => return Err(error),
         // An import takes all rows or none.
         Err(error) => (0, vec![one_line(error.message())], None),
     };
     let behind = header.and_then(|header| header.behind).as_deref().map(one_line);
-    Verdict { dir: job.dir.clone(), sound: damage.is_empty(), rows, damage, places: Vec::new(), more: false, behind }
+    Ok(Verdict {
+        dir: job.dir.clone(),
+        sound: damage.is_empty(),
+        rows,
+        damage,
+        places: Vec::new(),
+        more: false,
+        behind,
+    })
 }
 
 impl fmt::Display for Verdict {

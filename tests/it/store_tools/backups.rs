@@ -187,3 +187,30 @@ fn stalled_downloads_are_limited_and_keep_their_moment() {
     said(&["verify", &file]);
     assert!(ask(&server, "GET", "backup", &[]).text().contains("later.yaml"));
 }
+
+#[test]
+fn a_backup_of_gzip_is_read_and_other_compressions_are_named() {
+    let folder = tempfile::tempdir().unwrap();
+    let server = Server::configured(&[], &properties(folder.path(), 1));
+    let backup = change(&server, folder.path(), "orders", "quince");
+    let mut packing = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::default());
+    packing.write_all(&fs::read(backup).unwrap()).unwrap();
+    let (packed, file) = (packing.finish().unwrap(), path(&server, "backup.gz"));
+    fs::write(&file, &packed).unwrap();
+    assert!(said(&["verify", &file]).contains("sound"));
+    assert_eq!(read(&restored(&[], file.as_ref()), "orders"), "quince");
+    assert_eq!(read(&Server::start(&["--preload", &file]), "orders"), "quince");
+    for (bytes, expected) in [
+        (&packed[..packed.len() - 4], "damaged"),
+        (b"\x28\xb5\x2f\xfd...", "compressed with zstd"),
+        (b"\xfd7zXZ\0...", "compressed with xz"),
+        (b"BZh91AY&SY...", "compressed with bzip2"),
+        (b"PK\x03\x04...", "compressed with ZIP"),
+    ] {
+        fs::write(&file, bytes).unwrap();
+        let output = store(&["verify", &file]);
+        let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        assert!(output.status.code() == Some(1) && text.contains(expected), "{text}");
+        assert_eq!(text.contains("damaged"), expected == "damaged", "{text}");
+    }
+}
