@@ -113,8 +113,7 @@ fn downtime_is_counted_from_the_last_tick() {
     let left = image(dir.path());
     let report = open(left.path()).report;
     assert_eq!((report.last_alive_ms, report.downtime_ms), (Some(NOW_MS - 500_000), Some(500_000)));
-    tick(&mut store, NOW_MS + 1000);
-    close(store);
+    store.close(0, NOW_MS + 1000).unwrap();
     assert_eq!(open(dir.path()).report.downtime_ms, None, "the clock went back");
 }
 
