@@ -126,7 +126,7 @@ const CRATE_ROOMS: &[(&str, &[&str])] = &[
     ("reqwest", &["webhook"]),
     ("hdrhistogram", &["tools"]),
     ("httparse", &["tools::client"]),
-    ("rustix", &["error::rights", "store::log", "store::tools::owner", "backup::round", "node"]),
+    ("rustix", &["error::rights", "store::log", "store::mount", "store::tools::owner", "backup::round", "node"]),
     ("clap", &["main", "config::flags"]),
     ("clap_complete", &["main"]),
     ("clap_mangen", &["main"]),
