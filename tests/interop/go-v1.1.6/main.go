@@ -98,17 +98,16 @@ func main() {
 	s.leave()
 }
 
-func (s *story) client(namespace string) naming_client.INamingClient {
+// client returns a new client, which has the default settings of the library except for these options.
+func (s *story) client(namespace string, options ...constant.ClientOption) naming_client.INamingClient {
 	home, err := os.MkdirTemp(os.Getenv("HOME"), "client")
 	if err != nil {
 		panic(err)
 	}
+	options = append(options, constant.WithNamespaceId(namespace),
+		constant.WithCacheDir(filepath.Join(home, "cache")), constant.WithLogDir(filepath.Join(home, "log")))
 	client, err := clients.NewNamingClient(vo.NacosClientParam{
-		ClientConfig: &constant.ClientConfig{
-			NamespaceId: namespace, TimeoutMs: 3000, BeatInterval: 5000, NotLoadCacheAtStart: true,
-			UpdateCacheWhenEmpty: true, CacheDir: filepath.Join(home, "cache"), LogDir: filepath.Join(home, "log"),
-			LogLevel: "warn",
-		},
+		ClientConfig:  constant.NewClientConfig(options...),
 		ServerConfigs: []constant.ServerConfig{{IpAddr: ip, Port: s.port, ContextPath: "/nacos"}},
 	})
 	if err != nil {
@@ -382,14 +381,23 @@ func (s *story) goOn(killed time.Time) {
 }
 
 func (s *story) leave() {
-	check("subscriber_is_told_that_both_have_left", func() error {
-		for _, port := range []uint64{one, two} {
-			s.witness.ask(fmt.Sprintf("@beat %d", port))
-			if err := deregister(s.first, service, port); err != nil {
-				return err
-			}
-		}
-		return eventually(toldLimit, func() error { return s.subscriber.lacks() })
+	leave := func(port uint64) error {
+		s.witness.ask(fmt.Sprintf("@beat %d", port))
+		return deregister(s.first, service, port)
+	}
+	check("subscriber_is_told_that_one_has_left", func() error {
+		return firstOf(leave(one), eventually(toldLimit, func() error { return s.subscriber.lacks(two) }))
+	})
+	// By default, a client ignores an empty list, so this check has its own subscriber.
+	check("the_last_deregistration_is_told_as_an_empty_list", func() error {
+		var acceptsEmpty subscriber
+		client := s.client(s.namespace, constant.WithUpdateCacheWhenEmpty(true))
+		return firstOf(
+			client.Subscribe(&vo.SubscribeParam{
+				ServiceName: service, GroupName: group, SubscribeCallback: acceptsEmpty.listen}),
+			eventually(toldLimit, func() error { return acceptsEmpty.lacks(two) }),
+			leave(two),
+			eventually(toldLimit, func() error { return acceptsEmpty.lacks() }))
 	})
 	check("new_client_lists_none", func() error { return s.newClientLists(s.namespace, service, group, "") })
 }

@@ -85,12 +85,16 @@ func (p *program) client(name string) (naming_client.INamingClient, error) {
 		return client, nil
 	}
 	home := filepath.Join(os.Getenv("HOME"), name)
+	config := constant.NewClientConfig(constant.WithNamespaceId(p.namespace),
+		constant.WithCacheDir(filepath.Join(home, "cache")), constant.WithLogDir(filepath.Join(home, "log")))
+	if name == "accepts-empty" {
+		config.UpdateCacheWhenEmpty = true
+	}
+	if password := os.Getenv("NACRE_AUTH_ADMIN_PASSWORD"); password != "" {
+		config.Username, config.Password = "nacos", password
+	}
 	client, err := clients.NewNamingClient(vo.NacosClientParam{
-		ClientConfig: &constant.ClientConfig{
-			NamespaceId: p.namespace, TimeoutMs: 3000, NotLoadCacheAtStart: true, UpdateCacheWhenEmpty: true,
-			CacheDir: filepath.Join(home, "cache"), LogDir: filepath.Join(home, "log"), LogLevel: "warn",
-			Username: "nacos", Password: os.Getenv("NACRE_AUTH_ADMIN_PASSWORD"),
-		},
+		ClientConfig:  config,
 		ServerConfigs: []constant.ServerConfig{{IpAddr: "127.0.0.1", Port: p.port}},
 	})
 	if err == nil {

@@ -45,8 +45,8 @@ class Clients:
             home = os.path.expanduser(f"~/{name}")
             config = (ClientConfigBuilder().server_address(f"127.0.0.1:{self.port}").namespace_id(self.namespace)
                       .cache_dir(home).log_dir(home).build())
-            # Otherwise the client ignores empty lists.
-            config.set_update_cache_when_empty(True)
+            if name == "accepts-empty":
+                config.set_update_cache_when_empty(True)
             self.clients[name] = await NacosNamingService.create_naming_service(config)
         return self.clients[name]
 

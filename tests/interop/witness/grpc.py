@@ -183,17 +183,26 @@ class Story:
         await self.checks.wait_for("the_subscriber_learns_that_the_process_was_killed", self.subscriber_knows_all())
 
     async def leave(self):
-        async def deregister_all():
-            for client, provider in PROVIDERS.items():
-                await self.program.ask(client, "deregister", provider)
+        async def deregister(*clients):
+            for client in clients:
+                await self.program.ask(client, "deregister", PROVIDERS[client])
             await self.subscriber_knows_all()
+
+        async def deregister_last():
+            # The first subscriber may ignore an empty list.
+            asked_at = time.monotonic()
+            await self.program.ask("accepts-empty", "subscribe")
+            await eventually(CHANGE_LIMIT_S, lambda: None if self.program.notified_since(asked_at) else "no first list")
+            await deregister("three")
 
         self.expected.append(PROVIDERS["three"])
         await self.checks.wait_for("an_operator_enables_the_instance_again", self.change(PROVIDERS["three"]))
         if self.has_batch:
             await self.checks.wait_for("a_client_deregisters_its_batch_one_by_one", self.shrink_batch())
+        self.expected = [PROVIDERS["three"]]
+        await self.checks.wait_for("two_clients_deregister", deregister("one", "two"))
         self.expected = []
-        await self.checks.wait_for("the_clients_deregister", deregister_all())
+        await self.checks.wait_for("the_last_deregistration_is_pushed_as_an_empty_list", deregister_last())
         await self.checks.wait_for("http_clients_find_none", self.http_finds_all())
 
     async def shrink_batch(self):

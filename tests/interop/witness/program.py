@@ -9,6 +9,9 @@ from its standard input, one a line. The first word names a client. The program 
     two subscribe
     two list
 
+Clients have the default settings of their library, with which some ignore an empty list. Only the client with the name
+`accepts-empty` is set to accept one.
+
 It prints one JSON object a line: for each command a list of instances (`{"hosts": [...]}`, empty if the command doesn't
 ask for one) or `{"error": "..."}`, and `{"notified": [...]}` when a subscriber gets a list. It ends when its input ends.
 Any other line, or an earlier end, fails the story at once, because all later checks would only wait in vain.
