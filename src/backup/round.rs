@@ -149,8 +149,9 @@ impl<'a> Rounds<'a> {
     /// Creates the folder, finds the backups of the series in it, and removes what an interrupted round has left.
     fn look(&mut self) -> Result<(), String> {
         let (dir, unusable) = (&self.options.dir, |error: io::Error| format!("the folder can't be used: {error}"));
-        let (files, mount) = (list(dir).map_err(unusable)?, Mount::of(dir));
-        if self.is_away(&mount, &files) {
+        let mount = Mount::of(dir);
+        let files = list(dir).map_err(unusable)?;
+        if mount != Mount::of(dir) || self.is_away(&mount, &files) {
             return Err(mount::away(dir));
         }
         self.mount = Some(mount);

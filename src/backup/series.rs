@@ -152,7 +152,9 @@ impl Series {
         let mut paused = std::mem::take(&mut self.paused);
         let next = resumed.map_or_else(|| Self::new(None), |at| paused.remove(at));
         let last = std::mem::replace(self, next);
-        self.paused = Some(last).filter(|last| last.number > 0).into_iter().chain(paused).take(MAX_PAUSED).collect();
+        // A series whose first write has failed must not displace one that has files.
+        let last = Some(last).filter(|last| last.number > 0 && last.checked_ms.is_some());
+        self.paused = last.into_iter().chain(paused).take(MAX_PAUSED).collect();
     }
 
     /// Leaves this series to another data folder for good, and begins a new one.

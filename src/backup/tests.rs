@@ -158,6 +158,11 @@ fn a_series_goes_on_after_a_late_mount_unless_a_clone_has_continued_it() {
             fs::rename(series.with_extension("own"), &series).unwrap();
         }
         round(&Options { dir: home.path().join("bare"), ..options.clone() }, 4).unwrap();
+        let twice = Row::Service(crate::model::ServiceKey::new("n", "g@@s"), Some(Arc::default()));
+        for _ in 0..10 {
+            run(&Options { dir: home.path().join("failing"), ..options.clone() }, vec![twice.clone(); 2], MIDNIGHT)
+                .unwrap_err();
+        }
         (5..=7).for_each(|version| round(&options, version).unwrap());
         assert_eq!(versions(&options), expected);
     }
