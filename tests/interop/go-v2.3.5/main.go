@@ -73,6 +73,13 @@ func (p *program) obey(words []string) ([]model.Instance, error) {
 		// If a list is empty, the client also reports an error that says so.
 		return none, client.Subscribe(&vo.SubscribeParam{ServiceName: p.service, GroupName: p.group,
 			SubscribeCallback: func(hosts []model.Instance, _ error) { p.print("notified", append(none, hosts...)) }})
+	case "choose":
+		host, err := client.SelectOneHealthyInstance(vo.SelectOneHealthInstanceParam{
+			ServiceName: p.service, GroupName: p.group})
+		if err != nil {
+			return nil, err
+		}
+		return []model.Instance{*host}, nil
 	default:
 		// The client subscribes at its first call. Later it returns the latest list that it was notified of.
 		return client.SelectAllInstances(vo.SelectAllInstancesParam{ServiceName: p.service, GroupName: p.group})

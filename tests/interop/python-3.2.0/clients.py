@@ -3,6 +3,7 @@
 import asyncio
 import json
 import os
+import random
 import sys
 
 from v2.nacos import (ClientConfigBuilder, DeregisterInstanceParam, ListInstanceParam, NacosNamingService,
@@ -34,6 +35,10 @@ class Clients:
             await client.deregister_instance(DeregisterInstanceParam(**self.names, **instance))
         elif command.strip() == "subscribe":
             await client.subscribe(SubscribeServiceParam(**self.names, subscribe_callback=notified))
+        elif command.strip() == "choose":
+            # This library leaves the choice among the healthy instances to the application.
+            hosts = await client.list_instances(ListInstanceParam(**self.names, healthy_only=True))
+            return plain([random.choice(hosts)])
         else:
             hosts = await client.list_instances(ListInstanceParam(**self.names, subscribe=False, healthy_only=None))
             return plain(hosts)

@@ -8,6 +8,7 @@ from its standard input, one a line. The first word names a client. The program 
     one register [{...}, {...}]                            if the witness was started with --batch
     two subscribe
     two list
+    two choose                                             one healthy instance or an error; in Go, Python and Java
 
 Clients have the default settings of their library, with which some ignore an empty list. Only the client with the name
 `accepts-empty` is set to accept one.

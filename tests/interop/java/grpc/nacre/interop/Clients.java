@@ -56,7 +56,8 @@ final class Clients {
         for (String line = input.readLine(); line != null; line = input.readLine()) {
             try {
                 clients.print("hosts", clients.obey(line.split(" ", 3)));
-            } catch (NacosException e) {
+            } catch (NacosException | IllegalStateException e) {
+                // The client throws the second kind if it has no healthy instance to choose.
                 clients.print("error", e.toString());
             }
         }
@@ -86,6 +87,8 @@ final class Clients {
             case "subscribe":
                 client.subscribe(service, group, event -> print("notified", ((NamingEvent) event).getInstances()));
                 break;
+            case "choose":
+                return Collections.singletonList(client.selectOneHealthyInstance(service, group));
             default:
                 return client.getAllInstances(service, group, false);
         }
