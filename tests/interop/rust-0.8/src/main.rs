@@ -59,8 +59,8 @@ impl Clients {
         let properties = ClientProps::new()
             .server_addr(format!("127.0.0.1:{}", self.port))
             .namespace(self.namespace.clone())
-            // Otherwise the client ignores empty lists.
-            .naming_push_empty_protection(false);
+            // By default, the client ignores empty lists.
+            .naming_push_empty_protection(name != "accepts-empty");
         let client = NamingServiceBuilder::new(properties).build().await?;
         self.by_name.insert(name.to_owned(), client.clone());
         Ok(client)
