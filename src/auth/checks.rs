@@ -10,9 +10,12 @@ use std::sync::{Arc, Weak};
 use parking_lot::Mutex;
 use tokio::sync::OnceCell;
 
+/// The digest of an attempt, and whether its user is logged in.
+type Key = (u64, bool);
+
 /// The comparisons that requests are waiting for. Each request has a connection, so their number is limited.
 #[derive(Default)]
-pub(super) struct SharedChecks(Mutex<HashMap<(u64, bool), Weak<OnceCell<bool>>>>);
+pub(super) struct SharedChecks(Mutex<HashMap<Key, Weak<OnceCell<bool>>>>);
 
 impl SharedChecks {
     /// Returns the place for the result of the check with this `digest`. It lasts while a request holds it. Users who are
