@@ -131,7 +131,7 @@ class Case:
 
     async def start_node(self, *flags):
         place = ["--home", ".", "--port", str(self.node.port), "--bind", "127.0.0.1"]
-        self.node.run([os.environ["INTEROP_NACRE"], "serve", *place, *flags])
+        self.node.run([os.path.abspath(os.environ["INTEROP_NACRE"]), "serve", *place, *flags])
         await asyncio.to_thread(nodes.eventually, self.node.check_ready)
 
     async def arrive(self, command):
