@@ -37,7 +37,7 @@ pub(crate) use series::{OtherSeries, name_of_download};
 const RETRY_MS: u64 = 60_000;
 /// A backup is overdue when it is late by a whole interval, within these bounds in ms.
 const PATIENCE_MS: (u64, u64) = (30_000, 3_600_000);
-/// Between two rounds, the timer looks at this interval whether the data folder still names the series.
+/// The pause between two checks that the data folder still has the file of the series.
 const LOOK_PAUSE: Duration = Duration::from_secs(1);
 
 /// The settings of the timer.

@@ -42,7 +42,7 @@ pub(super) fn apply(step: Step, cause: Cause, user: Option<&str>, registry: &Reg
         Step::SetHealth { service, slot, healthy, .. } => {
             set_health(service, slot, healthy, cause, user, registry, now_ms)
         }
-        // An earlier step that has made the instance healthy has told the subscribers already.
+        // If an earlier step has made the instance healthy, that has ended the presumption and told the subscribers.
         Step::Revive(service, slot) => slot.is_presumed_dead().then(|| {
             slot.end_presumption();
             service.note_presumption();

@@ -129,7 +129,7 @@ impl Claim {
         if is_same_file(&own.dir, dir) {
             return false;
         }
-        // A folder that was removed can't return, so it doesn't matter whether its device was mounted anew before.
+        // A removed folder can't return with a mount. So it is written anew if the path still leads to its device.
         let is_removed = own.dir.metadata().is_ok_and(|found| found.nlink() == 0);
         let now = Mount::of(dir);
         if is_removed { !now.has_same_device(&own.mount) } else { now != own.mount }

@@ -74,6 +74,7 @@ fn register_numbered(
     // A client that sends heartbeats takes nothing over from a connected one.
     let known = known.filter(|known| by_connection || known.connected_client().is_none());
     numbers.assign(visible, (key, &mut instance), service, known.as_deref());
+    // An instance that is presumed dead takes its health from this registration, as if the node had forgotten it.
     let revival = Step::revive(&found);
     if by_connection {
         instance = connected::registered(visible.registry, key, instance);
