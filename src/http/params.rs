@@ -29,9 +29,6 @@ pub(super) const UNCOUNTED_BYTES: usize = 2048;
 /// The largest number of values that a handler keeps of the parameters. More don't fit into its command.
 const MAX_KEPT_VALUES: usize = 100_000;
 
-/// The parameter with the text of a configuration, which has to come back byte for byte.
-const TEXT: &str = "content";
-
 type Pairs<'a> = Vec<(Cow<'a, str>, Cow<'a, str>)>;
 
 /// The parameters of one request. If a parameter is sent more than once, its first value counts, and the query comes
@@ -90,8 +87,11 @@ impl<'a> Params<'a> {
     /// Reads all parameters of a request. The `body` is only read if [`BodyParams::of`] says that it contains
     /// parameters.
     ///
-    /// As in Nacos, a parameter is dropped if its name or value contains an invalid percent escape such as `%zz`. Bytes
-    /// that are invalid in the charset become U+FFFD.
+    /// As in Nacos, a parameter is dropped if its name or value contains an invalid percent escape such as `%zz`.
+    ///
+    /// A query or a form that is valid UTF-8 is read as that, because the Node.js client up to 2.6.1 labels its UTF-8 as
+    /// GBK. Any other is read in the charset that the content type or the parameter `encoding` names. Bytes that are
+    /// invalid in it become U+FFFD.
     ///
     /// The Go client doesn't encode the characters `%`, `&` and `+` in forms. The server can't recognize such a form.
     /// So these values are decoded like all others, which damages them.
@@ -104,21 +104,41 @@ impl<'a> Params<'a> {
         content_type: Option<&HeaderValue>,
         body: &'a [u8],
     ) -> Result<Self> {
+        let query = query.unwrap_or_default();
         let mut params = Self { pairs: Vec::with_capacity(USUAL_PARAMS), garbled: None };
-        form::urlencoded(Source::query(query.unwrap_or_default()), &mut params);
-        let (in_query, mut charset) = (params.pairs.len(), Charset::Utf8);
-        if !body.is_empty() {
-            match BodyParams::of(method, content_type) {
-                BodyParams::None => {}
-                BodyParams::Form => {
-                    charset = Charset::of_content_type(content_type);
-                    form::urlencoded(Source::form(body, charset), &mut params);
-                }
-                BodyParams::Multipart => form::multipart(body, content_type, &mut params)?,
-            }
+        form::urlencoded(Source::query(query), &mut params);
+        let (in_query, garbled_in_query) = (params.pairs.len(), params.garbled);
+        let format = if body.is_empty() { BodyParams::None } else { BodyParams::of(method, content_type) };
+        params.add_body(format, content_type, body, Charset::Utf8)?;
+        if params.garbled.is_none() {
+            return Ok(params);
         }
-        params.reread(if charset == Charset::Utf8 { params.pairs.len() } else { in_query });
-        Ok(params)
+        // The query and the body are each read in one charset, because a short value in GBK can pass for UTF-8.
+        let named = params.get("encoding").and_then(Charset::by_label).unwrap_or(Charset::Utf8);
+        let of_query = if garbled_in_query.is_some() { named } else { Charset::Utf8 };
+        let of_body = match params.garbled.filter(|index| *index >= in_query) {
+            Some(_) => Charset::of_content_type(content_type).unwrap_or(named),
+            None => Charset::Utf8,
+        };
+        params = Self::default();
+        form::urlencoded(Source::form(query.as_bytes(), of_query), &mut params);
+        params.add_body(format, content_type, body, of_body).map(|()| params)
+    }
+
+    #[inline]
+    fn add_body(
+        &mut self,
+        format: BodyParams,
+        content_type: Option<&HeaderValue>,
+        body: &'a [u8],
+        charset: Charset,
+    ) -> Result<()> {
+        match format {
+            BodyParams::None => {}
+            BodyParams::Form => form::urlencoded(Source::form(body, charset), self),
+            BodyParams::Multipart => form::multipart(body, content_type, charset, self)?,
+        }
+        Ok(())
     }
 
     #[inline]
@@ -127,22 +147,6 @@ impl<'a> Params<'a> {
             self.garbled = Some(self.pairs.len());
         }
         self.pairs.push((name, value));
-    }
-
-    /// Applies the parameter `encoding`, by which a request names the charset of its other parameters. The first `count`
-    /// values were read as UTF-8 before, so their bytes are now decoded again in that charset. The text of a configuration
-    /// is left alone.
-    fn reread(&mut self, count: usize) {
-        let charset = match self.get("encoding").and_then(Charset::by_label) {
-            None | Some(Charset::Utf8) => return,
-            Some(charset) => charset,
-        };
-        for (index, (name, value)) in self.pairs.iter_mut().enumerate().take(count) {
-            if !value.is_ascii() && name != TEXT {
-                let (text, is_garbled) = charset.decode(value.as_bytes().to_vec());
-                (*value, self.garbled) = (text.into(), self.garbled.or(is_garbled.then_some(index)));
-            }
-        }
     }
 
     /// Fails if a value has lost bytes when it was decoded.

@@ -1,5 +1,5 @@
-//! Decodes the parameters of a request to text, in the charset that the client has used. The content type of a form or
-//! the parameter `encoding` names the charset.
+//! Decodes the parameters of a request to text. If they are not UTF-8, the content type of a form or the parameter
+//! `encoding` names their charset.
 
 use encoding_rs::Encoding;
 use hyper::header::HeaderValue;
@@ -34,17 +34,14 @@ impl Charset {
         })
     }
 
-    /// Returns the charset that a content type names after `;charset=`. The default is UTF-8, also for an unknown name.
-    pub(super) fn of_content_type(content_type: Option<&HeaderValue>) -> Self {
-        let Some(text) = content_type.and_then(|value| value.to_str().ok()) else {
-            return Charset::Utf8;
-        };
+    /// Returns the charset that a content type names after `;charset=`, if it is a known one.
+    pub(super) fn of_content_type(content_type: Option<&HeaderValue>) -> Option<Self> {
+        let text = content_type?.to_str().ok()?;
         text.split(';')
             .skip(1)
             .filter_map(|parameter| parameter.split_once('='))
             .find(|(name, _)| name.trim().eq_ignore_ascii_case("charset"))
             .and_then(|(_, label)| Self::by_label(label.trim().trim_matches('"')))
-            .unwrap_or(Charset::Utf8)
     }
 
     /// Decodes `bytes` to text, and says whether some of them were invalid in this charset. Most charsets make

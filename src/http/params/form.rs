@@ -76,8 +76,14 @@ pub(super) fn urlencoded<'a>(mut source: Source<'a>, params: &mut Params<'a>) {
     }
 }
 
-/// Parses a multipart body and adds its text fields to `params`, up to [`MAX_PARAMS`]. Uploaded files are left out.
-pub(super) fn multipart(body: &[u8], content_type: Option<&HeaderValue>, params: &mut Params<'_>) -> Result<()> {
+/// Parses a multipart body and adds its text fields to `params`, up to [`MAX_PARAMS`]. Uploaded files are left out. A
+/// field that is not UTF-8 and names no charset is read in the `usual` one.
+pub(super) fn multipart(
+    body: &[u8],
+    content_type: Option<&HeaderValue>,
+    usual: Charset,
+    params: &mut Params<'_>,
+) -> Result<()> {
     let mut parts = parts(Bytes::copy_from_slice(body), content_type)?;
     at_once(async {
         while let Some(field) = parts.next_field().await? {
@@ -86,8 +92,11 @@ pub(super) fn multipart(body: &[u8], content_type: Option<&HeaderValue>, params:
             }
             let name = field.name().filter(|name| !name.is_empty()).map(str::to_owned);
             if let (Some(name), None) = (name, field.file_name()) {
-                let charset = Charset::of_content_type(field.headers().get(CONTENT_TYPE));
-                let (value, is_garbled) = charset.decode(field.bytes().await?.into());
+                let label = Charset::of_content_type(field.headers().get(CONTENT_TYPE)).unwrap_or(usual);
+                let bytes = field.bytes().await?;
+                // UTF-16 has zero bytes, and without a mark it can pass for UTF-8.
+                let is_utf8 = str::from_utf8(&bytes).is_ok_and(|text| !text.contains('\0'));
+                let (value, is_garbled) = if is_utf8 { Charset::Utf8 } else { label }.decode(bytes.into());
                 params.push(name.into(), value.into(), is_garbled);
             }
         }

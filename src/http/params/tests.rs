@@ -116,8 +116,33 @@ fn charsets_of_forms() {
 }
 
 #[test]
-fn encoding_reads_values_again() {
-    assert_eq!(query("a=%C3%A9&encoding=ISO-8859-1").get("a"), Some("\u{c3}\u{a9}"));
+fn valid_utf8_is_utf8_whatever_its_label() {
+    let sent = "a=Z%C3%BCrich&b=订单";
+    for label in ["GBK", "gb18030", "ISO-8859-1", "US-ASCII", "Shift_JIS", "UTF-16", "nonsense"] {
+        let (form, named) = (format!("{FORM}; charset={label}"), format!("{sent}&encoding={label}"));
+        for params in
+            [read("POST", "", &form, sent.as_bytes()), read("POST", "", FORM, named.as_bytes()), query(&named)]
+        {
+            assert_eq!(pairs(&params)[..2], [("a", "Zürich"), ("b", "订单")], "{label}");
+            assert_eq!(params.check_encoding(), Ok(()));
+        }
+        let head =
+            format!("--X\r\nContent-Disposition: form-data; name=a\r\nContent-Type: text/plain; charset={label}");
+        let body = format!("{head}\r\n\r\nZürich\r\n--X--\r\n");
+        assert_eq!(read("POST", "", "multipart/form-data; boundary=X", body.as_bytes()).get("a"), Some("Zürich"));
+    }
+    // The bytes of `a` are valid UTF-8 too, but the form as a whole is not.
+    let gbk = format!("{FORM}; charset=GBK");
+    assert_eq!(pairs(&read("POST", "", &gbk, b"a=%D2%BB&b=%D6%D0")), [("a", "一"), ("b", "中")]);
+}
+
+#[test]
+fn encoding_names_the_charset_of_what_is_not_utf8() {
+    assert_eq!(query("a=%E9&encoding=ISO-8859-1").get("a"), Some("\u{e9}"));
+    assert_eq!(
+        read("POST", "a=%D6%D0", FORM, "encoding=GBK&b=中".as_bytes()).iter().filter(|(_, one)| *one == "中").count(),
+        2
+    );
     assert_eq!(query("a=%C3%A9&encoding=UTF-8").get("a"), Some("\u{e9}"));
     assert_eq!(query("a=%C3%A9&encoding=nonsense").get("a"), Some("\u{e9}"));
     assert_eq!(query("a=%C3%A9&encoding=").get("a"), Some("\u{e9}"));

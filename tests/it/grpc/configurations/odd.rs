@@ -58,6 +58,7 @@ fn what_could_not_be_read_again_is_refused() {
         ("GBK", "content=%D6%D0", "中"),
         ("GBK", "encoding=GBK&content=%D6%D0%CE%C4&desc=%D6%D0", "中文"),
         ("UTF-8", "encoding=GBK&content=%E4%B8%AD", "中"),
+        ("GBK", "content=Z%C3%BCrich", "Zürich"),
         ("UTF-8", "content=%EF%BF%BD", "\u{fffd}"),
     ] {
         assert_eq!(send(&format!("{form};charset={charset}"), body.as_bytes()).text(), "true");
