@@ -1,6 +1,6 @@
 """The story of configuration clients, which shares its server and its kill with another story:
 
-    python3 -B tests/interop/witness/configs.py [--cas] [--changes] [--only-updates] PORT PROGRAM... --beside STORY...
+    python3 -B tests/interop/witness/configs.py [FLAG...] PORT PROGRAM... --beside STORY...
 
 The clients read, publish, remove and listen, in a named namespace and in the default one. Then STORY runs, and its
 lines are passed on. When it has had the server killed and started again, the texts must still be there, and the
@@ -9,6 +9,7 @@ listeners must hear of later changes and of nothing else.
     --cas            The client has compare-and-set.
     --changes        The client can tell a listener which properties of a text have changed.
     --only-updates   The client tells its listeners neither of a creation nor of a removal.
+    --short-texts    Some versions of the client label their UTF-8 as GBK, so it also publishes SHORT_TEXTS.
 
 PROGRAM contains the real clients, and gets the port and a group as its last arguments. It reads one command a line: a
 namespace, a word and a JSON object. It has one client for each namespace. If the line begins with a blank, the client
@@ -48,6 +49,14 @@ GROUP = "INTEROP_GROUP"
 # restart, when it can only come from the server.
 CHANGING, CREATED, ABSENT, PLAIN, LARGE = "changing.yaml", "created.json", "absent", "plain:1.0", "large.txt"
 TYPED = "typed"
+# The npm package nacos 2.6.0 writes its forms in UTF-8, but labels them `charset=GBK`. The UTF-8 of the first and the
+# last text is valid GBK too, so a server that follows the label stores other characters without an error. The UTF-8 of
+# the second text is not valid GBK.
+SHORT_TEXTS = {
+    "two_chinese_characters": "title=订单",
+    "three_chinese_characters": "title=订单表",
+    "umlaut": "city=Zürich",
+}
 
 REQUEST_LIMIT_S = 30
 # A long poll ends after 29.5 s, and clients over gRPC compare their texts once a minute or less often. So only a
@@ -116,6 +125,9 @@ class Story:
         await self.step("config_client_listens", self.listen)
         await self.step("config_client_finds_no_text_before_the_first", self.client_reads, PLAIN, None)
         await self.step("config_client_publishes_and_reads_each_byte", self.publish_and_read)
+        if self.flags.short_texts:
+            for name, content in SHORT_TEXTS.items():
+                await self.step(f"config_client_publishes_and_reads_{name}", self.round_trip, name, content)
         if self.flags.cas:
             await self.step("config_client_compares_and_sets", self.compare_and_set)
         await self.step("config_client_removes", self.remove)
@@ -153,9 +165,13 @@ class Story:
 
     async def publish_and_read(self, namespace):
         for version in (1, 2):
-            await self.succeed(namespace, "publish", PLAIN, text=text(namespace, version))
-            await self.client_reads(namespace, PLAIN, text(namespace, version))
-            await self.operator_reads(namespace, PLAIN, text(namespace, version))
+            await self.round_trip(namespace, PLAIN, text(namespace, version))
+
+    async def round_trip(self, namespace, data_id, content):
+        """Publishes a text with the client, and reads it back with the client and by plain HTTP."""
+        await self.succeed(namespace, "publish", data_id, text=content)
+        await self.client_reads(namespace, data_id, content)
+        await self.operator_reads(namespace, data_id, content)
 
     async def compare_and_set(self, namespace):
         md5 = hashlib.md5(text(namespace, 2).encode()).hexdigest()
@@ -284,6 +300,7 @@ def main():
     parser.add_argument("--cas", action="store_true")
     parser.add_argument("--changes", action="store_true")
     parser.add_argument("--only-updates", action="store_true")
+    parser.add_argument("--short-texts", action="store_true")
     parser.add_argument("port", type=int)
     parser.add_argument("program", nargs=argparse.REMAINDER)
 

@@ -10,6 +10,7 @@ const { spawn } = require('node:child_process');
 const readline = require('node:readline');
 const { setTimeout: sleep } = require('node:timers/promises');
 const { NacosNamingClient } = require('nacos');
+const { version: VERSION } = require('nacos-naming/package.json');
 
 const GROUP = 'INTEROP_GROUP';
 const SERVICE = 'interop.Greeter:1.0';
@@ -118,6 +119,15 @@ function instance(port, weight, metadata) {
   return { ip: IP, port, weight, clusterName: CLUSTERS[port], metadata };
 }
 
+/**
+ * Version 2.6.0 stops the beats of the instance, but leaves the group out of its request, which therefore addresses
+ * DEFAULT_GROUP. A second call with the group in the service's name removes the instance.
+ */
+async function deregister(client, service, port) {
+  await client.deregisterInstance(service, instance(port, 1, {}), GROUP);
+  if (VERSION === '2.6.0') await client.deregisterInstance(`${GROUP}@@${service}`, instance(port, 1, {}));
+}
+
 class Story {
   constructor(port, namespace) {
     this.port = port;
@@ -199,7 +209,7 @@ class Story {
     for (const page of [1, 2, 3]) {
       pages.push(await this.first._serverProxy.getServiceList(page, 1, GROUP));
     }
-    await this.second.deregisterInstance(other, instance(GUEST, 1, {}), GROUP);
+    await deregister(this.second, other, GUEST);
     const text = JSON.stringify(pages);
     that(pages.every(page => page.count === 2), `count of ${text}`);
     that(isDeepStrictEqual(pages.map(page => page.data.length), [1, 1, 0]), `sizes of ${text}`);
@@ -213,7 +223,7 @@ class Story {
       await eventually(TOLD_MS, () => this.subscriber.lacks(ONE, TWO));
     });
     const come = () => this.second.registerInstance(SERVICE, instance(GUEST, 1, { text: 'guest' }), GROUP);
-    const go = () => this.second.deregisterInstance(SERVICE, instance(GUEST, 1, {}), GROUP);
+    const go = () => deregister(this.second, SERVICE, GUEST);
     const came = () => this.subscriber.lacks(ONE, TWO, GUEST);
     const went = () => this.subscriber.lacks(ONE, TWO);
     await this.pushed('a_registration_is_pushed', come, came, go, went);
@@ -283,7 +293,7 @@ class Story {
       console.log(`   told after ${Date.now() - startMs} ms (polls every 10 s)`);
     });
     await check('deregistration_by_another_client_reaches_the_subscriber_after_restart', async () => {
-      await this.second.deregisterInstance(SERVICE, instance(GUEST, 1, {}), GROUP);
+      await deregister(this.second, SERVICE, GUEST);
       await eventually(TOLD_AFTER_RESTART_MS, () => this.subscriber.lacks(ONE, TWO));
     });
     await this.witness.ask('@settled');
@@ -297,12 +307,12 @@ class Story {
   async leave() {
     await check('subscriber_is_told_that_one_has_left', async () => {
       await this.witness.ask(`@beat ${ONE}`);
-      await this.first.deregisterInstance(SERVICE, instance(ONE, 1, {}), GROUP);
+      await deregister(this.first, SERVICE, ONE);
       await eventually(TOLD_MS, () => this.subscriber.lacks(TWO));
     });
     await check('new_client_lists_none_when_both_have_left', async () => {
       await this.witness.ask(`@beat ${TWO}`);
-      await this.first.deregisterInstance(SERVICE, instance(TWO, 1, {}), GROUP);
+      await deregister(this.first, SERVICE, TWO);
       await this.portsAre([]);
     });
   }
