@@ -22,6 +22,7 @@ pub use beats::record_beat;
 pub use updates::Verb;
 
 use super::services::check_format;
+use crate::api::current::{self, Standing};
 use crate::api::{self, Admitted, App};
 use crate::error::{Error, Refusal, Result};
 use crate::model::command::{Address, Command, MetadataChange, Outcome, Patch, Scope};
@@ -138,13 +139,25 @@ impl Request {
     /// instance, and a connected client at its address is another one.
     ///
     /// # Errors
-    /// A refusal if the request names no service or no address.
+    /// A refusal if the request names no service or no address, or if it fits the instances of several clusters.
     pub fn removal(self, registry: &Registry) -> Result<Command> {
         check_key(&self.key)?;
         let choice = if self.dialect == Dialect::Connection { Choice::Own } else { Choice::Named };
-        let key = meant(registry, self.key, choice);
+        let mut key = meant(registry, self.key, choice);
+        if self.dialect != Dialect::Nacos1 {
+            match &meant::in_other_clusters(registry, &key)[..] {
+                [] => {}
+                [only] => key = only.clone(),
+                several => return Err(ambiguous(several)),
+            }
+        }
         Ok(if self.is_of_library && key.ephemeral { Command::Withdraw(vec![key]) } else { Command::Deregister(key) })
     }
+}
+
+fn ambiguous(keys: &[InstanceKey]) -> Error {
+    let clusters: Vec<&str> = keys.iter().map(|key| &*key.cluster).collect();
+    Error::Input(format!("the clusters {:.300} each have an instance at this address; name one", clusters.join(", ")))
 }
 
 /// Registers an instance that belongs to no connection.
@@ -176,6 +189,14 @@ pub(crate) fn require(app: &App, _: &Admitted, key: InstanceKey) -> Result<()> {
 
 /// Removes an instance that belongs to no connection of the caller.
 pub(crate) async fn deregister(app: &App, admitted: &Admitted, request: Request) -> Result<()> {
+    // A member that is behind would not find a persistent instance in its cluster, and so remove nothing.
+    if !request.key.ephemeral && request.dialect != Dialect::Nacos1 && meant::lacks_cluster(&app.registry, &request.key)
+    {
+        match current::standing(app).await {
+            Standing::Current => {}
+            stale => return Err(stale.refusal()),
+        }
+    }
     let command = request.removal(&app.registry)?;
     api::change(app, admitted, command).await.map(drop)
 }

@@ -24,12 +24,14 @@ pub(crate) enum Refusal {
     OutdatedPlan,
     TooManyVariants,
     UnknownVariant,
+    /// The file in which an archive describes its configurations can't be read.
+    Manifest,
 }
 
 /// A refusal, the class of its error, and the texts before and after the subject.
 type Form = (Refusal, fn(String) -> Error, &'static str, &'static str);
 
-const FORMS: [Form; 13] = [
+const FORMS: [Form; 14] = [
     (Refusal::Weight, Error::Refused, "instance format invalid: The weights range from ", ""),
     (Refusal::Metadata, Error::Refused, "metadata format incorrect:", ""),
     (Refusal::UnknownInstance, Error::Input, "instance not found", ""),
@@ -43,6 +45,7 @@ const FORMS: [Form; 13] = [
     (Refusal::OutdatedPlan, Error::Input, "nothing was applied, because the plan is outdated: ", ""),
     (Refusal::TooManyVariants, Error::Input, "a configuration may have ", " variants; end or promote one first"),
     (Refusal::UnknownVariant, Error::Input, "the configuration has no variant ", ""),
+    (Refusal::Manifest, Error::Input, "the metadata of the archive are invalid: ", ""),
 ];
 
 impl Refusal {

@@ -172,6 +172,15 @@ fn show_details(call: &Call<'_>) -> Result<Step> {
     })
 }
 
+/// Handles `GET /v1/cs/configs/catalog`: describes a configuration without its text. A missing one has the data `null`.
+pub(super) fn catalog(call: &Call<'_>) -> Result<Step> {
+    let key = key(call)?;
+    wait(call, |app, by| async move {
+        let found = configurations::current(&app, &by.admitted, &key)?;
+        private_json(wrapped::success(&answer::print(&found.as_deref().map(configuration::catalog))?))
+    })
+}
+
 fn about_beta(message: &'static str, data: &impl serde::Serialize) -> Result<Step> {
     private_json(Envelope::wrapped(200, message).print(data)?)
 }

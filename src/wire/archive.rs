@@ -17,7 +17,7 @@ use std::io::{Cursor, Write};
 use zip::write::SimpleFileOptions;
 use zip::{CompressionMethod, ZipWriter};
 
-use crate::error::{Error, Result};
+use crate::error::{Error, Refusal, Result};
 use crate::model::configuration::{Content, Key, Kind, detail};
 use files::File;
 pub(crate) use files::MAX_UNPACKED_BYTES;
@@ -47,14 +47,17 @@ pub(crate) struct Archive {
 /// Reads an archive of at most `max_files` files. Bytes that are no ZIP file give an empty archive, as in Nacos.
 ///
 /// # Errors
-/// [`Error::Input`] if the archive is damaged or too large, or if a text is not UTF-8.
+/// [`Error::Input`] if the archive is damaged or too large, or if a text is not UTF-8. A mistake in its manifest is a
+/// [`Refusal::Manifest`].
 pub(crate) fn read(bytes: &[u8], max_files: usize) -> Result<Archive> {
     let mut files = files::unpack(bytes, max_files)?;
     let mut take = |name: &str| files.iter().position(|file| file.path == name).map(|at| files.remove(at).into_text());
-    let (items, apps) = (take(MANIFEST).transpose()?, take(OLD_MANIFEST).transpose()?);
+    let refused = |error: Error| Refusal::Manifest.about(error.message());
+    let items = take(MANIFEST).transpose().map_err(refused)?;
+    let apps = take(OLD_MANIFEST).transpose().map_err(refused)?;
     match items {
-        Some(items) => with_manifest(files, manifest::read(&items, false)?.items),
-        None => by_names(files, &manifest::read_old(&apps.unwrap_or_default())?),
+        Some(items) => with_manifest(files, manifest::read(&items, false).map_err(refused)?.items),
+        None => by_names(files, &manifest::read_old(&apps.unwrap_or_default()).map_err(refused)?),
     }
 }
 

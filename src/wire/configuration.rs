@@ -107,6 +107,37 @@ impl<'a> Summary<'a> {
     }
 }
 
+/// The author, the times and the details of a configuration. As in Nacos, its "creator" is the last author.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct About<'a> {
+    create_time: u64,
+    modify_time: u64,
+    create_user: Option<&'a str>,
+    create_ip: IpAddr,
+    desc: Option<&'a str>,
+    r#use: Option<&'a str>,
+    effect: Option<&'a str>,
+    schema: Option<&'a str>,
+    config_tags: Option<&'a str>,
+}
+
+impl<'a> About<'a> {
+    fn of(Configuration { content, created, modified }: &'a Configuration) -> Self {
+        Self {
+            create_time: created.time_ms(),
+            modify_time: modified.time_ms(),
+            create_user: modified.user.as_deref(),
+            create_ip: modified.address,
+            desc: content.detail(detail::DESCRIPTION),
+            r#use: content.detail(detail::USE),
+            effect: content.detail(detail::EFFECT),
+            schema: content.detail(detail::SCHEMA),
+            config_tags: content.detail(detail::TAGS),
+        }
+    }
+}
+
 /// Returns everything about a configuration, in the form of Nacos 1.4 or 2.x.
 pub(crate) fn details<'a>(
     api: Api,
@@ -119,32 +150,28 @@ pub(crate) fn details<'a>(
     struct Details<'a> {
         #[serde(flatten)]
         summary: Summary<'a>,
-        create_time: u64,
-        modify_time: u64,
-        create_user: Option<&'a str>,
-        create_ip: IpAddr,
-        desc: Option<&'a str>,
-        r#use: Option<&'a str>,
-        effect: Option<&'a str>,
-        schema: Option<&'a str>,
-        config_tags: Option<&'a str>,
+        #[serde(flatten)]
+        about: About<'a>,
     }
-    let Configuration { content, created, modified } = configuration;
+    let content = &configuration.content;
     // Nacos 1.4 doesn't know TOML, and its recorded answer calls such a text plain.
     let kind = if api == Api::V1 && content.kind == Kind::Toml { Kind::Text } else { content.kind };
     let summary = Summary::of(api, key, configuration, Some(text));
     Details {
         summary: Summary { md5: Some(content.text.md5.hex()), kind: Some(kind.name()), ..summary },
-        create_time: created.time_ms(),
-        modify_time: modified.time_ms(),
-        create_user: modified.user.as_deref(),
-        create_ip: modified.address,
-        desc: content.detail(detail::DESCRIPTION),
-        r#use: content.detail(detail::USE),
-        effect: content.detail(detail::EFFECT),
-        schema: content.detail(detail::SCHEMA),
-        config_tags: content.detail(detail::TAGS),
+        about: About::of(configuration),
     }
+}
+
+/// Returns the type, the author, the times and the details of a configuration.
+pub(crate) fn catalog(configuration: &Configuration) -> impl Serialize + '_ {
+    #[derive(Serialize)]
+    struct Catalog<'a> {
+        r#type: &'static str,
+        #[serde(flatten)]
+        about: About<'a>,
+    }
+    Catalog { r#type: configuration.content.kind.name(), about: About::of(configuration) }
 }
 
 /// Returns a beta text with its addresses.

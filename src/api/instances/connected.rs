@@ -18,7 +18,7 @@ use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout_at};
 
 use super::keeper::{self, Contacts, Intent, Keeper, Pending, Port, Probe, Task};
-use super::meant::{Choice, meant};
+use super::meant::{Choice, in_other_clusters, meant};
 use super::{Request, check_key};
 use crate::api::{self, Admitted, App, age, unrepeated};
 use crate::error::Result;
@@ -172,7 +172,13 @@ impl Connected {
     ) -> Result<Done> {
         check_key(&named)?;
         age::check(&self.app, admitted).await?;
-        let named = meant(&self.app.registry, named, Choice::Own);
+        let mut named = meant(&self.app.registry, named, Choice::Own);
+        // A client that has just come back holds nothing yet, and may not name the cluster of its waiting instance.
+        if let [only] = &in_other_clusters(&self.app.registry, &named)[..]
+            && self.app.registry.is_connected(only)
+        {
+            named = only.clone();
+        }
         let Some(mut keys) = self.keeper.lock().deregister(link.number, named, self.app.clock.now_ms()) else {
             return Ok(Done::TooLate);
         };

@@ -1,11 +1,11 @@
 //! Says which instance a request means.
 //!
 //! An address can be spelled in several ways, and it can have an ephemeral and a persistent instance at once. Many
-//! requests don't say which of the two they mean.
+//! requests don't say which of the two they mean. A removal may not name the cluster either.
 
 use std::sync::Arc;
 
-use crate::model::InstanceKey;
+use crate::model::{DEFAULT_CLUSTER, InstanceKey};
 use crate::registry::{Registry, Service, Slot};
 
 /// How a request chooses among the instances at an address.
@@ -40,6 +40,21 @@ pub(super) fn meant(registry: &Registry, key: InstanceKey, choice: Choice) -> In
         Choice::Own | Choice::Named | Choice::NamedFirst | Choice::PersistentFirst => true,
     };
     if !exists(registry, &key) && exists(registry, &other) && may_be_other() { other } else { key }
+}
+
+/// Whether a removal may mean an instance in another cluster. Nacos 2 and 3 have one instance for each address, so their
+/// callers leave the cluster out. Their libraries then send `DEFAULT`.
+pub(super) fn lacks_cluster(registry: &Registry, key: &InstanceKey) -> bool {
+    *key.cluster == *DEFAULT_CLUSTER && !exists(registry, key)
+}
+
+/// Returns the instances of the same kind at the address of `key`, if it [lacks its cluster](lacks_cluster).
+pub(super) fn in_other_clusters(registry: &Registry, key: &InstanceKey) -> Vec<InstanceKey> {
+    let Some(service) = registry.find_service(&key.service).filter(|_| lacks_cluster(registry, key)) else {
+        return Vec::new();
+    };
+    let keys = service.clusters().into_iter().map(|cluster| InstanceKey { cluster: cluster.name, ..key.clone() });
+    keys.map(|key| registry.key_for_change(key)).filter(|key| exists(registry, key)).collect()
 }
 
 /// Whether an operator can change this instance. That of a connected client counts while the client is away.

@@ -12,7 +12,7 @@ use crate::api::configurations::search::{self, Query};
 use crate::api::configurations::transfer::{self, Transfer};
 use crate::api::namespaces;
 use crate::auth::access::Action;
-use crate::error::{Error, Result};
+use crate::error::{Error, Refusal, Result};
 use crate::http::call::{Call, Step, missing};
 use crate::http::params;
 use crate::http::reply::Reply;
@@ -29,6 +29,7 @@ pub(in crate::http) struct Form {
     pub(in crate::http) target: &'static str,
     pub(in crate::http) done: Code,
     pub(in crate::http) no_namespace: Code,
+    pub(in crate::http) bad_metadata: Code,
     pub(in crate::http) no_data: Code,
     pub(in crate::http) nothing_chosen: Code,
 }
@@ -37,6 +38,7 @@ const IMPORT: Form = Form {
     target: "namespace",
     done: (200, "导入成功"),
     no_namespace: (100_001, "目标 namespace 不存在"),
+    bad_metadata: (100_002, "导入的元数据非法"),
     no_data: (100_005, "导入的文件数据为空"),
     nothing_chosen: (100_006, "没有选择任何配置"),
 };
@@ -127,7 +129,12 @@ pub(in crate::http) fn import_in(call: &Call<'_>, form: Form) -> Result<Step> {
     };
     let Some(namespace) = target(call, form.target) else { return no_namespace(call, form) };
     wait(call, |app, by| async move {
-        report(&transfer::import(&app, &by, &namespace, archive, condition.clone()).await?, &condition, form)
+        let imported = transfer::import(&app, &by, &namespace, archive, condition.clone()).await;
+        if let Some((Refusal::Manifest, reason)) = imported.as_ref().err().and_then(Refusal::with_subject) {
+            let ((code, message), data) = (form.bad_metadata, json!({"succCount": 0, "reason": reason}));
+            return Step::json(wrapped::object(code, Some(message), &json::to_vec(&data)));
+        }
+        report(&imported?, &condition, form)
     })
 }
 

@@ -89,9 +89,14 @@ pub(in crate::http) fn may_be_update(call: &Call<'_>) -> bool {
 /// Handles `DELETE instance`: removes an instance (`spec/instance-api.md` 5.2). The answer is the same if the instance
 /// doesn't exist.
 pub fn deregister(call: &Call<'_>) -> Result<Step> {
+    deregister_in(call, call.dialect())
+}
+
+/// Removes an instance by the rules of `dialect`.
+pub(in crate::http) fn deregister_in(call: &Call<'_>, dialect: Dialect) -> Result<Step> {
     // Nacos checks these first.
     call.ip().and_then(|_| call.integer("port")).and_then(|_| call.decimal("weight"))?;
-    let request = addressed(call, &call.service()?, call.dialect())?;
+    let request = addressed(call, &call.service()?, dialect)?;
     call.change(|app, by| async move { instances::deregister(&app, &by, request).await.map(ok) })
 }
 

@@ -53,7 +53,7 @@ impl Failure {
             Refusal::Weight => Failure::Weight,
             Refusal::Conflict | Refusal::OutdatedPlan => Failure::Conflict,
             Refusal::MissingPiece => Failure::Server,
-            Refusal::TooManyVariants => Failure::InvalidParameter,
+            Refusal::TooManyVariants | Refusal::Manifest => Failure::InvalidParameter,
             Refusal::UnknownVariant => Failure::NotFound,
             Refusal::Metadata => Failure::Metadata,
             Refusal::UnknownInstance => Failure::UnknownInstance,

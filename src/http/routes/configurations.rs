@@ -16,6 +16,7 @@ pub(super) fn configurations() -> Vec<Route> {
         mixed(get("/v1/cs/configs", cs::show, LOGGED_IN)),
         with_text(mixed(post("/v1/cs/configs", cs::publish, LOGGED_IN))),
         mixed(delete("/v1/cs/configs", cs::remove, LOGGED_IN)),
+        get("/v1/cs/configs/catalog", cs::catalog, LOGGED_IN),
         Route { is_long_poll: true, ..post("/v1/cs/configs/listener", cs::listen, LOGGED_IN).for_clients() },
         get("/v1/cs/configs/listener", cs::listener::of_key, LOGGED_IN),
         get("/v1/cs/listener", cs::listener::at_address, LOGGED_IN),

@@ -1,6 +1,7 @@
 //! Handles requests to `/v2/ns/instance`, `/v2/ns/catalog` and `/v2/ns/health`.
 
 use super::{answer, confirm, confirm_or, handle, lacks};
+use crate::api::instances::Dialect;
 use crate::api::instances::lists::{self, ListForm};
 use crate::error::{Error, Result};
 use crate::http::call::{Call, Step};
@@ -19,9 +20,10 @@ pub fn register(call: &Call<'_>) -> Result<Step> {
     confirm(call, &ADDRESS, instance::register)
 }
 
-/// Handles `DELETE instance`: removes an instance. The answer is the same if the instance doesn't exist.
+/// Handles `DELETE instance`: removes an instance, which may be in any cluster if the request names none. The answer
+/// is the same if the instance doesn't exist.
 pub fn deregister(call: &Call<'_>) -> Result<Step> {
-    confirm(call, &ADDRESS, instance::deregister)
+    confirm(call, &ADDRESS, |call| instance::deregister_in(call, Dialect::Nacos2))
 }
 
 /// Handles `PUT instance`: changes the given properties of an instance and keeps all others. Nacos also resets the

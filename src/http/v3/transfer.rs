@@ -12,6 +12,7 @@ const FORM: Form = Form {
     target: NAMESPACE,
     done: (0, "success"),
     no_namespace: (22_001, "namespace not exist"),
+    bad_metadata: (100_002, "Imported metadata is invalid"),
     no_data: (100_005, "Imported file data is empty"),
     nothing_chosen: (100_006, "No configuration selected"),
 };

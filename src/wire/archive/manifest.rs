@@ -246,7 +246,9 @@ pub(super) fn old_name(group: &str, data_id: &str) -> String {
 
 /// Reads `.meta.yml`, which has lines `NAME=APPLICATION` in spite of its extension.
 pub(super) fn read_old(text: &str) -> Result<HashMap<&str, &str>> {
-    let lines = text.trim_start_matches(BYTE_ORDER_MARK).lines().map(str::trim).zip(1..);
+    // Nacos also takes a bare CR for the end of a line.
+    let lines = text.trim_start_matches(BYTE_ORDER_MARK).lines().flat_map(|line| line.split('\r'));
+    let lines = lines.map(str::trim).zip(1..);
     let pairs = lines.filter(|(line, _)| !line.is_empty()).map(|(line, number)| {
         line.split_once('=').ok_or_else(|| Error::Input(format!("line {number} of {} has no =", super::OLD_MANIFEST)))
     });

@@ -77,6 +77,14 @@ fn what_is_no_configuration_is_named() {
 }
 
 #[test]
+fn the_older_manifest_may_have_any_line_breaks() {
+    let apps = b"G.a~yml.app=1\rG.b.app=2\r\nG.c.app=3\nG.d.app=4\r";
+    let files = [("G/a.yml", &b"1"[..]), ("G/b", b"1"), ("G/c", b"1"), ("G/d", b"1"), (OLD_MANIFEST, apps)];
+    let found = read(&zip_of(&files), 9).unwrap().configurations;
+    assert_eq!(found.iter().map(|one| &*one.details[0].1).collect::<Vec<_>>(), ["1", "2", "3", "4"]);
+}
+
+#[test]
 fn the_only_top_folder_is_a_group_or_lies_around_the_groups() {
     for (paths, expected) in [
         (["DEFAULT_GROUP/a", "DEFAULT_GROUP/bak/a"], "DEFAULT_GROUP/a"),

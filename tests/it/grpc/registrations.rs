@@ -175,6 +175,31 @@ async fn persistent_instances_belong_to_no_connection() {
 }
 
 #[tokio::test]
+async fn a_deregistration_needs_no_cluster() {
+    let node = Node::start();
+    for (kind, ephemeral) in [("PersistentInstanceRequest", false), ("InstanceRequest", true)] {
+        let request = |action, cluster| {
+            let instance = json!({"ip": "127.0.0.2", "port": 80, "ephemeral": ephemeral, "clusterName": cluster});
+            instance_request(action, "p", instance)
+        };
+        let mut client = Client::connect(node.port).await;
+        client.succeed(kind, request("registerInstance", "east")).await;
+        drop(client);
+        let mut returned = Client::connect(node.port).await;
+        assert_eq!(returned.list("p").await.len(), 1);
+        // The node may not have seen the end of the first connection yet.
+        for _ in 0..100 {
+            returned.succeed(kind, request("deregisterInstance", "DEFAULT")).await;
+            if returned.list("p").await.is_empty() {
+                break;
+            }
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+        assert_eq!(returned.list("p").await, [""; 0], "{kind}");
+    }
+}
+
+#[tokio::test]
 async fn a_removal_that_has_failed_can_be_repeated() {
     let small = match SmallDisk::mount() {
         Ok(small) => small,

@@ -62,12 +62,41 @@ fn a_merge_keeps_replaced_texts_in_the_history_and_names_its_changes() {
 }
 
 pub(crate) fn import(server: &Server, archive: &[u8]) -> Value {
+    upload(server, "/nacos/v1/cs/configs?import=true&policy=OVERWRITE", archive)["data"]["succCount"].take()
+}
+
+fn upload(server: &Server, target: &str, archive: &[u8]) -> Value {
     let start = "--X\r\nContent-Disposition: form-data; name=\"file\"; filename=\"a.zip\"\r\n\r\n";
     let headers = [("Content-Type".into(), "multipart/form-data; boundary=X".into())];
     let body = [start.as_bytes(), archive, b"\r\n--X--\r\n"].concat();
     let mut client = Client::with_timeout(server.address(), Duration::from_secs(60));
-    let answer = client.send("POST", "/nacos/v1/cs/configs?import=true&policy=OVERWRITE", &headers, Some(&body));
-    json(&answer.expect("an answer"))["data"]["succCount"].clone()
+    json(&client.send("POST", target, &headers, Some(&body)).expect("an answer"))
+}
+
+#[test]
+fn an_import_with_bad_metadata_has_the_code_of_nacos_and_names_the_line() {
+    let server = Server::start(&[]);
+    let archive = |name: &str, manifest: &str| {
+        let mut zip = zip::ZipWriter::new(Cursor::new(Vec::new()));
+        for (name, text) in [("G/a", "1"), (name, manifest)] {
+            zip.start_file(name, SimpleFileOptions::default()).expect("a file");
+            zip.write_all(text.as_bytes()).expect("a text");
+        }
+        zip.finish().expect("an archive").into_inner()
+    };
+    let catalog = || json(&server.client().get("/nacos/v1/cs/configs/catalog?group=G&dataId=a").expect("an answer"));
+    for bytes in [archive(".metadata.yml", "metadata:\n- {group: G}"), archive(".meta.yml", "G.a.app=1\rG.b.app")] {
+        for target in ["/nacos/v1/cs/configs?import=true", "/nacos/v3/admin/cs/config/import"] {
+            let answer = upload(&server, target, &bytes);
+            assert!(answer["code"] == 100_002 && answer["data"]["succCount"] == 0, "{answer}");
+            assert!(answer["data"]["reason"].as_str().expect("a reason").starts_with("line 2 of .meta"), "{answer}");
+        }
+    }
+    assert_eq!(catalog(), serde_json::json!({"code": 200, "message": null, "data": null}));
+    let manifest = "metadata:\n- {group: G, dataId: a, type: yaml, desc: ours}";
+    assert_eq!(import(&server, &archive(".metadata.yml", manifest)), 1);
+    let data = catalog()["data"].take();
+    assert!(data["type"] == "yaml" && data["desc"] == "ours" && data["createIp"] == "127.0.0.1", "{data}");
 }
 
 fn export(server: &Server, more: &str) -> Answer {
