@@ -55,12 +55,18 @@ pub use admit::Admitted;
 pub(crate) use admit::admit;
 pub use app::{Actuator, App, Collect, SwitchLookup};
 
+use crate::cluster::Quorum;
 use crate::error::Result;
 use crate::model::command::{Command, Outcome};
 use crate::model::fact::Stamp;
 
 /// Carries out the command of a request, by the rules that all use cases share.
-async fn change(app: &App, admitted: &Admitted, command: Command) -> Result<Outcome> {
+fn change(app: &App, admitted: &Admitted, command: Command) -> impl Future<Output = Result<Outcome>> {
+    change_for(Quorum::Most, app, admitted, command)
+}
+
+/// Like [`change`]. A removal or update of ephemeral instances is acknowledged when a `quorum` of the members has it.
+async fn change_for(quorum: Quorum, app: &App, admitted: &Admitted, command: Command) -> Result<Outcome> {
     if admitted.has_names_of_1x() {
         names::check_for_1x(app, &command)?;
     }
@@ -85,7 +91,7 @@ async fn change(app: &App, admitted: &Admitted, command: Command) -> Result<Outc
     if let Outcome::Updated(keys) = &outcome {
         changed.extend_from_slice(keys);
     }
-    unrepeated::spread(app, changed, admitted.stamp()).await?;
+    unrepeated::spread(app, changed, admitted.stamp(), quorum).await?;
     // A change of metadata only names its instances in its outcome.
     if let (Some(forwarded), Outcome::Updated(keys)) = (admitted.forwarded(), &outcome) {
         forwarded.note(keys);

@@ -18,6 +18,7 @@ use crate::error::{Error, Refusal, Result};
 use crate::model::DEFAULT_NAMESPACE;
 use crate::sources;
 use crate::tools::Verdict;
+use crate::wire::archive::layout;
 use crate::wire::change_set::{Action, Listed, Options, Origin, Plan, Request};
 use crate::wire::source::{Choice, Reach, Source};
 use screen::Screen;
@@ -38,21 +39,23 @@ pub fn run(flags: &ConfigsFlags) -> Result<Verdict> {
         ConfigsCommand::Check(source) => {
             let choice = choice_of(flags, source)?;
             let source = match namespace_in(source)? {
-                Some(from) => Server::of(flags)?.source(from, &choice.only)?,
+                Some(from) => Server::of(flags)?.source(from, &choice)?,
                 None => read(source, &choice)?,
             };
-            check::run(&source, &mut screen)
+            check::run(source, &mut screen)
         }
-        ConfigsCommand::Diff { source, prune } => {
-            let request = request_of(flags, source, Options { prune: *prune, read_only: true, ..options })?;
-            let plan = Server::of(flags)?.plan(&request)?;
+        ConfigsCommand::Diff { source, prune, no_gitignore } => {
+            let options = Options { prune: *prune, read_only: true, ..options };
+            let mut request = request_of(flags, source, options, !no_gitignore)?;
+            let plan = Server::of(flags)?.plan(&mut request)?;
             screen.plan(&plan);
             let (verdict, refusals) = (verdict_of(plan.changes_nothing()), check_refusals(&plan));
             screen.result(plan, false, json!({}));
             refusals.map(|()| verdict)
         }
-        ConfigsCommand::Apply { source, prune, no_check, change } => {
-            let request = request_of(flags, source, Options { prune: *prune, strict: !no_check, ..options })?;
+        ConfigsCommand::Apply { source, prune, no_gitignore, no_check, change } => {
+            let options = Options { prune: *prune, strict: !no_check, ..options };
+            let request = request_of(flags, source, options, !no_gitignore)?;
             apply(flags, request, change, &mut screen)
         }
         ConfigsCommand::Undo { number, only, force, change } => {
@@ -63,9 +66,13 @@ pub fn run(flags: &ConfigsFlags) -> Result<Verdict> {
         ConfigsCommand::Pull { folder, only, prune } => {
             let folder = pull::Folder::open(folder)?;
             let namespace = flags.namespace.as_deref().or(folder.namespace()).unwrap_or(DEFAULT_NAMESPACE);
-            let source = Server::of(flags)?.source(namespace, only)?;
-            let choice = Choice { namespace: Some(namespace.to_owned()), only: only.clone(), ..Choice::default() };
-            pull::run(&source, &folder, (&choice.checked()?, *prune), flags.yes, &mut screen)
+            let choice =
+                Choice { namespace: Some(namespace.to_owned()), only: only.clone(), ..Choice::default() }.checked()?;
+            let mut source = Server::of(flags)?.source(namespace, &choice)?;
+            if flags.namespace.is_none() && folder.has_empty_manifest() {
+                source.note_gap(layout::EMPTY_MANIFEST);
+            }
+            pull::run(&source, &folder, (&choice, *prune), flags.yes, &mut screen)
         }
         ConfigsCommand::Log => {
             let sets: Vec<Listed> = Server::of(flags)?.change_sets(flags.namespace.as_deref())?;
@@ -100,12 +107,12 @@ fn read(flags: &SourceFlags, choice: &Choice) -> Result<Source> {
     let is_url = |source: &&str| source.starts_with("http://") || source.starts_with("https://");
     let Some(url) = flags.source.to_str().filter(is_url) else { return sources::of_path(&flags.source, choice) };
     let from = choice.from_namespace.as_deref().or(choice.namespace.as_deref()).unwrap_or(DEFAULT_NAMESPACE);
-    let source = Server::other(url, flags)?.source(from, &choice.only)?;
+    let source = Server::other(url, flags)?.source(from, choice)?;
     let namespace = Some(choice.namespace.clone().unwrap_or_else(|| from.to_owned()));
     source.aim(&Choice { namespace, from_namespace: None, ..choice.clone() })
 }
 
-fn request_of(flags: &ConfigsFlags, source: &SourceFlags, options: Options) -> Result<Request> {
+fn request_of(flags: &ConfigsFlags, source: &SourceFlags, options: Options, heeds_git: bool) -> Result<Request> {
     let choice = choice_of(flags, source)?;
     let origin = match namespace_in(source)? {
         Some(from) => Origin::Namespace(from.to_owned()),
@@ -113,6 +120,8 @@ fn request_of(flags: &ConfigsFlags, source: &SourceFlags, options: Options) -> R
             // What the server doesn't need is not sent, because release 0.2 would refuse it.
             let mut source = read(source, &choice)?;
             source.of_applications.clear();
+            source.past.clear();
+            source.reach.git.retain(|_| heeds_git);
             if !options.prune {
                 source.reach = Reach { ignores_all: source.reach.ignores_all, ..Reach::default() };
             }
@@ -132,7 +141,7 @@ fn check_refusals(plan: &Plan) -> Result<()> {
 fn apply(flags: &ConfigsFlags, mut request: Request, change: &ChangeFlags, screen: &mut Screen) -> Result<Verdict> {
     request.options.message.clone_from(&change.message);
     let server = Server::of(flags)?;
-    let mut plan = server.plan(&request)?;
+    let mut plan = server.plan(&mut request)?;
     screen.asks(!flags.yes && !plan.changes_nothing());
     screen.plan(&plan);
     if let Err(error) = check_refusals(&plan) {

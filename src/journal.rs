@@ -42,7 +42,7 @@ use crate::commit::feed::Feed;
 use crate::commit::room::Room;
 use crate::error::{Error, Result};
 use crate::model::ServiceKey;
-use crate::model::journal::{Entry, Loss, Setback};
+use crate::model::journal::{Entry, Kind, Loss, Setback};
 use crate::model::restart::RestoreReport;
 use crate::registry::Registry;
 pub(crate) use database::Database;
@@ -64,6 +64,8 @@ pub(crate) struct Options {
     pub(crate) dir: Option<PathBuf>,
     pub(crate) retention_ms: u64,
     pub(crate) max_bytes: u64,
+    /// Entries that would raise the file above this version are left out.
+    pub(crate) max_version: i64,
 }
 
 /// A value that another module keeps in the journal. Without a value, the memo is removed.
@@ -99,6 +101,7 @@ struct Shared {
 pub(crate) struct Journal {
     shared: Arc<Shared>,
     jobs: SyncSender<Job>,
+    takes_all_kinds: bool,
 }
 
 impl Journal {
@@ -111,6 +114,7 @@ impl Journal {
         let (told, losses, condition, thread) = Default::default();
         let shared = Arc::new(Shared { feed, told, losses, condition, thread });
         let (jobs, waiting) = sync_channel(MAX_JOBS);
+        let takes_all_kinds = options.max_version >= database::VERSION_WITH_MORE_KINDS;
         let present = notes::Present::of(&registry);
         let start = describe::start(present.at_ms, restored, &registry);
         let (shared_with_thread, alive_ms) = (shared.clone(), restored.last_alive_ms.unwrap_or_default());
@@ -119,11 +123,12 @@ impl Journal {
         let thread = std::thread::Builder::new().name("journal".into()).spawn(run);
         *shared.thread.lock() =
             Some(thread.map_err(|error| Error::Setup(format!("can't start the journal: {error}")))?);
-        Ok(Self { shared, jobs })
+        Ok(Self { shared, jobs, takes_all_kinds })
     }
 
     /// Adds entries and memos. They are written together within a moment.
-    pub(crate) fn record(&self, entries: Vec<Entry>, memos: Vec<Memo>) {
+    pub(crate) fn record(&self, mut entries: Vec<Entry>, memos: Vec<Memo>) {
+        entries.retain(|entry| self.takes_all_kinds || !Kind::SINCE_0_3.contains(&entry.subject.kind));
         let mut told = self.shared.told.lock();
         told.0.extend(entries);
         told.1.extend(memos);

@@ -62,7 +62,9 @@ fn read(path: &Path, choice: &Choice) -> Result<Source> {
 /// Reads one archive, dump or backup, or any number of loose files. Each comes with its name.
 pub(crate) fn of_files(files: Vec<(String, Vec<u8>)>, choice: &Choice) -> Result<Source> {
     let collection = files.iter().find_map(|(name, bytes)| Some((name, bytes, Collection::of(name, bytes)?)));
-    let Some((name, bytes, collection)) = collection else { return layout::of_files(files, choice, Ok)?.aim(choice) };
+    let Some((name, bytes, collection)) = collection else {
+        return layout::of_files(files, (choice, Vec::new()), Ok)?.aim(choice);
+    };
     if files.len() > 1 {
         return Err(Error::Input(format!("{name} has configurations of its own, so it can't come with other files")));
     }

@@ -10,6 +10,7 @@ use std::error::Error as StdError;
 use std::io::Read as _;
 use std::time::{Duration, SystemTime};
 
+use reqwest::blocking::Response;
 use reqwest::header::{CONTENT_TYPE, RETRY_AFTER};
 use serde_json::Value;
 
@@ -21,6 +22,8 @@ pub(crate) use refusal::Obstacle;
 
 /// A receiver has this long for its whole answer.
 const TIMEOUT: Duration = Duration::from_secs(10);
+/// The statuses with which a proxy says that it has not passed a request on.
+const PROXY_REFUSALS: [u16; 6] = [403, 405, 407, 502, 503, 504];
 /// No more bytes than this are read of an answer.
 const MAX_ANSWER_BYTES: u64 = 64 << 10;
 /// At most this many characters of a refusal are shown.
@@ -61,13 +64,24 @@ pub(crate) fn send(settings: &NotifySettings, node: &str, entries: &[Entry], tel
         Failure { reason: shown(&cause.to_string(), settings), obstacle: Obstacle::Receiver }
     };
     let message = message::of(settings, node, (entries, telling), now_ms());
-    let client = client::to(&settings.url, |name| std::env::var(name).ok()).map_err(|error| failed(&*error))?;
-    let mut request =
-        client.post(&message.url).timeout(TIMEOUT).header(CONTENT_TYPE, "application/json; charset=utf-8");
-    for (name, value) in &message.headers {
-        request = request.header(*name, value);
+    let clients = client::to(&settings.url, |name| std::env::var(name).ok()).map_err(|error| failed(&*error))?;
+    let mut attempts = clients.iter().map(|client| {
+        let mut request =
+            client.post(&message.url).timeout(TIMEOUT).header(CONTENT_TYPE, "application/json; charset=utf-8");
+        for (name, value) in &message.headers {
+            request = request.header(*name, value);
+        }
+        request.body(message.body.clone()).send()
+    });
+    let Some(mut answer) = attempts.next() else { return Err(failed(&std::io::Error::other("there is no way to it"))) };
+    let has_arrived = |answer: &reqwest::Result<Response>| {
+        answer.as_ref().is_ok_and(|answer| !PROXY_REFUSALS.contains(&answer.status().as_u16()))
+    };
+    if !has_arrived(&answer) {
+        // The first way is the likelier one, so its failure is reported unless another gives some answer.
+        answer = attempts.find(|other| has_arrived(other) || answer.is_err() && other.is_ok()).unwrap_or(answer);
     }
-    let mut answer = request.body(message.body).send().map_err(|error| failed(&error.without_url()))?;
+    let mut answer = answer.map_err(|error| failed(&error.without_url()))?;
     let mut body = Vec::new();
     answer.by_ref().take(MAX_ANSWER_BYTES).read_to_end(&mut body).map_err(|error| failed(&error))?;
     let (status, body) = (answer.status().as_u16(), String::from_utf8_lossy(&body));

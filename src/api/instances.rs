@@ -24,6 +24,7 @@ pub use updates::Verb;
 use super::services::check_format;
 use crate::api::current::{self, Standing};
 use crate::api::{self, Admitted, App};
+use crate::cluster::Quorum;
 use crate::error::{Error, Refusal, Result};
 use crate::model::command::{Address, Command, MetadataChange, Outcome, Patch, Scope};
 use crate::model::lifetime::Lifetime;
@@ -163,6 +164,7 @@ fn ambiguous(keys: &[InstanceKey]) -> Error {
 /// Registers an instance that belongs to no connection.
 pub(crate) async fn register(app: &App, admitted: &Admitted, request: Request) -> Result<()> {
     let is_of_connection = request.dialect == Dialect::Connection;
+    let quorum = if request.is_of_library { Quorum::Half } else { Quorum::Most };
     let mut command = request.registration(&app.registry, app.commit.time().node())?;
     if is_of_connection && let Command::Register(_, instance) = &mut command {
         if app.members.require_level(format::LAYERS).is_ok() {
@@ -172,7 +174,7 @@ pub(crate) async fn register(app: &App, admitted: &Admitted, request: Request) -
             instance.id = None;
         }
     }
-    api::change(app, admitted, updates::for_all_members(app, command)).await.map(drop)
+    api::change_for(quorum, app, admitted, updates::for_all_members(app, command)).await.map(drop)
 }
 
 /// Changes an instance, see [`Request::update`].

@@ -3,6 +3,7 @@
 //! A client whose instance is missing registers it again. But nobody notices a lost removal or update.
 
 use super::App;
+use crate::cluster::Quorum;
 use crate::error::Result;
 use crate::model::command::Command;
 use crate::model::fact::Stamp;
@@ -28,9 +29,9 @@ pub(super) fn of(app: &App, command: &Command) -> Vec<InstanceKey> {
     }
 }
 
-/// Fails if the majority of a cluster may not learn what has become of `keys`. The request has arrived at `stamp`.
-pub(super) async fn spread(app: &App, mut keys: Vec<InstanceKey>, stamp: Option<Stamp>) -> Result<()> {
+/// Fails if a `quorum` of the cluster may not learn what has become of `keys`. The request has arrived at `stamp`.
+pub(super) async fn spread(app: &App, mut keys: Vec<InstanceKey>, stamp: Option<Stamp>, quorum: Quorum) -> Result<()> {
     let Some(cluster) = &app.cluster else { return Ok(()) };
     keys.retain(|key| key.ephemeral && app.registry.fact(key).is_some());
-    if keys.is_empty() { Ok(()) } else { Box::pin(cluster.spread(keys.into(), stamp)).await }
+    if keys.is_empty() { Ok(()) } else { Box::pin(cluster.spread(keys.into(), stamp, quorum)).await }
 }

@@ -31,6 +31,15 @@ const AGAIN: Duration = Duration::from_millis(100);
 /// The largest number of instances in one message.
 const MAX_INSTANCES: usize = 1_000;
 
+/// Which of the members that may be running must have a change.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Quorum {
+    Most,
+    /// Half of them are enough after a short wait. No majority goes on without these, so a sender who is refused would
+    /// find no better member. This keeps a cluster of two open while one member hangs.
+    Half,
+}
+
 /// Why a request no longer waits for a peer.
 #[derive(Clone, Copy)]
 enum Receipt {
@@ -47,9 +56,14 @@ type Parcel = (Arc<[InstanceKey]>, UnboundedSender<Receipt>);
 pub(super) struct Parcels(Mutex<HashMap<String, Vec<Parcel>>>);
 
 impl Cluster {
-    /// Sends what this node knows about `keys` to all peers, and waits until most of the members that may be running have
+    /// Sends what this node knows about `keys` to all peers, and waits until a `quorum` has
     /// it. The request has arrived at `stamp`.
-    pub(crate) async fn spread(self: &Arc<Self>, keys: Arc<[InstanceKey]>, stamp: Option<Stamp>) -> Result<()> {
+    pub(crate) async fn spread(
+        self: &Arc<Self>,
+        keys: Arc<[InstanceKey]>,
+        stamp: Option<Stamp>,
+        quorum: Quorum,
+    ) -> Result<()> {
         let age_us = stamp.map_or(0, |stamp| self.commit.time().now_us().saturating_sub(stamp.time_us));
         let deadline = Instant::now() + PATIENCE.saturating_sub(Duration::from_micros(age_us)).max(LEAST_PATIENCE);
         let ((sender, mut receipts), mut having, mut lacking) = (unbounded_channel(), 1, 0);
@@ -61,9 +75,15 @@ impl Cluster {
             }
         }
         drop(sender);
+        let short_deadline = Instant::now() + LEAST_PATIENCE;
         while having <= lacking {
             let why = "this node has made the change, but most members don't answer; tell another one too";
-            let receipt = timeout_at(deadline, receipts.recv()).await.ok().flatten();
+            let is_enough = quorum == Quorum::Half && having == lacking;
+            let receipt =
+                timeout_at(if is_enough { short_deadline } else { deadline }, receipts.recv()).await.ok().flatten();
+            if is_enough && receipt.is_none() {
+                break;
+            }
             having += usize::from(matches!(receipt.ok_or_else(|| Error::Unavailable(why.into()))?, Receipt::Stored));
             lacking -= 1;
         }

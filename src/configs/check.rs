@@ -8,7 +8,8 @@ use crate::model::configuration::Kind;
 use crate::tools::Verdict;
 use crate::wire::source::Source;
 
-pub(super) fn run(source: &Source, screen: &mut Screen) -> Result<Verdict> {
+pub(super) fn run(mut source: Source, screen: &mut Screen) -> Result<Verdict> {
+    source.texts.retain(|one| !one.is_only_created);
     if source.texts.is_empty() && !source.reach.ignores_all {
         return Err(Error::Input("no configuration of the source is chosen; check the patterns of --only".into()));
     }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 use std::fs;
-use std::io::{self, ErrorKind};
+use std::io::{self, ErrorKind, Write};
 use std::path::Path;
 
 use serde_json::json;
@@ -44,6 +44,10 @@ impl<'p> Folder<'p> {
 
     pub(super) fn namespace(&self) -> Option<&str> {
         self.manifest.namespace()
+    }
+
+    pub(super) fn has_empty_manifest(&self) -> bool {
+        self.manifest_bytes.is_some() && self.manifest.is_empty()
     }
 }
 
@@ -95,8 +99,10 @@ pub(super) fn run(
         }
     }
     // The manifest comes first, so that a folder never has texts without their namespace.
-    let texts = work.new.iter().chain(&work.changed).map(|(path, text)| (&**path, *text));
-    for (path, text) in [(MANIFEST_FILE, &*manifest.text)].into_iter().chain(texts) {
+    if manifest_bytes.as_deref() != Some(manifest.text.as_bytes()) {
+        replace(&real.join(MANIFEST_FILE), &manifest.text).map_err(|error| failed(MANIFEST_FILE, error))?;
+    }
+    for (path, text) in work.new.iter().chain(&work.changed) {
         let file = real.join(path);
         file.parent()
             .map_or(Ok(()), fs::create_dir_all)
@@ -111,6 +117,19 @@ pub(super) fn run(
         &json!({ "written": true, "new": new, "changed": changed, "removed": removed.len(), "unchanged": unchanged }),
     );
     Ok(Verdict::Good)
+}
+
+/// Gives a file all of its new text or none, also on a full disk. A link stays one.
+fn replace(file: &Path, text: &str) -> io::Result<()> {
+    let file = fs::canonicalize(file).unwrap_or_else(|_| file.to_owned());
+    let draft = file.with_added_extension(format!("{}.tmp", std::process::id()));
+    let mut writer = fs::File::create_new(&draft)?;
+    let written = writer.write_all(text.as_bytes()).and_then(|()| match fs::metadata(&file) {
+        Ok(old) => writer.set_permissions(old.permissions()),
+        Err(_) => Ok(()),
+    });
+    drop(writer);
+    written.and_then(|()| fs::rename(&draft, &file)).inspect_err(|_| _ = fs::remove_file(&draft))
 }
 
 /// Finds the texts that the folder lacks, or has in another version.

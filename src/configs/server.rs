@@ -12,7 +12,7 @@ use crate::tools::client::{Fault, encoded};
 use crate::tools::reader::{Reader, Reply};
 use crate::wire::change_set::{Audience, Listed, Plan, Request, WRONG_JSON};
 use crate::wire::json;
-use crate::wire::source::{Choice, Source};
+use crate::wire::source::{Choice, Source, patterns};
 
 /// The longest time for one request. The largest change set has to reach the disks of a cluster in it.
 const TIMEOUT: Duration = Duration::from_secs(300);
@@ -55,12 +55,14 @@ impl Server {
         Ok(Self { reader, target, user_flag })
     }
 
-    pub(super) fn plan(&self, request: &Request) -> Result<Plan> {
+    /// Asks for the plan. If the server is too old for all of the `request`, that is reduced to what it can do.
+    pub(super) fn plan(&self, request: &mut Request) -> Result<Plan> {
         let body = json_of(request);
         let is_large = body.len() > USUAL_BODY_BYTES;
         match self.reader.post_json("/v1/cs/plan", body) {
             // The server doesn't read the rest of a body that it refuses.
             Err(Fault::Closed) if is_large => Err(self.too_large()),
+            Ok(reply) if is_too_old(&reply) && request.reduce_for_earlier_release() => self.plan(request),
             reply => self.read(reply),
         }
     }
@@ -88,14 +90,17 @@ impl Server {
         self.read(self.post("/v1/cs/audience", &keys))
     }
 
-    /// Reads the configurations of a namespace that match `only`. The server may be a Nacos.
-    pub(super) fn source(&self, namespace: &str, only: &[String]) -> Result<Source> {
-        let choice =
-            Choice { namespace: Some(namespace.to_owned()), only: only.to_vec(), ..Choice::default() }.checked()?;
-        match self.post("/v1/cs/source?origins=true", &choice) {
+    /// Reads the configurations of a namespace that are `chosen`. The server may be a Nacos.
+    pub(super) fn source(&self, namespace: &str, chosen: &Choice) -> Result<Source> {
+        // The namespace in a pattern is that of the target, which this server may not be.
+        let only = chosen.only.iter().map(|pattern| patterns::split(pattern).1.to_owned()).collect();
+        let choice = Choice { namespace: Some(namespace.to_owned()), only, ..Choice::default() }.checked()?;
+        let mut source: Source = match self.post("/v1/cs/source?origins=true&past=true", &choice) {
             Ok(reply) if lacks_route(&reply) => migrate::read_namespace(&self.target, &choice),
             reply => self.read(reply),
-        }
+        }?;
+        source.texts.retain(|one| chosen.takes(&one.group, &one.data_id));
+        Ok(source)
     }
 
     fn post(&self, path: &str, body: &impl Serialize) -> Result<Reply, Fault> {
@@ -112,7 +117,7 @@ impl Server {
             _ if lacks_route(&reply) => Error::Refused(format!(
                 "{place} has no change sets; check the path in the URL, and that it is nacre 0.2 or later"
             )),
-            400 if reason(&reply).starts_with(WRONG_JSON) => Error::Refused(format!(
+            _ if is_too_old(&reply) => Error::Refused(format!(
                 "{place} is too old for this source: .gitignore, `ignore` and `check: false` need nacre 0.3 or later"
             )),
             400 => Error::Input(reason(&reply)),
@@ -142,4 +147,8 @@ fn json_of(body: &impl Serialize) -> String {
 
 fn lacks_route(reply: &Reply) -> bool {
     reply.is_missing() || reply.status() == 501
+}
+
+fn is_too_old(reply: &Reply) -> bool {
+    reply.status() == 400 && reason(reply).starts_with(WRONG_JSON)
 }

@@ -161,7 +161,7 @@ impl Database {
         let id = match self.first(find, names, |row| row.get(0))? {
             Some(id) => id,
             None => {
-                if matches!(kind, Kind::Incident | Kind::Miss) {
+                if Kind::SINCE_0_3.contains(kind) {
                     self.connection()?.pragma_update(None, "user_version", VERSION_WITH_MORE_KINDS)?;
                 }
                 self.run("INSERT INTO subjects VALUES (NULL, ?, ?, ?, ?, ?)", names)?;

@@ -121,6 +121,12 @@ pub(crate) struct Content {
 }
 
 impl Content {
+    /// Returns the type and all details that a publication can have, each with its name. A missing detail is empty.
+    pub(crate) fn values(&self) -> impl Iterator<Item = (&'static str, &str)> {
+        let details = detail::PUBLISHED.map(|name| (name, self.detail(name).unwrap_or_default()));
+        [("type", self.kind.name())].into_iter().chain(details)
+    }
+
     pub(crate) fn detail(&self, name: &str) -> Option<&str> {
         self.details.get(name)
     }

@@ -117,8 +117,12 @@ pub(super) fn start_journal(
 ) -> Result<Journal> {
     let (parts, restored) = ((registry.clone(), started.commit.room().clone(), feed), &started.restored);
     let dir = data_dir(config);
-    let JournalSettings { retention_days, max_bytes, .. } = config.added.journal;
-    Journal::start(journal::Options { dir, retention_ms: retention_days * 86_400_000, max_bytes }, parts, restored)
+    let JournalSettings { retention_days, max_bytes, max_version, .. } = config.added.journal;
+    Journal::start(
+        journal::Options { dir, retention_ms: retention_days * 86_400_000, max_bytes, max_version },
+        parts,
+        restored,
+    )
 }
 
 /// Returns the options of the store as they are configured.

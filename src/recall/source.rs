@@ -44,7 +44,7 @@ impl Source {
         let everything: Visible = Box::new(|_| true);
         let kinds: Vec<_> = filter.kinds.iter().map(|kind| kind.word()).collect();
         let params = [
-            ("kind", Some(kinds.join(","))),
+            ("kind", (!kinds.is_empty()).then(|| kinds.join(","))),
             ("namespaceId", filter.namespace.clone()),
             ("groupName", filter.group.clone()),
             ("serviceName", filter.exact_name.clone()),

@@ -18,8 +18,12 @@ pub(super) fn read(root: &Path, choice: &Choice) -> Result<Source> {
     let root = fs::canonicalize(root).map_err(|error| Error::Input(error.to_string()))?;
     check_submodules(&root)?;
     let files = with_subfolders(list(&root)?).into_iter().map(|(name, path)| (name.clone(), (name, path))).collect();
-    let mut source = layout::of_files(files, choice, |(name, path)| read_file(&root, &name, &path))?;
-    add_outer_git_files(&root, &mut source);
+    let (outer, gap) = match outer_git_files(&root) {
+        Ok(outer) => (outer, None),
+        Err(error) => (Vec::new(), Some(error.message().to_owned())),
+    };
+    let mut source = layout::of_files(files, (choice, outer), |(name, path)| read_file(&root, &name, &path))?;
+    source.reach.gap = source.reach.gap.or(gap);
     Ok(source)
 }
 
@@ -48,19 +52,33 @@ fn name_in(folder: &str, name: &str, path: &Path) -> String {
     format!("{}/{name}{}", folder.trim_end_matches('/'), if path.is_dir() { "/" } else { "" })
 }
 
-/// Adds the files `.gitignore` above `root`, up to the top of its repository. A pipeline may get the files without `.git`.
-fn add_outer_git_files(root: &Path, source: &mut Source) {
-    let mut above = String::new();
-    for inner in root.ancestors().take_while(|folder| !folder.join(".git").exists()) {
+/// Reads the files `.gitignore` above `root` up to the top of its repository, and then that repository's own list. A
+/// pipeline may get the files without `.git`.
+fn outer_git_files(root: &Path) -> Result<Vec<GitFile>> {
+    let (mut above, mut paths) = (String::new(), Vec::new());
+    for inner in root.ancestors() {
+        if inner.join(".git").exists() {
+            paths.push((above, git_folder(inner).join("info/exclude")));
+            break;
+        }
         let Some((outer, name)) = inner.parent().zip(inner.file_name()) else { break };
         above = format!("{}/{above}", name.to_string_lossy());
-        let path = outer.join(GitFile::NAME);
-        match path.is_file().then(|| fs::read(&path)) {
-            Some(Ok(bytes)) => source.reach.git.push(GitFile { above: above.clone(), ..GitFile::of(&bytes) }),
-            Some(Err(error)) => source.reach.gap = Some(format!("{} can't be read: {error}", path.display())),
-            None => {}
-        }
+        paths.push((above.clone(), outer.join(GitFile::NAME)));
     }
+    let mut files = Vec::new();
+    for (above, path) in paths.into_iter().filter(|(_, path)| path.is_file()) {
+        let bytes = fs::read(&path).map_err(|error| unreadable(&path.display().to_string(), &error))?;
+        files.extend(Some(GitFile { above, ..GitFile::of(&bytes) }).filter(|file| !file.patterns.is_empty()));
+    }
+    Ok(files)
+}
+
+/// Returns the folder in which git keeps the repository at `top`. In a submodule or a worktree, `.git` is a file that
+/// names a folder, and that of a worktree names the shared one.
+fn git_folder(top: &Path) -> PathBuf {
+    let link = fs::read_to_string(top.join(".git")).unwrap_or_default();
+    let own = top.join(link.strip_prefix("gitdir:").map_or(".git", str::trim));
+    own.join(fs::read_to_string(own.join("commondir")).unwrap_or_default().trim())
 }
 
 /// Whether `path` is a group or a text of a folder whose manifest names a namespace or keys to ignore.

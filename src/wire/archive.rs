@@ -9,6 +9,7 @@
 mod files;
 pub(crate) mod layout;
 mod manifest;
+mod protection;
 pub(crate) mod pulled;
 
 use std::collections::HashMap;
@@ -21,7 +22,7 @@ use crate::error::{Error, Refusal, Result};
 use crate::model::configuration::{Content, Key, Kind, detail};
 use files::File;
 pub(crate) use files::MAX_UNPACKED_BYTES;
-use manifest::Item;
+use manifest::{Item, Strictness};
 
 const OLD_MANIFEST: &str = ".meta.yml";
 const MANIFEST: &str = ".metadata.yml";
@@ -56,7 +57,7 @@ pub(crate) fn read(bytes: &[u8], max_files: usize) -> Result<Archive> {
     let items = take(MANIFEST).transpose().map_err(refused)?;
     let apps = take(OLD_MANIFEST).transpose().map_err(refused)?;
     match items {
-        Some(items) => with_manifest(files, manifest::read(&items, false).map_err(refused)?.items),
+        Some(items) => with_manifest(files, manifest::read(&items, Strictness::Import).map_err(refused)?.items),
         None => by_names(files, &manifest::read_old(&apps.unwrap_or_default()).map_err(refused)?),
     }
 }

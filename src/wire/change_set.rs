@@ -171,6 +171,12 @@ impl Request {
     pub(crate) fn new(source: Origin, choice: Choice, options: Options) -> Self {
         Self { source, choice, options, unknown: serde_json::Map::new() }
     }
+
+    /// See [`Source::reduce_for_earlier_release`].
+    pub(crate) fn reduce_for_earlier_release(&mut self) -> bool {
+        let Origin::Texts(source) = &mut self.source else { return false };
+        source.reduce_for_earlier_release()
+    }
 }
 
 impl Plan {

@@ -1,8 +1,9 @@
 //! Defines a *source*: the texts that somebody wants a server to have, whichever file or server they come from.
 //!
-//! Release 0.2 refuses fields that it doesn't know, so those are only written when they say something.
+//! Every release refuses fields that it doesn't know, so those are only written when they say something.
 
 pub(crate) mod ignored;
+pub(crate) mod patterns;
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -14,7 +15,7 @@ use super::dump::{Dump, Dumped};
 use super::syntax;
 use crate::error::{Error, Result};
 use crate::model::command::LabelText;
-use crate::model::configuration::{Content, Dialect, Key, Kind, detail};
+use crate::model::configuration::{Content, Dialect, Key, Kind, Text, detail};
 use crate::model::pattern::matches;
 use crate::model::{DEFAULT_NAMESPACE, Metadata};
 use ignored::GitFile;
@@ -25,9 +26,6 @@ pub(crate) const MAX_TEXTS: usize = 25_000;
 pub(crate) const MAX_BYTES: usize = 40 << 20;
 /// The gap of a source after damage.
 pub(crate) const DOUBT: &str = "the source is from a store that was damaged, so it may lack configurations";
-/// The largest number of patterns in a choice, and their length in bytes.
-const MAX_PATTERNS: usize = 1_000;
-const MAX_PATTERN_BYTES: usize = 1_024;
 
 /// The texts of a source.
 #[derive(Default, Clone, Serialize, Deserialize)]
@@ -42,6 +40,13 @@ pub(crate) struct Source {
     /// The texts of a server that belong to applications, as `GROUP/DATAID`.
     #[serde(rename = "ofApplications", skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) of_applications: BTreeSet<String>,
+    /// The [`fingerprint`] of each earlier type and detail that the history of a server still has.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) past: BTreeSet<u64>,
+    /// Whether the namespace of the texts is created on a server that doesn't know it. Only a pulled folder says so,
+    /// because the name in any other may be mistyped.
+    #[serde(rename = "bringsNamespace", skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) brings_namespace: bool,
     /// The namespace that a folder names as its own.
     #[serde(skip)]
     pub(crate) home: Option<String>,
@@ -100,6 +105,9 @@ pub(crate) struct Wanted {
     /// Whether the text may break the rules of its language.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_unchecked: bool,
+    /// Whether the key is an application's, so that it is only written if the server lacks it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_only_created: bool,
 }
 
 /// Which texts of a source are meant, and where they go.
@@ -111,26 +119,16 @@ pub(crate) struct Choice {
     pub(crate) from_namespace: Option<String>,
     /// The group of loose files.
     pub(crate) group: Option<String>,
-    /// Patterns for `DATAID` or `GROUP/DATAID`. An empty list takes all.
+    /// Patterns for `DATAID`, `GROUP/DATAID` or `NAMESPACE/GROUP/DATAID`. An empty list takes all.
     pub(crate) only: Vec<String>,
     /// The rules for reading a dump.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) dialect: Option<Dialect>,
 }
 
-/// Whether a pattern for `DATAID` or `GROUP/DATAID` matches.
-fn fits(pattern: &str, group: &str, data_id: &str) -> bool {
-    match pattern.split_once('/') {
-        Some((of_group, of_id)) => matches(of_group, group) && matches(of_id, data_id),
-        None => matches(pattern, data_id),
-    }
-}
-
-fn check_patterns(patterns: &[impl AsRef<str>]) -> Result<()> {
-    if patterns.len() > MAX_PATTERNS || patterns.iter().any(|pattern| pattern.as_ref().len() > MAX_PATTERN_BYTES) {
-        return Err(Error::Input(format!("there may be {MAX_PATTERNS} patterns of {MAX_PATTERN_BYTES} bytes each")));
-    }
-    Ok(())
+/// Returns a number that stands for one value of the configuration `GROUP/DATAID`: its type, or a detail.
+pub(crate) fn fingerprint(path: &str, (name, value): (&str, &str)) -> u64 {
+    Text::of([path, name, value].join("\n").as_bytes()).id.start()
 }
 
 /// Returns a text without what Windows and git may have added to it: a byte order mark, and a CR before each LF.
@@ -146,17 +144,32 @@ impl Choice {
             let illegal = |_| Error::Input(format!("{namespace} can't be the id of a namespace"));
             *namespace = Key::namespace_of(namespace).map_err(illegal)?.to_owned();
         }
-        check_patterns(&self.only).map(|()| self)
+        patterns::check(&self.only).map(|()| self)
     }
 
+    /// Whether a key of the target is chosen. As long as the target is not known, it may be any namespace.
     pub(crate) fn takes(&self, group: &str, data_id: &str) -> bool {
-        self.only.is_empty() || self.only.iter().any(|pattern| fits(pattern, group, data_id))
+        self.takes_in(self.namespace.as_deref(), group, data_id)
+    }
+
+    pub(crate) fn takes_key(&self, key: &Key) -> bool {
+        self.takes_in(Some(key.namespace()), key.group(), key.data_id())
+    }
+
+    fn takes_in(&self, namespace: Option<&str>, group: &str, data_id: &str) -> bool {
+        self.only.is_empty() || self.patterns_for(namespace).any(|pattern| patterns::fits(pattern, group, data_id))
+    }
+
+    /// Returns the patterns that apply to a namespace, as `DATAID` or `GROUP/DATAID`.
+    fn patterns_for(&self, namespace: Option<&str>) -> impl Iterator<Item = &str> {
+        let all = self.only.iter().map(|pattern| patterns::split(pattern));
+        all.filter(move |(own, _)| namespace.is_none_or(|id| matches(own, id))).map(|(_, rest)| rest)
     }
 
     /// Whether a pattern that takes this key spells out its group.
-    pub(crate) fn names_group(&self, group: &str, data_id: &str) -> bool {
-        let mut parts = self.only.iter().filter_map(|pattern| pattern.split_once('/'));
-        parts.any(|(of_group, of_id)| of_group == group && matches(of_id, data_id))
+    pub(crate) fn names_group(&self, key: &Key) -> bool {
+        let mut parts = self.patterns_for(Some(key.namespace())).filter_map(|pattern| pattern.split_once('/'));
+        parts.any(|(of_group, of_id)| of_group == key.group() && matches(of_id, key.data_id()))
     }
 
     /// Returns the only namespace of a source that is meant, or `None` for all. `present` are those that it has.
@@ -275,6 +288,16 @@ impl Source {
         source
     }
 
+    /// Leaves out what a server before release 0.4 can't do. Returns false if there is nothing of that.
+    pub(crate) fn reduce_for_earlier_release(&mut self) -> bool {
+        let count = self.texts.len();
+        self.texts.retain(|one| !one.is_only_created);
+        if self.texts.len() < count {
+            self.remarks.push("the server is older than 0.4, so missing keys of applications are not created".into());
+        }
+        std::mem::take(&mut self.brings_namespace) || self.texts.len() < count
+    }
+
     /// Notes why the source may lack texts.
     pub(crate) fn note_gap(&mut self, gap: &str) {
         self.reach.gap = Some(gap.to_owned());
@@ -298,6 +321,7 @@ impl Source {
     pub(crate) fn aim(mut self, choice: &Choice) -> Result<Self> {
         if let Some((home, target)) = self.home.as_ref().zip(choice.namespace.as_ref()).filter(|(a, b)| a != b) {
             self.remarks.push(format!("the source is that of the namespace {home}, and goes to {target}"));
+            self.brings_namespace = false;
         }
         let choice = &Choice { namespace: choice.namespace.clone().or(self.home.clone()), ..choice.clone() };
         let present: BTreeSet<&str> = self.texts.iter().filter_map(|one| one.namespace.as_deref()).collect();
@@ -311,7 +335,10 @@ impl Source {
             let others: Vec<&str> = present.into_iter().filter(|other| *other != meant).collect();
             self.remarks.push(format!("these namespaces of the source are left out: {}", others.join(", ")));
         }
-        self.texts.retain(|one| (meant.is_none() || one.namespace == meant) && choice.takes(&one.group, &one.data_id));
+        self.texts.retain(|one| {
+            let target = choice.namespace.as_deref().or(one.namespace.as_deref()).unwrap_or(DEFAULT_NAMESPACE);
+            (meant.is_none() || one.namespace == meant) && choice.takes_in(Some(target), &one.group, &one.data_id)
+        });
         let mut own = BTreeSet::new();
         for one in &mut self.texts {
             match (one.namespace.as_ref(), &choice.namespace) {
@@ -383,9 +410,9 @@ mod tests {
 
     #[test]
     fn a_pattern_is_about_the_data_id_unless_it_names_a_group() {
-        let takes =
-            |pattern: &str| Choice { only: vec![pattern.into()], ..Choice::default() }.takes("SHOP", "cart.yaml");
-        assert!(["cart.yaml", "*.yaml", "SHOP/*", "*/c*"].into_iter().all(takes));
-        assert!(!["cart", "SHOP", "SHOP*", "OTHER/*", "cart_yaml"].into_iter().any(takes));
+        let key = Key::new("prod", "SHOP", "cart.yaml").unwrap();
+        let takes = |pattern: &str| Choice { only: vec![pattern.into()], ..Choice::default() }.takes_key(&key);
+        assert!(["cart.yaml", "*.yaml", "SHOP/*", "*/c*", "prod/SHOP/cart.yaml", "*/*/*"].into_iter().all(takes));
+        assert!(!["cart", "SHOP", "SHOP*", "OTHER/*", "cart_yaml", "test/SHOP/*", "prod/*"].into_iter().any(takes));
     }
 }

@@ -3,6 +3,7 @@
 mod cluster;
 mod owners;
 mod preload;
+mod readers;
 mod sources;
 
 use std::fs;

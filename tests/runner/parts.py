@@ -30,7 +30,9 @@ def items(part: str) -> list[str]:
     if part == "guides":
         guides = sorted(Path("src/guide").glob("*.md"))
         return ["README.md", *(str(guide) for guide in guides if has_commands(guide.read_text()))]
-    return {"upgrade": ["cluster", "single"], "proxies": ["nginx", "haproxy"], "kits": ["jar", "wheel", "source"]}[part]
+    if part == "upgrade":
+        return ["cluster", "single", "scripts"]
+    return {"proxies": ["nginx", "haproxy"], "kits": ["jar", "wheel", "source"]}[part]
 
 
 def has_commands(guide: str) -> bool:

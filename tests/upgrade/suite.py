@@ -5,6 +5,8 @@ The releases are the oldest, the latest, and the last one with a lower format le
     single    A node is killed under a Java client 1.4.8, and the current program is started in its place.
     cluster   Three members are replaced under Java clients and a writer of persistent data. They are replaced
               one by one, except those of format level 1, which are replaced together.
+    scripts   The scripts of users run with each release that has their commands, and with the current program.
+              Their results and exit codes must be the same. This needs no Java.
     large     A folder with many instances is opened, and time and memory are printed. It only runs if it is named.
 
 The earlier programs are built from the git history and kept in ~/.cache/nacre-tests/. Without that history, the tests
@@ -26,6 +28,7 @@ from pathlib import Path
 import cluster
 import java
 import large
+import scripts
 from nodes import that
 from programs import ROOT, TARGET, NoHistory, releases
 
@@ -72,11 +75,18 @@ def usual_releases():
     return [oldest, lower[-1], latest]
 
 
+def releases_for(test, chosen):
+    """Returns the releases that a test runs with. `chosen` has the one that the user has named, if any."""
+    if test == "scripts":
+        return [release for release in chosen or releases() if scripts.scripts_of(release)]
+    return chosen or usual_releases()
+
+
 def prepare(chosen):
     for version in (java.HTTP_VERSION, java.GRPC_VERSION):
         java.class_path(version)
     subprocess.run(["bash", ROOT / "tests/interop/run", "--prepare", f"java-{java.HTTP_VERSION}"], check=True)
-    for release in chosen:
+    for release in releases_for("cluster", chosen) + releases_for("scripts", chosen):
         release.program()
 
 
@@ -89,13 +99,14 @@ def main():
     parser.add_argument("--release", choices=known, help="test this release instead")
     parser.add_argument("--instances", type=int, default=1_000_000, help="for `large` (default: %(default)s)")
     parser.add_argument("--prepare", action="store_true", help="only build the earlier programs and the clients")
-    parser.add_argument("tests", nargs="*", default=["single", "cluster"], metavar="TEST")
+    parser.add_argument("tests", nargs="*", default=["single", "cluster", "scripts"], metavar="TEST")
     flags = parser.parse_args()
-    chosen = [known[flags.release]] if flags.release else usual_releases()
+    chosen = [known[flags.release]] if flags.release else []
     if flags.prepare:
         prepare(chosen)
         return 0
-    tests = {"single": upgrade_single, "cluster": cluster.upgrade, "large": partial(large.upgrade, flags.instances)}
+    tests = {"single": upgrade_single, "cluster": cluster.upgrade, "scripts": scripts.compare}
+    tests["large"] = partial(large.upgrade, flags.instances)
     if not set(flags.tests) <= set(tests):
         parser.error(f"the tests are {', '.join(tests)}")
     if not flags.server_bin.is_file():
@@ -105,10 +116,11 @@ def main():
     run = partial(report, tests, flags.server_bin.resolve())
     # These tests wait most of the time, so they run side by side. The measurement needs the machine for itself.
     with ThreadPoolExecutor() as pool:
-        started = [pool.submit(run, release, name) for release in chosen for name in set(flags.tests) - {"large"}]
+        names = set(flags.tests) - {"large"}
+        started = [pool.submit(run, release, name) for name in names for release in releases_for(name, chosen)]
     counts = Counter(test.result() for test in started)
     if "large" in flags.tests:
-        counts.update(run(release, "large") for release in chosen)
+        counts.update(run(release, "large") for release in releases_for("large", chosen))
     skipped = f", {counts['SKIP']} skipped" if counts["SKIP"] else ""
     print(f"{counts['PASS']} passed, {counts['FAIL']} failed{skipped}")
     return 1 if counts["FAIL"] else 0

@@ -27,6 +27,8 @@ use crate::wire::source::{self, Choice, Source, Wanted};
 
 /// An error names at most this many keys.
 const MAX_NAMED: usize = 10;
+/// A source has at most this many earlier values. A pull asks before it replaces any other.
+const MAX_PAST_VALUES: usize = 100_000;
 
 /// Returns the plan for a request, which is JSON.
 pub(crate) async fn plan(app: &Arc<App>, by: &Publisher, request: Bytes) -> Result<Plan> {
@@ -160,14 +162,20 @@ pub(crate) fn keys(app: &App, admitted: &Admitted, set: &ChangeSet) -> Vec<(Key,
 }
 
 /// Returns the chosen configurations of a namespace that the caller may read. This is slow work.
-pub(crate) fn source(app: &App, admitted: &Admitted, choice: Choice) -> Result<Source> {
+pub(crate) fn source(app: &App, admitted: &Admitted, choice: Choice, with_past: bool) -> Result<Source> {
     admitted.require_current()?;
     let choice = choice.checked()?;
     let namespace = goals::readable(app, admitted, choice.namespace.as_deref().unwrap_or_default())?;
     let mut found = app.registry.configurations().list(Some(&namespace));
-    found.retain(|(key, _)| choice.takes(key.group(), key.data_id()) && may(app, admitted, Action::Read, key));
+    found.retain(|(key, _)| choice.takes_key(key) && may(app, admitted, Action::Read, key));
     source::check_size(found.len(), found.iter().map(|(_, one)| one.content.text.size()).sum())?;
     let mut source = Source::default();
+    if with_past {
+        let mut removed = app.registry.configurations().removed(&namespace);
+        removed.retain(|key| choice.takes_key(key) && may(app, admitted, Action::Read, key));
+        let keys = found.iter().map(|(key, _)| key).chain(&removed);
+        source.past = keys.flat_map(|key| past_values(app, key)).take(MAX_PAST_VALUES).collect();
+    }
     for (key, one) in found {
         let text =
             texts::string(app, &one.content.text).map_err(|error| Error::Unavailable(format!("{key}: {error}")))?;
@@ -185,6 +193,16 @@ pub(crate) fn source(app: &App, admitted: &Admitted, choice: Choice) -> Result<S
         .labels
         .extend(label.map(|label| (namespace, LabelText { name: label.name, description: label.description })));
     Ok(source)
+}
+
+/// Returns the fingerprints of the types and details that a key has had, and no longer has.
+fn past_values(app: &App, key: &Key) -> Vec<u64> {
+    let table = app.registry.configurations();
+    let (history, current) = (table.history(key), table.current(key));
+    let mut values: HashSet<_> = history.iter().flat_map(|(_, revision)| revision.content.values()).collect();
+    current.iter().flat_map(|current| current.content.values()).for_each(|value| _ = values.remove(&value));
+    let path = [key.group(), key.data_id()].join("/");
+    values.into_iter().map(|value| source::fingerprint(&path, value)).collect()
 }
 
 /// Asks all members who listens to `keys`.

@@ -51,15 +51,15 @@ pub(super) struct Goals {
 pub(super) fn of(app: &App, admitted: &Admitted, origin: Origin, choice: &Choice, options: &Options) -> Result<Goals> {
     let target = choice.namespace.as_deref().unwrap_or(DEFAULT_NAMESPACE);
     let mut goals = match origin {
-        Origin::Texts(source) => of_source(*source, target)?,
-        Origin::Files(files) => of_source(sources::of_files(decoded(files)?, choice)?, target)?,
+        Origin::Texts(source) => of_source(app, admitted, *source, target)?,
+        Origin::Files(files) => of_source(app, admitted, sources::of_files(decoded(files)?, choice)?, target)?,
         Origin::Namespace(from) => {
             let mut goals = Goals::default();
             for (key, found) in app.registry.configurations().list(Some(&readable(app, admitted, &from)?)) {
+                let copy = Key::new(target, key.group(), key.data_id())?;
                 if !may(app, admitted, Action::Read, &key) {
                     goals.reach.spared.insert([key.group(), key.data_id()].join("/"));
-                } else if choice.takes(key.group(), key.data_id()) {
-                    let copy = Key::new(target, key.group(), key.data_id())?;
+                } else if choice.takes_key(&copy) {
                     goals.all.push(Goal::Stored(copy, Some(found.content.marked(false))));
                 }
             }
@@ -125,10 +125,20 @@ fn decoded(files: Vec<Upload>) -> Result<Vec<(String, Vec<u8>)>> {
     files.into_iter().map(decode).collect()
 }
 
-fn of_source(Source { mut texts, labels, remarks, reach, .. }: Source, target: &str) -> Result<Goals> {
+fn of_source(app: &App, admitted: &Admitted, source: Source, target: &str) -> Result<Goals> {
+    let Source { mut texts, mut labels, remarks, reach, brings_namespace, .. } = source;
     source::check_size(texts.len(), texts.iter().map(|one| one.text.len()).sum())?;
     texts.iter_mut().for_each(|one| _ = one.namespace.get_or_insert_with(|| target.to_owned()));
-    Ok(Goals { all: texts.into_iter().map(Goal::Text).collect(), labels, remarks, reach, ..Goals::default() })
+    let brought = texts.first().and_then(|one| one.namespace.clone()).filter(|_| brings_namespace);
+    if let Some(id) = brought.filter(|id| !is_namespace(app, id)) {
+        labels.entry(id.clone()).or_insert(LabelText { name: id, description: None });
+    }
+    // An application's key is no part of the plan while it exists, so that its publications outdate no plan.
+    let is_missing =
+        |key: Key| may(app, admitted, Action::Read, &key) && app.registry.configurations().current(&key).is_none();
+    let mut all: Vec<Goal> = texts.into_iter().map(Goal::Text).collect();
+    all.retain(|goal| !matches!(goal, Goal::Text(one) if one.is_only_created) || goal.key().is_none_or(is_missing));
+    Ok(Goals { all, labels, remarks, reach, ..Goals::default() })
 }
 
 /// Returns the state before a change set.
@@ -152,7 +162,7 @@ fn before(app: &App, admitted: &Admitted, number: u64, choice: &Choice, force: b
             "change set {number} has keys that you may not read; choose others with --only"
         )));
     }
-    entries.retain(|(key, _)| choice.takes(key.group(), key.data_id()) && may(app, admitted, Action::Read, key));
+    entries.retain(|(key, _)| choice.takes_key(key) && may(app, admitted, Action::Read, key));
     let mut goals = Goals { undoes: Some(number), ..Goals::default() };
     for (key, entry) in entries {
         let earlier = (entry.operation != Operation::Create).then(|| entry.content.clone());

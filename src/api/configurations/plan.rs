@@ -156,7 +156,8 @@ impl Planner<'_> {
         // The version is read first. If the key changes in between, the guard is outdated, which is the safe side.
         let (version, current) = (table.version(&key), table.current(&key));
         let before = current.as_ref().map(|current| &current.content);
-        let is_kept = self.options.keep_existing && before.is_some();
+        let is_only_created = matches!(&goal, Goal::Text(wanted) if wanted.is_only_created);
+        let is_kept = (self.options.keep_existing || is_only_created) && before.is_some();
         let (after, wanted) = match goal {
             Goal::Barred(_, why) => return Err(Error::Input(why)),
             _ if is_kept => (before.cloned(), None),
@@ -223,9 +224,7 @@ impl Planner<'_> {
             entry.warnings.push(format!("there is a {}, and {fate}", title_of(&variant.content)));
         }
         if let Some((before, after)) = before.zip(after) {
-            let details =
-                detail::PUBLISHED.map(|name| (name, [before, after].map(|one| one.detail(name).unwrap_or_default())));
-            let all = [("type", [before.kind.name(), after.kind.name()])].into_iter().chain(details);
+            let all = before.values().zip(after.values()).map(|((name, before), (_, after))| (name, [before, after]));
             for (name, values) in all.filter(|(_, [before, after])| before != after) {
                 let [before, after] = values.map(|value| self.options.diffs.then(|| value.to_owned()));
                 entry.fields.push(Field { name: name.to_owned(), before, after });

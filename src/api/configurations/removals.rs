@@ -33,20 +33,20 @@ pub(super) fn find(
     let (mut removed, mut spared) = (Vec::new(), Vec::new());
     for (key, found) in namespaces.into_iter().flat_map(|id| app.registry.configurations().list(Some(id))) {
         let (group, data_id) = (key.group(), key.data_id());
-        let is_chosen = choice.takes(group, data_id) && (choice.group.is_none() || groups.contains(group));
+        let is_chosen = choice.takes_key(&key) && (choice.group.is_none() || groups.contains(group));
         if !is_chosen || named.contains(&key) || !may(app, admitted, Action::Read, &key) {
             continue;
         }
         let path = format!("{group}/{data_id}");
-        let reason = if ignored.has(group, data_id) {
+        let reason = if ignored.has(group, data_id) || ignored.has_name(group) && !groups.contains(group) {
             "it is under `ignore` in .metadata.yml".to_owned()
         } else if git.ignores(&path) || choice.group.as_deref() == Some(group) && git.ignores(data_id) {
-            ".gitignore names its file".to_owned()
+            ".git/info/exclude or .gitignore names its file".to_owned()
         } else if reach.has_left_out(group, data_id) {
             "the source has it, but it was left out".to_owned()
         } else if layout::path_of(path.as_bytes()).is_none() {
             "files of this name are passed over".to_owned()
-        } else if origin::is_of_application(&key, &found.content) && !choice.names_group(group, data_id) {
+        } else if origin::is_of_application(&key, &found.content) && !choice.names_group(&key) {
             format!("it belongs to an application; --only '{path}' removes it")
         } else {
             removed.push(key);

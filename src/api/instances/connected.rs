@@ -21,6 +21,7 @@ use super::keeper::{self, Contacts, Intent, Keeper, Pending, Port, Probe, Task};
 use super::meant::{Choice, in_other_clusters, meant};
 use super::{Request, check_key};
 use crate::api::{self, Admitted, App, age, unrepeated};
+use crate::cluster::Quorum;
 use crate::error::Result;
 use crate::model::address::is_within;
 use crate::model::command::Command;
@@ -148,7 +149,7 @@ impl Connected {
             connected.settle(&admitted, &pending, outcome.is_ok());
             drop(memory);
             outcome?;
-            unrepeated::spread(&connected.app, replaced, None).await.map(|()| Done::Yes)
+            unrepeated::spread(&connected.app, replaced, None, Quorum::Most).await.map(|()| Done::Yes)
         });
         settled.await.unwrap_or(Ok(Done::TooLate))
     }
@@ -192,7 +193,7 @@ impl Connected {
                 connected.keeper.lock().removal(keys.clone()).map(|all| api::enqueue(app, &admitted, all, stamp));
             if let Some(outcome) = removal {
                 outcome?.await?;
-                unrepeated::spread(app, keys, Some(stamp)).await?;
+                unrepeated::spread(app, keys, Some(stamp), Quorum::Most).await?;
             }
             Ok(Done::Yes)
         });

@@ -54,6 +54,9 @@ pub(crate) enum ConfigsCommand {
         /// Also show the configurations that the source lacks as removed
         #[arg(long)]
         prune: bool,
+        /// With --prune, don't spare the configurations whose files git ignores
+        #[arg(long, requires = "prune")]
+        no_gitignore: bool,
     },
     /// Show the plan, ask, and make all its changes at once
     Apply {
@@ -63,6 +66,9 @@ pub(crate) enum ConfigsCommand {
         /// names, and those of applications unless --only names their group
         #[arg(long)]
         prune: bool,
+        /// With --prune, don't spare the configurations whose files git ignores
+        #[arg(long, requires = "prune")]
+        no_gitignore: bool,
         /// Apply files although their syntax is wrong
         #[arg(long)]
         no_check: bool,
@@ -73,7 +79,8 @@ pub(crate) enum ConfigsCommand {
     Pull {
         /// The folder to write
         folder: PathBuf,
-        /// Only the configurations that match: DATAID or GROUP/DATAID, where * is any text. May be repeated
+        /// Only the configurations that match: DATAID, GROUP/DATAID or NAMESPACE/GROUP/DATAID, where * is any text.
+        /// May be repeated
         #[arg(long, value_name = "PATTERN")]
         only: Vec<String>,
         /// Also remove the files of configurations that the server lacks
@@ -84,7 +91,8 @@ pub(crate) enum ConfigsCommand {
     Undo {
         /// Number of the change set
         number: u64,
-        /// Only the configurations that match: DATAID or GROUP/DATAID, where * is any text. May be repeated
+        /// Only the configurations that match: DATAID, GROUP/DATAID or NAMESPACE/GROUP/DATAID, where * is any text.
+        /// May be repeated
         #[arg(long, value_name = "PATTERN")]
         only: Vec<String>,
         /// Also undo configurations that were changed again later
@@ -103,7 +111,8 @@ pub(crate) enum ConfigsCommand {
 pub(crate) struct SourceFlags {
     /// A folder with files GROUP/DATAID, a ZIP file, an SQL dump, a backup, namespace:ID, or the URL of another server
     pub(crate) source: PathBuf,
-    /// Only the configurations that match: DATAID or GROUP/DATAID, where * is any text. May be repeated
+    /// Only the configurations that match: DATAID, GROUP/DATAID or NAMESPACE/GROUP/DATAID, where * is any text.
+    /// May be repeated
     #[arg(long, value_name = "PATTERN")]
     pub(crate) only: Vec<String>,
     /// Group of the files that lie in no group's folder
@@ -148,7 +157,7 @@ pub struct PreloadFlags {
     /// Namespace for --preload, which is created [default: those of the source, or else public]
     #[arg(long, value_name = "ID", env = "NACRE_PRELOAD_NAMESPACE", requires = "preload")]
     pub(crate) preload_namespace: Option<String>,
-    /// Group of the loose files of --preload [default: DEFAULT_GROUP]
+    /// Group of the loose files of --preload [default: DEFAULT_GROUP, if the source has no groups]
     #[arg(long, value_name = "NAME", env = "NACRE_PRELOAD_GROUP", requires = "preload")]
     pub(crate) preload_group: Option<String>,
     /// How to read an SQL dump of --preload: `mysql` or `standard` [default: as the dump shows]

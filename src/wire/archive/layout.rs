@@ -6,11 +6,13 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use super::files::File;
-use super::manifest::{self, Item, Manifest};
+use super::manifest::{self, Item, Manifest, Strictness};
+use super::protection::Protection;
 use super::{MANIFEST, OLD_MANIFEST, files};
 use crate::error::{Error, Result};
+use crate::model::DEFAULT_NAMESPACE;
 use crate::model::configuration::detail;
-use crate::wire::source::ignored::{GitFile, Ignored};
+use crate::wire::source::ignored::{self, GitFile, Ignored};
 use crate::wire::source::{self, Choice, Source, Wanted, plain};
 
 /// The name of the file with types and details.
@@ -20,6 +22,9 @@ const MAX_REMARKS: usize = 50;
 /// The reasons for leaving out a file that may well hold configurations.
 const TOO_DEEP: &str = "a group has no subfolders";
 const OWN_SOURCE: &str = "it is a source of its own, which has to be named";
+pub(crate) const LOOSE: &str = "it lies in no group's folder";
+/// A failed command may have emptied the file.
+pub(crate) const EMPTY_MANIFEST: &str = ".metadata.yml is empty, so the namespace is only certain with --namespace";
 
 /// Returns a path as its author has meant it, or `None` for the files that Windows and macOS add.
 pub(crate) fn path_of(raw: &[u8]) -> Option<String> {
@@ -32,35 +37,39 @@ pub(crate) fn of_archive(bytes: &[u8], choice: &Choice) -> Result<Source> {
     // An export must keep its bytes, and its older form may have no manifest. So any archive may be one, unless `pull` has
     // written its manifest.
     let is_export = !files.iter().any(|file| file.path == MANIFEST && manifest::is_of_folder(&file.bytes));
-    arrange(files.into_iter().map(|file| (file.path.clone(), file)).collect(), choice, is_export, File::into_bytes)
+    let files = files.into_iter().map(|file| (file.path.clone(), file)).collect();
+    arrange(files, (choice, Vec::new()), is_export, File::into_bytes)
 }
 
-/// Reads the files of a folder by their paths. `read` is only called for those that matter.
+/// Reads the files of a folder by their paths. `read` is only called for those that matter. `outer` are the files of git
+/// outside of the folder, the nearest first.
 pub(crate) fn of_files<F>(
     files: Vec<(String, F)>,
-    choice: &Choice,
+    (choice, outer): (&Choice, Vec<GitFile>),
     read: impl Fn(F) -> Result<Vec<u8>>,
 ) -> Result<Source> {
-    arrange(files, choice, false, read)
+    arrange(files, (choice, outer), false, read)
 }
 
 fn arrange<F>(
     mut files: Vec<(String, F)>,
-    choice: &Choice,
+    (choice, outer): (&Choice, Vec<GitFile>),
     is_export: bool,
     read: impl Fn(F) -> Result<Vec<u8>>,
 ) -> Result<Source> {
     files.sort_by(|(a, _), (b, _)| a.cmp(b));
     let mut take = |name: &str| {
         let file = files.iter().position(|(path, _)| path == name).map(|at| files.remove(at).1);
-        file.map_or(Ok(String::new()), |file| text_of(name, read(file)?, false))
+        file.map(|file| text_of(name, read(file)?, false)).transpose()
     };
-    let (Manifest { namespace, ignore, items }, apps) =
-        (manifest::read(&take(MANIFEST)?, !is_export)?, take(OLD_MANIFEST)?);
-    let (mut items, apps, ignored) = (Items::new(items, &files), manifest::read_old(&apps)?, Ignored::new(&ignore)?);
-    let (mut source, mut bytes, mut left_out, mut has_any) = (Source::default(), 0, Vec::new(), false);
-    let (spellings, mut ignored_files): (HashSet<_>, _) =
-        (files.iter().map(|(path, _)| files::folded(path)).collect(), 0);
+    let (manifest_text, apps) = (take(MANIFEST)?, take(OLD_MANIFEST)?.unwrap_or_default());
+    let paths: Vec<&str> = files.iter().map(|(path, _)| &**path).collect();
+    let Frame { mut source, items, protection, is_pulled } =
+        Frame::of(manifest_text.as_deref(), &paths, choice, is_export)?;
+    let (ignored, of_applications) = (Ignored::new(&protection.unwritten)?, Ignored::new(&protection.of_applications)?);
+    let spellings: HashSet<_> = paths.into_iter().map(files::folded).collect();
+    let (mut items, apps) = (Items::new(items, &files), manifest::read_old(&apps)?);
+    let (mut bytes, mut ignored_files, mut left_out, mut found) = (0, 0, Vec::new(), Vec::new());
     let loose_group = choice.group.as_deref();
     for (path, file) in files {
         let item = match items.take(&path, loose_group).map_or_else(|| unlisted(&path, choice), Ok) {
@@ -72,8 +81,7 @@ fn arrange<F>(
                     add_git_file(&mut source, &path, read(file));
                 } else if let Some(why) = why.filter(|_| !ignored.has(group, name)) {
                     let remark = format!("{path} is left out, because {why}");
-                    let file_name = path.rsplit('/').next().unwrap_or_default();
-                    if [TOO_DEEP, OWN_SOURCE].contains(&why) && !file_name.is_empty() && !is_note(file_name) {
+                    if may_hold_configurations(&path, why, is_pulled) {
                         source.omission.get_or_insert_with(|| remark.clone());
                     }
                     left_out.push(remark);
@@ -81,12 +89,14 @@ fn arrange<F>(
                 continue;
             }
         };
-        has_any = true;
+        found.push(path.clone());
         let Item { group, data_id, kind, mut details, is_verbatim, is_unchecked } = item;
         if !choice.takes(&group, &data_id) {
             continue;
-        } else if ignored.has(&group, &data_id) {
-            ignored_files += 1;
+        }
+        let (is_ignored, is_only_created) = (ignored.has(&group, &data_id), of_applications.has(&group, &data_id));
+        ignored_files += usize::from(is_ignored || is_only_created);
+        if is_ignored {
             continue;
         }
         let text = text_of(&path, read(file)?, is_verbatim)?;
@@ -95,28 +105,89 @@ fn arrange<F>(
         source::check_size(source.texts.len() + 1, bytes)?;
         details.extend(apps.get(&*manifest::old_name(&group, &data_id)).map(|app| (detail::APP, (*app).to_owned())));
         let details = details.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
-        let file = Wanted { place: path, is_file: true, is_unchecked, ..Wanted::default() };
+        // Nobody has to mend the syntax of an application.
+        let is_unchecked = is_unchecked || is_only_created;
+        let file = Wanted { place: path, is_file: true, is_unchecked, is_only_created, ..Wanted::default() };
         source.texts.push(Wanted { group, data_id, text, kind, details, ..file });
     }
-    if !has_any {
+    if found.is_empty() {
         let example = left_out.first().map(|remark| format!(" ({remark})")).unwrap_or_default();
         return Err(Error::Input(format!("{NO_CONFIGURATIONS}{example}")));
     }
-    for (path, _) in items.rest().filter(|(_, item)| !ignored.has(&item.group, &item.data_id)) {
+    let is_listed = |item: &Item| [&ignored, &of_applications].iter().any(|list| list.has(&item.group, &item.data_id));
+    for (path, _) in items.rest().filter(|(_, item)| !is_listed(item)) {
         left_out.push(format!("{MANIFEST} names {path}, but there is no such file"));
         // A system that ignores case has one file for two such keys.
         source.reach.spared.extend(spellings.contains(&files::folded(&path)).then_some(path));
     }
-    source
-        .remarks
-        .extend((ignored_files > 0).then(|| format!("files that {MANIFEST} has under `ignore`: {ignored_files}")));
-    source.remarks.extend(choice.dialect.map(|_| "the dialect is not used, because this is no dump".to_owned()));
-    source.reach.ignores_all = ignored_files > 0 && source.texts.is_empty();
-    (source.home, source.reach.ignore) = (namespace, ignore);
-    let more = left_out.len().saturating_sub(MAX_REMARKS);
-    source.remarks.extend(left_out.into_iter().take(MAX_REMARKS));
-    source.remarks.extend((more > 0).then(|| format!("{more} more files are left out")));
+    source.reach.git.extend(outer);
+    ignored::discount_generated(&mut source.reach.git, &found);
+    source.reach.ignores_all = ignored_files > 0 && source.texts.iter().all(|one| one.is_only_created);
+    add_remarks(&mut source, ignored_files, left_out);
     Ok(source)
+}
+
+/// What the manifest of a source says, before any text is read.
+struct Frame {
+    /// It has no texts yet.
+    source: Source,
+    items: Vec<Item>,
+    protection: Protection,
+    is_pulled: bool,
+}
+
+impl Frame {
+    /// `text` is that of the manifest, and `paths` are those of all other files.
+    fn of(text: Option<&str>, paths: &[&str], choice: &Choice, is_export: bool) -> Result<Self> {
+        let strictness = if is_export { Strictness::Archive } else { Strictness::Folder };
+        let Manifest { namespace, ignore, items, is_empty } = manifest::read(text.unwrap_or_default(), strictness)?;
+        let mut namespaces: Vec<&str> = choice.namespace.iter().chain(&namespace).map(String::as_str).collect();
+        namespaces.extend(namespaces.is_empty().then_some(DEFAULT_NAMESPACE));
+        let of_items: Vec<String> = items.iter().map(Item::path).collect();
+        let known: Vec<&str> = paths.iter().copied().chain(of_items.iter().map(String::as_str)).collect();
+        let mut protection = Protection::of(&ignore, &known, &namespaces)?;
+
+        let is_pulled = text.is_some_and(|text| manifest::is_of_folder(text.as_bytes()));
+        let mut source =
+            Source { brings_namespace: is_pulled && namespace.is_some(), home: namespace, ..Source::default() };
+        source.reach.ignore = std::mem::take(&mut protection.spared);
+        source.remarks.extend(choice.dialect.map(|_| "the dialect is not used, because this is no dump".to_owned()));
+        if text.is_some() && is_empty && choice.namespace.is_none() {
+            source.note_gap(EMPTY_MANIFEST);
+        }
+        let is_misnamed = |path: &&&str| match path.to_lowercase().trim_end_matches(".txt") {
+            ".metadata.yml" | ".metadata.yaml" => true,
+            name => choice.group.is_none() && ["metadata.yml", "metadata.yaml"].contains(&name),
+        };
+        if let Some(path) = paths.iter().find(is_misnamed).filter(|_| text.is_none()) {
+            source.note_gap(&format!("{path} is not read, because its name must be {MANIFEST}"));
+        }
+        Ok(Self { source, items, protection, is_pulled })
+    }
+}
+
+/// Whether a file that is left out for this reason may be meant for the server. A pull writes no loose files.
+fn may_hold_configurations(path: &str, why: &str, is_pulled: bool) -> bool {
+    let name = path.rsplit('/').next().unwrap_or_default();
+    let is_script = || [".sh", ".bat", ".cmd", ".ps1", ".py", "file"].iter().any(|ending| name.ends_with(ending));
+    match why {
+        TOO_DEEP | OWN_SOURCE => !name.is_empty() && !is_note(name),
+        LOOSE => !is_pulled && !is_script(),
+        _ => false,
+    }
+}
+
+fn add_remarks(source: &mut Source, ignored_files: usize, left_out: Vec<String>) {
+    let more = left_out.len().saturating_sub(MAX_REMARKS);
+    let remarks = &mut source.remarks;
+    remarks.extend((ignored_files > 0).then(|| format!("files that {MANIFEST} has under `ignore`: {ignored_files}")));
+    remarks.extend(left_out.into_iter().take(MAX_REMARKS));
+    remarks.extend((more > 0).then(|| format!("{more} more files are left out")));
+}
+
+/// Whether a source was refused because none of its files lies in the folder of a group.
+pub(crate) fn lacks_groups(error: &Error) -> bool {
+    error.message().contains(NO_CONFIGURATIONS)
 }
 
 /// Returns the keys that a file which is left out may be meant for. `*` stands for any group or data ID.
@@ -186,7 +257,7 @@ pub(super) fn unlisted(path: &str, choice: &Choice) -> Result<Item, Option<&'sta
         (None, _) if is_collection(name) => return Err(Some(OWN_SOURCE)),
         (None, _) if is_note(name) => return Err(Some("it is a note for people")),
         (None, Some(group)) => group,
-        (None, None) => return Err(Some("it lies in no group's folder")),
+        (None, None) => return Err(Some(LOOSE)),
     };
     Ok(Item { group: group.to_owned(), data_id: name.to_owned(), ..Item::default() })
 }
@@ -231,7 +302,7 @@ mod tests {
 
     fn read(files: &[(&str, &[u8])], group: Option<&str>) -> Result<Source> {
         let files = files.iter().map(|(path, bytes)| ((*path).to_owned(), bytes.to_vec())).collect();
-        of_files(files, &Choice { group: group.map(str::to_owned), ..Choice::default() }, Ok)
+        of_files(files, (&Choice { group: group.map(str::to_owned), ..Choice::default() }, Vec::new()), Ok)
     }
 
     fn names(source: &Source) -> Vec<String> {
@@ -276,14 +347,74 @@ mod tests {
         let of = |manifest: &str| read(&[("G/a", b"1"), (MANIFEST, manifest.as_bytes())], None);
         let item = "metadata:\n- dataId: a\n  group: G\n";
         assert_eq!(of(&format!("{item}  type: yml")).unwrap().texts[0].kind.unwrap().name(), "yaml");
-        let of_item = ["  type: yamll", "  tags: a", "  dataId: b", "  check: no", "- {dataId: a, group: G}"];
-        let at_top =
-            ["other: 1", "namespace: ''", "namespace: a b", "namespace: [a]", "ignore: [G/]", "ignore: {a: b}"];
+        let of_item = [
+            "  type: yamll",
+            "  tags: a",
+            "  dataId: b",
+            "  check: flase",
+            "  verbatim: ture",
+            "- {dataId: a, group: G}",
+        ];
+        let at_top = [
+            "other: 1",
+            "namespace: ''",
+            "namespace: a b",
+            "namespace: [a]",
+            "ignore: [G/]",
+            "ignore: {a: b}",
+            "ignore: -a",
+            "ignore: a, b",
+        ];
         for wrong in of_item.into_iter().chain(at_top) {
             let error = of(&format!("{item}{wrong}")).err().unwrap();
             assert!(error.message().starts_with("line 4 of .metadata.yml"), "{wrong}: {error}");
         }
         assert!(of("- {dataId: a, group: G}").is_err());
+    }
+
+    #[test]
+    fn a_truth_value_may_have_any_case() {
+        let manifest = b"metadata:\n- {dataId: a, group: G, check: False, verbatim: TRUE}";
+        let source = read(&[("G/a", b"1\r\n"), (MANIFEST, manifest)], None).unwrap();
+        assert_eq!((source.texts[0].is_unchecked, &*source.texts[0].text), (true, "1\r\n"));
+    }
+
+    #[test]
+    fn a_manifest_that_is_empty_or_misnamed_stops_pruning() {
+        let may_prune = |name: &str, text: &str| {
+            read(&[("G/a", b"1"), (name, text.as_bytes())], None).unwrap().reach.check_pruning().is_ok()
+        };
+        for text in ["", " \n", "\u{feff}", "# ours\n", "---\n", "{}"] {
+            assert!(!may_prune(MANIFEST, text), "{text:?}");
+        }
+        for name in [".metadata.yaml", "metadata.yml", ".Metadata.yml", ".metadata.yml.txt"] {
+            assert!(!may_prune(name, "namespace: prod"), "{name}");
+        }
+        assert!(["metadata:", "metadata: []", "namespace: public"].iter().all(|text| may_prune(MANIFEST, text)));
+    }
+
+    #[test]
+    fn only_what_a_pull_has_put_under_ignore_is_created() {
+        let of_0_3 = "# The types and details of the configurations in this folder, for nacre configs.\n";
+        let of_today = manifest::write_whole(&Manifest::default()).replace("metadata:\n", "");
+        for (head, list, is_created) in [
+            (of_0_3, r#"- "G/a""#, true),
+            (of_0_3, "- G/a", false),
+            (of_0_3, r#"- "a""#, false),
+            (of_0_3, r#"- "G/a" # ours"#, false),
+            (of_0_3, "- \"G/a\"\n- \"G/*\"", false),
+            (&of_today, r#"- "G/a" # application"#, true),
+            (&of_today, r#"- "G/a""#, false),
+            ("", r#"- "G/a""#, false),
+        ] {
+            for end in ["\n", "\r\n"] {
+                let manifest =
+                    format!("{head}ignore:\n{list}\nmetadata:\n- {{dataId: a, group: G}}\n").replace('\n', end);
+                let source = read(&[("G/a", b"1"), (MANIFEST, manifest.as_bytes())], None).unwrap();
+                let found: Vec<_> = source.texts.iter().map(|one| one.is_only_created).collect();
+                assert_eq!(found, Vec::from_iter(is_created.then_some(true)), "{manifest}");
+            }
+        }
     }
 
     #[test]

@@ -7,6 +7,7 @@ use yaml_rust2::scanner::TScalarStyle;
 
 use crate::error::{Error, Result};
 use crate::model::configuration::{Content, Key, Kind, detail};
+use crate::wire::number::switch_word;
 
 /// The fields of an item that are details, each with the name of its detail.
 const DETAILS: [(&str, &str); 7] = [
@@ -26,8 +27,14 @@ const OTHER_FIELDS: [&str; 5] = ["dataId", "group", "type", "verbatim", "check"]
 const SECTIONS: [&str; 3] = ["namespace", "ignore", "metadata"];
 const SHAPE: &str =
     "the file may have `namespace:`, a list below `ignore:` and a list of items below `metadata:`, each once";
+pub(super) const PATTERN_FORM: &str =
+    "a pattern is DATAID, GROUP/DATAID or NAMESPACE/GROUP/DATAID, where * is any text; each needs a line with a dash";
 /// The first line of the manifest that `nacre configs pull` writes.
 const HEAD: &str = "# The types and details of the configurations in this folder, for nacre configs.";
+/// Its second line. These marks are comments, because earlier releases refuse all fields that they don't know.
+const LEGEND: &str =
+    "# An apply leaves the keys under `ignore` alone, but creates a missing one that is marked `# application`.";
+const APPLICATION_MARK: &str = "# application";
 /// An item lies in a list, which lies in a map.
 const ITEM_DEPTH: usize = 3;
 const BYTE_ORDER_MARK: char = '\u{feff}';
@@ -36,9 +43,30 @@ const BYTE_ORDER_MARK: char = '\u{feff}';
 #[derive(Default)]
 pub(super) struct Manifest {
     pub(super) namespace: Option<String>,
-    /// Patterns for the keys that an apply neither writes nor removes.
-    pub(super) ignore: Vec<String>,
+    pub(super) ignore: Vec<Pattern>,
     pub(super) items: Vec<Item>,
+    /// Whether the file has nothing but comments and blanks.
+    pub(super) is_empty: bool,
+}
+
+/// An entry of the list `ignore`, in its author's spelling.
+#[derive(Clone)]
+pub(super) struct Pattern {
+    pub(super) text: String,
+    pub(super) line: usize,
+    /// Whether a pull has put it there, for the key of an application.
+    pub(super) is_of_application: bool,
+}
+
+/// How much a reader refuses that it could pass over. A person may have meant something by it.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Strictness {
+    /// Nothing, as Nacos' import.
+    Import,
+    /// Unknown sections. An archive may be an export, whose items have any fields that its Nacos knows.
+    Archive,
+    /// Also odd items.
+    Folder,
 }
 
 /// What `.metadata.yml` says about one configuration.
@@ -59,17 +87,21 @@ impl Item {
         format!("{}/{}", self.group, self.data_id)
     }
 
-    /// Whether `other` says all that this item says.
-    pub(super) fn is_part_of(&self, other: &Self) -> bool {
-        self.kind.is_none_or(|kind| other.kind == Some(kind))
-            && self.details.iter().all(|detail| other.details.contains(detail))
-            && (other.is_verbatim || !self.is_verbatim)
+    /// Returns the type and the details, each with its name.
+    pub(super) fn values(&self) -> impl Iterator<Item = (&str, &str)> {
+        let details = self.details.iter().map(|(name, value)| (*name, &**value));
+        self.kind.map(|kind| ("type", kind.name())).into_iter().chain(details)
     }
 }
 
 impl Manifest {
     /// Takes a value that stands at this `depth` of a `section`, outside of any item. An error says what is wrong with it.
-    fn take(&mut self, section: &str, depth: usize, value: String, is_strict: bool) -> Result<(), &'static str> {
+    fn take(
+        &mut self,
+        (section, depth, line): (&str, usize, usize),
+        value: String,
+        is_strict: bool,
+    ) -> Result<(), &'static str> {
         match (section, depth) {
             ("namespace", 1) => {
                 let id = Key::namespace_of(&value).ok().filter(|_| !value.trim().is_empty());
@@ -78,22 +110,41 @@ impl Manifest {
             }
             _ if value.is_empty() => {}
             ("ignore", _) if value.starts_with(['/', '!']) || value.ends_with('/') || value.contains(['?', '[']) => {
-                return Err("a pattern is DATAID or GROUP/DATAID, where * is any text");
+                return Err(PATTERN_FORM);
             }
-            ("ignore", _) => self.ignore.push(value),
+            ("ignore", 1) if value.starts_with('-') => return Err("a blank must follow the dash"),
+            ("ignore", _) => self.ignore.push(Pattern { text: value, line, is_of_application: false }),
             _ if is_strict || section == "namespace" => return Err(SHAPE),
             _ => {}
         }
         Ok(())
     }
+
+    /// Finds the patterns that a pull has added. Release 0.3 has written no marks. Its patterns are the quoted paths of
+    /// items, each alone in its line.
+    fn with_marks(mut self, text: &str) -> Self {
+        let lines: Vec<&str> = if self.ignore.is_empty() { return self } else { text.lines().collect() };
+        let is_unmarked = is_of_folder(text.as_bytes()) && !text.contains(LEGEND);
+        let paths: HashSet<String> = self.items.iter().filter(|_| is_unmarked).map(Item::path).collect();
+        for pattern in &mut self.ignore {
+            let line = lines.get(pattern.line.saturating_sub(1)).map_or("", |line| line.trim());
+            pattern.is_of_application = line.ends_with(APPLICATION_MARK)
+                || paths.contains(&pattern.text) && line == format!("- {}", quoted(&pattern.text));
+        }
+        self
+    }
+}
+
+pub(super) fn illegal(line: usize, why: &str) -> Error {
+    Error::Input(format!("line {line} of {}: {why}", super::MANIFEST))
 }
 
 /// Reads `.metadata.yml`. It goes by the events of the parser, so neither deep nesting nor aliases can take memory.
-/// If it `is_strict`, it refuses what it would otherwise pass over, because a person may have meant something by it.
-pub(super) fn read(text: &str, is_strict: bool) -> Result<Manifest> {
-    let illegal = |line: usize, why: &str| Error::Input(format!("line {line} of {}: {why}", super::MANIFEST));
+pub(super) fn read(text: &str, strictness: Strictness) -> Result<Manifest> {
+    let (checks_sections, is_strict) = (strictness >= Strictness::Archive, strictness == Strictness::Folder);
     let mut parser = Parser::new_from_str(text.trim_start_matches(BYTE_ORDER_MARK));
-    let (mut manifest, mut scalars, mut depth, mut names) = (Manifest::default(), Vec::new(), 0, HashSet::new());
+    let mut manifest = Manifest { is_empty: true, ..Manifest::default() };
+    let (mut scalars, mut depth, mut names) = (Vec::new(), 0, HashSet::new());
     // The key at the top whose value is being read, and those before it.
     let (mut section, mut sections) = (None::<String>, HashSet::new());
     loop {
@@ -101,7 +152,7 @@ pub(super) fn read(text: &str, is_strict: bool) -> Result<Manifest> {
         let (event, at) = parser.next_token().map_err(|error| illegal(error.marker().line(), unreadable))?;
         let illegal = |why: &str| illegal(at.line(), why);
         match event {
-            Event::StreamEnd => return Ok(manifest),
+            Event::StreamEnd => return Ok(manifest.with_marks(text)),
             Event::MappingStart(..) if matches!(section.as_deref(), Some("namespace" | "ignore")) => {
                 return Err(illegal(SHAPE));
             }
@@ -122,22 +173,24 @@ pub(super) fn read(text: &str, is_strict: bool) -> Result<Manifest> {
                 section.take_if(|_| depth == 1);
             }
             Event::Scalar(value, style, ..) => {
-                let is_null = style == TScalarStyle::Plain && ["null", "~"].contains(&&*value);
+                let is_null = style == TScalarStyle::Plain && ["null", "Null", "NULL", "~"].contains(&&*value);
                 let value = if is_null { String::new() } else { value };
                 if depth == ITEM_DEPTH {
                     oddity(&scalars, &value).filter(|_| is_strict).map_or(Ok(()), |why| Err(illegal(why)))?;
                     scalars.push(value);
                 } else if depth == 1 && section.is_none() {
                     // Joined manifests have several lists of items.
-                    if is_strict
+                    if checks_sections
                         && value != "metadata"
                         && !(SECTIONS.contains(&&*value) && sections.insert(value.clone()))
                     {
                         return Err(illegal(SHAPE));
                     }
+                    manifest.is_empty = false;
                     section = Some(value);
                 } else {
-                    manifest.take(section.as_deref().unwrap_or_default(), depth, value, is_strict).map_err(illegal)?;
+                    let place = (section.as_deref().unwrap_or_default(), depth, at.line());
+                    manifest.take(place, value, checks_sections).map_err(illegal)?;
                     section.take_if(|_| depth == 1);
                 }
             }
@@ -160,7 +213,10 @@ fn oddity(before: &[String], next: &str) -> Option<&'static str> {
         {
             Some("the type must be text, json, xml, yaml, toml, html or properties")
         }
-        (_, [key]) if key == "check" && !["true", "false"].contains(&next) => Some("check must be true or false"),
+        (_, [key]) if key == "check" && switch_word(next).is_none() => Some("check must be true or false"),
+        (_, [key]) if key == "verbatim" && switch_word(next).is_none() && !next.is_empty() => {
+            Some("verbatim must be true or false")
+        }
         _ => None,
     }
 }
@@ -181,14 +237,14 @@ fn item(scalars: &[String], kind_of: fn(&str) -> Kind) -> Option<Item> {
     let field = |name: &str| named(name).filter(|value| !value.is_empty());
     let (group, data_id, kind) = (field("group")?, field("dataId")?, field("type").map(|name| kind_of(&name)));
     let details = DETAILS.iter().filter_map(|(name, detail)| Some((*detail, named(name)?))).collect();
-    let is = |name: &str, word: &str| field(name).is_some_and(|value| value == word);
+    let switch = |name: &str| field(name).and_then(|value| switch_word(&value));
     Some(Item {
         group,
         data_id,
         kind,
         details,
-        is_verbatim: is("verbatim", "true"),
-        is_unchecked: is("check", "false"),
+        is_verbatim: switch("verbatim") == Some(true),
+        is_unchecked: switch("check") == Some(false),
     })
 }
 
@@ -201,11 +257,15 @@ fn quoted(text: &str) -> String {
 }
 
 /// Writes the `.metadata.yml` of a folder, which has all details.
-pub(super) fn write_whole(Manifest { namespace, ignore, items }: &Manifest) -> String {
-    let mut text = format!("{HEAD}\n");
+pub(super) fn write_whole(Manifest { namespace, ignore, items, .. }: &Manifest) -> String {
+    let mut text = format!("{HEAD}\n{LEGEND}\n");
     text.extend(namespace.iter().map(|id| format!("namespace: {}\n", quoted(id))));
     text.extend((!ignore.is_empty()).then_some("ignore:\n"));
-    text.extend(ignore.iter().map(|pattern| format!("- {}\n", quoted(pattern))));
+    for pattern in ignore {
+        let mark = if pattern.is_of_application { APPLICATION_MARK } else { "" };
+        text += format!("- {} {mark}", quoted(&pattern.text)).trim_end();
+        text += "\n";
+    }
     text += "metadata:\n";
     for Item { group, data_id, kind, details, is_verbatim, is_unchecked } in items {
         text += &format!("- dataId: {}\n  group: {}\n", quoted(data_id), quoted(group));

@@ -5,14 +5,17 @@ use std::collections::HashSet;
 use ignore::gitignore::{Gitignore, GitignoreBuilder};
 use serde::{Deserialize, Serialize};
 
-use super::{check_patterns, fits};
+use super::patterns::{self, fits};
 use crate::error::{Error, Result};
+use crate::model::encoding;
 
 /// The size of the patterns in all files `.gitignore` of a source, in bytes, and the number of these files.
 const MAX_GIT_BYTES: usize = 64 << 10;
 const MAX_GIT_FILES: usize = 1_000;
 /// The length of the longest path in bytes.
 const MAX_PATH_BYTES: usize = 4_096;
+/// Only a pattern that matches every file matches this path.
+const ANY_PATH: &str = "\u{1}/\u{1}";
 
 /// The list `ignore` of a manifest. It may name thousands of keys, but only few patterns.
 pub(crate) struct Ignored<'a> {
@@ -23,7 +26,7 @@ pub(crate) struct Ignored<'a> {
 impl<'a> Ignored<'a> {
     pub(crate) fn new(list: &'a [String]) -> Result<Self> {
         let (patterns, names): (Vec<_>, Vec<_>) = list.iter().map(String::as_str).partition(|one| one.contains('*'));
-        check_patterns(&patterns)?;
+        patterns::check(&patterns)?;
         Ok(Self { names: names.into_iter().collect(), patterns })
     }
 
@@ -32,9 +35,14 @@ impl<'a> Ignored<'a> {
             || self.names.contains(&*format!("{group}/{data_id}"))
             || self.patterns.iter().any(|pattern| fits(pattern, group, data_id))
     }
+
+    /// Whether the list has this name alone. That is a data ID, but its author may have meant a group, as in git.
+    pub(crate) fn has_name(&self, name: &str) -> bool {
+        self.names.contains(name)
+    }
 }
 
-/// A file `.gitignore` above a folder, in it, or in one of its groups.
+/// A file `.gitignore` above a folder, in it or in one of its groups, or the `.git/info/exclude` of its repository.
 #[derive(Default, Clone, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct GitFile {
@@ -49,11 +57,28 @@ impl GitFile {
     pub(crate) const NAME: &str = ".gitignore";
 
     pub(crate) fn of(bytes: &[u8]) -> Self {
-        let text = String::from_utf8_lossy(bytes);
-        let lines = text.trim_start_matches('\u{feff}').lines();
-        let patterns = lines.filter(|line| !line.is_empty() && !line.starts_with('#')).map(str::to_owned).collect();
+        // Git can't read the UTF-16 that PowerShell writes, but its author has meant these patterns.
+        let bytes = encoding::read(bytes, u64::MAX).unwrap_or_else(|_| bytes.to_vec());
+        let text = String::from_utf8_lossy(&bytes);
+        let patterns =
+            text.lines().filter(|line| !line.is_empty() && !line.starts_with('#')).map(str::to_owned).collect();
         Self { patterns, ..Self::default() }
     }
+}
+
+/// Drops the patterns that match every file, such as `out/*`, if git ignores all `paths` of a folder. A build has made such
+/// a folder, so these patterns say nothing about a file that it lacks.
+pub(crate) fn discount_generated(files: &mut Vec<GitFile>, paths: &[String]) {
+    if !Git::new(files).is_ok_and(|git| paths.iter().all(|path| git.ignores(path))) {
+        return;
+    }
+    for GitFile { above, below, patterns } in &mut *files {
+        patterns.retain(|pattern| {
+            let alone = [GitFile { above: above.clone(), below: below.clone(), patterns: vec![pattern.clone()] }];
+            !Git::new(&alone).is_ok_and(|git| git.ignores(ANY_PATH))
+        });
+    }
+    files.retain(|file| !file.patterns.is_empty());
 }
 
 /// The files `.gitignore` of a source, the deepest first.
@@ -111,6 +136,22 @@ mod tests {
         }
         for path in ["G/a", "G/other", "H/top", "H/local", "H/shown.key", "G/SECRET"] {
             assert!(!git.ignores(path), "{path}");
+        }
+    }
+
+    #[test]
+    fn a_pattern_for_all_files_only_counts_if_git_takes_some_of_the_folder() {
+        for (patterns, expected) in [
+            ("out/*", [false, false]),
+            ("/out/**\n*.key", [false, true]),
+            ("*\n!.gitignore", [false, false]),
+            ("*\n!*/\n!a.yml", [true, true]),
+            ("*.yml", [true, false]),
+        ] {
+            let mut files = vec![GitFile { above: "out/".into(), ..GitFile::of(patterns.as_bytes()) }];
+            discount_generated(&mut files, &["G/a.yml".into()]);
+            let git = Git::new(&files).unwrap();
+            assert_eq!(["G/gone.yml", "G/secret.key"].map(|path| git.ignores(path)), expected, "{patterns}");
         }
     }
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::*;
 
 /// Publishes as the Java client 1.x does.
-fn publish_as_application(server: &Server, key: &str, text: &str) {
+pub(super) fn publish_as_application(server: &Server, key: &str, text: &str) {
     let target = format!("/nacos/v1/cs/configs?{}", parameters(key, &[("content", text)]));
     let answer = server.client().send("POST", &target, &[("Client-Version".into(), "1.4.2".into())], None).unwrap();
     assert_eq!(answer.text(), "true");
@@ -102,13 +102,60 @@ fn a_pulled_folder_knows_its_namespace_and_keeps_its_edits() {
     assert!(manifest().contains("check: false") && manifest().contains("- \"RULES/flow\""), "{}", manifest());
 }
 
+#[test]
+fn a_pull_only_asks_about_values_that_the_server_has_never_had() {
+    let (server, folder) = (Server::start(&[]), Folder::of(&[]));
+    let manifest = || fs::read_to_string(folder.file(".metadata.yml")).unwrap();
+    let pull = || configs(&server, &["pull", folder.path()]);
+    publish(&server, "/G/a", &[("content", "1"), ("desc", "No. #1")]);
+    publish(&server, "/G/gone", &[("content", "1"), ("desc", "brief")]);
+    pull().is(0, &["2 new"]);
+    publish(&server, "/G/a", &[("content", "1"), ("type", "yaml"), ("desc", "second"), ("config_tags", "x")]);
+    fs::remove_file(folder.file("G/gone")).unwrap();
+    server.client().send("DELETE", "/nacos/v1/cs/configs?group=G&dataId=gone", &[], None).unwrap();
+    pull().is(0, &["1 unchanged"]);
+    assert!(manifest().contains("type: yaml") && manifest().contains("second") && !manifest().contains("gone"));
+    folder.write(".metadata.yml", manifest().replace("type: yaml", "type: json"));
+    pull().is(2, &["~ .metadata.yml"]);
+}
+
+#[test]
+fn the_name_in_a_plan_is_a_pattern_and_an_empty_manifest_prunes_nothing() {
+    let (server, folder) = (Server::start(&[]), Folder::of(&[("G/a", "1"), (".metadata.yml", "")]));
+    let run = |words: &[&str]| configs(&server, &[words, &[folder.path(), "--prune", "--yes"]].concat());
+    ["/G/b", "prod/G/b", "prod/G/c", "prod/KEYS/d"].iter().for_each(|key| publish(&server, key, &[("content", "1")]));
+    run(&["apply"]).is(2, &[".metadata.yml is empty"]);
+    run(&["pull"]).is(2, &[".metadata.yml is empty"]);
+    run(&["apply", "-n", "prod", "--only", "public/G/b"]).is(2, &["no configuration of the source is chosen"]);
+    run(&["apply", "-n", "prod", "--only", "prod/G/b"]).is(0, &["0 new, 0 changed, 1 removed"]);
+    folder.write(".metadata.yml", "namespace: prod\nignore: [KEYS]");
+    run(&["apply"]).is(0, &["prod/KEYS/d is spared", "1 new, 0 changed, 1 removed"]);
+    assert!(text(&server, "/G/b").is_some());
+}
+
+#[test]
+fn git_protects_in_a_worktree_but_not_all_of_a_generated_folder() {
+    let (server, folder) = (Server::start(&[]), Folder::of(&[("tree/out/G/a", "1"), ("tree/.gitignore", "out/*\n")]));
+    folder.write("tree/.git", "gitdir: ../main/.git/worktrees/tree\n");
+    folder.write("main/.git/worktrees/tree/commondir", "../..\n");
+    folder.write("main/.git/info/exclude", "secret\n");
+    ["/G/old", "/G/secret"].iter().for_each(|key| publish(&server, key, &[("content", "1")]));
+    let prune = ["apply", &folder.file("tree/out"), "--prune", "--yes"];
+    configs(&server, &prune).is(0, &["- public/G/old", "G/secret is spared"]);
+    configs(&server, &[&prune[..], &["--no-gitignore"]].concat()).is(0, &["- public/G/secret"]);
+}
+
 /// Gives a key a random fate in the folder `prod` of a repository. Returns `Some(true)` if the folder lacks it without
 /// any excuse, and `None` if the folder writes it.
-fn place_at_random(random: &mut fastrand::Rng, repository: &Folder, (group, name): (&str, &str)) -> Option<bool> {
+fn place_at_random(
+    random: &mut fastrand::Rng,
+    repository: &Folder,
+    [namespace, group, name]: [&str; 3],
+) -> Option<bool> {
     let append = |file: &str, line: String| {
         repository.write(file, fs::read_to_string(repository.file(file)).unwrap_or_default() + &line + "\n");
     };
-    let fate = random.usize(..13);
+    let fate = random.usize(..18);
     match fate {
         0 | 1 => append(&format!("prod/{group}/{name}"), "new".into()),
         2 => append(&format!("prod/{group}/old/{name}"), "new".into()),
@@ -122,10 +169,13 @@ fn place_at_random(random: &mut fastrand::Rng, repository: &Folder, (group, name
             append("prod/.metadata.yml", format!("- {group}/{name}"));
         }
         9 => append(&format!("prod/{name}"), "new".into()),
-        10 => append(".gitignore", format!("/test/{group}/{name}")),
+        10 => append(".git/info/exclude", format!("prod/{group}/{name}")),
+        11 => append("prod/.metadata.yml", format!("- {namespace}/{group}/{name}")),
+        12 => append("prod/.metadata.yml", format!("- .\\{group}\\{name}")),
+        13 => append(".gitignore", format!("/test/{group}/{name}")),
         _ => {}
     }
-    (fate > 1).then_some(fate > 9)
+    (fate > 1).then_some(fate > 12)
 }
 
 #[test]
@@ -142,7 +192,7 @@ fn an_apply_removes_only_what_its_plan_lists_as_the_folders_own() {
         let (mut expected, mut own, mut spared) = (BTreeMap::new(), BTreeSet::new(), BTreeSet::new());
         for letter in 'a'..='l' {
             let (group, name) = (random.choice(["G", "H", "mapping"]).unwrap(), format!("k-{letter}"));
-            let is_missing = place_at_random(&mut random, &repository, (group, &name));
+            let is_missing = place_at_random(&mut random, &repository, [&namespaces[0], group, &name]);
             for namespace in &namespaces {
                 let (key, is_of_library) = (format!("{namespace}/{group}/{name}"), random.u8(..3) == 0);
                 if is_of_library {

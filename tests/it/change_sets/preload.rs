@@ -49,12 +49,13 @@ fn a_node_gets_all_of_its_source_or_nothing() {
     let files = [("a.yml", "a: 1"), ("G/b", "2"), ("G/..data/b", "2"), ("G/old/c", "3"), ("more.sql", DUMP)];
     let folder = Folder::of(&files);
     let mut server = Server::stopped(&["--preload", folder.path()], |_| {});
-    for (named, ignored) in [("G/old/c", "G/old/*"), ("more.sql", "G/old/*, more.sql")] {
+    for (named, ignored) in [("G/old/c", "G/old/*"), ("a.yml", "G/old/*, a.yml"), ("more.sql", "G/old/*, more.sql")] {
         server.spawn();
         assert_eq!(server.wait_end(Duration::from_secs(60)).code(), Some(1));
         assert!(server.log().contains(&format!("{named} is left out")), "{}", server.log());
         folder.write(".metadata.yml", format!("namespace: dev\nignore: [{ignored}]"));
     }
+    server.set_variable("NACRE_PRELOAD_GROUP", "DEFAULT_GROUP");
     server.restart();
     assert_eq!(["dev/DEFAULT_GROUP/a.yml", "dev/G/b"].map(|key| text(&server, key).unwrap()), ["a: 1", "2"]);
 }

@@ -53,6 +53,10 @@ fn an_update_needs_a_peer_unless_none_runs() {
     }
     trio.servers[1].signal("STOP");
     thread::sleep(Duration::from_millis(200));
+    let java = [("User-Agent".to_owned(), "Nacos-Java-Client:v1.4.8".to_owned())];
+    let changed =
+        trio.servers[0].client().send("POST", &format!("/nacos/v1/{instance}&weight=5"), &java, None).unwrap();
+    assert_eq!(changed.text(), "ok", "half of the living members are enough for a client's own registration");
     assert_eq!(ask(&trio.servers[0], "DELETE", &instance).0, 503);
     trio.kill9(&[1]);
     crate::wait::wait_until(Duration::from_secs(20), "the last member acknowledges alone", || {

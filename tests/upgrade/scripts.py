@@ -1,0 +1,342 @@
+"""Runs the scripts that users have with a release and with the current program, and compares what they observe.
+
+A script returns its exit codes and results. Messages for people are no part of that. Where two releases contradict each
+other, the script names a *remedy* for the one that has given way. It gets that flag or property only with the current
+program, and the guide to upgrading must name it.
+"""
+
+import contextlib
+import http.server
+import json
+import os
+import signal
+import sqlite3
+import subprocess
+import tempfile
+import threading
+import time
+from pathlib import Path
+
+from nodes import LIMIT_S, Failure, eventually, free_ports, start, target, temporary_nodes, that
+from programs import ROOT, releases
+
+OF_0_2, OF_0_3 = "136ca71", "506a8ca"
+# A node has written a miss after this time.
+MISS_S = 5
+SCRIPTS = []
+
+
+def script(since=OF_0_2, remedies=None):
+    """Adds a script that works from the release `since` on. `remedies` has a text for each release that needs one."""
+
+    def add(function):
+        SCRIPTS.append((function, since, remedies or {}))
+        return function
+
+    return add
+
+
+class Desk:
+    """One run of a script: its program, its working folder and its nodes."""
+
+    def __init__(self, stack, program, release, remedy):
+        self.stack = stack
+        self.program = program
+        # A user may keep this program on another machine when the nodes are upgraded.
+        self.released_program = release.program()
+        self.commit = release.commit
+        self.remedy = remedy.split()
+        self.folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
+
+    def is_release(self, commit):
+        """Whether the program is that release. A script excuses the known faults of a release by this."""
+        return self.commit == commit and self.program == self.released_program
+
+    def nodes(self, count, properties=""):
+        nodes = self.stack.enter_context(temporary_nodes(free_ports(count), properties))
+        start(nodes, self.program)
+        return nodes
+
+    def node(self, properties=""):
+        return self.nodes(1, properties)[0]
+
+    def write(self, files):
+        for name, text in files.items():
+            (self.folder / name).parent.mkdir(parents=True, exist_ok=True)
+            (self.folder / name).write_text(text)
+
+    def run(self, *words, program=None, variables=None):
+        """Runs a command unattended, and without the variables of this process."""
+        return subprocess.run(
+            [program or self.program, *words],
+            cwd=self.folder,
+            env=variables or {},
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            text=True,
+            timeout=LIMIT_S,
+            check=False,
+        )
+
+    def configs(self, node, *words, program=None):
+        return self.run("configs", *words, "--server", f"127.0.0.1:{node.port}", program=program).returncode
+
+
+def publish(node, name, agent="curl", **more):
+    node.send("POST", target("cs/configs", **{"dataId": name, "group": "G", "content": "a: 1", **more}), agent)
+
+
+def create_namespace(node, name):
+    node.call("POST", "console/namespaces", customNamespaceId=name, namespaceName=name)
+
+
+def texts(node, tenant=""):
+    page = node.get("cs/configs", search="accurate", dataId="", group="", tenant=tenant, pageNo=1, pageSize=100)
+    return {f"{item['group']}/{item['dataId']}": item["content"] for item in page["pageItems"]}
+
+
+@script()
+def check_apply_and_undo(desk):
+    node = desk.node()
+    desk.write({"shop/G/a.yaml": "a: 2", "shop/G/b.json": "{}", "wrong/G/c.json": "{"})
+    publish(node, "a.yaml")
+    publish(node, "stray")
+    seen = []
+    for words in ["check shop", "check wrong", "diff shop", "apply shop", "apply wrong --yes", "apply shop --prune --yes"]:
+        seen += [words, desk.configs(node, *words.split()), texts(node)]
+    return [*seen, desk.configs(node, "diff", "shop"), desk.configs(node, "undo", "1", "--yes"), texts(node)]
+
+
+@script()
+def pull_after_a_type_has_changed(desk):
+    node = desk.node()
+    publish(node, "a")
+    first = desk.configs(node, "pull", "shop")
+    publish(node, "a", type="yaml", desc="new")
+    # Release 0.3.0 asks here, so its scripts have this flag.
+    second = desk.configs(node, "pull", "shop", *(["--yes"] if desk.commit == OF_0_3 else []))
+    return [first, second, "type: yaml" in (desk.folder / "shop/.metadata.yml").read_text()]
+
+
+@script(remedies={OF_0_2: "--yes"})
+def pull_over_a_comment(desk):
+    node = desk.node()
+    publish(node, "a")
+    desk.configs(node, "pull", "shop")
+    manifest = desk.folder / "shop/.metadata.yml"
+    manifest.write_text(manifest.read_text() + "# ours\n")
+    publish(node, "b")
+    return [desk.configs(node, "pull", "shop", *desk.remedy), "# ours" in manifest.read_text()]
+
+
+@script()
+def copy_a_server(desk):
+    """The folder is from the release. Release 0.3.0 leaves the key of a library behind, which is a fault."""
+    old, new = desk.node(), desk.node()
+    publish(old, "a")
+    publish(old, "rules", agent="Nacos-Java-Client:v1.4.8")
+    codes = [desk.configs(old, "pull", "shop", program=desk.released_program), desk.configs(new, "apply", "shop", "-y")]
+    return [codes, texts(new) == texts(old) or desk.is_release(OF_0_3)]
+
+
+@script()
+def prune_from_a_generated_folder(desk):
+    """Release 0.3.0 removes nothing here, which is a fault."""
+    node = desk.node()
+    publish(node, "old")
+    desk.write({".git/HEAD": "", ".gitignore": "out/*\n", "out/G/a": "1"})
+    code = desk.configs(node, "apply", "out", "--prune", "--yes")
+    return [code, texts(node) == {"G/a": "1"} or desk.is_release(OF_0_3)]
+
+
+@script(remedies={OF_0_2: "--no-gitignore"})
+def prune_what_git_ignores(desk):
+    node = desk.node()
+    publish(node, "secret")
+    desk.write({".git/HEAD": "", ".gitignore": "secret\n", "shop/G/a": "1"})
+    return [desk.configs(node, "apply", "shop", "--prune", "--yes", *desk.remedy), texts(node)]
+
+
+@script(remedies={OF_0_2: "--namespace public"})
+def apply_after_pulling_a_namespace(desk):
+    node = desk.node()
+    create_namespace(node, "dev")
+    publish(node, "a", tenant="dev")
+    pulled = desk.configs(node, "pull", "shop", "-n", "dev")
+    desk.write({"shop/G/a": "a: 2"})
+    return [pulled, desk.configs(node, "apply", "shop", "--yes", *desk.remedy), texts(node), texts(node, "dev")]
+
+
+@script()
+def the_released_command_applies_to_the_node(desk):
+    node = desk.node()
+    publish(node, "a")
+    publish(node, "stray")
+    codes = [desk.configs(node, "pull", "shop", "--only", "a", program=desk.released_program)]
+    desk.write({"shop/G/a": "a: 2"})
+    codes.append(desk.configs(node, "apply", "shop", "--prune", "--yes", program=desk.released_program))
+    return [codes, texts(node)]
+
+
+@script(since=OF_0_3)
+def the_command_applies_to_a_released_node(desk):
+    [node] = desk.stack.enter_context(temporary_nodes(free_ports(1), ""))
+    start([node], desk.released_program)
+    publish(node, "a", tenant="dev")
+    publish(node, "rules", agent="Nacos-Java-Client:v1.4.8", tenant="dev")
+    pulled = desk.configs(node, "pull", "shop", "-n", "dev")
+    desk.write({"shop/G/a": "a: 2", "shop/G/rules": "old"})
+    return [pulled, desk.configs(node, "apply", "shop", "--prune", "--yes"), texts(node, "dev")]
+
+
+def preloaded(desk, files, flags=()):
+    desk.write(files)
+    [node] = desk.stack.enter_context(temporary_nodes(free_ports(1), ""))
+    place = ["--home", ".", "--port", str(node.port), "--bind", node.address]
+    node.run([desk.program, *place, "--preload", desk.folder, *flags], {})
+    eventually(node.check_ready)
+    return texts(node)
+
+
+@script()
+def preload_loose_files(desk):
+    return preloaded(desk, {"a.yaml": "a: 1", "README.md": "#"})
+
+
+@script(since=OF_0_3, remedies={OF_0_3: "--preload-group DEFAULT_GROUP"})
+def preload_loose_files_beside_a_group(desk):
+    return preloaded(desk, {"a.yaml": "a: 1", "G/b": "1"}, desk.remedy)
+
+
+class Peer(http.server.BaseHTTPRequestHandler):
+    """A receiver of notifications. As a proxy, it answers in place of the receiver, also in a tunnel."""
+
+    def do_CONNECT(self):
+        self.send_response(200)
+        self.end_headers()
+        self.close_connection = False
+
+    def do_POST(self):
+        self.rfile.read(int(self.headers["Content-Length"]))
+        self.server.messages += 1
+        self.send_response(204)
+        self.end_headers()
+
+    def log_message(self, *_):
+        pass
+
+
+def peer(desk):
+    server = desk.stack.enter_context(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Peer))
+    server.messages = 0
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    desk.stack.callback(server.shutdown)
+    return server
+
+
+def notify(desk, port, variables):
+    # This address leads to the loopback interface, but is not exempt from proxies.
+    desk.write({"conf/application.properties": f"nacre.notify.url=http://0.0.0.0:{port}/hook\n"})
+    return desk.run("notify", "test", variables=variables).returncode
+
+
+@script()
+def notify_where_only_the_proxy_leads(desk):
+    """Release 0.3.0 overlooks the variables in capitals, which is a fault."""
+    proxy, [closed] = f"http://127.0.0.1:{peer(desk).server_port}", free_ports(1)
+    codes = {name: notify(desk, closed, {name: proxy}) for name in ("http_proxy", "HTTP_PROXY", "HTTPS_PROXY")}
+    return [codes["http_proxy"], set(codes.values()) == {0} or desk.is_release(OF_0_3)]
+
+
+@script(since=OF_0_3)
+def notify_where_the_proxy_is_down(desk):
+    receiver, [closed] = peer(desk), free_ports(1)
+    names = ("http_proxy", "HTTP_PROXY", "HTTPS_PROXY")
+    return [notify(desk, receiver.server_port, {name: f"http://127.0.0.1:{closed}"}) for name in names]
+
+
+@script()
+def notify_past_the_proxy(desk):
+    """Release 0.3.0 doesn't know these patterns, which is a fault."""
+    receiver, proxy = peer(desk), f"http://127.0.0.1:{peer(desk).server_port}"
+    lists = ["*.0.0", "other,0.0.*", "0.0."]
+    codes = [notify(desk, receiver.server_port, {"http_proxy": proxy, "no_proxy": one}) for one in lists]
+    return [codes, receiver.messages == len(lists) or desk.is_release(OF_0_3)]
+
+
+@script()
+def register_while_the_only_peer_hangs(desk):
+    """Each member owns some of the services. Release 0.3.0 answers with 503, which is a fault."""
+    node, other = desk.nodes(2)
+    instances = [{"serviceName": f"orders-{number}", "ip": "127.0.0.1", "port": 1} for number in range(4)]
+    for instance in instances:
+        node.call("POST", "ns/instance", metadata="preserved.ip.delete.timeout=600000", **instance)
+    os.kill(other.process.pid, signal.SIGSTOP)
+    refusals = []
+    for instance in instances:
+        try:
+            node.call("POST", "ns/instance", weight=2, metadata="preserved.ip.delete.timeout=600000", **instance)
+        except Failure as failure:
+            refusals.append(str(failure))
+    weights = [node.get("ns/instance", **instance)["weight"] for instance in instances]
+    return [weights, [] if desk.is_release(OF_0_3) else refusals]
+
+
+def cause_a_miss(desk, node):
+    node.call("POST", "ns/instance", serviceName="orders", ip="127.0.0.1", port=1)
+    node.hosts("SHOP@@orders")
+    if desk.is_release(OF_0_2) or desk.remedy:
+        # There is no entry to wait for.
+        time.sleep(MISS_S)
+    else:
+        eventually(lambda: that(node.get("journal", kind="miss")["entries"], "the journal has no miss"))
+
+
+@script()
+def the_released_command_reads_a_journal_with_a_miss(desk):
+    node = desk.node()
+    cause_a_miss(desk, node)
+    done = desk.run("journal", "--server", f"127.0.0.1:{node.port}", program=desk.released_program)
+    has_miss = "miss public/SHOP/orders requested" in done.stdout
+    return [done.returncode, "orders registered" in done.stdout, has_miss or desk.is_release(OF_0_2)]
+
+
+@script(since=OF_0_3)
+def the_command_prints_a_miss_as_json(desk):
+    node = desk.node()
+    cause_a_miss(desk, node)
+    lines = desk.run("journal", "--server", f"127.0.0.1:{node.port}", "--json").stdout.splitlines()
+    return [entry["near"] for entry in map(json.loads, lines) if entry["kind"] == "miss"]
+
+
+@script(remedies={OF_0_2: "nacre.journal.max-version=1"})
+def the_released_command_reads_the_file_of_the_journal(desk):
+    node = desk.node("".join(desk.remedy))
+    cause_a_miss(desk, node)
+    node.stop()
+    done = desk.run("journal", "--data-dir", node.data, program=desk.released_program)
+    with contextlib.closing(sqlite3.connect(node.data / "journal.db")) as file:
+        return [done.returncode, "orders registered" in done.stdout, file.execute("PRAGMA user_version").fetchone()]
+
+
+def scripts_of(release):
+    """Returns the scripts that a release can run, each with its remedy."""
+    commits = [one.commit for one in releases()]
+    known = commits[: commits.index(release.commit) + 1]
+    return [(function, remedies.get(release.commit, "")) for function, since, remedies in SCRIPTS if since in known]
+
+
+def observe(function, program, release, remedy):
+    with contextlib.ExitStack() as stack:
+        return function(Desk(stack, program, release, remedy))
+
+
+def compare(release, program):
+    guide, faults = (ROOT / "src/guide/upgrading.md").read_text(), []
+    for function, remedy in scripts_of(release):
+        then, now = observe(function, release.program(), release, ""), observe(function, program, release, remedy)
+        if then != now:
+            faults.append(f"{function.__name__} has given {then}, and now gives {now}")
+        if remedy and f"`{remedy}`" not in guide:
+            faults.append(f"the guide to upgrading doesn't name `{remedy}`")
+    that(not faults, "\n".join(faults))
