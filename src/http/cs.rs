@@ -50,8 +50,9 @@ fn api(call: &Call<'_>) -> Api {
     if call.is_like_2() { Api::V2 } else { Api::V1 }
 }
 
-fn has(call: &Call<'_>, name: &str, value: &str) -> bool {
-    call.params.raw(name) == Some(value)
+/// Whether a parameter has this word, in any case. Python writes `beta=True`, which must not remove the whole key.
+fn has(call: &Call<'_>, name: &str, word: &str) -> bool {
+    call.params.raw(name).is_some_and(|value| value.eq_ignore_ascii_case(word))
 }
 
 fn header<'c>(call: &'c Call<'_>, name: HeaderName) -> Option<&'c str> {

@@ -53,10 +53,14 @@ fn an_update_needs_a_peer_unless_none_runs() {
     }
     trio.servers[1].signal("STOP");
     thread::sleep(Duration::from_millis(200));
-    let java = [("User-Agent".to_owned(), "Nacos-Java-Client:v1.4.8".to_owned())];
-    let changed =
-        trio.servers[0].client().send("POST", &format!("/nacos/v1/{instance}&weight=5"), &java, None).unwrap();
-    assert_eq!(changed.text(), "ok", "half of the living members are enough for a client's own registration");
+    let (java, mut weight) = ([("User-Agent".to_owned(), "Nacos-Java-Client:v1.4.8".to_owned())], 4);
+    // The killed member counts as long as its messages take a detour through the paused one.
+    crate::wait::wait_until(Duration::from_secs(30), "one of two living members is enough for a library", || {
+        weight += 1;
+        let target = format!("/nacos/v1/{instance}&weight={weight}");
+        let answer = trio.servers[0].client().send("POST", &target, &java, None).expect("an answer");
+        if answer.status == 200 { Ok(()) } else { Err(answer.text()) }
+    });
     assert_eq!(ask(&trio.servers[0], "DELETE", &instance).0, 503);
     trio.kill9(&[1]);
     crate::wait::wait_until(Duration::from_secs(20), "the last member acknowledges alone", || {

@@ -67,6 +67,15 @@ fn what_could_not_be_read_again_is_refused() {
 }
 
 #[test]
+fn a_flag_as_python_writes_it_ends_only_the_beta() {
+    let node = Node::start();
+    let address = node.server.address();
+    publish(address, "a", "1");
+    assert!(ask(address, "DELETE", "/v1/cs/configs?group=G&dataId=a&beta=True").text().contains("beta"));
+    assert_eq!(read(address, "a").text(), "1");
+}
+
+#[test]
 fn an_import_cuts_off_the_blanks_that_an_earlier_release_has_exported() {
     let node = Node::start();
     let archive =
