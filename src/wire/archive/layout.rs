@@ -407,7 +407,7 @@ mod tests {
             (&of_today, r#"- "G/a""#, false),
             ("", r#"- "G/a""#, false),
         ] {
-            for end in ["\n", "\r\n"] {
+            for end in ["\n", "\r\n", "\r"] {
                 let manifest =
                     format!("{head}ignore:\n{list}\nmetadata:\n- {{dataId: a, group: G}}\n").replace('\n', end);
                 let source = read(&[("G/a", b"1"), (MANIFEST, manifest.as_bytes())], None).unwrap();

@@ -123,7 +123,10 @@ impl Manifest {
     /// Finds the patterns that a pull has added. Release 0.3 has written no marks. Its patterns are the quoted paths of
     /// items, each alone in its line.
     fn with_marks(mut self, text: &str) -> Self {
-        let lines: Vec<&str> = if self.ignore.is_empty() { return self } else { text.lines().collect() };
+        if self.ignore.is_empty() {
+            return self;
+        }
+        let lines: Vec<&str> = lines(text).collect();
         let is_unmarked = is_of_folder(text.as_bytes()) && !text.contains(LEGEND);
         let paths: HashSet<String> = self.items.iter().filter(|_| is_unmarked).map(Item::path).collect();
         for pattern in &mut self.ignore {
@@ -133,6 +136,11 @@ impl Manifest {
         }
         self
     }
+}
+
+/// For YAML and for Nacos, a bare CR ends a line too.
+fn lines(text: &str) -> impl Iterator<Item = &str> {
+    text.lines().flat_map(|line| line.split('\r'))
 }
 
 pub(super) fn illegal(line: usize, why: &str) -> Error {
@@ -306,9 +314,7 @@ pub(super) fn old_name(group: &str, data_id: &str) -> String {
 
 /// Reads `.meta.yml`, which has lines `NAME=APPLICATION` in spite of its extension.
 pub(super) fn read_old(text: &str) -> Result<HashMap<&str, &str>> {
-    // Nacos also takes a bare CR for the end of a line.
-    let lines = text.trim_start_matches(BYTE_ORDER_MARK).lines().flat_map(|line| line.split('\r'));
-    let lines = lines.map(str::trim).zip(1..);
+    let lines = lines(text.trim_start_matches(BYTE_ORDER_MARK)).map(str::trim).zip(1..);
     let pairs = lines.filter(|(line, _)| !line.is_empty()).map(|(line, number)| {
         line.split_once('=').ok_or_else(|| Error::Input(format!("line {number} of {} has no =", super::OLD_MANIFEST)))
     });
