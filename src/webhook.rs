@@ -78,8 +78,8 @@ pub(crate) fn send(settings: &NotifySettings, node: &str, entries: &[Entry], tel
         answer.as_ref().is_ok_and(|answer| !PROXY_REFUSALS.contains(&answer.status().as_u16()))
     };
     if !has_arrived(&answer) {
-        // The first way is the likelier one, so its failure is reported unless another gives some answer.
-        answer = attempts.find(|other| has_arrived(other) || answer.is_err() && other.is_ok()).unwrap_or(answer);
+        // If all ways fail, the first one is reported, because it is the likeliest.
+        answer = attempts.find(has_arrived).unwrap_or(answer);
     }
     let mut answer = answer.map_err(|error| failed(&error.without_url()))?;
     let mut body = Vec::new();

@@ -102,7 +102,7 @@ def check_apply_and_undo(desk):
     publish(node, "a.yaml")
     publish(node, "stray")
     seen = []
-    for words in ["check shop", "check wrong", "diff shop", "apply shop", "apply wrong --yes", "apply shop --prune --yes"]:
+    for words in ["check shop", "check wrong", "diff shop", "apply shop", "apply wrong -y", "apply shop --prune -y"]:
         seen += [words, desk.configs(node, *words.split()), texts(node)]
     return [*seen, desk.configs(node, "diff", "shop"), desk.configs(node, "undo", "1", "--yes"), texts(node)]
 
