@@ -23,7 +23,7 @@ const MAX_REMARKS: usize = 50;
 const TOO_DEEP: &str = "a group has no subfolders";
 const OWN_SOURCE: &str = "it is a source of its own, which has to be named";
 pub(crate) const LOOSE: &str = "it lies in no group's folder";
-/// A failed command may have emptied the file.
+/// Why a folder with an empty manifest can't prune. A failed command may have erased its namespace.
 pub(crate) const EMPTY_MANIFEST: &str = ".metadata.yml is empty, so the namespace is only certain with --namespace";
 
 /// Returns a path as its author has meant it, or `None` for the files that Windows and macOS add.
@@ -105,7 +105,7 @@ fn arrange<F>(
         source::check_size(source.texts.len() + 1, bytes)?;
         details.extend(apps.get(&*manifest::old_name(&group, &data_id)).map(|app| (detail::APP, (*app).to_owned())));
         let details = details.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
-        // Nobody has to mend the syntax of an application.
+        // An application has written this text, so a mistake in its syntax must not stop an apply.
         let is_unchecked = is_unchecked || is_only_created;
         let file = Wanted { place: path, is_file: true, is_unchecked, is_only_created, ..Wanted::default() };
         source.texts.push(Wanted { group, data_id, text, kind, details, ..file });
@@ -169,7 +169,10 @@ impl Frame {
 /// Whether a file that is left out for this reason may be meant for the server. A pull writes no loose files.
 fn may_hold_configurations(path: &str, why: &str, is_pulled: bool) -> bool {
     let name = path.rsplit('/').next().unwrap_or_default();
-    let is_script = || [".sh", ".bat", ".cmd", ".ps1", ".py", "file"].iter().any(|ending| name.ends_with(ending));
+    let is_script = || {
+        [".sh", ".bat", ".cmd", ".ps1", ".py"].iter().any(|ending| name.ends_with(ending))
+            || ["makefile", "dockerfile", "jenkinsfile", "justfile"].contains(&&*name.to_lowercase())
+    };
     match why {
         TOO_DEEP | OWN_SOURCE => !name.is_empty() && !is_note(name),
         LOOSE => !is_pulled && !is_script(),
@@ -370,6 +373,13 @@ mod tests {
             assert!(error.message().starts_with("line 4 of .metadata.yml"), "{wrong}: {error}");
         }
         assert!(of("- {dataId: a, group: G}").is_err());
+    }
+
+    #[test]
+    fn a_loose_file_beside_groups_is_missed_unless_it_is_a_script() {
+        for (name, is_missed) in [("a.yml", true), ("profile", true), ("Makefile", false), ("push.sh", false)] {
+            assert_eq!(read(&[("G/a", b"1"), (name, b"1")], None).unwrap().omission.is_some(), is_missed, "{name}");
+        }
     }
 
     #[test]

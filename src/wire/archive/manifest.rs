@@ -58,14 +58,14 @@ pub(super) struct Pattern {
     pub(super) is_of_application: bool,
 }
 
-/// How much a reader refuses that it could pass over. A person may have meant something by it.
+/// Says which unknown parts of a manifest are refused, because they may be a person's typing mistakes.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Strictness {
-    /// Nothing, as Nacos' import.
+    /// Nacos' import route passes over all that it doesn't know.
     Import,
-    /// Unknown sections. An archive may be an export, whose items have any fields that its Nacos knows.
+    /// Unknown sections are refused. Unknown fields of items are not, because the archive may be an export of any Nacos.
     Archive,
-    /// Also odd items.
+    /// Unknown sections are refused, and so are unknown fields and values of items.
     Folder,
 }
 
