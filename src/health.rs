@@ -4,7 +4,7 @@
 //! open. For them, the module [`grpc`](crate::grpc) records a heartbeat every few seconds as long as they are
 //! connected. A heartbeat only stores the current time in memory, next to its instance. Each instance has a timer,
 //! which ends one timeout after the last known heartbeat. If no further heartbeat has arrived by then, this module asks
-//! the module `commit` to make the instance unhealthy or to remove it. After a restart, `tenants` makes an instance
+//! the module `commit` to make the instance unhealthy or to remove it. After a restart, `takeover` makes an instance
 //! unhealthy earlier if another application has got its address.
 //!
 //! Clients of persistent instances send no heartbeats. Instead, the module [`checks`] connects to these instances.
@@ -17,7 +17,7 @@ pub mod checks;
 pub mod counters;
 pub mod expiry;
 pub mod sweep;
-mod tenants;
+mod takeover;
 pub mod wheel;
 
 use std::sync::Arc;
@@ -39,7 +39,7 @@ use checks::reach::Reach;
 use counters::HealthCounters;
 use expiry::{Expirations, Expiry};
 use sweep::Sweep;
-use tenants::Tenants;
+use takeover::Tenants;
 
 /// Interval in ms at which a thread checks whether instances have expired. It also advances the awake clock, which
 /// stands still while the process is suspended.

@@ -41,7 +41,6 @@ pub mod params;
 pub mod path;
 mod percent;
 mod proxied;
-mod released;
 pub mod reply;
 pub mod router;
 pub mod routes;

@@ -138,10 +138,10 @@
 pub mod api;
 pub mod auth;
 mod backup;
+mod cli;
 pub mod cluster;
 pub mod commit;
-pub mod config;
-pub mod configs;
+mod compat;
 pub mod consensus;
 pub mod console;
 pub mod error;
@@ -149,17 +149,18 @@ pub mod grpc;
 pub mod guide;
 pub mod health;
 pub mod http;
+mod import;
 mod journal;
-pub mod migrate;
 pub mod model;
 pub mod net;
 pub mod node;
 pub mod push;
-pub mod recall;
 pub mod registry;
-mod sources;
+mod settings;
 pub mod store;
 pub mod telemetry;
-pub mod tools;
 pub mod webhook;
 pub mod wire;
+
+#[doc(hidden)]
+pub use compat::{config, configs, migrate, recall, tools};

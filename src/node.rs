@@ -23,12 +23,9 @@ mod levels;
 mod listener;
 mod lookup;
 mod new_password;
-mod parent;
 mod preload;
 mod reload;
 mod restore;
-mod signals;
-mod systemd;
 mod tls;
 mod token_keys;
 mod watch;
@@ -56,14 +53,12 @@ use crate::api::state::NodeState;
 use crate::api::{
     Actuator, Collect, age, configurations, fitness, incidents, misses, notifications, room, subscriptions,
 };
+use crate::cli::serve::{parent, signals, systemd};
 use crate::cluster::driver::{Driver, PendingChanges};
 use crate::cluster::members::Members;
 use crate::cluster::ownership;
 use crate::commit::feed::Feed;
 use crate::commit::{self, Listener, Started};
-use crate::config::Parsed;
-use crate::config::flags::{PreloadFlags, StartFlags};
-use crate::config::{self, Config, Flags};
 use crate::consensus::Consensus;
 pub use crate::consensus::{check_format, go_on_alone};
 use crate::error::{Error, Result};
@@ -77,6 +72,9 @@ use crate::net::conn::Conn;
 use crate::net::server::{Limits, Server};
 use crate::push::Push;
 use crate::registry::Registry;
+use crate::settings::Parsed;
+use crate::settings::flags::{PreloadFlags, StartFlags};
+use crate::settings::{self, Config, Flags};
 use crate::telemetry::performance::{self, Numbers};
 use crate::telemetry::process::ProcessMeter;
 
@@ -399,7 +397,7 @@ fn announce(listener: &TcpListener, app: &App, config: &Config) {
     tracing::info!("the console is at {scheme}://{host}{}/ (logins: {logins}; TLS: {tls})", app.context);
     lookup::log_members(&app.members);
     accounts::warn_if_unused(app);
-    if app.state().store_settings.durability == config::Durability::Off {
+    if app.state().store_settings.durability == settings::Durability::Off {
         tracing::warn!("the durability is off, so configurations are not kept when this node stops");
     } else {
         room::warn_if_small(app, &config.data_dir);
@@ -474,8 +472,8 @@ fn commit_options(config: &Config, members: &Members) -> commit::Options {
         queue_len: config.commit.queue_len,
         batch_rows: config.commit.batch_rows,
         on_failure: match config.store.on_failure {
-            config::OnFailure::Refuse => commit::OnFailure::Refuse,
-            config::OnFailure::Memory => commit::OnFailure::Memory,
+            settings::OnFailure::Refuse => commit::OnFailure::Refuse,
+            settings::OnFailure::Memory => commit::OnFailure::Memory,
         },
     }
 }

@@ -49,20 +49,20 @@ use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields, MakeWriter}
 use tracing_subscriber::prelude::*;
 use tracing_subscriber::registry::LookupSpan;
 
-use crate::config::{LogFormat, LogSettings};
 use crate::error::{Error, Result, one_line};
+use crate::settings::{LogFormat, LogSettings};
 use levels::Levels;
 use limit::{LimitLayer, Limiter};
 use reports::{Losses, Reports};
 use writer::{FileLines, FileThread};
 
-/// The earlier name of [`LogLimits`](crate::config::LogLimits).
+/// The earlier name of [`LogLimits`](crate::settings::LogLimits).
 #[deprecated(note = "use `config::LogLimits`")]
-pub type Keep = crate::config::LogLimits;
+pub type Keep = crate::settings::LogLimits;
 
-/// The earlier name of [`LogFileSettings`](crate::config::LogFileSettings).
+/// The earlier name of [`LogFileSettings`](crate::settings::LogFileSettings).
 #[deprecated(note = "use `config::LogFileSettings`, in which the field `keep` is called `limits`")]
-pub type FileSettings = crate::config::LogFileSettings;
+pub type FileSettings = crate::settings::LogFileSettings;
 
 /// The threads that write the log of this process. Call [`stop`](Logging::stop) before the process ends, so that no
 /// line is lost.

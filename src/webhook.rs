@@ -14,9 +14,9 @@ use reqwest::blocking::Response;
 use reqwest::header::{CONTENT_TYPE, RETRY_AFTER};
 use serde_json::Value;
 
-use crate::config::{AddedSettings, Config, NotifySettings, Receiver};
 use crate::error::{Error, Result, one_line};
 use crate::model::journal::{Action, Entry, Kind, Subject};
+use crate::settings::{AddedSettings, Config, NotifySettings, Receiver};
 pub(crate) use message::Telling;
 pub(crate) use refusal::Obstacle;
 

@@ -12,7 +12,6 @@ use crate::auth::Auth;
 use crate::cluster::Cluster;
 use crate::cluster::members::Members;
 use crate::commit::{Author, Commit};
-use crate::config::Lookup;
 use crate::consensus::Consensus;
 use crate::error::Result;
 use crate::model::account::ADMIN_ROLE;
@@ -23,6 +22,7 @@ use crate::model::settings::Switches;
 use crate::model::status::ServerStatus;
 use crate::push::Push;
 use crate::registry::Registry;
+use crate::settings::Lookup;
 
 /// A function that returns the metrics of this node in the text format of Prometheus. It reads files and visits every
 /// registered instance. That takes a while, so it must not run on the threads that answer requests.

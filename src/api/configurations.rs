@@ -39,12 +39,12 @@ use super::current::Standing;
 use super::misses::{self, Asker};
 use super::{Admitted, App};
 use crate::auth::access::{Access, Action, Names};
-use crate::config::ConfigurationSettings;
 use crate::error::{Error, Result};
 use crate::model::configuration::variant::Reader;
 use crate::model::configuration::{Configuration, Key, Revision};
 use crate::net::work_queue::{WorkQueue, spare_threads};
 use crate::registry::Usage;
+use crate::settings::ConfigurationSettings;
 
 /// How many client addresses may wait for a thread that packs or unpacks their large texts.
 const MAX_WAITING: usize = 4096;

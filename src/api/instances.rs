@@ -11,13 +11,13 @@
 pub(crate) mod beats;
 pub(crate) mod connected;
 #[doc(hidden)]
-pub mod holders;
-#[doc(hidden)]
 pub mod keeper;
 pub(crate) mod lists;
 mod meant;
 mod updates;
 
+#[doc(hidden)]
+pub use crate::compat::holders;
 pub use beats::record_beat;
 pub use updates::Verb;
 

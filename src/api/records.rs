@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use super::state::NodeState;
 use crate::commit::StoreStats;
-use crate::config::{AddedSettings, Config};
 use crate::model::restart::Restart;
+use crate::settings::{AddedSettings, Config};
 use crate::telemetry::history::History;
 use events::Events;
 use summary::Summaries;

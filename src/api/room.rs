@@ -19,10 +19,10 @@ use crate::cluster::links::Link;
 use crate::commit;
 pub(crate) use crate::commit::room::Survey;
 use crate::commit::room::{Bound, Fullness, NO_COMPACTION, Room, strain, with_advice};
-use crate::config::OnFailure;
 use crate::error::{Error, Result};
 use crate::model::MAX_ROW_BYTES;
 use crate::model::command::Command;
+use crate::settings::OnFailure;
 pub(super) use majority::{Disk, Disks};
 
 /// How long a publication waits in all for copies that only keep the folder small.

@@ -19,9 +19,9 @@ use super::notifications::Notifications;
 use super::room::{Disks, GivenWay};
 use super::survey::MAX_SURVEYS;
 use super::survey::clients::Connections;
-use crate::config::{AddedSettings, Config, JournalSettings, NamedBy, Parsed, StoreSettings, V1Like};
 use crate::journal::Journal;
 use crate::net::work_queue::{WorkQueue, spare_threads};
+use crate::settings::{AddedSettings, Config, JournalSettings, NamedBy, Parsed, StoreSettings, V1Like};
 
 /// How many slow requests may wait for a thread, for example searches. Each client address has at most one of them in
 /// the queue.

@@ -14,8 +14,6 @@ use hyper::header::{HeaderMap, HeaderName, USER_AGENT};
 use super::auth;
 use super::like_2;
 use super::params::Params;
-#[doc(hidden)]
-pub use super::released::Then;
 use super::reply::Reply;
 use super::routes::{Heartbeats, Route};
 use crate::api::accounts;
@@ -25,6 +23,8 @@ use crate::api::misses::Asker;
 use crate::api::services::{self, Service};
 #[doc(hidden)]
 pub use crate::api::{App, services::check_format};
+#[doc(hidden)]
+pub use crate::compat::http::Then;
 use crate::error::{Error, Result};
 use crate::model::settings::Switches;
 use crate::model::{DEFAULT_CLUSTER, DEFAULT_GROUP, DEFAULT_NAMESPACE, GROUP_SEPARATOR, ServiceKey, group_end, joined};

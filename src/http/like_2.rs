@@ -15,7 +15,7 @@ use hyper::HeaderMap;
 use super::cors;
 use super::routes::Route;
 use crate::api::App;
-use crate::config::V1Like;
+use crate::settings::V1Like;
 
 /// The routes that follow the property are below these paths.
 const PATHS: [&str; 3] = ["/v1/ns/", "/v1/cs/", "/v1/console/"];

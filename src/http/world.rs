@@ -27,7 +27,6 @@ use crate::cluster::members::Members;
 use crate::cluster::peer::{PeerOptions, Peers};
 use crate::cluster::{Cluster, Parts};
 use crate::commit::{self, Commit};
-use crate::config::{Config, Flags};
 use crate::model::Row;
 use crate::model::clock::AwakeClock;
 use crate::model::member::Member;
@@ -37,6 +36,7 @@ use crate::net::conn::Conn;
 use crate::net::server::{Limits, Server};
 use crate::push::Push;
 use crate::registry::Registry;
+use crate::settings::{Config, Flags};
 use crate::store::{Durability, Options as StoreOptions};
 
 /// The maximum sizes of request bodies, from clients and from members of the cluster.

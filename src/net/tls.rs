@@ -27,9 +27,9 @@ use tokio_rustls::server::TlsStream;
 use super::server::linger;
 use crate::cluster::members::Members;
 use crate::cluster::tls::MemberTls;
-use crate::config::TlsSettings;
 use crate::error::{Error, Result};
 use crate::net::conn::{Conn, Order};
+use crate::settings::TlsSettings;
 
 /// The first byte of a TLS connection. It is the type of a "handshake" message.
 const HANDSHAKE: u8 = 22;

@@ -14,12 +14,12 @@ use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use super::{new_password, token_keys};
 use crate::api::App;
 use crate::auth::{Area, Auth, Options, password};
-use crate::config::Parsed;
-use crate::config::{Config, Secret};
 use crate::error::{Error, Result, with_remedy};
 use crate::model::account::{ADMIN_ROLE, ADMIN_USER, AccountChange, DEFAULT_PASSWORD};
 use crate::model::command::Command;
 use crate::model::encoding;
+use crate::settings::Parsed;
+use crate::settings::{Config, Secret};
 use crate::store::{KEY_FILE, claim, replace_file};
 
 const KEY_BYTES: usize = 32;

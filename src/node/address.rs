@@ -24,8 +24,8 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use super::lookup::member;
-use crate::config::{self, Config};
 use crate::model::member::{ALIASES, Member};
+use crate::settings::{self, Config};
 
 /// Longest time that a starting node waits until DNS has resolved the host names in the member list.
 const DNS_TIMEOUT: Duration = Duration::from_secs(5);
@@ -65,7 +65,7 @@ pub(super) async fn find(config: &Config, port: u16) -> Found {
     let names = others.iter().copied().filter(|host| machine.has_name(host) || leads_to(&machine, host));
     let names: Vec<&str> = names.collect();
     let is_peer =
-        |named: &&config::Member| named.port != port || !here.iter().chain(&names).any(|own| *own == named.host);
+        |named: &&settings::Member| named.port != port || !here.iter().chain(&names).any(|own| *own == named.host);
     let peers: Vec<_> = config.members.iter().filter(is_peer).collect();
     let configured = own.find_in(&listed).filter(|_| config.ip.is_some());
     let may_choose = config.ip.is_none() || configured.is_some_and(|host| here.contains(&host));
@@ -90,7 +90,7 @@ pub(super) async fn find(config: &Config, port: u16) -> Found {
 /// Chooses the entry of this node that its `peers` most likely list: a name if they have names, and otherwise the
 /// `configured` address or the one from which it sends to them.
 fn like_peers<'l>(
-    peers: &[&config::Member],
+    peers: &[&settings::Member],
     names: &[&'l str],
     addresses: &[&'l str],
     configured: Option<&'l str>,

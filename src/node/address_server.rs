@@ -14,8 +14,8 @@ use tokio::sync::mpsc;
 
 use super::lookup::MemberList;
 use crate::cluster::peer::{Bounds, Outgoing, ask_outsider};
-use crate::config::{self, Config, Member};
 use crate::error::{Error, Result};
+use crate::settings::{self, Config, Member};
 use crate::store::replace_file;
 
 /// The running node requests the member list from the address server at this interval.
@@ -36,7 +36,7 @@ const LAST_LIST: &str = "members.last";
 /// received list is stored.
 #[derive(Clone)]
 pub(super) struct AddressServer {
-    settings: config::AddressServer,
+    settings: settings::AddressServer,
     last_list: PathBuf,
 }
 
@@ -51,7 +51,7 @@ impl AddressServer {
     /// # Errors
     /// [`Error::Setup`] when no list from an earlier run is stored either.
     pub(super) async fn ask_at_start(&self) -> Result<Vec<Member>> {
-        let last = config::read_members(&self.last_list).ok().flatten().filter(|list| !list.is_empty());
+        let last = settings::read_members(&self.last_list).ok().flatten().filter(|list| !list.is_empty());
         let Some(last) = last else { return self.ask_patiently().await };
         let fault = match self.ask().await {
             Ok(list) if !list.is_empty() => return Ok(list),
@@ -118,7 +118,7 @@ impl AddressServer {
         if answer.status != OK {
             return Err(format!("{} answers with status {}", self.url(), answer.status));
         }
-        let list = config::parse_members(&answer.body).map_err(|fault| format!("{} {fault}", self.url()));
+        let list = settings::parse_members(&answer.body).map_err(|fault| format!("{} {fault}", self.url()));
         list.map(|mut list| {
             // The address server may return the same members in another order. Sort them, so that two lists with the
             // same members are equal.

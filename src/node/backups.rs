@@ -2,8 +2,8 @@
 
 use crate::api::App;
 use crate::backup::{Options, Running, Timer};
-use crate::config::{Parsed, tilde};
 use crate::error::{Error, Result};
+use crate::settings::{Parsed, tilde};
 
 pub(super) fn start(config: &Parsed, app: &App) -> Result<Option<Running>> {
     let settings = &config.added.backup;

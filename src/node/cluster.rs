@@ -13,13 +13,13 @@ use crate::cluster::members::Members;
 use crate::cluster::peer::{PeerOptions, Peers};
 use crate::cluster::{Cluster, Parts};
 use crate::commit::Commit;
-use crate::config::Parsed;
-use crate::config::{self, Config, Durability, NamedBy};
 use crate::error::Result;
 use crate::health::IsOwner;
 use crate::model::clock::AwakeClock;
 use crate::model::member::Member;
 use crate::registry::Registry;
+use crate::settings::Parsed;
+use crate::settings::{self, Config, Durability, NamedBy};
 use crate::store::RestoreReport;
 
 /// Before a starting node accepts clients, it compares its data with another member. It checks at this interval whether
@@ -56,7 +56,7 @@ pub(super) async fn find_members(config: &mut Config, port: u16) -> Result<Arc<M
 /// that it leaves the cluster alone.
 async fn recall_members(config: &mut Config, port: u16) {
     let Some((own, all)) = crate::consensus::stored_group(&config.data_dir) else { return };
-    config.members = config::parse_members(all.join(",").as_bytes()).unwrap_or_default();
+    config.members = settings::parse_members(all.join(",").as_bytes()).unwrap_or_default();
     if config.members.len() > 1 && address::find(config, port).await.own.address() == own {
         tracing::warn!("conf/cluster.conf names no members, so this node uses those that its data folder knows");
         config.standalone = false;
@@ -97,7 +97,7 @@ pub(super) fn prepare(
         return Ok(None);
     }
     if config.has_logins() && config.auth.token_key.is_none() && config.auth.identity.is_none() {
-        let key = config::TOKEN_KEY;
+        let key = settings::TOKEN_KEY;
         tracing::warn!(
             "each node has generated its own token key, so a login is valid on one node only; set {key} to share a key"
         );
@@ -166,7 +166,7 @@ mod tests {
     use std::fs;
 
     use super::*;
-    use crate::config::Flags;
+    use crate::settings::Flags;
 
     /// Loads a configuration with `flags` and with `file` as the content of cluster.conf. The returned folder is
     /// deleted when it is dropped.

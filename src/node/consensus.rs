@@ -17,11 +17,11 @@ use crate::cluster::members::Members;
 use crate::cluster::message::Failure;
 use crate::cluster::peer::{Bounds, Outgoing, Peers};
 use crate::commit::Commit;
-use crate::config::{Config, RaftSettings};
 use crate::consensus::{Consensus, FOLDER, GroupState, Options, Transport};
 use crate::error::Error;
 use crate::model::command::Command;
 use crate::model::member::Member;
+use crate::settings::{Config, RaftSettings};
 use crate::store::RestoreReport;
 
 /// Limits for sending one Raft message to another member. The sender often gives up earlier, because Raft has shorter

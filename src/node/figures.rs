@@ -22,7 +22,6 @@ use crate::api::traffic::Traffic;
 use crate::cluster::Cluster;
 use crate::cluster::members::Members;
 use crate::commit::Commit;
-use crate::config::Config;
 use crate::consensus::Consensus;
 use crate::error::Result;
 use crate::health::counters::HealthCounters;
@@ -30,6 +29,7 @@ use crate::model::clock::AwakeClock;
 use crate::net::server::Server;
 use crate::push::Push;
 use crate::registry::Registry;
+use crate::settings::Config;
 use crate::telemetry::page::Page;
 use crate::telemetry::process::ProcessMeter;
 pub(super) use sample::keep_history;
@@ -71,8 +71,8 @@ impl Settings {
         Self {
             durability: config.store.durability.as_str(),
             on_failure: match config.store.on_failure {
-                crate::config::OnFailure::Refuse => "refuse",
-                crate::config::OnFailure::Memory => "memory",
+                crate::settings::OnFailure::Refuse => "refuse",
+                crate::settings::OnFailure::Memory => "memory",
             },
             queue_len: config.commit.queue_len,
         }

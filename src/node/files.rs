@@ -1,7 +1,7 @@
 //! Divides the files that this process may open, so that connections never take those of the store or the peers.
 
-use crate::config::Config;
 use crate::health::checks::IN_FLIGHT;
+use crate::settings::Config;
 
 /// The node keeps this many files for itself, or a quarter of all if that is less.
 const RESERVE: usize = 2_048;

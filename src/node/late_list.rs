@@ -10,8 +10,8 @@ use tokio::sync::watch;
 
 use super::{address, lookup};
 use crate::api::App;
-use crate::config::{self, Config};
 use crate::model::Row;
+use crate::settings::{self, Config};
 
 /// The list is searched again at this interval, because DNS may learn a name late.
 const AGAIN: Duration = Duration::from_secs(5);
@@ -20,7 +20,7 @@ const AGAIN: Duration = Duration::from_secs(5);
 pub(super) async fn names_this_node(
     mut config: Config,
     app: Arc<App>,
-    mut lists: watch::Receiver<Vec<config::Member>>,
+    mut lists: watch::Receiver<Vec<settings::Member>>,
 ) {
     let own = app.members.own().address();
     loop {

@@ -14,10 +14,10 @@ use socket2::{Domain, Protocol, Socket, Type};
 use tokio::net::TcpListener;
 
 use crate::api::App;
-use crate::config::{Config, GrpcPort};
 use crate::error::{Error, Result};
 use crate::net::server::Server;
 use crate::registry::EXPIRY_GRACE_MS;
+use crate::settings::{Config, GrpcPort};
 
 /// Number of connections that may wait until the node accepts them. After a restart, thousands of clients connect at
 /// the same time. Linux uses a lower number if `net.core.somaxconn` is lower.
@@ -164,7 +164,7 @@ mod tests {
     use std::collections::HashSet;
 
     use super::*;
-    use crate::config::Flags;
+    use crate::settings::Flags;
 
     /// Linux picks from about 7,000 ports, so several of so many nodes find their second port taken.
     #[test]

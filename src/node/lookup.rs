@@ -12,14 +12,14 @@ use tokio::sync::mpsc;
 use super::address_server::AddressServer;
 use super::watch;
 use crate::cluster::members::Members;
-use crate::config::{self, Config, Lookup, NamedBy};
 use crate::consensus::Consensus;
 use crate::error::{Error, Result};
 use crate::model::member::Member;
+use crate::settings::{self, Config, Lookup, NamedBy};
 
 /// The result of reading the list of cluster members, either from the file `cluster.conf` or from the address server
 /// (an HTTP server).
-pub(super) type MemberList = Result<Vec<config::Member>, String>;
+pub(super) type MemberList = Result<Vec<settings::Member>, String>;
 
 /// Asks the address server for the members and stores them in `config`. Does nothing when no address server is
 /// configured.
@@ -33,7 +33,7 @@ pub(super) async fn ask_at_start(config: &mut Config) -> Result<()> {
     Ok(())
 }
 
-pub(super) fn member(named: &config::Member) -> Member {
+pub(super) fn member(named: &settings::Member) -> Member {
     Member::new(&named.host, named.port)
 }
 
@@ -62,7 +62,7 @@ pub(super) struct MemberLookup {
     /// channel is closed if the list is fixed, for example by the flag `--member`.
     pub(super) lists: mpsc::Receiver<MemberList>,
     /// The latest list, also on a node that runs alone.
-    pub(super) latest: tokio::sync::watch::Sender<Vec<config::Member>>,
+    pub(super) latest: tokio::sync::watch::Sender<Vec<settings::Member>>,
     source: Option<Lookup>,
     members: Arc<Members>,
     group: Option<Consensus>,
@@ -103,7 +103,7 @@ impl MemberLookup {
         }
         let (list, lists) = match to {
             Lookup::File => {
-                let list = config::read_members(&config.conf_dir().join("cluster.conf"))?.unwrap_or_default();
+                let list = settings::read_members(&config.conf_dir().join("cluster.conf"))?.unwrap_or_default();
                 if list.is_empty() {
                     return Err(Error::Refused("conf/cluster.conf names no members".into()));
                 }

@@ -14,11 +14,11 @@ use std::time::{Duration, UNIX_EPOCH};
 use super::accounts;
 use crate::api::App;
 use crate::auth::password;
-use crate::config::Parsed;
-use crate::config::{Config, Durability};
 use crate::error::{Error, Result};
 use crate::model::account::{ADMIN_USER, AccountChange, PasswordHash};
 use crate::model::command::Command;
+use crate::settings::Parsed;
+use crate::settings::{Config, Durability};
 use crate::store::{claim, replace_file, tools};
 
 /// The names of the files with new passwords begin with this text, which is followed by the time of the command. Each

@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use crate::api::App;
 use crate::api::configurations::preload::{self, Preload};
-use crate::config::flags::PreloadFlags;
 use crate::error::{Error, Result};
+use crate::import;
 use crate::model::DEFAULT_GROUP;
 use crate::model::command::LabelText;
-use crate::sources;
+use crate::settings::flags::PreloadFlags;
 use crate::wire::archive::layout;
 use crate::wire::source::{Choice, Source};
 
@@ -47,9 +47,9 @@ fn read(flags: &PreloadFlags, path: &Path) -> Result<Source> {
         [&flags.preload_namespace, &flags.preload_group].map(|one| one.clone().filter(|one| !one.is_empty()));
     let choice = Choice { namespace, group, dialect: flags.preload_dialect, ..Choice::default() }.checked()?;
     let with_own_flag = |error: Error| Error::Input(error.message().replace("--dialect", "--preload-dialect"));
-    let read = match sources::of_path(path, &choice) {
+    let read = match import::of_path(path, &choice) {
         Err(error) if choice.group.is_none() && layout::lacks_groups(&error) => {
-            sources::of_path(path, &Choice { group: Some(DEFAULT_GROUP.into()), ..choice.clone() })
+            import::of_path(path, &Choice { group: Some(DEFAULT_GROUP.into()), ..choice.clone() })
         }
         read => read,
     };

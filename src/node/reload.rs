@@ -1,7 +1,7 @@
 //! Applies changes of the configuration while the node runs.
 //!
 //! At SIGHUP the configuration is read again. Settings that can change without a restart
-//! ([`Key::is_live`](config::Key::is_live)) take effect together. If one of them is invalid, all of them keep their old
+//! ([`Key::is_live`](settings::Key::is_live)) take effect together. If one of them is invalid, all of them keep their old
 //! values. The list of members also changes without a signal, whenever its [source](super::lookup) has a new list.
 //! So does the certificate, whenever its files have been renewed.
 
@@ -12,13 +12,14 @@ use tokio::sync::mpsc;
 use tokio::time::MissedTickBehavior;
 
 use super::lookup::MemberLookup;
-use super::{accounts, grpc, limits, new_password, systemd, tls, token_keys};
+use super::{accounts, grpc, limits, new_password, tls, token_keys};
 use crate::api::App;
 use crate::api::SwitchLookup;
-use crate::config::Parsed;
-use crate::config::{self, Config, Diff, Flags};
+use crate::cli::serve::systemd;
 use crate::error::{Error, Result};
 use crate::net::server::Server;
+use crate::settings::Parsed;
+use crate::settings::{self, Config, Diff, Flags};
 use crate::telemetry;
 
 /// All parts of the node that have settings which can change while it runs.
@@ -81,7 +82,7 @@ impl Reload {
     async fn reload(&mut self) -> Result<Diff> {
         let flags = self.flags.clone();
         let read = move || {
-            let config = Parsed::new(Config::load(&flags, config::environment())?)?;
+            let config = Parsed::new(Config::load(&flags, settings::environment())?)?;
             let auth = accounts::options(&config)?;
             Ok((config, auth))
         };
@@ -90,7 +91,7 @@ impl Reload {
         for warning in &new.warnings {
             tracing::warn!("{warning}");
         }
-        let found = config::diff(&self.config, &new);
+        let found = settings::diff(&self.config, &new);
         if found.live.is_empty() {
             new_password::apply(&new, &self.app).await;
             return Ok(found);
@@ -118,7 +119,7 @@ impl Reload {
         self.server.set_limits(limits(&new));
         self.grpc_server.set_limits(grpc::limits(&new));
         self.config.take_live(new)?;
-        if found.live.contains(&config::MEMBERS_KEY) {
+        if found.live.contains(&settings::MEMBERS_KEY) {
             self.member_lookup.apply_members(&self.config);
         }
         Ok(found)

@@ -3,17 +3,17 @@
 
 use std::sync::Arc;
 
-use super::systemd::RestoreNotifier;
+use crate::cli::serve::systemd::RestoreNotifier;
 use crate::commit::feed::Feed;
 pub(super) use crate::commit::wall_now_ms;
 use crate::commit::{Ephemeral, Started};
-use crate::config::flags::StartFlags;
-use crate::config::{self, Config, JournalSettings, Parsed};
 use crate::error::{Error, Result};
 use crate::journal::{self, Journal};
 use crate::model::restart::{Restart, RestoredCounts};
 use crate::push::Push;
 use crate::registry::Registry;
+use crate::settings::flags::StartFlags;
+use crate::settings::{self, Config, JournalSettings, Parsed};
 use crate::store::{Durability, Options, Progress, RestoreReport};
 use crate::telemetry::progress::Bar;
 
@@ -139,9 +139,9 @@ pub(super) fn options(config: &Config) -> Options {
 /// Returns the configured durability of the store, which the Raft log uses as well.
 pub(super) fn durability(config: &Config) -> Durability {
     match config.store.durability {
-        config::Durability::Synced => Durability::Synced,
-        config::Durability::Written => Durability::Written,
-        config::Durability::Interval => Durability::Interval,
-        config::Durability::Off => Durability::Off,
+        settings::Durability::Synced => Durability::Synced,
+        settings::Durability::Written => Durability::Written,
+        settings::Durability::Interval => Durability::Interval,
+        settings::Durability::Off => Durability::Off,
     }
 }

@@ -6,10 +6,10 @@ use std::time::Duration;
 use crate::api::App;
 use crate::cluster::members::Members;
 use crate::cluster::tls::MemberTls;
-use crate::config::{MemberTlsSettings, Parsed, TlsSettings, read_tls_again};
 use crate::error::{Error, Result};
 use crate::net::server::Server;
 use crate::net::tls::{Protocol, Tls};
+use crate::settings::{MemberTlsSettings, Parsed, TlsSettings, read_tls_again};
 
 /// The certificate and its key are read at this interval. Unlike events of the file system, this notices every way to
 /// replace them. Kubernetes, for example, changes a link to their folder.

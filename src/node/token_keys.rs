@@ -22,9 +22,9 @@ use crate::auth::keyring::{Loan, OWN, Offer};
 use crate::auth::{Auth, Policy, now_s};
 use crate::cluster::message::{Answer, Request};
 use crate::cluster::peer::{Bounds, Outgoing};
-use crate::config::Parsed;
 use crate::model::format;
 use crate::model::member::Member;
+use crate::settings::Parsed;
 use crate::store::{claim, replace_file};
 use crate::wire::json;
 

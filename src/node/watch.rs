@@ -16,8 +16,8 @@ use notify::{Event, EventKind, RecommendedWatcher, RecursiveMode, Watcher};
 use tokio::sync::mpsc;
 
 use super::lookup::MemberList;
-use crate::config::{self, Member};
 use crate::error::{Error, Result};
+use crate::settings::{self, Member};
 
 /// The file cluster.conf is read at this interval even if no change is reported.
 const POLL: Duration = Duration::from_secs(5);
@@ -63,7 +63,7 @@ impl FileWatcher {
     fn run(mut self, lists: &mpsc::Sender<MemberList>, poll: Duration) {
         while !lists.is_closed() {
             self.keep_watching();
-            let found = config::read_members(&self.conf.join("cluster.conf"));
+            let found = settings::read_members(&self.conf.join("cluster.conf"));
             let found = found.map(Option::unwrap_or_default).map_err(|error| error.message().to_owned());
             if found != self.last {
                 self.last.clone_from(&found);

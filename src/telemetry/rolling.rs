@@ -25,7 +25,7 @@ use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use jiff::{Span, Timestamp};
 
-use crate::config::LogLimits;
+use crate::settings::LogLimits;
 
 /// Length in bytes of the day in a file name, such as `2026-11-22`.
 const DAY_BYTES: usize = 10;

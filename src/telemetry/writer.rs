@@ -27,8 +27,8 @@ use tracing_subscriber::fmt::MakeWriter;
 
 use super::category::{self, LOGS};
 use super::rolling::RollingLog;
-use crate::config::LogFileSettings;
 use crate::error::with_remedy;
+use crate::settings::LogFileSettings;
 
 /// Maximum number of log lines that wait to be written. Further lines are dropped.
 const QUEUED_LINES: usize = 16_384;
@@ -244,7 +244,7 @@ mod tests {
     use std::fs;
 
     use super::*;
-    use crate::config::LogLimits;
+    use crate::settings::LogLimits;
 
     const LIMITS: LogLimits = LogLimits { file_bytes: 1 << 20, days: None, total_bytes: 1 << 30 };
 

@@ -21,9 +21,9 @@ use jiff::tz::TimeZone;
 use serde_json::json;
 use sha2::{Digest, Sha256};
 
-use crate::config::{NotifySettings, Receiver};
 use crate::error::one_line;
 use crate::model::journal::Entry;
+use crate::settings::{NotifySettings, Receiver};
 
 /// A text has no more bytes than this, which is what the strictest chat takes.
 const MAX_TEXT_BYTES: usize = 2_000;

@@ -8,8 +8,8 @@ use crate::{TRANSPORTS, report};
 /// The lines that the released `Step::Write` and `Step::write` need.
 const RELEASED: &[&str] = &[
     "src/http/call.rs: Write(crate::model::command::Command, Then),",
-    "src/http/released.rs: use crate::model::command::Command;",
-    "src/http/released.rs: pub fn write(command: Command) -> Result<Step> {",
+    "src/compat/http.rs: use crate::model::command::Command;",
+    "src/compat/http.rs: pub fn write(command: Command) -> Result<Step> {",
 ];
 
 /// Returns the lines of code outside of tests that name the type `Command`.
@@ -27,7 +27,8 @@ fn unfinished_use_cases(source: &Source) -> Vec<String> {
 #[test]
 fn transports_only_name_commands_in_released_items() {
     let all = sources("src");
-    let mut found: Vec<String> = all.iter().filter(|one| TRANSPORTS.contains(&one.room())).flat_map(mentions).collect();
+    let mut found: Vec<String> =
+        all.iter().filter(|one| TRANSPORTS.iter().any(|module| one.is_in(module))).flat_map(mentions).collect();
     for line in RELEASED {
         assert!(found.iter().any(|one| one == line), "remove this line from RELEASED: {line}");
     }

@@ -11,11 +11,11 @@ use super::{change_sets, has_doubt, may, removals};
 use crate::api::{Admitted, App, namespaces};
 use crate::auth::access::Action;
 use crate::error::{Error, Result};
+use crate::import;
 use crate::model::DEFAULT_NAMESPACE;
 use crate::model::command::LabelText;
 use crate::model::configuration::variant::title_of;
 use crate::model::configuration::{Content, Key, Operation};
-use crate::sources;
 use crate::wire::change_set::{Options, Origin, Spared, Upload};
 use crate::wire::source::{self, Choice, DOUBT, Reach, Source, Wanted};
 
@@ -52,7 +52,7 @@ pub(super) fn of(app: &App, admitted: &Admitted, origin: Origin, choice: &Choice
     let target = choice.namespace.as_deref().unwrap_or(DEFAULT_NAMESPACE);
     let mut goals = match origin {
         Origin::Texts(source) => of_source(app, admitted, *source, target)?,
-        Origin::Files(files) => of_source(app, admitted, sources::of_files(decoded(files)?, choice)?, target)?,
+        Origin::Files(files) => of_source(app, admitted, import::of_files(decoded(files)?, choice)?, target)?,
         Origin::Namespace(from) => {
             let mut goals = Goals::default();
             for (key, found) in app.registry.configurations().list(Some(&readable(app, admitted, &from)?)) {

@@ -9,10 +9,10 @@ use super::{hotfixes, plan, require, shared};
 use crate::api::App;
 use crate::auth::access::Action;
 use crate::error::{Error, Result};
+use crate::import;
 use crate::model::DEFAULT_NAMESPACE;
 use crate::model::command::LabelText;
 use crate::model::configuration::{Condition, Content, Draft, Key, Kind, Terms};
-use crate::sources;
 use crate::wire::archive::{self, Archive, MAX_UNPACKED_BYTES, Packed};
 use crate::wire::dump;
 use crate::wire::source::Choice;
@@ -71,7 +71,7 @@ fn read_checked(namespace: &str, bytes: &[u8]) -> Result<Contents> {
 fn read_dump(namespace: &str, bytes: &[u8]) -> Result<Contents> {
     let choice =
         Choice { namespace: (namespace != DEFAULT_NAMESPACE).then(|| namespace.to_owned()), ..Choice::default() };
-    let source = sources::of_files(vec![("the dump".into(), bytes.to_vec())], &choice)?;
+    let source = import::of_files(vec![("the dump".into(), bytes.to_vec())], &choice)?;
     let mut publications = Vec::new();
     for wanted in source.texts {
         let key = wanted.key().map_err(|error| Error::Input(format!("{}: {error}", wanted.place)))?;

@@ -10,13 +10,13 @@ use std::collections::{BTreeSet, HashMap};
 use super::series::Series;
 use super::watch::{Ending, Phase, Sight, Watch};
 use super::{Form, Incident, suspects};
-use crate::config::JournalSettings;
 use crate::journal::Memo;
 use crate::model::ServiceKey;
 use crate::model::configuration::Key;
 use crate::model::journal::{Action, Entry, Kind, Setback};
 use crate::model::mutes::Mutes;
 use crate::registry::Registry;
+use crate::settings::JournalSettings;
 
 /// The topics of the memos that hold the watches and the series.
 pub(super) const TOPICS: [&str; 2] = ["outage", "crashes"];

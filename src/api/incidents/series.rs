@@ -7,9 +7,9 @@ use serde::{Deserialize, Serialize};
 
 use super::Form;
 use super::watch::{Ending, LONGEST_MS, Phase, SAME_LOSS_MS, Sight, Subscribers};
-use crate::config::JournalSettings;
 use crate::model::ServiceKey;
 use crate::model::journal::{Action, Crash, Entry, Kind, Subject, Suspect, Why};
+use crate::settings::JournalSettings;
 
 /// Crashes of different instances within this many ms are one moment, because their beats come that far apart.
 const MOMENT_MS: u64 = 5_000;

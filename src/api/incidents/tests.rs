@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use super::*;
 use crate::commit::direct::carry_out_into;
 use crate::commit::feed::Feed;
-use crate::config::JournalSettings;
 use crate::model::command::Command;
 use crate::model::configuration::Key;
 use crate::model::journal::{Action, Crash, Entry, Subject};
 use crate::model::mutes::Mutes;
 use crate::model::{Instance, InstanceKey};
 use crate::registry::Registry;
+use crate::settings::JournalSettings;
 
 const START_MS: u64 = 1_800_000_000_000;
 

@@ -8,11 +8,11 @@ use maud::{Markup, html};
 
 use crate::api;
 use crate::api::room::{Survey, store_view};
-use crate::config::Durability;
 use crate::console::chart::{Window, scale_end, tall};
 use crate::console::view::View;
 use crate::console::widgets::{Severity, badge, decimal, duration, number, size, status};
 use crate::console::words::{Words, fill};
+use crate::settings::Durability;
 use crate::telemetry::history::{Point, Span, sync_time, sync_times};
 
 pub(super) fn draw(view: &View) -> Markup {

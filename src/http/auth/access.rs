@@ -38,7 +38,7 @@ impl Access {
 impl Target {
     /// Reads the names with the same functions as the handlers. A request that names no service needs permission for
     /// all services of the namespace.
-    pub(in crate::http) fn names<'p>(self, params: &'p Params<'_>) -> Names<'p> {
+    pub(crate) fn names<'p>(self, params: &'p Params<'_>) -> Names<'p> {
         let namespace = namespace(params);
         let service = match self {
             Target::Service => grouped_name(params),

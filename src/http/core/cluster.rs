@@ -7,13 +7,13 @@ use tokio::sync::oneshot;
 pub use crate::api::SwitchLookup;
 use crate::api::members;
 use crate::api::settled::unsettled;
-use crate::config::Lookup;
 use crate::error::{Error, Result};
 use crate::http::call::{Call, Step};
 use crate::http::console::NACOS_VERSION;
 use crate::http::ns::distro::sender;
 use crate::http::reply::Reply;
 use crate::model::member::{Member, State};
+use crate::settings::Lookup;
 use crate::wire::{json, member, wrapped};
 
 /// Appends a JSON array of members to `out`, in the order of their addresses. `keep` selects the members. An entry has

@@ -7,7 +7,7 @@ use super::left_out::LEFT_OUT;
 use super::{ALIASES, ROUTES, Route, is_at_or_below};
 use crate::auth::Area;
 use crate::auth::access::{Access, Action, Target};
-use crate::config::generated::check_guide;
+use crate::settings::generated::check_guide;
 
 /// The table begins with this text, and ends at the next empty line.
 const HEAD: &str = "| path | methods and their rights | area |\n|---|---|---|\n";

@@ -4,11 +4,11 @@
 use serde_json::{Map, Value};
 
 use crate::api::members::make_snapshot;
-use crate::config::Lookup;
 use crate::error::{Error, Result};
 use crate::http::call::{Call, Step};
 use crate::http::core::{cluster, ops};
 use crate::http::v2::{answer, handle, missing_parameter};
+use crate::settings::Lookup;
 use crate::telemetry::levels::{self, Logger};
 use crate::wire::bounds::check_row_text;
 use crate::wire::json;

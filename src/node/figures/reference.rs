@@ -17,14 +17,14 @@ use super::*;
 use crate::api::incidents;
 use crate::backup;
 use crate::cluster::message::Failure;
-use crate::config::generated::{cell, check_guide, code_list, table_head, with_part};
-use crate::config::{self, Flags};
 use crate::consensus::{Options, Transport};
 use crate::http::world::World;
 use crate::model::command::Command;
 use crate::model::restart::{Restart, RestoreReport};
 use crate::model::{Instance, InstanceKey, ServiceKey};
 use crate::net::server::Limits;
+use crate::settings::generated::{cell, check_guide, code_list, table_head, with_part};
+use crate::settings::{self, Flags};
 use crate::store::Durability;
 use crate::telemetry::process::ProcessUsage;
 
@@ -157,7 +157,7 @@ async fn the_reference_has_every_property_and_metric() {
     declared.retain(|name| !metrics.contains_key(name.as_str()));
     assert!(declared.is_empty(), "let `full_page` give these metrics a value: {declared:?}");
     check_guide("reference.md", "figures::reference", |guide| {
-        let guide = with_part(&config::reference::renew(guide), "own metrics", &table(&metrics, true));
+        let guide = with_part(&settings::reference::renew(guide), "own metrics", &table(&metrics, true));
         with_part(&guide, "metrics of Nacos", &table(&metrics, false))
     });
 }

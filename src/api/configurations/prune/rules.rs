@@ -12,10 +12,10 @@ use std::sync::Arc;
 use tokio::sync::Mutex;
 use tokio::task::spawn_blocking;
 
-use crate::config::ConfigurationSettings;
 use crate::error::{Error, Result};
 use crate::model::configuration::{ConfigurationChange, Key};
 use crate::registry::Registry;
+use crate::settings::ConfigurationSettings;
 
 /// The largest number of entries that one command removes.
 const MAX_TRIMMED: usize = 1_000;

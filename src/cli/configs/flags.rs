@@ -1,0 +1,164 @@
+//! Defines the flags of `nacre configs`.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::ColorChoice;
+
+use crate::cli::span::span;
+use crate::model::configuration::Dialect;
+use crate::settings::flags::dialect;
+
+/// Flags of `nacre configs`.
+#[derive(Debug, Clone, clap::Args)]
+pub struct ConfigsFlags {
+    #[command(subcommand)]
+    pub(crate) command: ConfigsCommand,
+    /// URL of the server; add the context path if it is not /nacos
+    #[arg(long, global = true, value_name = "URL", env = "NACRE_SERVER", default_value = "http://127.0.0.1:8848")]
+    pub(crate) server: String,
+    /// User to log in as
+    #[arg(long, global = true, value_name = "NAME", env = "NACRE_USERNAME")]
+    pub(crate) username: Option<String>,
+    /// Password of the user. When it is given in the environment, other users of this machine can't see it
+    #[arg(long, global = true, value_name = "TEXT", env = "NACRE_PASSWORD", hide_env_values = true)]
+    pub(crate) password: Option<String>,
+    /// Namespace on the server [default: that of the folder or those of the source, or else public]
+    #[arg(long, short = 'n', global = true, value_name = "ID", value_parser = filled)]
+    pub(crate) namespace: Option<String>,
+    /// Ask no question
+    #[arg(long, short, global = true)]
+    pub(crate) yes: bool,
+    /// Print the result as JSON
+    #[arg(long, global = true)]
+    pub(crate) json: bool,
+    /// Print no part of a text or of its details, so that secrets stay out of logs
+    #[arg(long, global = true)]
+    pub(crate) no_texts: bool,
+    /// When to use colours
+    #[arg(long, global = true, value_name = "WHEN", default_value_t = ColorChoice::Auto)]
+    pub(crate) color: ColorChoice,
+}
+
+#[derive(Debug, Clone, clap::Subcommand)]
+pub(crate) enum ConfigsCommand {
+    /// Check the names and the syntax of a source. This needs no server
+    #[command(
+        after_help = "A file is exempt from the rules of its language if its item in .metadata.yml has `check: false`."
+    )]
+    Check(SourceFlags),
+    /// Show what an apply would change
+    Diff {
+        #[command(flatten)]
+        source: SourceFlags,
+        /// Also show the configurations that the source lacks as removed
+        #[arg(long)]
+        prune: bool,
+        /// With --prune, don't spare the configurations whose files git ignores
+        #[arg(long, requires = "prune")]
+        no_gitignore: bool,
+    },
+    /// Show the plan, ask, and make all its changes at once
+    Apply {
+        #[command(flatten)]
+        source: SourceFlags,
+        /// Also remove the configurations that the source lacks. Those stay that .gitignore or `ignore` in .metadata.yml
+        /// names, and those of applications unless --only names their group
+        #[arg(long)]
+        prune: bool,
+        /// With --prune, don't spare the configurations whose files git ignores
+        #[arg(long, requires = "prune")]
+        no_gitignore: bool,
+        /// Apply files although their syntax is wrong
+        #[arg(long)]
+        no_check: bool,
+        #[command(flatten)]
+        change: ChangeFlags,
+    },
+    /// Write the configurations of a namespace to a folder, with their types, descriptions and tags
+    Pull {
+        /// The folder to write
+        folder: PathBuf,
+        /// Only the configurations that match: DATAID, GROUP/DATAID or NAMESPACE/GROUP/DATAID, where * is any text.
+        /// May be repeated
+        #[arg(long, value_name = "PATTERN")]
+        only: Vec<String>,
+        /// Also remove the files of configurations that the server lacks
+        #[arg(long)]
+        prune: bool,
+    },
+    /// Bring back what a change set has replaced
+    Undo {
+        /// Number of the change set
+        number: u64,
+        /// Only the configurations that match: DATAID, GROUP/DATAID or NAMESPACE/GROUP/DATAID, where * is any text.
+        /// May be repeated
+        #[arg(long, value_name = "PATTERN")]
+        only: Vec<String>,
+        /// Also undo configurations that were changed again later
+        #[arg(long)]
+        force: bool,
+        #[command(flatten)]
+        change: ChangeFlags,
+    },
+    /// List the change sets, the newest first
+    #[command(alias = "list")]
+    Log,
+}
+
+/// Where the wanted texts come from.
+#[derive(Debug, Clone, clap::Args)]
+pub(crate) struct SourceFlags {
+    /// A folder with files GROUP/DATAID, a ZIP file, an SQL dump, a backup, namespace:ID, or the URL of another server
+    pub(crate) source: PathBuf,
+    /// Only the configurations that match: DATAID, GROUP/DATAID or NAMESPACE/GROUP/DATAID, where * is any text.
+    /// May be repeated
+    #[arg(long, value_name = "PATTERN")]
+    pub(crate) only: Vec<String>,
+    /// Group of the files that lie in no group's folder
+    #[arg(long, value_name = "NAME")]
+    pub(crate) group: Option<String>,
+    /// Take only this namespace of a dump, a backup or another server [default for a server: --namespace]
+    #[arg(long, value_name = "ID", value_parser = filled)]
+    pub(crate) from_namespace: Option<String>,
+    /// How to read an SQL dump: in `mysql` a backslash begins an escape, and in `standard` it doesn't [default: as the
+    /// dump shows]
+    #[arg(long, value_name = "NAME", value_parser = dialect)]
+    pub(crate) dialect: Option<Dialect>,
+    /// User to log in as at the other server
+    #[arg(long, value_name = "NAME")]
+    pub(crate) from_username: Option<String>,
+    /// Password at the other server
+    #[arg(long, value_name = "TEXT", env = "NACRE_FROM_PASSWORD", hide_env_values = true)]
+    pub(crate) from_password: Option<String>,
+}
+
+/// Flags of the commands that make a change set.
+#[derive(Debug, Clone, clap::Args)]
+pub(crate) struct ChangeFlags {
+    /// Says what the change set is for
+    #[arg(long, short, value_name = "TEXT", default_value = "", hide_default_value = true, allow_hyphen_values = true)]
+    pub(crate) message: String,
+    /// End when all listeners have the new texts, or name those that don't
+    #[arg(long)]
+    pub(crate) wait: bool,
+    /// How long --wait waits
+    #[arg(long, value_name = "SPAN", value_parser = span, default_value = "30s", requires = "wait")]
+    pub(crate) timeout: Duration,
+}
+
+/// Refuses a blank namespace. It would be the public one, but is more likely a variable that a script has not set.
+fn filled(text: &str) -> Result<String, &'static str> {
+    if text.trim().is_empty() { Err("it is blank; the public namespace is `public`") } else { Ok(text.to_owned()) }
+}
+
+impl ConfigsFlags {
+    /// Whether the output has colours, if it goes to a terminal or not.
+    pub(crate) fn has_colours(&self, is_terminal: bool) -> bool {
+        match self.color {
+            ColorChoice::Auto => is_terminal && std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty()),
+            ColorChoice::Always => true,
+            ColorChoice::Never => false,
+        }
+    }
+}

@@ -1,0 +1,191 @@
+//! Writes the texts of a server to a folder that `apply` takes unchanged.
+
+use std::collections::{BTreeSet, HashMap};
+use std::fs;
+use std::io::{self, ErrorKind, Write};
+use std::path::Path;
+
+use serde_json::json;
+
+use super::screen::Screen;
+use crate::cli::loadgen::Verdict;
+use crate::error::{Error, Result};
+use crate::import::folder;
+use crate::wire::archive::layout::{self, MANIFEST_FILE};
+use crate::wire::archive::pulled::Earlier;
+use crate::wire::source::{Choice, Source, Wanted, plain};
+
+/// The length of the longest name of a file on the usual file systems, in bytes.
+const MAX_NAME_BYTES: usize = 255;
+
+/// The folder of a pull, which may not exist yet.
+pub(super) struct Folder<'p> {
+    root: &'p Path,
+    manifest: Earlier,
+    manifest_bytes: Option<Vec<u8>>,
+}
+
+/// What a pull does to a folder. Each item is a path in it.
+#[derive(Default)]
+struct Work<'s> {
+    new: Vec<(String, &'s str)>,
+    changed: Vec<(String, &'s str)>,
+    /// The files of chosen configurations that the server lacks.
+    strays: Vec<String>,
+    /// What was in the files that are to be written.
+    seen: Vec<(String, Option<Vec<u8>>)>,
+}
+
+impl<'p> Folder<'p> {
+    pub(super) fn open(root: &'p Path) -> Result<Self> {
+        let manifest_bytes = fs::canonicalize(root).map_or(Ok(None), |real| read(&real, MANIFEST_FILE))?;
+        Ok(Self { root, manifest: Earlier::read(manifest_bytes.clone().unwrap_or_default())?, manifest_bytes })
+    }
+
+    pub(super) fn namespace(&self) -> Option<&str> {
+        self.manifest.namespace()
+    }
+
+    pub(super) fn has_empty_manifest(&self) -> bool {
+        self.manifest_bytes.is_some() && self.manifest.is_empty()
+    }
+}
+
+pub(super) fn run(
+    source: &Source,
+    Folder { root, manifest: earlier, manifest_bytes }: &Folder<'_>,
+    (choice, prune): (&Choice, bool),
+    yes: bool,
+    screen: &mut Screen,
+) -> Result<Verdict> {
+    if source.texts.is_empty() {
+        return Err(Error::Input("no configuration of the namespace is chosen; check the patterns of --only".into()));
+    }
+    if prune {
+        source.reach.check_pruning()?;
+    }
+    source.texts.iter().try_for_each(check_name)?;
+    let failed = |name: &str, error: io::Error| Error::Input(format!("{}: {error}", root.join(name).display()));
+    let real = fs::create_dir_all(root).and_then(|()| fs::canonicalize(root)).map_err(|error| failed("", error))?;
+    let (pulled, mut work): (BTreeSet<String>, _) =
+        (source.texts.iter().map(Wanted::path).collect(), compare(source, &real)?);
+    work.seen.push((MANIFEST_FILE.to_owned(), manifest_bytes.clone()));
+    let present: BTreeSet<String> = folder::list(&real)?.into_iter().map(|(path, _)| path).collect();
+    work.strays = earlier.chosen(&present, &source.texts.iter().map(|one| &*one.group).collect(), choice)?;
+    work.strays.retain(|path| !pulled.contains(path));
+    let removed: BTreeSet<String> = work.strays.iter().filter(|_| prune).cloned().collect();
+    let manifest = earlier.renew(source, choice, &(&present - &removed))?;
+
+    let loses = !work.changed.is_empty() || !removed.is_empty() || manifest.loses;
+    screen.asks(loses && !yes);
+    show(&work, prune, source, screen);
+    if manifest.loses {
+        screen.marked('~', MANIFEST_FILE);
+    }
+    if let Some((own, other)) = earlier.namespace().zip(choice.namespace.as_deref()).filter(|(a, b)| a != b) {
+        screen.remark(&format!("the folder has been that of the namespace {own}, and these texts are from {other}"));
+    }
+    for path in &manifest.newly_ignored {
+        screen.remark(&format!("{path} belongs to an application, so it goes under `ignore` in {MANIFEST_FILE}"));
+    }
+    if loses && !yes && !screen.confirm("Replace these files?")? {
+        screen.remark("nothing was written");
+        screen.json(&json!({ "written": false }));
+        return Ok(Verdict::Bad);
+    }
+    for (path, bytes) in &work.seen {
+        if read(&real, path)? != *bytes {
+            return Err(Error::Input(format!("nothing was written, because {path} was edited meanwhile")));
+        }
+    }
+    // The manifest comes first, so that a folder never has texts without their namespace.
+    if manifest_bytes.as_deref() != Some(manifest.text.as_bytes()) {
+        replace(&real.join(MANIFEST_FILE), &manifest.text).map_err(|error| failed(MANIFEST_FILE, error))?;
+    }
+    for (path, text) in work.new.iter().chain(&work.changed) {
+        let file = real.join(path);
+        file.parent()
+            .map_or(Ok(()), fs::create_dir_all)
+            .and_then(|()| fs::write(&file, text))
+            .map_err(|error| failed(path, error))?;
+    }
+    removed.iter().try_for_each(|path| fs::remove_file(real.join(path)).map_err(|error| failed(path, error)))?;
+    let (new, changed, unchanged) =
+        (work.new.len(), work.changed.len(), pulled.len() - work.new.len() - work.changed.len());
+    screen.line(&format!("Pulled: {new} new, {changed} changed, {} removed, {unchanged} unchanged.", removed.len()));
+    screen.json(
+        &json!({ "written": true, "new": new, "changed": changed, "removed": removed.len(), "unchanged": unchanged }),
+    );
+    Ok(Verdict::Good)
+}
+
+/// Gives a file all of its new text or none, also on a full disk. A link stays one.
+fn replace(file: &Path, text: &str) -> io::Result<()> {
+    let file = fs::canonicalize(file).unwrap_or_else(|_| file.to_owned());
+    let draft = file.with_added_extension(format!("{}.tmp", std::process::id()));
+    let mut writer = fs::File::create_new(&draft)?;
+    let written = writer.write_all(text.as_bytes()).and_then(|()| match fs::metadata(&file) {
+        Ok(old) => writer.set_permissions(old.permissions()),
+        Err(_) => Ok(()),
+    });
+    drop(writer);
+    written.and_then(|()| fs::rename(&draft, &file)).inspect_err(|_| _ = fs::remove_file(&draft))
+}
+
+/// Finds the texts that the folder lacks, or has in another version.
+fn compare<'s>(source: &'s Source, root: &Path) -> Result<Work<'s>> {
+    let (mut work, mut targets) = (Work::default(), HashMap::new());
+    for one in &source.texts {
+        let path = one.path();
+        if let Ok(target) = fs::canonicalize(root.join(&path))
+            && let Some(other) = targets.insert(target, one).filter(|other| other.text != one.text)
+        {
+            return Err(Error::Input(format!("a link joins {} and {path}, but their texts differ", other.path())));
+        }
+        let old = read(root, &path)?;
+        match old.as_deref().map(str::from_utf8) {
+            None => work.new.push((path.clone(), &one.text)),
+            Some(Ok(old)) if old == one.text || plain(old) == one.text => continue,
+            Some(_) => work.changed.push((path.clone(), &one.text)),
+        }
+        work.seen.push((path, old));
+    }
+    Ok(work)
+}
+
+/// Fails unless a file with the name of a configuration would be read as that configuration.
+fn check_name(one: &Wanted) -> Result<()> {
+    let path = one.path();
+    let is_plain = |name: &String| name.len() <= MAX_NAME_BYTES && !name.contains('/') && name != "..";
+    if [&one.group, &one.data_id].into_iter().all(is_plain)
+        && one.group != MANIFEST_FILE
+        && layout::path_of(path.as_bytes()).as_ref() == Some(&path)
+    {
+        return Ok(());
+    }
+    Err(Error::Input(format!("{path} can't be the name of a file; choose the others with --only")))
+}
+
+/// Returns the bytes of a file, if it exists. Fails if writing it would follow a link out of the folder.
+fn read(root: &Path, path: &str) -> Result<Option<Vec<u8>>> {
+    for name in [path.split('/').next().unwrap_or_default(), path] {
+        match fs::symlink_metadata(root.join(name)) {
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
+            _ => folder::inside(root, name, &root.join(name))?,
+        };
+    }
+    folder::read_file(root, path, &root.join(path)).map(Some)
+}
+
+fn show(work: &Work<'_>, prune: bool, source: &Source, screen: &mut Screen) {
+    source.remarks.iter().for_each(|remark| screen.remark(remark));
+    work.new.iter().for_each(|(path, _)| screen.marked('+', path));
+    work.changed.iter().for_each(|(path, _)| screen.marked('~', path));
+    for path in &work.strays {
+        if prune {
+            screen.marked('-', path)
+        } else {
+            screen.remark(&format!("the server has no {path}; --prune removes the file"))
+        }
+    }
+}

@@ -1,0 +1,155 @@
+//! Sends the requests of `nacre configs` to a server.
+
+use std::time::Duration;
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use crate::cli::client::{Reader, Reply};
+use crate::cli::configs::flags::{ConfigsFlags, SourceFlags};
+use crate::cli::loadgen::client::{Fault, encoded};
+use crate::cli::loadgen::flags::TargetFlags;
+use crate::cli::migrate;
+use crate::error::{Error, Result};
+use crate::wire::change_set::{Audience, Listed, Plan, Request, WRONG_JSON};
+use crate::wire::json;
+use crate::wire::source::{Choice, Source, patterns};
+
+/// The longest time for one request. The largest change set has to reach the disks of a cluster in it.
+const TIMEOUT: Duration = Duration::from_secs(300);
+/// The size of the largest request that a server takes by default, in bytes.
+const USUAL_BODY_BYTES: usize = 48 << 20;
+const MAYBE_APPLIED: &str = "the change set may have been applied all the same; `nacre configs log` shows it then";
+
+pub(super) struct Server {
+    reader: Reader,
+    target: TargetFlags,
+    /// The flag that names the user.
+    user_flag: &'static str,
+}
+
+impl Server {
+    /// Logs in to the server of `--server`.
+    pub(super) fn of(flags: &ConfigsFlags) -> Result<Self> {
+        Self::open(["--server", "--username"], &flags.server, &flags.username, &flags.password)
+    }
+
+    /// Logs in to a server that is a source. It never gets the password of the target.
+    pub(super) fn other(url: &str, flags: &SourceFlags) -> Result<Self> {
+        Self::open(["the source", "--from-username"], url, &flags.from_username, &flags.from_password)
+    }
+
+    fn open(
+        [flag, user_flag]: [&'static str; 2],
+        url: &str,
+        user: &Option<String>,
+        password: &Option<String>,
+    ) -> Result<Self> {
+        let username = user.clone().filter(|name| !name.is_empty());
+        if username.is_some() && password.is_none() {
+            return Err(Error::Input(format!("{user_flag} needs a password")));
+        }
+        let (server, password) = (url.to_owned(), password.clone());
+        let target = TargetFlags { server, username, password, allow_remote: true, ..TargetFlags::default() };
+        let reader = Reader::new(flag, &target, false, TIMEOUT)?;
+        reader.log_in().map_err(|error| Error::Denied(error.message().replace("--username", user_flag)))?;
+        Ok(Self { reader, target, user_flag })
+    }
+
+    /// Asks for the plan. If the server is too old for all of the `request`, that is reduced to what it can do.
+    pub(super) fn plan(&self, request: &mut Request) -> Result<Plan> {
+        let body = json_of(request);
+        let is_large = body.len() > USUAL_BODY_BYTES;
+        match self.reader.post_json("/v1/cs/plan", body) {
+            // The server doesn't read the rest of a body that it refuses.
+            Err(Fault::Closed) if is_large => Err(self.too_large()),
+            Ok(reply) if is_too_old(&reply) && request.reduce_for_earlier_release() => self.plan(request),
+            reply => self.read(reply),
+        }
+    }
+
+    fn too_large(&self) -> Error {
+        Error::Input(format!("the source is too large for {}; take it in parts with --only", self.reader.place()))
+    }
+
+    pub(super) fn apply(&self, request: &Request) -> Result<Plan> {
+        // The token may have expired while the plan was being read.
+        self.reader.log_in()?;
+        let reply = self.post("/v1/cs/change-sets", request);
+        let may_have_arrived = !matches!(reply, Err(Fault::Unreachable(_)));
+        self.read(reply).map_err(|error| match error {
+            Error::Unavailable(why) if may_have_arrived => Error::Undecided(format!("{why}; {MAYBE_APPLIED}")),
+            error => error,
+        })
+    }
+
+    pub(super) fn change_sets(&self, namespace: Option<&str>) -> Result<Vec<Listed>> {
+        self.read(self.reader.get(&format!("/v1/cs/change-sets?namespace={}", encoded(namespace.unwrap_or("*")))))
+    }
+
+    pub(super) fn audience(&self, keys: &[String]) -> Result<Audience> {
+        self.read(self.post("/v1/cs/audience", &keys))
+    }
+
+    /// Reads the configurations of a namespace that are `chosen`. The server may be a Nacos.
+    pub(super) fn source(&self, namespace: &str, chosen: &Choice) -> Result<Source> {
+        // The namespace in a pattern is that of the target, which this server may not be.
+        let only = chosen.only.iter().map(|pattern| patterns::split(pattern).1.to_owned()).collect();
+        let choice = Choice { namespace: Some(namespace.to_owned()), only, ..Choice::default() }.checked()?;
+        let mut source: Source = match self.post("/v1/cs/source?origins=true&past=true", &choice) {
+            Ok(reply) if lacks_route(&reply) => migrate::read_namespace(&self.target, &choice),
+            reply => self.read(reply),
+        }?;
+        source.texts.retain(|one| chosen.takes(&one.group, &one.data_id));
+        Ok(source)
+    }
+
+    fn post(&self, path: &str, body: &impl Serialize) -> Result<Reply, Fault> {
+        self.reader.post_json(path, json_of(body))
+    }
+
+    fn read<T: DeserializeOwned>(&self, reply: Result<Reply, Fault>) -> Result<T> {
+        let place = self.reader.place();
+        let reply = reply.map_err(|fault| Error::Unavailable(format!("{place} gives no answer: {fault}")))?;
+        if reply.is_ok() {
+            return reply.parsed().ok_or_else(|| Error::Unavailable(format!("{place} doesn't answer like nacre")));
+        }
+        Err(match reply.status() {
+            _ if lacks_route(&reply) => Error::Refused(format!(
+                "{place} has no change sets; check the path in the URL, and that it is nacre 0.2 or later"
+            )),
+            _ if is_too_old(&reply) => Error::Refused(format!(
+                "{place} is too old for this source: .gitignore, `ignore` and `check: false` need nacre 0.3 or later"
+            )),
+            400 => Error::Input(reason(&reply)),
+            401 | 403 if self.reader.user().is_none() => {
+                Error::Denied(format!("{place} asks for a login ({reply}); use {}", self.user_flag))
+            }
+            401 | 403 => Error::Denied(reason(&reply)),
+            413 => self.too_large(),
+            _ => Error::Unavailable(format!(
+                "{place} has answered with status {}: {:.300}",
+                reply.status(),
+                reason(&reply)
+            )),
+        })
+    }
+}
+
+/// Returns the server's explanation without the frame that Nacos puts around it.
+fn reason(reply: &Reply) -> String {
+    let text = reply.explanation();
+    text.strip_prefix("caused: ").and_then(|inner| inner.strip_suffix(';')).unwrap_or(&text).to_owned()
+}
+
+fn json_of(body: &impl Serialize) -> String {
+    String::from_utf8(json::to_vec(body)).unwrap_or_default()
+}
+
+fn lacks_route(reply: &Reply) -> bool {
+    reply.is_missing() || reply.status() == 501
+}
+
+fn is_too_old(reply: &Reply) -> bool {
+    reply.status() == 400 && reason(reply).starts_with(WRONG_JSON)
+}

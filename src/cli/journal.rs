@@ -1,0 +1,192 @@
+//! Implements `nacre journal`, which prints the journal of a node, or the list of a service at a past time.
+//!
+//! With `--server`, the command asks the routes of a running node. Otherwise it reads the file in the data folder.
+
+pub(crate) mod flags;
+mod source;
+mod time;
+
+use std::io::{self, Write};
+use std::time::Duration;
+
+use jiff::Zoned;
+
+use crate::cli::journal::flags::JournalFlags;
+use crate::cli::loadgen::Verdict;
+use crate::error::{Error, Result, one_line};
+use crate::journal::{Filter, MAX_PAGE, Past};
+use crate::model::address::with_port;
+use crate::model::journal::{Entry, Kind};
+use crate::model::{DEFAULT_GROUP, DEFAULT_NAMESPACE, GROUP_SEPARATOR, ServiceKey};
+use source::Source;
+
+/// This many entries are printed unless `--limit` or `--since` is given.
+const DEFAULT_LIMIT: usize = 50;
+/// `--follow` asks this often.
+const FOLLOW_PAUSE: Duration = Duration::from_millis(300);
+
+/// Prints what `flags` ask for to `out`, and remarks to `remarks`. The verdict is bad if the journal doesn't know the
+/// time that was asked for.
+///
+/// # Errors
+/// [`Error::Input`] for wrong flags. Any other error means that the journal can't be read.
+pub fn run(flags: &JournalFlags, out: &mut dyn Write, remarks: &mut dyn Write) -> Result<Verdict> {
+    let now = Zoned::now();
+    let time = |flag, text: &Option<String>| text.as_deref().map(|text| time::parse(flag, text, &now)).transpose();
+    let (group, name) = match flags.service.as_deref().and_then(|name| name.split_once(GROUP_SEPARATOR)) {
+        Some((group, name)) => (Some(group), Some(name)),
+        None => (flags.group.as_deref(), flags.service.as_deref()),
+    };
+    let mut kinds = Kind::list(flags.kind.as_deref().unwrap_or_default())
+        .map_err(|list| Error::Input(format!("--kind must be {list}")))?;
+    if kinds.is_empty() && name.is_some() {
+        kinds = [&Kind::OF_SERVICES[..], &[Kind::Miss]].concat();
+    }
+    let filter = Filter {
+        kinds,
+        namespace: flags.namespace.clone(),
+        group: group.map(str::to_owned),
+        exact_name: name.map(str::to_owned),
+        name: flags.name.clone(),
+        user: flags.user.clone(),
+        from_ms: time("--since", &flags.since)?,
+        to_ms: time("--until", &flags.until)?,
+        ..Filter::default()
+    };
+    let at_ms = time("--at", &flags.at)?;
+    if let Some(future_ms) = at_ms.or(filter.from_ms).filter(|ms| *ms as i64 > now.timestamp().as_millisecond()) {
+        return Err(Error::Input(format!("{} is in the future", time::shown(future_ms))));
+    }
+    if filter.from_ms.zip(filter.to_ms).is_some_and(|(from_ms, to_ms)| from_ms > to_ms) || name == Some("") {
+        return Err(Error::Input("--since must not be later than --until, and --service must not be empty".into()));
+    }
+    let mut printer = Printer { source: Source::of(flags)?, is_json: flags.json, out, remarks };
+    let printed = match at_ms {
+        Some(at_ms) => {
+            let name = [group.unwrap_or(DEFAULT_GROUP), GROUP_SEPARATOR, name.unwrap_or_default()].concat();
+            printer.list(&ServiceKey::new(flags.namespace.as_deref().unwrap_or(DEFAULT_NAMESPACE), &name), at_ms)
+        }
+        None => {
+            let limit = flags.limit.unwrap_or(if flags.since.is_some() { usize::MAX } else { DEFAULT_LIMIT });
+            printer.entries(filter, limit, flags.follow)
+        }
+    };
+    match printed {
+        Ok(verdict) => Ok(verdict),
+        Err(Stop::Failed(error)) => Err(error),
+        // A reader such as `head` closes the pipe when it has seen enough.
+        Err(Stop::Output(error)) if error.kind() == io::ErrorKind::BrokenPipe => Ok(Verdict::Good),
+        Err(Stop::Output(error)) => Err(Error::Unavailable(format!("the output can't be written: {error}"))),
+    }
+}
+
+enum Stop {
+    Failed(Error),
+    Output(io::Error),
+}
+
+impl From<Error> for Stop {
+    fn from(error: Error) -> Self {
+        Self::Failed(error)
+    }
+}
+
+impl From<io::Error> for Stop {
+    fn from(error: io::Error) -> Self {
+        Self::Output(error)
+    }
+}
+
+struct Printer<'p> {
+    source: Source,
+    is_json: bool,
+    out: &'p mut dyn Write,
+    remarks: &'p mut dyn Write,
+}
+
+impl Printer<'_> {
+    /// Prints the latest entries with the newest last, as a log has them.
+    fn entries(&mut self, mut filter: Filter, limit: usize, follows: bool) -> Result<Verdict, Stop> {
+        filter.size = limit.clamp(1, MAX_PAGE);
+        let mut page = self.source.page(&filter)?;
+        let (last, kept_from_ms, mut entries) = (page.last, page.kept_from_ms, std::mem::take(&mut page.entries));
+        while entries.len() < limit && page.next.is_some() {
+            page = self.source.page(&Filter { before: page.next, ..filter.clone() })?;
+            entries.append(&mut page.entries);
+        }
+        entries.iter().take(limit).rev().try_for_each(|entry| self.entry(entry))?;
+        let is_too_early = |ms: Option<u64>| ms.is_some_and(|ms| ms < kept_from_ms);
+        if is_too_early(filter.from_ms) || is_too_early(filter.to_ms) {
+            writeln!(self.remarks, "nacre: the journal is only complete from {}", time::shown(kept_from_ms))?;
+        }
+        if follows {
+            self.follow(Filter { after: Some(last), size: MAX_PAGE, ..filter })
+        } else {
+            Ok(if is_too_early(filter.to_ms) { Verdict::Bad } else { Verdict::Good })
+        }
+    }
+
+    /// Prints new entries until the process is ended. It waits for a node that restarts.
+    fn follow(&mut self, mut filter: Filter) -> Result<Verdict, Stop> {
+        let mut is_away = false;
+        loop {
+            self.out.flush()?;
+            match self.source.page(&filter) {
+                Ok(page) => {
+                    page.entries.iter().try_for_each(|entry| self.entry(entry))?;
+                    // A journal that ends earlier than before has been begun anew.
+                    let last = if Some(page.last) < filter.after { 0 } else { page.last };
+                    is_away = false;
+                    if filter.after.replace(last) != Some(last) && page.entries.len() == MAX_PAGE {
+                        continue;
+                    }
+                }
+                Err(Error::Unavailable(reason)) if !is_away => {
+                    is_away = true;
+                    writeln!(self.remarks, "nacre: waiting: {}", one_line(&reason))?;
+                }
+                Err(Error::Unavailable(_)) => {}
+                Err(error) => return Err(error.into()),
+            }
+            std::thread::sleep(FOLLOW_PAUSE);
+        }
+    }
+
+    fn entry(&mut self, entry: &Entry) -> io::Result<()> {
+        if self.is_json {
+            return writeln!(self.out, "{}", serde_json::to_string(entry)?);
+        }
+        writeln!(self.out, "{}  {}", time::shown(entry.time_ms), one_line(&entry.to_string()))
+    }
+
+    fn list(&mut self, key: &ServiceKey, at_ms: u64) -> Result<Verdict, Stop> {
+        let past = self.source.past(key, at_ms)?;
+        if self.is_json {
+            writeln!(self.out, "{}", serde_json::to_string(&past).map_err(io::Error::from)?)?;
+        }
+        let Past::Known { hosts, disabled } = &past else {
+            writeln!(self.remarks, "nacre: {}", past.excuse(time::shown).unwrap_or_default())?;
+            return Ok(Verdict::Bad);
+        };
+        if self.is_json {
+            return Ok(Verdict::Good);
+        }
+        let (name, count) = (one_line(&format!("{}/{}", key.namespace, key.name)), hosts.len() + disabled.len());
+        writeln!(self.out, "{name} at {}: {count} instance{}", time::shown(at_ms), if count == 1 { "" } else { "s" })?;
+        for host in hosts.iter().chain(disabled) {
+            let state = if !host.enabled {
+                "drained"
+            } else if host.healthy {
+                "healthy"
+            } else {
+                "unhealthy"
+            };
+            let metadata: Vec<_> =
+                host.metadata.iter().flatten().map(|(key, value)| format!("{key}={value}")).collect();
+            let (address, cluster) = (with_port(&host.place.ip, host.place.port), &host.place.cluster);
+            let line = format!("{address:<21} {state:<9} weight {:<4} {cluster} {}", host.weight, metadata.join(" "));
+            writeln!(self.out, "{}", one_line(line.trim_end()))?;
+        }
+        Ok(Verdict::Good)
+    }
+}

@@ -1,0 +1,106 @@
+//! Carries out `nacre migrate`, which copies a running Nacos 1.4, 2.x or 3.x into a new data folder.
+//!
+//! The command reads the server through the routes that its own console uses (`spec/config-service-2x.md` 8), and
+//! turns the answers into rows in memory. Only when all is read does it write them, as one batch.
+//!
+//! ```text
+//!  source (version, pages, repetitions) -> settings -> configurations -> services -> store
+//!                                              '-------------'--------------'-----> report
+//! ```
+//!
+//! The accounts come first, because a user who isn't an administrator fails there. The instances come last, because
+//! they change most often. With `--verify`, the same reading is compared with the copy instead (module `changes`).
+//!
+//! These rules always hold:
+//! - Nothing on the server is changed.
+//! - If the server can't be read to the end, nothing is written.
+//! - A single thing that nacre can't keep doesn't stop the copy. The [`Report`] names it.
+
+mod changes;
+mod clients;
+mod configurations;
+pub(crate) mod flags;
+mod report;
+mod services;
+mod settings;
+
+use std::collections::BTreeSet;
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use crate::cli::migrate::flags::MigrateFlags;
+use crate::cli::reader::{self as source, Generation, Source};
+use crate::error::Result;
+use crate::settings::Config;
+use crate::store::tools::{self, Job, Owner};
+pub use changes::Changes;
+use changes::Fingerprints;
+pub(crate) use configurations::read_namespace;
+use report::Harvest;
+pub use report::Report;
+
+const ONE_PART: &str = "This server runs only one of its two parts, so it has none of these";
+const NO_FINGERPRINTS: &str = "The copy is complete, but --verify won't work, because its file can't be written";
+
+/// Copies the server that `flags` name into the data folder of `config`. `progress` is that of [`Job`].
+///
+/// # Errors
+/// [`Error::Input`](crate::error::Error::Input) for a wrong URL. Other errors say that the server can't be read, or
+/// that the folder can't take the data.
+pub fn run(
+    flags: &MigrateFlags,
+    config: &Config,
+    progress: &(dyn Fn(&str, u64, Option<u64>) + Sync),
+) -> Result<Report> {
+    let job = Job { dir: config.data_dir.clone(), progress };
+    tools::check_vacant(&job)?;
+    let source = Source::open(flags, progress)?;
+    let (harvest, created) = read(&source, flags, config)?;
+    let fingerprints = harvest.fingerprints();
+    let advice = config.advice_after_nacos_2().filter(|_| source.generation != Generation::One);
+    let (rows, mut report) = harvest.finish(&source, &created, (!flags.dry_run).then(|| job.dir.clone()), advice);
+    if !flags.dry_run {
+        let owner = Owner::of(&job.dir);
+        tools::fill(&job, rows)?;
+        if let Err(error) = fingerprints.write(&job.dir) {
+            report.remark(NO_FINGERPRINTS, &error);
+        }
+        owner.map_or(Ok(()), |owner| owner.take_files())?;
+    }
+    Ok(report)
+}
+
+/// Finds what has changed since [`run`] copied the server that `flags` name into the data folder of `config`.
+///
+/// # Errors
+/// The same as [`run`]. It is also an error if the folder has no copy.
+pub fn verify(
+    flags: &MigrateFlags,
+    config: &Config,
+    progress: &(dyn Fn(&str, u64, Option<u64>) + Sync),
+) -> Result<Changes> {
+    let copy = Fingerprints::read(&config.data_dir)?;
+    let (harvest, _) = read(&Source::open(flags, progress)?, flags, config)?;
+    let stored = tools::stored_rows(&Job { dir: config.data_dir.clone(), progress })?;
+    Ok(Changes::since(&copy, &harvest.fingerprints(), &Fingerprints::of(stored.iter())))
+}
+
+/// Reads all data of the server. Also returns the ids of the namespaces that somebody has created.
+fn read(source: &Source<'_>, flags: &MigrateFlags, config: &Config) -> Result<(Harvest, BTreeSet<String>)> {
+    let began_us = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |time| time.as_micros() as u64);
+    let mut harvest = Harvest::default();
+    settings::copy_accounts(source, &mut harvest)?;
+    let created = settings::copy_namespaces(source, &mut harvest)?;
+    if source.only_runs("naming", &format!("{}&pageNo=1&pageSize=1", configurations::list_route(source))) {
+        harvest.remark(ONE_PART, &"configurations");
+    } else {
+        let quota_bytes = crate::settings::AddedSettings::of(config)?.configurations.quota_bytes;
+        configurations::copy(source, &flags.tags, quota_bytes, &mut harvest)?;
+    }
+    if source.only_runs("config", settings::switches_route(source)) {
+        harvest.remark(ONE_PART, &"services, instances and switches");
+    } else {
+        settings::copy_switches(source, &mut harvest)?;
+        services::copy(source, &created, began_us, &mut harvest)?;
+    }
+    Ok((harvest, created))
+}

@@ -1,0 +1,5 @@
+//! `nacre serve` runs a node.
+
+pub(crate) mod parent;
+pub(crate) mod signals;
+pub(crate) mod systemd;

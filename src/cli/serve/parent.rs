@@ -1,0 +1,79 @@
+//! Ties a node that runs with `--owned` to the program that has started it.
+//!
+//! The node tells this parent its ports, and ends when the parent is gone. It has two signs of that, because each misses
+//! a case. A pipe on standard input ends even if the parent dies before the node has looked, or if a script stands
+//! between them. The id of the parent process changes even if a fork of the parent keeps that pipe open. Linux's own
+//! signal for the death of a parent is of no use, because it also comes when the starting *thread* ends.
+
+use std::io::{self, Write as _};
+use std::net::{Ipv4Addr, SocketAddr};
+use std::os::unix::process::parent_id;
+use std::sync::Arc;
+use std::time::Duration;
+
+use rustix::fs::{FileType, fstat};
+use serde_json::json;
+use tokio::net::TcpListener;
+
+use super::signals;
+use crate::api::App;
+use crate::error::{Error, Result};
+use crate::model::release;
+use crate::settings::Config;
+
+const PARENT_POLL: Duration = Duration::from_millis(100);
+const READY_POLL: Duration = Duration::from_millis(5);
+
+/// From now on, the process ends with its parent. It then waits for no request and no disk, because nobody would be left
+/// to kill a node that hangs.
+pub(crate) fn follow() -> Result<()> {
+    let parent = parent_id();
+    end_after("the parent process has ended", move || {
+        while parent_id() == parent {
+            std::thread::sleep(PARENT_POLL);
+        }
+    })?;
+    // Node.js gives its children sockets in place of pipes.
+    let input = fstat(io::stdin()).map(|status| FileType::from_raw_mode(status.st_mode));
+    if matches!(input, Ok(FileType::Fifo | FileType::Socket)) {
+        end_after("standard input has ended", || {
+            while io::copy(&mut io::stdin(), &mut io::sink()).is_err_and(|e| e.kind() == io::ErrorKind::WouldBlock) {
+                std::thread::sleep(PARENT_POLL);
+            }
+        })?;
+    }
+    Ok(())
+}
+
+fn end_after(reason: &'static str, wait: impl FnOnce() + Send + 'static) -> Result<()> {
+    let thread = std::thread::Builder::new().name("parent".into()).spawn(move || {
+        wait();
+        signals::end_at_once(reason, 0);
+    });
+    thread.map(drop).map_err(|error| Error::Setup(format!("--owned: the parent can't be watched: {error}")))
+}
+
+/// Prints one line of JSON on standard output as soon as the node is ready. Must be called within the Tokio runtime.
+pub(crate) fn report(app: Arc<App>, config: &Config, grpc: Option<&TcpListener>, metrics: Option<&TcpListener>) {
+    let port_of = |listener: Option<&TcpListener>| Some(listener?.local_addr().ok()?.port());
+    let ip = config.bind.filter(|ip| !ip.is_unspecified()).unwrap_or(Ipv4Addr::LOCALHOST.into());
+    let address = SocketAddr::new(ip, app.port);
+    let scheme = if config.tls.certificate.is_some() { "https" } else { "http" };
+    let line = json!({
+        "address": address,
+        "url": format!("{scheme}://{address}{}", app.context),
+        "port": app.port,
+        "grpcPort": port_of(grpc),
+        "metricsPort": port_of(metrics),
+        "pid": std::process::id(),
+        "version": release::VERSION,
+    });
+    tokio::spawn(async move {
+        while app.unready().is_some() {
+            tokio::time::sleep(READY_POLL).await;
+        }
+        if let Err(error) = writeln!(io::stdout(), "{line}") {
+            tracing::warn!(%error, "--owned: the ports can't be printed");
+        }
+    });
+}

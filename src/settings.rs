@@ -1,0 +1,294 @@
+//! Reads the configuration of a node and checks it.
+//!
+//! A property is a setting with a name, such as `server.port`. It can be set by a flag, by an environment variable or
+//! in the file `conf/application.properties`. If several of them set the same property, the first in this order wins. A
+//! property that nobody sets has a default value. Where Nacos has a property, nacre uses the same name
+//! (`spec/configuration.md`), so that files made for Nacos can be used unchanged. The module `names` adds the names of later
+//! versions and of the container image, and `ignored` reports everything that has no effect.
+//!
+//! [`Config::load`] reads the configuration in two steps. First, the module `sources` collects the values of all
+//! properties as text. Then each struct of settings parses the texts of its own properties; the module `keys` explains
+//! how a struct declares them. A wrong value stops the start with an error message of one line. The message names the
+//! property, the value, where the value was found and what is allowed.
+//!
+//! No other module reads the environment or the files in `conf/`.
+
+mod advice;
+mod auth;
+mod backup;
+mod cluster;
+mod diff;
+pub(crate) mod flags;
+#[cfg(test)]
+pub(crate) mod generated;
+mod groups;
+mod ignored;
+mod journal;
+mod keys;
+mod log;
+mod members;
+mod metrics;
+mod names;
+mod parsed;
+mod predecessor;
+mod properties;
+#[cfg(test)]
+pub(crate) mod reference;
+mod sources;
+mod summary;
+mod template;
+pub(crate) mod tilde;
+mod tls;
+mod token_key;
+mod value;
+
+#[cfg(test)]
+mod tests;
+
+use std::ffi::OsString;
+use std::io::ErrorKind;
+use std::net::IpAddr;
+use std::path::{Path, PathBuf};
+
+pub use auth::{AuthSettings, Secret, TOKEN_KEY};
+pub use cluster::{AddressServer, ClusterSettings, Lookup, MEMBERS_KEY, NamedBy};
+pub use diff::{Diff, diff};
+pub use flags::Flags;
+use groups::{ApiSettings, CheckSettings, ServerProperties, WaitSettings};
+pub use groups::{
+    CommitLimits, Durability, GrpcPort, HttpLimits, NamingSettings, OnFailure, RaftSettings, RestoreSettings,
+    StoreSettings,
+};
+pub(crate) use groups::{ConfigurationSettings, V1Like};
+use ipnet::IpNet;
+pub(crate) use journal::{JournalSettings, NotifySettings, Receiver};
+pub use keys::{Key, keys};
+pub use log::{LogFileSettings, LogFormat, LogLimits, LogSettings};
+pub use members::{Member, parse as parse_members, read_file as read_members};
+pub use metrics::MetricsSettings;
+pub(crate) use parsed::{AddedSettings, Parsed};
+pub use properties::read_password;
+use sources::Sources;
+pub use sources::{Setting, Source};
+pub use template::write_template;
+pub use tls::TlsSettings;
+pub(crate) use tls::{MemberTlsSettings, read_again as read_tls_again};
+
+use crate::error::{Error, Result};
+
+const CONTEXT_PATH_KEY: &str = "server.servlet.contextPath";
+const DATA_DIR_KEY: &str = "nacre.data-dir";
+
+/// All settings of a node.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Config {
+    /// Absolute path of the folder with `conf/`, `data/` and `logs/`. It need not exist.
+    pub home: PathBuf,
+    /// Absolute path of the folder for the node's data on disk. It need not exist.
+    pub data_dir: PathBuf,
+    /// TCP port for clients; 0 to let the operating system choose one.
+    pub port: u16,
+    /// TCP port for clients that use gRPC.
+    pub grpc_port: GrpcPort,
+    /// IP address to listen on; `None` to listen on all addresses.
+    pub bind: Option<IpAddr>,
+    /// Prefix of all paths, such as `/nacos`; blank for none.
+    pub context_path: String,
+    /// IP address or host name by which other nodes know this one; `None` to find it out at the start.
+    pub ip: Option<String>,
+    /// The value of the property `nacos.functionMode`, or `None` when it is not set. The node only shows it
+    /// in its API.
+    pub function_mode: Option<&'static str>,
+    /// Whether the node runs alone, that is, without other members of a cluster.
+    pub standalone: bool,
+    /// The members of the cluster. This node may be in the list or not. The list is empty when the node runs alone. It
+    /// is also empty when the node gets the members from an HTTP server, because it asks that server later.
+    pub members: Vec<Member>,
+    /// Where the list of members comes from.
+    pub named_by: NamedBy,
+    /// The HTTP server that the node asks for the members of the cluster. It is only used if `named_by` is
+    /// [`NamedBy::AddressServer`].
+    pub address_server: AddressServer,
+    /// How the members of the cluster send their data to each other.
+    pub cluster: ClusterSettings,
+    /// Settings of Raft, the protocol that keeps persistent data equal on all members of the cluster.
+    pub raft: RaftSettings,
+    /// How clients and other nodes of the cluster prove who they are.
+    pub auth: AuthSettings,
+    /// How the store on disk is written.
+    pub store: StoreSettings,
+    /// How the node restores its data when it starts again.
+    pub restore: RestoreSettings,
+    /// Limits of the HTTP server.
+    pub http: HttpLimits,
+    /// Whether clients can or must encrypt their connections.
+    pub tls: TlsSettings,
+    /// Networks to which a client may direct its pushes (messages about changed services). A client can name the
+    /// address for its pushes in the parameter `clientIP`. The node only uses this address if it is in one of these
+    /// networks. Otherwise it sends the pushes to the address that the request came from.
+    pub push_allow_client_ip: Vec<IpNet>,
+    /// Limits for changes that wait to be written to disk.
+    pub commit: CommitLimits,
+    /// Whether the node removes instances whose heartbeats have stopped, and when it removes services without
+    /// instances.
+    pub naming: NamingSettings,
+    /// Which pages with metrics the node serves, and on which ports.
+    pub metrics: MetricsSettings,
+    /// What is logged, and where.
+    pub log: LogSettings,
+    /// Every property with its value and the place where it was set.
+    pub settings: Vec<Setting>,
+    /// Warnings about settings that are allowed but doubtful. They are logged as soon as logging has started.
+    pub warnings: Vec<String>,
+    /// Names of Nacos and Spring that are set but mean nothing to nacre. They get no warning each, because most files
+    /// made for Nacos have many of them.
+    pub unused: Vec<String>,
+}
+
+/// Returns the environment variables of this process. Bytes that are not UTF-8 are replaced.
+pub fn environment() -> impl Iterator<Item = (String, String)> {
+    let text = |value: OsString| value.to_string_lossy().into_owned();
+    std::env::vars_os().map(move |(name, value)| (text(name), text(value)))
+}
+
+impl Config {
+    /// Reads the configuration. Creates and changes no files.
+    pub fn load(flags: &Flags, environment: impl IntoIterator<Item = (String, String)>) -> Result<Self> {
+        let mut sources = Sources::new(flags, environment);
+        let home = home(flags, &mut sources)?;
+        sources.warnings.extend(ignored::files(&home));
+        sources.add_file(&properties_path(&home))?;
+        ignored::report(&mut sources, &properties_path(&home))?;
+        let server = ServerProperties::read(&mut sources)?;
+        let (bind, port, ip) = (server.bind, server.port, server.ip.or(server.inetutils_ip));
+        let (members, named_by) = cluster::members(&mut sources, &home)?;
+        let mut address_server = AddressServer::read(&mut sources)?;
+        if address_server.target.is_empty() {
+            address_server.target = format!("{}/serverlist", server.context_path);
+        }
+        let metrics = MetricsSettings::read(&mut sources)?;
+        metrics.check_bind(&sources, bind, port)?;
+        CheckSettings::read(&mut sources)?;
+        groups::ProxySettings::read(&mut sources)?;
+        WaitSettings::read(&mut sources)?;
+        ConfigurationSettings::read(&mut sources)?;
+        ApiSettings::read(&mut sources)?;
+        JournalSettings::read(&mut sources)?;
+        NotifySettings::read(&mut sources)?;
+        backup::check(&mut sources, &home)?;
+        let has_peers = members.iter().any(|member| !member.is_own(ip.as_deref(), bind, port));
+        let standalone = !has_peers && named_by != NamedBy::AddressServer;
+        if standalone && sources.variable("MODE") == Some("cluster") {
+            sources.warnings.push("MODE=cluster, but the node runs alone; NACOS_SERVERS names the members".to_owned());
+        }
+        if let Some(mode) = server.function_mode {
+            sources.warnings.push(format!("nacos.functionMode={mode} switches nothing off: nacre serves both parts"));
+        }
+        let data_dir = data_dir(&mut sources, &home, &server.data_dir)?;
+        sources.warnings.extend(predecessor::warnings(&home, &data_dir, Path::new(predecessor::IMAGE_HOME)));
+        Ok(Self {
+            port,
+            grpc_port: server.grpc_port,
+            bind,
+            ip,
+            function_mode: server.function_mode,
+            standalone,
+            members,
+            named_by,
+            address_server,
+            context_path: server.context_path,
+            auth: AuthSettings::read(&mut sources, &data_dir)?,
+            data_dir,
+            log: LogSettings::read(&mut sources, &home)?,
+            cluster: ClusterSettings::read(&mut sources)?,
+            store: StoreSettings::read(&mut sources)?,
+            restore: RestoreSettings::read(&mut sources)?,
+            naming: NamingSettings::read(&mut sources)?,
+            http: HttpLimits::read(&mut sources)?,
+            tls: tls::read(&mut sources, &home)?.0,
+            push_allow_client_ip: server.push_allow_client_ip,
+            raft: RaftSettings::read(&mut sources)?,
+            commit: CommitLimits::read(&mut sources)?,
+            metrics,
+            home,
+            settings: sources.settings,
+            warnings: sources.warnings,
+            unused: sources.unused,
+        })
+    }
+
+    /// Adopts new values from `later`, a configuration that was read while the node runs. Properties that need a
+    /// restart keep their old values. Afterwards, [`diff()`] only finds these properties.
+    ///
+    /// This function changes the fields `settings`, `members`, `named_by` and `tls`. All other fields stay as they are.
+    pub fn take_live(&mut self, later: Config) {
+        self.tls = later.tls.clone();
+        let is_live: Vec<bool> = later.settings.iter().map(|new| diff::is_live(new.key, self, &later)).collect();
+        for ((setting, new), _) in
+            self.settings.iter_mut().zip(later.settings).zip(is_live).filter(|(_, is_live)| *is_live)
+        {
+            if new.key.name == MEMBERS_KEY {
+                self.members.clone_from(&later.members);
+                self.named_by.clone_from(&later.named_by);
+            }
+            *setting = new;
+        }
+    }
+
+    /// Returns whether `member` is this node. This only compares the names and addresses in the configuration, without
+    /// a DNS lookup. So it doesn't recognize every name of the node.
+    pub fn is_own(&self, member: &Member) -> bool {
+        member.is_own(self.ip.as_deref(), self.bind, self.port)
+    }
+
+    /// Returns the path of the folder `conf`, which contains the configuration files of this node.
+    pub fn conf_dir(&self) -> PathBuf {
+        self.home.join("conf")
+    }
+}
+
+fn properties_path(home: &Path) -> PathBuf {
+    home.join("conf").join("application.properties")
+}
+
+/// Finds the home folder, which contains `conf/`, `data/` and `logs/`. The properties file can't set it, because that
+/// file is in the home folder itself.
+fn home(flags: &Flags, sources: &mut Sources) -> Result<PathBuf> {
+    let variable = sources.variable("NACOS_HOME").map(PathBuf::from);
+    let (path, source) = match (&flags.home, variable) {
+        (Some(path), _) => (path.clone(), Source::Flag("--home")),
+        (None, Some(path)) => (path, Source::Environment("NACOS_HOME".to_owned())),
+        (None, None) => (PathBuf::from("."), Source::Default),
+    };
+    let shown = value::shown(&path.to_string_lossy());
+    let found = tilde::resolve_and_warn(Path::new(""), &path, &mut sources.warnings).and_then(|path| folder(&path));
+    found.map_err(|allowed| Error::Setup(format!("nacos.home={shown} (from {source}): must be {allowed}")))
+}
+
+/// Finds the folder of the store. A relative path from a flag is relative to the working directory, like every path on
+/// a command line. Any other relative path is relative to the home folder.
+fn data_dir(sources: &mut Sources, home: &Path, given: &str) -> Result<PathBuf> {
+    let (base, given) = match (given, sources.source(DATA_DIR_KEY)) {
+        ("", _) => (home, "data"),
+        (path, Source::Flag(_)) => (Path::new(""), path),
+        (path, _) => (home, path),
+    };
+    folder_of(sources, DATA_DIR_KEY, base, given)
+}
+
+/// Returns the folder that the property `key` names by the text `given`. A relative path is below `base`.
+fn folder_of(sources: &mut Sources, key: &str, base: &Path, given: &str) -> Result<PathBuf> {
+    let found = tilde::resolve_and_warn(base, Path::new(given), &mut sources.warnings).and_then(|path| folder(&path));
+    found.map_err(|allowed| sources.refuse(key, &allowed))
+}
+
+/// Returns the absolute path of a folder. The folder need not exist, but it is an error if `path` is a file. The error
+/// text says which paths are allowed.
+fn folder(path: &Path) -> Result<PathBuf, String> {
+    let absolute = std::path::absolute(path).map_err(|error| format!("the path of a folder: {error}"))?;
+    match std::fs::metadata(&absolute) {
+        Ok(found) if !found.is_dir() => Err("a folder, but this is a file".to_owned()),
+        Err(error) if error.kind() != ErrorKind::NotFound => Err(format!("a folder that can be read: {error}")),
+        _ => Ok(absolute.components().collect()),
+    }
+}

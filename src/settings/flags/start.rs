@@ -1,0 +1,68 @@
+//! Defines the flags of `nacre serve` that concern one start, and so are no properties.
+
+use std::path::PathBuf;
+
+use clap::builder::{OsStringValueParser, TypedValueParser};
+
+use super::Flags;
+use crate::error::Result;
+use crate::model::configuration::Dialect;
+use crate::settings::{Config, Source};
+
+/// Flags of `nacre serve` that say what this start begins with, and for whom it is.
+#[derive(Debug, Clone, Default, clap::Args)]
+pub struct StartFlags {
+    #[command(flatten)]
+    pub(crate) preload: PreloadFlags,
+    /// Run for another program, such as a test. The node takes free ports on 127.0.0.1 unless others are set, prints
+    /// them as a line of JSON when it is ready, and ends when its parent process or a pipe on its standard input does
+    #[arg(long)]
+    pub(crate) owned: bool,
+    /// Erase the ephemeral instances and the subscriptions, as a restart of Nacos does. All other data stay. Not for a
+    /// member of a cluster
+    #[arg(long)]
+    pub(crate) forget_instances: bool,
+}
+
+impl StartFlags {
+    /// Adds the port and the address of an owned node to `flags`, unless a setting names others.
+    pub fn complete(&self, mut flags: Flags, environment: impl IntoIterator<Item = (String, String)>) -> Result<Flags> {
+        if self.owned {
+            let settings = Config::load(&flags, environment)?.settings;
+            let is_unset = |name| settings.iter().any(|one| one.key.name == name && one.source == Source::Default);
+            if is_unset("server.port") {
+                flags.port = Some("0".into());
+            }
+            if is_unset("server.address") {
+                flags.bind = Some("127.0.0.1".into());
+            }
+        }
+        Ok(flags)
+    }
+}
+
+/// Flags of `nacre serve` that fill an empty node.
+#[derive(Debug, Clone, Default, clap::Args)]
+pub struct PreloadFlags {
+    /// Fill an empty node with the configurations in a folder, a ZIP file, an SQL dump or a backup. A node that has data
+    /// stays as it is
+    #[arg(long, value_name = "PATH", env = "NACRE_PRELOAD", value_parser = OsStringValueParser::new().map(PathBuf::from))]
+    pub(crate) preload: Option<PathBuf>,
+    /// Namespace for --preload, which is created [default: those of the source, or else public]
+    #[arg(long, value_name = "ID", env = "NACRE_PRELOAD_NAMESPACE", requires = "preload")]
+    pub(crate) preload_namespace: Option<String>,
+    /// Group of the loose files of --preload [default: DEFAULT_GROUP, if the source has no groups]
+    #[arg(long, value_name = "NAME", env = "NACRE_PRELOAD_GROUP", requires = "preload")]
+    pub(crate) preload_group: Option<String>,
+    /// How to read an SQL dump of --preload: `mysql` or `standard` [default: as the dump shows]
+    #[arg(long, value_name = "NAME", env = "NACRE_PRELOAD_DIALECT", value_parser = dialect, requires = "preload")]
+    pub(crate) preload_dialect: Option<Dialect>,
+}
+
+pub(crate) fn dialect(name: &str) -> Result<Dialect, &'static str> {
+    match &*name.to_lowercase() {
+        "mysql" | "mariadb" => Ok(Dialect::Mysql),
+        "standard" | "postgres" | "postgresql" | "oracle" | "dm" => Ok(Dialect::Standard),
+        _ => Err("it must be `mysql`, or `standard` for PostgreSQL, Oracle and DM"),
+    }
+}
