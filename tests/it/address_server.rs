@@ -6,9 +6,10 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::Duration;
 
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::cluster::trio::{self, Trio, states};
+use crate::requests::Requests;
 use crate::server::Server;
 use crate::wait::wait_until;
 
@@ -119,11 +120,7 @@ fn an_operator_switches_between_the_file_and_the_address_server() {
     std::fs::write(server.home().join("conf/cluster.conf"), with("127.0.0.1:1").join("\n")).expect("a file of members");
     server.spawn();
     wait_for_names(server.address(), &with("127.0.0.1:1"));
-    let switch = |to: &str| -> Value {
-        let target = format!("/nacos/v1/core/cluster/switch/lookup?type={to}");
-        let answer = server.client().send("POST", &target, &[], None).expect("an answer");
-        serde_json::from_slice(&answer.body).expect("JSON")
-    };
+    let switch = |to: &str| server.ask("POST", &format!("/v1/core/cluster/switch/lookup?type={to}")).json();
     let done = json!({"code": 200, "message": null, "data": null});
     let refusal = switch("address-server");
     let message = refusal["message"].as_str().unwrap_or_default();

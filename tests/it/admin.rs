@@ -12,6 +12,8 @@ use serde_json::{Value, json};
 use crate::auth::{PROPERTIES, Site};
 use crate::client::{Client, form};
 use crate::cluster::trio::Trio;
+use crate::newer_naming::column;
+use crate::requests::{FORM, Requests};
 use crate::server::Server;
 use crate::wait::wait_until;
 
@@ -29,7 +31,7 @@ struct Tool {
 
 impl Tool {
     fn at(server: SocketAddr) -> Self {
-        Self { server, headers: Vec::new() }.with("Content-Type", "application/x-www-form-urlencoded")
+        Self { server, headers: Vec::new() }.with("Content-Type", FORM)
     }
 
     fn with(&self, name: &str, value: &str) -> Self {
@@ -37,7 +39,7 @@ impl Tool {
     }
 
     /// Returns the status and the body of the answer.
-    fn send(&self, method: &str, path: &str, params: &str) -> (u16, Value) {
+    fn reply(&self, method: &str, path: &str, params: &str) -> (u16, Value) {
         let body = matches!(method, "POST" | "PUT").then_some(params.as_bytes());
         let target = format!("/nacos{path}?{}", if body.is_some() { "" } else { params });
         let answer = Client::new(self.server).send(method, &target, &self.headers, body).unwrap();
@@ -46,14 +48,14 @@ impl Tool {
 
     /// Returns the data of an answer, which must be a success.
     fn data(&self, method: &str, path: &str, params: &str) -> Value {
-        let (status, body) = self.send(method, path, params);
+        let (status, body) = self.reply(method, path, params);
         assert_eq!((status, &body["code"]), (200, &json!(0)), "{method} {path} {params}: {body}");
         body["data"].clone()
     }
 
     /// Returns the status and the code of an answer.
     fn codes(&self, method: &str, path: &str, params: &str) -> (u16, u64) {
-        let (status, body) = self.send(method, path, params);
+        let (status, body) = self.reply(method, path, params);
         (status, body["code"].as_u64().unwrap_or_default())
     }
 
@@ -61,10 +63,6 @@ impl Tool {
     fn column(&self, path: &str, params: &str, field: &str) -> Value {
         column(&self.data("GET", path, params)["pageItems"], field)
     }
-}
-
-fn column(list: &Value, field: &str) -> Value {
-    list.as_array().unwrap().iter().map(|item| item[field].clone()).collect()
 }
 
 fn assert_has(found: &Value, wanted: &Value) {
@@ -82,7 +80,7 @@ fn a_configuration_is_published_found_and_removed() {
     assert_eq!(tool.data("POST", CONFIG, &format!("{key}&content=one&{details}")), true);
     tool.data("POST", CONFIG, "groupName=H&dataId=b&content=two");
     tool.data("POST", CONFIG, "namespaceId=dev&groupName=G&dataId=c&content=three");
-    assert_eq!(tool.send("GET", "/v1/cs/configs", "group=G&dataId=a.yaml"), (200, json!("one")));
+    assert_eq!(tool.reply("GET", "/v1/cs/configs", "group=G&dataId=a.yaml"), (200, json!("one")));
     let shown = tool.data("GET", CONFIG, key);
     assert_has(
         &shown,
@@ -147,9 +145,11 @@ fn every_member_shows_what_was_changed_at_another() {
     let trio = Trio::start("");
     let [first, second, third] = trio.addresses().map(Tool::at);
     let key = "groupName=G&dataId=a";
-    wait_until(PATIENCE, "the first publication", || match first.send("POST", CONFIG, &format!("{key}&content=one")) {
-        (200, _) => Ok(()),
-        (_, body) => Err(body.to_string()),
+    wait_until(PATIENCE, "the first publication", || {
+        match first.reply("POST", CONFIG, &format!("{key}&content=one")) {
+            (200, _) => Ok(()),
+            (_, body) => Err(body.to_string()),
+        }
     });
     let dev = "namespaceId=dev&namespaceName=Dev&namespaceDesc=new";
     assert_eq!(first.data("POST", NAMESPACE, dev), true);
@@ -159,7 +159,7 @@ fn every_member_shows_what_was_changed_at_another() {
     // A busy member may fail to catch up in time, and then shows what it has.
     let shows = |tool: &Tool, path: &str, params: &str, part: &str, wanted: Value| {
         wait_until(PATIENCE, path, || {
-            let (_, body) = tool.send("GET", path, params);
+            let (_, body) = tool.reply("GET", path, params);
             if body["data"].pointer(part) == Some(&wanted) { Ok(()) } else { Err(body.to_string()) }
         });
     };
@@ -226,7 +226,7 @@ fn the_setting_of_nacos_3_closes_the_routes_for_tools_and_leaves_clients_alone()
     for key in [own, other] {
         admin.data("POST", CONFIG, &format!("{key}&content=one"));
     }
-    let shop = anybody.with("accessToken", &site.token("shop", "old"));
+    let shop = anybody.with("accessToken", &site.log_in("shop", "old"));
     let id = shop.data("GET", CONFIG, own)["id"].as_str().unwrap().to_owned();
     assert_eq!(shop.column("/v3/admin/cs/config/list", "namespaceId=*", "groupName"), json!(["G"]));
     for (method, path, params) in [
@@ -242,18 +242,18 @@ fn the_setting_of_nacos_3_closes_the_routes_for_tools_and_leaves_clients_alone()
         ("POST", NAMESPACE, "namespaceId=x&namespaceName=X"),
         ("PUT", "/v3/auth/user", "username=nacos&newPassword=mine"),
     ] {
-        assert_eq!([&shop, &anybody].map(|tool| tool.send(method, path, params).0), [403; 2], "{method} {path}");
+        assert_eq!([&shop, &anybody].map(|tool| tool.reply(method, path, params).0), [403; 2], "{method} {path}");
     }
     for path in
         [CONFIG, "/v3/admin/cs/config/list", "/v3/admin/core/namespace/list", "/v3/admin/core/cluster/node/list"]
     {
-        assert_eq!([&shop, &anybody].map(|tool| tool.send("GET", path, own).0), [200, 403], "{path}");
+        assert_eq!([&shop, &anybody].map(|tool| tool.reply("GET", path, own).0), [200, 403], "{path}");
     }
     assert_eq!(anybody.data("GET", "/v3/client/cs/config", other)["content"], "one");
     assert_has(&anybody.data("GET", "/v3/admin/core/state", ""), &json!({"auth_enabled": "true"}));
 
     shop.data("PUT", "/v3/auth/user", "username=shop&newPassword=new");
-    site.token("shop", "new");
+    site.log_in("shop", "new");
     admin.data("DELETE", "/v3/auth/permission", permission);
     assert_eq!(admin.data("GET", "/v3/auth/permission", permission), false);
     admin.data("DELETE", "/v3/auth/role", "role=team");

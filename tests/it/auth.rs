@@ -13,6 +13,7 @@ mod users;
 use serde_json::Value;
 
 use crate::client::{Answer, encode};
+use crate::requests::{Pairs, Requests};
 use crate::server::Server;
 
 /// The key and the identity are only used by tests. The recorded cases contain tokens that were signed with this key.
@@ -53,39 +54,23 @@ impl Site {
 
     /// Logs in to a running node as the administrator.
     pub(crate) fn of(server: Server) -> Self {
-        let mut site = Self { server, admin: String::new() };
-        site.admin = site.token("nacos", "nacos");
-        site
-    }
-
-    /// Sends one request. `target` is the path below the context path, with the query.
-    pub(crate) fn send(&self, method: &str, target: &str, headers: &[(&str, &str)]) -> Answer {
-        let headers: Vec<(String, String)> =
-            headers.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
-        self.server.client().send(method, &format!("/nacos{target}"), &headers, None).expect("an answer")
+        let admin = server.log_in("nacos", "nacos");
+        Self { server, admin }
     }
 
     /// Sends one request with a token.
     pub(crate) fn by(&self, token: &str, method: &str, target: &str) -> Answer {
-        self.send(method, target, &[("Authorization", &format!("Bearer {token}"))])
-    }
-
-    fn login(&self, user: &str, password: &str) -> Answer {
-        let target = format!("/v1/auth/login?username={}&password={}", encode(user), encode(password));
-        self.send("POST", &target, &[])
-    }
-
-    pub(crate) fn token(&self, user: &str, password: &str) -> String {
-        let answer = self.login(user, password);
-        assert_eq!(answer.status, 200, "{}", answer.text());
-        json(&answer)["accessToken"].as_str().expect("a token").to_owned()
+        self.ask_with(method, target, &[("Authorization", &format!("Bearer {token}"))])
     }
 
     /// Sends a request as the administrator. The request must succeed.
+    pub(crate) fn manage(&self, method: &str, target: &str) -> Answer {
+        self.by(&self.admin, method, target).expect_ok(&format!("{method} {target}"))
+    }
+
+    /// Like [`manage`](Self::manage), but returns the JSON in the answer.
     fn admin(&self, method: &str, target: &str) -> Value {
-        let answer = self.by(&self.admin, method, target);
-        assert_eq!(answer.status, 200, "{method} {target}: {}", answer.text());
-        json(&answer)
+        self.manage(method, target).json()
     }
 
     /// Creates a user and returns a token of this user. If there are permissions, the user gets them through a role of
@@ -99,12 +84,15 @@ impl Site {
             let resource = encode(resource);
             self.admin("POST", &format!("/v1/auth/permissions?role={name}&resource={resource}&action={action}"));
         }
-        self.token(name, password)
+        self.log_in(name, password)
     }
 }
 
-fn json(answer: &Answer) -> Value {
-    serde_json::from_slice(&answer.body).unwrap_or_else(|error| panic!("{error}: {}", answer.text()))
+/// These requests carry no token.
+impl Requests for &Site {
+    fn exchange(self, method: &str, target: &str, headers: &Pairs<'_>, body: Option<&[u8]>) -> std::io::Result<Answer> {
+        self.server.exchange(method, target, headers, body)
+    }
 }
 
 /// Returns the message of a refusal, or `None` if the request was authorized.
@@ -112,6 +100,6 @@ fn refusal(answer: &Answer) -> Option<String> {
     if answer.status != 403 || answer.body.is_empty() || answer.header("Content-Type") != Some("application/json") {
         return None;
     }
-    let object = json(answer);
+    let object = answer.json();
     (object["error"] == "Forbidden").then(|| object["message"].as_str().expect("a message").to_owned())
 }

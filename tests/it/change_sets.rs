@@ -9,7 +9,7 @@ mod sources;
 use std::fs;
 use std::io::{BufRead, BufReader, Write};
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 use std::thread;
 
 use serde_json::Value;
@@ -17,6 +17,8 @@ use tempfile::TempDir;
 
 use crate::auth::{PROPERTIES, Site};
 use crate::client::{Client, form};
+use crate::program::nacre;
+use crate::requests::{FORM, Requests};
 use crate::server::Server;
 
 /// What a command has printed, and its exit code.
@@ -41,7 +43,7 @@ impl Done {
 }
 
 fn start(server: &Server, arguments: &[&str]) -> Child {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_nacre"));
+    let mut command = nacre();
     command.args(["configs", "--server", &server.address().to_string()]).args(arguments);
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("the program")
 }
@@ -94,41 +96,34 @@ fn parameters(key: &str, more: &[(&str, &str)]) -> String {
     form(&["tenant", "group", "dataId"].into_iter().zip(key.split('/')).chain(more.iter().copied()).collect::<Vec<_>>())
 }
 
-fn post(server: &Server, target: &str) -> String {
-    let answer = server.client().send("POST", &format!("/nacos/v1/{target}"), &[], None).unwrap();
-    assert_eq!(answer.status, 200, "{}", answer.text());
-    answer.text()
-}
-
-fn publish(server: &Server, key: &str, more: &[(&str, &str)]) {
-    post(server, &format!("cs/configs?{}", parameters(key, more)));
+fn publish_key(server: &Server, key: &str, more: &[(&str, &str)]) {
+    server.change("POST", &format!("/v1/cs/configs?{}", parameters(key, more)));
 }
 
 fn create_namespace(server: &Server, id: &str) {
-    post(server, &format!("console/namespaces?customNamespaceId={id}&namespaceName={id}"));
+    server.change("POST", &format!("/v1/console/namespaces?customNamespaceId={id}&namespaceName={id}"));
 }
 
 fn text(server: &Server, key: &str) -> Option<String> {
-    let answer = server.client().get(&format!("/nacos/v1/cs/configs?{}", parameters(key, &[]))).unwrap();
+    let answer = server.fetch(&format!("/v1/cs/configs?{}", parameters(key, &[])));
     assert!([200, 404].contains(&answer.status), "{}", answer.text());
     (answer.status == 200).then(|| answer.text())
 }
 
-fn get(server: &Server, path: &str, key: &str, more: &[(&str, &str)]) -> Value {
-    let answer = server.client().get(&format!("/nacos/v1/cs/{path}?{}", parameters(key, more))).unwrap();
-    serde_json::from_slice(&answer.body).unwrap()
+fn about_key(server: &Server, path: &str, key: &str, more: &[(&str, &str)]) -> Value {
+    server.fetch(&format!("/v1/cs/{path}?{}", parameters(key, more))).json()
 }
 
 fn history(server: &Server, key: &str) -> Vec<Value> {
-    get(server, "history", key, &[("search", "accurate")])["pageItems"].as_array().unwrap().clone()
+    about_key(server, "history", key, &[("search", "accurate")])["pageItems"].as_array().unwrap().clone()
 }
 
 #[test]
 fn an_apply_writes_only_what_differs_and_an_undo_takes_it_back_after_a_kill() {
     let mut server = Server::start(&[]);
-    publish(&server, "/G/same.yml", &[("content", "a: 1\r\n"), ("desc", "kept")]);
-    publish(&server, "/G/edited.yml", &[("content", "secret: old\n"), ("desc", "kept"), ("config_tags", "t")]);
-    publish(&server, "/G/stray", &[("content", "x\u{1b}[2J")]);
+    publish_key(&server, "/G/same.yml", &[("content", "a: 1\r\n"), ("desc", "kept")]);
+    publish_key(&server, "/G/edited.yml", &[("content", "secret: old\n"), ("desc", "kept"), ("config_tags", "t")]);
+    publish_key(&server, "/G/stray", &[("content", "x\u{1b}[2J")]);
     let files = [("G/same.yml", "\u{feff}a: 1\n"), ("G/edited.yml", "secret: new\r\n"), ("H/new.json", "{}")];
     let folder = Folder::of(&files);
 
@@ -144,7 +139,7 @@ fn an_apply_writes_only_what_differs_and_an_undo_takes_it_back_after_a_kill() {
     assert_eq!(text(&server, "/H/new.json"), None);
 
     configs(&server, &["apply", folder.path(), "--prune", "--yes", "--message", "why"]).is(0, &["change set 1"]);
-    let edited = get(&server, "configs", "/G/edited.yml", &[("show", "all")]);
+    let edited = about_key(&server, "configs", "/G/edited.yml", &[("show", "all")]);
     assert_eq!([&edited["content"], &edited["desc"], &edited["configTags"]], ["secret: new\n", "kept", "t"]);
     assert_eq!((history(&server, "/G/same.yml").len(), text(&server, "/G/stray")), (1, None));
     configs(&server, &["apply", folder.path(), "--prune"]).is(0, &["3 unchanged"]);
@@ -152,7 +147,7 @@ fn an_apply_writes_only_what_differs_and_an_undo_takes_it_back_after_a_kill() {
     server.kill9();
     server.restart();
     configs(&server, &["log"]).is(0, &["+1 ~1 -1  why"]);
-    publish(&server, "/H/new.json", &[("content", "[]"), ("src_user", "later")]);
+    publish_key(&server, "/H/new.json", &[("content", "[]"), ("src_user", "later")]);
     configs(&server, &["undo", "1", "--yes"]).is(2, &["public/H/new.json", "by later", "--force"]);
     assert_eq!(text(&server, "/G/stray"), None);
     configs(&server, &["undo", "1", "--yes", "--force"]).is(0, &["change set 2"]);
@@ -168,17 +163,17 @@ fn a_plan_is_not_applied_after_any_of_its_keys_or_its_source_has_changed() {
     let server = Server::start(&[]);
     create_namespace(&server, "prod");
     let folder = Folder::of(&[("G/a", "1"), ("G/b", "1")]);
-    publish(&server, "/G/a", &[("content", "1")]);
+    publish_key(&server, "/G/a", &[("content", "1")]);
     let waiting = shown(&server, &["apply", folder.path()]);
-    publish(&server, "/G/a", &[("content", "2"), ("src_user", "faster")]);
+    publish_key(&server, "/G/a", &[("content", "2"), ("src_user", "faster")]);
     finish(waiting, "yes\n").is(1, &["nothing was applied", "public/G/a (last changed by faster"]);
 
     let waiting = shown(&server, &["apply", folder.path(), "--prune"]);
-    publish(&server, "/G/unseen", &[("content", "1")]);
+    publish_key(&server, "/G/unseen", &[("content", "1")]);
     finish(waiting, "y\n").is(1, &["public/G/unseen"]);
 
     let waiting = shown(&server, &["apply", "namespace:public", "--namespace", "prod"]);
-    publish(&server, "/G/a", &[("content", "3")]);
+    publish_key(&server, "/G/a", &[("content", "3")]);
     finish(waiting, "y\n").is(1, &["prod/G/a (changed in the source)"]);
     assert_eq!(["/G/b", "prod/G/unseen"].map(|key| text(&server, key)), [None, None]);
 }
@@ -188,10 +183,10 @@ fn no_beta_text_is_removed_unseen() {
     let server = Server::start(&[]);
     configs(&server, &["apply", Folder::of(&[("G/a", "1")]).path(), "--yes"]).is(0, &[]);
     let waiting = shown(&server, &["undo", "1"]);
-    publish(&server, "/G/a", &[("content", "beta"), ("betaIps", "127.0.0.1")]);
+    publish_key(&server, "/G/a", &[("content", "beta"), ("betaIps", "127.0.0.1")]);
     finish(waiting, "y\n").is(2, &["its beta text would be lost"]);
     let waiting = shown(&server, &["undo", "1", "--force"]);
-    publish(&server, "/G/a", &[("content", "later"), ("betaIps", "127.0.0.1")]);
+    publish_key(&server, "/G/a", &[("content", "later"), ("betaIps", "127.0.0.1")]);
     finish(waiting, "y\n").is(1, &["public/G/a"]);
     assert_eq!(text(&server, "/G/a").unwrap(), "later");
 }
@@ -213,18 +208,18 @@ fn a_full_quota_allows_an_apply_that_frees_as_much_as_it_takes() {
 fn imports_clones_and_rollbacks_are_change_sets_that_skip_unchanged_texts() {
     let server = Server::start(&[]);
     create_namespace(&server, "prod");
-    publish(&server, "/G/a", &[("content", "1")]);
-    publish(&server, "/G/a", &[("content", "2")]);
-    let id = &get(&server, "configs", "/G/a", &[("show", "all")])["id"];
+    publish_key(&server, "/G/a", &[("content", "1")]);
+    publish_key(&server, "/G/a", &[("content", "2")]);
+    let id = &about_key(&server, "configs", "/G/a", &[("show", "all")])["id"];
     for _ in 0..2 {
-        let (json, body) = ([("Content-Type".into(), "application/json".into())], format!(r#"[{{"cfgId":{id}}}]"#));
-        let target = "/nacos/v1/cs/configs?clone=true&tenant=prod&policy=OVERWRITE";
-        let answer = server.client().send("POST", target, &json, Some(body.as_bytes())).unwrap();
+        let body = format!(r#"[{{"cfgId":{id}}}]"#);
+        let answer =
+            server.post("/v1/cs/configs?clone=true&tenant=prod&policy=OVERWRITE", "application/json", body.as_bytes());
         assert!(answer.text().contains(r#""succCount":1"#), "{}", answer.text());
     }
     assert_eq!(history(&server, "prod/G/a").len(), 1);
     let number = history(&server, "/G/a")[0]["id"].as_str().unwrap().to_owned();
-    post(&server, &format!("cs/history/rollback?{}", parameters("/G/a", &[("nid", &number)])));
+    server.change("POST", &format!("/v1/cs/history/rollback?{}", parameters("/G/a", &[("nid", &number)])));
     configs(&server, &["log"]).is(0, &["public  +0 ~1 -0  rollback of G/a", "prod  +1 ~0 -0  clone"]);
     ["1", "2"].iter().for_each(|number| drop(configs(&server, &["undo", number, "--yes"]).is(0, &[])));
     assert_eq!(["/G/a", "prod/G/a"].map(|key| text(&server, key)), [Some("2".into()), None]);
@@ -235,7 +230,7 @@ fn a_change_set_whose_history_has_given_way_is_not_undone_in_part() {
     let server = Server::configured(&[], "nacre.configurations.quota-bytes=256KB\n");
     configs(&server, &["apply", Folder::of(&[("G/busy", "1"), ("G/calm", "1")]).path(), "--yes"]).is(0, &[]);
     for version in 0..60 {
-        publish(&server, "/G/busy", &[("content", &version.to_string()), ("schema", &"x".repeat(6_000))]);
+        publish_key(&server, "/G/busy", &[("content", &version.to_string()), ("schema", &"x".repeat(6_000))]);
     }
     configs(&server, &["undo", "1", "--yes", "--force"]).is(2, &["has lost 1 of its 2 entries"]);
     assert!(text(&server, "/G/calm").is_some());
@@ -273,19 +268,14 @@ fn a_user_sees_and_changes_only_what_the_rights_allow() {
 
 /// Holds a long poll for `public/G/a` with this MD5, and returns when the text differs.
 fn listen(server: &Server, md5: &str) -> thread::JoinHandle<()> {
-    let headers = [
-        ("Long-Pulling-Timeout", "120000"),
-        ("Content-Type", "application/x-www-form-urlencoded"),
-        ("Client-AppName", "shop"),
-    ];
-    let headers = headers.map(|(name, value)| (name.to_owned(), value.to_owned()));
+    let headers = [("Long-Pulling-Timeout", "120000"), ("Content-Type", FORM), ("Client-AppName", "shop")];
     let mut client = Client::with_timeout(server.address(), std::time::Duration::from_secs(130));
     let body = form(&[("Listening-Configs", format!("a\u{2}G\u{2}{md5}\u{1}"))]);
     let listener = thread::spawn(move || {
-        drop(client.send("POST", "/nacos/v1/cs/configs/listener", &headers, Some(body.as_bytes())))
+        drop(client.exchange("POST", "/v1/cs/configs/listener", &headers, Some(body.as_bytes())))
     });
     crate::wait::wait_until(std::time::Duration::from_secs(30), "the listener", || {
-        let listed = get(server, "configs/listener", "/G/a", &[]).to_string();
+        let listed = about_key(server, "configs/listener", "/G/a", &[]).to_string();
         if listed.contains(md5) { Ok(()) } else { Err(listed) }
     });
     listener
@@ -296,7 +286,7 @@ const MD5S: [&str; 2] = ["c4ca4238a0b923820dcc509a6f75849b", "c81e728d9d4c2f636f
 
 /// Applies at `server` while a client listens at `other`.
 fn wait_for_a_listener(server: &Server, other: &Server) {
-    publish(other, "/G/a", &[("content", "1")]);
+    publish_key(other, "/G/a", &[("content", "1")]);
     let (listener, folder) = (listen(other, MD5S[0]), Folder::of(&[("G/a", "2")]));
     let mut waiting = start(server, &["apply", folder.path(), "--yes", "--wait", "--timeout", "100s"]);
     listener.join().unwrap();

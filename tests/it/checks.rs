@@ -4,23 +4,16 @@ use std::io::ErrorKind;
 use std::net::TcpListener;
 use std::time::Duration;
 
-use crate::client::form;
 use crate::metrics::{OPENED, Page};
+use crate::requests::Requests;
 use crate::server::Server;
 use crate::wait::wait_until;
 
 /// The first check comes within 7 s. The second and the third follow after at most the same time each.
 const LIMIT: Duration = Duration::from_secs(25);
 
-fn write(server: &Server, method: &str, path: &str, pairs: &[(&str, &str)]) {
-    let target = format!("/nacos/v1/ns/{path}?{}", form(pairs));
-    let answer = server.client().send(method, &target, &[], None).expect("an answer");
-    assert_eq!((answer.status, answer.text().as_str()), (200, "ok"), "{method} {target}");
-}
-
 fn statuses(server: &Server) -> String {
-    let answer = server.client().get("/nacos/v1/ns/instance/statuses?key=DEFAULT_GROUP%40%40s").expect("an answer");
-    let json: serde_json::Value = serde_json::from_slice(&answer.body).expect("JSON");
+    let json = server.fetch("/v1/ns/instance/statuses?key=DEFAULT_GROUP%40%40s").json();
     let mut all: Vec<&str> = json["ips"].as_array().expect("a list").iter().filter_map(|ip| ip.as_str()).collect();
     all.sort_unstable();
     all.join(" ")
@@ -42,7 +35,7 @@ fn results_of_health_checks_survive_a_restart() {
     let closed = TcpListener::bind("127.0.0.1:0").and_then(|l| l.local_addr()).expect("a port").port().to_string();
     for (port, healthy) in [(&open, "false"), (&closed, "true")] {
         let common = [("serviceName", "s"), ("ip", "127.0.0.1"), ("port", port), ("ephemeral", "false")];
-        write(&server, "POST", "instance", &[&common[..], &[("healthy", healthy)]].concat());
+        server.call_ok("POST", "/v1/ns/instance", &[&common[..], &[("healthy", healthy)]].concat());
     }
     let mut found = [format!("127.0.0.1:{open}_true"), format!("127.0.0.1:{closed}_false")];
     found.sort_unstable();
@@ -50,7 +43,7 @@ fn results_of_health_checks_survive_a_restart() {
     wait_for(&server, "both instances are checked", &found);
     // The result of a check is stored in the background. This write is stored after it and is acknowledged, so then the
     // result is stored too.
-    write(&server, "POST", "instance", &[("serviceName", "t"), ("ip", "127.0.0.1"), ("port", "1")]);
+    server.call_ok("POST", "/v1/ns/instance", &[("serviceName", "t"), ("ip", "127.0.0.1"), ("port", "1")]);
     drop(listener);
     server.kill9();
     server.restart();
@@ -68,7 +61,7 @@ fn an_instance_outside_the_allowed_networks_is_reported_and_not_contacted() {
     listener.set_nonblocking(true).expect("a listener that doesn't wait");
     let port = listener.local_addr().expect("an address").port().to_string();
     let instance = [("serviceName", "s"), ("ip", "127.0.0.1"), ("port", &port), ("ephemeral", "false")];
-    write(&server, "POST", "instance", &instance);
+    server.call_ok("POST", "/v1/ns/instance", &instance);
     wait_until(2 * LIMIT, "two checks are skipped", || match Page::of(&server).get("nacre_checks_skipped_total") {
         2.0.. => Ok(()),
         count => Err(count.to_string()),

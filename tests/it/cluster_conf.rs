@@ -4,8 +4,7 @@ use std::fs;
 use std::thread;
 use std::time::Duration;
 
-use serde_json::Value;
-
+use crate::requests::Requests;
 use crate::server::Server;
 use crate::wait::wait_until;
 
@@ -27,9 +26,7 @@ fn write(server: &Server, text: &str) {
 
 /// The addresses of the members. The node's own address is shown as `SELF`.
 fn nodes(server: &Server) -> Vec<String> {
-    let answer = server.client().get("/nacos/v1/core/cluster/nodes").expect("an answer");
-    assert_eq!(answer.status, 200, "{}", answer.text());
-    let body: Value = serde_json::from_slice(&answer.body).expect("JSON");
+    let body = server.fetch_json("/v1/core/cluster/nodes");
     let (own, data) = (server.address().to_string(), body["data"].as_array().expect("a list"));
     let addresses = data.iter().map(|member| member["address"].as_str().expect("an address"));
     let mut nodes: Vec<_> = addresses.map(|address| address.replace(&own, "SELF")).collect();
@@ -148,8 +145,7 @@ fn members_from_flags_take_precedence_over_the_file() {
 fn a_standalone_node_with_data_ignores_a_new_member_list_and_logs_this() {
     let mut server = server(&[], "SELF");
     server.wait_for_output("Nacos started successfully in stand alone mode");
-    let answer = server.client().send("POST", "/nacos/v1/cs/configs?dataId=a&group=g&content=c", &[], None);
-    assert_eq!(answer.expect("an answer").text(), "true");
+    assert_eq!(server.ask("POST", "/v1/cs/configs?dataId=a&group=g&content=c").text(), "true");
     write(&server, "SELF\n127.0.0.1:1");
     wait_for_log(&server, "conf/cluster.conf now names 127.0.0.1:1, but this node was started alone", 1);
     assert_eq!(nodes(&server), ["SELF"]);

@@ -5,19 +5,17 @@ use std::net::SocketAddr;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::client::{Answer, Client, form};
+use crate::client::Answer;
+use crate::requests::Requests;
 use crate::server::Server;
 
-const LISTENER: &str = "/nacos/v1/cs/configs/listener";
+const LISTENER: &str = "/v1/cs/configs/listener";
 /// What a client listens to: data ID, group, checksum and namespace, as the Java client writes them. The checksum is
 /// empty because the client has no such configuration.
 const LISTENED: &str = "app.migration\u{2}dubbo\u{2}\u{2}interop\u{1}";
 
 fn listen(address: SocketAddr, headers: &[(&str, &str)], listened: &str) -> io::Result<Answer> {
-    let mut headers: Vec<_> = headers.iter().map(|(name, value)| ((*name).into(), (*value).into())).collect();
-    headers.push(("Content-Type".into(), "application/x-www-form-urlencoded".into()));
-    let body = form(&[("Listening-Configs", listened)]);
-    Client::new(address).send("POST", LISTENER, &headers, Some(body.as_bytes()))
+    address.try_post_form(LISTENER, &[("Listening-Configs", listened)], headers)
 }
 
 #[test]

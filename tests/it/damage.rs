@@ -14,7 +14,10 @@ use tempfile::TempDir;
 
 use fastrand::Rng;
 
-use crate::population::{self, Place, Population, Shape, deregister, list_target, listed, place, register, say, shape};
+use crate::population::{
+    self, Place, Population, Shape, deregister_slot, list_target, listed, place, register_slot, say, shape,
+};
+use crate::requests::Requests;
 use crate::server::Server;
 
 const ROUNDS: u64 = 20;
@@ -63,17 +66,17 @@ fn save(name: &'static str, server: &Server, wanted: &[BTreeMap<Place, Shape>]) 
 }
 
 /// Removes some instances, adds them again, and changes others.
-fn change(server: &Server, wanted: &mut [BTreeMap<Place, Shape>], round: u64, rng: &mut Rng) {
+fn change_some(server: &Server, wanted: &mut [BTreeMap<Place, Shape>], round: u64, rng: &mut Rng) {
     let mut client = server.client();
     for _ in 0..CHANGES {
         let (number, slot) = (rng.u64(..PEOPLE.services), rng.u64(..PEOPLE.size));
         let list = &mut wanted[usize::try_from(number).expect("a small number")];
         let answer = if rng.u64(..3) == 0 {
             list.remove(&place(number, slot));
-            deregister(&mut client, number, slot)
+            deregister_slot(&mut client, number, slot)
         } else {
             list.insert(place(number, slot), shape(number, slot, round));
-            register(&mut client, number, slot, round)
+            register_slot(&mut client, number, slot, round)
         };
         assert_eq!(answer.expect("an answer").text(), "ok");
     }
@@ -90,11 +93,11 @@ fn create_saved_data(rng: &mut Rng) -> Vec<SavedData> {
     assert!(server.term().success(), "{}", server.log());
     saved.push(save("stopped", &server, &wanted));
     server.restart();
-    change(&server, &mut wanted, 1, rng);
+    change_some(&server, &mut wanted, 1, rng);
     assert!(server.term().success(), "{}", server.log());
     saved.push(save("changed and stopped", &server, &wanted));
     server.restart();
-    change(&server, &mut wanted, 2, rng);
+    change_some(&server, &mut wanted, 2, rng);
     server.kill9();
     saved.push(save("changed and killed", &server, &wanted));
     saved
@@ -216,7 +219,7 @@ fn round(title: &str, base: &SavedData, rng: &mut Rng, tally: &mut Tally) {
     }
     // Everything that was rescued must still be there after the next start, which must not report the damage again.
     let mut client = server.client();
-    assert_eq!(register(&mut client, 0, 0, 0).expect("an answer").text(), "ok", "{title}: no writes");
+    assert_eq!(register_slot(&mut client, 0, 0, 0).expect("an answer").text(), "ok", "{title}: no writes");
     let before = compare(&server, base);
     server.kill9();
     server.restart();
@@ -310,12 +313,11 @@ fn a_data_folder_that_disappears_is_written_again() {
     let people = Population { services: 3, size: 100 };
     let mut server = Server::start(&[]);
     people.register(&server);
-    let readiness =
-        |server: &Server| server.client().get("/nacos/v1/console/health/readiness").expect("an answer").status;
+    let readiness = |server: &Server| server.fetch("/v1/console/health/readiness").status;
     fs::remove_dir_all(server.home().join("data")).expect("the folder goes");
     // The node must not acknowledge a write that would be lost. The next write notices the missing folder.
     let mut client = server.client();
-    let refused = register(&mut client, 0, 0, 1).expect("an answer");
+    let refused = register_slot(&mut client, 0, 0, 1).expect("an answer");
     assert_eq!(refused.status, 500, "{}", refused.text());
     assert!(refused.text().contains("vanished"), "{}", refused.text());
     let since = Instant::now();
@@ -326,8 +328,5 @@ fn a_data_folder_that_disappears_is_written_again() {
     server.kill9();
     server.restart();
     assert!(server.restore_report()["damage"].is_null(), "{}", server.restore_report());
-    for number in 0..people.services {
-        let answer = server.client().get(&list_target(number)).expect("an answer");
-        assert!(listed(&answer) == people.wanted(number), "instances of service {number} are lost");
-    }
+    people.assert_listed(&server);
 }

@@ -13,7 +13,8 @@ use tempfile::TempDir;
 
 use crate::client::{Answer, Client};
 use crate::metrics::{OPENED, Page};
-use crate::population::{Place, Shape, beat, is_beat_ok, list_target, listed, place, register, shape, skip};
+use crate::population::{Place, Shape, beat_slot, is_beat_ok, list_target, listed, place, register_slot, shape, skip};
+use crate::requests::Requests;
 use crate::server::Server;
 
 const SERVICES: u64 = 4;
@@ -95,7 +96,7 @@ impl Writer {
     fn write(&mut self, client: &mut Client) -> Answer {
         let (number, slot) = (self.written % SERVICES, self.written / SERVICES);
         self.written += 1;
-        let answer = register(client, number, slot, 0).expect("an answer");
+        let answer = register_slot(client, number, slot, 0).expect("an answer");
         if answer.status == 200 {
             let index = usize::try_from(number).expect("a small number");
             self.wanted.resize(self.wanted.len().max(index + 1), BTreeMap::new());
@@ -115,10 +116,6 @@ impl Writer {
             assert!(listed == *wanted, "{when}: instances of service {number} differ");
         }
     }
-}
-
-fn readiness(client: &mut Client) -> Answer {
-    client.get("/nacos/v1/console/health/readiness").expect("an answer")
 }
 
 /// Writes until the node refuses a write. Returns this answer.
@@ -159,7 +156,7 @@ fn a_full_disk_refuses_writes_until_there_is_space() {
         assert_eq!(refused.status, 500, "{}", refused.text());
         let text = refused.text().to_lowercase();
         assert!(text.contains("store") && text.contains("space"), "the reason is missing: {text}");
-        let probe = readiness(&mut client);
+        let probe = client.fetch("/v1/console/health/readiness");
         assert_eq!(probe.status, 500, "{}", probe.text());
         assert!(probe.text().contains("the store takes no writes"), "{}", probe.text());
         assert!(text.contains("--scratch"), "the way out is missing: {text}");
@@ -167,7 +164,7 @@ fn a_full_disk_refuses_writes_until_there_is_space() {
         let until = Instant::now() + Duration::from_millis(1_500);
         while Instant::now() < until {
             writer.check(&server, "on a full disk");
-            let answer = beat(&mut client, 0, 0).expect("an answer");
+            let answer = beat_slot(&mut client, 0, 0).expect("an answer");
             assert!(is_beat_ok(&answer), "{}", answer.text());
             assert_eq!(writer.write(&mut client).status, 500, "turn {turn}: a write while the disk is full");
             thread::sleep(Duration::from_millis(50));
@@ -179,7 +176,7 @@ fn a_full_disk_refuses_writes_until_there_is_space() {
         small.empty();
         write_until_accepted(&mut writer, &mut client);
         assert_eq!(Page::of(&server).get("nacre_store_healthy"), 1.0);
-        assert_eq!(readiness(&mut client).status, 200);
+        assert_eq!(client.fetch("/v1/console/health/readiness").status, 200);
         writer.check(&server, "with space again");
     }
     for _ in 0..BEFORE {

@@ -7,6 +7,8 @@ use std::process::Command;
 use std::time::Duration;
 
 use crate::cluster::trio::Trio;
+use crate::program::nacre;
+use crate::requests::Requests;
 use crate::server::Server;
 use crate::wait::wait_until;
 
@@ -38,8 +40,7 @@ fn an_import_creates_a_closed_folder() {
     assert!(server.term().success(), "{}", server.log());
     let (backup, new_home) = (server.home().join("backup"), server.home().join("new"));
     for (tool, home) in [("export", &server.home()), ("import", &new_home)] {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_nacre"));
-        let output = command.args(["store", tool]).arg(&backup).arg("--home").arg(home).output().unwrap();
+        let output = nacre().args(["store", tool]).arg(&backup).arg("--home").arg(home).output().unwrap();
         assert!(output.status.success(), "{output:?}");
     }
     assert_eq!(mode(&new_home.join("data")) & 0o007, 0);
@@ -61,40 +62,39 @@ fn rollback_log() -> Vec<u8> {
 
 #[test]
 fn a_store_that_arrives_under_a_running_node_stays_whole() {
-    const TEXT: &str = "/nacos/v1/cs/configs?dataId=a&group=G&content=quince";
-    const INSTANCE: &str = "/nacos/v1/ns/instance?serviceName=s&ip=127.0.0.1&port=1";
+    const TEXT: &str = "/v1/cs/configs?dataId=a&group=G&content=quince";
+    const INSTANCE: &str = "/v1/ns/instance?serviceName=s&ip=127.0.0.1&port=1";
     for (arrival, on_failure) in
         [("mv data covered && cp -a disk data", "refuse"), ("rm -r data && cp -a disk data", "memory")]
     {
         let mut server = Server::configured(&[], &format!("nacre.store.on-failure={on_failure}\n"));
-        let post = |server: &Server, target| server.client().send("POST", target, &[], None).unwrap();
         let (data, disk) = (server.home().join("data"), server.home().join("disk"));
-        assert_eq!(post(&server, TEXT).status, 200);
+        server.change("POST", TEXT);
         server.kill9();
         fs::rename(&data, &disk).unwrap();
         // A kill during a transaction leaves a rollback log, which SQLite clears even when it only reads.
         fs::write(disk.join("journal.db-journal"), rollback_log()).unwrap();
         server.restart();
         // The journal has opened its file when it answers.
-        assert_eq!(server.client().get("/nacos/v1/journal").unwrap().status, 200);
+        assert_eq!(server.fetch("/v1/journal").status, 200);
         // A mount takes no time, so the node must not see the moment without a folder.
         server.signal("STOP");
         assert!(Command::new("sh").args(["-c", arrival]).current_dir(server.home()).status().unwrap().success());
         let before = files(&data);
         server.signal("CONT");
-        let readiness = "/nacos/v1/console/health/readiness";
-        for answer in [post(&server, INSTANCE), post(&server, TEXT), server.client().get(readiness).unwrap()] {
+        let readiness = "/v1/console/health/readiness";
+        for answer in [server.ask("POST", INSTANCE), server.ask("POST", TEXT), server.fetch(readiness)] {
             assert!(answer.status >= 500 && answer.text().contains("another store"), "{arrival}: {}", answer.text());
         }
         server.wait_for_output("could not be replaced yet");
-        let journal = server.client().get("/nacos/v1/journal").unwrap();
+        let journal = server.fetch("/v1/journal");
         server.term();
         let after = files(&data);
         let changed = before.iter().chain(&after).find(|file| !before.contains(file) || !after.contains(file));
         assert_eq!(changed.map(|(path, _)| path), None, "{arrival}");
         assert!(journal.text().contains("started"), "{arrival}: {}", journal.text());
         server.restart();
-        assert_eq!(server.client().get(TEXT).unwrap().text(), "quince", "{arrival}");
+        assert_eq!(server.fetch(TEXT).text(), "quince", "{arrival}");
     }
 }
 
@@ -134,8 +134,8 @@ fn a_folder_that_is_written_anew_gets_all_that_it_had() {
                       nacos.core.auth.server.identity.key=k\nnacos.core.auth.server.identity.value=a-secret-of-members\n\
                       nacre.backup.dir=backups\n";
     let trio = Trio::start(properties);
-    let (server, text) = (&trio.servers[0], "/nacos/v1/cs/configs?dataId=a&group=G&content=quince");
-    assert_eq!(server.client().send("POST", text, &[], None).unwrap().status, 200);
+    let (server, text) = (&trio.servers[0], "/v1/cs/configs?dataId=a&group=G&content=quince");
+    server.change("POST", text);
     let data = server.home().join("data");
     let wait_for_all = || {
         for name in [

@@ -13,7 +13,8 @@ use std::time::Duration;
 use fastrand::Rng;
 
 use crate::client::{encode, form};
-use crate::population::{Population, list_target, listed, say, setting};
+use crate::population::{Population, say, setting};
+use crate::requests::Requests;
 use crate::server::Server;
 
 const REQUESTS: u64 = 10_000;
@@ -170,7 +171,7 @@ fn raw(server: &Server, bytes: &[u8]) -> (Option<u16>, String) {
     (text.get(9..12).and_then(|code| code.parse().ok()), text)
 }
 
-fn get(server: &Server, target: &str) -> (Option<u16>, String) {
+fn raw_get(server: &Server, target: &str) -> (Option<u16>, String) {
     raw(server, format!("GET {target} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n").as_bytes())
 }
 
@@ -202,7 +203,7 @@ fn malformed_paths_and_heads_are_refused() {
         ("/nacos/v1/ns/instance/list", &[400]),
     ];
     for (target, allowed) in cases {
-        let (status, text) = get(&server, target);
+        let (status, text) = raw_get(&server, target);
         assert!(status.is_some_and(|status| allowed.contains(&status)), "{target:?}: {text}");
     }
     let heads: &[(&[u8], &[u16])] = &[
@@ -230,7 +231,7 @@ fn malformed_paths_and_heads_are_refused() {
         let (status, text) = raw(&server, bytes);
         assert!(status.is_none_or(|status| allowed.contains(&status)), "{:?}: {text}", String::from_utf8_lossy(bytes));
     }
-    assert_eq!(get(&server, "/nacos/v1/console/health/readiness").0, Some(200));
+    assert_eq!(raw_get(&server, "/nacos/v1/console/health/readiness").0, Some(200));
     assert!(!server.log().contains("panicked"), "{}", server.log());
 }
 
@@ -268,8 +269,7 @@ fn malformed_parameters_get_the_same_status_as_in_nacos() {
             pairs.retain(|(name, _)| name != &change.0);
             pairs.push(*change);
         }
-        let answer =
-            client.send(method, &format!("/nacos/v1/ns/{path}?{}", form(&pairs)), &[], None).expect("an answer");
+        let answer = client.ask(method, &format!("/v1/ns/{path}?{}", form(&pairs)));
         let text = answer.text();
         assert!(
             answer.status == *status && text.starts_with(said),
@@ -277,7 +277,7 @@ fn malformed_parameters_get_the_same_status_as_in_nacos() {
             answer.status
         );
     }
-    let metrics = client.get("/nacos/v1/ns/operator/metrics").expect("an answer").text();
+    let metrics = client.fetch("/v1/ns/operator/metrics").text();
     assert!(metrics.contains("\"instanceCount\":0"), "something was registered: {metrics}");
 }
 
@@ -376,12 +376,9 @@ fn random_malformed_requests_do_no_harm() {
         tally[0], tally[2], tally[4], tally[5]
     ));
     assert!(after < before + GROWTH_KIB, "memory grew from {before} to {after} KiB");
-    assert_eq!(get(&server, "/nacos/v1/console/health/readiness").0, Some(200));
+    assert_eq!(raw_get(&server, "/nacos/v1/console/health/readiness").0, Some(200));
     assert!(!server.log().contains("panicked"), "{}", server.log());
-    let mut client = server.client();
-    for number in 0..people.services {
-        assert_eq!(listed(&client.get(&list_target(number)).expect("an answer")), people.wanted(number));
-    }
+    people.assert_listed(&server);
     server.kill9();
     server.restart();
     assert!(server.restore_report()["damage"].is_null(), "{}", server.restore_report());

@@ -28,7 +28,8 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
-use crate::server::{Server, free_port};
+use crate::requests::Requests;
+use crate::server::Server;
 use client::{Client, addresses};
 
 /// A node that also serves gRPC. `port` is its port for gRPC.
@@ -52,8 +53,7 @@ impl Node {
     fn stopped(properties: &str) -> Self {
         let mut server = Server::stopped(&[], |_| {});
         server.configure(properties);
-        let port = free_port();
-        server.set_variable("NACRE_GRPC_PORT", &port.to_string());
+        let port = server.enable_grpc();
         Self { server, port }
     }
 
@@ -65,10 +65,7 @@ impl Node {
 
     /// Sends a request to the HTTP API. Returns the content of the answer if it is JSON.
     fn http(&self, method: &str, target: &str) -> Value {
-        let answer =
-            self.server.client().send(method, &format!("/nacos/v1/ns/{target}"), &[], None).expect("an answer");
-        assert_eq!(answer.status, 200, "{target}: {}", answer.text());
-        serde_json::from_slice(&answer.body).unwrap_or_default()
+        serde_json::from_slice(&self.server.change(method, &format!("/v1/ns/{target}")).body).unwrap_or_default()
     }
 
     /// The instances of the service `G@@name` that an HTTP client gets.

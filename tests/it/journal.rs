@@ -8,14 +8,15 @@ mod past;
 
 use std::fs;
 use std::io::{BufRead, BufReader, Write};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use serde_json::Value;
 
 use crate::auth::{PROPERTIES, Site};
-use crate::client::Answer;
 use crate::cluster::trio::{Trio, owned_by};
+use crate::program::{nacre, printed};
+use crate::requests::Requests;
 use crate::server::Server;
 use crate::wait::wait_until;
 
@@ -27,22 +28,9 @@ fn now_ms() -> u64 {
     SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_millis() as u64
 }
 
-fn send(server: &Server, method: &str, target: &str) -> Answer {
-    server.client().send(method, &format!("/nacos/v1/{target}"), &[], None).unwrap()
-}
-
-fn change(server: &Server, method: &str, target: &str) {
-    let answer = send(server, method, target);
-    assert_eq!(answer.status, 200, "{method} {target}: {}", answer.text());
-}
-
-fn json(answer: &Answer) -> Value {
-    serde_json::from_slice(&answer.body).unwrap_or_else(|_| panic!("{}: {}", answer.status, answer.text()))
-}
-
 /// Returns the entries of a query, the oldest first.
 fn entries(server: &Server, query: &str) -> Vec<Value> {
-    let page = json(&send(server, "GET", &format!("journal?pageSize=1000&{query}")));
+    let page = server.fetch(&format!("/v1/journal?pageSize=1000&{query}")).json();
     page["entries"].as_array().unwrap().iter().rev().cloned().collect()
 }
 
@@ -62,9 +50,10 @@ fn wait_for_lines(server: &Server, query: &str, fields: &str, expected: &[&str])
     });
 }
 
-fn nacre(arguments: &[&str]) -> (Option<i32>, String) {
-    let output = Command::new(env!("CARGO_BIN_EXE_nacre")).args(arguments).output().unwrap();
-    (output.status.code(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
+/// Runs the program, and returns its exit code and all that it has printed.
+fn run(arguments: &[&str]) -> (Option<i32>, String) {
+    let output = nacre().args(arguments).output().unwrap();
+    (output.status.code(), printed(&output))
 }
 
 #[test]
@@ -121,7 +110,7 @@ fn publications_and_other_changes_keep_their_order_within_a_millisecond() {
         for port in round * 50 + 1..=round * 50 + 50 {
             let instance = format!("ns/instance?serviceName=s&ip=127.0.0.9&port={port}&{KEEP}");
             for target in [instance, format!("cs/configs?group=G&dataId=d{port}&content=a")] {
-                assert_eq!(client.send("POST", &format!("/nacos/v1/{target}"), &[], None).unwrap().status, 200);
+                client.change("POST", &format!("/v1/{target}"));
             }
         }
         server.term();
@@ -141,9 +130,8 @@ fn an_import_has_an_entry_and_a_log_line_for_each_text_even_after_a_kill() {
     }
     let head = b"--b\r\nContent-Disposition: form-data; name=\"file\"; filename=\"a.zip\"\r\n\r\n";
     let body = [head, &archive.finish().unwrap().into_inner()[..], b"\r\n--b--\r\n"].concat();
-    let headers = [("Content-Type".to_owned(), "multipart/form-data; boundary=b".to_owned())];
-    let answer = server.client().send("POST", "/nacos/v1/cs/configs?import=true", &headers, Some(&body)).unwrap();
-    assert_eq!(json(&answer)["data"]["succCount"], 200);
+    let answer = server.post("/v1/cs/configs?import=true", "multipart/form-data; boundary=b", &body);
+    assert_eq!(answer.json()["data"]["succCount"], 200);
     wait_until(PATIENCE, "a log line for each text", || {
         let log = fs::read_to_string(server.home().join("logs/naming-server.log")).unwrap_or_default();
         if log.matches("was published").count() == 200 { Ok(()) } else { Err(log) }
@@ -154,8 +142,8 @@ fn an_import_has_an_entry_and_a_log_line_for_each_text_even_after_a_kill() {
     let file = server.home().join("data/journal.db");
     let earlier = fs::read(&file).unwrap();
     server.restart();
-    change(&server, "POST", "cs/configs?group=G&dataId=text-7&content=b");
-    change(&server, "POST", "ns/instance?serviceName=p&ip=127.0.0.9&port=1&ephemeral=false");
+    server.change("POST", "/v1/cs/configs?group=G&dataId=text-7&content=b");
+    server.change("POST", "/v1/ns/instance?serviceName=p&ip=127.0.0.9&port=1&ephemeral=false");
     server.term();
     fs::write(&file, earlier).unwrap();
     server.restart();
@@ -169,21 +157,16 @@ fn an_import_has_an_entry_and_a_log_line_for_each_text_even_after_a_kill() {
 #[test]
 fn all_members_have_the_same_entry_for_an_agreed_change_also_one_that_was_away() {
     let mut trio = Trio::stopped(PROPERTIES, |_, _| std::net::Ipv4Addr::LOCALHOST).started();
-    let token =
-        json(&send(&trio.servers[0], "POST", "auth/login?username=nacos&password=nacos"))["accessToken"].clone();
-    let token = format!("accessToken={}", token.as_str().unwrap());
+    let token = format!("accessToken={}", trio.servers[0].log_in("nacos", "nacos"));
     let service = owned_by(1, 3, "forwarded");
-    change(&trio.servers[0], "POST", &format!("ns/instance?serviceName={service}&ip=10.0.0.1&port=1&{token}"));
+    trio.servers[0].change("POST", &format!("/v1/ns/instance?serviceName={service}&ip=10.0.0.1&port=1&{token}"));
     let of_instance = |server| lines(&entries(server, &format!("kind=instance&{token}")), "action user address");
     assert!(trio.servers.iter().any(|server| of_instance(server) == ["registered nacos 127.0.0.1"]));
     trio.kill9(&[2]);
     for target in
         ["cs/configs?group=G&dataId=d&content=a", "console/namespaces?customNamespaceId=dev&namespaceName=Dev"]
     {
-        wait_until(PATIENCE, target, || {
-            let answer = send(&trio.servers[0], "POST", &format!("{target}&{token}"));
-            if answer.status == 200 { Ok(()) } else { Err(answer.text()) }
-        });
+        trio.servers[0].wait_for_status(PATIENCE, "POST", &format!("/v1/{target}&{token}"), 200);
     }
     trio.servers[2].restart();
     let agreed = |server| {
@@ -205,12 +188,9 @@ fn all_members_have_the_same_entry_for_an_agreed_change_also_one_that_was_away()
 fn a_damaged_or_removed_journal_is_reported_and_harms_nothing() {
     let mut server = Server::start(&[]);
     let (data, garbage) = (server.home().join("data"), vec![0x5A; 60_000]);
-    change(&server, "POST", &format!("ns/instance?serviceName=s&ip=10.0.0.1&port=1&{KEEP}"));
+    server.register("s", "10.0.0.1", 1, KEEP);
     let has_list = |server: &Server| {
-        wait_until(PATIENCE, "the present list", || {
-            let answer = send(server, "GET", "journal/instances?serviceName=s");
-            if answer.text().contains("10.0.0.1") { Ok(()) } else { Err(answer.text()) }
-        });
+        server.wait_for_text(PATIENCE, "/v1/journal/instances?serviceName=s", "10.0.0.1");
     };
     for kept_bytes in [0, 4_096] {
         server.term();
@@ -220,7 +200,7 @@ fn a_damaged_or_removed_journal_is_reported_and_harms_nothing() {
         server.restart();
         wait_for_lines(&server, "kind=trouble", "name action", &["journal began"]);
         assert!(fs::read(data.join("journal.db-damaged")).unwrap().ends_with(&garbage[..100]));
-        assert_eq!(send(&server, "GET", &format!("journal/instances?serviceName=s&at={before_ms}")).status, 404);
+        assert_eq!(server.fetch(&format!("/v1/journal/instances?serviceName=s&at={before_ms}")).status, 404);
         has_list(&server);
     }
     fs::remove_file(data.join("journal.db")).unwrap();
@@ -243,7 +223,7 @@ fn a_reader_that_never_ends_does_not_let_the_journal_grow() {
             .unwrap();
     reader.execute_batch("BEGIN; SELECT count(*) FROM journal").unwrap();
     for number in 0..150 {
-        change(&server, "POST", &format!("ns/instance?serviceName=s&ip=10.0.0.1&port=1&{KEEP},a={number}{filler}"));
+        server.change("POST", &format!("/v1/ns/instance?serviceName=s&ip=10.0.0.1&port=1&{KEEP},a={number}{filler}"));
     }
     wait_for_lines(&server, "kind=trouble", "action", &["began"]);
     drop(reader);
@@ -255,14 +235,13 @@ fn a_reader_that_never_ends_does_not_let_the_journal_grow() {
 fn a_full_journal_keeps_its_size_and_what_operators_did() {
     let server = Server::configured(&["--durability", "written"], "nacre.journal.max-bytes=1MB");
     let (mut client, filler, first_ms) = (server.client(), "x".repeat(1_000), now_ms());
-    change(&server, "POST", "console/namespaces?customNamespaceId=dev&namespaceName=Dev");
+    server.change("POST", "/v1/console/namespaces?customNamespaceId=dev&namespaceName=Dev");
     for number in 0..3_000 {
-        let target = format!("/nacos/v1/ns/instance?serviceName=s&ip=10.0.0.1&port=1&{KEEP},a={number}{filler}");
-        assert_eq!(client.send("POST", &target, &[], None).unwrap().status, 200);
+        client.change("POST", &format!("/v1/ns/instance?serviceName=s&ip=10.0.0.1&port=1&{KEEP},a={number}{filler}"));
     }
     wait_until(PATIENCE, "the journal is trimmed", || {
         let bytes = fs::metadata(server.home().join("data/journal.db")).unwrap().len();
-        let answer = send(&server, "GET", &format!("journal/instances?serviceName=s&at={first_ms}")).text();
+        let answer = server.fetch(&format!("/v1/journal/instances?serviceName=s&at={first_ms}")).text();
         if bytes <= 1 << 20 && answer.contains("before the retention") {
             Ok(())
         } else {
@@ -273,17 +252,14 @@ fn a_full_journal_keeps_its_size_and_what_operators_did() {
     let told = lines(&entries(&server, "kind=node&name=journal"), "detail");
     assert!(told[0].ends_with("erased by nacre.journal.max-bytes=1048576"), "{told:?}");
     // Until a new store has weighed its rows, all written bytes count as lists. That can cause a short gap.
-    wait_until(PATIENCE, "the present list is known", || {
-        let answer = send(&server, "GET", "journal/instances?serviceName=s").text();
-        if answer.contains("\"2999x") { Ok(()) } else { Err(format!("{answer:.200}")) }
-    });
+    server.wait_for_text(PATIENCE, "/v1/journal/instances?serviceName=s", "\"2999x");
 }
 
 /// Starts a node with a journal of 1 MB, registers `instances` of the service `s` with this metadata, and stops it.
 fn stopped_with_small_journal(instances: u16, filler: &str) -> Server {
     let mut server = Server::configured(&["--durability", "written"], "nacre.journal.max-bytes=1MB");
     for port in 1..=instances {
-        change(&server, "POST", &format!("ns/instance?serviceName=s&ip=10.0.0.1&port={port}&{KEEP},a={filler}"));
+        server.change("POST", &format!("/v1/ns/instance?serviceName=s&ip=10.0.0.1&port={port}&{KEEP},a={filler}"));
     }
     server.term();
     server
@@ -296,10 +272,7 @@ fn a_start_writes_no_lists_that_are_too_large_for_the_journal() {
     let warnings = |server: &Server| server.whole_log().matches("don't fit into the journal").count();
     let before = warnings(&server);
     server.restart();
-    wait_until(PATIENCE, "a gap for lack of room", || {
-        let answer = send(&server, "GET", "journal/instances?serviceName=s").text();
-        if answer.contains("\"room\"") { Ok(()) } else { Err(format!("{answer:.200}")) }
-    });
+    server.wait_for_text(PATIENCE, "/v1/journal/instances?serviceName=s", "\"room\"");
     server.term();
     let bytes = fs::metadata(server.home().join("data/journal.db")).unwrap().len();
     assert!(bytes < 200_000 && warnings(&server) == before, "{bytes} bytes: {}", server.log());
@@ -313,7 +286,7 @@ fn a_start_keeps_the_lists_that_the_running_node_kept() {
     let mut server = stopped_with_small_journal(45, &filler);
     server.restart();
     wait_until(PATIENCE, "the present list", || {
-        let answer = send(&server, "GET", "journal/instances?serviceName=s").text();
+        let answer = server.fetch("/v1/journal/instances?serviceName=s").text();
         if answer.matches(&filler).count() == 45 { Ok(()) } else { Err(format!("{answer:.200}")) }
     });
 }
@@ -322,19 +295,19 @@ fn a_start_keeps_the_lists_that_the_running_node_kept() {
 fn the_command_prints_follows_and_reads_a_stopped_node() {
     let mut server = Server::start(&[]);
     let (address, home) = (server.address().to_string(), server.home().display().to_string());
-    let mut follower = Command::new(env!("CARGO_BIN_EXE_nacre"));
+    let mut follower = nacre();
     let mut follower =
         follower.args(["journal", "--server", &address, "--follow"]).stdout(Stdio::piped()).spawn().unwrap();
     let mut followed = BufReader::new(follower.stdout.take().unwrap()).lines().map(Result::unwrap);
     let first = followed.next();
-    change(&server, "POST", &format!("ns/instance?serviceName=orders&ip=10.0.0.1&port=80&{KEEP},a=%1B[31m"));
+    server.change("POST", &format!("/v1/ns/instance?serviceName=orders&ip=10.0.0.1&port=80&{KEEP},a=%1B[31m"));
     let (second, then) = (followed.next(), now_ms().to_string());
     follower.kill().unwrap();
     follower.wait().unwrap();
     assert!(first.unwrap().contains("node started"));
     assert!(second.unwrap().ends_with("instance public/DEFAULT_GROUP/orders registered: 10.0.0.1:80 (from 127.0.0.1)"));
     std::thread::sleep(Duration::from_millis(2));
-    change(&server, "DELETE", "ns/instance?serviceName=orders&ip=10.0.0.1&port=80");
+    server.change("DELETE", "/v1/ns/instance?serviceName=orders&ip=10.0.0.1&port=80");
     let cases = [
         (
             &["--service", "orders", "--at", &then][..],
@@ -350,13 +323,13 @@ fn the_command_prints_follows_and_reads_a_stopped_node() {
     ];
     for source in [["--server", &address], ["--home", &home]] {
         for (flags, code, text) in &cases {
-            let (status, output) = nacre(&[&["journal"], &source[..], flags].concat());
+            let (status, output) = run(&[&["journal"], &source[..], flags].concat());
             assert!(status == Some(*code) && output.contains(text), "{source:?} {flags:?}: {status:?} {output}");
         }
         if source[0] == "--server" {
             server.term();
         }
     }
-    assert!(nacre(&["journal", "--home", &home, "--service", "orders", "--at", "now"]).1.contains("the node was down"));
-    assert_eq!(nacre(&["journal", "--server", &address]).0, Some(3));
+    assert!(run(&["journal", "--home", &home, "--service", "orders", "--at", "now"]).1.contains("the node was down"));
+    assert_eq!(run(&["journal", "--server", &address]).0, Some(3));
 }

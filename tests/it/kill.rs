@@ -17,6 +17,7 @@ use serde_json::{Value, json};
 
 use crate::client::{Answer, Client, form};
 use crate::population::{say, setting};
+use crate::requests::Requests;
 use crate::server::Server;
 
 const WRITERS: u64 = 6;
@@ -95,11 +96,11 @@ impl Writer {
         (format!("10.{}.{}.{}", self.id, place.0, place.1), 8_000 + place.1)
     }
 
-    fn send(&mut self, method: &str, path: &str, place: Place, more: &[(&str, String)]) -> std::io::Result<Answer> {
+    fn send_for(&mut self, method: &str, path: &str, place: Place, more: &[(&str, String)]) -> std::io::Result<Answer> {
         let (ip, port) = self.address(place);
         let mut pairs = vec![("serviceName", self.service(place.0)), ("ip", ip), ("port", port.to_string())];
         pairs.extend_from_slice(more);
-        self.client.send(method, &format!("/nacos/v1/ns/{path}?{}", form(&pairs)), &[], None)
+        self.client.try_call(method, &format!("/v1/ns/{path}"), &pairs)
     }
 
     /// Writes until the node doesn't answer any more, which must not happen before it was `killed`. Counts the
@@ -132,7 +133,7 @@ impl Writer {
             (Some(shape), 60..90) => ("PATCH", vec![with_metadata], Some(Shape { metadata, ..shape })),
             (Some(shape), _) => ("PATCH", vec![with_weight], Some(Shape { weight, ..shape })),
         };
-        match self.send(method, "instance", place, &parameters) {
+        match self.send_for(method, "instance", place, &parameters) {
             Ok(answer) => {
                 assert_eq!((answer.status, answer.text().as_str()), (200, "ok"), "{method} of {place:?}");
                 match after {
@@ -170,7 +171,7 @@ impl Writer {
             }
         }
         for place in self.wanted.keys().copied().collect::<Vec<_>>() {
-            let answer = self.send("PUT", "instance/beat", place, &[]).expect("a beat is answered");
+            let answer = self.send_for("PUT", "instance/beat", place, &[]).expect("a beat is answered");
             let code = serde_json::from_slice::<Value>(&answer.body).ok().and_then(|body| body["code"].as_i64());
             if (answer.status, code) != (200, Some(10_200)) {
                 findings.refused_beats.push(format!("{} {place:?}: {}", self.service(place.0), answer.text()));
@@ -192,16 +193,15 @@ impl Writer {
             thread::sleep(Duration::from_millis(2));
         };
         assert_eq!(answer.status, 200, "the first answer for {name}: {}", answer.text());
-        let body: Value = serde_json::from_slice(&answer.body).expect("the list is JSON");
-        let hosts = body["hosts"].as_array().expect("the list has hosts");
-        let listed: BTreeMap<u64, Shape> = hosts.iter().map(|host| self.listed(service, host)).collect();
+        let hosts = answer.hosts();
+        let listed: BTreeMap<u64, Shape> = hosts.iter().map(|host| self.slot_and_shape(service, host)).collect();
         assert_eq!(listed.len(), hosts.len(), "an instance is listed twice: {}", answer.text());
         listed
     }
 
     /// The address number and the properties of a listed instance. An unknown instance gets a number that no writer
     /// uses.
-    fn listed(&self, service: u64, host: &Value) -> (u64, Shape) {
+    fn slot_and_shape(&self, service: u64, host: &Value) -> (u64, Shape) {
         let slot = host["port"].as_u64().and_then(|port| port.checked_sub(8_000)).unwrap_or(u64::MAX);
         let ours = slot < SLOTS && host["ip"].as_str() == Some(&self.address((service, slot)).0);
         let metadata = serde_json::from_value(host["metadata"].clone()).expect("metadata of texts");

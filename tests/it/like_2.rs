@@ -1,8 +1,6 @@
 //! The routes below `/v1` with `nacre.v1.like=2`. What the recorded cases leave open follows the source of Nacos 2.5.1.
 
-use std::fs;
 use std::path::Path;
-use std::process::Command;
 use std::time::Duration;
 
 use serde_json::{Value, json};
@@ -10,9 +8,10 @@ use serde_json::{Value, json};
 use crate::client::encode;
 use crate::cluster::trio::Trio;
 use crate::conformance::replay_all;
-use crate::newer_naming::{column, send};
+use crate::newer_naming::column;
+use crate::program::nacre;
+use crate::requests::Requests;
 use crate::server::Server;
-use crate::wait::wait_until;
 
 const LIKE_2: &str = "nacre.v1.like=2\n";
 const INSTANCE: &str = "serviceName=G@@a&ip=127.0.0.2&port=80";
@@ -20,18 +19,8 @@ const INSTANCE: &str = "serviceName=G@@a&ip=127.0.0.2&port=80";
 /// Starts a node that has one ephemeral instance of the service `G@@a`.
 fn node() -> Server {
     let server = Server::configured(&["--durability", "off"], LIKE_2);
-    change(&server, &format!("POST /v1/ns/instance?{INSTANCE}&metadata=zone=a"));
+    server.change("POST", &format!("/v1/ns/instance?{INSTANCE}&metadata=zone=a"));
     server
-}
-
-fn change(server: &Server, request: &str) {
-    let answer = send(server, request);
-    assert_eq!(answer.status, 200, "{request}: {}", answer.text());
-}
-
-fn get(server: &Server, target: &str) -> Value {
-    let answer = send(server, &format!("GET /v1/{target}"));
-    serde_json::from_slice(&answer.body).unwrap_or_else(|_| panic!("{target}: {}", answer.text()))
 }
 
 fn replay_recorded(server: &Server) {
@@ -49,16 +38,13 @@ fn every_member_answers_alike_and_none_denies_what_it_cannot_know() {
     trio.servers.iter().for_each(replay_recorded);
     for server in &trio.servers {
         // Two of the members forward these requests.
-        let (target, console) = (format!("/nacos/v1/ns/instance?{INSTANCE}"), [("Nacre-Console".into(), "1".into())]);
-        assert_eq!(server.client().send("PATCH", &target, &[], None).unwrap().status, 404);
-        assert_eq!(server.client().send("PATCH", &target, &console, None).unwrap().status, 400);
+        let target = format!("/v1/ns/instance?{INSTANCE}");
+        assert_eq!(server.ask("PATCH", &target).status, 404);
+        assert_eq!(server.ask_with("PATCH", &target, &[("Nacre-Console", "1")]).status, 400);
     }
     trio.kill9(&[1, 2]);
     for target in ["service?serviceName=x", "catalog/service?serviceName=x", "instance?serviceName=x&ip=::1&port=1"] {
-        wait_until(Duration::from_secs(30), "the member knows that it may be stale", || {
-            let answer = send(&trio.servers[0], &format!("GET /v1/ns/{target}"));
-            if answer.status == 503 { Ok(()) } else { Err(answer.text()) }
-        });
+        trio.servers[0].wait_for_status(Duration::from_secs(30), "GET", &format!("/v1/ns/{target}"), 503);
     }
 }
 
@@ -94,7 +80,7 @@ fn errors_have_the_statuses_and_texts_of_nacos_2() {
         GET cs/configs?group=G | \
             500 caused: Required request parameter &#39;dataId&#39; for method parameter type String is not present;";
     for (request, expected) in table.lines().map(|line| line.trim().split_once(" | ").unwrap()) {
-        let answer = send(&server, &request.replacen(' ', " /v1/", 1));
+        let answer = server.ask_line(&request.replacen(' ', " /v1/", 1));
         assert_eq!(format!("{} {}", answer.status, answer.text().trim_end()), expected, "{request}");
     }
 }
@@ -105,18 +91,19 @@ fn services_are_listed_as_in_nacos_2() {
     let checker = encode(r#"{"type":"NONE"}"#);
     for cluster in ["DEFAULT", "unused"] {
         let settings = format!("checkPort=81&useInstancePort4Check=false&healthChecker={checker}");
-        change(&server, &format!("PUT /v1/ns/cluster?serviceName=G@@a&clusterName={cluster}&{settings}"));
+        server.change("PUT", &format!("/v1/ns/cluster?serviceName=G@@a&clusterName={cluster}&{settings}"));
     }
-    change(&server, "POST /v1/ns/service?serviceName=G@@b/c");
+    server.change("POST", "/v1/ns/service?serviceName=G@@b/c");
     let names = json!({"META-INF/services": {"public": ["G@@a", "G@@b/c"]}, "count": 2});
-    assert_eq!(get(&server, "ns/service/names"), names);
-    assert_eq!(column(&get(&server, "ns/service?serviceName=G@@a")["clusters"], "name"), json!(["DEFAULT"]));
+    assert_eq!(server.fetch_json("/v1/ns/service/names"), names);
+    assert_eq!(column(&server.fetch_json("/v1/ns/service?serviceName=G@@a")["clusters"], "name"), json!(["DEFAULT"]));
 
     let cluster = json!({"serviceName": "G@@a", "name": "DEFAULT", "healthChecker": {"type": "NONE"}, "defaultPort": 80,
         "defaultCheckPort": 81, "useIPPort4Check": false, "metadata": {}});
     let service = json!({"name": "a", "groupName": "G", "protectThreshold": 0.0, "metadata": {},
         "selector": {"type": "none", "contextType": "NONE"}});
-    assert_eq!(get(&server, "ns/catalog/service?serviceName=G@@a"), json!({"service": service, "clusters": [cluster]}));
+    let shown = server.fetch_json("/v1/ns/catalog/service?serviceName=G@@a");
+    assert_eq!(shown, json!({"service": service, "clusters": [cluster]}));
 
     for (query, count, clusters) in [
         ("pageNo=1&pageSize=1", 2, json!([1])),
@@ -125,7 +112,7 @@ fn services_are_listed_as_in_nacos_2() {
         ("pageNo=2&pageSize=3", 2, json!([1, 0])),
         ("pageNo=1&pageSize=3&hasIpCount=true", 1, json!([1])),
     ] {
-        let page = get(&server, &format!("ns/catalog/services?{query}"));
+        let page = server.fetch_json(&format!("/v1/ns/catalog/services?{query}"));
         assert_eq!(
             (&page["count"], column(&page["serviceList"], "clusterCount")),
             (&json!(count), clusters),
@@ -137,23 +124,22 @@ fn services_are_listed_as_in_nacos_2() {
     let cluster = json!({"clusterName": null, "healthChecker": null, "metadata": null, "hosts": [host]});
     let full = json!([{"namespace": null, "serviceName": "a", "groupName": "G", "clusterMap": {"DEFAULT": cluster},
         "metadata": {}, "protectThreshold": 0.0, "selector": null, "ephemeral": null}]);
-    assert_eq!(get(&server, "ns/catalog/services?withInstances=true&pageNo=1&pageSize=1"), full);
+    assert_eq!(server.fetch_json("/v1/ns/catalog/services?withInstances=true&pageNo=1&pageSize=1"), full);
 }
 
 #[test]
 fn a_batch_without_a_choice_changes_all_instances() {
     let server = node();
-    change(&server, "PUT /v1/ns/instance/metadata/batch?serviceName=G@@a&metadata=rack=1");
-    change(&server, "DELETE /v1/ns/instance/metadata/batch?serviceName=G@@a&metadata=zone=a");
-    assert_eq!(get(&server, &format!("ns/instance?{INSTANCE}"))["metadata"], json!({"rack": "1"}));
+    server.change("PUT", "/v1/ns/instance/metadata/batch?serviceName=G@@a&metadata=rack=1");
+    server.change("DELETE", "/v1/ns/instance/metadata/batch?serviceName=G@@a&metadata=zone=a");
+    assert_eq!(server.fetch_json(&format!("/v1/ns/instance?{INSTANCE}"))["metadata"], json!({"rack": "1"}));
 }
 
 #[test]
 fn libraries_and_the_console_get_what_they_need() {
     let server = node();
     let with = |header: (&str, &str), method, target: &str| {
-        let headers = [(header.0.to_owned(), header.1.to_owned())];
-        server.client().send(method, &format!("/nacos/v1/ns/{target}"), &headers, None).unwrap().text()
+        server.ask_with(method, &format!("/v1/ns/{target}"), &[header]).text()
     };
     let java = |method, target: &str| {
         serde_json::from_str::<Value>(&with(("User-Agent", "Nacos-Java-Client:v1.4.2"), method, target)).unwrap()
@@ -164,23 +150,23 @@ fn libraries_and_the_console_get_what_they_need() {
     let socket = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();
     let port = socket.local_addr().unwrap().port();
     assert_eq!(java("GET", &format!("instance/list?serviceName=G@@a&udpPort={port}"))["dom"], "G@@a");
-    let subscriber = &get(&server, "ns/service/subscribers?serviceName=G@@a")["subscribers"][0];
+    let subscriber = &server.fetch_json("/v1/ns/service/subscribers?serviceName=G@@a")["subscribers"][0];
     assert_eq!((&subscriber["port"], &subscriber["cluster"]), (&json!(port), &json!("")));
 
     let console = ("Nacre-Console", "1");
     assert_eq!(with(console, "PATCH", &format!("instance?{INSTANCE}&metadata=rack=1")), "ok");
-    assert_eq!(get(&server, &format!("ns/instance?{INSTANCE}"))["metadata"], json!({"rack": "1"}));
+    assert_eq!(server.fetch_json(&format!("/v1/ns/instance?{INSTANCE}"))["metadata"], json!({"rack": "1"}));
     assert_eq!(with(console, "DELETE", "service?serviceName=G@@a"), "ok");
 }
 
 #[test]
 fn the_node_describes_itself_as_nacos_2() {
     let server = node();
-    let state = get(&server, "console/server/state");
+    let state = server.fetch_json("/v1/console/server/state");
     let fields = ["version", "startup_mode", "auth_enabled", "function_mode"].map(|name| &state[name]);
     assert_eq!(json!(fields), json!(["2.5.1", "standalone", "false", null]));
-    assert_eq!(get(&server, "ns/operator/metrics"), json!({"status": "UP"}));
-    let all = get(&server, "ns/operator/metrics?onlyStatus=false");
+    assert_eq!(server.fetch_json("/v1/ns/operator/metrics"), json!({"status": "UP"}));
+    let all = server.fetch_json("/v1/ns/operator/metrics?onlyStatus=false");
     for name in ["serviceCount", "instanceCount", "responsibleInstanceCount", "ephemeralIpPortClientCount"] {
         assert_eq!(all[name], 1, "{name}");
     }
@@ -190,15 +176,15 @@ fn the_node_describes_itself_as_nacos_2() {
 #[test]
 fn configurations_have_the_forms_of_nacos_2() {
     let server = node();
-    change(&server, "POST /v1/cs/configs?dataId=a&group=G&type=json&content=1");
-    let text = send(&server, "GET /v1/cs/configs?dataId=a&group=G");
+    server.change("POST", "/v1/cs/configs?dataId=a&group=G&type=json&content=1");
+    let text = server.fetch("/v1/cs/configs?dataId=a&group=G");
     assert_eq!(text.header("Content-Type"), Some("text/plain;charset=UTF-8"));
-    let entry = &get(&server, "cs/history?search=accurate&dataId=a&group=G")["pageItems"][0];
+    let entry = &server.fetch_json("/v1/cs/history?search=accurate&dataId=a&group=G")["pageItems"][0];
     assert_eq!(entry["publishType"], "formal");
-    let whole = get(&server, &format!("cs/history?dataId=a&group=G&nid={}", entry["id"].as_str().unwrap()));
+    let whole = server.fetch_json(&format!("/v1/cs/history?dataId=a&group=G&nid={}", entry["id"].as_str().unwrap()));
     assert_eq!((&whole["content"], &whole["encryptedDataKey"]), (&json!("1"), &json!("")));
-    assert_eq!(get(&server, "cs/configs?beta=true&dataId=a&group=G")["message"], "query beta ok");
-    assert_eq!(send(&Server::start(&[]), "GET /v1/cs/history/configs?tenant=").status, 404);
+    assert_eq!(server.fetch_json("/v1/cs/configs?beta=true&dataId=a&group=G")["message"], "query beta ok");
+    assert_eq!(Server::start(&[]).fetch("/v1/cs/history/configs?tenant=").status, 404);
 }
 
 #[test]
@@ -211,10 +197,8 @@ fn the_check_recommends_the_property_for_the_file_of_a_later_nacos() {
         ("nacos.config.push.maxRetryTime=50\nnacre.v1.like=2\n", false),
     ] {
         let server = Server::stopped(&[], |_| {});
-        fs::create_dir_all(server.home().join("conf")).unwrap();
-        fs::write(server.home().join("conf/application.properties"), properties).unwrap();
-        let mut command = Command::new(env!("CARGO_BIN_EXE_nacre"));
-        let output = command.env_clear().args(["--check-config", "--home"]).arg(server.home()).output().unwrap();
+        server.configure(properties);
+        let output = nacre().env_clear().args(["--check-config", "--home"]).arg(server.home()).output().unwrap();
         let printed = String::from_utf8(output.stdout).unwrap();
         assert!(output.status.success(), "{properties}");
         assert_eq!(printed.contains("Set nacre.v1.like=2"), is_advised, "{properties}");
@@ -237,12 +221,12 @@ fn a_removal_without_a_cluster_finds_its_address_in_any() {
     let mut remove = |server: &Server, path: &str, ephemeral: bool, clusters: &str, named: &str| {
         number += 1;
         let instance = format!("serviceName=s{number}&ip=127.0.0.2&ephemeral={ephemeral}");
-        change(server, &format!("POST {path}?{instance}&port=2&clusterName=east"));
-        clusters
-            .split(' ')
-            .for_each(|name| change(server, &format!("POST {path}?{instance}&port=1&clusterName={name}")));
-        let status = send(server, &format!("DELETE {path}?{instance}&port=1&clusterName={named}")).status;
-        let list = get(server, &format!("ns/instance/list?serviceName=s{number}"));
+        server.change("POST", &format!("{path}?{instance}&port=2&clusterName=east"));
+        for name in clusters.split(' ') {
+            server.change("POST", &format!("{path}?{instance}&port=1&clusterName={name}"));
+        }
+        let status = server.ask("DELETE", &format!("{path}?{instance}&port=1&clusterName={named}")).status;
+        let list = server.fetch_json(&format!("/v1/ns/instance/list?serviceName=s{number}"));
         let (left, others): (Vec<_>, Vec<_>) =
             list["hosts"].as_array().unwrap().iter().partition(|host| host["port"] == 1);
         assert_eq!(others.len(), 1);
@@ -269,8 +253,9 @@ fn a_removal_without_a_cluster_finds_what_another_member_has_just_registered() {
     for (number, ephemeral) in (0..12).zip([false, true].into_iter().cycle()) {
         let instance = format!("/v2/ns/instance?serviceName=s{number}&ip=127.0.0.2&port=1&ephemeral={ephemeral}");
         let [first, second] = [number, number + 1].map(|at| &trio.servers[at % 3]);
-        change(first, &format!("POST {instance}&clusterName=east"));
-        change(second, &format!("DELETE {instance}"));
-        assert_eq!(get(second, &format!("ns/instance/list?serviceName=s{number}"))["hosts"], json!([]), "{instance}");
+        first.change("POST", &format!("{instance}&clusterName=east"));
+        second.change("DELETE", &instance);
+        let list = second.fetch_json(&format!("/v1/ns/instance/list?serviceName=s{number}"));
+        assert_eq!(list["hosts"], json!([]), "{instance}");
     }
 }

@@ -9,6 +9,7 @@ use serde_json::json;
 
 use crate::client::{Answer, form};
 use crate::population::{Population, is_beat_ok, list_target, listed};
+use crate::requests::{FORM, Requests};
 use crate::server::Server;
 
 const HEAD_MS: u64 = 400;
@@ -162,9 +163,9 @@ fn oversize_heads_bodies_and_rows_are_refused_and_nothing_is_stored() {
         ("metadata", &json!({"k": value}).to_string()),
     ]);
     // This is larger than the limit for bodies, but headers and the request line have a limit of their own.
-    let answer = client.send("POST", &format!("/nacos/v1/ns/instance?{query}"), &[], None).expect("an answer");
+    let answer = client.ask("POST", &format!("/v1/ns/instance?{query}"));
     assert_eq!(answer.status, 414, "{}", answer.text());
-    let body = client.get("/nacos/v1/ns/operator/metrics").expect("an answer").text();
+    let body = client.fetch("/v1/ns/operator/metrics").text();
     assert!(body.contains("\"instanceCount\":0"), "something was stored: {body}");
 }
 
@@ -173,22 +174,21 @@ fn oversize_heads_bodies_and_rows_are_refused_and_nothing_is_stored() {
 fn a_row_that_cannot_be_stored_is_refused_with_its_size() {
     let server = Server::start(&[]);
     let mut client = server.client();
-    let headers = [("Content-Type".to_owned(), "application/x-www-form-urlencoded".to_owned())];
     let mut send = |method: &str, path: &str, length: usize| -> Answer {
         let metadata = json!({"k": "v".repeat(length)}).to_string();
         let pairs = [("serviceName", "DEFAULT_GROUP@@big"), ("ip", "10.0.0.1"), ("port", "1"), ("metadata", &metadata)];
-        client.send(method, path, &headers, Some(form(&pairs).as_bytes())).expect("an answer")
+        client.exchange(method, path, &[("Content-Type", FORM)], Some(form(&pairs).as_bytes())).expect("an answer")
     };
     for length in [ROW_BYTES, 20 * ROW_BYTES] {
-        let answer = send("POST", "/nacos/v1/ns/instance", length);
+        let answer = send("POST", "/v1/ns/instance", length);
         assert_eq!(answer.status, 400, "{}", answer.text());
         assert!(answer.text().starts_with("caused: ") && answer.text().contains("65536"), "{}", answer.text());
     }
-    assert_eq!(send("POST", "/nacos/v1/ns/instance", 1_000).text(), "ok");
+    assert_eq!(send("POST", "/v1/ns/instance", 1_000).text(), "ok");
     for (method, path) in [
-        ("PUT", "/nacos/v1/ns/instance"),
-        ("PATCH", "/nacos/v1/ns/instance"),
-        ("PUT", "/nacos/v1/ns/instance/metadata/batch?consistencyType=ephemeral"),
+        ("PUT", "/v1/ns/instance"),
+        ("PATCH", "/v1/ns/instance"),
+        ("PUT", "/v1/ns/instance/metadata/batch?consistencyType=ephemeral"),
     ] {
         let answer = send(method, path, ROW_BYTES);
         assert_eq!(answer.status, 400, "{method} {path}: {}", answer.text());
@@ -196,28 +196,27 @@ fn a_row_that_cannot_be_stored_is_refused_with_its_size() {
     // Metadata just below the limit are accepted, and the refused requests have changed nothing.
     let mut client = server.client();
     let get = |client: &mut crate::client::Client| {
-        let answer = client.get("/nacos/v1/ns/instance/list?serviceName=big").expect("an answer");
+        let answer = client.fetch("/v1/ns/instance/list?serviceName=big");
         listed(&answer).into_values().map(|shape| shape.metadata["k"].len()).collect::<Vec<_>>()
     };
     assert_eq!(get(&mut client), [1_000]);
-    assert_eq!(send("PUT", "/nacos/v1/ns/instance", ROW_BYTES - 1_000).text(), "ok");
+    assert_eq!(send("PUT", "/v1/ns/instance", ROW_BYTES - 1_000).text(), "ok");
     assert_eq!(get(&mut client), [ROW_BYTES - 1_000]);
-    assert_eq!(client.get("/nacos/v1/console/health/readiness").expect("an answer").status, 200);
+    assert_eq!(client.fetch("/v1/console/health/readiness").status, 200);
 }
 
 #[test]
 fn parameters_beyond_the_limit_are_ignored_as_in_nacos() {
     let server = Server::start(&[]);
     let mut client = server.client();
-    let headers = [("Content-Type".to_owned(), "application/x-www-form-urlencoded".to_owned())];
     let filler = |count: usize| (0..count).map(|i| format!("p{i}=1&")).collect::<String>();
     let own = "serviceName=many&ip=10.0.0.1&port=1";
-    let mut post = |body: String| client.send("POST", "/nacos/v1/ns/instance", &headers, Some(body.as_bytes()));
-    let within = post(filler(PARAMETERS - 3) + own).expect("an answer");
+    let mut post = |body: String| client.post("/v1/ns/instance", FORM, body.as_bytes());
+    let within = post(filler(PARAMETERS - 3) + own);
     assert_eq!((within.status, within.text().as_str()), (200, "ok"));
-    let beyond = post(filler(PARAMETERS - 2) + own).expect("an answer");
+    let beyond = post(filler(PARAMETERS - 2) + own);
     assert_eq!((beyond.status, beyond.text().as_str()), (400, "caused: Param 'port' is required.;"));
-    let far = post(filler(100_000) + own).expect("an answer");
+    let far = post(filler(100_000) + own);
     assert_eq!((far.status, far.text().as_str()), (400, "caused: Param 'serviceName' is required.;"));
 }
 
@@ -256,15 +255,10 @@ fn repeated_cluster_names_do_not_multiply_the_list() {
     let server = Server::start(&[]);
     let mut client = server.client();
     for ip in 1..=5 {
-        let path = format!("/nacos/v1/ns/instance?serviceName=s&clusterName=A&ip=1.1.1.{ip}&port=80");
-        assert_eq!(client.send("POST", &path, &[], None).expect("an answer").status, 200);
+        client.change("POST", &format!("/v1/ns/instance?serviceName=s&clusterName=A&ip=1.1.1.{ip}&port=80"));
     }
-    let hosts = |clusters: &str| {
-        let path = format!("/nacos/v1/ns/instance/list?serviceName=s&clusters={clusters}");
-        let answer = server.client().send("GET", &path, &[], None).expect("an answer");
-        let body: serde_json::Value = serde_json::from_slice(&answer.body).expect("JSON");
-        body["hosts"].as_array().expect("a list").len()
-    };
+    let hosts =
+        |clusters: &str| server.fetch(&format!("/v1/ns/instance/list?serviceName=s&clusters={clusters}")).hosts().len();
     assert_eq!((hosts("A"), hosts("A,A"), hosts("A,B,A")), (5, 10, 10), "twice counts twice, as in the reference");
     assert_eq!(hosts(&"A,".repeat(20_000)), 10);
 }

@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use regex::Regex;
 
-use crate::client::{Answer, Client, encode, form};
+use crate::client::{Client, encode, form};
+use crate::requests::Requests;
 use crate::server::Server;
 use crate::wait::wait_until;
 
@@ -51,15 +52,6 @@ pub(crate) fn wait_for_line(server: &Server, name: &str, parts: &[&str]) -> usiz
     count
 }
 
-fn send(client: &mut Client, method: &str, path: &str, pairs: &[(&str, &str)]) -> Answer {
-    client.send(method, &format!("/nacos/v1/ns/{path}?{}", form(pairs)), &[], None).expect("an answer")
-}
-
-fn register(client: &mut Client, name: &str, metadata: &str) {
-    let pairs = [("serviceName", name), ("ip", "10.0.0.1"), ("port", "80"), ("metadata", metadata)];
-    assert_eq!(send(client, "POST", "instance", &pairs).text(), "ok");
-}
-
 #[test]
 fn changes_are_logged_in_the_files_and_words_of_nacos() {
     let mut server = Server::configured(
@@ -68,14 +60,14 @@ fn changes_are_logged_in_the_files_and_words_of_nacos() {
     );
     let mut client = server.client();
     let silent = "preserved.heart.beat.timeout=600,preserved.ip.delete.timeout=8000";
-    register(&mut client, "orders", silent);
+    client.register("orders", "10.0.0.1", 80, &form(&[("metadata", silent)]));
     let has = |name: &str, words: &str| log(&server, name).contains(words);
     wait_for("an unhealthy instance", || has("naming-event", "{IP-DISABLED}"));
     let beat = [("serviceName", "orders"), ("ip", "10.0.0.1"), ("port", "80")];
-    assert_eq!(send(&mut client, "PUT", "instance/beat", &beat).status, 200);
+    assert_eq!(client.call("PUT", "/v1/ns/instance/beat", &beat).status, 200);
     wait_for("a healthy instance", || has("naming-event", "{IP-ENABLED}"));
     wait_for("the end of the service", || has("naming-server", "services are automatically cleaned"));
-    assert_eq!(send(&mut client, "POST", "instance", &[("serviceName", "orders")]).status, 400);
+    assert_eq!(client.call("POST", "/v1/ns/instance", &[("serviceName", "orders")]).status, 400);
     assert!(server.term().success(), "{}", server.log());
 
     let place = "namespace: public, service: DEFAULT_GROUP@@orders";
@@ -108,16 +100,11 @@ fn changes_are_logged_in_the_files_and_words_of_nacos() {
 fn the_access_log_has_the_format_of_nacos() {
     let mut server = Server::configured(&[], ACCESS);
     let mut client = server.client();
-    let headers = |pairs: &[(&str, &str)]| -> Vec<(String, String)> {
-        pairs.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect()
-    };
-    let agent = headers(&[("User-Agent", "curl/7.88.1")]);
-    let nodes = client.send("GET", "/nacos/v1/core/cluster/simple/nodes", &agent, None).expect("an answer");
-    let source = headers(&[("User-Agent", "Nacos-Java-Client:v1.4.2"), ("Request-Source", "Naming é\t\"x")]);
-    let list = "/nacos/v1/ns/instance/list?serviceName=a&accessToken=geheim&password=geheim";
-    client.send("GET", list, &source, None).expect("an answer");
-    let forged = format!("/nacos/v1/ns/instance?serviceName={}&ip=1.1.1.1&port=1", encode("a\n1.1.1.1 - - \u{1b}[31m"));
-    assert_eq!(client.send("POST", &forged, &[], None).expect("an answer").status, 400);
+    let nodes = client.ask_with("GET", "/v1/core/cluster/simple/nodes", &[("User-Agent", "curl/7.88.1")]);
+    let source = [("User-Agent", "Nacos-Java-Client:v1.4.2"), ("Request-Source", "Naming é\t\"x")];
+    client.ask_with("GET", "/v1/ns/instance/list?serviceName=a&accessToken=geheim&password=geheim", &source);
+    let forged = format!("/v1/ns/instance?serviceName={}&ip=1.1.1.1&port=1", encode("a\n1.1.1.1 - - \u{1b}[31m"));
+    assert_eq!(client.ask("POST", &forged).status, 400);
     assert!(server.term().success(), "{}", server.log());
     let log = access_log(&server);
     let start = r"(?m)^127\.0\.0\.1 - - \[\d\d/[A-Z][a-z]{2}/\d{4}:\d\d:\d\d:\d\d [+-]\d{4}\] ";
@@ -149,7 +136,7 @@ fn log_files_are_rotated_and_old_ones_deleted() {
     });
     let mut client = server.client();
     for number in 0..600 {
-        client.get(&format!("/nacos/v1/ns/instance/list?serviceName=service-{number}")).expect("an answer");
+        client.fetch(&format!("/v1/ns/instance/list?serviceName=service-{number}"));
         if number % 100 == 99 {
             // Lines are written in groups. This pause is longer than a line may wait, so that there are several groups.
             std::thread::sleep(Duration::from_millis(120));
@@ -179,26 +166,19 @@ fn levels_of_log_files_can_be_changed_live() {
     let socket = UdpSocket::bind("127.0.0.1:0").expect("a socket");
     socket.set_read_timeout(Some(WAIT)).expect("a time limit");
     let port = socket.local_addr().expect("an address").port().to_string();
-    let agent = [("User-Agent".to_owned(), "Nacos-Java-Client:v1.4.2".to_owned())];
     let query = form(&[("serviceName", "orders"), ("udpPort", &port), ("clientIP", "127.0.0.1")]);
-    let list = format!("/nacos/v1/ns/instance/list?{query}");
+    let list = format!("/v1/ns/instance/list?{query}");
     let change = |client: &mut Client, name: &str| {
-        client.send("GET", &list, &agent, None).expect("an answer");
-        register(client, "orders", name);
+        client.ask_with("GET", &list, &[("User-Agent", "Nacos-Java-Client:v1.4.2")]);
+        client.register("orders", "10.0.0.1", 80, &form(&[("metadata", name)]));
         socket.recv(&mut [0; 65_536]).expect("a datagram");
     };
     change(&mut client, "number=1");
-    assert_eq!(
-        send(&mut client, "PUT", "operator/log", &[("logName", "naming-push"), ("logLevel", "DEBUG")]).text(),
-        "ok"
-    );
+    client.call_ok("PUT", "/v1/ns/operator/log", &[("logName", "naming-push"), ("logLevel", "DEBUG")]);
     assert_eq!(log(&server, "naming-push"), "");
     change(&mut client, "number=2");
     wait_for("the push in its log", || log(&server, "naming-push").contains("DEBUG pushed to=127.0.0.1:"));
-    assert_eq!(
-        send(&mut client, "PUT", "operator/log", &[("logName", "naming-event"), ("logLevel", "OFF")]).text(),
-        "ok"
-    );
+    client.call_ok("PUT", "/v1/ns/operator/log", &[("logName", "naming-event"), ("logLevel", "OFF")]);
     let before = log(&server, "naming-event");
     change(&mut client, "number=3");
     assert!(server.term().success(), "{}", server.log());
@@ -210,7 +190,7 @@ fn the_node_runs_without_a_writable_log_folder() {
     let mut server = Server::start_with(&[], |home| fs::write(home.join("logs"), "").expect("a file in the way"));
     let mut client = server.client();
     for _ in 0..100 {
-        register(&mut client, "orders", "");
+        client.register("orders", "10.0.0.1", 80, "metadata=");
     }
     assert!(server.term().success(), "{}", server.log());
     assert_eq!(server.whole_log().matches("log files can't be written").count(), 1, "{}", server.log());
@@ -219,12 +199,12 @@ fn the_node_runs_without_a_writable_log_folder() {
 #[test]
 fn log_files_can_be_turned_off() {
     let mut server = Server::configured(&[], "nacre.log.files=false\n");
-    register(&mut server.client(), "orders", "");
+    server.register("orders", "10.0.0.1", 80, "metadata=");
     assert!(server.term().success(), "{}", server.log());
     assert!(!server.home().join("logs").exists());
     assert!(server.log().contains("[IP-UPDATED] {IP-NEW}"), "the console has it all:\n{}", server.log());
     let mut server = Server::configured(&["--log-format", "json"], "");
-    register(&mut server.client(), "orders", "");
+    server.register("orders", "10.0.0.1", 80, "metadata=");
     assert!(server.term().success(), "{}", server.log());
     assert_eq!(access_log(&server), "");
     let line: serde_json::Value = serde_json::from_str(&log(&server, "naming-event")).expect("JSON");

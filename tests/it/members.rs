@@ -1,29 +1,22 @@
 //! Tests of the member API on a single node, and of the page at the root of the context path.
 
-use serde_json::{Value, json};
+use serde_json::json;
 
-use crate::client::Answer;
+use crate::requests::Requests;
 use crate::server::Server;
-
-fn body(answer: &Answer) -> Value {
-    assert_eq!(answer.status, 200, "{}", answer.text());
-    serde_json::from_slice(&answer.body).expect("JSON")
-}
 
 #[test]
 fn all_member_routes_show_the_same_record_of_this_node() {
     let server = Server::start(&["--ip", "10.1.2.3"]);
     let mut client = server.client();
     let address = format!("10.1.2.3:{}", server.address().port());
-    let mut get = |path: &str| body(&client.get(&format!("/nacos/v1/{path}")).expect("an answer"));
+    let mut get = |path: &str| client.fetch_json(&format!("/v1/{path}"));
     let before = get("core/cluster/self")["data"].clone();
     assert_eq!((&before["ip"], &before["address"]), (&json!("10.1.2.3"), &json!(address)));
     assert_eq!(before["extendInfo"].get("lastRefreshTime"), None);
     let report = json!({"ip": "6.6.6.6", "port": 6, "address": address, "extendInfo": {"version": "9"}}).to_string();
-    let headers = [("Content-Type".to_owned(), "application/json;charset=UTF-8".to_owned())];
-    let path = "/nacos/v1/core/cluster/report";
-    let answer = server.client().send("POST", path, &headers, Some(report.as_bytes())).expect("an answer");
-    assert_eq!(body(&answer), json!({"code": 200, "message": null, "data": "true"}));
+    let answer = server.post("/v1/core/cluster/report", "application/json;charset=UTF-8", report.as_bytes());
+    assert_eq!(answer.expect_ok("the report").json(), json!({"code": 200, "message": null, "data": "true"}));
     let after = get("core/cluster/self")["data"].clone();
     assert!(after["extendInfo"]["lastRefreshTime"].is_number());
     assert_eq!((&after["ip"], &after["extendInfo"]["version"]), (&before["ip"], &before["extendInfo"]["version"]));
@@ -40,10 +33,7 @@ fn all_member_routes_show_the_same_record_of_this_node() {
 fn invalid_and_oversize_reports_are_refused() {
     let server = Server::start(&[]);
     let mut client = server.client();
-    let mut post = |path: &str, kind: &str, body: &[u8]| {
-        let headers = [("Content-Type".to_owned(), kind.to_owned())];
-        client.send("POST", &format!("/nacos/v1/core/{path}"), &headers, Some(body)).expect("an answer").status
-    };
+    let mut post = |path: &str, kind: &str, body: &[u8]| client.post(&format!("/v1/core/{path}"), kind, body).status;
     for path in ["cluster/report", "cluster/server/leave"] {
         assert_eq!(post(path, "text/plain", b"{}"), 500);
         assert_eq!(post(path, "application/json", b""), 500);
@@ -58,11 +48,7 @@ fn invalid_and_oversize_reports_are_refused() {
 fn a_standalone_node_refuses_commands_for_a_raft_group() {
     let server = Server::start(&[]);
     let mut client = server.client();
-    let mut order = |body: &str| {
-        let headers = [("Content-Type".to_owned(), "application/json".to_owned())];
-        let answer = client.send("POST", "/nacos/v1/core/ops/raft", &headers, Some(body.as_bytes()));
-        serde_json::from_slice::<serde_json::Value>(&answer.expect("an answer").body).expect("JSON")
-    };
+    let mut order = |body: &str| client.post("/v1/core/ops/raft", "application/json", body.as_bytes()).json();
     assert_eq!(order("{}"), json!({"code": 200, "message": null, "data": null}));
     let message = "this node stands alone and has no raft group";
     assert_eq!(order(r#"{"command":"doSnapshot"}"#), json!({"code": 500, "message": message, "data": null}));
@@ -77,7 +63,7 @@ fn the_root_of_the_context_path_shows_the_console() {
     let answer = client.get("/nacos").expect("an answer");
     let place = format!("http://{}/nacos/", server.address());
     assert_eq!((answer.status, answer.header("Location"), answer.body.len()), (302, Some(place.as_str()), 0));
-    let page = client.get("/nacos/").expect("an answer");
+    let page = client.fetch("/");
     assert_eq!((page.status, page.header("Content-Type")), (200, Some("text/html;charset=UTF-8")));
     let policy = page.header("Content-Security-Policy").expect("a policy");
     assert!(policy.contains("default-src 'none'; script-src 'self';"), "{policy}");
@@ -86,8 +72,8 @@ fn the_root_of_the_context_path_shows_the_console() {
     for link in links.filter(|link| !link.starts_with('#')) {
         // A browser resolves the `./` at the beginning.
         let path = link.trim_start_matches("./").replace("&amp;", "&");
-        let status = client.get(&format!("/nacos/{path}")).expect("an answer").status;
+        let status = client.fetch(&format!("/{path}")).status;
         assert_eq!(status, 200, "{link}");
     }
-    assert_eq!(client.get("/nacos/actuator/prometheus").expect("an answer").status, 404);
+    assert_eq!(client.fetch("/actuator/prometheus").status, 404);
 }

@@ -10,7 +10,8 @@ use std::time::{Duration, Instant};
 use openmetrics_parser::prometheus::parse_prometheus;
 use openmetrics_parser::{PrometheusType, PrometheusValue};
 
-use crate::client::{Client, form};
+use crate::client::Client;
+use crate::requests::Requests;
 use crate::server::{Server, free_port};
 
 const PAGE: &str = "/nacos/actuator/prometheus";
@@ -30,8 +31,7 @@ impl Page {
     }
 
     fn read(client: &mut Client, path: &str) -> Self {
-        let answer = client.get(path).expect("an answer");
-        assert_eq!(answer.status, 200, "{}", answer.text());
+        let answer = client.get(path).expect("an answer").expect_ok(path);
         assert_eq!(answer.header("Content-Type"), Some("text/plain;version=0.0.4;charset=utf-8"));
         Self::parse(&answer.text())
     }
@@ -95,11 +95,6 @@ impl Page {
     }
 }
 
-fn send(client: &mut Client, method: &str, path: &str, pairs: &[(&str, &str)]) -> u16 {
-    let target = format!("/nacos/v1/ns/{path}?{}", form(pairs));
-    client.send(method, &target, &[], None).expect("an answer").status
-}
-
 fn instance(port: &str) -> [(&str, &str); 3] {
     [("serviceName", "s"), ("ip", "10.0.0.1"), ("port", port)]
 }
@@ -109,7 +104,7 @@ fn all_metrics_of_the_nacos_dashboards_have_plausible_values() {
     let server = Server::configured(&[], OPENED);
     let mut client = server.client();
     for port in ["1", "2"] {
-        assert_eq!(send(&mut client, "POST", "instance", &instance(port)), 200);
+        assert_eq!(client.call("POST", "/v1/ns/instance", &instance(port)).status, 200);
     }
     let page = Page::read(&mut client, PAGE);
     for (name, value) in [
@@ -175,15 +170,15 @@ fn all_metrics_of_the_nacos_dashboards_have_plausible_values() {
 fn counters_match_the_traffic_and_restart_from_zero() {
     let mut server = Server::configured(&["--durability", "written"], OPENED);
     let mut client = server.client();
-    assert_eq!(send(&mut client, "POST", "instance", &instance("1")), 200);
+    assert_eq!(client.call("POST", "/v1/ns/instance", &instance("1")).status, 200);
     let before = Page::read(&mut client, PAGE);
     for _ in 0..3 {
-        assert_eq!(send(&mut client, "PUT", "instance/beat", &instance("1")), 200);
-        assert_eq!(send(&mut client, "GET", "instance/list", &instance("1")), 200);
+        assert_eq!(client.call("PUT", "/v1/ns/instance/beat", &instance("1")).status, 200);
+        assert_eq!(client.call("GET", "/v1/ns/instance/list", &instance("1")).status, 200);
     }
-    assert_eq!(send(&mut client, "PUT", "instance/beat", &instance("2")), 200);
-    assert_eq!(send(&mut client, "POST", "instance", &[]), 400);
-    assert_eq!(send(&mut client, "DELETE", "instance", &instance("7")), 200);
+    assert_eq!(client.call("PUT", "/v1/ns/instance/beat", &instance("2")).status, 200);
+    assert_eq!(client.call("POST", "/v1/ns/instance", &[]).status, 400);
+    assert_eq!(client.call("DELETE", "/v1/ns/instance", &instance("7")).status, 200);
     let after = Page::read(&mut client, PAGE);
     for (method, outcome, status, path, more) in [
         ("PUT", "SUCCESS", 200, "/v1/ns/instance/beat", 4.0),
@@ -241,8 +236,8 @@ fn requests_of_clients_add_no_new_metrics() {
     for status in [418, 419, 299] {
         let limit = format!("/nacos/v1/ns/service/names:{status}");
         let set = [("entry", "limitedUrlMap"), ("value", limit.as_str()), ("debug", "true")];
-        assert_eq!(send(&mut client, "PUT", "operator/switches", &set), 200);
-        assert_eq!(send(&mut client, "GET", "service/names", &[]), status);
+        assert_eq!(client.call("PUT", "/v1/ns/operator/switches", &set).status, 200);
+        assert_eq!(client.call("GET", "/v1/ns/service/names", &[]).status, status);
     }
     let last = Page::read(&mut client, PAGE);
     let count = |outcome, class| {
@@ -260,8 +255,7 @@ fn the_actuator_is_closed_unless_its_pages_are_enabled() {
         assert_eq!(client.get(path).expect("an answer").status, 404, "{path}");
     }
     let links = |server: &Server| {
-        let answer = server.client().get("/nacos/actuator").expect("an answer");
-        let json: serde_json::Value = serde_json::from_slice(&answer.body).expect("JSON");
+        let json = server.fetch("/actuator").json();
         let links = json["_links"].as_object().expect("an object").clone();
         links.into_iter().map(|(name, _)| name).collect::<BTreeSet<_>>()
     };
@@ -269,10 +263,10 @@ fn the_actuator_is_closed_unless_its_pages_are_enabled() {
     assert_eq!(links(&server), set(&["self", "health"]));
     let server = Server::configured(&[], "management.endpoints.web.exposure.include=*\n");
     assert_eq!(links(&server), set(&["self", "health", "info", "prometheus"]));
-    let info = server.client().get("/nacos/actuator/info").expect("an answer").text();
+    let info = server.fetch("/actuator/info").text();
     assert!(info.contains("\"name\":\"nacre\""), "{info}");
     for path in ["env", "heapdump", "threaddump", "loggers", "beans"] {
-        assert_eq!(server.client().get(&format!("/nacos/actuator/{path}")).expect("an answer").status, 404, "{path}");
+        assert_eq!(server.fetch(&format!("/actuator/{path}")).status, 404, "{path}");
     }
 }
 
@@ -332,10 +326,10 @@ fn expired_instances_and_health_checks_are_counted() {
     let mut client = server.client();
     let metadata = "preserved.heart.beat.timeout=300,preserved.ip.delete.timeout=600";
     let silent = [&instance("1")[..], &[("metadata", metadata)]].concat();
-    assert_eq!(send(&mut client, "POST", "instance", &silent), 200);
+    assert_eq!(client.call("POST", "/v1/ns/instance", &silent).status, 200);
     let port = server.address().port().to_string();
     let checked = [("serviceName", "p"), ("ip", "127.0.0.1"), ("port", port.as_str()), ("ephemeral", "false")];
-    assert_eq!(send(&mut client, "POST", "instance", &checked), 200);
+    assert_eq!(client.call("POST", "/v1/ns/instance", &checked).status, 200);
     let deadline = Instant::now() + Duration::from_secs(20);
     loop {
         let page = Page::read(&mut client, PAGE);
@@ -362,11 +356,10 @@ fn prometheus_finds_all_instances() {
         "serviceName=orders&ip=10.0.0.3&port=80&namespaceId=dev",
         "serviceName=stock&ip=10.0.0.4&port=80&groupName=g",
     ] {
-        let answer = client.send("POST", &format!("/nacos/v1/ns/instance?{instance}"), &[], None).expect("an answer");
-        assert_eq!(answer.status, 200, "{}", answer.text());
+        client.change("POST", &format!("/v1/ns/instance?{instance}"));
     }
     let mut targets = |path: &str| {
-        let answer = client.get(&format!("/nacos/prometheus{path}")).expect("an answer");
+        let answer = client.fetch(&format!("/prometheus{path}"));
         assert_eq!((answer.status, answer.header("Content-Type")), (200, Some("application/json")), "{path}");
         let all: Vec<serde_json::Value> = serde_json::from_slice(&answer.body).expect("a list");
         let mut found: Vec<String> = all.iter().map(|one| one["targets"][0].to_string()).collect();
@@ -387,14 +380,14 @@ fn prometheus_finds_all_instances() {
     assert_eq!(targets("/namespaceId/none").1.len(), 0);
     // The path must not get around the rights that were checked for the parameter.
     for (path, status) in [("/namespaceId/dev?namespaceId=public", 400), ("/dev", 404), ("/namespaceId", 404)] {
-        assert_eq!(client.get(&format!("/nacos/prometheus{path}")).expect("an answer").status, status, "{path}");
+        assert_eq!(client.fetch(&format!("/prometheus{path}")).status, status, "{path}");
     }
 }
 
 #[test]
 fn the_dashboard_and_the_alerts_use_metrics_that_exist() {
     let server = Server::configured(&[], &format!("{OPENED}\nnacre.backup.dir=backups\n"));
-    server.client().send("POST", "/nacos/v1/ns/service?serviceName=s", &[], None).expect("an answer");
+    server.ask("POST", "/v1/ns/service?serviceName=s");
     // A metric without any value is not on the page, so one request must have been counted before.
     let mut client = server.client();
     client.get(PAGE).expect("an answer");

@@ -7,14 +7,15 @@ mod stand_in;
 
 use std::net::Ipv4Addr;
 use std::path::Path;
-use std::process::Command;
 use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::client::{Answer, form};
+use crate::client::Answer;
 use crate::cluster::trio::Trio;
 use crate::grpc::client::{Client, addresses};
+use crate::program::{nacre, printed};
+use crate::requests::{Pairs, Requests};
 use crate::server::{Server, free_port};
 use crate::store_tools::store;
 use crate::wait::wait_until;
@@ -28,10 +29,10 @@ const QUIET: Duration = Duration::from_millis(300);
 
 /// Runs `nacre migrate` and returns its exit code, and all that it has printed.
 fn migrate(url: &str, home: &Path, flags: &[&str]) -> (i32, String) {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_nacre"));
+    let mut command = nacre();
     command.args(["migrate", "--from", url, "--home"]).arg(home).args(flags).env("NACRE_PASSWORD", PASSWORD);
     let output = command.output().expect("the binary starts");
-    (output.status.code().expect("a code"), String::from_utf8([output.stdout, output.stderr].concat()).expect("text"))
+    (output.status.code().expect("a code"), printed(&output))
 }
 
 /// Copies `source` as its administrator into a new node, and starts that. Also returns what the command has printed.
@@ -53,37 +54,32 @@ fn counts(printed: &str, what: &str) -> Vec<usize> {
 struct Visitor<'a>(&'a Server, String);
 
 impl<'a> Visitor<'a> {
-    fn log_in(server: &'a Server, user: &str) -> Self {
-        let target = format!("/nacos/v1/auth/users/login?{}", form(&[("username", user), ("password", PASSWORD)]));
-        let answer = server.client().send("POST", &target, &[], None).unwrap();
-        let login: Value = serde_json::from_slice(&answer.body).expect("a login");
-        Self(server, login["accessToken"].as_str().unwrap().to_owned())
+    fn named(server: &'a Server, user: &str) -> Self {
+        let login = server.call("POST", "/v1/auth/users/login", &[("username", user), ("password", PASSWORD)]);
+        Self(server, login.token())
     }
 
     fn anonymous(server: &'a Server) -> Self {
         Self(server, String::new())
     }
 
-    fn get(&self, target: &str) -> Answer {
-        self.0.client().get(&format!("/nacos/v1/{target}&accessToken={}", self.1)).unwrap()
-    }
-
-    fn json(&self, target: &str) -> Value {
-        let answer = self.get(target);
-        serde_json::from_slice(&answer.body).unwrap_or_else(|_| panic!("{target}: {}", answer.text()))
-    }
-
     fn text(&self, tenant: &str, data_id: &str) -> Answer {
-        self.get(&format!("cs/configs?group=G&tenant={tenant}&dataId={data_id}"))
+        self.fetch(&format!("/v1/cs/configs?group=G&tenant={tenant}&dataId={data_id}"))
     }
 
     fn details(&self, tenant: &str, data_id: &str) -> Value {
-        self.json(&format!("cs/configs?show=all&group=G&tenant={tenant}&dataId={data_id}"))
+        self.fetch_json(&format!("/v1/cs/configs?show=all&group=G&tenant={tenant}&dataId={data_id}"))
     }
 
     fn addresses(&self, namespace: &str, name: &str) -> Vec<String> {
-        let list = self.json(&format!("ns/instance/list?namespaceId={namespace}&serviceName=G@@{name}"));
+        let list = self.fetch_json(&format!("/v1/ns/instance/list?namespaceId={namespace}&serviceName=G@@{name}"));
         addresses(&json!({"serviceInfo": list}))
+    }
+}
+
+impl Requests for &Visitor<'_> {
+    fn exchange(self, method: &str, target: &str, headers: &Pairs<'_>, body: Option<&[u8]>) -> std::io::Result<Answer> {
+        self.0.exchange(method, &format!("{target}&accessToken={}", self.1), headers, body)
     }
 }
 
@@ -104,17 +100,16 @@ fn check_configurations(version: Version, root: &Visitor<'_>, printed: &str) {
     ]);
     assert_eq!(json!(names.map(|name| &details[name])), expected);
     assert_eq!(root.text("uncreated", "large").text(), "0123456789".repeat(12_000));
-    assert_eq!(root.json("cs/configs?search=blur&dataId=&group=&tenant=many&pageNo=1&pageSize=1")["totalCount"], MANY);
+    let page = root.fetch_json("/v1/cs/configs?search=blur&dataId=&group=&tenant=many&pageNo=1&pageSize=1");
+    assert_eq!(page["totalCount"], MANY);
 
     let beta = root.text("dev", "tried");
     assert_eq!((beta.text(), beta.header("Config-Type")), ("new".to_owned(), Some("yaml")));
     assert_eq!(root.details("dev", "tried")["content"], "old");
     let variant = |(tenant, data_id, tag): (&str, &str, &str)| {
-        let route = format!(
-            "/nacos/v3/admin/cs/config/gray?namespaceId={tenant}&groupName=G&dataId={data_id}&grayName=tag_{tag}"
-        );
-        let answer = root.0.client().get(&format!("{route}&accessToken={}", root.1)).unwrap();
-        serde_json::from_slice::<Value>(&answer.body).unwrap()["data"]["content"].as_str().map(str::to_owned)
+        let route =
+            format!("/v3/admin/cs/config/gray?namespaceId={tenant}&groupName=G&dataId={data_id}&grayName=tag_{tag}");
+        root.fetch(&route).json()["data"]["content"].as_str().map(str::to_owned)
     };
     let tags = ["green", "blue", "early", "ended"].map(|tag| ("uncreated", "large", tag));
     let found: Vec<String> = tags.into_iter().chain([("dev", "tried", "blue")]).filter_map(variant).collect();
@@ -145,7 +140,8 @@ fn check_configurations(version: Version, root: &Visitor<'_>, printed: &str) {
 fn check_services(root: &Visitor<'_>, printed: &str) {
     assert_eq!(root.addresses("public", "orders"), ["127.0.0.2", "127.0.0.3", "127.0.0.4"]);
     assert_eq!(root.addresses("only-ephemeral", "lonely"), ["127.0.0.7"]);
-    let hosts = root.json("ns/catalog/instances?serviceName=G@@orders&clusterName=DEFAULT&pageNo=1&pageSize=9");
+    let hosts =
+        root.fetch_json("/v1/ns/catalog/instances?serviceName=G@@orders&clusterName=DEFAULT&pageNo=1&pageSize=9");
     let host = |ip| hosts["list"].as_array().unwrap().iter().find(|host| host["ip"] == ip).expect("the instance");
     assert_eq!((&host("127.0.0.3")["weight"], &host("127.0.0.3")["metadata"]), (&json!(2.5), &json!({"zone": "b"})));
     assert_eq!(host("127.0.0.5")["enabled"], false);
@@ -154,12 +150,12 @@ fn check_services(root: &Visitor<'_>, printed: &str) {
     }
 
     let query = "namespaceId=only-persistent&serviceName=G@@database&clusterName=east&pageNo=1&pageSize=9";
-    let service = root.json(&format!("ns/catalog/service?{query}"));
+    let service = root.fetch_json(&format!("/v1/ns/catalog/service?{query}"));
     let cluster = &service["clusters"][0];
     assert_eq!(service["service"]["protectThreshold"], 0.75);
     let check = json!([cluster["defCkport"], cluster["useIPPort4Check"], cluster["healthChecker"]["type"]]);
     assert_eq!(check, json!([3306, false, "NONE"]));
-    let host = &root.json(&format!("ns/catalog/instances?{query}"))["list"][0];
+    let host = &root.fetch_json(&format!("/v1/ns/catalog/instances?{query}"))["list"][0];
     assert_eq!(json!([host["ip"], host["ephemeral"], host["healthy"]]), json!(["127.0.0.6", false, false]));
 
     assert_eq!(counts(printed, "ephemeral instances"), [6, 6, 0]);
@@ -170,16 +166,16 @@ fn check_services(root: &Visitor<'_>, printed: &str) {
 }
 
 fn check_settings(version: Version, root: &Visitor<'_>, printed: &str) {
-    let joe = Visitor::log_in(root.0, "joe");
+    let joe = Visitor::named(root.0, "joe");
     let statuses = [("dev", "tried"), ("many", "c1"), ("", "odd")].map(|(tenant, id)| joe.text(tenant, id).status);
     assert_eq!(statuses, [200, 403, if version == Version::V3 { 200 } else { 403 }]);
     assert_eq!(counts(printed, "permissions"), if version == Version::V3 { [2, 2, 0] } else { [2, 1, 1] });
-    assert_eq!(root.json("auth/users?pageNo=1&pageSize=9")["totalCount"], 2);
+    assert_eq!(root.fetch_json("/v1/auth/users?pageNo=1&pageSize=9")["totalCount"], 2);
 
-    let dev = root.json("console/namespaces?show=all&namespaceId=dev");
+    let dev = root.fetch_json("/v1/console/namespaces?show=all&namespaceId=dev");
     assert_eq!(json!([dev["namespaceShowName"], dev["namespaceDesc"]]), json!(["Development", "for trials"]));
     assert!(printed.contains("copied:\n  many\n  only-ephemeral\n  only-persistent\n  uncreated\n"), "{printed}");
-    let switches = root.json("ns/operator/switches?");
+    let switches = root.fetch_json("/v1/ns/operator/switches?");
     assert_eq!(switches["pushGoVersion"], "9.0.0");
     assert_eq!(json!([switches["clientBeatInterval"], switches["overriddenServerStatus"]]), json!([4000, null]));
 }
@@ -189,7 +185,7 @@ fn check_copy_of(version: Version) {
     let (server, printed) = moved(&source, &["--auth"], 1);
     assert!(printed.contains(&format!("Copied Nacos {}", version.name())), "{printed}");
     assert_eq!(printed.contains("Set nacre.v1.like=2"), version != Version::V1, "{printed}");
-    let root = Visitor::log_in(&server, "root");
+    let root = Visitor::named(&server, "root");
     check_configurations(version, &root, &printed);
     check_settings(version, &root, &printed);
     check_services(&root, &printed);
@@ -242,8 +238,8 @@ async fn returning_clients_take_over_their_instances_without_a_change() {
         assert_eq!(subscriber.next().await.0, "NotifySubscriberRequest", "a subscription begins with a push");
         client.register_batch("orders", &[entry(2.5, "b"), entry(1.0, "c")]).await;
         assert_eq!(subscriber.next_within(QUIET).await, None);
-        let beat = "/nacos/v1/ns/instance/beat?serviceName=G@@orders&ip=127.0.0.2&port=80&clusterName=DEFAULT";
-        assert!(server.client().send("PUT", beat, &[], None).unwrap().text().contains(r#""code":10200"#));
+        let beat = "/v1/ns/instance/beat?serviceName=G@@orders&ip=127.0.0.2&port=80&clusterName=DEFAULT";
+        assert!(server.ask("PUT", beat).text().contains(r#""code":10200"#));
         let stored = stored_instances(&server);
         assert_eq!((&stored[0], &stored[2]), (&copied[0], &copied[2]), "a beat writes nothing");
         assert!(stored[1].contains(r#""marks":[]"#), "no operator has changed this batch: {stored:?}");

@@ -5,14 +5,14 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use crate::client::Answer;
 use crate::disk_full::SmallDisk;
 use crate::population::skip;
+use crate::requests::Requests;
 use crate::server::Server;
 use crate::wait::wait_until;
 
 const LIMIT: Duration = Duration::from_secs(60);
-const READINESS: &str = "/nacos/v1/console/health/readiness";
+const READINESS: &str = "/v1/console/health/readiness";
 
 /// A folder at which a test mounts others. It is unmounted when this value is dropped.
 struct MountPoint(PathBuf);
@@ -49,16 +49,9 @@ fn names(folder: &Path) -> Vec<String> {
     entries.map(|entry| entry.file_name().to_string_lossy().into_owned()).collect()
 }
 
-fn publish(server: &Server, name: &str) -> Answer {
-    let target = format!("/nacos/v1/cs/configs?dataId={name}&group=G&content={name}");
-    server.client().send("POST", &target, &[], None).expect("an answer")
-}
-
-fn wait_for_answer(server: &Server, target: &str, part: &str) {
-    wait_until(LIMIT, part, || {
-        let text = server.client().get(target).expect("an answer").text();
-        text.contains(part).then_some(()).ok_or(text)
-    });
+/// Returns the target that publishes a name as its own text.
+fn publication(name: &str) -> String {
+    format!("/v1/cs/configs?dataId={name}&group=G&content={name}")
 }
 
 fn copy(from: &Path, to: &Path) {
@@ -76,20 +69,20 @@ fn nothing_is_written_to_a_bare_mount_point() {
         server.configure(&format!("nacre.data-dir={data}\nnacre.journal.outage-ms=1000\n"));
         let point = MountPoint::new(server.home().join(point), source);
         server.restart();
-        assert_eq!(publish(&server, "before").status, 200);
+        server.change("POST", &publication("before"));
         assert!(point.unmount());
-        let refusal = publish(&server, "meanwhile");
+        let refusal = server.ask("POST", &publication("meanwhile"));
         assert!(refusal.status >= 500 && refusal.text().contains("is away"), "{}", refusal.text());
-        wait_for_answer(&server, READINESS, "is away");
-        wait_for_answer(&server, "/nacos/v1/journal?kind=trouble&name=unfit", "is away");
+        server.wait_for_text(LIMIT, READINESS, "is away");
+        server.wait_for_text(LIMIT, "/v1/journal?kind=trouble&name=unfit", "is away");
         assert_eq!(names(&point.0), [""; 0]);
         point.mount(source);
-        wait_for_answer(&server, READINESS, "OK");
-        assert_eq!(publish(&server, "after").status, 200);
+        server.wait_for_text(LIMIT, READINESS, "OK");
+        server.change("POST", &publication("after"));
         server.kill9();
         server.restart();
         for (name, status) in [("before", 200), ("meanwhile", 404), ("after", 200)] {
-            let answer = server.client().get(&format!("/nacos/v1/cs/configs?dataId={name}&group=G")).unwrap();
+            let answer = server.fetch(&format!("/v1/cs/configs?dataId={name}&group=G"));
             assert_eq!(answer.status, status, "{name} in {data}");
         }
     }
@@ -103,25 +96,25 @@ fn a_disk_that_returns_as_another_device_is_used_but_a_snapshot_is_not() {
     let point = MountPoint::new(server.home().join("data"), first.path());
     server.restart();
     for (name, disk) in [("one", &snapshot), ("two", &second)] {
-        assert_eq!(publish(&server, name).status, 200);
+        server.change("POST", &publication(name));
         server.signal("STOP");
         copy(first.path(), disk.path());
         server.signal("CONT");
     }
     let tail = fs::read(snapshot.path().join("tail")).unwrap();
     assert!(point.unmount());
-    wait_for_answer(&server, READINESS, "is away");
+    server.wait_for_text(LIMIT, READINESS, "is away");
     point.mount(snapshot.path());
-    wait_for_answer(&server, READINESS, "another store");
+    server.wait_for_text(LIMIT, READINESS, "another store");
     assert!(point.unmount());
     assert_eq!(fs::read(snapshot.path().join("tail")).unwrap(), tail);
     point.mount(second.path());
-    wait_for_answer(&server, READINESS, "OK");
-    assert_eq!(publish(&server, "three").status, 200);
+    server.wait_for_text(LIMIT, READINESS, "OK");
+    server.change("POST", &publication("three"));
     server.kill9();
     server.restart();
     for name in ["one", "two", "three"] {
-        wait_for_answer(&server, &format!("/nacos/v1/cs/configs?dataId={name}&group=G"), name);
+        server.wait_for_text(LIMIT, &format!("/v1/cs/configs?dataId={name}&group=G"), name);
     }
 }
 
@@ -137,11 +130,11 @@ fn backups_wait_for_their_disk_and_go_on_in_their_series() {
             wait_until(LIMIT, ending, || is_there().then_some(()).ok_or_else(|| "no such file".to_owned()))
         };
         server.restart();
-        assert_eq!(publish(&server, "before").status, 200);
+        server.change("POST", &publication("before"));
         wait_for_file("-000001.jsonl");
         assert!(point.unmount());
-        wait_for_answer(&server, "/nacos/v1/journal?kind=trouble&name=backup", "is away");
-        assert_eq!(publish(&server, "meanwhile").status, 200);
+        server.wait_for_text(LIMIT, "/v1/journal?kind=trouble&name=backup", "is away");
+        server.change("POST", &publication("meanwhile"));
         server.wait_for_output("the backup has failed");
         assert_eq!(names(&point.0), [""; 0]);
         point.mount(disk.path());

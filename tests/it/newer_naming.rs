@@ -4,15 +4,10 @@ use serde_json::{Value, json};
 
 use crate::auth::{PROPERTIES, Site};
 use crate::client::{Answer, encode};
+use crate::requests::Requests;
 use crate::server::Server;
 
 const ORDERS: &str = "namespaceId=dev&groupName=shop&serviceName=orders";
-
-/// Sends a request such as `GET /v2/ns/client/list`.
-pub(crate) fn send(server: &Server, request: &str) -> Answer {
-    let (method, target) = request.split_once(' ').unwrap();
-    server.client().send(method, &format!("/nacos{target}"), &[], None).unwrap()
-}
 
 /// Returns the data of a successful answer.
 pub(crate) fn data(answer: &Answer) -> Value {
@@ -34,16 +29,16 @@ impl Admin {
         Self(Server::start(&["--durability", "off"]))
     }
 
-    fn send(&self, request: &str) -> Answer {
-        send(&self.0, &request.replacen(' ', " /v3/admin/ns/", 1))
+    fn answer(&self, request: &str) -> Answer {
+        self.0.ask_line(&request.replacen(' ', " /v3/admin/ns/", 1))
     }
 
-    fn ask(&self, request: &str) -> Value {
-        data(&self.send(request))
+    fn data(&self, request: &str) -> Value {
+        data(&self.answer(request))
     }
 
-    fn change(&self, request: &str) {
-        assert_eq!(self.ask(request), "ok", "{request}");
+    fn confirm(&self, request: &str) {
+        assert_eq!(self.data(request), "ok", "{request}");
     }
 }
 
@@ -51,29 +46,29 @@ impl Admin {
 fn services_and_clusters_are_managed() {
     let node = Admin::start();
     let selector = encode(r#"{"type":"none","type":"none","contextType":"none"}"#);
-    node.change(&format!(
+    node.confirm(&format!(
         "POST service?{ORDERS}&metadata=a=1&ephemeral=false&protectThreshold=0.5&selector={selector}"
     ));
     let checker = encode(r#"{"type":"NONE","type":"NONE"}"#);
     let cluster = format!("clusterName=c1&checkPort=81&useInstancePort4Check=false&healthChecker={checker}");
-    node.change(&format!("PUT cluster?{ORDERS}&{cluster}&metadata=null"));
+    node.confirm(&format!("PUT cluster?{ORDERS}&{cluster}&metadata=null"));
     let c1 = json!({"clusterName": "c1", "healthChecker": {"type": "NONE"}, "healthyCheckPort": 81,
         "useInstancePortForCheck": false, "metadata": {}, "hosts": null});
     let detail = json!({"namespaceId": "dev", "groupName": "shop", "serviceName": "orders", "clusterMap": {"c1": c1},
         "metadata": {"a": "1"}, "protectThreshold": 0.5, "selector": {"type": "none", "contextType": "NONE"},
         "ephemeral": false});
-    assert_eq!(node.ask(&format!("GET service?{ORDERS}")), detail);
+    assert_eq!(node.data(&format!("GET service?{ORDERS}")), detail);
 
     let rule = "CONSUMER.label.a=PROVIDER.label.a";
     let selector = encode(&format!(r#"{{"type":"LabelSelector","type":"label","expression":"{rule}"}}"#));
     let update = format!("PUT /v1/ns/service?{ORDERS}&protectThreshold=0&selector={selector}");
-    assert_eq!(send(&node.0, &update).text(), "ok");
+    assert_eq!(node.0.ask_line(&update).text(), "ok");
     let label = json!({"type": "label", "expression": rule, "labels": ["a"], "contextType": "CMDB"});
-    assert_eq!(node.ask(&format!("GET service?{ORDERS}"))["selector"], label);
+    assert_eq!(node.data(&format!("GET service?{ORDERS}"))["selector"], label);
 
-    node.change("POST instance?namespaceId=dev&serviceName=stock&ip=127.0.0.2&port=80&enabled=false");
-    node.change("PUT service?namespaceId=dev&serviceName=stock&protectThreshold=1");
-    let list = |query: &str| node.ask(&format!("GET service/list?namespaceId=dev&{query}"));
+    node.confirm("POST instance?namespaceId=dev&serviceName=stock&ip=127.0.0.2&port=80&enabled=false");
+    node.confirm("PUT service?namespaceId=dev&serviceName=stock&protectThreshold=1");
+    let list = |query: &str| node.data(&format!("GET service/list?namespaceId=dev&{query}"));
     let stock = json!({"name": "stock", "groupName": "DEFAULT_GROUP", "clusterCount": 1, "ipCount": 1,
         "healthyInstanceCount": 1, "triggerFlag": "true"});
     assert_eq!(
@@ -92,7 +87,7 @@ fn services_and_clusters_are_managed() {
     let full = &list("withInstances=true")["pageItems"];
     assert_eq!(column(&full[0]["clusterMap"]["DEFAULT"]["hosts"], "enabled"), json!([false]));
     assert_eq!((column(full, "ephemeral"), &full[1]["clusterMap"]["c1"]["hosts"]), (json!([true, false]), &json!([])));
-    node.change(&format!("DELETE service?{ORDERS}"));
+    node.confirm(&format!("DELETE service?{ORDERS}"));
     assert_eq!(list("")["totalCount"], 1);
 }
 
@@ -100,23 +95,23 @@ fn services_and_clusters_are_managed() {
 fn instances_are_managed() {
     let node = Admin::start();
     let (first, second) = (format!("{ORDERS}&ip=127.0.0.2&port=80"), format!("{ORDERS}&ip=127.0.0.3&port=80"));
-    node.change(&format!("POST instance?{first}&metadata=own=x&healthy=false"));
-    node.change(&format!("POST instance?{second}&clusterName=c1"));
-    node.change(&format!("PUT instance/partial?{first}&weight=3.0&healthy=true&enabled=true&metadata=%7B%7D"));
-    node.change(&format!("PUT instance?{first}&enabled=false&metadata=zone=a"));
-    let shown = node.ask(&format!("GET instance?{first}"));
+    node.confirm(&format!("POST instance?{first}&metadata=own=x&healthy=false"));
+    node.confirm(&format!("POST instance?{second}&clusterName=c1"));
+    node.confirm(&format!("PUT instance/partial?{first}&weight=3.0&healthy=true&enabled=true&metadata=%7B%7D"));
+    node.confirm(&format!("PUT instance?{first}&enabled=false&metadata=zone=a"));
+    let shown = node.data(&format!("GET instance?{first}"));
     let changed = ["weight", "enabled", "healthy", "metadata"].map(|field| &shown[field]);
     assert_eq!(json!(changed), json!([3.0, false, false, {"own": "x", "zone": "a"}]));
 
-    let ips = |query: &str| column(&node.ask(&format!("GET instance/list?{ORDERS}&{query}")), "ip");
+    let ips = |query: &str| column(&node.data(&format!("GET instance/list?{ORDERS}&{query}")), "ip");
     assert_eq!(ips(""), json!(["127.0.0.2", "127.0.0.3"]));
     assert_eq!(ips("clusterName=c1,other"), json!(["127.0.0.3"]));
     assert_eq!(ips("healthyOnly=true"), json!(["127.0.0.3"]));
     let catalog = format!("GET /v2/ns/catalog/instances?{ORDERS}&pageNo=1&pageSize=9&enabledOnly=false");
-    assert_eq!(data(&send(&node.0, &catalog)), json!({"instances": [shown], "count": 1}));
+    assert_eq!(data(&node.0.ask_line(&catalog)), json!({"instances": [shown], "count": 1}));
 
-    node.change(&format!("POST instance?{ORDERS}&ip=127.0.0.4&port=80&ephemeral=false"));
-    let batch = |query: &str| node.ask(&format!("PUT instance/metadata/batch?{ORDERS}&metadata=b=2&{query}"));
+    node.confirm(&format!("POST instance?{ORDERS}&ip=127.0.0.4&port=80&ephemeral=false"));
+    let batch = |query: &str| node.data(&format!("PUT instance/metadata/batch?{ORDERS}&metadata=b=2&{query}"));
     let listed = |entry: Value| format!("instances={}", encode(&json!([entry]).to_string()));
     let only = listed(json!({"ip": "127.0.0.2", "port": "80", "clusterName": null}));
     let updated = json!({"updated": ["127.0.0.2:80:unknown:DEFAULT:ephemeral"]});
@@ -125,9 +120,9 @@ fn instances_are_managed() {
     assert_eq!(batch(&listed(json!({"ip": "127.0.0.4", "port": 80}))), persistent);
     assert_eq!(batch("consistencyType=persist"), persistent);
     assert_eq!(batch("")["updated"].as_array().unwrap().len(), 3);
-    assert_eq!(node.ask(&format!("DELETE instance/metadata/batch?{ORDERS}&metadata=own=1&{only}")), updated);
-    assert_eq!(node.ask(&format!("GET instance?{first}"))["metadata"], json!({"b": "2", "zone": "a"}));
-    node.change(&format!("DELETE instance?{second}&clusterName=c1"));
+    assert_eq!(node.data(&format!("DELETE instance/metadata/batch?{ORDERS}&metadata=own=1&{only}")), updated);
+    assert_eq!(node.data(&format!("GET instance?{first}"))["metadata"], json!({"b": "2", "zone": "a"}));
+    node.confirm(&format!("DELETE instance?{second}&clusterName=c1"));
     assert_eq!(ips("clusterName=c1"), json!([]));
 
     for (request, status, code) in [
@@ -144,15 +139,15 @@ fn instances_are_managed() {
         ("GET client?clientId=127.0.0.9:80%23true", 404, 20_004),
         ("PUT ops/switches?entry=unknown&value=1", 400, 20_002),
     ] {
-        let answer = node.send(request);
-        let body: Value = serde_json::from_slice(&answer.body).unwrap();
+        let answer = node.answer(request);
+        let body = answer.json();
         assert_eq!((answer.status, &body["code"]), (status, &json!(code)), "{request}");
     }
-    node.change("PUT ops/switches?entry=defaultCacheMillis&value=4000");
-    assert_eq!(node.ask("GET ops/switches")["defaultCacheMillis"], 4_000);
-    node.change("PUT ops/switches?entry=overriddenServerStatus&value=READ_ONLY");
-    assert_eq!(node.ask("GET ops/metrics"), json!({"status": "READ_ONLY"}));
-    assert_eq!(node.send(&format!("DELETE instance?{first}")).status, 503);
+    node.confirm("PUT ops/switches?entry=defaultCacheMillis&value=4000");
+    assert_eq!(node.data("GET ops/switches")["defaultCacheMillis"], 4_000);
+    node.confirm("PUT ops/switches?entry=overriddenServerStatus&value=READ_ONLY");
+    assert_eq!(node.data("GET ops/metrics"), json!({"status": "READ_ONLY"}));
+    assert_eq!(node.answer(&format!("DELETE instance?{first}")).status, 503);
 }
 
 #[test]
@@ -183,14 +178,14 @@ fn a_user_sees_no_client_or_service_of_another_namespace() {
 #[test]
 fn what_a_request_sets_is_what_the_next_read_shows() {
     let (node, instance) = (Admin::start(), format!("instance?{ORDERS}&ip=127.0.0.2&port=80"));
-    node.change(&format!("POST {instance}&enabled=1&healthy=1&ephemeral=1"));
-    assert_eq!(node.send(&format!("PUT {instance}&enabled=ture")).status, 400);
-    let shown = node.ask(&format!("GET {instance}"));
+    node.confirm(&format!("POST {instance}&enabled=1&healthy=1&ephemeral=1"));
+    assert_eq!(node.answer(&format!("PUT {instance}&enabled=ture")).status, 400);
+    let shown = node.data(&format!("GET {instance}"));
     assert_eq!(["enabled", "healthy", "ephemeral"].map(|name| &shown[name]), [true; 3]);
-    node.change("PUT ops/switches?entry=pushVersion&value=java:1.2.3");
-    assert_eq!(node.ask("GET ops/switches")["pushVersionOfJava"], "1.2.3");
+    node.confirm("PUT ops/switches?entry=pushVersion&value=java:1.2.3");
+    assert_eq!(node.data("GET ops/switches")["pushVersionOfJava"], "1.2.3");
 
-    let ask = |request: &str| send(&node.0, &(request.replacen(' ', " /v3/admin/cs/", 1) + "&groupName=G&dataId=a"));
+    let ask = |request: &str| node.0.ask_line(&(request.replacen(' ', " /v3/admin/cs/", 1) + "&groupName=G&dataId=a"));
     data(&ask("POST config?content=1&desc=about"));
     let id = data(&ask("GET history/list?pageNo=1&pageSize=1"))["pageItems"][0]["id"].clone();
     let entry = data(&ask(&format!("GET history?nid={}", id.as_str().unwrap())));
@@ -210,8 +205,8 @@ fn refusals_have_the_envelope() {
         (&open, "GET /v3/admin/ns/nothing", 20_004),
         (&closed, "GET /v3/admin/ns/service/list", 10_001),
     ] {
-        let answer = send(server, request);
-        let body: Value = serde_json::from_slice(&answer.body).unwrap();
+        let answer = server.ask_line(request);
+        let body = answer.json();
         assert!(answer.status >= 400 && body["code"] == code && body["data"].is_string(), "{request}: {body}");
     }
 }

@@ -13,6 +13,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::client::Client;
+use crate::requests::Requests;
 use crate::server::{Server, free_port};
 use crate::wait::wait_until;
 
@@ -132,8 +133,7 @@ fn a_failed_start_reports_no_ports_and_ends_with_its_reason() {
 #[test]
 fn forgotten_instances_stay_away_and_all_else_stays() {
     let ask = |server: &Server, method, target: &str| {
-        let answer = server.client().send(method, &format!("/nacos/v1/{target}"), &[], None).unwrap();
-        assert_eq!(answer.status, 200, "{target}: {}", answer.text());
+        let answer = server.change(method, &format!("/v1/{target}"));
         serde_json::from_slice::<Value>(&answer.body).unwrap_or_default()
     };
     let mut server = Server::start(&[]);

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use crate::client::{Client, form};
 use crate::population::{is_beat_ok, listed, say};
+use crate::requests::Requests;
 use crate::server::Server;
 
 const METADATA: &str = r#"{"preserved.heart.beat.timeout":"1000","preserved.ip.delete.timeout":"2000"}"#;
@@ -23,20 +24,8 @@ const PAUSE: Duration = Duration::from_millis(3_000);
 const WATCH: Duration = Duration::from_millis(4_000);
 const ATTEMPTS: usize = 4;
 
-fn parameters(port: u64) -> Vec<(&'static str, String)> {
-    vec![("serviceName", "paused".to_owned()), ("ip", "10.0.0.1".to_owned()), ("port", port.to_string())]
-}
-
-fn register(client: &mut Client, port: u64) {
-    let mut pairs = parameters(port);
-    pairs.push(("metadata", METADATA.to_owned()));
-    let answer = client.send("POST", &format!("/nacos/v1/ns/instance?{}", form(&pairs)), &[], None);
-    assert_eq!(answer.expect("an answer").text(), "ok");
-}
-
-fn beat(client: &mut Client, port: u64) {
-    let target = format!("/nacos/v1/ns/instance/beat?{}", form(&parameters(port)));
-    let answer = client.send("PUT", &target, &[], None).expect("an answer");
+fn keep_alive(client: &mut Client, port: u64) {
+    let answer = client.ask("PUT", &format!("/v1/ns/instance/beat?serviceName=paused&ip=10.0.0.1&port={port}"));
     assert!(is_beat_ok(&answer), "a beat of {port}: {}", answer.text());
 }
 
@@ -55,7 +44,7 @@ fn send_beats(
     dead_too: bool,
 ) -> Result<Option<Duration>, Duration> {
     let (mut last, mut missed) = (Instant::now(), None);
-    (0..LIVING).for_each(|port| beat(client, port));
+    (0..LIVING).for_each(|port| keep_alive(client, port));
     while since.elapsed() < time {
         let seen = health(client);
         let gap = last.elapsed();
@@ -76,7 +65,7 @@ fn send_beats(
         }
         if last.elapsed() >= BEAT_EVERY {
             last = Instant::now();
-            (0..LIVING + u64::from(dead_too)).for_each(|port| beat(client, port));
+            (0..LIVING + u64::from(dead_too)).for_each(|port| keep_alive(client, port));
         }
         thread::sleep(Duration::from_millis(30));
     }
@@ -87,7 +76,8 @@ fn send_beats(
 fn scenario() -> Result<Option<Duration>, Duration> {
     let mut server = Server::start(&[]);
     let mut client = server.client();
-    (0..=DEAD).for_each(|port| register(&mut client, port));
+    let metadata = form(&[("metadata", METADATA)]);
+    (0..=DEAD).for_each(|port| client.register("paused", "10.0.0.1", port as u16, &metadata));
     let missed = send_beats(&mut client, Instant::now(), Duration::from_millis(1_000), true)?;
     assert_eq!(missed, None, "it still beat");
     server.signal("STOP");

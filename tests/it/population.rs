@@ -8,6 +8,7 @@ use std::thread;
 use serde_json::{Value, json};
 
 use crate::client::{Answer, Client, form};
+use crate::requests::Requests;
 use crate::server::Server;
 
 /// Most of these instances get no beats. With this timeout they stay healthy during a test.
@@ -52,8 +53,13 @@ pub(crate) fn shape(number: u64, slot: u64, round: u64) -> Shape {
     Shape { metadata, weight: 1.0 + slot as f64 / 10.0, healthy: true, ephemeral: true }
 }
 
+/// Returns a text that can't be compressed.
+pub(crate) fn noise(bytes: usize) -> String {
+    std::iter::repeat_with(fastrand::alphanumeric).take(bytes).collect()
+}
+
 /// Registers one instance.
-pub(crate) fn register(client: &mut Client, number: u64, slot: u64, round: u64) -> io::Result<Answer> {
+pub(crate) fn register_slot(client: &mut Client, number: u64, slot: u64, round: u64) -> io::Result<Answer> {
     let shape = shape(number, slot, round);
     let (ip, port) = place(number, slot);
     let pairs = [
@@ -63,21 +69,21 @@ pub(crate) fn register(client: &mut Client, number: u64, slot: u64, round: u64) 
         ("weight", shape.weight.to_string()),
         ("metadata", json!(shape.metadata).to_string()),
     ];
-    client.send("POST", &format!("/nacos/v1/ns/instance?{}", form(&pairs)), &[], None)
+    client.try_call("POST", "/v1/ns/instance", &pairs)
 }
 
 /// Deregisters one instance.
-pub(crate) fn deregister(client: &mut Client, number: u64, slot: u64) -> io::Result<Answer> {
+pub(crate) fn deregister_slot(client: &mut Client, number: u64, slot: u64) -> io::Result<Answer> {
     let (ip, port) = place(number, slot);
     let pairs = [("serviceName", service(number)), ("ip", ip), ("port", port.to_string())];
-    client.send("DELETE", &format!("/nacos/v1/ns/instance?{}", form(&pairs)), &[], None)
+    client.try_call("DELETE", "/v1/ns/instance", &pairs)
 }
 
 /// Sends a light beat.
-pub(crate) fn beat(client: &mut Client, number: u64, slot: u64) -> io::Result<Answer> {
+pub(crate) fn beat_slot(client: &mut Client, number: u64, slot: u64) -> io::Result<Answer> {
     let (ip, port) = place(number, slot);
     let pairs = [("serviceName", service(number)), ("ip", ip), ("port", port.to_string())];
-    client.send("PUT", &format!("/nacos/v1/ns/instance/beat?{}", form(&pairs)), &[], None)
+    client.try_call("PUT", "/v1/ns/instance/beat", &pairs)
 }
 
 /// Whether this is the answer to a beat of a known instance.
@@ -94,8 +100,7 @@ pub(crate) fn list_target(number: u64) -> String {
 /// The instances in an answer. An instance that is listed twice fails the test.
 pub(crate) fn listed(answer: &Answer) -> BTreeMap<Place, Shape> {
     assert_eq!(answer.status, 200, "{}", answer.text());
-    let body: Value = serde_json::from_slice(&answer.body).expect("the list is JSON");
-    let hosts = body["hosts"].as_array().expect("the list has hosts");
+    let hosts = answer.hosts();
     let listed: BTreeMap<Place, Shape> = hosts.iter().map(one).collect();
     assert_eq!(listed.len(), hosts.len(), "an instance is listed twice: {}", answer.text());
     listed
@@ -113,10 +118,19 @@ fn one(host: &Value) -> (Place, Shape) {
 }
 
 impl Population {
+    /// Checks that the node lists exactly the instances of `round` 0.
+    pub(crate) fn assert_listed(self, server: &Server) {
+        let mut client = server.client();
+        for number in 0..self.services {
+            let answer = client.get(&list_target(number)).expect("an answer");
+            assert!(listed(&answer) == self.wanted(number), "the list of service {number} differs");
+        }
+    }
+
     /// Registers all instances in `round` 0 over several connections.
     pub(crate) fn register(self, server: &Server) {
         self.each(server, |client, number, slot| {
-            let answer = register(client, number, slot, 0).expect("an answer");
+            let answer = register_slot(client, number, slot, 0).expect("an answer");
             assert_eq!((answer.status, answer.text().as_str()), (200, "ok"));
         });
     }

@@ -4,13 +4,14 @@ use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream, UdpSocket};
 use std::time::Duration;
 
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::io::AsyncWriteExt;
 
 use crate::client::Answer;
 use crate::cluster::trio::{Trio, owned_by};
 use crate::grpc::client::{Client, field};
-use crate::server::{Server, free_port};
+use crate::requests::Requests;
+use crate::server::Server;
 use crate::wait::wait_until;
 
 const TRUSTED: &str = "nacre.trusted-proxies=127.0.0.1\n";
@@ -20,9 +21,7 @@ const PATIENCE: Duration = Duration::from_secs(10);
 /// Sends a request, such as `GET /v1/...`, for the client that `forwarded` names.
 fn pass_on(server: &Server, forwarded: &str, request: &str) -> Answer {
     let (method, target) = request.split_once(' ').unwrap();
-    let headers = [("X-Forwarded-For", forwarded), ("User-Agent", "Nacos-Java-Client:v1.4.8")];
-    let headers = headers.map(|(name, value)| (name.to_owned(), value.to_owned()));
-    server.client().send(method, &format!("/nacos{target}"), &headers, None).unwrap()
+    server.ask_with(method, target, &[("X-Forwarded-For", forwarded), ("User-Agent", "Nacos-Java-Client:v1.4.8")])
 }
 
 /// Sends these bytes, and returns the whole answer.
@@ -47,9 +46,9 @@ fn header_for(client: &str) -> String {
 }
 
 fn with_grpc(properties: &str, allowed: &str) -> (Server, u16) {
-    let (mut server, port) = (Server::stopped(&[], |_| {}), free_port());
+    let mut server = Server::stopped(&[], |_| {});
     server.configure(properties);
-    server.set_variable("NACRE_GRPC_PORT", &port.to_string());
+    let port = server.enable_grpc();
     server.set_variable("NACRE_HEALTH_ALLOW_NETWORKS", allowed);
     server.restart();
     (server, port)
@@ -85,7 +84,7 @@ async fn the_port_of_a_dead_client_is_tried_if_its_proxy_is_trusted_and_its_netw
         assert_eq!(tokio::time::timeout(wait, application.accept()).await.is_ok(), is_tried, "{case}");
         check_warnings(&server, properties.is_empty());
         if is_tried {
-            let clients = server.client().get("/nacos/v2/ns/client/list").unwrap().text();
+            let clients = server.fetch("/v2/ns/client/list").text();
             assert!(clients.contains("_127.0.0.9_"), "{clients}");
             // The node needs a moment to store that the port has been open.
             tokio::time::sleep(Duration::from_secs(1)).await;
@@ -132,7 +131,7 @@ fn a_subscriber_gets_its_push_or_is_told_to_ask_sooner() {
         let list = format!("GET /v1/ns/instance/list?serviceName=s&udpPort={}", socket.local_addr().unwrap().port());
         let pause_ms = || {
             let answer = pass_on(&server, "127.0.0.9", &format!("{list}&clientIP=127.0.0.9"));
-            serde_json::from_slice::<Value>(&answer.body).unwrap()["cacheMillis"].as_u64().unwrap()
+            answer.json()["cacheMillis"].as_u64().unwrap()
         };
         assert_eq!(pause_ms(), 10_000);
         pass_on(&server, "127.0.0.8", "POST /v1/ns/instance?serviceName=s&ip=127.0.0.8&port=80");
@@ -199,7 +198,7 @@ fn probes_answer_options_and_head_with_their_true_status() {
         assert_eq!(statuses(&alone, &format!("/nacos/{path}")), [200; 3], "{path}");
     }
     assert_eq!(statuses(&alone, "/"), [302; 3]);
-    let other = alone.client().send("OPTIONS", "/nacos/v1/console/namespaces", &[], None).unwrap();
+    let other = alone.ask("OPTIONS", "/v1/console/namespaces");
     assert_eq!(
         (other.status, other.header("Allow"), &*other.text()),
         (200, Some("GET,HEAD,POST,PUT,DELETE,OPTIONS"), "")

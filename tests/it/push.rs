@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 
 use crate::client::{Client, form};
 use crate::population::report_skipped;
+use crate::requests::Requests;
 use crate::server::Server;
 
 const JAVA: &str = "Nacos-Java-Client:v1.4.2";
@@ -65,24 +66,12 @@ impl Subscriber {
 fn subscribe(client: &mut Client, agent: &str, port: u16, service: &str, client_ip: &str) -> i64 {
     let port = port.to_string();
     let query = form(&[("serviceName", service), ("udpPort", &port), ("clientIP", client_ip), ("app", "shop")]);
-    let headers = [("User-Agent".to_owned(), agent.to_owned())];
-    let answer = client.send("GET", &format!("/nacos/v1/ns/instance/list?{query}"), &headers, None);
-    let list: Value = serde_json::from_slice(&answer.expect("an answer").body).expect("JSON");
+    let list = client.ask_with("GET", &format!("/v1/ns/instance/list?{query}"), &[("User-Agent", agent)]).json();
     list["cacheMillis"].as_i64().expect("a number")
 }
 
-fn change(client: &mut Client, method: &str, path: &str, pairs: &[(&str, &str)]) {
-    let answer = client.send(method, &format!("/nacos/v1/ns/{path}?{}", form(pairs)), &[], None).expect("an answer");
-    assert_eq!(answer.status, 200, "{}", answer.text());
-}
-
-fn register(client: &mut Client, service: &str, ip: &str) {
-    change(client, "POST", "instance", &[("serviceName", service), ("ip", ip), ("port", "80")]);
-}
-
 fn state(client: &mut Client) -> Value {
-    let answer = client.get("/nacos/v1/ns/operator/push/state?detail=true").expect("an answer");
-    serde_json::from_slice(&answer.body).expect("JSON")
+    client.fetch("/v1/ns/operator/push/state?detail=true").json()
 }
 
 const SOON: Duration = Duration::from_millis(1_500);
@@ -98,7 +87,7 @@ fn register_and_receive(
     ip: &str,
     subscribers: [&Subscriber; 2],
 ) -> ([Pushed; 2], Duration) {
-    register(client, service, ip);
+    client.register(service, ip, 80, "");
     let begun = Instant::now();
     let pushed = subscribers.map(|one| one.next(SOON).expect("a push"));
     (pushed, begun.elapsed())
@@ -146,19 +135,9 @@ fn some_requests_cause_a_push_without_a_change() {
     let server = Server::start(&[]);
     let mut client = server.client();
     let subscriber = Subscriber::at("127.0.0.1", JAVA);
-    register(&mut client, "b", "10.0.0.1");
-    change(
-        &mut client,
-        "PUT",
-        "cluster",
-        &[
-            ("serviceName", "b"),
-            ("clusterName", "DEFAULT"),
-            ("checkPort", "80"),
-            ("useInstancePort4Check", "true"),
-            ("healthChecker", r#"{"type":"NONE"}"#),
-        ],
-    );
+    client.register("b", "10.0.0.1", 80, "");
+    let cluster = "serviceName=b&clusterName=DEFAULT&checkPort=80&useInstancePort4Check=true";
+    client.change("PUT", &format!("/v1/ns/cluster?{cluster}&{}", form(&[("healthChecker", r#"{"type":"NONE"}"#)])));
     subscriber.subscribe(&mut client, "b", "127.0.0.1");
     let at = [("serviceName", "b"), ("ip", "10.0.0.1"), ("port", "80")];
     let unknown = [("serviceName", "b"), ("ip", "10.0.0.9"), ("port", "80")];
@@ -172,7 +151,7 @@ fn some_requests_cause_a_push_without_a_change() {
         ("PUT", "service", &settings, false),
         ("DELETE", "service", &settings[..1], false),
     ] {
-        change(&mut client, method, path, pairs);
+        client.call(method, &format!("/v1/ns/{path}"), pairs).expect_ok(path);
         let pushed = subscriber.next(if is_pushed { SOON } else { SOON / 2 });
         assert_eq!(pushed.is_some(), is_pushed, "{method} {path}");
         pushed.iter().for_each(|pushed| subscriber.acknowledge(pushed));
@@ -191,12 +170,11 @@ fn pushes_go_to_the_address_that_sent_the_query() {
         let mut client = server.client();
         assert_eq!(elsewhere.subscribe(&mut client, "c", "127.0.0.2"), 10_000);
         assert_eq!(ours.subscribe(&mut client, "c", "10.9.9.9"), 10_000);
-        let answer = client.get("/nacos/v1/ns/service/subscribers?serviceName=c").expect("an answer");
-        let listed: Value = serde_json::from_slice(&answer.body).expect("JSON");
+        let listed = client.fetch("/v1/ns/service/subscribers?serviceName=c").json();
         assert_eq!(listed["count"], 2, "{listed}");
         let shown = &listed["subscribers"];
         assert!((0..2).any(|at| shown[at]["addrStr"] == format!("127.0.0.2:{port}")), "{listed}");
-        register(&mut client, "c", "10.0.0.1");
+        client.register("c", "10.0.0.1", 80, "");
         assert!(ours.next(SOON).is_some(), "{properties}");
         assert_eq!(elsewhere.next(SILENCE).is_some(), reached, "{properties}");
     }
@@ -216,8 +194,7 @@ fn clients_with_unusable_addresses_have_to_poll() {
 }
 
 fn subscribers(client: &mut Client, service: &str) -> Value {
-    let answer = client.get(&format!("/nacos/v1/ns/service/subscribers?serviceName={service}")).expect("an answer");
-    serde_json::from_slice(&answer.body).expect("JSON")
+    client.fetch(&format!("/v1/ns/service/subscribers?serviceName={service}")).json()
 }
 
 /// A new subscription is stored within this time. The node looks for new subscriptions every 50 ms, and the committer
@@ -231,7 +208,7 @@ fn subscriptions_survive_a_kill() {
     let (java, go) = (Subscriber::at("127.0.0.1", JAVA), Subscriber::at("127.0.0.1", "Nacos-Go-Client:v1.0.1"));
     java.subscribe(&mut client, "a", "127.0.0.1");
     go.subscribe(&mut client, "a", "10.9.9.9");
-    register(&mut client, "a", "10.0.0.1");
+    client.register("a", "10.0.0.1", 80, "");
     let before = java.next(SOON).expect("a push");
     assert!(go.next(SOON).is_some());
     let listed = subscribers(&mut client, "a");
@@ -273,7 +250,7 @@ fn expired_subscriptions_are_removed_from_the_store() {
     server.restart();
     assert_eq!(server.restore_report()["subscriptions"], 1);
     assert_eq!(subscribers(&mut server.client(), "a")["count"], 0);
-    register(&mut server.client(), "a", "10.0.0.1");
+    server.register("a", "10.0.0.1", 80, "");
     assert!(subscriber.next(SILENCE).is_none());
     std::thread::sleep(STORED);
     server.kill9();
@@ -288,7 +265,7 @@ fn expired_subscriptions_are_removed_from_the_store() {
     server.restart();
     assert_eq!(server.restore_report()["subscriptions"], 1);
     std::thread::sleep(Duration::from_millis(10_600));
-    register(&mut server.client(), "a", "10.0.0.2");
+    server.register("a", "10.0.0.2", 80, "");
     assert!(subscriber.next(SILENCE).is_none(), "the subscription has expired");
     assert!(server.term().success());
     server.restart();
@@ -301,7 +278,7 @@ fn subscriptions_are_not_stored_without_durability() {
     let mut server = Server::start(&["--durability", "off"]);
     let subscriber = Subscriber::at("127.0.0.1", JAVA);
     subscriber.subscribe(&mut server.client(), "a", "127.0.0.1");
-    register(&mut server.client(), "a", "10.0.0.1");
+    server.register("a", "10.0.0.1", 80, "");
     assert!(subscriber.next(SOON).is_some());
     std::thread::sleep(STORED);
     server.kill9();
@@ -333,7 +310,7 @@ fn thousands_of_subscribers_get_a_push_although_many_are_dead() {
     let server = Server::start(&[]);
     let mut client = server.client();
     let life = [("entry", "pushCacheMillis"), ("value", &*LONG_LIFE_MS.to_string())];
-    change(&mut client, "PUT", "operator/switches", &life);
+    client.call("PUT", "/v1/ns/operator/switches", &life).expect_ok("operator/switches");
     let before_kib = server.memory_kib("VmRSS");
     for port in (FIRST_DEAD_PORT..).take(DEAD) {
         assert_eq!(subscribe(&mut client, JAVA, port, "many", "127.0.0.1"), LONG_LIFE_MS);
@@ -342,7 +319,7 @@ fn thousands_of_subscribers_get_a_push_although_many_are_dead() {
     for one in &living {
         assert_eq!(one.subscribe(&mut client, "many", "127.0.0.1"), LONG_LIFE_MS);
     }
-    register(&mut client, "many", "10.0.0.1");
+    client.register("many", "10.0.0.1", 80, "");
     let begun = Instant::now();
     let mut times: Vec<Duration> = living
         .iter()
@@ -364,7 +341,7 @@ fn thousands_of_subscribers_get_a_push_although_many_are_dead() {
     // Pushes that dead subscribers never acknowledge must not accumulate in memory.
     for round in 0..6 {
         std::thread::sleep(Duration::from_millis(400));
-        register(&mut client, "many", &format!("10.0.1.{round}"));
+        client.register("many", &format!("10.0.1.{round}"), 80, "");
     }
     assert!(living.iter().all(|one| one.next(ALL_TOLD).is_some()));
     let first = once_kib.saturating_sub(before_kib);

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
-use std::process::{Command, Output};
+use std::process::Output;
 use std::time::Duration;
 
 use nacre::config::{Config, DataFlags, Flags, LogFileSettings};
@@ -14,6 +14,8 @@ use nacre::http::routes::ROUTES;
 use crate::cluster::trio::{Trio, owned_by};
 use crate::metrics::{OPENED, Page};
 use crate::population::report_skipped;
+use crate::program::nacre;
+use crate::requests::{Requests, instance_target};
 use crate::server::Server;
 use crate::wait::wait_until;
 
@@ -28,8 +30,7 @@ fn missing(kind: &str, mut exists: impl FnMut(&'static str) -> bool) -> Vec<&'st
 
 /// Runs a command line that begins with `nacre` in `folder`.
 fn run(folder: &Path, line: &str) -> Output {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_nacre"));
-    command.env_clear().current_dir(folder).args(line.split(' ').skip(1)).output().expect("the binary runs")
+    nacre().env_clear().current_dir(folder).args(line.split(' ').skip(1)).output().expect("the binary runs")
 }
 
 #[test]
@@ -87,8 +88,8 @@ fn released_metrics_exist() {
     server.restart();
     wait_until(Duration::from_secs(60), "all released metrics are shown", || {
         let service = owned_by(0, 3, "s");
-        let register = format!("/nacos/v1/ns/instance?serviceName={service}&ip=127.0.0.1&port=1");
-        server.client().send("POST", &register, &[], None).map_err(|error| error.to_string())?;
+        let target = instance_target(&service, "127.0.0.1", 1, "");
+        server.exchange("POST", &target, &[], None).map_err(|error| error.to_string())?;
         let page = Page::of(server);
         let shown = page.names();
         let gone = missing("metric", |entry| shown.iter().any(|series| is_series_of(series, entry)));

@@ -9,10 +9,9 @@ use std::io::ErrorKind;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use serde_json::Value;
-
 use crate::client::{Answer, Client, form};
-use crate::population::{Population, beat, is_beat_ok, list_target, listed, say, setting};
+use crate::population::{Population, beat_slot, is_beat_ok, list_target, listed, say, setting};
+use crate::requests::Requests;
 use crate::server::Server;
 
 const INSTANCES: u64 = 20_000;
@@ -37,8 +36,7 @@ fn first_answer(server: &Server, target: &str) -> (Answer, Duration) {
 }
 
 fn ref_time(answer: &Answer) -> u64 {
-    let body: Value = serde_json::from_slice(&answer.body).expect("the list is JSON");
-    body["lastRefTime"].as_u64().expect("a time")
+    answer.json()["lastRefTime"].as_u64().expect("a time")
 }
 
 fn restored_lines(server: &Server) -> usize {
@@ -106,7 +104,7 @@ fn the_first_list_after_a_kill_is_complete() {
     // Each instance has one row. A service without settings has none.
     assert_eq!(report["rows"].as_u64(), Some(services * size), "{report}");
     people.each(&server, |client, number, slot| {
-        let answer = beat(client, number, slot).expect("an answer");
+        let answer = beat_slot(client, number, slot).expect("an answer");
         assert!(is_beat_ok(&answer), "{}", answer.text());
     });
     let mut client = server.client();
@@ -137,8 +135,8 @@ fn after_a_long_downtime_instances_are_left_out_until_their_clients_are_back() {
     let mut server = Server::configured(&[], "nacre.restore.max-downtime-ms=1\n");
     let mut client = server.client();
     for (port, ephemeral, healthy) in [(1, true, true), (2, true, true), (3, false, true), (4, false, false)] {
-        let target = format!("/nacos/v1/ns/instance?{}", parameters(port, ephemeral, healthy));
-        assert_eq!(client.send("POST", &target, &[], None).expect("an answer").text(), "ok");
+        let target = format!("/v1/ns/instance?{}", parameters(port, ephemeral, healthy));
+        assert_eq!(client.ask("POST", &target).text(), "ok");
     }
     assert_eq!(health(&mut client), [(1, true), (2, true), (3, true), (4, false)]);
     server.kill9();
@@ -147,12 +145,10 @@ fn after_a_long_downtime_instances_are_left_out_until_their_clients_are_back() {
     let mut client = server.client();
     assert!(server.restore_report()["downtime_ms"].as_u64().is_some_and(|ms| ms > 1), "{}", server.restore_report());
     assert_eq!(health(&mut client), [(3, true), (4, false)], "no client has sent a beat yet");
-    let target = format!("/nacos/v1/ns/instance/beat?{}", parameters(1, true, true));
-    let answer = client.send("PUT", &target, &[], None).expect("an answer");
+    let answer = client.ask("PUT", &format!("/v1/ns/instance/beat?{}", parameters(1, true, true)));
     assert!(is_beat_ok(&answer), "{}", answer.text());
     assert_eq!(health(&mut client), [(1, true), (3, true), (4, false)], "one client has sent a beat");
-    let target = format!("/nacos/v1/ns/instance?{}", parameters(2, true, true));
-    assert_eq!(client.send("POST", &target, &[], None).expect("an answer").text(), "ok");
+    assert_eq!(client.ask("POST", &format!("/v1/ns/instance?{}", parameters(2, true, true))).text(), "ok");
     assert_eq!(health(&mut client), [(1, true), (2, true), (3, true), (4, false)], "the other has registered anew");
     server.wait_for_output("unhealthy_until_beat=2");
 }
@@ -164,8 +160,8 @@ fn after_a_short_downtime_clients_get_their_full_time_to_beat() {
     let mut server = Server::start(&[]);
     let mut client = server.client();
     for (port, ephemeral, healthy) in [(1, true, true), (2, true, false), (3, false, true), (4, false, false)] {
-        let target = format!("/nacos/v1/ns/instance?{}", parameters(port, ephemeral, healthy));
-        assert_eq!(client.send("POST", &target, &[], None).expect("an answer").text(), "ok");
+        let target = format!("/v1/ns/instance?{}", parameters(port, ephemeral, healthy));
+        assert_eq!(client.ask("POST", &target).text(), "ok");
     }
     assert_eq!(health(&mut client), [(1, true), (2, false), (3, true), (4, false)]);
     server.kill9();
@@ -191,11 +187,7 @@ fn a_start_that_is_paused_restores_everything() {
         server.wait_ready().expect("it goes on");
         let report = server.restore_report();
         assert!(report["damage"].is_null() && report["moved_aside"].is_null(), "{report}");
-        let mut client = server.client();
-        for number in 0..people.services {
-            let answer = client.get(&list_target(number)).expect("an answer");
-            assert!(listed(&answer) == people.wanted(number), "the list of {number} is not complete");
-        }
+        people.assert_listed(&server);
         server.kill9();
     }
 }

@@ -10,7 +10,8 @@ use crate::client::{Answer, form};
 use crate::cluster::trio::Trio;
 use crate::disk_full::SmallDisk;
 use crate::metrics::{OPENED, Page};
-use crate::population::skip;
+use crate::population::{noise, skip};
+use crate::requests::{FORM, Requests};
 use crate::server::Server;
 use crate::wait::wait_until;
 
@@ -34,31 +35,27 @@ fn start_on(disk: &SmallDisk) -> Server {
     server
 }
 
-fn send(server: &Server, method: &str, path: &str, fields: &[(&str, &str)]) -> Answer {
-    let headers = [("Content-Type".to_owned(), "application/x-www-form-urlencoded".to_owned())];
+/// Sends the fields as a form for `POST` and `PUT`, and otherwise as the query.
+fn submit(server: &Server, method: &str, path: &str, fields: &[(&str, &str)]) -> Answer {
     let body = form(fields);
     let (target, body) =
         if matches!(method, "POST" | "PUT") { (path.to_owned(), &*body) } else { (format!("{path}?{body}"), "") };
-    server.client().send(method, &format!("/nacos/v1{target}"), &headers, Some(body.as_bytes())).expect("an answer")
+    server.exchange(method, &format!("/v1{target}"), &[("Content-Type", FORM)], Some(body.as_bytes())).unwrap()
 }
 
-fn noise(bytes: usize) -> String {
-    std::iter::repeat_with(fastrand::alphanumeric).take(bytes).collect()
-}
-
-fn publish(server: &Server, name: &str, bytes: usize) -> Answer {
-    send(server, "POST", "/cs/configs", &[("group", "G"), ("dataId", name), ("content", &noise(bytes))])
+fn offer_noise(server: &Server, name: &str, bytes: usize) -> Answer {
+    server.try_publish(name, &noise(bytes), &[]).expect("an answer")
 }
 
 fn entries(server: &Server, name: &str) -> u64 {
-    let history = send(server, "GET", "/cs/history", &[("search", "accurate"), ("group", "G"), ("dataId", name)]);
+    let history = submit(server, "GET", "/cs/history", &[("search", "accurate"), ("group", "G"), ("dataId", name)]);
     serde_json::from_slice::<Value>(&history.body).ok().and_then(|page| page["totalCount"].as_u64()).unwrap_or(0)
 }
 
 fn instance(server: &Server, method: &str, port: usize, bytes: usize) -> Answer {
     let (port, metadata) = (port.to_string(), format!("a={}", "x".repeat(bytes)));
     let place = [("serviceName", "s"), ("ephemeral", "false"), ("ip", "127.9.0.1"), ("port", &port)];
-    send(server, method, "/ns/instance", &[&place[..], &[("metadata", &*metadata)]].concat())
+    submit(server, method, "/ns/instance", &[&place[..], &[("metadata", &*metadata)]].concat())
 }
 
 fn expect(is_right: bool, what: impl std::fmt::Debug) -> Result<(), String> {
@@ -73,8 +70,8 @@ fn wait_for_metric(server: &Server, name: &str, is_right: impl Fn(f64) -> bool) 
 }
 
 fn journal(server: &Server, query: &[(&str, &str)]) -> Vec<Value> {
-    let page = send(server, "GET", "/journal", &[query, &[("pageSize", "1000")]].concat());
-    serde_json::from_slice::<Value>(&page.body).unwrap()["entries"].as_array().unwrap().clone()
+    let page = submit(server, "GET", "/journal", &[query, &[("pageSize", "1000")]].concat());
+    page.json()["entries"].as_array().unwrap().clone()
 }
 
 /// Waits until the journal tells of so many entries of the history that have made room on the disk.
@@ -92,7 +89,7 @@ fn wait_for_erased(server: &Server, count: u64) {
 
 /// Publishes new keys until that is refused, and returns the refusal.
 fn fill_quota(server: &Server) -> String {
-    let mut answers = (0..200).map(|number| publish(server, &format!("text{number}"), 200_000));
+    let mut answers = (0..200).map(|number| offer_noise(server, &format!("text{number}"), 200_000));
     let refusal = answers.find(|answer| answer.status != 200).expect("a refusal");
     assert_eq!(refusal.status, 400, "{}", refusal.text());
     refusal.text()
@@ -109,8 +106,8 @@ fn things_give_way_in_order_and_removals_make_room_again() {
     wait_for_metric(&server, QUOTA, |bytes| (7.5 * MIB..=8.0 * MIB).contains(&bytes));
     assert!(damaged.exists() && Page::of(&server).get("nacre_disk_capacity_bytes") > 39.0 * MIB);
 
-    (0..3).for_each(|_| assert_eq!(publish(&server, "quiet", 100).status, 200));
-    (0..60).for_each(|_| assert_eq!(publish(&server, "busy", 200_000).text(), "true"));
+    (0..3).for_each(|_| assert_eq!(offer_noise(&server, "quiet", 100).status, 200));
+    (0..60).for_each(|_| assert_eq!(offer_noise(&server, "busy", 200_000).text(), "true"));
     assert!(entries(&server, "quiet") == 3 && (30..42).contains(&entries(&server, "busy")));
     wait_for_erased(&server, 60 - entries(&server, "busy"));
     assert!(fill_quota(&server).contains("make the disk of this node larger"));
@@ -118,7 +115,7 @@ fn things_give_way_in_order_and_removals_make_room_again() {
     (600..700).for_each(|port| assert_eq!(instance(&server, "POST", port, 1).text(), "ok"));
     let metadata = format!("b={}", "x".repeat(30_000));
     let all = [("serviceName", "s"), ("consistencyType", "persist"), ("metadata", &metadata)];
-    let refusal = send(&server, "PUT", "/ns/instance/metadata/batch", &all);
+    let refusal = submit(&server, "PUT", "/ns/instance/metadata/batch", &all);
     assert!(refusal.text().contains("no space for more than"), "{}", refusal.text());
     let mut answers = (1..500).map(|port| (port, instance(&server, "POST", port, 20_000)));
     let (port, refusal) = answers.find(|(_, answer)| answer.status != 200).expect("a refusal");
@@ -144,13 +141,13 @@ fn things_give_way_in_order_and_removals_make_room_again() {
 fn a_disk_that_others_fill_at_once_costs_no_history() {
     let Some(disk) = small_disk(32, "a disk that others fill") else { return };
     let server = start_on(&disk);
-    (0..10).for_each(|_| assert_eq!(publish(&server, "a", 200_000).status, 200));
+    (0..10).for_each(|_| assert_eq!(offer_noise(&server, "a", 200_000).status, 200));
     disk.fill();
     wait_for_metric(&server, "nacre_disk_too_full", |flag| flag == 1.0);
-    let refusal = publish(&server, "a", 100);
+    let refusal = offer_noise(&server, "a", 100);
     assert!(refusal.status == 500 && refusal.text().contains("--scratch"), "{}", refusal.text());
     disk.empty();
-    wait_until(LIMIT, "a publication", || expect(publish(&server, "a", 100).status == 200, "refused"));
+    wait_until(LIMIT, "a publication", || expect(offer_noise(&server, "a", 100).status == 200, "refused"));
     assert_eq!(entries(&server, "a"), 11);
 }
 
@@ -158,11 +155,11 @@ fn a_disk_that_others_fill_at_once_costs_no_history() {
 fn a_shortage_erases_only_what_new_entries_displace() {
     let Some(disk) = small_disk(128, "a shortage") else { return };
     let mut server = start_on(&disk);
-    (0..40).for_each(|_| assert_eq!(publish(&server, "a", 200_000).status, 200));
+    (0..40).for_each(|_| assert_eq!(offer_noise(&server, "a", 200_000).status, 200));
     let update = |server: &Server, round: usize| {
         let metadata = format!("a={round}{}", "x".repeat(10_000));
         let fields = [("serviceName", "s"), ("ip", "127.9.0.1"), ("port", "1"), ("metadata", &*metadata)];
-        assert_eq!(send(server, "POST", "/ns/instance", &fields).text(), "ok");
+        assert_eq!(submit(server, "POST", "/ns/instance", &fields).text(), "ok");
     };
     let count = |server: &Server, kind| {
         journal(server, &[("kind", kind)]).iter().filter(|one| one["cause"] == "request").count()
@@ -175,7 +172,7 @@ fn a_shortage_erases_only_what_new_entries_displace() {
     wait_for_metric(&server, "nacre_journal_limit_bytes", |bytes| (MIB..4.0 * MIB).contains(&bytes));
     assert_eq!((entries(&server, "a"), count(&server, "instance")), (40, 300));
 
-    (0..3).for_each(|_| assert_eq!(publish(&server, "a", 200_000).status, 200));
+    (0..3).for_each(|_| assert_eq!(offer_noise(&server, "a", 200_000).status, 200));
     assert!((38..=40).contains(&entries(&server, "a")), "{}", entries(&server, "a"));
     wait_for_erased(&server, 43 - entries(&server, "a"));
     (300..400).for_each(|round| update(&server, round));
@@ -186,7 +183,7 @@ fn a_shortage_erases_only_what_new_entries_displace() {
 
     disk.leave(5 << 20);
     wait_for_metric(&server, "nacre_disk_too_full", |flag| flag == 1.0);
-    for refusal in [publish(&server, "b", 100), instance(&server, "POST", 2, 1)] {
+    for refusal in [offer_noise(&server, "b", 100), instance(&server, "POST", 2, 1)] {
         assert!(refusal.status == 500 && refusal.text().contains("--scratch"), "{}", refusal.text());
     }
     update(&server, 400);
@@ -205,9 +202,9 @@ fn a_member_with_a_small_disk_becomes_unfit_and_the_others_go_on() {
     let [first, _, small] = &trio.servers;
     for _ in 0..150 {
         // The small member may have to hand the lead over.
-        wait_until(LIMIT, "a publication", || expect(publish(first, "busy", 200_000).status == 200, "refused"));
+        wait_until(LIMIT, "a publication", || expect(offer_noise(first, "busy", 200_000).status == 200, "refused"));
     }
-    let readiness = || send(small, "GET", "/console/health/readiness", &[]);
+    let readiness = || submit(small, "GET", "/console/health/readiness", &[]);
     wait_until(LIMIT, "an unfit member", || expect(readiness().text().contains("no space left"), readiness().text()));
     assert_eq!(instance(first, "POST", 1, 100).text(), "ok");
     assert!(entries(first, "busy") >= 150 && Page::of(first).get(QUOTA) == 256.0 * MIB);
@@ -225,7 +222,7 @@ fn the_shortage_of_a_majority_limits_the_cluster_and_all_members_tell_of_it() {
     let trio = trio.started();
     let first = &trio.servers[0];
     wait_for_metric(first, QUOTA, |bytes| (8.0 * MIB..8.5 * MIB).contains(&bytes));
-    (0..50).for_each(|_| assert_eq!(publish(first, "busy", 200_000).text(), "true"));
+    (0..50).for_each(|_| assert_eq!(offer_noise(first, "busy", 200_000).text(), "true"));
     assert!(entries(first, "busy") < 45);
     [0, 2].iter().for_each(|number| wait_for_erased(&trio.servers[*number], 50 - entries(first, "busy")));
     assert!(fill_quota(first).contains(&format!("the disk of {}", trio.addresses()[2])));
@@ -242,15 +239,15 @@ fn a_snapshot_from_the_leader_only_needs_the_room_of_one_copy() {
     fill_quota(&trio.servers[2]);
     trio.kill9(&[2]);
     let first = &trio.servers[0];
-    wait_until(LIMIT, "a leader", || expect(publish(first, "text0", 100).status == 200, "none"));
+    wait_until(LIMIT, "a leader", || expect(offer_noise(first, "text0", 100).status == 200, "none"));
     let snapshots = || trio.servers[..2].iter().map(|server| server.whole_log().matches("made a snapshot").count());
     let before: Vec<usize> = snapshots().collect();
     while snapshots().zip(&before).any(|(now, before)| now < before + 2) {
-        (0..20).for_each(|_| assert_eq!(publish(first, "text1", 190_000).text(), "true"));
+        (0..20).for_each(|_| assert_eq!(offer_noise(first, "text1", 190_000).text(), "true"));
     }
     disk.leave((Page::of(first).get("nacre_store_live_bytes") * 1.7) as u64);
     trio.start_again(&[2]);
-    let text = |server| send(server, "GET", "/cs/configs", &[("group", "G"), ("dataId", "text1")]).body;
+    let text = |server| submit(server, "GET", "/cs/configs", &[("group", "G"), ("dataId", "text1")]).body;
     wait_until(LIMIT, "the latest text", || expect(text(&trio.servers[2]) == text(&trio.servers[0]), "another"));
     let log = trio.servers[2].whole_log();
     assert!(log.contains("installing a snapshot") && !log.contains("No space left"), "{log}");
@@ -263,12 +260,12 @@ fn a_cluster_that_cannot_store_says_so_on_every_member() {
     put_on(&mut trio.servers[1], &one);
     put_on(&mut trio.servers[2], &other);
     let trio = trio.started();
-    let readiness = |number: usize, query| send(&trio.servers[number], "GET", "/console/health/readiness", query);
-    wait_until(LIMIT, "a leader", || expect(publish(&trio.servers[0], "a", 100).status == 200, "none"));
+    let readiness = |number: usize, query| submit(&trio.servers[number], "GET", "/console/health/readiness", query);
+    wait_until(LIMIT, "a leader", || expect(offer_noise(&trio.servers[0], "a", 100).status == 200, "none"));
     one.fill();
     other.fill();
     wait_until(LIMIT, "three members that say why", || {
-        publish(&trio.servers[0], "a", 100_000);
+        offer_noise(&trio.servers[0], "a", 100_000);
         let texts = [0, 1, 2].map(|number| readiness(number, &[]).text());
         let is_said =
             texts[0].contains("can't store agreed data") && texts[1..].iter().all(|text| text.contains("space"));
@@ -278,6 +275,6 @@ fn a_cluster_that_cannot_store_says_so_on_every_member() {
     one.empty();
     other.empty();
     wait_until(LIMIT, "a working cluster", || {
-        expect(readiness(0, &[]).status == 200 && publish(&trio.servers[0], "a", 100).status == 200, "not yet")
+        expect(readiness(0, &[]).status == 200 && offer_noise(&trio.servers[0], "a", 100).status == 200, "not yet")
     });
 }

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::population::{Population, list_target, listed, place, register, shape};
+use crate::population::{Population, list_target, listed, place, register_slot, shape};
 use crate::server::{Server, free_port};
 
 const PEOPLE: Population = Population { services: 5, size: 10 };
@@ -65,13 +65,6 @@ fn contents(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     found
 }
 
-fn check_complete(server: &Server) {
-    let mut client = server.client();
-    for number in 0..PEOPLE.services {
-        assert_eq!(listed(&client.get(&list_target(number)).expect("an answer")), PEOPLE.wanted(number));
-    }
-}
-
 #[test]
 fn a_second_process_on_the_same_data_is_refused() {
     let mut server = Server::start(&[]);
@@ -82,11 +75,11 @@ fn a_second_process_on_the_same_data_is_refused() {
     let line = failed_start(1, &["--port", &server.address().port().to_string()], other.path());
     assert_eq!(line, format!("nacre: {} is in use by another process", server.address()));
     assert!(!other.path().join("data").exists(), "the start must fail before it creates the data folder");
-    check_complete(&server);
+    PEOPLE.assert_listed(&server);
     server.kill9();
     server.restart();
     assert!(server.restore_report()["damage"].is_null(), "{}", server.restore_report());
-    check_complete(&server);
+    PEOPLE.assert_listed(&server);
 }
 
 #[test]
@@ -137,7 +130,7 @@ fn a_read_only_data_folder_is_reported_in_one_line() {
     assert!(line.contains("Read-only file system") && line.contains(name), "{line}");
     assert!(before == after, "the data changed");
     server.restart();
-    check_complete(&server);
+    PEOPLE.assert_listed(&server);
 }
 
 #[test]
@@ -162,7 +155,7 @@ fn an_invalid_property_is_reported_in_one_line_and_keeps_the_data() {
     assert!(before == contents(&data), "the data changed");
     fs::remove_file(&file).expect("the file is removed");
     server.restart();
-    check_complete(&server);
+    PEOPLE.assert_listed(&server);
 }
 
 const LATER_LEVEL: u8 = 200;
@@ -200,7 +193,7 @@ fn a_store_of_a_later_version_is_refused_and_kept() {
     fs::write(&file, before).expect("the file of before");
     server.restart();
     assert!(server.restore_report()["damage"].is_null(), "{}", server.restore_report());
-    check_complete(&server);
+    PEOPLE.assert_listed(&server);
 }
 
 /// A node that started without data would give its clients empty lists.
@@ -238,7 +231,7 @@ fn a_stop_is_quick_and_clean_with_idle_connections_open() {
     server.restart();
     let report = server.restore_report();
     assert!(report["damage"].is_null() && report["skipped_rows"] == 0, "{report}");
-    check_complete(&server);
+    PEOPLE.assert_listed(&server);
 }
 
 #[test]
@@ -251,7 +244,7 @@ fn a_stop_under_load_loses_no_acknowledged_write() {
             scope.spawn(move || {
                 let mut slot = 0;
                 // The node may refuse the last writes before it ends.
-                while let Ok(answer) = register(&mut client, writer, slot, 0) {
+                while let Ok(answer) = register_slot(&mut client, writer, slot, 0) {
                     if answer.status != 200 {
                         assert_eq!(answer.status, 503, "{}", answer.text());
                         break;

@@ -51,6 +51,15 @@ impl Server {
         })
     }
 
+    /// Like [`configured`](Self::configured), but the node also serves gRPC. The second value is its port for that.
+    pub(crate) fn with_grpc(flags: &[&str], properties: &str) -> (Self, u16) {
+        let mut server = Self::stopped(flags, |_| {});
+        server.configure(properties);
+        let port = server.enable_grpc();
+        server.restart();
+        (server, port)
+    }
+
     /// Starts a node whose home folder was prepared by `fill`, and waits until it is ready.
     pub(crate) fn start_with(flags: &[&str], fill: impl FnOnce(&Path)) -> Self {
         let mut server = Self::stopped(flags, fill);
@@ -79,6 +88,13 @@ impl Server {
     /// Sets an environment variable for the next start.
     pub(crate) fn set_variable(&mut self, name: &str, value: &str) {
         self.environment.push((name.to_owned(), value.to_owned()));
+    }
+
+    /// From the next start on, the node serves gRPC at the returned port.
+    pub(crate) fn enable_grpc(&mut self) -> u16 {
+        let port = free_port();
+        self.set_variable("NACRE_GRPC_PORT", &port.to_string());
+        port
     }
 
     /// From the next start on, the node is this program instead of the one that was built with the tests.

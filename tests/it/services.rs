@@ -2,32 +2,14 @@
 
 use serde_json::{Value, json};
 
-use crate::client::{Answer, form};
+use crate::requests::Requests;
 use crate::server::Server;
-
-/// Sends a request to the naming API, with its parameters in the query.
-fn send(server: &Server, method: &str, path: &str, pairs: &[(&str, &str)]) -> Answer {
-    let target = format!("/nacos/v1/ns/{path}?{}", form(pairs));
-    server.client().send(method, &target, &[], None).expect("an answer")
-}
-
-/// Sends a request that must be answered with `ok`.
-fn send_ok(server: &Server, method: &str, path: &str, pairs: &[(&str, &str)]) {
-    let answer = send(server, method, path, pairs);
-    assert_eq!((answer.status, answer.text().as_str()), (200, "ok"), "{method} {path} {pairs:?}");
-}
-
-fn get(server: &Server, path: &str, pairs: &[(&str, &str)]) -> Value {
-    let answer = send(server, "GET", path, pairs);
-    assert_eq!(answer.status, 200, "{path} {pairs:?}: {}", answer.text());
-    serde_json::from_slice(&answer.body).expect("JSON")
-}
 
 /// The instances of a cluster as the catalog shows them. The time of the last beat is removed because it is never
 /// stored.
 fn instances(server: &Server, service: &str, cluster: &str) -> Vec<Value> {
     let pairs = [("serviceName", service), ("clusterName", cluster), ("pageNo", "1"), ("pageSize", "100")];
-    let mut body = get(server, "catalog/instances", &pairs);
+    let mut body = server.call("GET", "/v1/ns/catalog/instances", &pairs).expect_ok(service).json();
     let list = body["list"].as_array_mut().expect("a list");
     for instance in list.iter_mut() {
         assert!(instance["lastBeat"].as_u64().expect("a time") > 1_600_000_000_000, "{instance}");
@@ -38,10 +20,11 @@ fn instances(server: &Server, service: &str, cluster: &str) -> Vec<Value> {
 
 /// Everything that the node shows about these services.
 fn shown(server: &Server, services: &[&str]) -> Vec<Value> {
-    let mut all = vec![get(server, "service/list", &[("pageNo", "1"), ("pageSize", "100")])];
-    all.push(get(server, "catalog/services", &[("pageNo", "1"), ("pageSize", "100")]));
+    let mut all = vec![server.fetch_json("/v1/ns/service/list?pageNo=1&pageSize=100")];
+    all.push(server.fetch_json("/v1/ns/catalog/services?pageNo=1&pageSize=100"));
     for service in services {
-        let mut body = get(server, "catalog/service", &[("serviceName", service)]);
+        let mut body =
+            server.call("GET", "/v1/ns/catalog/service", &[("serviceName", service)]).expect_ok(service).json();
         let clusters = body["clusters"].as_array_mut().expect("a list");
         // The order of clusters is not specified.
         clusters.sort_by_key(|cluster| cluster["name"].to_string());
@@ -57,32 +40,28 @@ fn services_clusters_and_persistent_instances_survive_a_kill() {
     let mut server = Server::start(&[]);
     let label = r#"{"type":"label","expression":"CONSUMER.label.A = PROVIDER.label.A"}"#;
     let threshold = ("protectThreshold", "0.35");
-    send_ok(
-        &server,
-        "POST",
-        "service",
-        &[("serviceName", "made"), threshold, ("metadata", "a=b"), ("selector", label)],
-    );
-    send_ok(&server, "POST", "service", &[("serviceName", "gone")]);
-    send_ok(&server, "DELETE", "service", &[("serviceName", "gone")]);
+    let made = [("serviceName", "made"), threshold, ("metadata", "a=b"), ("selector", label)];
+    server.call_ok("POST", "/v1/ns/service", &made);
+    server.call_ok("POST", "/v1/ns/service", &[("serviceName", "gone")]);
+    server.call_ok("DELETE", "/v1/ns/service", &[("serviceName", "gone")]);
     let http = r#"{"type":"HTTP","path":"/alive","headers":"h:v","expectedResponseCode":204}"#;
     let mysql = r#"{"type":"MYSQL","user":"u","pwd":"secret","cmd":"select 1"}"#;
     for (name, checker, port, own) in [("c1", http, "81", "true"), ("c2", mysql, "3306", "false")] {
         let place = [("serviceName", "made"), ("clusterName", name), ("checkPort", port)];
         let more = [("useInstancePort4Check", own), ("healthChecker", checker), ("metadata", "k=v")];
-        send_ok(&server, "PUT", "cluster", &[place, more].concat());
+        server.call_ok("PUT", "/v1/ns/cluster", &[place, more].concat());
     }
     for (ip, cluster) in [("10.0.0.1", "c2"), ("10.0.0.2", "other")] {
         let place = [("serviceName", "made"), ("ip", ip), ("port", "80"), ("clusterName", cluster)];
         let more = [("ephemeral", "false"), ("weight", "2.5"), ("metadata", "x=y"), ("app", "shop")];
-        send_ok(&server, "POST", "instance", &[&place[..], &more, &[("enabled", "false")]].concat());
+        server.call_ok("POST", "/v1/ns/instance", &[&place[..], &more, &[("enabled", "false")]].concat());
     }
     // An ephemeral service is only kept in memory until it gets settings. It is then stored together with the clusters
     // of its instances.
     let ephemeral = [("serviceName", "registered"), ("ip", "10.0.0.3"), ("port", "80"), ("clusterName", "c3")];
-    send_ok(&server, "POST", "instance", &ephemeral);
-    send_ok(&server, "PUT", "service", &[("serviceName", "registered"), threshold]);
-    send_ok(&server, "DELETE", "instance", &ephemeral);
+    server.call_ok("POST", "/v1/ns/instance", &ephemeral);
+    server.call_ok("PUT", "/v1/ns/service", &[("serviceName", "registered"), threshold]);
+    server.call_ok("DELETE", "/v1/ns/instance", &ephemeral);
 
     let services = ["made", "registered"];
     let before = shown(&server, &services);
@@ -98,22 +77,19 @@ fn services_clusters_and_persistent_instances_survive_a_kill() {
 #[test]
 fn a_masked_password_keeps_the_current_one() {
     let server = Server::start(&[]);
-    send_ok(&server, "POST", "service", &[("serviceName", "s")]);
+    server.call_ok("POST", "/v1/ns/service", &[("serviceName", "s")]);
     let put = |cluster: &str, checker: Value, port: &str| {
         let place = [("serviceName", "s"), ("clusterName", cluster), ("checkPort", port)];
         let checker = checker.to_string();
         let more = [("useInstancePort4Check", "true"), ("healthChecker", checker.as_str())];
-        send(&server, "PUT", "cluster", &[place.as_slice(), &more].concat())
+        server.call("PUT", "/v1/ns/cluster", &[place.as_slice(), &more].concat())
     };
-    let sum = || {
-        let answer = send(&server, "PUT", "service/checksum", &[("serviceName", "s")]);
-        serde_json::from_slice::<Value>(&answer.body).expect("JSON")["checksum"].clone()
-    };
+    let sum = || server.call("PUT", "/v1/ns/service/checksum", &[("serviceName", "s")]).json()["checksum"].clone();
     let checker = |pwd: &str| json!({"type": "MYSQL", "user": "u", "pwd": pwd, "cmd": "select 1"});
     assert_eq!(put("c", checker("******"), "80").status, 400, "there is no password that could be kept");
     assert_eq!(put("c", checker("secret"), "80").text(), "ok");
     // The checksum depends on the real password.
-    let (original, shown) = (sum(), get(&server, "service", &[("serviceName", "s")]));
+    let (original, shown) = (sum(), server.fetch_json("/v1/ns/service?serviceName=s"));
     let checker_shown = shown["clusters"][0]["healthChecker"].clone();
     assert_eq!(checker_shown["pwd"], "******");
     assert_eq!(put("c", checker_shown, "80").text(), "ok");
@@ -126,22 +102,22 @@ fn a_masked_password_keeps_the_current_one() {
 fn changes_by_operators_survive_restarts_and_beats_but_not_a_new_registration() {
     let mut server = Server::start(&[]);
     let place = [("serviceName", "s"), ("ip", "10.0.0.1"), ("port", "80")];
-    send_ok(&server, "POST", "instance", &[&place[..], &[("metadata", "v=1")]].concat());
-    send_ok(&server, "POST", "instance", &[("serviceName", "s"), ("ip", "10.0.0.2"), ("port", "80")]);
+    server.call_ok("POST", "/v1/ns/instance", &[&place[..], &[("metadata", "v=1")]].concat());
+    server.call_ok("POST", "/v1/ns/instance", &[("serviceName", "s"), ("ip", "10.0.0.2"), ("port", "80")]);
     // The first request is what the console sends, and the second one is what newer tools send.
     let by_put = [("enabled", "false"), ("weight", "7.5"), ("metadata", "v=2"), ("ephemeral", "true")];
-    send_ok(&server, "PUT", "instance", &[&place[..], &by_put].concat());
-    send_ok(&server, "PATCH", "instance", &[&place[..], &[("weight", "8.5")]].concat());
+    server.call_ok("PUT", "/v1/ns/instance", &[&place[..], &by_put].concat());
+    server.call_ok("PATCH", "/v1/ns/instance", &[&place[..], &[("weight", "8.5")]].concat());
     let target = r#"[{"ip":"10.0.0.1","port":80,"ephemeral":true,"clusterName":"DEFAULT"}]"#;
     let batch = [("serviceName", "s"), ("instances", target), ("metadata", r#"{"by":"operator"}"#)];
-    assert_eq!(send(&server, "PUT", "instance/metadata/batch", &batch).status, 200);
+    assert_eq!(server.call("PUT", "/v1/ns/instance/metadata/batch", &batch).status, 200);
 
     let holds = |server: &Server| {
         let all = instances(server, "s", "DEFAULT");
         assert_eq!(all.len(), 2, "{all:?}");
         let seen = [&all[0]["enabled"], &all[0]["weight"], &all[0]["metadata"]];
         assert_eq!(seen, [&json!(false), &json!(8.5), &json!({"v": "2", "by": "operator"})]);
-        let list = get(server, "instance/list", &[("serviceName", "s")]);
+        let list = server.fetch_json("/v1/ns/instance/list?serviceName=s");
         let ips: Vec<&Value> = list["hosts"].as_array().expect("hosts").iter().map(|host| &host["ip"]).collect();
         assert_eq!(ips, ["10.0.0.2"], "an instance that is offline is not listed");
     };
@@ -154,12 +130,12 @@ fn changes_by_operators_survive_restarts_and_beats_but_not_a_new_registration() 
         "metadata": {"v": "1"}, "cluster": "DEFAULT"});
     let beat = beat.to_string();
     for more in [vec![], vec![("beat", beat.as_str())]] {
-        let answer = send(&server, "PUT", "instance/beat", &[&place[..], &more].concat());
+        let answer = server.call("PUT", "/v1/ns/instance/beat", &[&place[..], &more].concat());
         assert!(answer.text().contains(r#""code":10200"#), "{}", answer.text());
         holds(&server);
     }
 
-    send_ok(&server, "POST", "instance", &[&place[..], &[("metadata", "v=3")]].concat());
+    server.call_ok("POST", "/v1/ns/instance", &[&place[..], &[("metadata", "v=3")]].concat());
     let first = instances(&server, "s", "DEFAULT").swap_remove(0);
     let seen = [&first["enabled"], &first["weight"], &first["metadata"]];
     assert_eq!(

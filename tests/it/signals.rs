@@ -5,18 +5,13 @@ use std::net::TcpStream;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::client::Client;
+use crate::requests::{FORM, Requests};
 use crate::server::Server;
 use crate::wait::wait_until;
 
 const TIMEOUT: Duration = Duration::from_secs(20);
-const LIST: &str = "/nacos/v1/ns/instance/list?serviceName=orders";
-const INSTANCE: &str = "/nacos/v1/ns/instance?serviceName=orders&ip=10.0.0.1&port=80";
-
-fn status(client: &mut Client, method: &str, target: &str, headers: &[(&str, &str)]) -> u16 {
-    let headers: Vec<_> = headers.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
-    client.send(method, target, &headers, None).expect("an answer").status
-}
+const LIST: &str = "/v1/ns/instance/list?serviceName=orders";
+const INSTANCE: &str = "/v1/ns/instance?serviceName=orders&ip=10.0.0.1&port=80";
 
 /// Sends SIGHUP and waits until the log says for the `times`-th time that it was handled. Returns the whole log.
 fn reload(server: &Server, times: usize) -> String {
@@ -55,10 +50,10 @@ fn read_to_end_of(stream: &mut TcpStream) -> String {
 #[test]
 fn a_stop_is_quick_with_idle_connections_and_loses_nothing() {
     let mut server = Server::start(&["--durability", "interval"]);
-    assert_eq!(status(&mut server.client(), "POST", INSTANCE, &[]), 200);
+    server.change("POST", INSTANCE);
     let mut idle: Vec<_> = (0..100).map(|_| server.client()).collect();
     for client in &mut idle {
-        assert_eq!(status(client, "GET", LIST, &[]), 200);
+        assert_eq!(client.fetch(LIST).status, 200);
     }
     let started = Instant::now();
     assert!(server.term().success());
@@ -112,7 +107,7 @@ fn the_time_limit_for_finishing_requests_can_be_changed_live() {
 #[test]
 fn a_second_signal_ends_at_once() {
     let mut server = Server::configured(&[], "nacre.shutdown.drain-ms=60000");
-    assert_eq!(status(&mut server.client(), "POST", INSTANCE, &[]), 200);
+    server.change("POST", INSTANCE);
     let _stream = half_a_request(&server);
     server.signal("TERM");
     // If both signals arrived at the same time, the node could handle either of them first.
@@ -134,15 +129,11 @@ fn sighup_puts_live_properties_into_effect() {
     let mut server = Server::configured(&[], "");
     let mut client = server.client();
     let cors = [("Origin", "https://a.example"), ("Access-Control-Request-Method", "GET")];
-    let form = ("Content-Type", "application/x-www-form-urlencoded");
     let body = format!("serviceName=big&ip=10.0.0.1&port=1&x={}", "x".repeat(100 << 10)).into_bytes();
-    let post = |server: &Server| {
-        let headers = [(form.0.to_owned(), form.1.to_owned())];
-        server.client().send("POST", "/nacos/v1/ns/instance", &headers, Some(&body)).expect("an answer").status
-    };
+    let post = |server: &Server| server.post("/v1/ns/instance", FORM, &body).status;
     let long = format!("{LIST}&x={}", "x".repeat(40 << 10));
-    assert_ne!(status(&mut client, "OPTIONS", LIST, &cors), 200);
-    assert_eq!((post(&server), status(&mut client, "GET", &long, &[])), (200, 200));
+    assert_ne!(client.ask_with("OPTIONS", LIST, &cors).status, 200);
+    assert_eq!((post(&server), client.fetch(&long).status), (200, 200));
     assert!(reload(&server, 1).contains("has not changed"));
     // Otherwise this connection might reach its idle timeout during the test.
     drop(client);
@@ -159,14 +150,14 @@ fn sighup_puts_live_properties_into_effect() {
     assert!(log.contains("at the next start changed=\"nacre.store.durability\"\n"), "{log}");
     assert!(!log.contains("DEBUG"), "{log}");
     let mut client = server.client();
-    assert_eq!(status(&mut client, "OPTIONS", LIST, &cors), 200);
+    assert_eq!(client.ask_with("OPTIONS", LIST, &cors).status, 200);
     assert_eq!(post(&server), 413);
-    assert_eq!(status(&mut server.client(), "GET", &long, &[]), 431);
+    assert_eq!(server.fetch(&long).status, 431);
     thread::sleep(Duration::from_millis(2_000));
-    assert!(client.get(LIST).is_err(), "an idle connection is closed earlier now");
+    assert!(client.exchange("GET", LIST, &[], None).is_err(), "an idle connection is closed earlier now");
     server.wait_for_output("over its time limit");
     assert!(server.log().contains("DEBUG"), "{}", server.log());
-    assert_eq!(status(&mut server.client(), "GET", LIST, &[]), 200);
+    assert_eq!(server.fetch(LIST).status, 200);
     // The next SIGHUP mentions the setting that still waits for a restart, but no other one, because nothing else has
     // changed.
     let log = reload(&server, 4);
@@ -184,7 +175,7 @@ fn an_invalid_configuration_is_ignored_and_logged_in_one_line() {
     let lines: Vec<_> = log.lines().filter(|line| line.contains("SIGHUP")).collect();
     assert_eq!(lines.len(), 1, "{log}");
     assert!(lines[0].contains("the configuration is unchanged") && lines[0].contains("max-body-bytes=many"), "{log}");
-    assert_eq!(status(&mut server.client(), "OPTIONS", LIST, &cors), 200);
+    assert_eq!(server.ask_with("OPTIONS", LIST, &cors).status, 200);
     assert!(server.ended().is_none());
     assert!(server.term().success());
 }
@@ -192,26 +183,22 @@ fn an_invalid_configuration_is_ignored_and_logged_in_one_line() {
 #[test]
 fn authentication_can_be_turned_on_and_off_live() {
     let mut server = Server::configured(&[], "");
-    assert_eq!(status(&mut server.client(), "POST", INSTANCE, &[]), 200);
+    server.change("POST", INSTANCE);
     let on = "nacos.core.auth.enabled=true\nnacre.auth.admin.password=a-password-of-the-test\n";
     server.configure(on);
     reload(&server, 1);
-    assert_eq!(status(&mut server.client(), "POST", INSTANCE, &[]), 403);
-    let login = "/nacos/v1/auth/login?username=nacos&password=a-password-of-the-test";
-    let answer = server.client().send("POST", login, &[], None).expect("an answer");
-    assert_eq!(answer.status, 200, "{}", answer.text());
-    let answer: serde_json::Value = serde_json::from_slice(&answer.body).expect("JSON");
-    let token = answer["accessToken"].as_str().expect("a token").to_owned();
+    assert_eq!(server.ask("POST", INSTANCE).status, 403);
+    let token = server.log_in("nacos", "a-password-of-the-test");
     let with_token = format!("{INSTANCE}&accessToken={token}");
-    assert_eq!(status(&mut server.client(), "POST", &with_token, &[]), 200);
+    server.change("POST", &with_token);
     // An invalid key is refused. Authentication stays on, and the old token is still valid.
     server.configure(&format!("{on}nacos.core.auth.default.token.secret.key=short\n"));
     reload(&server, 2);
-    assert_eq!(status(&mut server.client(), "POST", INSTANCE, &[]), 403);
-    assert_eq!(status(&mut server.client(), "POST", &with_token, &[]), 200);
+    assert_eq!(server.ask("POST", INSTANCE).status, 403);
+    server.change("POST", &with_token);
     server.configure("");
     reload(&server, 3);
-    assert_eq!(status(&mut server.client(), "POST", INSTANCE, &[]), 200);
+    server.change("POST", INSTANCE);
     assert!(server.term().success());
 }
 

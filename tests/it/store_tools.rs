@@ -10,47 +10,30 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::client::{Answer, form};
+use crate::client::Answer;
 use crate::cluster::trio::Trio;
+use crate::program::{nacre, printed};
+use crate::requests::{Requests, instance_target};
 use crate::server::Server;
 use crate::wait::wait_until;
 
 pub(crate) fn store(arguments: &[&str]) -> Output {
-    Command::new(env!("CARGO_BIN_EXE_nacre")).arg("store").args(arguments).output().expect("the binary starts")
+    nacre().arg("store").args(arguments).output().expect("the binary starts")
 }
 
 /// Runs a command that must succeed, and returns all that it has printed.
 fn said(arguments: &[&str]) -> String {
     let output = store(arguments);
     assert!(output.status.success(), "{arguments:?}: {output:?}");
-    String::from_utf8([output.stdout, output.stderr].concat()).expect("UTF-8")
+    printed(&output)
 }
 
 fn path(server: &Server, name: &str) -> String {
     server.home().join(name).to_str().expect("a plain path").to_owned()
 }
 
-/// Sends a request below `/nacos/v1`. A POST has the fields as its form.
-fn ask(server: &Server, method: &str, target: &str, fields: &[(&str, &str)]) -> Answer {
-    let headers = [("Content-Type".into(), "application/x-www-form-urlencoded".into())];
-    let body = form(fields);
-    let body = (method == "POST").then_some(body.as_bytes());
-    server.client().send(method, &format!("/nacos/v1/{target}"), &headers, body).expect("an answer")
-}
-
-fn publish(server: &Server, name: &str, text: &str) -> Answer {
-    ask(server, "POST", "cs/configs", &[("dataId", name), ("group", "G"), ("content", text)])
-}
-
-fn read(server: &Server, name: &str) -> String {
-    ask(server, "GET", &format!("cs/configs?group=G&dataId={name}"), &[]).text()
-}
-
 fn hosts(server: &Server, service: &str) -> Vec<Value> {
-    let target = format!("/nacos/v1/ns/instance/list?serviceName={service}");
-    let answer = server.client().get(&target).expect("a list");
-    let list: Value = serde_json::from_slice(&answer.body).expect("JSON");
-    let mut hosts = list["hosts"].as_array().expect("hosts").clone();
+    let mut hosts = server.fetch(&format!("/v1/ns/instance/list?serviceName={service}")).hosts();
     hosts.sort_by_key(|host| host["port"].as_i64());
     hosts
 }
@@ -63,8 +46,7 @@ fn an_imported_backup_contains_the_same_instances() {
         for port in 1..=count {
             let more = if port % 3 == 0 { "&ephemeral=false" } else { "&metadata=zone=a,x=%C3%A4" };
             let target = format!("serviceName={service}&ip=10.0.0.1&port={port}&weight=0.{port}{more}");
-            let sent = client.send("POST", &format!("/nacos/v1/ns/instance?{target}"), &[], None).expect("an answer");
-            assert_eq!(sent.status, 200, "{}", sent.text());
+            client.change("POST", &format!("/v1/ns/instance?{target}"));
         }
     }
     let before = [hosts(&server, "orders"), hosts(&server, "stock")];
@@ -106,11 +88,7 @@ fn an_imported_backup_contains_the_same_instances() {
 fn a_member_refuses_a_merge_and_names_the_way_that_works() {
     let patience = Duration::from_secs(60);
     let register = |server: &Server, port: u16| {
-        let target = format!("/nacos/v1/ns/instance?serviceName=db&ip=127.9.0.1&port={port}&ephemeral=false");
-        wait_until(patience, "a registration", || {
-            let answer = server.client().send("POST", &target, &[], None).expect("an answer");
-            if answer.status == 200 { Ok(()) } else { Err(answer.text()) }
-        });
+        server.wait_for_status(patience, "POST", &instance_target("db", "127.9.0.1", port, "ephemeral=false"), 200);
     };
     let all_list = |trio: &Trio, count: usize| {
         wait_until(patience, "complete lists", || {

@@ -3,29 +3,16 @@
 use std::thread;
 use std::time::{Duration, Instant};
 
-use serde_json::{Value, json};
+use serde_json::json;
 
-use crate::client::{Answer, Client, form};
+use crate::client::Client;
+use crate::requests::Requests;
 use crate::server::Server;
 
-const SWITCHES: &str = "/nacos/v1/ns/operator/switches";
-
-fn send(client: &mut Client, method: &str, path: &str, pairs: &[(&str, &str)]) -> Answer {
-    client.send(method, &format!("/nacos/v1/{path}?{}", form(pairs)), &[], None).expect("an answer")
-}
+const SWITCHES: &str = "/v1/ns/operator/switches";
 
 fn set(client: &mut Client, entry: &str, value: &str) {
-    let answer = send(client, "PUT", "ns/operator/switches", &[("entry", entry), ("value", value)]);
-    assert_eq!((answer.status, answer.text().as_str()), (200, "ok"), "{entry}={value}");
-}
-
-fn body(answer: &Answer) -> Value {
-    assert_eq!(answer.status, 200, "{}", answer.text());
-    serde_json::from_slice(&answer.body).expect("JSON")
-}
-
-fn switches(client: &mut Client) -> Value {
-    body(&client.get(SWITCHES).expect("an answer"))
+    client.call_ok("PUT", SWITCHES, &[("entry", entry), ("value", value)]);
 }
 
 fn instance(name: &'static str) -> [(&'static str, &'static str); 3] {
@@ -36,7 +23,7 @@ fn instance(name: &'static str) -> [(&'static str, &'static str); 3] {
 fn every_switch_can_be_changed_and_shown() {
     let server = Server::start(&[]);
     let mut client = server.client();
-    let before = switches(&mut client);
+    let before = client.fetch_json(SWITCHES);
     for (entry, value, member, shown) in [
         ("distroThreshold", "0.5", "distroThreshold", json!(0.5)),
         ("clientBeatInterval", "7000", "clientBeatInterval", json!(7000)),
@@ -66,12 +53,12 @@ fn every_switch_can_be_changed_and_shown() {
         set(&mut client, entry, value);
         let mut expected = before.clone();
         expected[member] = shown;
-        assert_eq!(switches(&mut client), expected, "{entry}={value}");
+        assert_eq!(client.fetch_json(SWITCHES), expected, "{entry}={value}");
         set(&mut client, "batch", "{}");
-        assert_eq!(switches(&mut client), before, "batch resets {entry}");
+        assert_eq!(client.fetch_json(SWITCHES), before, "batch resets {entry}");
     }
     set(&mut client, "enableStandalone", "false");
-    assert_eq!(switches(&mut client), before, "enableStandalone never changes");
+    assert_eq!(client.fetch_json(SWITCHES), before, "enableStandalone never changes");
 }
 
 #[test]
@@ -81,24 +68,24 @@ fn beats_and_lists_follow_the_switches() {
     set(&mut client, "clientBeatInterval", "7000");
     set(&mut client, "lightBeatEnabled", "false");
     set(&mut client, "defaultCacheMillis", "4000");
-    let unknown = body(&send(&mut client, "PUT", "ns/instance/beat", &instance("s")));
+    let unknown = client.call("PUT", "/v1/ns/instance/beat", &instance("s")).expect_ok("a beat").json();
     assert_eq!(unknown, json!({"clientBeatInterval": 7000, "code": 20404}));
-    assert_eq!(send(&mut client, "POST", "ns/instance", &instance("s")).status, 200);
-    let beat = body(&send(&mut client, "PUT", "ns/instance/beat", &instance("s")));
+    assert_eq!(client.call("POST", "/v1/ns/instance", &instance("s")).status, 200);
+    let beat = client.call("PUT", "/v1/ns/instance/beat", &instance("s")).expect_ok("a beat").json();
     assert_eq!(beat, json!({"clientBeatInterval": 7000, "code": 10200, "lightBeatEnabled": false}));
     for service in ["s", "nosuch"] {
-        let list = body(&send(&mut client, "GET", "ns/instance/list", &[("serviceName", service)]));
+        let list = client.call("GET", "/v1/ns/instance/list", &[("serviceName", service)]).expect_ok("a list").json();
         assert_eq!(list["cacheMillis"], 4000, "{service}");
     }
     set(&mut client, "defaultCacheMillis", "5000");
-    let list = body(&send(&mut client, "GET", "ns/instance/list", &[("serviceName", "s")]));
+    let list = client.fetch_json("/v1/ns/instance/list?serviceName=s");
     assert_eq!(list["cacheMillis"], 5000, "a list that was built before");
     set(&mut client, "defaultInstanceEphemeral", "false");
-    assert_eq!(send(&mut client, "POST", "ns/instance", &instance("kind")).status, 200);
-    let list = body(&send(&mut client, "GET", "ns/instance/list", &[("serviceName", "kind")]));
+    assert_eq!(client.call("POST", "/v1/ns/instance", &instance("kind")).status, 200);
+    let list = client.fetch_json("/v1/ns/instance/list?serviceName=kind");
     assert_eq!(list["hosts"][0]["ephemeral"], false);
-    assert_eq!(send(&mut client, "DELETE", "ns/instance", &instance("kind")).status, 200);
-    let list = body(&send(&mut client, "GET", "ns/instance/list", &[("serviceName", "kind")]));
+    assert_eq!(client.call("DELETE", "/v1/ns/instance", &instance("kind")).status, 200);
+    let list = client.fetch_json("/v1/ns/instance/list?serviceName=kind");
     assert_eq!(list["hosts"], json!([]), "removed as the kind that is the default");
 }
 
@@ -109,8 +96,8 @@ fn no_instance_expires_while_health_checks_are_off() {
     set(&mut client, "check", "false");
     let limits = r#"{"preserved.heart.beat.timeout":"200","preserved.ip.delete.timeout":"600"}"#;
     let [name, ip, port] = instance("s");
-    assert_eq!(send(&mut client, "POST", "ns/instance", &[name, ip, port, ("metadata", limits)]).status, 200);
-    let mut hosts = || body(&send(&mut client, "GET", "ns/instance/list", &[name]))["hosts"].clone();
+    assert_eq!(client.call("POST", "/v1/ns/instance", &[name, ip, port, ("metadata", limits)]).status, 200);
+    let mut hosts = || client.call("GET", "/v1/ns/instance/list", &[name]).expect_ok("a list").json()["hosts"].clone();
     thread::sleep(Duration::from_millis(1_500));
     let there = hosts();
     assert_eq!((there.as_array().map(Vec::len), &there[0]["healthy"]), (Some(1), &json!(true)));
@@ -127,8 +114,7 @@ fn the_server_status_closes_the_naming_api_for_every_client() {
     let server = Server::start(&[]);
     let mut client = server.client();
     let mut asked = |method: &str, path: &str, agent: &str| {
-        let headers = [("User-Agent".to_owned(), agent.to_owned())];
-        let answer = client.send(method, &format!("/nacos/v1/{path}"), &headers, None).expect("an answer");
+        let answer = client.ask_with(method, &format!("/v1/{path}"), &[("User-Agent", agent)]);
         (answer.status, answer.header("Content-Type").is_some(), answer.text())
     };
     let mut operator = server.client();
@@ -165,24 +151,24 @@ fn switches_and_namespaces_survive_a_kill_but_debug_changes_do_not() {
     set(&mut client, "overriddenServerStatus", "null");
     for (id, name) in [("dev", "Development"), ("test", "Test"), ("gone", "Gone")] {
         let pairs = [("customNamespaceId", id), ("namespaceName", name), ("namespaceDesc", "text")];
-        assert_eq!(send(&mut client, "POST", "console/namespaces", &pairs).text(), "true");
+        assert_eq!(client.call("POST", "/v1/console/namespaces", &pairs).text(), "true");
     }
-    assert_eq!(send(&mut client, "DELETE", "console/namespaces", &[("namespaceId", "gone")]).text(), "true");
-    let stored = switches(&mut client);
+    assert_eq!(client.call("DELETE", "/v1/console/namespaces", &[("namespaceId", "gone")]).text(), "true");
+    let stored = client.fetch_json(SWITCHES);
     let pairs = [("entry", "defaultCacheMillis"), ("value", "9000"), ("debug", "true")];
-    assert_eq!(send(&mut client, "PUT", "ns/operator/switches", &pairs).text(), "ok");
-    let debugged = switches(&mut client);
+    assert_eq!(client.call("PUT", "/v1/ns/operator/switches", &pairs).text(), "ok");
+    let debugged = client.fetch_json(SWITCHES);
     assert_eq!((&debugged["defaultCacheMillis"], &debugged["clientBeatInterval"]), (&json!(9000), &json!(7000)));
     server.kill9();
     server.restart();
     let mut client = server.client();
-    assert_eq!(switches(&mut client), stored);
+    assert_eq!(client.fetch_json(SWITCHES), stored);
     assert_eq!((&stored["clientBeatInterval"], &stored["overriddenServerStatus"]), (&json!(7000), &json!("")));
-    let list = body(&send(&mut client, "GET", "console/namespaces", &[]));
+    let list = client.call("GET", "/v1/console/namespaces", &[]).expect_ok("the namespaces").json();
     let ids: Vec<&str> =
         list["data"].as_array().expect("a list").iter().filter_map(|n| n["namespace"].as_str()).collect();
     assert_eq!(ids, ["", "dev", "test"]);
-    let one = body(&send(&mut client, "GET", "console/namespaces", &[("show", "all"), ("namespaceId", "dev")]));
+    let one = client.fetch_json("/v1/console/namespaces?show=all&namespaceId=dev");
     assert_eq!((&one["namespaceShowName"], &one["namespaceDesc"]), (&json!("Development"), &json!("text")));
 }
 
@@ -192,7 +178,7 @@ fn log_levels_can_be_changed_live() {
     let mut client = server.client();
     let changed = "the log level was changed";
     let mut level = |path: &str, logger: &str, level: &str, lines: usize| {
-        let answer = send(&mut client, "PUT", path, &[("logName", logger), ("logLevel", level)]);
+        let answer = client.call("PUT", &format!("/v1/{path}"), &[("logName", logger), ("logLevel", level)]);
         assert_eq!(answer.status, 200);
         // The log line may appear after the answer.
         let deadline = Instant::now() + Duration::from_secs(10);

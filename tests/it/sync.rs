@@ -10,7 +10,8 @@ use std::time::{Duration, Instant};
 use tempfile::TempDir;
 
 use crate::client::form;
-use crate::population::{register, say, skip};
+use crate::population::{register_slot, say, skip};
+use crate::requests::Requests;
 use crate::server::Server;
 
 const WRITERS: u64 = 64;
@@ -107,7 +108,7 @@ fn load(durability: &str) -> Result<Load, String> {
             scope.spawn(move || {
                 let mut client = server.client();
                 for slot in 0..REQUESTS / WRITERS {
-                    let answer = register(&mut client, writer, slot, slot).expect("an answer");
+                    let answer = register_slot(&mut client, writer, slot, slot).expect("an answer");
                     assert_eq!(answer.text(), "ok");
                 }
             });
@@ -148,12 +149,12 @@ const SUBSCRIPTIONS: u16 = 1_000;
 /// Requests lists in the same way as 1,000 subscribers of 10 services.
 fn subscribe(server: &Server) {
     let mut client = server.client();
-    let headers = [("User-Agent".to_owned(), "Nacos-Java-Client:v1.4.2".to_owned())];
+    let headers = [("User-Agent", "Nacos-Java-Client:v1.4.2")];
     for at in 0..SUBSCRIPTIONS {
         let (service, port) = (format!("s{}", at % 10), (20_000 + at).to_string());
         let query = form(&[("serviceName", &*service), ("udpPort", &port), ("clientIP", "127.0.0.1")]);
-        let answer = client.send("GET", &format!("/nacos/v1/ns/instance/list?{query}"), &headers, None);
-        assert!(answer.expect("an answer").text().contains("10000"), "subscribed");
+        let answer = client.ask_with("GET", &format!("/v1/ns/instance/list?{query}"), &headers);
+        assert!(answer.text().contains("10000"), "subscribed");
     }
     // The node stores subscriptions in the background.
     thread::sleep(Duration::from_secs(2));

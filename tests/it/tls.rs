@@ -20,7 +20,8 @@ use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
 use crate::cluster::trio::Trio;
 use crate::grpc::client::Client;
-use crate::server::{Server, free_port};
+use crate::program::{nacre, printed};
+use crate::server::Server;
 use crate::wait::wait_until;
 
 const FILES: &str = "server.ssl.certificate=conf/node.pem\nserver.ssl.certificate-private-key=file:conf/node.key\n";
@@ -44,8 +45,7 @@ fn start(properties: &str) -> (Server, u16, CertificateDer<'static>) {
     let mut server = Server::stopped(&[], |_| {});
     let trusted = certify(&server.home());
     server.configure(&format!("{FILES}{properties}"));
-    let port = free_port();
-    server.set_variable("NACRE_GRPC_PORT", &port.to_string());
+    let port = server.enable_grpc();
     server.restart();
     (server, port, trusted)
 }
@@ -70,7 +70,7 @@ async fn connect(
 }
 
 /// Sends a GET request with TLS, and returns the whole answer.
-async fn get(server: &Server, trusted: &CertificateDer<'static>, target: &str) -> std::io::Result<String> {
+async fn get_over_tls(server: &Server, trusted: &CertificateDer<'static>, target: &str) -> std::io::Result<String> {
     let mut stream = connect(server.address().port(), trusted, "http/1.1").await?;
     let request = format!("GET {target} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
     stream.write_all(request.as_bytes()).await?;
@@ -82,10 +82,10 @@ async fn get(server: &Server, trusted: &CertificateDer<'static>, target: &str) -
 #[tokio::test]
 async fn clients_with_and_without_tls_use_the_same_ports() {
     let (server, port, trusted) = start("");
-    let answer = get(&server, &trusted, READINESS).await.expect("an answer");
+    let answer = get_over_tls(&server, &trusted, READINESS).await.expect("an answer");
     assert!(answer.starts_with("HTTP/1.1 200 OK\r\n"), "{answer}");
     assert_eq!(server.client().get(READINESS).expect("an answer").status, 200);
-    let links = get(&server, &trusted, "/nacos/actuator").await.expect("an answer");
+    let links = get_over_tls(&server, &trusted, "/nacos/actuator").await.expect("an answer");
     assert!(links.contains("\"https://localhost/nacos/actuator\""), "{links}");
 
     let mut encrypted = Client::over(connect(port, &trusted, "h2").await.expect("a connection"), port).await;
@@ -109,7 +109,7 @@ async fn a_handshake_that_never_ends_is_cut_and_blocks_nobody() {
             stream.write_all(sent).await.expect("an open connection");
             open.push(stream);
         }
-        let answer = get(&server, &trusted, READINESS).await.expect("an answer");
+        let answer = get_over_tls(&server, &trusted, READINESS).await.expect("an answer");
         assert!(answer.starts_with("HTTP/1.1 200 OK\r\n"), "{answer}");
         for mut stream in open {
             let ended = timeout(PATIENCE, stream.read(&mut [0; 64])).await.expect("the node closes the connection");
@@ -125,11 +125,11 @@ async fn renewed_files_and_the_requirement_of_tls_take_effect_after_sighup() {
     let new = certify(&server.home());
     server.signal("HUP");
     let begin = Instant::now();
-    while get(&server, &new, READINESS).await.is_err() {
+    while get_over_tls(&server, &new, READINESS).await.is_err() {
         assert!(begin.elapsed() < PATIENCE, "the new certificate is not in use\n{}", server.log());
         sleep(Duration::from_millis(20)).await;
     }
-    assert!(get(&server, &old, READINESS).await.is_err(), "the old certificate is still in use");
+    assert!(get_over_tls(&server, &old, READINESS).await.is_err(), "the old certificate is still in use");
 
     server.configure(&format!("{FILES}nacre.tls.required=true\n"));
     server.signal("HUP");
@@ -139,7 +139,7 @@ async fn renewed_files_and_the_requirement_of_tls_take_effect_after_sighup() {
     }
     let refusal = server.client().get(LIST).expect("an answer").text();
     assert!(refusal.contains("https"), "{refusal}");
-    assert!(get(&server, &new, READINESS).await.expect("an answer").starts_with("HTTP/1.1 200 OK\r\n"));
+    assert!(get_over_tls(&server, &new, READINESS).await.expect("an answer").starts_with("HTTP/1.1 200 OK\r\n"));
     let mut plain = TcpStream::connect(("127.0.0.1", port)).await.expect("a connection");
     plain.write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n").await.expect("an open connection");
     let ended = timeout(PATIENCE, plain.read(&mut [0; 64])).await.expect("the node closes the connection");
@@ -205,9 +205,8 @@ async fn probes_need_no_tls_but_open_no_way_for_other_requests() {
 #[tokio::test]
 async fn a_renewed_certificate_needs_no_signal_and_a_bad_one_changes_nothing() {
     let mut server = Server::stopped(&[], |_| {});
-    let (home, port) = (server.home(), free_port());
+    let (home, port) = (server.home(), server.enable_grpc());
     server.configure(FILES);
-    server.set_variable("NACRE_GRPC_PORT", &port.to_string());
     // Kubernetes mounts the files as links into a folder that is replaced as a whole.
     let mount = |version: &str| {
         let trusted = certify(&home.join(version));
@@ -226,18 +225,18 @@ async fn a_renewed_certificate_needs_no_signal_and_a_bad_one_changes_nothing() {
     let unusable = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
     fs::write(home.join("conf/node.pem"), unusable).expect("a certificate file");
     logged("openssl req -x509");
-    get(&server, &old, LIST).await.expect("the previous certificate");
+    get_over_tls(&server, &old, LIST).await.expect("the previous certificate");
 
     let (key, mut expired) = (rcgen::KeyPair::generate().expect("a key"), rcgen::CertificateParams::default());
     expired.not_after = rcgen::date_time_ymd(2020, 1, 1);
     fs::write(home.join("conf/node.key"), key.serialize_pem()).expect("a key file");
     fs::write(home.join("conf/node.pem"), expired.self_signed(&key).expect("a certificate").pem()).expect("a file");
     logged("has expired; this command makes");
-    get(&server, &old, LIST).await.expect("the previous certificate");
+    get_over_tls(&server, &old, LIST).await.expect("the previous certificate");
 
     let new = mount("second");
     logged("the renewed certificate is now in use");
-    get(&server, &new, LIST).await.expect("the new certificate for HTTP");
+    get_over_tls(&server, &new, LIST).await.expect("the new certificate for HTTP");
     connect(port, &new, "h2").await.expect("the new certificate for gRPC");
 }
 
@@ -247,9 +246,8 @@ fn the_tools_accept_https_and_verify_the_certificate() {
     let (port, home) = (server.address().port(), server.home());
     let load = |host: &str, trusted: &Path, more: &str| {
         let line = format!("load --server https://{host}:{port} --services 1 --instances 1 {more}");
-        let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_nacre"));
-        let output = command.env_clear().env("SSL_CERT_FILE", trusted).args(line.split(' ')).output().expect("it runs");
-        (output.status.code(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())
+        let output = nacre().env_clear().env("SSL_CERT_FILE", trusted).args(line.split(' ')).output().expect("it runs");
+        (output.status.code(), printed(&output))
     };
     let expect = |(code, text): (Option<i32>, String), expected: i32, words: &str| {
         assert!(code == Some(expected) && text.contains(words), "{code:?}: {text}");

@@ -5,28 +5,25 @@ mod grpc_load;
 mod watch;
 
 use std::path::Path;
-use std::process::{Command, Output};
+use std::process::Output;
 use std::thread;
 use std::time::Duration;
 
 use serde_json::Value;
 use tempfile::TempDir;
 
+use crate::program::{nacre, printed};
+use crate::requests::Requests;
 use crate::server::{Server, free_port};
 use crate::wait::wait_until;
 
 /// Runs a tool and waits for its end.
 fn tool(arguments: &[&str]) -> Output {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_nacre"));
+    let mut command = nacre();
     // A drill that fails keeps the output of its server in the temporary folder.
     let folder = tempfile::tempdir().expect("a temporary folder");
     command.env_remove("NACRE_PASSWORD").env("TMPDIR", folder.path()).args(arguments);
     command.output().expect("the binary runs")
-}
-
-/// Everything that a tool has printed.
-fn shown(output: &Output) -> String {
-    format!("{}{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr))
 }
 
 /// Runs `nacre load` and returns its exit code and its JSON report.
@@ -36,7 +33,7 @@ fn load(server: &Server, arguments: &[&str]) -> (Option<i32>, Value) {
         &[&["load", "--server", &url, "--json", "-", "--connections", "8", "--warm-up", "0s"], arguments].concat(),
     );
     let report = serde_json::from_slice(&output.stdout);
-    (output.status.code(), report.unwrap_or_else(|error| panic!("{error}: {}", shown(&output))))
+    (output.status.code(), report.unwrap_or_else(|error| panic!("{error}: {}", printed(&output))))
 }
 
 #[test]
@@ -55,7 +52,7 @@ fn every_scenario_is_counted_and_verified() {
         let ms = |name: &str| latency[name].as_f64().unwrap();
         assert!(ms("p50_ms") > 0.0 && ms("p50_ms") <= ms("p99_ms") && ms("p99_ms") <= ms("max_ms"), "{latency}");
     }
-    let left = server.client().get("/nacos/v1/ns/instance/list?serviceName=nacre-load-1-00000").unwrap();
+    let left = server.fetch("/v1/ns/instance/list?serviceName=nacre-load-1-00000");
     assert!(left.text().contains(r#""hosts":[]"#), "instances are left: {}", left.text());
 }
 
@@ -72,8 +69,7 @@ fn an_open_loop_sends_at_its_rate() {
 /// Waits until the node has at least `wanted` instances.
 fn wait_for_instances(server: &Server, wanted: u64) {
     wait_until(Duration::from_secs(20), &format!("there are {wanted} instances"), || {
-        let answer = server.client().get("/nacos/v1/ns/operator/metrics").expect("an answer");
-        let metrics: Value = serde_json::from_slice(&answer.body).expect("JSON");
+        let metrics = server.fetch("/v1/ns/operator/metrics").json();
         if metrics["instanceCount"].as_u64() >= Some(wanted) { Ok(()) } else { Err(metrics.to_string()) }
     });
 }
@@ -93,7 +89,7 @@ fn load_over_a_kill(durability: &str) -> (Option<i32>, Value) {
     server.restart();
     let output = load.join().expect("the load ends");
     let report = serde_json::from_slice(&output.stdout);
-    (output.status.code(), report.unwrap_or_else(|error| panic!("{error}: {}", shown(&output))))
+    (output.status.code(), report.unwrap_or_else(|error| panic!("{error}: {}", printed(&output))))
 }
 
 #[test]
@@ -123,13 +119,13 @@ fn tools_reject_invalid_requests_of_the_user() {
         (&["drill", "--server", &nobody, "--start", "true", "--clients", "2"], 2, "--services"),
     ] {
         let output = tool(arguments);
-        assert_eq!(output.status.code(), Some(code), "{arguments:?}: {}", shown(&output));
+        assert_eq!(output.status.code(), Some(code), "{arguments:?}: {}", printed(&output));
         let line = String::from_utf8_lossy(&output.stderr);
         assert!(line.contains(said) && line.lines().count() == 1, "{arguments:?}: {line}");
     }
     let server = Server::start(&["--durability", "off"]);
     let taken = tool(&["drill", "--server", &server.address().to_string(), "--start", "true"]);
-    assert!(taken.status.code() == Some(2) && shown(&taken).contains("listens"), "{}", shown(&taken));
+    assert!(taken.status.code() == Some(2) && printed(&taken).contains("listens"), "{}", printed(&taken));
     assert!(
         server.client().get("/nacos/v1/console/health/readiness").is_ok(),
         "the drill stopped a server that it had not started"
@@ -145,10 +141,10 @@ fn tools_log_in() {
         ["load", "--server", &url, "--services", "4", "--instances", "2", "--connections", "4", "--count", "200"];
     let login = |password| tool(&[&size[..], &["--username", "nacos", "--password", password]].concat());
     let good = login(password);
-    assert_eq!(good.status.code(), Some(0), "{}", shown(&good));
+    assert_eq!(good.status.code(), Some(0), "{}", printed(&good));
     assert_eq!(login("wrong").status.code(), Some(3));
     let nobody = tool(&size);
-    assert!(nobody.status.code() == Some(3) && shown(&nobody).contains("403"), "{}", shown(&nobody));
+    assert!(nobody.status.code() == Some(3) && printed(&nobody).contains("403"), "{}", printed(&nobody));
 }
 
 #[test]
@@ -156,18 +152,18 @@ fn a_drill_keeps_its_password_and_its_log_to_itself() {
     use std::os::unix::fs::PermissionsExt as _;
 
     let folder = tempfile::tempdir().unwrap();
-    let mut drill = Command::new(env!("CARGO_BIN_EXE_nacre"));
+    let mut drill = nacre();
     drill.env("NACRE_PASSWORD", "geheim").env("TMPDIR", folder.path());
     let nobody = format!("http://127.0.0.1:{}", free_port());
     drill.args(["drill", "--server", &nobody, "--start", "env; exit 3"]);
     let output = drill.output().expect("the binary runs");
-    assert_eq!(output.status.code(), Some(3), "{}", shown(&output));
+    assert_eq!(output.status.code(), Some(3), "{}", printed(&output));
     let logs: Vec<_> = std::fs::read_dir(folder.path()).unwrap().map(|entry| entry.unwrap().path()).collect();
     assert_eq!(logs.len(), 1, "{logs:?}");
     let log = std::fs::read_to_string(&logs[0]).unwrap();
     assert!(log.contains("TMPDIR=") && !log.contains("geheim"), "{log}");
     assert_eq!(logs[0].metadata().unwrap().permissions().mode() & 0o777, 0o600);
-    assert!(shown(&output).contains(logs[0].to_str().unwrap()), "{}", shown(&output));
+    assert!(printed(&output).contains(logs[0].to_str().unwrap()), "{}", printed(&output));
 }
 
 /// Runs a short drill with a node in this durability mode. Returns the exit code, the JSON report and the page.
@@ -186,7 +182,7 @@ fn drill(folder: &TempDir, durability: &str) -> (Option<i32>, Value, String) {
     let to = ["--json", &json, "--html", &html, "--server-log", &path("server.log"), "--label", "<b>ours</b>"];
     let output = tool(&[&["drill", "--server", &url, "--start", &start], &size[..], &to].concat());
     let read = |file: &str| {
-        std::fs::read_to_string(Path::new(file)).unwrap_or_else(|error| panic!("{error}: {}", shown(&output)))
+        std::fs::read_to_string(Path::new(file)).unwrap_or_else(|error| panic!("{error}: {}", printed(&output)))
     };
     let report = serde_json::from_str(&read(&json)).expect("the report is JSON");
     let gone = std::net::TcpStream::connect(("127.0.0.1", port.parse().unwrap()));
@@ -248,7 +244,7 @@ fn grpc_drill(durability: &str) -> (Option<i32>, Value) {
     let size = "--clients 20 --services 4 --warm 2s --settle 8s --down 600ms --patience 30s";
     let output = tool(&[&target, &size.split(' ').collect::<Vec<_>>()[..]].concat());
     let report = serde_json::from_slice(&output.stdout);
-    (output.status.code(), report.unwrap_or_else(|error| panic!("{error}: {}", shown(&output))))
+    (output.status.code(), report.unwrap_or_else(|error| panic!("{error}: {}", printed(&output))))
 }
 
 #[test]
@@ -271,9 +267,8 @@ fn a_drill_with_grpc_only_counts_clients_that_the_server_has_lost() {
 
 #[test]
 fn a_load_with_grpc_measures_the_return_of_the_clients() {
-    let grpc_port = free_port().to_string();
     let mut server = Server::stopped(&["--durability", "written"], |_| {});
-    server.set_variable("NACRE_GRPC_PORT", &grpc_port);
+    let grpc_port = server.enable_grpc().to_string();
     server.restart();
     let url = server.address().to_string();
     let load = thread::spawn(move || {
@@ -286,13 +281,13 @@ fn a_load_with_grpc_measures_the_return_of_the_clients() {
     server.kill9();
     server.restart();
     let output = load.join().expect("the load ends");
-    let report: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{}", shown(&output)));
+    let report: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{}", printed(&output)));
     assert_eq!((output.status.code(), &report["verification"]["missing"]), (Some(0), &0.into()), "{report:#}");
     let returns = report["returns"].as_array().unwrap();
     assert_eq!(returns.len(), 2, "{report:#}");
     for found in returns {
         assert!(found["clients"] == 200 && found["forgotten"] == 0 && found["all_registered_ms"].is_u64(), "{found}");
     }
-    let left = server.client().get("/nacos/v1/ns/instance/list?serviceName=nacre-load-1-00000").unwrap();
+    let left = server.fetch("/v1/ns/instance/list?serviceName=nacre-load-1-00000");
     assert!(left.text().contains(r#""hosts":[]"#), "instances are left: {}", left.text());
 }

@@ -16,10 +16,12 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::client::form;
+use crate::client::{Answer, form};
 use crate::cluster::trio::Trio;
 use crate::grpc::client::Client;
-use crate::server::{Server, free_port};
+use crate::program::nacre;
+use crate::requests::Requests;
+use crate::server::Server;
 use crate::wait::wait_until;
 
 const LIMIT: Duration = Duration::from_secs(60);
@@ -121,7 +123,7 @@ impl Archive {
     ///
     /// After a long downtime, a node drops its subscriptions and waits for beats. This function then sends the beats.
     fn resume(&self, server: &Server, token: &str) -> BTreeMap<String, Value> {
-        let report = get(server, token, "/nacos/v1/ns/operator/restore").unwrap();
+        let report = reread(server, token, "/nacos/v1/ns/operator/restore").unwrap();
         assert!(report["damage"].is_null() && report["skipped_rows"] == 0 && report["created"] == false, "{report}");
         if report["unhealthy_until_beat"] == 0 {
             return self.expected.subscribers.clone();
@@ -133,7 +135,7 @@ impl Archive {
             for host in hosts.filter(|host| host["ephemeral"] == true) {
                 let place = form(&["ip", "clusterName"].map(|field| (field, host[field].as_str().unwrap())));
                 let beat = format!("/nacos/v1/ns/instance/beat?{}&{place}&port={}", service.join("&"), host["port"]);
-                send(server, token, "PUT", &beat).unwrap();
+                replay(server, token, "PUT", &beat).unwrap();
             }
         }
         wait_until(LIMIT, "the beats take effect", || compare(server, token, &self.expected.answers));
@@ -141,15 +143,12 @@ impl Archive {
     }
 
     /// Logs in with every recorded password, and returns the new token of the administrator.
-    fn log_in(&self, server: &Server) -> String {
-        let mut answers = BTreeMap::new();
+    fn check_logins(&self, server: &Server) -> String {
+        let mut tokens = BTreeMap::new();
         for (user, password) in &self.expected.logins {
-            let target = format!("/nacos/v1/auth/login?{}", form(&[("username", user), ("password", password)]));
-            let answer = server.client().send("POST", &target, &[], None).expect("an answer");
-            assert_eq!(answer.status, 200, "{user}: {}", answer.text());
-            answers.insert(user.as_str(), serde_json::from_slice::<Value>(&answer.body).expect("JSON"));
+            tokens.insert(user.as_str(), server.log_in(user, password));
         }
-        answers["nacos"]["accessToken"].as_str().expect("a token").to_owned()
+        tokens["nacos"].clone()
     }
 
     /// The files of level 1 are the way back to the old program, so a node must keep them as they are.
@@ -169,7 +168,7 @@ impl Archive {
             run(store("import", &home.join("data")).arg(backup));
         });
         // A backup doesn't contain the generated key, so the old token isn't valid.
-        let token = self.log_in(&server);
+        let token = self.check_logins(&server);
         let subscribers = self.resume(&server, &token);
         compare(&server, &token, &self.expected.answers).unwrap();
         compare(&server, &token, &subscribers).unwrap();
@@ -184,7 +183,7 @@ pub(crate) fn run(command: &mut Command) -> String {
 }
 
 fn store(tool: &str, data: &Path) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_nacre"));
+    let mut command = nacre();
     command.args(["store", tool]).arg(data);
     command
 }
@@ -203,17 +202,17 @@ fn files(root: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     found
 }
 
-fn send(server: &Server, token: &str, method: &str, target: &str) -> Result<String, String> {
-    let headers = [
-        ("Authorization".to_owned(), format!("Bearer {token}")),
-        ("User-Agent".to_owned(), "Nacos-Java-Client:v1.4.8".to_owned()),
-    ];
-    let answer = server.client().send(method, target, &headers, None).map_err(|error| format!("{target}: {error}"))?;
-    if answer.status == 200 { Ok(answer.text()) } else { Err(format!("{target}: {} {}", answer.status, answer.text())) }
+/// Sends a request as the recorded client does, and returns the text of a success. `target` includes the context path.
+fn replay(server: &Server, token: &str, method: &str, target: &str) -> Result<String, String> {
+    let bearer = format!("Bearer {token}");
+    let headers = [("Authorization", bearer.as_str()), ("User-Agent", "Nacos-Java-Client:v1.4.8")];
+    let answer = server.exchange(method, target.strip_prefix("/nacos").expect("the context path"), &headers, None);
+    let answer = answer.map_err(|error| error.to_string()).and_then(Answer::require_ok);
+    answer.map(|answer| answer.text()).map_err(|error| format!("{target}: {error}"))
 }
 
-fn get(server: &Server, token: &str, target: &str) -> Result<Value, String> {
-    send(server, token, "GET", target).map(|text| serde_json::from_str(&text).expect("JSON"))
+fn reread(server: &Server, token: &str, target: &str) -> Result<Value, String> {
+    replay(server, token, "GET", target).map(|text| serde_json::from_str(&text).expect("JSON"))
 }
 
 /// Removes all that may differ between two right answers.
@@ -234,7 +233,7 @@ fn normalize(value: &mut Value) {
 /// Repeats the recorded requests. The error describes the first answer that differs.
 fn compare(server: &Server, token: &str, recorded: &BTreeMap<String, Value>) -> Result<(), String> {
     for (target, wanted) in recorded {
-        let [wanted, seen] = [wanted.clone(), get(server, token, target)?].map(|mut answer| {
+        let [wanted, seen] = [wanted.clone(), reread(server, token, target)?].map(|mut answer| {
             normalize(&mut answer);
             answer.to_string()
         });
@@ -251,7 +250,7 @@ fn compare(server: &Server, token: &str, recorded: &BTreeMap<String, Value>) -> 
 fn write_new(server: &Server, token: &str, port: usize) -> String {
     let target =
         format!("/nacos/v1/ns/instance?namespaceId=new&serviceName=new&ip=127.0.0.1&port={port}&ephemeral=false");
-    wait_until(LIMIT, "a persistent write", || send(server, token, "POST", &target).map(drop));
+    wait_until(LIMIT, "a persistent write", || replay(server, token, "POST", &target).map(drop));
     target
 }
 
@@ -269,8 +268,8 @@ fn assert_single_node_opens_whole(name: &str, max_downtime_ms: u64) {
         server.restart();
         compare(&server, token, answers).unwrap();
         compare(&server, token, &subscribers).unwrap();
-        get(&server, token, &written).unwrap();
-        archive.log_in(&server);
+        reread(&server, token, &written).unwrap();
+        archive.check_logins(&server);
         assert!(server.term().success());
         archive.assert_old_files_stay(0, &server);
     }
@@ -284,16 +283,16 @@ fn a_journal_keeps_its_entries_and_its_lists() {
         .filter(|archive| archive.data(0).join("journal.db").exists());
     let checked = with_journal.map(|archive| {
         let server = archive.start(YEAR_MS, |home| archive.copy_data(0, home));
-        let token = archive.log_in(&server);
+        let token = archive.check_logins(&server);
         let entries =
-            |query: &str| get(&server, &token, &format!("/nacos/v1/journal?{query}")).unwrap()["entries"].take();
+            |query: &str| reread(&server, &token, &format!("/nacos/v1/journal?{query}")).unwrap()["entries"].take();
         let query = "kind=instance&pageSize=1&after=0";
         let [first] = <[Value; 1]>::try_from(entries(query).as_array().unwrap().clone()).unwrap();
         assert!(first["cause"] == "request" && first["user"] == "nacos", "{first}");
         let names = ["namespaceId", "groupName", "name"].map(|field| first[field].as_str().unwrap());
         let service = form(&[("namespaceId", names[0]), ("groupName", names[1]), ("serviceName", names[2])]);
         let past =
-            get(&server, &token, &format!("/nacos/v1/journal/instances?{service}&at={}", first["timeMs"])).unwrap();
+            reread(&server, &token, &format!("/nacos/v1/journal/instances?{service}&at={}", first["timeMs"])).unwrap();
         assert!(past["hosts"][0].is_object() || past["disabled"][0].is_object(), "{past}");
         assert_eq!(entries("kind=trouble"), Value::Array(Vec::new()));
     });
@@ -316,7 +315,7 @@ fn after_a_long_downtime_the_old_instances_only_need_a_beat() {
 }
 
 /// Sends a request about the service of the steps.
-async fn ask(client: &mut Client, kind: &str, mut content: Value) -> Value {
+async fn about_service(client: &mut Client, kind: &str, mut content: Value) -> Value {
     content["serviceName"] = "overridden".into();
     content["groupName"] = "DEFAULT_GROUP".into();
     client.succeed(kind, content).await
@@ -339,17 +338,17 @@ impl Step {
                 ("InstanceRequest", json!({"type": "registerInstance", "instance": sent}))
             };
             let mut client = connect(port, token).await;
-            ask(&mut client, kind, content).await;
+            about_service(&mut client, kind, content).await;
             clients.push(client);
         }
         for (method, target) in &self.requests {
-            send(server, token, method, target).unwrap();
+            replay(server, token, method, target).unwrap();
         }
         clients
     }
 
     async fn assert_listed(&self, port: u16, token: &str) {
-        let answer = ask(&mut connect(port, token).await, "ServiceQueryRequest", json!({})).await;
+        let answer = about_service(&mut connect(port, token).await, "ServiceQueryRequest", json!({})).await;
         let hosts = &answer["serviceInfo"]["hosts"];
         let enabled: Vec<_> = hosts.as_array().unwrap().iter().filter(|host| host["enabled"] == true).collect();
         assert_eq!(enabled.len(), self.hosts.len(), "{hosts:#}");
@@ -370,11 +369,10 @@ async fn the_changes_of_an_operator_outlast_the_next_registration_and_can_be_tak
             run(store("import", &home.join("data")).arg(archive.path("backup.jsonl")));
         });
         for (mut server, max_downtime_ms) in [(from_folder, YEAR_MS), (from_backup, 0)] {
-            let port = free_port();
-            server.set_variable("NACRE_GRPC_PORT", &port.to_string());
+            let port = server.enable_grpc();
             server.configure(&archive.properties(max_downtime_ms));
             server.restart();
-            let token = archive.log_in(&server);
+            let token = archive.check_logins(&server);
             archive.resume(&server, &token);
             server.configure(&archive.properties(YEAR_MS));
             for (number, step) in archive.expected.steps.iter().enumerate() {
@@ -422,10 +420,10 @@ fn assert_killed_clusters_open_whole(releases: impl Iterator<Item = &'static str
             }
             for server in &trio.servers {
                 wait_until(LIMIT, "the member has all data", || {
-                    written.iter().try_for_each(|target| get(server, token, target).map(drop))?;
+                    written.iter().try_for_each(|target| reread(server, token, target).map(drop))?;
                     compare(server, token, answers)
                 });
-                archive.log_in(server);
+                archive.check_logins(server);
             }
             compare(&trio.servers[2], token, &subscribers).unwrap();
             trio.kill9(&[0, 1, 2]);

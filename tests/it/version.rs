@@ -9,27 +9,28 @@ use regex::Regex;
 use crate::logs::wait_for_line;
 use crate::metrics::{OPENED, Page};
 use crate::population::report_skipped;
+use crate::program::nacre;
+use crate::requests::Requests;
 use crate::server::Server;
 use crate::upgrade::run;
 
 #[test]
 fn the_flag_the_log_the_console_and_a_metric_name_the_same_release() {
-    let line = run(Command::new(env!("CARGO_BIN_EXE_nacre")).arg("--version"));
+    let line = run(nacre().arg("--version"));
     let form = Regex::new(r"^nacre (\S+) \(commit ([0-9a-f]{7}(?:-modified)?|unknown), format level (\d+)\)\n$");
     let (_, [version, commit, level]) = form.unwrap().captures(&line).expect(&line).extract();
     assert_eq!(version, env!("CARGO_PKG_VERSION"));
 
     let server = Server::configured(&[], OPENED);
-    let get = |path: &str| server.client().get(path).expect("an answer").text();
     wait_for_line(&server, "nacos", &[line.trim()]);
     let labels = format!(r#"commit="{commit}",format_level="{level}",nacos="1.4.8",version="{version}""#);
     assert_eq!(Page::of(&server).get(&format!("nacre_build_info{{{labels}}}")), 1.0);
-    let page = get("/nacos/");
+    let page = server.fetch("/").text();
     assert!(page.contains(&format!("nacre {version}<br>commit {commit}<br>format level {level}<br>")), "{page}");
     assert!(!page.contains("1.4.8"), "{page}");
 
     // Clients choose their behaviour by this version.
-    assert!(get("/nacos/v1/console/server/state").contains(r#""version":"1.4.8""#));
+    assert!(server.fetch("/v1/console/server/state").text().contains(r#""version":"1.4.8""#));
 }
 
 #[test]

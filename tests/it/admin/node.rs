@@ -59,7 +59,7 @@ fn members_carry_out_what_only_a_cluster_can() {
     let trio = Trio::start("");
     let [first, second, third] = trio.addresses().map(Tool::at);
     let succeeds = |tool: &Tool, method, path: &str, params: &str| {
-        wait_until(PATIENCE, path, || match tool.send(method, path, params) {
+        wait_until(PATIENCE, path, || match tool.reply(method, path, params) {
             (200, body) if body["code"] == 0 => Ok(()),
             (_, body) => Err(body.to_string()),
         });
@@ -89,8 +89,8 @@ fn nobody_becomes_an_admin_by_asking_first() {
     let site = Site::of(Server::configured(&[], PROPERTIES));
     let tool = Tool::at(site.server.address());
     assert_eq!(tool.codes("POST", FIRST_ADMIN, "password=mine"), (200, 409));
-    assert_eq!(tool.send("POST", "/v3/auth/user/login", "username=nacos&password=mine").0, 403);
-    site.token("nacos", "nacos");
+    assert_eq!(tool.reply("POST", "/v3/auth/user/login", "username=nacos&password=mine").0, 403);
+    site.log_in("nacos", "nacos");
 }
 
 #[test]
@@ -105,7 +105,7 @@ fn a_part_that_is_left_out_says_so() {
         ("GET", "/v3/console/server/state", "use /v3/admin"),
         ("GET", "/v3/admin/cs/capacity", "quotas"),
     ] {
-        let (status, body) = tool.send(method, path, "");
+        let (status, body) = tool.reply(method, path, "");
         assert_eq!((status, &body["code"]), (404, &json!(40_001)), "{path}");
         assert!(body["data"].as_str().unwrap().contains(words), "{body}");
     }

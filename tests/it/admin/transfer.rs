@@ -19,7 +19,7 @@ impl Tool {
         let mut headers = self.headers.clone();
         headers[0].1 = content_type.into();
         let answer = Client::new(self.server).send("POST", &format!("/nacos{CONFIG}/{target}"), &headers, Some(body));
-        answer.map(|answer| (answer.status, serde_json::from_slice(&answer.body).unwrap())).unwrap()
+        answer.map(|answer| (answer.status, answer.json())).unwrap()
     }
 
     fn import(&self, params: &str, archive: &[u8]) -> (u16, Value) {
@@ -149,7 +149,7 @@ fn a_change_of_details_never_brings_back_an_older_text() {
         });
         for number in (0..).take_while(|_| !publisher.is_finished()) {
             // A change gives up if it loses too many races.
-            let (status, body) = tool.send("PUT", METADATA, &format!("{key}&desc={number}"));
+            let (status, body) = tool.reply("PUT", METADATA, &format!("{key}&desc={number}"));
             assert!([200, 503].contains(&status), "{body}");
         }
     });
@@ -190,12 +190,12 @@ fn every_key_of_a_transfer_needs_its_right() {
     let (into_dev, ids) = ("namespaceId=dev&policy=OVERWRITE", format!("ids={writable}"));
     let copy = |id: u64, group: &str| json!([{"configId": id, "targetGroupName": group, "targetDataId": "copy"}]);
     for tool in [&shop, &anybody] {
-        assert_eq!(tool.send("GET", EXPORT, &ids).0, 403);
-        assert_eq!(tool.send("GET", EXPORT, "namespaceId=public").0, 403);
+        assert_eq!(tool.reply("GET", EXPORT, &ids).0, 403);
+        assert_eq!(tool.reply("GET", EXPORT, "namespaceId=public").0, 403);
         assert_eq!(tool.import(into_dev, &admin.export("namespaceId=dev")).0, 403);
         assert_eq!(tool.copy(into_dev, &copy(writable, "W")).0, 403);
         assert_eq!(tool.copy(into_dev, &copy(readable, "R")).0, 403);
-        assert_eq!(tool.send("PUT", METADATA, &format!("{}&desc=mine", key("R"))).0, 403);
+        assert_eq!(tool.reply("PUT", METADATA, &format!("{}&desc=mine", key("R"))).0, 403);
     }
     let one = success(&json!({"succCount": 1, "skipCount": 0}));
     assert_eq!(admin.import("", &shop.export("namespaceId=dev")), one);

@@ -8,6 +8,7 @@ use tokio::net::TcpSocket;
 use tokio::task::JoinSet;
 
 use super::Site;
+use crate::requests::Requests;
 
 /// This is several times what the queue of logins holds.
 const CLIENTS: u16 = 300;
@@ -55,7 +56,7 @@ async fn equal_logins_share_one_check_and_leave_one_line_each() {
             assert_eq!(all_at_once(site.server.address(), request).await, [(status.to_owned(), CLIENTS)].into());
         }
     }
-    site.token("nacos", "nacos");
+    site.log_in("nacos", "nacos");
     assert!(site.server.term().success());
     let log = site.server.whole_log();
     let last_run = log.rsplit("this is nacre").next().unwrap();

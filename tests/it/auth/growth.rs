@@ -4,8 +4,8 @@ use std::fs;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use super::json;
 use crate::cluster::trio::Trio;
+use crate::requests::Requests;
 use crate::server::{Server, name_members};
 use crate::wait::wait_until;
 
@@ -19,13 +19,8 @@ fn with_key(name: &str, letters: &str) -> String {
     format!("{LOGINS}{IDENTITY}{name}={}\n", letters.repeat(11))
 }
 
-fn log_in(server: &Server) -> String {
-    let target = "/nacos/v1/auth/login?username=nacos&password=correct-horse";
-    json(&server.client().send("POST", target, &[], None).unwrap())["accessToken"].as_str().unwrap().to_owned()
-}
-
 fn status(server: &Server, token: &str) -> u16 {
-    server.client().get(&format!("/nacos/v1/auth/users?pageNo=1&pageSize=1&accessToken={token}")).unwrap().status
+    server.fetch(&format!("/v1/auth/users?pageNo=1&pageSize=1&accessToken={token}")).status
 }
 
 fn wait_for_status(trio: &Trio, token: &str, wanted: u16) {
@@ -46,7 +41,7 @@ fn grown_after(properties: &str, meanwhile: impl FnOnce(&Server)) -> (Trio, Stri
     name_members(first, &[]);
     first.configure(LOGINS);
     first.restart();
-    let token = log_in(first);
+    let token = first.log_in("nacos", "correct-horse");
     meanwhile(first);
     first.term();
     name_members(first, &addresses);
@@ -61,7 +56,7 @@ fn tokens_outlast_the_growth_and_end_with_a_later_key() {
     for properties in [format!("{LOGINS}{IDENTITY}"), with_key(KEY, "YWJj"), with_key(later_name, "YWJj")] {
         let (mut trio, token) = grown(&properties);
         assert_eq!(trio.servers.each_ref().map(|server| status(server, &token)), [200; 3], "{properties}");
-        trio.servers.iter().for_each(|server| wait_for_status(&trio, &log_in(server), 200));
+        trio.servers.iter().for_each(|server| wait_for_status(&trio, &server.log_in("nacos", "correct-horse"), 200));
 
         wait_until(PATIENCE, "the loan is stored", || {
             let stored = fs::read_to_string(trio.servers[1].home().join("data/token.loans")).unwrap_or_default();
@@ -84,9 +79,7 @@ fn tokens_outlast_the_growth_and_end_with_a_later_key() {
 fn the_address_of_a_member_is_not_enough_to_get_or_lend_a_key() {
     let (trio, token) = grown(LOGINS);
     let offer = format!(r#"{{"from":"{}","loan":null}}"#, trio.addresses()[1]);
-    let headers = [("Content-Type".to_owned(), "application/json".to_owned())];
-    let path = "/nacos/v1/core/cluster/token-keys";
-    let answer = trio.servers[0].client().send("POST", path, &headers, Some(offer.as_bytes())).unwrap();
+    let answer = trio.servers[0].post("/v1/core/cluster/token-keys", "application/json", offer.as_bytes());
     assert!(answer.text().contains("only exchanged with the server identity"), "{}", answer.text());
     assert_eq!(status(&trio.servers[1], &token), 403);
     trio.servers[1].wait_for_output("a login is valid on one node only");

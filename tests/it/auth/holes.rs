@@ -7,8 +7,9 @@ use std::time::{Duration, Instant};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 
-use super::{PROPERTIES, Site, json, refusal};
+use super::{PROPERTIES, Site, refusal};
 use crate::logs::{ACCESS, log_files};
+use crate::requests::Requests;
 use crate::server::Server;
 use crate::wait::wait_until;
 
@@ -29,7 +30,7 @@ fn cve_2021_29441_the_agent_of_a_server_gives_no_access() {
     let site = Site::start_with(&properties, &[]);
     for agent in ["Nacos-Server", "Nacos-Server:v1.4.8"] {
         for target in [LIST, USERS] {
-            let answer = site.send("GET", target, &[("User-Agent", agent)]);
+            let answer = site.ask_with("GET", target, &[("User-Agent", agent)]);
             assert_eq!(refusal(&answer).as_deref(), Some("unknown user!"), "{agent} {target}");
         }
     }
@@ -47,10 +48,10 @@ fn issue_4701_another_spelling_of_a_path_gives_no_access() {
         "/v1/auth/%75sers",
         "/v1/auth/users%2f",
     ] {
-        let answer = site.send("GET", &format!("{path}?pageNo=1&pageSize=9"), &[]);
+        let answer = site.fetch(&format!("{path}?pageNo=1&pageSize=9"));
         assert!(matches!(answer.status, 400 | 403 | 404), "{path}: {} {}", answer.status, answer.text());
     }
-    assert_eq!(site.send("HEAD", USERS, &[]).status, 403);
+    assert_eq!(site.ask("HEAD", USERS).status, 403);
 }
 
 #[test]
@@ -97,15 +98,15 @@ fn only_the_exact_configured_identity_is_accepted() {
         ("conformance-identity", "conformance-value2"),
         ("conformance-identity", "Conformance-value"),
     ] {
-        let answer = site.send("GET", LIST, &[(header, value)]);
+        let answer = site.ask_with("GET", LIST, &[(header, value)]);
         assert_eq!(refusal(&answer).as_deref(), Some("unknown user!"), "{header}: {value}");
     }
-    assert_eq!(site.send("GET", LIST, &[("Conformance-Identity", "conformance-value")]).status, 200);
+    assert_eq!(site.ask_with("GET", LIST, &[("Conformance-Identity", "conformance-value")]).status, 200);
     let pair = "nacos.core.auth.server.identity.key=serverIdentity\nnacos.core.auth.server.identity.value=security\n";
     assert!(refused_start(pair).contains("everybody knows this pair"));
     // A node without an identity refuses all requests that are meant for peers.
     let alone = Site::start_with("nacos.core.auth.enabled=true\nnacre.auth.admin.password=nacos\n", &[]);
-    assert!(refusal(&alone.send("GET", "/v1/ns/instance/statuses?key=a", &[("", "x")][1..])).is_some());
+    assert!(refusal(&alone.ask_with("GET", "/v1/ns/instance/statuses?key=a", &[("", "x")][1..])).is_some());
 }
 
 /// The local ports on which the process accepts connections.
@@ -131,7 +132,7 @@ fn cnvd_2023_45001_there_is_no_second_port_for_raft() {
     let site = Site::start();
     assert_eq!(listening(site.server.pid()), [site.server.address().port()]);
     for path in ["/v1/ns/raft/state", "/v1/ns/raft/datum", "/v1/ns/raft/leader"] {
-        assert!(site.send("GET", path, &[]).status >= 400, "{path}");
+        assert!(site.fetch(path).status >= 400, "{path}");
     }
 }
 
@@ -147,7 +148,7 @@ fn cve_2020_19676_reading_needs_a_login_too() {
         "/v1/auth/permissions?pageNo=1&pageSize=9",
         "/v1/auth/users/search?username=n",
     ] {
-        assert_eq!(refusal(&site.send("GET", path, &[])).as_deref(), Some("unknown user!"), "{path}");
+        assert_eq!(refusal(&site.fetch(path)).as_deref(), Some("unknown user!"), "{path}");
     }
 }
 
@@ -155,7 +156,7 @@ fn cve_2020_19676_reading_needs_a_login_too() {
 fn cve_2021_43116_an_edited_token_gives_no_admin_rights() {
     let site = Site::start();
     let token = site.user("u", "pw", &[]);
-    assert_eq!(json(&site.login("u", "pw"))["globalAdmin"], false);
+    assert_eq!(site.ask_for_token("u", "pw").json()["globalAdmin"], false);
     let parts: Vec<&str> = token.split('.').collect();
     let coded = |text: &str| URL_SAFE_NO_PAD.encode(text);
     let admin = coded(r#"{"sub":"nacos","exp":4102444800}"#);
@@ -174,8 +175,8 @@ fn cve_2021_43116_an_edited_token_gives_no_admin_rights() {
 fn cve_2021_44667_answers_do_not_contain_invalid_page_numbers() {
     let site = Site::start();
     for query in ["pageNo=%3Cscript%3E&pageSize=1", "pageNo=1&pageSize=%3Cscript%3E", "pageNo=%3Cscript%3E"] {
-        let answer =
-            site.send("GET", &format!("/v1/auth/users?{query}&accessToken={}", site.admin), &[("Accept", "text/html")]);
+        let target = format!("/v1/auth/users?{query}&accessToken={}", site.admin);
+        let answer = site.ask_with("GET", &target, &[("Accept", "text/html")]);
         let kind = answer.header("Content-Type").unwrap_or_default();
         assert!(!kind.contains("html") && !answer.text().contains("script"), "{kind} {}", answer.text());
     }
@@ -193,10 +194,10 @@ fn issue_8967_only_the_user_or_an_admin_may_change_a_password() {
     for user in ["v", "nacos", "nobody"] {
         assert_eq!(change(&u, user), (200, refused.to_owned()), "{user}");
     }
-    assert!(site.login("v", "pw").status == 200 && site.login("nacos", "nacos").status == 200);
+    assert!(site.ask_for_token("v", "pw").status == 200 && site.ask_for_token("nacos", "nacos").status == 200);
     let done = r#"{"code":200,"message":"update user ok!","data":null}"#;
     assert_eq!(change(&v, "v"), (200, done.to_owned()));
-    assert!(site.login("v", "pw").status == 403 && site.login("v", "new").status == 200);
+    assert!(site.ask_for_token("v", "pw").status == 403 && site.ask_for_token("v", "new").status == 200);
     assert_eq!(change(&site.admin, "u"), (200, done.to_owned()));
     assert_eq!(change(&site.admin, "nobody"), (400, "caused: user nobody not exist!;".to_owned()));
 }
@@ -211,7 +212,7 @@ fn issue_15682_an_unknown_user_looks_like_a_wrong_password() {
         .map(|user| {
             let times = (0..5).map(|guess| {
                 let began = Instant::now();
-                let answer = site.login(user, &format!("first-{guess}"));
+                let answer = site.ask_for_token(user, &format!("first-{guess}"));
                 let took = began.elapsed().as_secs_f64();
                 assert_eq!((answer.status, answer.text()), (403, "unknown user!".to_owned()));
                 took
@@ -222,15 +223,15 @@ fn issue_15682_an_unknown_user_looks_like_a_wrong_password() {
     assert!(answers[0] < answers[1] * 3.0 && answers[1] < answers[0] * 3.0, "{answers:?}");
     // Both users are locked after the same number of failures. The right password doesn't help any more then.
     for (user, right) in [("u", "pw"), ("nobody", "pw")] {
-        (0..5).for_each(|guess| assert_eq!(site.login(user, &format!("second-{guess}")).status, 403));
-        let locked = site.login(user, right);
+        (0..5).for_each(|guess| assert_eq!(site.ask_for_token(user, &format!("second-{guess}")).status, 403));
+        let locked = site.ask_for_token(user, right);
         assert_eq!(locked.status, 429, "{user}: {}", locked.text());
         assert!(locked.text().starts_with("too many failed logins, try again in "), "{}", locked.text());
         assert!(locked.header("Retry-After").is_some());
-        let by_parameters = site.send("GET", &format!("{LIST}&username={user}&password={right}"), &[]);
+        let by_parameters = site.fetch(&format!("{LIST}&username={user}&password={right}"));
         assert_eq!(by_parameters.status, 429, "{user}");
     }
-    site.token("nacos", "nacos");
+    site.log_in("nacos", "nacos");
 }
 
 #[test]
@@ -245,8 +246,8 @@ fn there_is_no_default_password() {
     server.restart();
     assert_eq!(server.whole_log().matches(&password).count(), 1, "shown once");
     let site = Site { server, admin: String::new() };
-    assert_eq!(site.login("nacos", "nacos").status, 403);
-    site.token("nacos", &password);
+    assert_eq!(site.ask_for_token("nacos", "nacos").status, 403);
+    site.log_in("nacos", &password);
 }
 
 #[test]
@@ -271,10 +272,10 @@ fn issue_4449_logs_contain_no_tokens_passwords_or_identities() {
     let mut site = Site::start_with(&format!("{PROPERTIES}{ACCESS}"), &["--log-level", "trace"]);
     let token = site.user("u", "Sesame-1", &[("*", "rw")]);
     site.admin("PUT", "/v1/auth/users?username=u&newPassword=Sesame-2");
-    site.login("u", "Sesame-wrong");
-    site.send("GET", &format!("{LIST}&accessToken={token}"), &[]);
-    site.send("GET", &format!("{LIST}&username=u&password=Sesame-2"), &[]);
-    site.send("GET", LIST, &[("conformance-identity", "conformance-value")]);
+    site.ask_for_token("u", "Sesame-wrong");
+    site.fetch(&format!("{LIST}&accessToken={token}"));
+    site.fetch(&format!("{LIST}&username=u&password=Sesame-2"));
+    site.ask_with("GET", LIST, &[("conformance-identity", "conformance-value")]);
     site.by("Sesame.Sesame.Sesame", "GET", LIST);
     let users = site.admin("GET", USERS);
     assert!(users["pageItems"].as_array().expect("a list").iter().all(|user| user["password"] == ""), "{users}");
@@ -319,12 +320,12 @@ fn routes_without_a_check_in_nacos_are_closed() {
         // These routes either don't exist or are closed, even for a user with all permissions on services.
         for headers in [vec![], vec![("Authorization", format!("Bearer {reader}"))]] {
             let headers: Vec<(&str, &str)> = headers.iter().map(|(name, value)| (*name, value.as_str())).collect();
-            let answer = site.send(method, path, &headers);
+            let answer = site.ask_with(method, path, &headers);
             assert!(matches!(answer.status, 403 | 404 | 501), "{method} {path}: {} {}", answer.status, answer.text());
         }
     }
     for (method, path) in [("GET", "/v1/ns/api/srvIPXT?dom=s"), ("GET", "/v1/ns/api/clientBeat?dom=s")] {
-        assert_eq!(refusal(&site.send(method, path, &[])).as_deref(), Some("unknown user!"), "{path}");
+        assert_eq!(refusal(&site.ask(method, path)).as_deref(), Some("unknown user!"), "{path}");
     }
 }
 
@@ -333,8 +334,8 @@ fn a_login_checks_the_password_even_with_a_valid_token() {
     let site = Site::start();
     let answer = site.by(&site.admin, "POST", "/v1/auth/login?username=nacos&password=wrong");
     assert_eq!((answer.status, answer.text()), (403, "unknown user!".to_owned()));
-    let good = site.login("nacos", "nacos");
-    let token = json(&good)["accessToken"].as_str().expect("a token").to_owned();
+    let good = site.ask_for_token("nacos", "nacos");
+    let token = good.token();
     assert_eq!(good.header("Authorization"), Some(format!("Bearer {token}").as_str()));
     assert_eq!(good.header("Set-Cookie"), None);
 }
@@ -363,7 +364,7 @@ fn lists_of_names_contain_no_other_namespaces() {
     let site = Site::start();
     for namespace in ["dev", "prod"] {
         let path = format!("/v1/ns/instance?namespaceId={namespace}&serviceName=of-{namespace}&ip=1.1.1.1&port=80");
-        assert_eq!(site.by(&site.admin, "POST", &path).status, 200);
+        site.manage("POST", &path);
     }
     let reader = site.user("reader", "pw", &[("dev:*:*", "r")]);
     for path in ["/v1/ns/api/allDomNames", "/v1/ns/service/names"] {

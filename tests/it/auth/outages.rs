@@ -1,12 +1,12 @@
 //! Changes of logins must not lock out the applications that are running.
 
 use std::fs;
-use std::process::Command;
 use std::time::Duration;
 
-use super::{Site, json};
+use super::Site;
+use crate::program::nacre;
+use crate::requests::Requests;
 use crate::server::Server;
-use crate::wait::wait_until;
 
 const PASSWORD: &str = "nacre.auth.admin.password=nacos\n";
 const CONSOLE: &str = "nacos.core.auth.console.enabled=true\n";
@@ -23,10 +23,7 @@ impl Site {
     fn close(&self, properties: &[&str], method: &str, target: &str) {
         self.server.configure(&properties.concat());
         self.server.signal("HUP");
-        wait_until(Duration::from_secs(30), "the reload", || {
-            let answer = self.send(method, target, &[]);
-            if answer.status == 403 { Ok(()) } else { Err(answer.text()) }
-        });
+        self.wait_for_status(Duration::from_secs(30), method, target, 403);
     }
 }
 
@@ -35,7 +32,7 @@ impl Site {
 fn logins_are_switched_on_under_a_running_client() {
     let mut site = Site::without_login("");
     let stand_in = |site: &Site| {
-        let login = json(&site.login("shop", "secret"));
+        let login = site.ask_for_token("shop", "secret").json();
         assert_eq!((login["tokenTtl"].as_u64(), login["globalAdmin"].as_bool()), (Some(10), Some(false)));
         let token = login["accessToken"].as_str().unwrap().to_owned();
         assert_eq!(site.by(&token, "POST", REGISTER).status, 200);
@@ -45,7 +42,7 @@ fn logins_are_switched_on_under_a_running_client() {
     stand_in(&site);
 
     site.close(&[PASSWORD, CONSOLE, ADMIN], "PUT", SWITCH);
-    site.admin = site.token("nacos", "nacos");
+    site.admin = site.log_in("nacos", "nacos");
     let early = stand_in(&site);
     let token = site.user("shop", "secret", &[(":*:*", "rw")]);
     assert_eq!(site.by(&early, "POST", REGISTER).status, 200);
@@ -53,13 +50,13 @@ fn logins_are_switched_on_under_a_running_client() {
 
     site.close(&[PASSWORD, "nacos.core.auth.enabled=true"], "POST", REGISTER);
     assert_eq!([&token, &early].map(|token| site.by(token, "POST", REGISTER).status), [200, 403]);
-    assert_eq!(site.login("other", "secret").status, 403);
+    assert_eq!(site.ask_for_token("other", "secret").status, 403);
 
     assert!(!site.server.whole_log().contains("this node has users"));
     site.server.configure("");
     site.server.term();
     site.server.restart();
-    assert_eq!(json(&site.login("shop", "secret"))["tokenTtl"], 10);
+    assert_eq!(site.ask_for_token("shop", "secret").json()["tokenTtl"], 10);
     site.server.term();
     site.server.wait_for_output("this node has users, but logins are off");
 }
@@ -68,12 +65,12 @@ fn logins_are_switched_on_under_a_running_client() {
 fn the_console_and_the_administration_need_logins_on_their_own() {
     for (console, admin) in [(CONSOLE, ""), ("", ADMIN), (CONSOLE, ADMIN)] {
         let site = Site::start_with(&[PASSWORD, console, admin].concat(), &[]);
-        assert_eq!(site.send("POST", REGISTER, &[]).status, 200);
-        assert_eq!(site.send("GET", "/services", &[]).text().contains("current-password"), console == CONSOLE);
-        assert_eq!(site.send("POST", REGISTER, &[("Nacre-Console", "1")]).status == 403, console == CONSOLE);
-        assert_eq!(site.send("PUT", SWITCH, &[]).status == 403, admin == ADMIN);
-        assert_eq!(site.send("GET", "/v1/auth/users?pageNo=1&pageSize=9", &[]).status, 403);
-        assert_eq!(site.by(&site.admin, "PUT", SWITCH).status, 200);
+        site.change("POST", REGISTER);
+        assert_eq!(site.fetch("/services").text().contains("current-password"), console == CONSOLE);
+        assert_eq!(site.ask_with("POST", REGISTER, &[("Nacre-Console", "1")]).status == 403, console == CONSOLE);
+        assert_eq!(site.ask("PUT", SWITCH).status == 403, admin == ADMIN);
+        assert_eq!(site.fetch("/v1/auth/users?pageNo=1&pageSize=9").status, 403);
+        site.manage("PUT", SWITCH);
     }
 }
 
@@ -82,8 +79,7 @@ fn tokens_outlast_a_restore_and_a_merge() {
     let [mut first, mut second] = [(); 2].map(|()| Site::start_with(PASSWORD, &["--auth"]));
     let backup = first.server.home().join("backup");
     let store = |site: &Site, words: &[&str]| {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_nacre"));
-        let done = command.arg("store").args(words).arg(site.server.home().join("data")).arg(&backup).output().unwrap();
+        let done = nacre().arg("store").args(words).arg(site.server.home().join("data")).arg(&backup).output().unwrap();
         assert!(done.status.success(), "{done:?}");
         String::from_utf8(done.stdout).unwrap()
     };
@@ -104,12 +100,13 @@ fn tokens_outlast_a_restore_and_a_merge() {
 #[test]
 fn browsers_only_use_the_allowed_host_names() {
     let site = Site::without_login("nacre.http.allowed-hosts=Nacre.example, *.ops.example");
-    let status = |host, agent| site.send("GET", "/services", &[("Host", host), ("User-Agent", agent)]).status;
+    let status = |host, agent| site.ask_with("GET", "/services", &[("Host", host), ("User-Agent", agent)]).status;
     for host in ["nacre.example", "NACRE.example.:80", "a.ops.example:1", "localhost:1", "127.0.0.2:1", "[::1]:1"] {
         assert_eq!(status(host, "Mozilla/5.0"), 200, "{host}");
     }
     for host in ["other.example", "nacre.example.other.example", "ops.example", "127.0.0.1.other.example"] {
         assert_eq!([status(host, "Mozilla/5.0"), status(host, "Nacos-Go-Client:v1")], [403, 200], "{host}");
-        assert_eq!(site.send("POST", REGISTER, &[("Host", host), ("Origin", &format!("http://{host}"))]).status, 403);
+        let origin = format!("http://{host}");
+        assert_eq!(site.ask_with("POST", REGISTER, &[("Host", host), ("Origin", &origin)]).status, 403);
     }
 }

@@ -5,7 +5,8 @@ use serde_json::json;
 use super::{EXPIRED, FORGED, PROPERTIES, Site};
 use crate::client::encode;
 use crate::grpc::client::Client;
-use crate::server::{Server, free_port};
+use crate::requests::Requests;
+use crate::server::Server;
 use Way::{Grpc, Http};
 
 /// One way to ask for a use case.
@@ -102,7 +103,7 @@ async fn is_admitted(site: &Site, client: &mut Client, token: &str, way: &Way, n
             );
             let target = format!("{target}namespaceId={namespace}&groupName={group}&serviceName={name}&{rest}");
             let target = if target.starts_with("/v1/ns/") { format!("{target}&accessToken={token}") } else { target };
-            site.send(method, &target, &[("accessToken", token)]).status != 403
+            site.ask_with(method, &target, &[("accessToken", token)]).status != 403
         }
         Grpc(kind, action, answer_kind) => {
             let ([namespace, group, name], instance) = (names, json!({"ip": "127.0.0.1", "port": 1}));
@@ -120,10 +121,7 @@ async fn is_admitted(site: &Site, client: &mut Client, token: &str, way: &Way, n
 async fn every_transport_decides_the_same() {
     let for_people = PROPERTIES.replace("auth.enabled", "auth.admin.enabled");
     for (properties, clients_need_logins) in [(PROPERTIES, true), (&for_people, false)] {
-        let (mut server, port) = (Server::stopped(&["--durability", "off"], |_| {}), free_port());
-        server.configure(properties);
-        server.set_variable("NACRE_GRPC_PORT", &port.to_string());
-        server.restart();
+        let (server, port) = Server::with_grpc(&["--durability", "off"], properties);
         let site = Site::of(server);
         for (user, token, rights) in users(&site) {
             let mut client = Client::connect(port).await;

@@ -1,9 +1,11 @@
 //! Rules about users, roles and permissions that the recorded cases don't cover.
 
 use std::io::{Read as _, Write as _};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
-use super::{Site, json, refusal};
+use super::{Site, refusal};
+use crate::program::nacre;
+use crate::requests::Requests;
 use crate::server::Server;
 
 #[test]
@@ -12,7 +14,7 @@ fn users_roles_and_permissions_survive_a_kill() {
     site.user("u", "pw", &[("dev:*:*", "r"), ("*", "rw")]);
     site.admin("DELETE", "/v1/auth/permissions?role=u&resource=*&action=rw");
     site.admin("PUT", "/v1/auth/users?username=u&newPassword=pw2");
-    let token = site.token("u", "pw2");
+    let token = site.log_in("u", "pw2");
     let everything = |site: &Site| {
         ["users", "roles", "permissions"].map(|list| site.admin("GET", &format!("/v1/auth/{list}?pageNo=1&pageSize=9")))
     };
@@ -25,8 +27,8 @@ fn users_roles_and_permissions_survive_a_kill() {
     assert_eq!(everything(&site), before);
     assert_eq!(refusal(&site.by(&token, "GET", "/v1/ns/instance/list?namespaceId=dev&serviceName=s")), None);
     assert!(refusal(&site.by(&token, "PUT", "/v1/ns/instance/beat?namespaceId=dev&serviceName=s")).is_some());
-    site.token("u", "pw2");
-    assert_eq!(site.login("u", "pw").status, 403);
+    site.log_in("u", "pw2");
+    assert_eq!(site.ask_for_token("u", "pw").status, 403);
 }
 
 #[test]
@@ -99,33 +101,31 @@ fn users_can_not_be_changed_while_authentication_is_off() {
         "DELETE /v1/auth/permissions?role=r&resource=*&action=rw",
     ] {
         let (method, target) = target.split_once(' ').expect("two words");
-        let answer = client.send(method, &format!("/nacos{target}"), &[], None).expect("an answer");
+        let answer = client.ask(method, target);
         let message = refusal(&answer).unwrap_or_else(|| panic!("{method} {target}: {}", answer.text()));
         assert!(message.starts_with("authentication is off"), "{message}");
     }
-    let users = client.get("/nacos/v1/auth/users?pageNo=1&pageSize=9").expect("an answer");
-    assert_eq!(json(&users)["totalCount"], 0);
+    let users = client.fetch("/v1/auth/users?pageNo=1&pageSize=9");
+    assert_eq!(users.json()["totalCount"], 0);
 }
 
 #[test]
 fn tokens_from_before_authentication_was_turned_on_are_invalid() {
     let mut server = Server::start(&[]);
-    let login = "/nacos/v1/auth/login?username=nacos&password=nacos";
-    let answer = server.client().send("POST", login, &[], None).expect("an answer");
-    let token = json(&answer)["accessToken"].as_str().expect("a token").to_owned();
+    let token = server.log_in("nacos", "nacos");
     server.term();
     server.configure(super::PROPERTIES);
     server.restart();
     let site = Site { server, admin: token.clone() };
     let refused = refusal(&site.by(&token, "GET", "/v1/auth/users?pageNo=1&pageSize=9"));
     assert_eq!(refused.as_deref(), Some("token invalid!"));
-    site.token("nacos", "nacos");
+    site.log_in("nacos", "nacos");
 }
 
 /// Runs `nacre user passwd` for the data of a node. The password is `given` or a random one.
 /// Returns what the command has printed.
 fn passwd(server: &Server, user: &str, given: Option<&str>) -> String {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_nacre"));
+    let mut command = nacre();
     command.args(["user", "passwd", user, "--home"]).arg(server.home()).args(given.map(|_| "--stdin"));
     let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("the binary starts");
     let mut input = child.stdin.take().expect("a pipe");
@@ -148,14 +148,13 @@ fn a_lost_password_is_replaced_without_a_login() {
         let said = passwd(&site.server, "u", Some(password));
         assert!(said.ends_with("gets the new password\n"), "{said}");
     }
-    let mut unknown = Command::new(env!("CARGO_BIN_EXE_nacre"));
-    let unknown = unknown.args(["user", "passwd", "nobody", "--home"]).arg(site.server.home()).output().unwrap();
+    let unknown = nacre().args(["user", "passwd", "nobody", "--home"]).arg(site.server.home()).output().unwrap();
     assert_eq!(unknown.status.code(), Some(1));
     assert!(String::from_utf8_lossy(&unknown.stderr).contains("there is no user nobody"));
     site.server.term();
     site.server.restart();
     let logins = [("nacos", "nacos"), ("nacos", &random), ("u", "old"), ("u", "first"), ("u", "new")];
-    assert_eq!(logins.map(|(user, password)| site.login(user, password).status), [403, 200, 403, 403, 200]);
+    assert_eq!(logins.map(|(user, password)| site.ask_for_token(user, password).status), [403, 200, 403, 403, 200]);
     let mut files = std::fs::read_dir(site.server.home().join("data")).unwrap();
     assert!(!files.any(|file| file.unwrap().file_name().to_string_lossy().starts_with("new-password")));
 }
@@ -166,7 +165,7 @@ fn a_password_may_come_in_the_header_of_basic_authentication() {
     site.user("u", "p:w", &[("*", "r")]);
     // The Base64 texts are `u:p:w`, `u:pw` and `u`.
     for (text, is_accepted) in [("dTpwOnc=", true), ("dTpwdw==", false), ("dQ==", false), ("?", false)] {
-        let answer = site.send("GET", "/prometheus", &[("Authorization", &format!("Basic {text}"))]);
+        let answer = site.ask_with("GET", "/prometheus", &[("Authorization", &format!("Basic {text}"))]);
         assert_eq!(refusal(&answer), (!is_accepted).then(|| "unknown user!".to_owned()), "{text}");
     }
 }

@@ -18,11 +18,8 @@ fn members_preload_once_and_of_two_applies_one_wins_wholly() {
     });
     trio.servers.iter_mut().for_each(Server::spawn);
     // A client that is there from the first moment must not make the cluster count as filled.
-    wait_until(Duration::from_secs(60), "a publication", || {
-        let target = format!("/nacos/v1/cs/configs?{}", parameters("/EARLY/a", &[("content", "1")]));
-        let answer = trio.servers[0].client().send("POST", &target, &[], None).map_err(|error| error.to_string())?;
-        if answer.status == 200 { Ok(()) } else { Err(answer.text()) }
-    });
+    let target = format!("/v1/cs/configs?{}", parameters("/EARLY/a", &[("content", "1")]));
+    wait_until(Duration::from_secs(60), "a publication", || trio.servers[0].try_change("POST", &target));
     trio.servers.iter_mut().for_each(|server| server.wait_ready().unwrap());
     trio.settled();
     assert!(trio.servers.iter().all(|server| text(server, "/G/49").as_deref() == Some("first")));
@@ -49,10 +46,7 @@ fn a_missing_source_ends_a_member_only_if_its_cluster_is_empty() {
     trio.servers.iter_mut().for_each(Server::spawn);
     assert_eq!(trio.servers[0].wait_end(Duration::from_secs(60)).code(), Some(1));
     assert!(trio.servers[0].log().contains("gone.sql can't be read"), "{}", trio.servers[0].log());
-    wait_until(Duration::from_secs(60), "a namespace", || {
-        let target = "/nacos/v1/console/namespaces?customNamespaceId=dev&namespaceName=dev";
-        let answer = trio.servers[1].client().send("POST", target, &[], None).map_err(|error| error.to_string())?;
-        if answer.status == 200 { Ok(()) } else { Err(answer.text()) }
-    });
+    let target = "/v1/console/namespaces?customNamespaceId=dev&namespaceName=dev";
+    wait_until(Duration::from_secs(60), "a namespace", || trio.servers[1].try_change("POST", target));
     trio.servers[0].restart();
 }

@@ -6,8 +6,8 @@ use super::*;
 
 /// Publishes as the Java client 1.x does.
 pub(super) fn publish_as_application(server: &Server, key: &str, text: &str) {
-    let target = format!("/nacos/v1/cs/configs?{}", parameters(key, &[("content", text)]));
-    let answer = server.client().send("POST", &target, &[("Client-Version".into(), "1.4.2".into())], None).unwrap();
+    let target = format!("/v1/cs/configs?{}", parameters(key, &[("content", text)]));
+    let answer = server.ask_with("POST", &target, &[("Client-Version", "1.4.2")]);
     assert_eq!(answer.text(), "true");
 }
 
@@ -16,7 +16,7 @@ fn a_key_stays_an_applications_through_edits_undos_and_kills() {
     let (mut server, folder) = (Server::start(&[]), Folder::of(&[("G/own", "1"), ("RULES/flow", "3")]));
     let prune = |server: &Server, only| configs(server, &["apply", folder.path(), "--prune", "--yes", "--only", only]);
     publish_as_application(&server, "/RULES/flow", "1");
-    publish(&server, "/RULES/flow", &[("content", "2")]);
+    publish_key(&server, "/RULES/flow", &[("content", "2")]);
     prune(&server, "*").is(0, &["1 new, 1 changed"]);
     prune(&server, "*").is(0, &["2 unchanged"]);
     fs::remove_file(folder.file("RULES/flow")).unwrap();
@@ -28,7 +28,7 @@ fn a_key_stays_an_applications_through_edits_undos_and_kills() {
     prune(&server, "RULES/*").is(0, &["1 removed"]);
     configs(&server, &["undo", "2", "--yes"]).is(0, &["1 new"]);
     prune(&server, "*").is(0, &["0 removed"]);
-    assert!(!get(&server, "configs", "/RULES/flow", &[("show", "all")]).to_string().contains("application"));
+    assert!(!about_key(&server, "configs", "/RULES/flow", &[("show", "all")]).to_string().contains("application"));
 
     create_namespace(&server, "copy");
     configs(&server, &["apply", "namespace:public", "-n", "copy", "--yes"]).is(0, &["2 new"]);
@@ -39,7 +39,7 @@ fn a_key_stays_an_applications_through_edits_undos_and_kills() {
 #[test]
 fn a_plan_names_the_hotfixes_that_it_reverts() {
     let (server, names) = (Server::start(&[]), ["G/adopted", "G/calm", "G/edited", "G/removed"]);
-    publish(&server, "/G/adopted", &[("content", "1")]);
+    publish_key(&server, "/G/adopted", &[("content", "1")]);
     let folder = Folder::of(&names.map(|name| (name, "1")));
     let warned = || {
         let plan = configs(&server, &["diff", folder.path(), "--prune", "--json"]).json();
@@ -48,9 +48,9 @@ fn a_plan_names_the_hotfixes_that_it_reverts() {
     };
     configs(&server, &["apply", folder.path(), "--yes"]).is(0, &["3 new"]);
     for key in ["/G/edited", "/G/added"] {
-        publish(&server, key, &[("content", "urgent"), ("src_user", "on-call")]);
+        publish_key(&server, key, &[("content", "urgent"), ("src_user", "on-call")]);
     }
-    server.client().send("DELETE", "/nacos/v1/cs/configs?group=G&dataId=removed", &[], None).unwrap();
+    server.ask("DELETE", "/v1/cs/configs?group=G&dataId=removed");
     folder.write("G/calm", "2");
     configs(&server, &["apply", folder.path(), "--yes", "--only", "calm"]).is(0, &["1 changed"]);
     names.iter().for_each(|name| folder.write(name, "3"));
@@ -68,13 +68,13 @@ fn a_pulled_folder_knows_its_namespace_and_keeps_its_edits() {
     let run = |words: &[&str]| configs(&server, &[words, &[folder.path()]].concat());
     let manifest = || fs::read_to_string(folder.file(".metadata.yml")).unwrap();
     let edit = |old: &str, new: &str| folder.write(".metadata.yml", manifest().replacen(old, new, 1));
-    publish(&server, "/G/public", &[("content", "1")]);
+    publish_key(&server, "/G/public", &[("content", "1")]);
     publish_as_application(&server, "prod/RULES/flow", "1");
     run(&["pull", "-n", "prod"]).is(0, &["RULES/flow belongs to an application"]);
     publish_as_application(&server, "prod/RULES/flow", "2");
     run(&["check"]).is(0, &[]);
     run(&["apply", "--prune", "--yes"]).is(0, &["0 new, 0 changed, 0 removed"]);
-    publish(&server, "prod/G/a.json", &[("content", "{/* a */}"), ("type", "json")]);
+    publish_key(&server, "prod/G/a.json", &[("content", "{/* a */}"), ("type", "json")]);
     run(&["pull", "--yes"]).is(0, &["1 new, 1 changed"]);
     run(&["diff", "-n", "public"]).is(1, &["+ public/G/a.json", "that of the namespace prod"]);
     for part in ["G", "G/a.json"] {
@@ -83,7 +83,7 @@ fn a_pulled_folder_knows_its_namespace_and_keeps_its_edits() {
 
     run(&["check"]).is(1, &["G/a.json: line 1"]);
     edit("type: json", "type: json\n  check: false");
-    publish(&server, "prod/G/b", &[("content", "1")]);
+    publish_key(&server, "prod/G/b", &[("content", "1")]);
     run(&["pull"]).is(0, &["1 new"]);
     folder.write("G/a.json", "<<<<<<< HEAD\n{}\n=======\n>>>>>>> topic\n");
     run(&["apply", "--yes"]).is(2, &["merge conflict"]);
@@ -93,7 +93,7 @@ fn a_pulled_folder_knows_its_namespace_and_keeps_its_edits() {
 
     for (name, old, new) in [("c", "metadata:", "metadata: # ours"), ("d", "desc: \"\"", "desc: ours")] {
         edit(old, new);
-        publish(&server, &format!("prod/G/{name}"), &[("content", "1")]);
+        publish_key(&server, &format!("prod/G/{name}"), &[("content", "1")]);
         run(&["pull", "--only", "b"]).is(0, &[]);
         run(&["pull"]).is(2, &["~ .metadata.yml", "nobody has answered"]);
         assert!(manifest().contains("ours"));
@@ -107,12 +107,12 @@ fn a_pull_only_asks_about_values_that_the_server_has_never_had() {
     let (server, folder) = (Server::start(&[]), Folder::of(&[]));
     let manifest = || fs::read_to_string(folder.file(".metadata.yml")).unwrap();
     let pull = || configs(&server, &["pull", folder.path()]);
-    publish(&server, "/G/a", &[("content", "1"), ("desc", "No. #1")]);
-    publish(&server, "/G/gone", &[("content", "1"), ("desc", "brief")]);
+    publish_key(&server, "/G/a", &[("content", "1"), ("desc", "No. #1")]);
+    publish_key(&server, "/G/gone", &[("content", "1"), ("desc", "brief")]);
     pull().is(0, &["2 new"]);
-    publish(&server, "/G/a", &[("content", "1"), ("type", "yaml"), ("desc", "second"), ("config_tags", "x")]);
+    publish_key(&server, "/G/a", &[("content", "1"), ("type", "yaml"), ("desc", "second"), ("config_tags", "x")]);
     fs::remove_file(folder.file("G/gone")).unwrap();
-    server.client().send("DELETE", "/nacos/v1/cs/configs?group=G&dataId=gone", &[], None).unwrap();
+    server.ask("DELETE", "/v1/cs/configs?group=G&dataId=gone");
     pull().is(0, &["1 unchanged"]);
     assert!(manifest().contains("type: yaml") && manifest().contains("second") && !manifest().contains("gone"));
     folder.write(".metadata.yml", manifest().replace("type: yaml", "type: json"));
@@ -123,7 +123,9 @@ fn a_pull_only_asks_about_values_that_the_server_has_never_had() {
 fn the_name_in_a_plan_is_a_pattern_and_an_empty_manifest_prunes_nothing() {
     let (server, folder) = (Server::start(&[]), Folder::of(&[("G/a", "1"), (".metadata.yml", "")]));
     let run = |words: &[&str]| configs(&server, &[words, &[folder.path(), "--prune", "--yes"]].concat());
-    ["/G/b", "prod/G/b", "prod/G/c", "prod/KEYS/d"].iter().for_each(|key| publish(&server, key, &[("content", "1")]));
+    for key in ["/G/b", "prod/G/b", "prod/G/c", "prod/KEYS/d"] {
+        publish_key(&server, key, &[("content", "1")]);
+    }
     run(&["apply"]).is(2, &[".metadata.yml is empty"]);
     run(&["pull"]).is(2, &[".metadata.yml is empty"]);
     run(&["apply", "-n", "prod", "--only", "public/G/b"]).is(2, &["no configuration of the source is chosen"]);
@@ -139,7 +141,7 @@ fn git_protects_in_a_worktree_but_not_all_of_a_generated_folder() {
     folder.write("tree/.git", "gitdir: ../main/.git/worktrees/tree\n");
     folder.write("main/.git/worktrees/tree/commondir", "../..\n");
     folder.write("main/.git/info/exclude", "secret\n");
-    ["/G/old", "/G/secret"].iter().for_each(|key| publish(&server, key, &[("content", "1")]));
+    ["/G/old", "/G/secret"].iter().for_each(|key| publish_key(&server, key, &[("content", "1")]));
     let prune = ["apply", &folder.file("tree/out"), "--prune", "--yes"];
     configs(&server, &prune).is(0, &["- public/G/old", "G/secret is spared"]);
     configs(&server, &[&prune[..], &["--no-gitignore"]].concat()).is(0, &["- public/G/secret"]);
@@ -181,7 +183,7 @@ fn place_at_random(
 #[test]
 fn an_apply_removes_only_what_its_plan_lists_as_the_folders_own() {
     let (server, mut totals) = (Server::start(&["--durability", "off"]), [0; 2]);
-    publish(&server, "/G/bystander", &[("content", "old")]);
+    publish_key(&server, "/G/bystander", &[("content", "old")]);
     for seed in 0..60 {
         let (mut random, namespaces) = (fastrand::Rng::with_seed(seed), [format!("a{seed}"), format!("b{seed}")]);
         let manifest = format!("namespace: {}\nignore:\n", namespaces[0]);
@@ -198,7 +200,7 @@ fn an_apply_removes_only_what_its_plan_lists_as_the_folders_own() {
                 if is_of_library {
                     publish_as_application(&server, &key, "old");
                 } else {
-                    publish(&server, &key, &[("content", "old")]);
+                    publish_key(&server, &key, &[("content", "old")]);
                 }
                 let is_chosen = namespace == target && (only.starts_with('*') || only[..1] == group[..1]);
                 let is_free = !is_of_library && group != "mapping" || only.starts_with(&format!("{group}/"));

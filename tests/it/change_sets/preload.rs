@@ -20,7 +20,7 @@ fn an_empty_node_is_filled_once() {
 #[test]
 fn a_node_with_only_an_instance_is_not_touched() {
     let (mut server, folder) = (Server::start(&[]), Folder::of(&[("G/a", "1")]));
-    post(&server, "ns/instance?serviceName=s&ip=127.0.0.1&port=1&metadata=preserved.ip.delete.timeout=600000");
+    server.register("s", "127.0.0.1", 1, "metadata=preserved.ip.delete.timeout=600000");
     server.kill9();
     server.set_variable("NACRE_PRELOAD", folder.path());
     server.restart();
@@ -38,10 +38,7 @@ fn a_bad_source_stops_the_start_and_leaves_the_node_empty() {
     fs::remove_file(folder.file("b c.yml")).unwrap();
     server.restart();
     let site = Site::of(server);
-    assert_eq!(
-        site.by(&site.admin, "GET", "/v1/cs/configs?tenant=dev&group=DEFAULT_GROUP&dataId=a.yml").text(),
-        "a: 1"
-    );
+    assert_eq!(site.manage("GET", "/v1/cs/configs?tenant=dev&group=DEFAULT_GROUP&dataId=a.yml").text(), "a: 1");
 }
 
 #[test]

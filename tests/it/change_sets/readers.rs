@@ -10,14 +10,13 @@ const QUICK: [&str; 2] = ["--durability", "off"];
 /// Returns all that a server says about the configurations of a namespace, by their paths.
 fn contents(server: &Server, namespace: &str) -> BTreeMap<String, Value> {
     let choice = format!(r#"{{"namespace":"{namespace}"}}"#);
-    let answer = server.client().send("POST", "/nacos/v1/cs/source", &[], Some(choice.as_bytes())).unwrap();
-    let source: Value = serde_json::from_slice(&answer.body).unwrap_or_else(|_| panic!("{}", answer.text()));
+    let source = server.exchange("POST", "/v1/cs/source", &[], Some(choice.as_bytes())).unwrap().json();
     let path = |one: &Value| format!("{}/{}", one["group"].as_str().unwrap(), one["dataId"].as_str().unwrap());
     source["texts"].as_array().unwrap().iter().map(|one| (path(one), one.clone())).collect()
 }
 
 fn fill_at_random(random: &mut fastrand::Rng, server: &Server, namespace: &str) {
-    publish(server, &format!("{namespace}/G/first"), &[("content", "1")]);
+    publish_key(server, &format!("{namespace}/G/first"), &[("content", "1")]);
     for number in 0..12 {
         let group = random.choice(["G", "DEFAULT_GROUP", "mapping", "商店"]).unwrap();
         let name = random.choice(["a.yaml", "b.json", ".c", "d:provider", "README.md", "e.bak"]).unwrap();
@@ -27,7 +26,7 @@ fn fill_at_random(random: &mut fastrand::Rng, server: &Server, namespace: &str) 
         } else {
             let text = random.choice(["1", "\u{feff}2\r\n", "\"Zürich 订单\"\n"]).unwrap();
             let kind = random.choice(["text", "yaml", "json"]).unwrap();
-            publish(server, &key, &[("content", text), ("type", kind), ("desc", &format!("No. #{number}"))]);
+            publish_key(server, &key, &[("content", text), ("type", kind), ("desc", &format!("No. #{number}"))]);
         }
     }
 }

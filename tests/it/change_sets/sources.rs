@@ -24,9 +24,9 @@ fn a_dump_brings_its_namespaces_or_goes_to_the_one_that_is_named() {
     assert_eq!(["prod/G/shop.yml", "dev/G/shop.yml"].map(|key| text(&server, key)), [Some("name: test".into()), None]);
     configs(&server, &["apply", &dump, "--yes"]).is(0, &["+ namespace dev", "not taken over: operator"]);
     assert_eq!(text(&server, "/G/shop.yml").unwrap(), DUMPED);
-    assert!(server.client().get("/nacos/v1/console/namespaces").unwrap().text().contains("Development"));
+    assert!(server.fetch("/v1/console/namespaces").text().contains("Development"));
     configs(&server, &["diff", folder.path()]).is(0, &["2 unchanged"]);
-    ["/G/stray", "dev/G/stray", "prod/G/stray"].iter().for_each(|key| publish(&server, key, &[("content", "1")]));
+    ["/G/stray", "dev/G/stray", "prod/G/stray"].iter().for_each(|key| publish_key(&server, key, &[("content", "1")]));
     for source in [&dump, &format!("http://{}", other.address())] {
         let pruning = ["diff", source, "--from-namespace", "dev", "--only", "stray", "--prune"];
         configs(&server, &pruning).is(1, &["- dev/G/stray", "1 removed"]);
@@ -45,8 +45,8 @@ fn what_pull_writes_gives_another_server_the_same_texts_and_details() {
         ("appName", "shop"),
         ("encryptedDataKey", "k"),
     ];
-    publish(&server, "/G/.odd:名", &[&details[..], &[("content", "\u{feff}a = 1\r\n")]].concat());
-    publish(&server, "/G/plain.yml", &[("content", "a: 1\n")]);
+    publish_key(&server, "/G/.odd:名", &[&details[..], &[("content", "\u{feff}a = 1\r\n")]].concat());
+    publish_key(&server, "/G/plain.yml", &[("content", "a: 1\n")]);
     configs(&server, &["pull", folder.path()]).is(0, &["2 new", "the server has no G/gone"]);
     configs(&server, &["pull", folder.path(), "--only", "plain*"]).is(0, &["1 unchanged"]);
     folder.write("G/plain.yml", "my edit");
@@ -72,8 +72,7 @@ fn chosen_keys_come_back_from_a_backup_and_a_merge_brings_no_change_sets() {
     configs(&server, &["apply", folder.path(), "--yes", "--message", "saved"]).is(0, &[]);
     let backup = Folder::of(&[]);
     let store = |server: &Server, arguments: &[&str]| {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_nacre"));
-        let done = command
+        let done = nacre()
             .arg("store")
             .args(arguments)
             .arg(server.home().join("data"))
@@ -83,7 +82,7 @@ fn chosen_keys_come_back_from_a_backup_and_a_merge_brings_no_change_sets() {
         assert!(done.status.success(), "{done:?}");
     };
     store(&server, &["export"]);
-    ["/G/a", "/G/b"].iter().for_each(|key| publish(&server, key, &[("content", "2")]));
+    ["/G/a", "/G/b"].iter().for_each(|key| publish_key(&server, key, &[("content", "2")]));
     configs(&server, &["apply", &backup.file("saved"), "--only", "G/a", "--yes"]).is(0, &["1 changed"]);
     assert_eq!(["/G/a", "/G/b"].map(|key| text(&server, key).unwrap()), ["1", "2"]);
 

@@ -4,17 +4,16 @@ use std::fs;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use super::knowledge::ask;
 use super::trio::Trio;
+use crate::requests::Requests;
 use crate::server::{Server, name_members};
 use crate::wait::wait_until;
 
 fn wait_unready(server: &Server, reason: &str) {
     wait_until(Duration::from_secs(30), reason, || {
-        match ask(server, "GET", "console/health/readiness?lastResort=true") {
-            (500, text) if text.contains(reason) => Ok(()),
-            other => Err(format!("{other:?}")),
-        }
+        let answer = server.fetch("/v1/console/health/readiness?lastResort=true");
+        let text = answer.text();
+        if answer.status == 500 && text.contains(reason) { Ok(()) } else { Err(format!("{} {text}", answer.status)) }
     });
 }
 
@@ -27,7 +26,7 @@ fn new_disks_behind_the_readiness_probe_keep_the_majority() {
         server.restart();
     }
     trio.settled();
-    assert_eq!(ask(&trio.servers[0], "POST", "cs/configs?dataId=a&group=g&content=c").1, "true");
+    assert_eq!(trio.servers[0].ask("POST", "/v1/cs/configs?dataId=a&group=g&content=c").text(), "true");
 }
 
 #[test]
@@ -55,17 +54,16 @@ fn a_node_joins_when_its_list_comes_late() {
 #[test]
 fn a_data_folder_of_another_cluster_gets_and_gives_nothing() {
     let (mut ours, mut theirs) = (Trio::start(""), Trio::start(""));
-    let instance = |name: &str| format!("ns/instance?serviceName={name}&ip=127.0.0.1&port=1");
-    assert_eq!(ask(&theirs.servers[0], "POST", &instance("theirs")).1, "ok");
+    let instance = |name: &str| format!("/v1/ns/instance?serviceName={name}&ip=127.0.0.1&port=1");
+    assert_eq!(theirs.servers[0].ask("POST", &instance("theirs")).text(), "ok");
     theirs.kill9(&[0, 1, 2]);
     ours.kill9(&[0]);
     let data = ours.servers[0].home().join("data");
     fs::remove_dir_all(&data).unwrap();
     fs::rename(theirs.servers[0].home().join("data"), data).unwrap();
     ours.servers[0].restart_without_peers();
-    assert_eq!(ask(&ours.servers[1], "POST", &instance("ours")).1, "ok");
+    assert_eq!(ours.servers[1].ask("POST", &instance("ours")).text(), "ok");
     wait_unready(&ours.servers[0], "another cluster");
-    let has =
-        |number: usize| ["ours", "theirs"].map(|name| ask(&ours.servers[number], "GET", &instance(name)).0 == 200);
+    let has = |number: usize| ["ours", "theirs"].map(|name| ours.servers[number].fetch(&instance(name)).status == 200);
     assert_eq!([0, 1, 2].map(has), [[false, true], [true, false], [true, false]]);
 }

@@ -9,10 +9,11 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use fastrand::Rng;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::trio::owned_by;
 use crate::client::{Client, form};
+use crate::requests::Requests;
 use crate::wait::wait_until;
 
 /// Number of addresses that each client uses in each of its services. There is one service for each owner.
@@ -139,7 +140,7 @@ pub(crate) fn compare(churners: &[Churner], servers: &[SocketAddr], limit: Durat
 impl Churner {
     fn differences(&self, servers: &[SocketAddr]) -> Vec<String> {
         let mut faults = Vec::new();
-        let seen: Vec<BTreeMap<Place, u64>> = servers.iter().map(|server| self.listed(*server)).collect();
+        let seen: Vec<BTreeMap<Place, u64>> = servers.iter().map(|server| self.numbers_at(*server)).collect();
         for (place, known) in &self.known {
             let all: Vec<Option<u64>> = seen.iter().map(|seen| seen.get(place).copied()).collect();
             let good = match known {
@@ -156,14 +157,12 @@ impl Churner {
         faults
     }
 
-    fn listed(&self, server: SocketAddr) -> BTreeMap<Place, u64> {
+    fn numbers_at(&self, server: SocketAddr) -> BTreeMap<Place, u64> {
         let mut client = Client::new(server);
         let mut listed = BTreeMap::new();
         for service in 0..3 {
             let (name, _) = place_of(self.id, (service, 0));
-            let answer = client.get(&format!("/nacos/v1/ns/instance/list?serviceName={name}")).expect("an answer");
-            let body: Value = serde_json::from_slice(&answer.body).expect("the list is JSON");
-            for host in body["hosts"].as_array().expect("the list has hosts") {
+            for host in client.fetch(&format!("/v1/ns/instance/list?serviceName={name}")).hosts() {
                 let slot = host["ip"].as_str().and_then(|ip| ip.rsplit('.').next()?.parse().ok()).expect("a slot");
                 let number = host["metadata"]["n"].as_str().and_then(|n| n.parse().ok()).expect("a number");
                 listed.insert((service, slot), number);

@@ -13,7 +13,10 @@ use serde_json::{Value, json};
 
 use super::trio::owned_by;
 use crate::client::{Answer, Client, form};
+use crate::requests::Requests;
 
+/// The headers by which a node recognizes the Java client.
+const AGENT: [(&str, &str); 2] = [("Client-Version", "1.4.2"), ("User-Agent", "Nacos-Java-Client:v1.4.2")];
 /// At most this many problems are kept as text.
 const MAX_NOTES: usize = 20;
 /// A beat interval for instances that get no beats, in milliseconds. They stay healthy for four times as long.
@@ -69,33 +72,27 @@ impl Instance {
             ("ephemeral", "true".to_owned()),
             ("metadata", self.metadata().to_string()),
         ]);
-        client.send("POST", &format!("/nacos/v1/ns/instance?{}", form(&pairs)), &agent(), None)
+        client.exchange("POST", &format!("/v1/ns/instance?{}", form(&pairs)), &AGENT, None)
     }
 
     pub(crate) fn deregister(&self, client: &mut Client) -> std::io::Result<Answer> {
-        client.send("DELETE", &format!("/nacos/v1/ns/instance?{}", form(&self.parameters())), &agent(), None)
+        client.exchange("DELETE", &format!("/v1/ns/instance?{}", form(&self.parameters())), &AGENT, None)
     }
 
     pub(crate) fn beat(&self, client: &mut Client, light: bool) -> std::io::Result<Answer> {
-        let target = format!("/nacos/v1/ns/instance/beat?{}", form(&self.parameters()));
-        let mut headers = agent();
-        headers.push(("Content-Type".to_owned(), "application/x-www-form-urlencoded;charset=UTF-8".to_owned()));
+        let target = format!("/v1/ns/instance/beat?{}", form(&self.parameters()));
+        let mut headers = AGENT.to_vec();
+        headers.push(("Content-Type", "application/x-www-form-urlencoded;charset=UTF-8"));
         if light {
-            return client.send("PUT", &target, &headers, None);
+            return client.exchange("PUT", &target, &headers, None);
         }
         let beat = json!({
             "cluster": "DEFAULT", "ip": self.ip, "metadata": self.metadata(), "period": self.period_ms(),
             "port": self.port, "scheduled": false, "serviceName": format!("DEFAULT_GROUP@@{}", self.service),
             "stopped": false, "weight": 1.0
         });
-        client.send("PUT", &target, &headers, Some(form(&[("beat", beat.to_string())]).as_bytes()))
+        client.exchange("PUT", &target, &headers, Some(form(&[("beat", beat.to_string())]).as_bytes()))
     }
-}
-
-fn agent() -> Vec<(String, String)> {
-    [("Client-Version", "1.4.2"), ("User-Agent", "Nacos-Java-Client:v1.4.2")]
-        .map(|(name, value)| (name.to_owned(), value.to_owned()))
-        .to_vec()
 }
 
 /// Creates `each` instances in each of `services` services for every node. Every second instance has a beat interval of
@@ -275,7 +272,7 @@ impl Caller {
                 self.counts.failed_everywhere.fetch_add(1, Ordering::Relaxed);
                 continue;
             };
-            let body: Value = serde_json::from_slice(&answer.body).expect("the answer to a beat is JSON");
+            let body = answer.json();
             light = body["lightBeatEnabled"] == true;
             if body["code"] == 20_404 {
                 self.counts.registered_again.fetch_add(1, Ordering::Relaxed);

@@ -11,7 +11,8 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
-use crate::client::{Answer, Client};
+use crate::client::Answer;
+use crate::requests::Requests;
 use crate::server::free_port;
 use crate::wait::wait_until;
 
@@ -167,22 +168,7 @@ impl Fake {
     /// Reports to `server` that this node is up. Real nodes do this every 2 s.
     pub(crate) fn report_to(&self, server: SocketAddr) -> Answer {
         let body = self.member().to_string();
-        self.send(server, "POST", "/nacos/v1/core/cluster/report", &REPORT_HEADERS, body.as_bytes())
-    }
-
-    /// Sends a request with exactly these headers, plus `Host` and `Content-Length`.
-    pub(crate) fn send(
-        &self,
-        server: SocketAddr,
-        method: &str,
-        target: &str,
-        headers: &[(&str, &str)],
-        body: &[u8],
-    ) -> Answer {
-        let headers: Vec<(String, String)> =
-            headers.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
-        let body = (!body.is_empty()).then_some(body);
-        Client::new(server).send(method, target, &headers, body).expect("an answer")
+        server.exchange("POST", "/v1/core/cluster/report", &REPORT_HEADERS, Some(body.as_bytes())).expect("an answer")
     }
 }
 

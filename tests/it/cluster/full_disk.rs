@@ -9,6 +9,7 @@ use super::watch;
 use crate::client::Client;
 use crate::disk_full::SmallDisk;
 use crate::population::skip;
+use crate::requests::Requests;
 
 /// The number of the node with the full disk.
 const FULL: usize = 2;
@@ -26,7 +27,7 @@ fn write_until_full(trio: &Trio) {
         let ip = format!("10.{}.{}.1", write / 250, write % 250);
         let instance = Instance { service: service.clone(), ip, port: 80, beat_ms: None, knows: Vec::new() };
         instance.register(&mut client).expect("an answer");
-        if client.get("/nacos/v1/console/health/readiness").expect("an answer").status != 200 {
+        if client.fetch("/v1/console/health/readiness").status != 200 {
             return;
         }
     }

@@ -7,8 +7,9 @@ use std::time::{Duration, Instant};
 
 use super::clients::{self, Instance, each, lasting, settled};
 use super::trio::{Trio, states};
-use super::watch::{self, Seen, Wanted, list};
+use super::watch::{self, Wanted};
 use crate::client::Client;
+use crate::requests::Requests;
 use crate::server::name_members;
 use crate::wait::wait_until;
 
@@ -27,7 +28,7 @@ const ASKED: Duration = Duration::from_secs(12);
 fn none_left(servers: &[SocketAddr], instances: &Wanted, healthy: bool) -> Result<(), String> {
     for server in servers {
         for (service, places) in instances {
-            let seen: Seen = list(&mut Client::new(*server), service).map_err(|error| error.to_string())??;
+            let seen = server.instances(service).map_err(|error| error.to_string())??;
             let left =
                 places.iter().filter(|place| seen.get(place).is_some_and(|is_healthy| *is_healthy || !healthy)).count();
             if left > 0 {

@@ -7,12 +7,7 @@ use std::time::Duration;
 
 use super::raft::leader;
 use super::trio::{Trio, owned_by};
-use crate::server::Server;
-
-pub(super) fn ask(server: &Server, method: &str, path: &str) -> (u16, String) {
-    let answer = server.client().send(method, &format!("/nacos/v1/{path}"), &[], None).expect("an answer");
-    (answer.status, answer.text())
-}
+use crate::requests::Requests;
 
 fn instance_of(owner: usize) -> String {
     format!("ns/instance?serviceName={}&ip=127.0.0.1&port=1", owned_by(owner, 3, "known"))
@@ -35,38 +30,33 @@ fn changes_that_have_waited_through_a_pause_are_refused_and_can_be_repeated() {
         let mut answer = String::new();
         stream.read_to_string(&mut answer).unwrap();
         assert!(answer.starts_with("HTTP/1.1 503") && answer.contains("paused"), "{path}: {answer}");
-        assert_ne!(ask(&trio.servers[1], "GET", &path).0, 200, "{path}");
+        assert_ne!(trio.servers[1].fetch(&format!("/v1/{path}")).status, 200, "{path}");
     }
-    assert_eq!(ask(paused, "POST", &instance_of(0)).1, "ok");
+    assert_eq!(paused.ask("POST", &format!("/v1/{}", instance_of(0))).text(), "ok");
 }
 
 #[test]
 fn an_update_needs_a_peer_unless_none_runs() {
     let mut trio = Trio::start("");
     let instance = instance_of(0);
-    assert_eq!(ask(&trio.servers[0], "POST", &instance).1, "ok");
+    assert_eq!(trio.servers[0].ask("POST", &format!("/v1/{instance}")).text(), "ok");
     trio.kill9(&[2]);
     for (method, weight) in [("PUT", 2), ("PATCH", 3), ("POST", 4)] {
-        assert_eq!(ask(&trio.servers[0], method, &format!("{instance}&weight={weight}")).1, "ok");
-        let (_, seen) = ask(&trio.servers[1], "GET", &instance);
+        assert_eq!(trio.servers[0].ask(method, &format!("/v1/{instance}&weight={weight}")).text(), "ok");
+        let seen = trio.servers[1].fetch(&format!("/v1/{instance}")).text();
         assert!(seen.contains(&format!("\"weight\":{weight}")), "{method}: {seen}");
     }
     trio.servers[1].signal("STOP");
     thread::sleep(Duration::from_millis(200));
-    let (java, mut weight) = ([("User-Agent".to_owned(), "Nacos-Java-Client:v1.4.8".to_owned())], 4);
+    let (java, mut weight) = ([("User-Agent", "Nacos-Java-Client:v1.4.8")], 4);
     // The killed member counts as long as its messages take a detour through the paused one.
     crate::wait::wait_until(Duration::from_secs(30), "one of two living members is enough for a library", || {
         weight += 1;
-        let target = format!("/nacos/v1/{instance}&weight={weight}");
-        let answer = trio.servers[0].client().send("POST", &target, &java, None).expect("an answer");
-        if answer.status == 200 { Ok(()) } else { Err(answer.text()) }
+        trio.servers[0].ask_with("POST", &format!("/v1/{instance}&weight={weight}"), &java).require_ok().map(drop)
     });
-    assert_eq!(ask(&trio.servers[0], "DELETE", &instance).0, 503);
+    assert_eq!(trio.servers[0].ask("DELETE", &format!("/v1/{instance}")).status, 503);
     trio.kill9(&[1]);
-    crate::wait::wait_until(Duration::from_secs(20), "the last member acknowledges alone", || {
-        let (status, text) = ask(&trio.servers[0], "DELETE", &instance);
-        if status == 200 { Ok(()) } else { Err(text) }
-    });
+    trio.servers[0].wait_for_status(Duration::from_secs(20), "DELETE", &format!("/v1/{instance}"), 200);
 }
 
 #[test]
@@ -77,12 +67,12 @@ fn a_change_that_has_waited_at_a_paused_leader_is_not_repeated_at_the_next_one()
     trio.servers[paused].signal("STOP");
     thread::scope(|scope| {
         thread::sleep(Duration::from_millis(50));
-        let waiting = scope.spawn(|| ask(follower, "POST", &format!("{instance}&weight=2")));
+        let waiting = scope.spawn(|| follower.ask("POST", &format!("/v1/{instance}&weight=2")));
         thread::sleep(Duration::from_secs(3));
-        assert_eq!(ask(follower, "POST", &format!("{instance}&weight=3")).1, "ok");
+        assert_eq!(follower.ask("POST", &format!("/v1/{instance}&weight=3")).text(), "ok");
         trio.servers[paused].signal("CONT");
         waiting.join().unwrap();
     });
-    let (_, seen) = ask(follower, "GET", &instance);
+    let seen = follower.fetch(&format!("/v1/{instance}")).text();
     assert!(seen.contains("\"weight\":3"), "{seen}");
 }

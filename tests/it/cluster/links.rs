@@ -5,6 +5,7 @@ use std::time::Duration;
 use super::clients::{Instance, each, lasting};
 use super::lan::{self, Lan};
 use super::watch;
+use crate::requests::Requests;
 use crate::wait::wait_until;
 
 const TEST: &str = "cluster::links::a_member_is_fit_as_long_as_one_of_its_links_works";
@@ -19,7 +20,7 @@ fn a_member_is_fit_as_long_as_one_of_its_links_works() {
     let addresses = lan.trio.addresses();
     let expect = |node: usize, method: &str, target: &str, text: &str| {
         wait_until(SOON, target, || {
-            let answer = lan.trio.servers[node].client().send(method, &format!("/nacos/v1/{target}"), &[], None);
+            let answer = lan.trio.servers[node].exchange(method, &format!("/v1/{target}"), &[], None);
             let said = answer.map_err(|error| error.to_string())?.text();
             if said.contains(text) { Ok(()) } else { Err(said) }
         });
@@ -40,9 +41,8 @@ fn a_member_is_fit_as_long_as_one_of_its_links_works() {
     lan.cut(2, 0);
     // A client library that leaves is sent to another member, also before this one has noticed the cut.
     let leave = |node: usize| {
-        let java = [("User-Agent".to_owned(), "Nacos-Java-Client:v1.4.8".to_owned())];
-        let target = "/nacos/v1/ns/instance?serviceName=left&ip=127.0.0.2&port=1";
-        lan.trio.servers[node].client().send("DELETE", target, &java, None).expect("an answer").status
+        let target = "/v1/ns/instance?serviceName=left&ip=127.0.0.2&port=1";
+        lan.trio.servers[node].ask_with("DELETE", target, &[("User-Agent", "Nacos-Java-Client:v1.4.8")]).status
     };
     assert_eq!([leave(0), leave(1)], [503, 200]);
     expect(0, "GET", "console/health/readiness", "most members don't answer");

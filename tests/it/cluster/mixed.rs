@@ -12,9 +12,9 @@ use super::fake::{
     key, now_ms,
 };
 use super::trio::{healthy, owned_by, serves, states};
-use super::watch::list;
-use crate::client::{Client, form};
+use crate::client::{Answer, form};
 use crate::grpc::client::Client as GrpcClient;
+use crate::requests::{Pairs, Requests};
 use crate::server::{Server, free_port, name_members};
 use crate::wait::wait_until;
 
@@ -50,21 +50,12 @@ impl Mixed {
         assert_eq!(mixed.fake.report_to(mixed.at()).status, 200);
         mixed.wait_state("UP");
         // The node has data of its own, so it already serves clients before it has loaded those of its peer.
-        wait_until(SOON, "the instances of the Nacos node are loaded", || {
-            let seen = mixed.listed(SEED);
-            (seen == [("10.8.0.1".to_owned(), true)])
-                .then_some(())
-                .ok_or_else(|| format!("{seen:?} {}", mixed.server.log()))
-        });
+        mixed.wait_listed(SEED, &[("10.8.0.1", true)]);
         mixed
     }
 
     fn at(&self) -> SocketAddr {
         self.server.address()
-    }
-
-    fn client(&self) -> Client {
-        self.server.client()
     }
 
     fn wait_state(&self, state: &str) {
@@ -90,36 +81,34 @@ impl Mixed {
         self.name(hint, true)
     }
 
-    fn register(&self, service: &str, ip: &str, more: &[(&str, &str)]) {
-        let mut pairs = vec![("serviceName", service), ("ip", ip), ("port", "8080")];
-        pairs.extend_from_slice(more);
-        let answer = self.client().send("POST", &format!("/nacos/v1/ns/instance?{}", form(&pairs)), &[], None);
-        assert_eq!(answer.expect("an answer").text(), "ok");
-    }
-
     /// The health of all instances by address, as the nacre node lists them.
-    fn listed(&self, service: &str) -> Vec<(String, bool)> {
-        let seen = list(&mut self.client(), service).expect("an answer").expect("a list");
+    fn health_of(&self, service: &str) -> Vec<(String, bool)> {
+        let seen = self.server.instances(service).expect("an answer").expect("a list");
         seen.into_iter().map(|((ip, _), healthy)| (ip, healthy)).collect()
     }
 
     fn wait_listed(&self, service: &str, wanted: &[(&str, bool)]) {
         let wanted: Vec<_> = wanted.iter().map(|(ip, healthy)| ((*ip).to_owned(), *healthy)).collect();
         wait_until(SOON, service, || {
-            let seen = self.listed(service);
+            let seen = self.health_of(service);
             (seen == wanted).then_some(()).ok_or_else(|| format!("{seen:?}"))
         });
     }
 
-    fn get(&self, path: &str) -> Value {
-        let answer = self.client().get(&format!("/nacos/v1/{path}")).expect("an answer");
-        assert_eq!(answer.status, 200, "{path}: {}", answer.text());
-        serde_json::from_slice(&answer.body).expect("JSON")
+    /// The owner of a service as the nacre node sees it. `name` includes the group.
+    fn owner_of(&self, name: &str) -> Value {
+        self.server.fetch_json(&format!("/v1/ns/operator/distro/server?serviceName={name}"))["responsibleServer"].take()
+    }
+
+    /// Sends a request of the Nacos node with exactly these headers. `target` includes the context path.
+    fn ask_as_peer(&self, method: &str, target: &str, headers: &Pairs<'_>, body: &[u8]) -> Answer {
+        let target = target.strip_prefix("/nacos").expect("the context path");
+        self.server.exchange(method, target, headers, (!body.is_empty()).then_some(body)).expect("an answer")
     }
 
     fn push(&self, service: &str, instances: &[Value]) {
         let body = json!({key(service): datum(service, instances)}).to_string();
-        let answer = self.fake.send(self.at(), "PUT", DATUM, &PUSH_HEADERS, body.as_bytes());
+        let answer = self.ask_as_peer("PUT", DATUM, &PUSH_HEADERS, body.as_bytes());
         assert_eq!((answer.status, answer.text().as_str()), (200, "ok"));
     }
 
@@ -196,7 +185,7 @@ fn point_1_a_report_is_answered() {
     let answer = mixed.fake.report_to(mixed.at());
     assert_eq!((answer.status, answer.header("Content-Type")), (200, Some("application/json")));
     assert_eq!(answer.text(), r#"{"code":200,"message":null,"data":"true"}"#);
-    let nodes = mixed.get("core/cluster/nodes")["data"].clone();
+    let nodes = mixed.server.fetch_json("/v1/core/cluster/nodes")["data"].clone();
     let address = json!(mixed.fake.address().to_string());
     let own = nodes.as_array().and_then(|all| all.iter().find(|one| one["address"] == address)).expect("a listed node");
     assert_eq!((&own["extendInfo"]["version"], &own["state"]), (&json!("1.4.8"), &json!("UP")));
@@ -204,7 +193,7 @@ fn point_1_a_report_is_answered() {
     assert_eq!(&own["extendInfo"]["raftMetaData"], leader, "the metadata of the report must be kept");
     let mut stranger = mixed.fake.member();
     (stranger["address"], stranger["port"]) = (json!("127.0.0.1:1"), json!(1));
-    let answer = mixed.fake.send(mixed.at(), "POST", REPORT, &REPORT_HEADERS, stranger.to_string().as_bytes());
+    let answer = mixed.ask_as_peer("POST", REPORT, &REPORT_HEADERS, stranger.to_string().as_bytes());
     assert_eq!(answer.text(), r#"{"code":200,"message":null,"data":"false"}"#);
     mixed.conclude();
 }
@@ -244,12 +233,12 @@ fn point_3_all_routes_that_nacos_calls_exist() {
     // Nacos pushes data, and the headers wrongly claim that they are compressed.
     mixed.push(&theirs, &[instance(&theirs, "10.8.1.1", 80), instance(&theirs, "10.8.1.2", 80)]);
     mixed.wait_listed(&theirs, &[("10.8.1.1", true), ("10.8.1.2", true)]);
-    mixed.register(&own, "10.8.2.1", &[]);
+    mixed.server.register(&own, "10.8.2.1", 8080, "");
     // Nacos requests some lists, with a GET that has a body.
     let body = json!({"keys": format!("{},{},{}", key(&own), key("nobody"), key(&theirs))}).to_string();
-    let answer = mixed.fake.send(mixed.at(), "GET", DATUM, &FETCH_HEADERS, body.as_bytes());
+    let answer = mixed.ask_as_peer("GET", DATUM, &FETCH_HEADERS, body.as_bytes());
     assert_eq!((answer.status, answer.header("Content-Type")), (200, Some("application/octet-stream")));
-    let some: Value = serde_json::from_slice(&answer.body).expect("JSON");
+    let some = answer.json();
     assert_eq!(some.as_object().map(|map| map.len()), Some(2), "{some}");
     assert_eq!(some[key(&own)]["value"]["instanceList"][0]["ip"], "10.8.2.1");
     assert!(some[key(&own)]["value"]["instanceList"][0].get("changedMs").is_none(), "only nacre nodes know this path");
@@ -257,26 +246,25 @@ fn point_3_all_routes_that_nacos_calls_exist() {
     let source = mixed.fake.address().to_string();
     let mut headers = CHECKSUM_HEADERS.to_vec();
     headers.push(("Request-Source", &source));
-    let all = mixed.fake.send(mixed.at(), "GET", "/nacos/v1/ns/distro/datums?encoding=UTF-8&nofix=1", &headers, b"");
+    let all = mixed.ask_as_peer("GET", "/nacos/v1/ns/distro/datums?encoding=UTF-8&nofix=1", &headers, b"");
     assert_eq!((all.status, all.header("Content-Type")), (200, Some("application/octet-stream")));
-    let all: Value = serde_json::from_slice(&all.body).expect("JSON");
+    let all = all.json();
     assert_eq!(all.as_object().map(|map| map.len()), Some(3), "the service from the beginning must be included: {all}");
     // Nacos requests the health of instances, and reports it.
     let target =
         format!("/nacos/v1/ns/instance/statuses?key=public%23%23DEFAULT_GROUP%40%40{own}&encoding=UTF-8&nofix=1");
-    let answer = mixed.fake.send(mixed.at(), "GET", &target, &CHECKSUM_HEADERS, b"");
+    let answer = mixed.ask_as_peer("GET", &target, &CHECKSUM_HEADERS, b"");
     assert_eq!((answer.status, answer.text().as_str()), (200, r#"{"ips":["10.8.2.1:8080_true"]}"#));
     mixed.fake.say_health(&theirs, &["10.8.1.1:80_true", "10.8.1.2:80_false"]);
     let sums = json!({"namespaceId": "public", "serviceName2Checksum": {format!("DEFAULT_GROUP@@{theirs}"): "x"}});
     let body = json!({"clientIP": source, "statuses": sums.to_string()}).to_string();
     let headers = [("Content-Type", "application/json;charset=UTF-8"), ("User-Agent", "Nacos-Server:1.4.8")];
-    let answer = mixed.fake.send(mixed.at(), "POST", "/nacos/v1/ns/service/status", &headers, body.as_bytes());
+    let answer = mixed.ask_as_peer("POST", "/nacos/v1/ns/service/status", &headers, body.as_bytes());
     assert_eq!((answer.status, answer.text().as_str()), (200, "ok"));
     mixed.wait_listed(&theirs, &[("10.8.1.1", true), ("10.8.1.2", false)]);
     // Nacos forwards requests from clients.
     let full = format!("DEFAULT_GROUP@@{theirs}");
-    let answer = mixed.get(&format!("ns/operator/distro/server?serviceName={full}"));
-    assert_eq!(answer["responsibleServer"], source.as_str(), "both nodes must find the same owner");
+    assert_eq!(mixed.owner_of(&full), source.as_str(), "both nodes must find the same owner");
     passed_on_to_this_server(&mixed, &own);
     mixed.conclude();
 }
@@ -299,14 +287,14 @@ fn passed_on_to_this_server(mixed: &Mixed, own: &str) {
     let query = [("port", "8080"), ("ip", "10.8.2.2"), ("beat", &beat.to_string()), ("serviceName", own)];
     let target =
         |path: &str, query: &[(&str, &str)]| format!("/nacos/v1/ns/{path}?{}&encoding=UTF-8&nofix=1", form(query));
-    let answer = mixed.fake.send(mixed.at(), "PUT", &target("instance/beat", &query), &headers, b"");
+    let answer = mixed.ask_as_peer("PUT", &target("instance/beat", &query), &headers, b"");
     assert_eq!(answer.status, 200, "{}", answer.text());
-    let body: Value = serde_json::from_slice(&answer.body).expect("JSON");
+    let body = answer.json();
     assert_eq!(body["code"], 10_200);
     let query = [("serviceName", own), ("ip", "10.8.2.3"), ("port", "8080"), ("weight", "2.5")];
-    let answer = mixed.fake.send(mixed.at(), "POST", &target("instance", &query), &headers, b"");
+    let answer = mixed.ask_as_peer("POST", &target("instance", &query), &headers, b"");
     assert_eq!((answer.status, answer.text().as_str()), (200, "ok"));
-    let here: Vec<String> = mixed.listed(own).into_iter().map(|(ip, _)| ip).collect();
+    let here: Vec<String> = mixed.health_of(own).into_iter().map(|(ip, _)| ip).collect();
     assert_eq!(here, ["10.8.2.1", "10.8.2.2", "10.8.2.3"]);
 }
 
@@ -315,12 +303,12 @@ fn point_4_changes_and_checksums_are_sent_and_differences_are_loaded() {
     let mixed = Mixed::start();
     // This is the list from section 7 of `spec/distro.md`, whose checksum is known.
     let own = mixed.own("four");
-    mixed.register(&own, "10.1.0.1", &[("weight", "2.5"), ("metadata", r#"{"zone":"z1","app":"ä b&c"}"#)]);
+    let more = form(&[("weight", "2.5"), ("metadata", r#"{"zone":"z1","app":"ä b&c"}"#)]);
+    mixed.server.register(&own, "10.1.0.1", 8080, &more);
     let more = [("clusterName", "c2"), ("enabled", "false"), ("port", "8081")];
     let pairs = [("serviceName", own.as_str()), ("ip", "10.1.0.2")].into_iter().chain(more).collect::<Vec<_>>();
-    let answer = mixed.client().send("POST", &format!("/nacos/v1/ns/instance?{}", form(&pairs)), &[], None);
-    assert_eq!(answer.expect("an answer").text(), "ok");
-    mixed.register(&own, "10.1.0.9", &[]);
+    mixed.server.call_ok("POST", "/v1/ns/instance", &pairs);
+    mixed.server.register(&own, "10.1.0.9", 8080, "");
     let pushed = mixed.fake.wait_for(SOON, "PUT", DATUM, |seen| {
         seen.json()[key(&own)]["value"]["instanceList"].as_array().is_some_and(|list| list.len() == 3)
     });
@@ -331,7 +319,7 @@ fn point_4_changes_and_checksums_are_sent_and_differences_are_loaded() {
     assert_eq!(sum.header("User-Agent"), Some("Nacos-Server:1.4.8"));
     for key in sum.json().as_object().expect("a map").keys() {
         let name = key.rsplit("##").next().expect("a name");
-        let owner = mixed.get(&format!("ns/operator/distro/server?serviceName={name}"))["responsibleServer"].clone();
+        let owner = mixed.owner_of(name);
         assert_eq!(owner, mixed.at().to_string(), "{name}: a node only sends checksums of services that it owns");
     }
     // When a checksum differs, the node requests the list from the sender, with a GET that has a body.
@@ -340,7 +328,7 @@ fn point_4_changes_and_checksums_are_sent_and_differences_are_loaded() {
     let source = mixed.fake.address();
     let body = json!({key(&theirs): "7f7db6b88ce58859712c6c5c2e9db2f2"}).to_string();
     let target = format!("{CHECKSUM}?source={source}");
-    let answer = mixed.fake.send(mixed.at(), "PUT", &target, &CHECKSUM_HEADERS, body.as_bytes());
+    let answer = mixed.ask_as_peer("PUT", &target, &CHECKSUM_HEADERS, body.as_bytes());
     assert_eq!((answer.status, answer.text().as_str()), (200, "ok"));
     let fetch = mixed.fake.wait_for(SOON, "GET", DATUM, |_| true);
     // The node may also request other lists that the sender owns but didn't mention, because a missing checksum doesn't
@@ -354,16 +342,15 @@ fn point_4_changes_and_checksums_are_sent_and_differences_are_loaded() {
     mixed.wait_listed(&theirs, &[("10.8.4.1", true)]);
     // Instances that the owner doesn't have any more are removed.
     mixed.fake.hold(&theirs, &[]);
-    let answer = mixed.fake.send(mixed.at(), "PUT", &target, &CHECKSUM_HEADERS, br#"{}"#);
+    let answer = mixed.ask_as_peer("PUT", &target, &CHECKSUM_HEADERS, br#"{}"#);
     assert_eq!((answer.status, answer.text().as_str()), (200, "ok"));
     mixed.wait_listed(&theirs, &[]);
     // When the last instance is removed, the node sends an empty list. It must never send an empty map.
     for (ip, port, cluster) in
         [("10.1.0.1", "8080", "DEFAULT"), ("10.1.0.2", "8081", "c2"), ("10.1.0.9", "8080", "DEFAULT")]
     {
-        let query = form(&[("serviceName", own.as_str()), ("ip", ip), ("port", port), ("clusterName", cluster)]);
-        let answer = mixed.client().send("DELETE", &format!("/nacos/v1/ns/instance?{query}"), &[], None);
-        assert_eq!(answer.expect("an answer").text(), "ok");
+        let pairs = [("serviceName", own.as_str()), ("ip", ip), ("port", port), ("clusterName", cluster)];
+        mixed.server.call_ok("DELETE", "/v1/ns/instance", &pairs);
     }
     mixed.fake.wait_for(SOON, "PUT", DATUM, |seen| seen.json()[key(&own)]["value"]["instanceList"] == json!([]));
     mixed.conclude();
@@ -376,7 +363,7 @@ fn point_5_ownership_depends_on_which_nodes_answer() {
     // The node forwards a request with all its parameters, and returns the answer to the client.
     let query =
         form(&[("serviceName", theirs.as_str()), ("ip", "10.8.5.1"), ("port", "80"), ("metadata", r#"{"a":"ä&b"}"#)]);
-    let answer = mixed.client().send("POST", &format!("/nacos/v1/ns/instance?{query}"), &[], None).expect("an answer");
+    let answer = mixed.server.ask("POST", &format!("/v1/ns/instance?{query}"));
     assert_eq!((answer.status, answer.text().as_str()), (200, "ok"));
     assert_eq!(answer.header("Content-Type"), Some("application/json;charset=UTF-8"), "the type must be that of Nacos");
     let passed = mixed.fake.wait_for(SOON, "POST", "/nacos/v1/ns/instance", |_| true);
@@ -394,34 +381,33 @@ fn point_5_ownership_depends_on_which_nodes_answer() {
     assert_eq!(passed.header("Request-Source"), Some(mixed.at().to_string().as_str()));
     assert_eq!(passed.body, b"", "Nacos does not read the form of a forwarded POST");
     let beat = form(&[("serviceName", theirs.as_str()), ("ip", "10.8.5.1"), ("port", "80")]);
-    let headers = [("Content-Type".to_owned(), "application/x-www-form-urlencoded;charset=UTF-8".to_owned())];
-    let answer = mixed.client().send("PUT", "/nacos/v1/ns/instance/beat", &headers, Some(beat.as_bytes()));
-    let body: Value = serde_json::from_slice(&answer.expect("an answer").body).expect("JSON");
+    let headers = [("Content-Type", "application/x-www-form-urlencoded;charset=UTF-8")];
+    let body = mixed.server.exchange("PUT", "/v1/ns/instance/beat", &headers, Some(beat.as_bytes())).unwrap().json();
     assert_eq!(body["code"], 10_200, "{body}");
     let passed = mixed.fake.wait_for(SOON, "PUT", "/nacos/v1/ns/instance/beat", |_| true);
     assert_eq!((passed.parameter("ip").as_deref(), passed.body.len()), (Some("10.8.5.1"), 0));
     // The Nacos node stops. The nacre node then owns all services and refuses no request.
     mixed.fake.stop();
-    mixed.register(&theirs, "10.8.5.2", &[]);
+    mixed.server.register(&theirs, "10.8.5.2", 8080, "");
     mixed.wait_state("DOWN");
     assert_eq!(healthy(mixed.at()), Some(vec![mixed.at().to_string()]));
-    let owner = |mixed: &Mixed| mixed.get(&format!("ns/operator/distro/server?serviceName=DEFAULT_GROUP@@{theirs}"));
-    assert_eq!(owner(&mixed)["responsibleServer"], mixed.at().to_string());
-    assert_eq!(mixed.listed(&theirs), [("10.8.5.2".to_owned(), true)]);
+    let owner = |mixed: &Mixed| mixed.owner_of(&format!("DEFAULT_GROUP@@{theirs}"));
+    assert_eq!(owner(&mixed), mixed.at().to_string());
+    assert_eq!(mixed.health_of(&theirs), [("10.8.5.2".to_owned(), true)]);
     // The Nacos node comes back. It counts as up as soon as it answers a report.
     mixed.fake.listen();
     mixed.wait_state("UP");
-    assert_eq!(owner(&mixed)["responsibleServer"], mixed.fake.address().to_string());
+    assert_eq!(owner(&mixed), mixed.fake.address().to_string());
     mixed.conclude();
 }
 
 #[test]
 fn point_6_oddities_of_nacos_cause_no_errors() {
     let mixed = Mixed::start();
-    let answer = mixed.fake.send(mixed.at(), "PUT", DATUM, &PUSH_HEADERS, b"{}");
+    let answer = mixed.ask_as_peer("PUT", DATUM, &PUSH_HEADERS, b"{}");
     assert_eq!((answer.status, answer.text().as_str()), (200, "ok"), "otherwise Nacos repeats the request every 6 s");
     let target = format!("{CHECKSUM}?source={}", mixed.fake.address());
-    let answer = mixed.fake.send(mixed.at(), "PUT", &target, &CHECKSUM_HEADERS, b"{}");
+    let answer = mixed.ask_as_peer("PUT", &target, &CHECKSUM_HEADERS, b"{}");
     assert_eq!((answer.status, answer.text().as_str()), (200, "ok"));
     // The node ignores unknown keys and members, and accepts a list in which most members are missing.
     let theirs = mixed.others("six");
@@ -429,30 +415,30 @@ fn point_6_oddities_of_nacos_cause_no_errors() {
         "com.alibaba.nacos.naming.iplist.public##DEFAULT_GROUP@@other": {"key": "x", "value": {"instanceList": []}},
         key(&theirs): {"key": key(&theirs), "value": {"instanceList": [{"ip": "10.8.6.1", "port": 5, "new": [1]}]}, "odd": {}}
     });
-    let answer = mixed.fake.send(mixed.at(), "PUT", DATUM, &PUSH_HEADERS, least.to_string().as_bytes());
+    let answer = mixed.ask_as_peer("PUT", DATUM, &PUSH_HEADERS, least.to_string().as_bytes());
     assert_eq!((answer.status, answer.text().as_str()), (200, "ok"));
     mixed.wait_listed(&theirs, &[("10.8.6.1", true)]);
     // The node refuses data that would break a Nacos node.
     let poison =
         json!({key(&theirs): {"key": key(&theirs), "value": {"instanceList": [null]}, "timestamp": 1}}).to_string();
-    let answer = mixed.fake.send(mixed.at(), "PUT", DATUM, &PUSH_HEADERS, poison.as_bytes());
+    let answer = mixed.ask_as_peer("PUT", DATUM, &PUSH_HEADERS, poison.as_bytes());
     assert!(answer.status >= 400, "{}", answer.text());
     mixed.wait_listed(&theirs, &[("10.8.6.1", true)]);
     // Nacos sends an expiry with an additional separator.
     let own = mixed.own("six-own");
-    mixed.register(&own, "10.8.6.2", &[]);
+    mixed.server.register(&own, "10.8.6.2", 8080, "");
     let target = format!(
         "/nacos/v1/ns/instance?ephemeral=true&serviceName=DEFAULT_GROUP%40%40{own}&port=8080&namespaceId=public&ip=10.8.6.2\
          &clusterName=DEFAULT&?encoding=UTF-8&nofix=1"
     );
     let source = mixed.fake.address().to_string();
     let headers = [("User-Agent", "Nacos-Server:1.4.8"), ("Request-Source", source.as_str())];
-    let answer = mixed.fake.send(mixed.at(), "DELETE", &target, &headers, b"");
+    let answer = mixed.ask_as_peer("DELETE", &target, &headers, b"");
     assert_eq!((answer.status, answer.text().as_str()), (200, "ok"));
     mixed.wait_listed(&own, &[]);
     // A Nacos node that still uses the old Raft asks for votes. It gets the same answer as from a Nacos node that uses
     // the new one.
-    let answer = mixed.fake.send(mixed.at(), "POST", "/nacos/v1/ns/raft/vote", &CHECKSUM_HEADERS, b"");
+    let answer = mixed.ask_as_peer("POST", "/nacos/v1/ns/raft/vote", &CHECKSUM_HEADERS, b"");
     assert_eq!((answer.status, answer.text().as_str()), (500, "caused: old raft protocol already stop;"));
     mixed.conclude();
 }
@@ -461,13 +447,12 @@ fn point_6_oddities_of_nacos_cause_no_errors() {
 fn point_7_replicas_on_nacos_nodes_do_not_expire() {
     let mixed = Mixed::start();
     let own = mixed.own("seven");
-    mixed.register(&own, "10.8.7.1", &[]);
+    mixed.server.register(&own, "10.8.7.1", 8080, "");
     mixed.fake.wait_for(SOON, "PUT", DATUM, |seen| seen.json().get(key(&own)).is_some());
     // The data that Nacos loads from this node must also look young.
     let source = mixed.fake.address().to_string();
     let headers = [("User-Agent", "Nacos-Server:1.4.8"), ("Request-Source", source.as_str())];
-    let all = mixed.fake.send(mixed.at(), "GET", "/nacos/v1/ns/distro/datums?encoding=UTF-8&nofix=1", &headers, b"");
-    let all: Value = serde_json::from_slice(&all.body).expect("JSON");
+    let all = mixed.ask_as_peer("GET", "/nacos/v1/ns/distro/datums?encoding=UTF-8&nofix=1", &headers, b"").json();
     for list in all.as_object().expect("a map").values() {
         for one in list["value"]["instanceList"].as_array().expect("instances") {
             let age = now_ms().saturating_sub(one["lastBeat"].as_u64().expect("a time"));

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use super::lan::{self, Lan, tell};
 use super::trio::{serves, states};
-use crate::client::{Client, form};
+use crate::requests::{Requests, instance_target};
 use crate::wait::wait_until;
 
 /// All members must find a member with a new address within this time. On an idle machine, this takes less than a
@@ -47,10 +47,7 @@ fn wait_up(lan: &Lan, members: &[String]) -> Duration {
 
 /// Registers a persistent instance, which needs the agreement of all members.
 fn register_persistent(server: SocketAddr) -> Result<(), String> {
-    let instance = [("serviceName", "s"), ("ip", "1.1.1.1"), ("port", "80"), ("ephemeral", "false")];
-    let target = format!("/nacos/v1/ns/instance?{}", form(&instance));
-    let answer = Client::new(server).send("POST", &target, &[], None).map_err(|error| error.to_string())?;
-    if answer.status == 200 { Ok(()) } else { Err(format!("{server}: {} {}", answer.status, answer.text())) }
+    server.try_change("POST", &instance_target("s", "1.1.1.1", 80, "ephemeral=false"))
 }
 
 #[test]

@@ -7,25 +7,22 @@ use std::time::Duration;
 use serde_json::Value;
 
 use super::trio::{Trio, owned_by};
-use crate::client::Client;
+use crate::client::{Answer, Client};
+use crate::requests::Requests;
 use crate::wait::wait_until;
 
 const ROUNDS: usize = 20;
 
-fn ask(client: &mut Client, method: &str, target: &str) -> (u16, String, String) {
-    let answer = client.send(method, target, &[], None).expect("an answer");
-    let label = answer.header("Content-Type").unwrap_or_default().to_owned();
-    (answer.status, label, answer.text())
+/// Returns the status, the content type and the text of an answer.
+fn parts(answer: &Answer) -> (u16, String, String) {
+    (answer.status, answer.header("Content-Type").unwrap_or_default().to_owned(), answer.text())
 }
 
 /// The addresses and the health of the instances that a node lists.
-fn listed(client: &mut Client, service: &str) -> Vec<(String, bool)> {
-    let (status, _, text) = ask(client, "GET", &format!("/nacos/v1/ns/instance/list?serviceName={service}"));
-    assert_eq!(status, 200, "{text}");
-    let list: Value = serde_json::from_str(&text).expect("JSON");
-    let hosts = list["hosts"].as_array().expect("a list").iter();
-    let mut hosts: Vec<_> =
-        hosts.map(|host| (host["ip"].as_str().unwrap_or_default().to_owned(), host["healthy"] == true)).collect();
+fn health_of(client: &mut Client, service: &str) -> Vec<(String, bool)> {
+    let hosts = client.fetch(&format!("/v1/ns/instance/list?serviceName={service}")).expect_ok(service).hosts();
+    let entry = |host: &Value| (host["ip"].as_str().unwrap_or_default().to_owned(), host["healthy"] == true);
+    let mut hosts: Vec<_> = hosts.iter().map(entry).collect();
     hosts.sort();
     hosts
 }
@@ -39,23 +36,22 @@ fn write_and_read(server: SocketAddr, owner: usize, own: bool) {
             let place = format!("serviceName={service}&ip=10.0.0.1&port=80&ephemeral={}", !persistent);
             let ok = (200, "text/plain;charset=UTF-8".to_owned(), "ok".to_owned());
             let about = format!("round {round}, persistent: {persistent}, own: {own}");
-            assert_eq!(ask(&mut client, "POST", &format!("/nacos/v1/ns/instance?{place}")), ok, "{about}");
-            assert_eq!(listed(&mut client, &service), [("10.0.0.1".to_owned(), true)], "{about}");
+            assert_eq!(parts(&client.ask("POST", &format!("/v1/ns/instance?{place}"))), ok, "{about}");
+            assert_eq!(health_of(&mut client, &service), [("10.0.0.1".to_owned(), true)], "{about}");
             let checks = format!("serviceName={service}&clusterName=DEFAULT&checkPort=80&useInstancePort4Check=true");
-            let target = format!("/nacos/v1/ns/cluster?{checks}&healthChecker=%7B%22type%22%3A%22NONE%22%7D");
-            assert_eq!(ask(&mut client, "PUT", &target).0, 200, "{about}");
-            let target = format!("/nacos/v1/ns/health/instance?{place}&healthy=false");
-            assert_eq!(ask(&mut client, "PUT", &target), ok, "{about}");
+            let target = format!("/v1/ns/cluster?{checks}&healthChecker=%7B%22type%22%3A%22NONE%22%7D");
+            assert_eq!(client.ask("PUT", &target).status, 200, "{about}");
+            let target = format!("/v1/ns/health/instance?{place}&healthy=false");
+            assert_eq!(parts(&client.ask("PUT", &target)), ok, "{about}");
             // If no instance is healthy, a list shows all of them as healthy. Therefore the test requests the single
             // instance.
-            let (_, _, text) = ask(&mut client, "GET", &format!("/nacos/v1/ns/instance?{place}"));
+            let text = client.fetch(&format!("/v1/ns/instance?{place}")).text();
             assert!(text.contains("\"healthy\":false"), "{about}: {text}");
-            let target = format!("/nacos/v1/ns/instance?{place}&weight=0.5");
-            assert_eq!(ask(&mut client, "PATCH", &target).0, 200, "{about}");
-            let (_, _, text) = ask(&mut client, "GET", &format!("/nacos/v1/ns/instance?{place}"));
+            assert_eq!(client.ask("PATCH", &format!("/v1/ns/instance?{place}&weight=0.5")).status, 200, "{about}");
+            let text = client.fetch(&format!("/v1/ns/instance?{place}")).text();
             assert!(text.contains("\"weight\":0.5"), "{about}: {text}");
-            assert_eq!(ask(&mut client, "DELETE", &format!("/nacos/v1/ns/instance?{place}")), ok, "{about}");
-            assert_eq!(listed(&mut client, &service), [], "{about}");
+            assert_eq!(parts(&client.ask("DELETE", &format!("/v1/ns/instance?{place}"))), ok, "{about}");
+            assert_eq!(health_of(&mut client, &service), [], "{about}");
         }
     }
 }
@@ -79,12 +75,11 @@ fn an_empty_service_exists_on_all_nodes() {
         let service = owned_by(owner, 3, "empty");
         let mut client = Client::new(trio.addresses()[0]);
         let place = format!("serviceName={service}&ip=10.0.0.1&port=80&clusterName=under_score");
-        let answer = ask(&mut client, "POST", &format!("/nacos/v1/ns/instance?{place}"));
+        let answer = parts(&client.ask("POST", &format!("/v1/ns/instance?{place}")));
         assert_eq!((answer.0, &*answer.1), (400, "text/plain;charset=UTF-8"), "{}", answer.2);
         wait_until(Duration::from_secs(2), "the service is on all", || {
             for server in trio.addresses() {
-                let target = format!("/nacos/v1/ns/instance/list?serviceName={service}");
-                let (_, _, text) = ask(&mut Client::new(server), "GET", &target);
+                let text = server.fetch(&format!("/v1/ns/instance/list?serviceName={service}")).text();
                 if !text.contains("\"checksum\"") {
                     return Err(format!("{server}: {text}"));
                 }
@@ -102,14 +97,13 @@ fn the_health_of_a_persistent_instance_is_replicated_at_once() {
         let service = owned_by(round % 3, 3, &format!("health-{round}"));
         let mut client = Client::new(trio.addresses()[0]);
         let place = format!("serviceName={service}&ip=10.0.0.1&port=80");
-        assert_eq!(ask(&mut client, "POST", &format!("/nacos/v1/ns/instance?{place}&ephemeral=false")).0, 200);
+        client.change("POST", &format!("/v1/ns/instance?{place}&ephemeral=false"));
         let checks = format!("serviceName={service}&clusterName=DEFAULT&checkPort=80&useInstancePort4Check=true");
-        let target = format!("/nacos/v1/ns/cluster?{checks}&healthChecker=%7B%22type%22%3A%22NONE%22%7D");
-        assert_eq!(ask(&mut client, "PUT", &target).0, 200);
-        assert_eq!(ask(&mut client, "PUT", &format!("/nacos/v1/ns/health/instance?{place}&healthy=false")).0, 200);
+        client.change("PUT", &format!("/v1/ns/cluster?{checks}&healthChecker=%7B%22type%22%3A%22NONE%22%7D"));
+        client.change("PUT", &format!("/v1/ns/health/instance?{place}&healthy=false"));
         wait_until(Duration::from_secs(2), "all know that it is unhealthy", || {
             for server in trio.addresses() {
-                let (_, _, text) = ask(&mut Client::new(server), "GET", &format!("/nacos/v1/ns/instance?{place}"));
+                let text = server.fetch(&format!("/v1/ns/instance?{place}")).text();
                 if !text.contains("\"healthy\":false") {
                     return Err(format!("{server}: {text}"));
                 }
@@ -125,9 +119,9 @@ fn keys_that_are_added_at_once_through_all_members_are_all_kept() {
     let addresses = trio.addresses();
     for round in 0..ROUNDS {
         let at = format!("serviceName=keys-{round}&ip=127.9.0.1&port=80&ephemeral={}", round % 2 == 0);
-        let target = format!("/nacos/v3/admin/ns/instance?{at}");
-        assert_eq!(ask(&mut Client::new(addresses[0]), "POST", &format!("{target}&metadata=first=x")).0, 200);
-        let seen = |address| Client::new(address).get(&target).expect("an answer").text();
+        let target = format!("/v3/admin/ns/instance?{at}");
+        addresses[0].change("POST", &format!("{target}&metadata=first=x"));
+        let seen = |address: SocketAddr| address.fetch(&target).text();
         let all_show = |keys: &[&str]| {
             wait_until(Duration::from_secs(20), "the keys", || {
                 let mut texts = addresses.into_iter().map(seen);
@@ -138,7 +132,7 @@ fn keys_that_are_added_at_once_through_all_members_are_all_kept() {
         std::thread::scope(|scope| {
             for (number, address) in addresses.into_iter().enumerate() {
                 let add = format!("{target}&metadata=key{number}=x");
-                scope.spawn(move || assert_eq!(ask(&mut Client::new(address), "PUT", &add).0, 200));
+                scope.spawn(move || assert_eq!(address.ask("PUT", &add).status, 200));
             }
         });
         all_show(&["first", "key0", "key1", "key2"]);

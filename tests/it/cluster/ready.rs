@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use super::trio::Trio;
 use crate::client::Client;
 use crate::population::say;
+use crate::requests::Requests;
 use crate::server::Server;
 use crate::wait::wait_until;
 
@@ -55,7 +56,7 @@ fn nodes_of_a_new_cluster_are_only_ready_when_they_serve_clients() {
 }
 
 fn ask_settled(server: &Server) -> (u16, String) {
-    let answer = server.client().get("/nacos/v1/core/cluster/settled").expect("an answer");
+    let answer = server.fetch("/v1/core/cluster/settled");
     (answer.status, answer.text())
 }
 
@@ -81,7 +82,6 @@ fn a_cluster_is_not_settled_while_a_member_is_missing() {
     trio.start_again(&[2]);
     // No request is repeated here: each member takes a persistent write at once.
     for (port, server) in (1..).zip(&trio.servers) {
-        let target = format!("/nacos/v1/ns/instance?serviceName=s&ip=127.0.0.1&port={port}&ephemeral=false");
-        assert_eq!(server.client().send("POST", &target, &[], None).expect("an answer").text(), "ok");
+        server.register("s", "127.0.0.1", port, "ephemeral=false");
     }
 }

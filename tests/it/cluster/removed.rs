@@ -60,7 +60,7 @@ fn with_clock(offset_s: i64) -> Option<Trio> {
 
 /// Sends one beat for each instance, some time after its registration. A node that gets the beat has a reason to
 /// believe that the instance is alive.
-fn beat(trio: &Trio, instances: &[Instance]) {
+fn beat_later(trio: &Trio, instances: &[Instance]) {
     thread::sleep(Duration::from_secs(2));
     each(trio.addresses()[0], instances, |instance, client| instance.beat(client, false));
 }
@@ -74,7 +74,7 @@ fn a_removal_by_a_node_with_a_slow_clock_takes_effect() {
     // removes the instances.
     trio.kill9(&[2]);
     each(trio.addresses()[0], &instances, Instance::register);
-    beat(&trio, &instances);
+    beat_later(&trio, &instances);
     trio.start_again(&[2]);
     watch::wait_complete(&trio.addresses(), &wanted, SAME);
     each(trio.addresses()[0], &instances, Instance::deregister);
@@ -88,7 +88,7 @@ fn a_removal_is_not_undone_by_a_node_with_a_fast_clock() {
     let wanted = watch::wanted(&instances);
     // The owner gets the beats, and its clock is wrong. Then it hangs, and another node removes the instances.
     each(trio.addresses()[0], &instances, Instance::register);
-    beat(&trio, &instances);
+    beat_later(&trio, &instances);
     watch::wait_complete(&trio.addresses(), &wanted, SAME);
     trio.servers[2].signal("STOP");
     each(trio.addresses()[0], &instances, Instance::deregister);

@@ -5,9 +5,9 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use super::trio::{Trio, owned_by};
-use super::watch::list;
 use crate::client::{Client, form};
 use crate::population::say;
+use crate::requests::Requests;
 
 const WRITERS: usize = 4;
 /// Number of changes of each writer.
@@ -52,11 +52,10 @@ fn write(writer: usize, servers: [SocketAddr; 3]) -> Vec<Duration> {
         let query = form(&[("serviceName", service.as_str()), ("ip", &ip), ("port", "80")]);
         let method = if registers { "POST" } else { "DELETE" };
         let sent = Instant::now();
-        let answer = clients[change % 3].send(method, &format!("/nacos/v1/ns/instance?{query}"), &[], None);
-        assert_eq!(answer.expect("an answer").text(), "ok");
+        assert_eq!(clients[change % 3].ask(method, &format!("/v1/ns/instance?{query}")).text(), "ok");
         let place = (ip, 80);
         for client in &mut clients {
-            while list(client, &service).expect("an answer").expect("a list").contains_key(&place) != registers {
+            while client.instances(&service).expect("an answer").expect("a list").contains_key(&place) != registers {
                 assert!(
                     sent.elapsed() < LOST,
                     "change {change} of writer {writer} ({method}) is not visible on all nodes"

@@ -8,10 +8,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use serde_json::Value;
-
 use super::clients::Instance;
-use crate::client::{Client, form};
+use crate::client::Client;
+use crate::requests::{Requests, Seen};
 use crate::wait::wait_until;
 
 const MAX_NOTES: usize = 12;
@@ -64,25 +63,6 @@ impl Ledger {
     pub(crate) fn is_clean(&self) -> bool {
         (self.missing, self.unhealthy, self.unknown, self.refused) == (0, 0, 0, 0)
     }
-}
-
-/// The health of the instances in a list, by IP address and port.
-pub(crate) type Seen = BTreeMap<(String, u64), bool>;
-
-/// Requests the list of a service. The inner error contains the status and the text of a refusal.
-pub(crate) fn list(client: &mut Client, service: &str) -> std::io::Result<Result<Seen, String>> {
-    let query = form(&[("serviceName", service), ("healthyOnly", "false")]);
-    let answer = client.get(&format!("/nacos/v1/ns/instance/list?{query}"))?;
-    if answer.status != 200 {
-        return Ok(Err(format!("{} {}", answer.status, answer.text())));
-    }
-    let body: Value = serde_json::from_slice(&answer.body).expect("the list is JSON");
-    let hosts = body["hosts"].as_array().expect("the list has hosts");
-    let one = |host: &Value| {
-        let place = (host["ip"].as_str().expect("an address").to_owned(), host["port"].as_u64().expect("a port"));
-        (place, host["healthy"].as_bool().expect("a health"))
-    };
-    Ok(Ok(hosts.iter().map(one).collect()))
 }
 
 /// Threads that request lists until they are stopped.
@@ -141,7 +121,7 @@ impl Watcher {
             // When a node has come back, the first answer for every service is requested as early as possible.
             let back = self.gone;
             for (service, expected) in &wanted {
-                match list(&mut self.client, service) {
+                match self.client.instances(service) {
                     // The node has just come back and is still asking its peers for the latest persistent data. This
                     // counts as if it were still away.
                     Ok(Err(why)) if self.gone && why.contains(CATCHES_UP) => self.ledger.waited += 1,
@@ -194,7 +174,7 @@ pub(crate) fn wait_complete(servers: &[SocketAddr], wanted: &Wanted, limit: Dura
         for server in servers {
             let mut client = Client::new(*server);
             for (service, expected) in wanted {
-                let seen = list(&mut client, service).map_err(|error| error.to_string())??;
+                let seen = client.instances(service).map_err(|error| error.to_string())??;
                 let is_complete =
                     seen.len() == expected.len() && expected.iter().all(|one| seen.get(one) == Some(&true));
                 if !is_complete {

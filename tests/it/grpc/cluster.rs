@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::net::TcpListener;
 use std::time::Duration;
 
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::time::sleep;
 
 use super::client::Client;
 use crate::cluster::trio::{Trio, owned_by};
+use crate::requests::Requests;
 use crate::server::free_port;
 
 /// Longer than the time after which an instance without heartbeats would be removed.
@@ -38,8 +39,7 @@ impl Cluster {
     fn stopped() -> Self {
         let mut ports = BTreeMap::new();
         let trio = Trio::stopped("", |_, server| {
-            let port = free_port();
-            server.set_variable("NACRE_GRPC_PORT", &port.to_string());
+            let port = server.enable_grpc();
             ports.insert(server.address().port(), port);
             std::net::Ipv4Addr::LOCALHOST
         });
@@ -67,9 +67,8 @@ impl Cluster {
     fn assert_complete(&self, nodes: &[usize], when: &str) {
         for node in nodes {
             for service in &self.services {
-                let target = format!("/nacos/v1/ns/instance/list?healthyOnly=true&serviceName={service}");
-                let answer = self.trio.servers[*node].client().get(&target).expect("an answer");
-                let list: Value = serde_json::from_slice(&answer.body).expect("a list");
+                let target = format!("/v1/ns/instance/list?healthyOnly=true&serviceName={service}");
+                let list = self.trio.servers[*node].fetch(&target).json();
                 assert_eq!(list["hosts"].as_array().map(Vec::len), Some(1), "node {node}, {service}, {when}: {list}");
             }
         }

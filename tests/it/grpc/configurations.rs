@@ -12,7 +12,6 @@ mod variants;
 use std::fs;
 use std::net::SocketAddr;
 use std::path::Path;
-use std::process::Command;
 use std::thread;
 use std::time::Duration;
 
@@ -22,9 +21,11 @@ use serde_json::{Value, json};
 use super::Node;
 use super::client::Client;
 use crate::client::{self, Answer, form};
+use crate::program::nacre;
+use crate::requests::{Pairs, Requests};
 use crate::wait::wait_until;
 
-const CONFIGS: &str = "/nacos/v1/cs/configs";
+const CONFIGS: &str = "/v1/cs/configs";
 const PATIENCE: Duration = Duration::from_secs(30);
 
 pub(crate) fn md5(text: &str) -> String {
@@ -37,43 +38,25 @@ fn noise(seed: u64, bytes: usize) -> String {
     std::iter::repeat_with(|| random.alphanumeric()).take(bytes).collect()
 }
 
-fn post(server: SocketAddr, path: &str, fields: &[(&str, &str)], headers: &[(&str, &str)]) -> std::io::Result<Answer> {
-    let headers = headers.iter().chain(&[("Content-Type", "application/x-www-form-urlencoded")]);
-    let headers: Vec<_> = headers.map(|(name, value)| ((*name).into(), (*value).into())).collect();
-    client::Client::with_timeout(server, 2 * PATIENCE).send("POST", path, &headers, Some(form(fields).as_bytes()))
-}
-
-/// Publishes a text in the group `G`.
-fn try_publish(server: SocketAddr, name: &str, text: &str, headers: &[(&str, &str)]) -> std::io::Result<Answer> {
-    post(server, CONFIGS, &[("dataId", name), ("group", "G"), ("content", text)], headers)
-}
-
-fn publish(server: SocketAddr, name: &str, text: &str) {
-    assert_eq!(try_publish(server, name, text, &[]).unwrap().text(), "true");
-}
-
-fn ask(server: SocketAddr, method: &str, target: &str) -> Answer {
-    client::Client::new(server).send(method, &format!("/nacos{target}"), &[], None).unwrap()
-}
-
-fn ask_json(server: SocketAddr, target: &str) -> Value {
-    let answer = ask(server, "GET", target);
-    serde_json::from_slice(&answer.body).unwrap_or_else(|_| panic!("{target}: {}", answer.text()))
-}
-
-fn read(server: SocketAddr, name: &str) -> Answer {
-    ask(server, "GET", &format!("/v1/cs/configs?group=G&dataId={name}"))
+/// Returns a client for posts, which may be long polls or wait for a leader.
+fn patient(server: SocketAddr) -> client::Client {
+    client::Client::with_timeout(server, 2 * PATIENCE)
 }
 
 fn history(server: SocketAddr, name: &str) -> Value {
-    ask_json(server, &format!("/v1/cs/history?search=accurate&group=G&dataId={name}"))
+    server.fetch(&format!("/v1/cs/history?search=accurate&group=G&dataId={name}")).json()
+}
+
+/// Posts this value of `Listening-Configs`, and returns the answer.
+fn post_listener(server: SocketAddr, list: &str, headers: &Pairs<'_>) -> Answer {
+    patient(server).try_post_form("/v1/cs/configs/listener", &[("Listening-Configs", list)], headers).unwrap()
 }
 
 /// Returns the answer to a listener that has the text with this MD5 and doesn't want to wait.
 fn compare(server: SocketAddr, name: &str, md5: &str) -> Answer {
     let headers = [("Long-Pulling-Timeout", "30000"), ("Long-Pulling-Timeout-No-Hangup", "true")];
     let list = format!("{name}\u{2}G\u{2}{md5}\u{1}");
-    post(server, &format!("{CONFIGS}/listener"), &[("Listening-Configs", &list)], &headers).unwrap()
+    post_listener(server, &list, &headers)
 }
 
 fn key(name: &str) -> Value {
@@ -105,14 +88,15 @@ async fn each_listener_hears_of_changes_in_its_own_spelling() {
         assert_eq!(answer["changedConfigs"], json!([]));
     }
     let poll = thread::spawn(move || {
-        let list = [("Listening-Configs", "b\u{2}G\u{2}\u{1}a\u{2}G\u{2}\u{2}public\u{1}")];
-        post(address, &format!("{CONFIGS}/listener"), &list, &[("Long-Pulling-Timeout", "60000")]).unwrap().text()
+        let list = "b\u{2}G\u{2}\u{1}a\u{2}G\u{2}\u{2}public\u{1}";
+        post_listener(address, list, &[("Long-Pulling-Timeout", "60000")]).text()
     });
     let listeners = |name: &str| {
-        ask_json(address, &format!("/v1/cs/configs/listener?group=G&dataId={name}"))["lisentersGroupkeyStatus"].clone()
+        address.fetch(&format!("/v1/cs/configs/listener?group=G&dataId={name}")).json()["lisentersGroupkeyStatus"]
+            .take()
     };
     wait_until(PATIENCE, "the long poll", || (listeners("b") != json!({})).then_some(()).ok_or_else(String::new));
-    publish(address, "a", "größe: 1\r\n");
+    patient(address).publish("a", "größe: 1\r\n");
     assert_eq!(poll.join().unwrap(), "a%02G%02public%01\n");
     for (tenant, client) in &mut clients {
         assert_eq!(notified(client).await, [*tenant, "a"]);
@@ -127,8 +111,8 @@ async fn each_listener_hears_of_changes_in_its_own_spelling() {
 
     let client = &mut clients[1].1;
     client.succeed("ConfigBatchListenRequest", listening("public", "z", "")).await;
-    publish(address, "a", "größe: 1\r\n");
-    publish(address, "z", "1");
+    patient(address).publish("a", "größe: 1\r\n");
+    patient(address).publish("z", "1");
     assert_eq!(notified(client).await, ["public", "z"], "the same text is no change");
     client.succeed("ConfigRemoveRequest", key("a")).await;
     assert_eq!(notified(client).await, ["public", "a"]);
@@ -145,24 +129,24 @@ async fn compare_and_set_beta_texts_and_rollback_work_over_both_transports() {
     let (address, mut client) = (node.server.address(), Client::connect_lively(node.port).await);
     let with = |text: &str, md5: &str, more: Value| json!({"dataId": "a", "group": "G", "content": text, "casMd5": md5, "additionMap": more});
     client.succeed("ConfigPublishRequest", with("1", "any", json!({"type": "toml", "tag": "", "betaIps": null}))).await;
-    assert_eq!(read(address, "a").header("Config-Type"), Some("toml"));
+    assert_eq!(address.configuration("a").header("Config-Type"), Some("toml"));
     let (kind, answer) = client.request("ConfigPublishRequest", with("2", &md5("0"), json!(null))).await;
     assert_eq!((&*kind, &answer["errorCode"]), ("ConfigPublishResponse", &json!(500)));
-    assert_eq!(try_publish(address, "a", "2", &[("casMd5", &md5("0"))]).unwrap().status, 500);
-    assert_eq!(try_publish(address, "a", "2", &[("casMd5", &md5("1"))]).unwrap().text(), "true");
+    assert_eq!(patient(address).try_publish("a", "2", &[("casMd5", &md5("0"))]).unwrap().status, 500);
+    assert_eq!(patient(address).try_publish("a", "2", &[("casMd5", &md5("1"))]).unwrap().text(), "true");
 
     client.succeed("ConfigPublishRequest", with("few", "", json!({"betaIps": "10.0.0.9, ::1"}))).await;
     assert_eq!(client.succeed("ConfigQueryRequest", key("a")).await["content"], "2");
-    let behind_proxy = [("X-Forwarded-For".into(), "10.0.0.9, 10.0.0.1".into())];
-    let beta = node.server.client().send("GET", &format!("{CONFIGS}?dataId=a&group=G"), &behind_proxy, None).unwrap();
+    let behind_proxy = [("X-Forwarded-For", "10.0.0.9, 10.0.0.1")];
+    let beta = node.server.ask_with("GET", &format!("{CONFIGS}?dataId=a&group=G"), &behind_proxy);
     assert_eq!((&*beta.text(), beta.header("isBeta")), ("few", Some("true")));
-    assert_eq!(try_publish(address, "a", "x", &[("betaIps", "all")]).unwrap().status, 400);
+    assert_eq!(patient(address).try_publish("a", "x", &[("betaIps", "all")]).unwrap().status, 400);
 
     let entries = history(address, "a");
     assert_eq!(entries["totalCount"], 2);
     let number = entries["pageItems"][0]["id"].as_str().unwrap();
-    assert_eq!(ask(address, "POST", &format!("/v1/cs/history/rollback?dataId=a&group=G&nid={number}")).text(), "true");
-    let answer = ask_json(address, "/v3/client/cs/config?dataId=a&groupName=G");
+    assert_eq!(address.ask("POST", &format!("/v1/cs/history/rollback?dataId=a&group=G&nid={number}")).text(), "true");
+    let answer = address.fetch("/v3/client/cs/config?dataId=a&groupName=G").json();
     assert_eq!([&answer["data"]["content"], &answer["data"]["contentType"]], ["1", "toml"]);
 }
 
@@ -171,13 +155,13 @@ fn texts_survive_a_kill_and_a_backup_and_appear_in_no_log() {
     let mut node = Node::start_with("server.tomcat.accesslog.enabled=true\n");
     let texts = [("small", "\r\n geheim \t\n".to_owned()), ("large", format!("geheim{}", noise(1, 300_000)))];
     for (name, text) in &texts {
-        publish(node.server.address(), name, "before");
+        patient(node.server.address()).publish(name, "before");
         let target = format!("/v1/cs/configs?{}", form(&[("dataId", *name), ("group", "G"), ("content", text)]));
-        assert_eq!(ask(node.server.address(), "POST", &target).text(), "true");
+        assert_eq!(node.server.ask("POST", &target).text(), "true");
     }
     let check = |node: &Node| {
         for (name, text) in &texts {
-            let answer = read(node.server.address(), name);
+            let answer = node.server.configuration(name);
             assert!(answer.text() == *text && answer.header("Content-MD5") == Some(&md5(text)), "{name}");
             assert_eq!(history(node.server.address(), name)["totalCount"], 2);
         }
@@ -205,8 +189,7 @@ fn texts_survive_a_kill_and_a_backup_and_appear_in_no_log() {
 
 /// Runs `nacre store` on the folder of a node.
 fn store(node: &Node, command: &[&str], file: Option<&Path>) {
-    let mut tool = Command::new(env!("CARGO_BIN_EXE_nacre"));
-    let output = tool.arg("store").args(command).args(file).arg("--home").arg(node.server.home()).output().unwrap();
+    let output = nacre().arg("store").args(command).args(file).arg("--home").arg(node.server.home()).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
 }
 
@@ -228,30 +211,30 @@ pub(super) fn destroy_rows(home: &Path) {
 async fn a_damaged_node_never_says_not_found_until_an_operator_allows_it() {
     let mut node = Node::start();
     let address = node.server.address();
-    publish(address, "lost", "1");
+    patient(address).publish("lost", "1");
     node.server.kill9();
     destroy_rows(&node.server.home());
     node.server.restart();
     assert!(node.server.restore_report()["damage"].is_string());
     node.crash();
-    assert_eq!(read(address, "lost").status, 503);
+    assert_eq!(address.configuration("lost").status, 503);
     assert_eq!(compare(address, "lost", &md5("1")).text(), "");
     let mut client = Client::connect(node.port).await;
     assert_eq!(client.fail("ConfigQueryRequest", key("lost")).await, 500);
 
-    publish(address, "new", "2");
+    patient(address).publish("new", "2");
     assert_eq!(compare(address, "new", &md5("1")).text(), "new%02G%01\n");
-    ask(address, "DELETE", "/v1/cs/configs?dataId=new&group=G");
-    assert_eq!(read(address, "new").status, 404);
-    assert_eq!(ask(address, "DELETE", "/v1/cs/doubt").text(), "true");
+    address.ask("DELETE", "/v1/cs/configs?dataId=new&group=G");
+    assert_eq!(address.configuration("new").status, 404);
+    assert_eq!(address.ask("DELETE", "/v1/cs/doubt").text(), "true");
     node.crash();
-    assert_eq!(read(address, "lost").status, 404);
+    assert_eq!(address.configuration("lost").status, 404);
 }
 
 #[test]
 fn the_doubt_outlasts_a_backup_and_a_lost_end_of_the_log() {
     let (mut node, mut restored) = (Node::start(), Node::stopped(""));
-    publish(node.server.address(), "lost", "1");
+    patient(node.server.address()).publish("lost", "1");
     node.server.kill9();
     let data = node.server.home().join("data");
     files_in(&data)
@@ -264,7 +247,7 @@ fn the_doubt_outlasts_a_backup_and_a_lost_end_of_the_log() {
     for node in [&mut node, &mut restored] {
         node.server.restart();
         node.crash();
-        assert_eq!(read(node.server.address(), "lost").status, 503);
+        assert_eq!(node.server.configuration("lost").status, 503);
     }
 }
 
@@ -273,28 +256,23 @@ fn an_export_is_imported_wholly_or_not_at_all() {
     let nodes = [Node::start(), Node::start()];
     let [from, to] = nodes.each_ref().map(|node| node.server.address());
     let large = noise(2, 200_000);
-    post(from, CONFIGS, &[("dataId", "a"), ("group", "G"), ("content", "<b>\r\n"), ("type", "html")], &[]).unwrap();
-    publish(from, "b", &large);
-    let archive = ask(from, "GET", "/v1/cs/configs?exportV2=true&ids=").body;
+    let html = [("dataId", "a"), ("group", "G"), ("content", "<b>\r\n"), ("type", "html")];
+    patient(from).try_post_form(CONFIGS, &html, &[]).unwrap();
+    patient(from).publish("b", &large);
+    let archive = from.fetch("/v1/cs/configs?exportV2=true&ids=").body;
     let import = |policy: &str| {
         let start = "--X\r\nContent-Disposition: form-data; name=\"file\"; filename=\"a.zip\"\r\n\r\n";
-        let headers = [("Content-Type".into(), "multipart/form-data; boundary=X".into())];
         let body = [start.as_bytes(), &archive, b"\r\n--X--\r\n"].concat();
-        let answer = client::Client::new(to).send(
-            "POST",
-            &format!("{CONFIGS}?import=true&policy={policy}"),
-            &headers,
-            Some(&body),
-        );
-        serde_json::from_slice::<Value>(&answer.unwrap().body).unwrap()["data"].clone()
+        let target = format!("{CONFIGS}?import=true&policy={policy}");
+        to.post(&target, "multipart/form-data; boundary=X", &body).json()["data"].take()
     };
-    publish(to, "a", "own");
+    patient(to).publish("a", "own");
     assert_eq!(import("ABORT")["failData"], json!([key("a")]));
-    assert_eq!(read(to, "b").status, 404);
+    assert_eq!(to.configuration("b").status, 404);
     assert_eq!(import("SKIP"), json!({"succCount": 1, "skipCount": 1, "skipData": [key("a")]}));
-    assert!(read(to, "b").text() == large && read(to, "a").text() == "own");
+    assert!(to.configuration("b").text() == large && to.configuration("a").text() == "own");
     assert_eq!(import("OVERWRITE")["succCount"], 2);
-    let page = read(to, "a");
+    let page = to.configuration("a");
     assert_eq!((&*page.text(), page.header("Content-Type")), ("<b>\r\n", Some("text/html;charset=UTF-8")));
     assert_eq!(page.header("Content-Security-Policy"), Some("sandbox; default-src 'none'"));
 }
@@ -304,10 +282,8 @@ async fn what_a_client_publishes_belongs_to_its_application() {
     let node = Node::start();
     let mut client = Client::connect_lively(node.port).await;
     client.succeed("ConfigPublishRequest", json!({"dataId": "a", "group": "G", "content": "1"})).await;
-    try_publish(node.server.address(), "b", "1", &[]).unwrap();
+    patient(node.server.address()).try_publish("b", "1", &[]).unwrap();
     let request = json!({"source": {"texts": {}}, "prune": true}).to_string();
-    let headers = [("Content-Type".into(), "application/json".into())];
-    let answer = node.server.client().send("POST", "/nacos/v1/cs/plan", &headers, Some(request.as_bytes())).unwrap();
-    let plan: Value = serde_json::from_slice(&answer.body).unwrap();
+    let plan = node.server.post("/v1/cs/plan", "application/json", request.as_bytes()).json();
     assert_eq!([&plan["spared"][0]["dataId"], &plan["entries"][0]["dataId"]], ["a", "b"]);
 }

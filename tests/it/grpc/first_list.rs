@@ -5,12 +5,13 @@
 use std::fs;
 use std::time::Duration;
 
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::time::sleep;
 
 use super::client::{Client, addresses};
 use super::{Node, query};
 use crate::clock::wrong_by;
+use crate::requests::Requests;
 
 const IP: &str = "10.0.0.1";
 const DOWNTIME: &str = "NACRE_RESTORE_MAX_DOWNTIME_MS";
@@ -92,9 +93,8 @@ impl Scene {
 
     /// Asks for the only instance of a service in every way, and checks that the answers fit together.
     async fn listed(&self, name: &str) -> Listed {
-        let get = |api: &str, more: &str| -> Value {
-            let target = format!("/nacos/{api}/ns/instance/list?serviceName=G@@{name}{more}");
-            serde_json::from_slice(&self.node.server.client().get(&target).unwrap().body).unwrap()
+        let get = |api: &str, more: &str| {
+            self.node.server.fetch(&format!("/{api}/ns/instance/list?serviceName=G@@{name}{more}")).json()
         };
         let mut client = Client::connect(self.node.port).await;
         let list = client.succeed("ServiceQueryRequest", query(name)).await["serviceInfo"].take();
@@ -104,8 +104,8 @@ impl Scene {
         }
         assert_eq!(list["hosts"][0]["healthy"].as_bool(), is_offered.then_some(true), "{name}");
         assert_eq!(client.subscribe(name).await.len(), usize::from(is_offered), "{name}");
-        let targets = self.node.server.client().get(&format!("/nacos/prometheus/namespaceId/public/service/{name}"));
-        assert_eq!(targets.unwrap().text().contains(IP), is_offered, "{name}");
+        let targets = self.node.server.fetch(&format!("/prometheus/namespaceId/public/service/{name}"));
+        assert_eq!(targets.text().contains(IP), is_offered, "{name}");
         let catalog = format!("catalog/instances?serviceName=G@@{name}&clusterName=DEFAULT&pageNo=1&pageSize=9");
         assert_eq!(self.node.http("GET", &catalog)["list"][0]["ip"], IP, "{name}");
         assert_eq!(get("v1", "&healthyOnly=true")["hosts"][0].is_object(), is_offered, "{name}");

@@ -6,7 +6,8 @@ use serde_json::{Value, json};
 
 use super::cluster::Cluster;
 use crate::client::encode;
-use crate::newer_naming::{column, data, send};
+use crate::newer_naming::{column, data};
+use crate::requests::Requests;
 use crate::wait::wait_until;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -18,14 +19,13 @@ async fn a_member_shows_and_changes_the_clients_of_other_members() {
     let id = client.succeed("ServerCheckRequest", json!({})).await["connectionId"].as_str().unwrap().to_owned();
     let udp = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();
     let udp_port = udp.local_addr().unwrap().port();
-    let agent = [("User-Agent".to_owned(), "Nacos-Java-Client:v1.4.8".to_owned())];
-    let query = format!("/nacos/v1/ns/instance/list?serviceName=G@@stock&clientIP=127.0.0.1&udpPort={udp_port}");
-    assert_eq!(cluster.trio.servers[1].client().send("GET", &query, &agent, None).unwrap().status, 200);
+    let query = format!("/v1/ns/instance/list?serviceName=G@@stock&clientIP=127.0.0.1&udpPort={udp_port}");
+    cluster.trio.servers[1].ask_with("GET", &query, &[("User-Agent", "Nacos-Java-Client:v1.4.8")]).expect_ok(&query);
 
-    let ask = |request: &str| data(&send(&cluster.trio.servers[2], request));
+    let ask = |request: &str| data(&cluster.trio.servers[2].ask_line(request));
     let wait_for = |request: &str, pointer: &str, wanted: Value| {
         wait_until(Duration::from_secs(20), request, || {
-            let text = send(&cluster.trio.servers[2], request).text();
+            let text = cluster.trio.servers[2].ask_line(request).text();
             let answer: Value = serde_json::from_str(&text).unwrap_or_default();
             if answer["data"].pointer(pointer) == Some(&wanted) { Ok(()) } else { Err(text) }
         })
@@ -66,6 +66,6 @@ async fn a_member_shows_and_changes_the_clients_of_other_members() {
     }
 
     cluster.trio.kill9(&[0]);
-    let partial = send(&cluster.trio.servers[2], "GET /v2/ns/client/list");
+    let partial = cluster.trio.servers[2].fetch("/v2/ns/client/list");
     assert_eq!(partial.header("nacre-missing-members"), Some(&*cluster.trio.addresses()[0].to_string()));
 }

@@ -7,14 +7,15 @@ use tokio::time::sleep;
 
 use super::client::Client;
 use super::{Node, heavy_instances, query};
+use crate::requests::Requests;
 
 /// Subscribes to a service, and returns its list as each transport gives it.
 async fn lists_of(node: &Node, service: &str) -> Vec<Value> {
     let mut client = Client::connect(node.port).await;
     let subscription = json!({"serviceName": service, "groupName": "G", "subscribe": true});
-    let v2 = node.server.client().get(&format!("/nacos/v2/ns/instance/list?serviceName=G@@{service}"));
+    let v2 = node.server.fetch(&format!("/v2/ns/instance/list?serviceName=G@@{service}"));
     vec![
-        serde_json::from_slice::<Value>(&v2.expect("an answer").body).expect("JSON")["data"].take(),
+        v2.json()["data"].take(),
         node.http("GET", &format!("instance/list?serviceName=G@@{service}")),
         node.http("GET", &format!("instance/list?serviceName=G@@{service}&env=e")),
         client.succeed("ServiceQueryRequest", query(service)).await["serviceInfo"].take(),
@@ -55,8 +56,8 @@ async fn a_dead_persistent_instance_is_unhealthy_unless_a_threshold_is_set() {
         let list = client.succeed("ServiceQueryRequest", query("s")).await["serviceInfo"].take();
         assert_eq!([&list["hosts"][0]["healthy"], &list["reachProtectionThreshold"]], [is_protected; 2]);
         for api in ["v2", "v3/client"] {
-            let answer = node.server.client().get(&format!("/nacos/{api}/ns/instance/list?serviceName=G@@s"));
-            assert_eq!(answer.expect("an answer").text().contains(r#""healthy":true"#), is_protected, "{api}");
+            let answer = node.server.fetch(&format!("/{api}/ns/instance/list?serviceName=G@@s"));
+            assert_eq!(answer.text().contains(r#""healthy":true"#), is_protected, "{api}");
         }
         assert_eq!(node.http("GET", "instance/list?serviceName=G@@s")["hosts"][0]["healthy"], true, "as in Nacos 1.4");
     }

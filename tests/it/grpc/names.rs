@@ -8,6 +8,7 @@ use super::client::{Client, instance_request};
 use super::cluster::Cluster;
 use super::{Node, query, rights};
 use crate::client::encode;
+use crate::requests::Requests;
 use crate::server::Server;
 use crate::store_tools::store;
 use crate::wait::wait_until;
@@ -15,11 +16,9 @@ use crate::wait::wait_until;
 const NAMES: [&str; 6] = ["consumers:a.B:1:*", "a,b", "eu/blue", "a.B$C::", "订单", r#"<"'\%41&+##>"#];
 const INSTANCE: &str = "ip=127.0.0.1&port=0";
 
-/// Sends a request about the service `G@@name`, and returns the text of the answer.
-fn ask(server: &Server, method: &str, target: &str, name: &str) -> Result<String, String> {
-    let target = format!("/nacos/{target}&serviceName=G@@{}", encode(name));
-    let answer = server.client().send(method, &target, &[], None).expect("an answer");
-    if answer.status == 200 { Ok(answer.text()) } else { Err(answer.text()) }
+/// Sends a request about the service `G@@name`. The error describes a refusal.
+fn ask_about(server: &Server, method: &str, target: &str, name: &str) -> Result<(), String> {
+    server.ask(method, &format!("/{target}&serviceName=G@@{}", encode(name))).require_ok().map(drop)
 }
 
 #[tokio::test]
@@ -28,7 +27,7 @@ async fn every_api_uses_a_service_that_only_the_later_ones_create() {
     let mut client = Client::connect(node.port).await;
     for name in NAMES {
         for path in ["instance", "service"] {
-            let refusal = ask(&node.server, "POST", &format!("v1/ns/{path}?{INSTANCE}"), name).expect_err(name);
+            let refusal = ask_about(&node.server, "POST", &format!("v1/ns/{path}?{INSTANCE}"), name).expect_err(name);
             assert!(refusal.contains("dom name can only"), "{refusal}");
         }
         client.register(name, "10.0.0.1").await;
@@ -39,8 +38,8 @@ async fn every_api_uses_a_service_that_only_the_later_ones_create() {
         node.http("PUT", &format!("instance?{service}&ip=10.0.0.1&port=80&enabled=false"));
         assert_eq!(node.http_list(&encode(name)), ["10.0.0.2"]);
     }
-    let targets = node.server.client().get("/nacos/prometheus/namespaceId/public/service/eu/blue");
-    assert!(targets.expect("an answer").text().contains("10.0.0.2:80"));
+    let targets = node.server.fetch("/prometheus/namespaceId/public/service/eu/blue");
+    assert!(targets.text().contains("10.0.0.2:80"));
     for (group, name) in [("G", "a b"), ("G", "a\nb"), ("G", "a\u{1b}b"), ("*", "a"), ("a/b", "a")] {
         let mut request = instance_request("registerInstance", name, json!({"ip": "10.0.0.1"}));
         request["groupName"] = group.into();
@@ -52,7 +51,7 @@ async fn every_api_uses_a_service_that_only_the_later_ones_create() {
 fn a_backup_keeps_the_names() {
     let mut server = Server::start(&[]);
     for name in NAMES {
-        ask(&server, "POST", &format!("v3/client/ns/instance?{INSTANCE}&ephemeral=false"), name).expect(name);
+        ask_about(&server, "POST", &format!("v3/client/ns/instance?{INSTANCE}&ephemeral=false"), name).expect(name);
     }
     assert!(server.term().success());
     let [data, file] = ["data", "backup"].map(|name| server.home().join(name).display().to_string());
@@ -61,7 +60,7 @@ fn a_backup_keeps_the_names() {
     assert!(store(&["import", &data, &file]).status.success());
     server.restart();
     for name in NAMES {
-        ask(&server, "GET", &format!("v1/ns/instance?{INSTANCE}"), name).expect(name);
+        ask_about(&server, "GET", &format!("v1/ns/instance?{INSTANCE}"), name).expect(name);
     }
 }
 
@@ -84,7 +83,7 @@ fn all_members_get_the_instances() {
     let succeed = |server, method| {
         for (name, instance) in NAMES.iter().zip(instances.iter().cycle()) {
             let target = format!("v2/ns/instance?{instance}&metadata=preserved.ip.delete.timeout=600000");
-            wait_until(Duration::from_secs(60), name, || ask(server, method, &target, name).map(drop));
+            wait_until(Duration::from_secs(60), name, || ask_about(server, method, &target, name));
         }
     };
     succeed(&servers[0], "POST");

@@ -16,6 +16,7 @@ use tokio::task::{JoinSet, spawn_blocking};
 
 use super::client::{Client, field, message};
 use super::{Node, heavy_instances};
+use crate::requests::Requests;
 use crate::wait::wait_until;
 
 const CONNECTIONS: usize = 20;
@@ -73,7 +74,7 @@ fn excesses(bytes: usize) -> Vec<(&'static str, Excess, &'static str)> {
 }
 
 /// Sends a request over a new connection. Returns the answer, and the time from the first byte of the request to it.
-async fn send(excess: Excess, http: SocketAddr, grpc_port: u16) -> (String, Duration) {
+async fn time_one(excess: Excess, http: SocketAddr, grpc_port: u16) -> (String, Duration) {
     match excess {
         Excess::Grpc(request) => {
             let (mut client, began) = (Client::connect_lively(grpc_port).await, Instant::now());
@@ -82,7 +83,7 @@ async fn send(excess: Excess, http: SocketAddr, grpc_port: u16) -> (String, Dura
         }
         Excess::Http(request) => {
             let exchange = move || {
-                let (began, mut stream, mut answer) = (Instant::now(), ask(http, &request), String::new());
+                let (began, mut stream, mut answer) = (Instant::now(), write_raw(http, &request), String::new());
                 // The node may reset the connection after its answer.
                 let _ = stream.read_to_string(&mut answer);
                 (answer, began.elapsed())
@@ -92,7 +93,7 @@ async fn send(excess: Excess, http: SocketAddr, grpc_port: u16) -> (String, Dura
     }
 }
 
-fn ask(http: SocketAddr, request: &[u8]) -> TcpStream {
+fn write_raw(http: SocketAddr, request: &[u8]) -> TcpStream {
     let mut stream = TcpStream::connect(http).unwrap();
     stream.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
     // The node may answer before it has read everything.
@@ -114,8 +115,8 @@ fn behave(node: &Node, stop: &mpsc::Receiver<()>) -> Vec<Duration> {
         timed(&mut || runtime.block_on(grpc.register_with("good", instance.clone())));
         timed(&mut || assert_eq!(runtime.block_on(grpc.list("good")), ["10.0.0.1"]));
         for (method, path) in [("POST", "instance"), ("PUT", "instance/beat"), ("GET", "instance/list")] {
-            let target = format!("/nacos/v1/ns/{path}?serviceName=G@@plain&ip=10.0.0.2&port=80");
-            timed(&mut || assert_eq!(http.send(method, &target, &[], None).unwrap().status, 200));
+            let target = format!("/v1/ns/{path}?serviceName=G@@plain&ip=10.0.0.2&port=80");
+            timed(&mut || drop(http.change(method, &target)));
         }
         if stop.recv_timeout(Duration::from_millis(10)) != Err(RecvTimeoutError::Timeout) {
             return times;
@@ -148,7 +149,7 @@ async fn leave_lists_unread(node: &Node, lists_each: usize) {
         let (client, http) = (Client::connect_lively(node.port).await, node.server.address());
         deaf.spawn(async move {
             let target = format!("/nacos/v1/ns/instance/list?serviceName=G@@large&clusters=DEFAULT,c{number}");
-            let stream = ask(http, format!("GET {target} HTTP/1.1\r\n\r\n").as_bytes());
+            let stream = write_raw(http, format!("GET {target} HTTP/1.1\r\n\r\n").as_bytes());
             let cluster = |list| format!("DEFAULT,c{number}-{list}");
             let query = |list| json!({"serviceName": "large", "groupName": "G", "cluster": cluster(list)});
             (client.leave_unread("ServiceQueryRequest", (0..lists_each).map(query).collect()).await, client, stream)
@@ -183,7 +184,8 @@ fn every_limit_holds_under_a_memory_cap() {
     for (name, excess, expected) in excesses(bytes) {
         let copies = vec![excess; CONNECTIONS];
         observe(&node, name, async {
-            let calls: JoinSet<_> = copies.into_iter().map(|one| send(one, node.server.address(), node.port)).collect();
+            let calls: JoinSet<_> =
+                copies.into_iter().map(|one| time_one(one, node.server.address(), node.port)).collect();
             let answers = calls.join_all().await;
             answers.iter().for_each(|(answer, _)| assert!(answer.contains(expected), "{name}: {answer:.300}"));
             answers.into_iter().map(|(_, time)| time).max()

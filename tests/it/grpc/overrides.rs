@@ -9,6 +9,7 @@ use tokio::time::{sleep, timeout};
 use super::Node;
 use super::client::{Client, instance_request};
 use super::cluster::Cluster;
+use crate::requests::Requests;
 use crate::server::Server;
 
 const IP: &str = "127.0.0.9";
@@ -23,8 +24,8 @@ fn instance(version: &str) -> Value {
 /// Sends a request such as `PUT v1/ns/instance?weight=1` about the instance, and returns the status.
 fn send_as(server: &Server, agent: &str, request: &str) -> u16 {
     let (method, target) = request.split_once(' ').unwrap();
-    let target = format!("/nacos/{target}&serviceName=G@@s&ip={IP}&port=80");
-    server.client().send(method, &target, &[("User-Agent".into(), agent.into())], None).unwrap().status
+    let target = format!("/{target}&serviceName=G@@s&ip={IP}&port=80");
+    server.ask_with(method, &target, &[("User-Agent", agent)]).status
 }
 
 fn operate(server: &Server, request: &str) {
@@ -33,8 +34,7 @@ fn operate(server: &Server, request: &str) {
 
 /// Returns one field of all instances that consumers see.
 fn shown(server: &Server, field: &str) -> Value {
-    let answer = server.client().get("/nacos/v2/ns/instance/list?serviceName=G@@s").unwrap();
-    let list: Value = serde_json::from_slice(&answer.body).unwrap();
+    let list = server.fetch("/v2/ns/instance/list?serviceName=G@@s").json();
     list["data"]["hosts"].as_array().unwrap().iter().map(|host| host[field].clone()).collect()
 }
 
@@ -181,8 +181,8 @@ async fn an_update_of_version_1_sets_the_health_that_it_names() {
     let _client = registered(port, instance("1")).await;
     for healthy in [false, true] {
         operate(&server, &format!("PUT v1/ns/instance?healthy={healthy}"));
-        let answer = server.client().get("/nacos/v2/ns/instance/list?serviceName=s&groupName=G").unwrap();
-        assert_eq!(serde_json::from_slice::<Value>(&answer.body).unwrap()["data"]["hosts"][0]["healthy"], healthy);
+        let answer = server.fetch("/v2/ns/instance/list?serviceName=s&groupName=G");
+        assert_eq!(answer.json()["data"]["hosts"][0]["healthy"], healthy);
     }
 }
 

@@ -11,19 +11,10 @@ use crate::auth::{FORGED, PROPERTIES, Site};
 use crate::cluster::trio::{Trio, owned_by};
 use crate::logs::{ACCESS, log_files, wait_for_line};
 use crate::metrics::{OPENED, Page};
-use crate::server::Server;
-use crate::wait::wait_until;
+use crate::requests::Requests;
 
 const WAIT: Duration = Duration::from_secs(20);
 const BY_ADMIN: &str = "user=\"nacos\"";
-
-/// Waits until the page at `path` contains `part`.
-fn wait_for_page(server: &Server, path: &str, part: &str) {
-    wait_until(WAIT, part, || {
-        let text = server.client().get(&format!("/nacos/{path}")).unwrap().text();
-        if text.contains(part) { Ok(()) } else { Err(text) }
-    });
-}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn requests_subscribers_and_pushes_are_counted() {
@@ -53,11 +44,11 @@ async fn requests_subscribers_and_pushes_are_counted() {
     assert_eq!(page.get(r#"nacos_monitor{module="naming",name="subscriberCount"}"#), 2.0);
     assert_eq!(page.get(r#"nacos_monitor{module="core",name="longConnection"}"#), 2.0);
     assert_eq!(page.get("nacre_push_services"), 1.0);
-    wait_for_page(&server, "services", ">2<");
+    server.wait_for_text(WAIT, "/services", ">2<");
     drop(deaf);
-    wait_for_page(&server, "actuator/prometheus", "nacre_push_failed_total 1");
-    wait_for_page(&server, "v1/ns/operator/push/state", "\"succeed\":1,\"total\":2");
-    wait_for_page(&server, "", "gRPC requests");
+    server.wait_for_text(WAIT, "/actuator/prometheus", "nacre_push_failed_total 1");
+    server.wait_for_text(WAIT, "/v1/ns/operator/push/state", "\"succeed\":1,\"total\":2");
+    server.wait_for_text(WAIT, "/", "gRPC requests");
 }
 
 #[tokio::test]
@@ -66,7 +57,7 @@ async fn logs_show_requests_and_users_but_no_tokens() {
     site.by(&site.admin, "POST", "/v1/auth/users?username=%3Cb%3E&password=pw");
     site.by(&site.admin, "POST", "/v1/auth/roles?username=%3Cb%3E&role=r");
     site.by(&site.admin, "POST", "/v1/auth/permissions?role=r&resource=:G:*&action=w");
-    let token = site.token("<b>", "pw");
+    let token = site.log_in("<b>", "pw");
     let mut client = Client::connect(port).await;
     client.log_in(&token);
     client.register("s", "127.0.0.2").await;
@@ -78,7 +69,7 @@ async fn logs_show_requests_and_users_but_no_tokens() {
     wait_for_line(server, "naming-server", &["GRPC /ServiceQueryRequest", "from 127.0.0.1 answered 403: token"]);
     wait_for_line(server, "naming-event", &["IP-NEW", "user=\"<b>\""]);
     assert!(log_files(server).values().all(|text| !text.contains(&token) && !text.contains(FORGED)));
-    wait_for_page(server, &format!("journal?user=%3Cb%3E&accessToken={}", site.admin), "by &lt;b&gt;");
+    server.wait_for_text(WAIT, &format!("/journal?user=%3Cb%3E&accessToken={}", site.admin), "by &lt;b&gt;");
     settings_name_their_user(&site);
 }
 
@@ -89,12 +80,12 @@ fn settings_name_their_user(site: &Site) {
         ("PUT", "ns/operator/switches?entry=pushEnabled&value=false", "naming-server", "PushEnabled(false)"),
         ("POST", "ns/instance?serviceName=p&ip=127.0.0.1&port=1&ephemeral=false", "naming-event", "127.0.0.1:1@"),
     ] {
-        assert_eq!(site.by(&site.admin, method, &format!("/v1/{target}")).status, 200, "{target}");
+        site.manage(method, &format!("/v1/{target}"));
         wait_for_line(&site.server, log, &[line, BY_ADMIN]);
     }
     let target = "/v1/ns/service?serviceName=made&protectThreshold=0.";
     for (method, digit, line) in [("POST", 1, "NEW-SERVICE"), ("PUT", 2, "SERVICE-UPDATE"), ("DELETE", 2, "DEAD-")] {
-        assert_eq!(site.by(&site.admin, method, &format!("{target}{digit}")).status, 200, "{method}");
+        site.manage(method, &format!("{target}{digit}"));
         wait_for_line(&site.server, "naming-server", &[line, "made", BY_ADMIN]);
     }
 }
@@ -109,7 +100,7 @@ fn a_cluster_names_the_user_of_forwarded_and_agreed_changes() {
     let target = format!("/v1/ns/instance?serviceName={}&ip=127.0.0.2&port=80", owned_by(1, 3, "far"));
     let bearer = format!("Bearer {}", site.admin);
     let headers = [("Authorization", &*bearer), ("nacre-stamp", "1.1"), ("nacre-stamp", "ZXZl")];
-    assert_eq!(site.send("POST", &target, &headers).status, 200);
+    assert_eq!(site.ask_with("POST", &target, &headers).status, 200);
     wait_for_line(&owner, "naming-event", &["IP-NEW", BY_ADMIN]);
     settings_name_their_user(&site);
 }

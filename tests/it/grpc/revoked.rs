@@ -6,19 +6,11 @@ use std::time::Duration;
 use super::client::{Client, addresses};
 use super::rights::start;
 use super::{Node, query};
-use crate::auth::{PROPERTIES, Site};
+use crate::auth::PROPERTIES;
 use crate::logs::wait_for_line;
+use crate::requests::{Requests, instance_target};
 
 const RIGHT: &str = "/v1/auth/permissions?role=u&resource=:G:naming/s&action=r";
-
-fn change(site: &Site, method: &str, target: &str) {
-    let answer = site.by(&site.admin, method, target);
-    assert_eq!(answer.status, 200, "{target}: {}", answer.text());
-}
-
-fn register(site: &Site, service: &str, ip: &str) {
-    change(site, "POST", &format!("/v1/ns/instance?serviceName=G@@{service}&ip={ip}&port=80"));
-}
 
 /// Returns the next list that has instances.
 async fn next_list(client: &mut Client) -> Vec<String> {
@@ -37,15 +29,15 @@ async fn a_list_is_withheld_until_the_right_is_back() {
     let mut client = Client::connect(port).await;
     client.log_in(&token);
     client.subscribe("s").await;
-    change(&site, "DELETE", RIGHT);
-    register(&site, "s", "127.0.0.2");
+    site.manage("DELETE", RIGHT);
+    site.manage("POST", &instance_target("G@@s", "127.0.0.2", 80, ""));
     let lines = || wait_for_line(&site.server, "naming-push", &["withheld", "G@@s", "user=\"u\""]);
     lines();
-    register(&site, "s", "127.0.0.3");
+    site.manage("POST", &instance_target("G@@s", "127.0.0.3", 80, ""));
     client.subscribe("other").await;
-    register(&site, "other", "127.0.0.9");
+    site.manage("POST", &instance_target("G@@other", "127.0.0.9", 80, ""));
     assert_eq!(next_list(&mut client).await, ["127.0.0.9"]);
-    change(&site, "POST", RIGHT);
+    site.manage("POST", RIGHT);
     while next_list(&mut client).await != ["127.0.0.2", "127.0.0.3"] {}
     assert_eq!(lines(), 1);
 }
@@ -57,10 +49,10 @@ async fn after_a_new_password_lists_wait_for_a_fresh_token() {
     let mut client = Client::connect(port).await;
     client.log_in(&token);
     client.subscribe("s").await;
-    change(&site, "PUT", "/v1/auth/users?username=u&newPassword=other");
-    register(&site, "s", "127.0.0.2");
+    site.manage("PUT", "/v1/auth/users?username=u&newPassword=other");
+    site.manage("POST", &instance_target("G@@s", "127.0.0.2", 80, ""));
     wait_for_line(&site.server, "naming-push", &["withheld"]);
-    client.log_in(&site.token("u", "other"));
+    client.log_in(&site.log_in("u", "other"));
     client.list("another").await;
     assert_eq!(next_list(&mut client).await, ["127.0.0.2"]);
 }
@@ -69,13 +61,13 @@ async fn after_a_new_password_lists_wait_for_a_fresh_token() {
 async fn a_subscription_outlives_its_token() {
     let (mut site, port) = start("nacos.core.auth.default.token.expire.seconds=5\n");
     let mut client = Client::connect(port).await;
-    client.log_in(&site.token("nacos", "nacos"));
+    client.log_in(&site.log_in("nacos", "nacos"));
     client.subscribe("s").await;
     while client.request("ServiceQueryRequest", query("s")).await.1["success"] == true {
         tokio::time::sleep(Duration::from_millis(200)).await;
     }
-    site.admin = site.token("nacos", "nacos");
-    register(&site, "s", "127.0.0.2");
+    site.admin = site.log_in("nacos", "nacos");
+    site.manage("POST", &instance_target("G@@s", "127.0.0.2", 80, ""));
     assert_eq!(next_list(&mut client).await, ["127.0.0.2"]);
 }
 
@@ -100,31 +92,31 @@ fn datagrams_end_with_the_right() {
     let port = socket.local_addr().unwrap().port();
     let subscribe = || {
         let target = format!("/v1/ns/instance/list?serviceName=G@@s&udpPort={port}&accessToken={token}");
-        assert_eq!(site.send("GET", &target, &[("User-Agent", "Nacos-Java-Client:v1.4.2")]).status, 200);
+        assert_eq!(site.ask_with("GET", &target, &[("User-Agent", "Nacos-Java-Client:v1.4.2")]).status, 200);
     };
     subscribe();
-    change(&site, "DELETE", RIGHT);
-    register(&site, "s", "127.0.0.2");
+    site.manage("DELETE", RIGHT);
+    site.manage("POST", &instance_target("G@@s", "127.0.0.2", 80, ""));
     wait_for_line(&site.server, "naming-push", &["a subscription has ended"]);
-    assert!(site.send("GET", "/v1/ns/operator/push/state", &[]).text().contains("\"total\":0"));
-    change(&site, "POST", RIGHT);
+    assert!(site.fetch("/v1/ns/operator/push/state").text().contains("\"total\":0"));
+    site.manage("POST", RIGHT);
     subscribe();
-    register(&site, "s", "127.0.0.3");
+    site.manage("POST", &instance_target("G@@s", "127.0.0.3", 80, ""));
     socket.recv(&mut [0; 4096]).expect("a datagram");
 }
 
 #[test]
 fn a_restored_subscriber_gets_datagrams_before_it_has_asked_again() {
     let (mut site, _) = start("");
-    change(&site, "PUT", "/v1/ns/operator/switches?entry=pushCacheMillis&value=60000");
+    site.manage("PUT", "/v1/ns/operator/switches?entry=pushCacheMillis&value=60000");
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
     socket.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
     let target = format!("/v1/ns/instance/list?serviceName=G@@s&udpPort={}", socket.local_addr().unwrap().port());
     let bearer = format!("Bearer {}", site.admin);
     let headers = [("User-Agent", "Nacos-Java-Client:v1.4.2"), ("Authorization", &bearer)];
-    assert_eq!(site.send("GET", &target, &headers).status, 200);
+    assert_eq!(site.ask_with("GET", &target, &headers).status, 200);
     site.server.term();
     site.server.restart();
-    register(&site, "s", "127.0.0.2");
+    site.manage("POST", &instance_target("G@@s", "127.0.0.2", 80, ""));
     socket.recv(&mut [0; 4096]).expect("a datagram");
 }

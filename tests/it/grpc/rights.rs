@@ -8,6 +8,7 @@ use tokio::time::sleep;
 use super::client::{Client, batch_request, instance_request};
 use super::{Node, query};
 use crate::auth::{EXPIRED, FORGED, PROPERTIES, Site, UNSIGNED};
+use crate::requests::Requests;
 
 /// Starts a node that requires a login. The second value is its port for gRPC.
 pub(super) fn start(properties: &str) -> (Site, u16) {
@@ -15,17 +16,17 @@ pub(super) fn start(properties: &str) -> (Site, u16) {
     (Site::of(server), port)
 }
 
-fn register(service: &str) -> Value {
+fn registration(service: &str) -> Value {
     instance_request("registerInstance", service, json!({"ip": "10.0.0.1", "port": 80}))
 }
 
 /// All requests about instances and services, first those that change something.
 fn requests() -> [(&'static str, Value); 7] {
     [
-        ("InstanceRequest", register("s")),
+        ("InstanceRequest", registration("s")),
         ("InstanceRequest", instance_request("deregisterInstance", "s", json!({"ip": "10.0.0.9", "port": 80}))),
         ("BatchInstanceRequest", batch_request("s", &[json!({"ip": "10.0.0.1"})])),
-        ("PersistentInstanceRequest", register("s")),
+        ("PersistentInstanceRequest", registration("s")),
         ("ServiceQueryRequest", query("s")),
         ("SubscribeServiceRequest", json!({"serviceName": "s", "groupName": "G", "subscribe": true})),
         ("ServiceListRequest", json!({"groupName": "G", "pageNo": 1, "pageSize": 10})),
@@ -100,7 +101,7 @@ async fn the_rights_for_one_group_are_none_for_another() {
         assert_eq!(client.fail("InstanceRequest", request.clone()).await, 403, "{request}");
     }
     client.register_in("mine", "s", "10.0.0.1").await;
-    let mut elsewhere = register("s");
+    let mut elsewhere = registration("s");
     elsewhere["namespace"] = json!("dev");
     client.succeed("InstanceRequest", elsewhere).await;
 }
@@ -109,7 +110,7 @@ async fn the_rights_for_one_group_are_none_for_another() {
 async fn an_instance_outlives_the_token_of_its_client() {
     let (site, port) = start("nacos.core.auth.default.token.expire.seconds=5\n");
     let mut client = Client::connect(port).await;
-    client.log_in(&site.token("nacos", "nacos"));
+    client.log_in(&site.log_in("nacos", "nacos"));
     client.register("s", "10.0.0.1").await;
     let begin = Instant::now();
     while client.request("ServiceQueryRequest", query("s")).await.1["errorCode"] != 403 {
@@ -118,6 +119,6 @@ async fn an_instance_outlives_the_token_of_its_client() {
     }
     client.succeed("HealthCheckRequest", json!({})).await;
     sleep(Duration::from_secs(2)).await;
-    client.log_in(&site.token("nacos", "nacos"));
+    client.log_in(&site.log_in("nacos", "nacos"));
     assert_eq!(client.list("s").await, ["10.0.0.1"]);
 }

@@ -8,6 +8,7 @@ use serde_json::json;
 use super::Node;
 use super::client::Client;
 use crate::client::encode;
+use crate::requests::Requests;
 use crate::wait::wait_until;
 
 /// A registered host, another spelling of it, and its target for Prometheus.
@@ -40,7 +41,7 @@ fn every_http_request_finds_its_instance() {
                 &format!("catalog/services?withInstances=false&pageNo=1&pageSize=9&instance={}:0", encode(other)),
             );
             assert_eq!(found["count"], 1, "{other}");
-            let targets = node.server.client().get("/nacos/prometheus").expect("an answer").text();
+            let targets = node.server.fetch("/prometheus").text();
             assert!(targets.contains(&json!([target]).to_string()), "{targets}");
             node.http("DELETE", &format!("instance?{}", at(other)));
             assert_eq!(node.http_list("s"), [""; 0]);

@@ -13,7 +13,8 @@ use serde_json::{Value, json};
 use super::Node;
 use super::client::Client;
 use super::rights::start;
-use crate::auth::{PROPERTIES, Site};
+use crate::auth::PROPERTIES;
+use crate::requests::Requests;
 
 /// What is watched. Most tests run for both kinds.
 #[derive(Clone, Copy, PartialEq)]
@@ -44,12 +45,8 @@ impl Kind {
     }
 
     fn change(self, server: SocketAddr, method: &str, name: &str) {
-        let target = format!("/nacos{}", self.target(name));
-        crate::wait::wait_until(std::time::Duration::from_secs(60), &target, || {
-            let answer = crate::client::Client::new(server).send(method, &target, &[], None);
-            let answer = answer.map_err(|error| error.to_string())?;
-            (answer.status == 200).then_some(()).ok_or_else(|| answer.text())
-        });
+        let target = self.target(name);
+        crate::wait::wait_until(std::time::Duration::from_secs(60), &target, || server.try_change(method, &target));
     }
 
     fn create(self, server: SocketAddr, name: &str) {
@@ -273,11 +270,6 @@ async fn a_repeated_request_repairs_what_the_client_has() {
     }
 }
 
-fn change(site: &Site, method: &str, target: &str) {
-    let answer = site.by(&site.admin, method, target);
-    assert_eq!(answer.status, 200, "{target}: {}", answer.text());
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn a_watcher_hears_only_of_names_that_it_may_read_at_the_time() {
     let (site, port) = start("");
@@ -285,7 +277,7 @@ async fn a_watcher_hears_only_of_names_that_it_may_read_at_the_time() {
         let (user, module) = kind.choose(("u", "naming"), ("v", "config"));
         let token = site.user(user, "pw", &[(&format!(":G:{module}/a*"), "r"), (&format!(":G:{module}/z*"), "r")]);
         let right = |prefix| format!("/v1/auth/permissions?role={user}&resource=:G:{module}/{prefix}*&action=r");
-        ["a1", "b1"].iter().for_each(|name| change(&site, "POST", &kind.target(name)));
+        ["a1", "b1"].iter().for_each(|name| drop(site.manage("POST", &kind.target(name))));
         let mut watcher = Watcher::connect(port, kind).await;
         assert_eq!(watcher.begin(ALL).await, 403);
         watcher.client.log_in(&token);
@@ -298,18 +290,18 @@ async fn a_watcher_hears_only_of_names_that_it_may_read_at_the_time() {
         let names: Vec<&str> = ["a1"].into_iter().chain(unreadable.iter().map(String::as_str)).collect();
         assert_eq!(watcher.resume(ALL, &names).await, 0);
 
-        change(&site, "DELETE", &right("a"));
-        change(&site, "DELETE", &kind.target("a1"));
-        ["a2", "b2", "z1"].iter().for_each(|name| change(&site, "POST", &kind.target(name)));
+        site.manage("DELETE", &right("a"));
+        site.manage("DELETE", &kind.target("a1"));
+        ["a2", "b2", "z1"].iter().for_each(|name| drop(site.manage("POST", &kind.target(name))));
         assert_eq!(watcher.event().await, "+z1");
-        change(&site, "POST", &right("a"));
+        site.manage("POST", &right("a"));
         assert_eq!(watcher.two_events().await, ["+a2", "-a1"]);
 
-        change(&site, "PUT", &format!("/v1/auth/users?username={user}&newPassword=other"));
-        change(&site, "POST", &kind.target("z2"));
-        change(&site, "DELETE", &kind.target("z2"));
-        change(&site, "POST", &kind.target("z3"));
-        watcher.client.log_in(&site.token(user, "other"));
+        site.manage("PUT", &format!("/v1/auth/users?username={user}&newPassword=other"));
+        site.manage("POST", &kind.target("z2"));
+        site.manage("DELETE", &kind.target("z2"));
+        site.manage("POST", &kind.target("z3"));
+        watcher.client.log_in(&site.log_in(user, "other"));
         watcher.cancel("flush>>*>>*").await;
         assert_eq!(watcher.event().await, "+z3");
     }

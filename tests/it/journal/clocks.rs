@@ -2,18 +2,19 @@
 
 use std::net::Ipv4Addr;
 
-use super::{KEEP, change, entries, json, now_ms, send, wait_for_lines};
+use super::{KEEP, entries, now_ms, wait_for_lines};
 use crate::clock::wrong_by;
 use crate::cluster::trio::Trio;
+use crate::requests::Requests;
 use crate::server::Server;
 
 const DAY_S: i64 = 86_400;
 
 /// Publishes a text. Returns by how many days its date is ahead, and the length of its history.
-fn publish(server: &Server) -> (i64, u64) {
-    change(server, "POST", &format!("cs/configs?dataId=a&group=g&content={}", now_ms()));
-    let date_ms = json(&send(server, "GET", "cs/configs?dataId=a&group=g&show=all"))["modifyTime"].as_u64().unwrap();
-    let history = json(&send(server, "GET", "cs/history?search=accurate&dataId=a&group=g"));
+fn publish_and_date(server: &Server) -> (i64, u64) {
+    server.change("POST", &format!("/v1/cs/configs?dataId=a&group=g&content={}", now_ms()));
+    let date_ms = server.fetch("/v1/cs/configs?dataId=a&group=g&show=all").json()["modifyTime"].as_u64().unwrap();
+    let history = server.fetch("/v1/cs/history?search=accurate&dataId=a&group=g").json();
     (days_ahead(date_ms), history["totalCount"].as_u64().unwrap())
 }
 
@@ -25,18 +26,18 @@ fn days_ahead(date_ms: u64) -> i64 {
 fn starts_with_wrong_clocks_erase_nothing_and_leave_no_false_date_behind() {
     let Some(wrong) = wrong_by(DAY_S) else { return };
     let mut server = Server::start(&[]);
-    change(&server, "POST", &format!("ns/instance?serviceName=s&ip=10.0.0.1&port=1&{KEEP}"));
+    server.register("s", "10.0.0.1", 1, KEEP);
     let listed_ms = now_ms();
-    assert_eq!(publish(&server), (0, 1));
+    assert_eq!(publish_and_date(&server), (0, 1));
     wrong.iter().for_each(|(name, value)| server.set_variable(name, value));
     for (days, count) in [40, 0, -40, 0].into_iter().zip(2..) {
         server.term();
         server.set_variable("FAKETIME", &format!("{days:+}d"));
         server.restart();
-        assert_eq!(publish(&server), (days, count));
+        assert_eq!(publish_and_date(&server), (days, count));
         assert_eq!(entries(&server, "kind=configuration").len() as u64, count);
     }
-    let past = send(&server, "GET", &format!("journal/instances?serviceName=s&at={listed_ms}")).text();
+    let past = server.fetch(&format!("/v1/journal/instances?serviceName=s&at={listed_ms}")).text();
     assert!(past.contains("10.0.0.1"), "{past}");
 }
 

@@ -5,7 +5,8 @@ use std::path::Path;
 
 use rusqlite::Connection;
 
-use super::{KEEP, PATIENCE, change, entries, lines, nacre, now_ms, wait_for_lines};
+use super::{KEEP, PATIENCE, entries, lines, now_ms, run, wait_for_lines};
+use crate::requests::Requests;
 use crate::server::Server;
 use crate::wait::wait_until;
 
@@ -15,7 +16,7 @@ fn with_held_journal() -> (Server, Connection) {
     wait_for_lines(&server, "kind=node", "action", &["started"]);
     let reader = Connection::open(server.home().join("data/journal.db")).unwrap();
     reader.execute_batch("BEGIN; SELECT count(*) FROM journal").unwrap();
-    change(&server, "POST", "console/namespaces?customNamespaceId=dev&namespaceName=Dev");
+    server.change("POST", "/v1/console/namespaces?customNamespaceId=dev&namespaceName=Dev");
     wait_until(PATIENCE, "a trouble", || server.whole_log().find("kept in memory").map(drop).ok_or_else(String::new));
     (server, reader)
 }
@@ -60,7 +61,7 @@ fn a_journal_with_a_write_ahead_log_opens_whole_and_no_file_is_mapped() {
     killed.execute_batch("PRAGMA journal_mode = WAL; UPDATE entries SET detail = 'only in the log'").unwrap();
     drop(killed);
     let home = server.home().display().to_string();
-    let printed = || nacre(&["journal", "--home", &home]).1;
+    let printed = || run(&["journal", "--home", &home]).1;
     assert!(printed().contains("only in the log"), "{}", printed());
     server.restart();
     wait_for_lines(&server, "kind=node,trouble", "action", &["started", "stopped", "started"]);
@@ -71,12 +72,9 @@ fn a_journal_with_a_write_ahead_log_opens_whole_and_no_file_is_mapped() {
 #[test]
 fn entries_that_the_memory_has_dropped_make_a_gap() {
     let ((mut server, reader), filler) = (with_held_journal(), "x".repeat(10_000));
-    wait_until(PATIENCE, "lists", || {
-        let answer = super::send(&server, "GET", "journal/instances?serviceName=s");
-        if answer.status == 200 { Ok(()) } else { Err(answer.text()) }
-    });
+    server.wait_for_status(PATIENCE, "GET", "/v1/journal/instances?serviceName=s", 200);
     for number in 0..500 {
-        change(&server, "POST", &format!("ns/instance?serviceName=s&ip=10.0.0.1&port=1&{KEEP},a={number}{filler}"));
+        server.change("POST", &format!("/v1/ns/instance?serviceName=s&ip=10.0.0.1&port=1&{KEEP},a={number}{filler}"));
     }
     wait_until(PATIENCE, "a full memory", || {
         let count = entries(&server, "kind=instance").len();

@@ -1,7 +1,8 @@
 //! Tests what the journal says about requests for names that are nearly right.
 
-use super::{KEEP, PATIENCE, change, entries, lines, nacre, send, wait_for_lines};
+use super::{KEEP, PATIENCE, entries, lines, run, wait_for_lines};
 use crate::auth::{PROPERTIES, Site};
+use crate::requests::Requests;
 use crate::server::Server;
 use crate::wait::wait_until;
 
@@ -10,9 +11,9 @@ fn target(name: &str, is_read: bool) -> String {
     let [area, namespace, group, name] = name.split([' ', '/']).collect::<Vec<_>>()[..] else { panic!("{name}") };
     let service = format!("namespaceId={namespace}&groupName={group}&serviceName={name}");
     match (area, is_read) {
-        ("cs", _) => format!("cs/configs?tenant={namespace}&group={group}&dataId={name}&content=a"),
-        (_, true) => format!("ns/instance/list?{service}"),
-        (_, false) => format!("ns/instance?{service}&ip=10.0.0.1&port=80&{KEEP}"),
+        ("cs", _) => format!("/v1/cs/configs?tenant={namespace}&group={group}&dataId={name}&content=a"),
+        (_, true) => format!("/v1/ns/instance/list?{service}"),
+        (_, false) => format!("/v1/ns/instance?{service}&ip=10.0.0.1&port=80&{KEEP}"),
     }
 }
 
@@ -34,17 +35,18 @@ fn a_miss_names_what_exists_and_the_property_once() {
         ("ns 7f/G/muted", "ns public/G/muted", ""),
     ];
     let mut server = Server::configured(&[], "nacre.incidents.mute=muted");
-    change(&server, "POST", "console/namespaces?customNamespaceId=7f&namespaceName=Shop");
-    cases.iter().flat_map(|case| case.0.split(',')).for_each(|name| change(&server, "POST", &target(name, false)));
+    server.change("POST", "/v1/console/namespaces?customNamespaceId=7f&namespaceName=Shop");
+    for name in cases.iter().flat_map(|case| case.0.split(',')) {
+        server.change("POST", &target(name, false));
+    }
     let advice: Vec<_> = cases.iter().map(|case| case.2).filter(|advice| !advice.is_empty()).collect();
     for round in 1..=2 {
-        cases
-            .iter()
-            .flat_map(|case| case.1.split(','))
-            .for_each(|name| drop(send(&server, "GET", &target(name, true))));
+        for name in cases.iter().flat_map(|case| case.1.split(',')) {
+            server.fetch(&target(name, true));
+        }
         // The provider may also come after the request.
-        send(&server, "GET", &(target(&format!("ns 7f/H/last{round}"), true) + "&app=cart"));
-        change(&server, "POST", &target(&format!("ns 7f/G/last{round}"), false));
+        server.fetch(&(target(&format!("ns 7f/H/last{round}"), true) + "&app=cart"));
+        server.change("POST", &target(&format!("ns 7f/G/last{round}"), false));
         wait_for_lines(&server, &format!("kind=miss&name=last{round}"), "address", &["127.0.0.1"]);
         wait_until(PATIENCE, "all misses", || {
             let found = lines(&entries(&server, "kind=miss"), "detail");
@@ -54,7 +56,7 @@ fn a_miss_names_what_exists_and_the_property_once() {
         server.term();
         server.restart();
     }
-    let (_, printed) = nacre(&["journal", "--server", &server.address().to_string(), "--service", "last1"]);
+    let (_, printed) = run(&["journal", "--server", &server.address().to_string(), "--service", "last1"]);
     assert!(
         printed.contains("miss 7f/H/last1 requested: by cart, not found, but service 7f/G/last1 exists"),
         "{printed}"
@@ -68,8 +70,8 @@ fn a_miss_is_only_shown_to_those_who_may_read_both_names() {
     for (made, asked, names) in
         [("cs prod/G/a", "cs dev/G/a", &["a ann"][..]), ("cs dev/H/b", "cs dev/G/b", &["a ann", "b ann"])]
     {
-        assert_eq!(site.by(&site.admin, "POST", &format!("/v1/{}", target(made, false))).status, 200);
-        assert_eq!(site.by(&ann, "GET", &format!("/v1/{}", target(asked, true))).status, 404);
+        site.manage("POST", &target(made, false));
+        assert_eq!(site.by(&ann, "GET", &target(asked, true)).status, 404);
         wait_for_lines(&site.server, &format!("kind=miss&accessToken={}", site.admin), "name user", names);
     }
     assert_eq!(lines(&entries(&site.server, &format!("kind=miss&accessToken={ann}")), "name"), ["b"]);

@@ -12,10 +12,11 @@ use base64::Engine as _;
 use hmac::{Hmac, KeyInit, Mac};
 use serde_json::Value;
 
-use super::{KEEP, PATIENCE, change, entries, lines, nacre, send, wait_for_lines};
+use super::{KEEP, PATIENCE, entries, lines, run, wait_for_lines};
 use crate::auth::{PROPERTIES, Site};
 use crate::cluster::trio::Trio;
 use crate::metrics::OPENED;
+use crate::requests::Requests;
 use crate::server::Server;
 use crate::wait::wait_until;
 
@@ -90,15 +91,11 @@ impl Receiver {
     }
 }
 
-fn register(server: &Server, service: &str, metadata: &str) {
-    change(server, "POST", &format!("ns/instance?serviceName={service}&ip=10.0.0.1&port=80&{metadata}"));
-}
-
 /// Registers two instances that die together. A single short-lived one would be a job.
 fn register_dying_pair(server: &Server, service: &str, metadata: &str) {
-    register(server, service, KEEP);
-    change(server, "POST", &format!("ns/instance?serviceName={service}&ip=10.0.0.2&port=80&{metadata}"));
-    register(server, service, metadata);
+    server.register(service, "10.0.0.1", 80, KEEP);
+    server.register(service, "10.0.0.2", 80, metadata);
+    server.register(service, "10.0.0.1", 80, metadata);
 }
 
 #[test]
@@ -108,55 +105,54 @@ fn an_outage_is_shown_and_sent_once_and_outlasts_a_restart() {
     let home = server.home().display().to_string();
     receiver.refuses.store(true, Relaxed);
     for service in ["retired", "needed"] {
-        register(&server, service, KEEP);
+        server.register(service, "10.0.0.1", 80, KEEP);
     }
-    let agent = [("User-Agent".to_owned(), "Nacos-Java-Client:v1.4.2".to_owned())];
-    let subscription = "/nacos/v1/ns/instance/list?serviceName=needed&udpPort=9&clientIP=127.0.0.1&app=shop";
-    assert_eq!(server.client().send("GET", subscription, &agent, None).unwrap().status, 200);
+    let subscription = "/v1/ns/instance/list?serviceName=needed&udpPort=9&clientIP=127.0.0.1&app=shop";
+    assert_eq!(server.ask_with("GET", subscription, &[("User-Agent", "Nacos-Java-Client:v1.4.2")]).status, 200);
     for service in ["retired", "needed"] {
-        change(&server, "DELETE", &format!("ns/instance?serviceName={service}&ip=10.0.0.1&port=80"));
+        server.change("DELETE", &format!("/v1/ns/instance?serviceName={service}&ip=10.0.0.1&port=80"));
     }
     wait_for_lines(&server, "kind=outage", "name action cause", &["needed began request"]);
-    let overview = server.client().get("/nacos/").unwrap().text();
+    let overview = server.fetch("/").text();
     assert!(overview.contains("No usable instance since") && !overview.contains("All services are well"), "{overview}");
-    register(&server, "job", DYING);
+    server.register("job", "10.0.0.1", 80, DYING);
     register_dying_pair(&server, "dead", DYING);
     let began = ["needed began request", "dead began silence"];
     wait_for_lines(&server, "kind=outage", "name action cause", &began);
-    let metrics = server.client().get("/nacos/actuator/prometheus").unwrap().text();
+    let metrics = server.fetch("/actuator/prometheus").text();
     assert!(
         metrics.contains(r#"nacre_service_outage{namespace_id="public",group="DEFAULT_GROUP",service_name="dead""#),
         "{metrics}"
     );
     receiver.wait_for_refusals(2);
-    let (code, output) = nacre(&["notify", "test", "--home", &home]);
+    let (code, output) = run(&["notify", "test", "--home", &home]);
     assert!(code == Some(1) && output.contains("errcode"), "{output}");
 
     server.kill9();
     receiver.refuses.store(false, Relaxed);
     server.restart();
     receiver.wait_for("outage dead began");
-    register(&server, "dead", KEEP);
-    change(&server, "DELETE", "journal/outage?serviceName=needed");
-    assert_eq!(send(&server, "DELETE", "journal/outage?serviceName=retired").status, 400);
+    server.register("dead", "10.0.0.1", 80, KEEP);
+    server.change("DELETE", "/v1/journal/outage?serviceName=needed");
+    assert_eq!(server.ask("DELETE", "/v1/journal/outage?serviceName=retired").status, 400);
     receiver.wait_for("outage dead ended");
     receiver.wait_for("outage needed dismissed");
     assert_eq!(receiver.taken()[0], ["outage needed began", "outage dead began"]);
     assert_eq!(receiver.taken().concat().len(), 4);
-    assert!(server.client().get("/nacos/").unwrap().text().contains("All services are well"));
-    assert_eq!(nacre(&["notify", "test", "--home", &home]).0, Some(0));
+    assert!(server.fetch("/").text().contains("All services are well"));
+    assert_eq!(run(&["notify", "test", "--home", &home]).0, Some(0));
 }
 
 #[test]
 fn instances_that_die_while_the_node_is_down_are_an_outage_and_those_that_return_are_none() {
     let mut server = Server::configured(&[], "nacre.journal.outage-ms=4000\nnacre.restore.max-downtime-ms=0");
     for service in ["dead", "alive"] {
-        register(&server, service, KEEP);
+        server.register(service, "10.0.0.1", 80, KEEP);
     }
     server.term();
     std::thread::sleep(Duration::from_millis(20));
     server.restart();
-    change(&server, "PUT", "ns/instance/beat?serviceName=alive&ip=10.0.0.1&port=80");
+    server.change("PUT", "/v1/ns/instance/beat?serviceName=alive&ip=10.0.0.1&port=80");
     wait_for_lines(&server, "kind=outage", "name action cause", &["dead began downtime"]);
 }
 
@@ -179,7 +175,7 @@ fn a_member_that_gets_no_answers_begins_no_outage() {
 fn a_cluster_sends_an_outage_once_although_its_sender_dies_and_none_for_a_rolling_restart() {
     let receiver = Receiver::start();
     let mut trio = Trio::start(&receiver.properties(15_000));
-    register(&trio.servers[0], "steady", KEEP);
+    trio.servers[0].register("steady", "10.0.0.1", 80, KEEP);
     receiver.refuses.store(true, Relaxed);
     register_dying_pair(&trio.servers[1], "dead", DYING);
     receiver.wait_for_refusals(1);
@@ -193,12 +189,12 @@ fn a_cluster_sends_an_outage_once_although_its_sender_dies_and_none_for_a_rollin
         trio.servers[member].term();
         trio.start_again(&[member]);
     }
-    change(&trio.servers[2], "DELETE", "journal/outage?serviceName=dead");
+    trio.servers[2].change("DELETE", "/v1/journal/outage?serviceName=dead");
     receiver.wait_for("outage dead dismissed");
     for server in &trio.servers {
         wait_for_lines(server, "kind=outage", "name action", &["dead began", "dead dismissed"]);
         wait_until(PATIENCE, "nothing waits", || {
-            let metrics = server.client().get("/nacos/actuator/prometheus").unwrap().text();
+            let metrics = server.fetch("/actuator/prometheus").text();
             let line = metrics.lines().find(|line| line.starts_with("nacre_notifications_waiting")).unwrap();
             if line.ends_with(" 0") || line.ends_with(" 0.0") { Ok(()) } else { Err(line.to_owned()) }
         });
@@ -209,20 +205,20 @@ fn a_cluster_sends_an_outage_once_although_its_sender_dies_and_none_for_a_rollin
 
 /// Lets 127.0.0.1 listen to a configuration for a moment. `query` may have a token.
 fn listen(server: &Server, data_id: &str, query: &str) {
-    change(server, "POST", &format!("cs/configs/listener?Listening-Configs={data_id}%02G%02%01&{query}"));
+    server.change("POST", &format!("/v1/cs/configs/listener?Listening-Configs={data_id}%02G%02%01&{query}"));
 }
 
 #[test]
 fn a_cluster_tells_of_a_crash_loop_once_with_its_suspect_until_the_service_is_deleted() {
     let receiver = Receiver::start();
     let trio = Trio::start(&receiver.properties(2_000));
-    register(&trio.servers[0], "pay", KEEP);
+    trio.servers[0].register("pay", "10.0.0.1", 80, KEEP);
     for data_id in ["pay.yaml", "unheard.yaml"] {
-        change(&trio.servers[2], "POST", &format!("cs/configs?dataId={data_id}&group=G&content=a"));
+        trio.servers[2].change("POST", &format!("/v1/cs/configs?dataId={data_id}&group=G&content=a"));
     }
     listen(&trio.servers[2], "pay.yaml", "");
     for server in &trio.servers {
-        change(server, "POST", &format!("ns/instance?serviceName=pay&ip=127.0.0.1&port=1&{DYING}"));
+        server.register("pay", "127.0.0.1", 1, DYING);
         // Each crash is a moment of its own.
         std::thread::sleep(Duration::from_secs(6));
     }
@@ -233,7 +229,7 @@ fn a_cluster_tells_of_a_crash_loop_once_with_its_suspect_until_the_service_is_de
         "{text}"
     );
     trio.servers.iter().for_each(|server| wait_for_lines(server, "kind=incident", "action", &["began"]));
-    change(&trio.servers[1], "DELETE", "ns/service?serviceName=pay");
+    trio.servers[1].change("DELETE", "/v1/ns/service?serviceName=pay");
     trio.servers.iter().for_each(|server| wait_for_lines(server, "kind=incident", "action", &["began", "ended"]));
     receiver.wait_for("incident pay ended");
     assert_eq!(receiver.taken(), [["incident pay began"], ["incident pay ended"]]);
@@ -247,14 +243,10 @@ fn suspects_outlast_a_restart_and_need_the_right_to_read_them() {
     ));
     let ann = site.user("ann", "secret-password", &[("dev:*:*", "r")]);
     let admin = format!("accessToken={}", site.admin);
-    change(&site.server, "POST", &format!("cs/configs?dataId=hidden&group=G&content=a&{admin}"));
+    site.server.change("POST", &format!("/v1/cs/configs?dataId=hidden&group=G&content=a&{admin}"));
     listen(&site.server, "hidden", &admin);
     for (port, life) in [(1, KEEP), (2, DYING)] {
-        change(
-            &site.server,
-            "POST",
-            &format!("ns/instance?namespaceId=dev&serviceName=s&ip=127.0.0.1&port={port}&{life}&{admin}"),
-        );
+        site.server.register("s", "127.0.0.1", port, &format!("namespaceId=dev&{life}&{admin}"));
     }
     wait_for_lines(&site.server, &format!("kind=incident&{admin}"), "action", &["began"]);
     site.server.kill9();

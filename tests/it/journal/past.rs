@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use super::{KEEP, PATIENCE, change, entries, json, lines, now_ms, send};
+use super::{KEEP, PATIENCE, entries, lines, now_ms};
+use crate::requests::Requests;
 use crate::server::Server;
 use crate::wait::wait_until;
 
@@ -21,18 +22,18 @@ fn hosts(list: &Value) -> Vec<String> {
 }
 
 fn served(server: &Server, service: &str) -> Vec<String> {
-    hosts(&json(&send(server, "GET", &format!("ns/instance/list?serviceName={service}"))))
+    hosts(&server.fetch(&format!("/v1/ns/instance/list?serviceName={service}")).json())
 }
 
 fn random_change(server: &Server, rng: &mut fastrand::Rng) {
     let (service, host) = (rng.usize(..SERVICES), rng.u8(1..6));
-    let named = format!("ns/instance?serviceName=s{service}&ip=127.0.0.{host}&port=9&ephemeral={}", host != 1);
+    let named = format!("/v1/ns/instance?serviceName=s{service}&ip=127.0.0.{host}&port=9&ephemeral={}", host != 1);
     // Some of these are refused, because the instance or the service is not there.
     match rng.u8(..20) {
-        0..8 => send(server, "POST", &format!("{named}&weight={}&{KEEP},v={}", rng.u8(1..4), rng.u8(..3))),
-        8..13 => send(server, "DELETE", &named),
-        13..19 => send(server, "PATCH", &format!("{named}&enabled={}", rng.bool())),
-        _ => send(server, "DELETE", &format!("ns/service?serviceName=s{service}")),
+        0..8 => server.ask("POST", &format!("{named}&weight={}&{KEEP},v={}", rng.u8(1..4), rng.u8(..3))),
+        8..13 => server.ask("DELETE", &named),
+        13..19 => server.ask("PATCH", &format!("{named}&enabled={}", rng.bool())),
+        _ => server.ask("DELETE", &format!("/v1/ns/service?serviceName=s{service}")),
     };
 }
 
@@ -62,7 +63,7 @@ fn the_list_of_any_moment_is_the_one_that_was_served_or_a_gap() {
     for _ in 0..1_000 {
         let ((span, lists), service) = (&quiet[rng.usize(..quiet.len())], rng.usize(..SERVICES));
         let at_ms = rng.u64(span.clone());
-        let past = json(&send(&server, "GET", &format!("journal/instances?serviceName=s{service}&at={at_ms}")));
+        let past = server.fetch(&format!("/v1/journal/instances?serviceName=s{service}&at={at_ms}")).json();
         if let Some((from_ms, to_ms)) = past["gap"]["fromMs"].as_u64().zip(past["gap"]["toMs"].as_u64()) {
             let is_short =
                 downtimes.iter().any(|(killed_ms, back_ms)| from_ms + 1_000 >= *killed_ms && to_ms <= *back_ms);
@@ -73,9 +74,9 @@ fn the_list_of_any_moment_is_the_one_that_was_served_or_a_gap() {
         }
     }
     assert!(known > 500, "only {known} lists were known");
-    let in_downtime = send(&server, "GET", &format!("journal/instances?serviceName=s0&at={}", downtimes[0].0 + 1));
+    let in_downtime = server.fetch(&format!("/v1/journal/instances?serviceName=s0&at={}", downtimes[0].0 + 1));
     assert!(in_downtime.status == 404 && in_downtime.text().contains("has a gap"), "{}", in_downtime.text());
-    let future = send(&server, "GET", &format!("journal/instances?serviceName=s0&at={}", now_ms() + 60_000));
+    let future = server.fetch(&format!("/v1/journal/instances?serviceName=s0&at={}", now_ms() + 60_000));
     assert!(future.status == 400 && future.text().contains("in the future"), "{}", future.text());
 }
 
@@ -83,37 +84,36 @@ fn the_list_of_any_moment_is_the_one_that_was_served_or_a_gap() {
 fn a_flood_makes_a_gap_in_its_service_and_hides_no_change_of_an_operator() {
     let server = Server::start(&["--durability", "written"]);
     for service in ["flooded", "calm"] {
-        change(&server, "POST", &format!("ns/instance?serviceName={service}&ip=10.0.0.1&port=1&{KEEP}"));
+        server.register(service, "10.0.0.1", 1, KEEP);
     }
     let is_over = std::sync::atomic::AtomicBool::new(false);
     let flood = |thread: u32| {
         let mut client = server.client();
         // The bound ends the threads of a test that has failed.
         for number in (0..200_000).take_while(|_| !is_over.load(std::sync::atomic::Ordering::Relaxed)) {
-            let target =
-                format!("/nacos/v1/ns/instance?serviceName=flooded&ip=10.0.1.{thread}&port=1&{KEEP},n={number}");
-            assert_eq!(client.send("POST", &target, &[], None).unwrap().status, 200);
+            let target = format!("/v1/ns/instance?serviceName=flooded&ip=10.0.1.{thread}&port=1&{KEEP},n={number}");
+            client.change("POST", &target);
         }
     };
     let during_ms = std::thread::scope(|scope| {
         (0..8).for_each(|thread| drop(scope.spawn(move || flood(thread))));
         wait_until(4 * PATIENCE, "a gap", || {
-            let answer = send(&server, "GET", "journal/instances?serviceName=flooded");
+            let answer = server.fetch("/v1/journal/instances?serviceName=flooded");
             sleep(Duration::from_millis(200));
             if answer.text().contains("\"flood\"") { Ok(()) } else { Err(answer.text()) }
         });
-        change(&server, "PATCH", "ns/instance?serviceName=flooded&ip=10.0.0.1&port=1&weight=3");
-        change(&server, "POST", &format!("ns/instance?serviceName=calm&ip=10.0.0.2&port=1&{KEEP}"));
+        server.change("PATCH", "/v1/ns/instance?serviceName=flooded&ip=10.0.0.1&port=1&weight=3");
+        server.register("calm", "10.0.0.2", 1, KEEP);
         is_over.store(true, std::sync::atomic::Ordering::Relaxed);
         now_ms()
     });
-    let calm = json(&send(&server, "GET", &format!("journal/instances?serviceName=calm&at={during_ms}")));
+    let calm = server.fetch(&format!("/v1/journal/instances?serviceName=calm&at={during_ms}")).json();
     assert_eq!(hosts(&calm), served(&server, "calm"));
     assert!(
         lines(&entries(&server, "serviceName=flooded"), "action detail").contains(&"updated weight: 1 → 3".to_owned())
     );
     wait_until(PATIENCE, "the gap ends with the present list", || {
-        let now = json(&send(&server, "GET", "journal/instances?serviceName=flooded"));
+        let now = server.fetch("/v1/journal/instances?serviceName=flooded").json();
         if now["gap"].is_null() && hosts(&now) == served(&server, "flooded") { Ok(()) } else { Err(now.to_string()) }
     });
 }

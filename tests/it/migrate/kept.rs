@@ -69,8 +69,8 @@ async fn what_operators_had_set_stays_and_what_the_client_had_set_follows_it() {
         // This client raises its weight by itself, and has begun to during the move.
         let mut warming = Client::connect_lively(port).await;
         warming.register_with("orders", json!({"ip": "127.0.0.5", "port": 80, "weight": weight})).await;
-        let target = "ns/catalog/instances?serviceName=G@@orders&clusterName=DEFAULT&pageNo=1&pageSize=9";
-        let hosts = Visitor::anonymous(&server).json(target);
+        let target = "/v1/ns/catalog/instances?serviceName=G@@orders&clusterName=DEFAULT&pageNo=1&pageSize=9";
+        let hosts = Visitor::anonymous(&server).fetch_json(target);
         let host = |ip| hosts["list"].as_array().unwrap().iter().find(|host| host["ip"] == ip).unwrap();
         let shown = |ip| json!(["weight", "enabled", "metadata"].map(|name| &host(ip)[name]));
         assert_eq!(shown("127.0.0.3"), json!([0.0, false, {"lane": "gray", "zone": "b", "v": version}]));
@@ -88,8 +88,7 @@ fn the_default_password_is_named_and_gives_way_to_the_given_one() {
     let users = json!({"totalCount": 1, "pageItems": [user]});
     source.state().hook = Box::new(move |target, _| answer(&users).filter(|_| target.contains("/users?")));
     let status = |server: &Server, password: &str| {
-        let target = format!("/nacos/v1/auth/login?username=nacos&password={password}");
-        server.client().send("POST", &target, &[], None).unwrap().status
+        server.ask("POST", &format!("/v1/auth/login?username=nacos&password={password}")).status
     };
     let (mut alone, printed) = moved(&source, &["--auth"], 0);
     assert!(printed.contains("if you set one:\n  nacos\n"), "{printed}");

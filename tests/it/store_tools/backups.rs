@@ -9,7 +9,8 @@ use super::configurations::history;
 use super::*;
 use crate::disk_full::SmallDisk;
 use crate::metrics::{OPENED, Page};
-use crate::population::skip;
+use crate::population::{noise, skip};
+use crate::requests::FORM;
 
 const LIMIT: Duration = Duration::from_secs(60);
 
@@ -24,14 +25,10 @@ fn files(dir: &Path, extension: &str) -> Vec<PathBuf> {
     files
 }
 
-fn noise(bytes: usize) -> String {
-    std::iter::repeat_with(fastrand::alphanumeric).take(bytes).collect()
-}
-
 /// Publishes a text, and returns the backup that this causes.
-fn change(server: &Server, dir: &Path, name: &str, text: &str) -> PathBuf {
+fn backup_after(server: &Server, dir: &Path, name: &str, text: &str) -> PathBuf {
     let before = files(dir, "jsonl");
-    assert_eq!(publish(server, name, text).text(), "true");
+    server.publish(name, text);
     let new = || files(dir, "jsonl").into_iter().find(|file| !before.contains(file));
     wait_until(LIMIT, "a new backup", || new().map(drop).ok_or_else(|| server.log()));
     new().expect("a backup")
@@ -53,12 +50,12 @@ fn a_kill_during_a_backup_leaves_the_good_one_with_its_history() {
     let folder = tempfile::tempdir().unwrap();
     let dir = folder.path();
     let mut server = Server::configured(&[], &properties(dir, 1));
-    change(&server, dir, "large", &noise(2 << 20));
-    change(&server, dir, "orders", "one");
-    change(&server, dir, "orders", "two");
+    backup_after(&server, dir, "large", &noise(2 << 20));
+    backup_after(&server, dir, "orders", "one");
+    backup_after(&server, dir, "orders", "two");
     // The node only runs in short steps, so it can be caught while it writes.
     wait_until(LIMIT, "an unfinished backup", || {
-        publish(&server, "other", &noise(8));
+        server.publish("other", &noise(8));
         server.signal("STOP");
         if !files(dir, "unfinished").is_empty() {
             server.kill9();
@@ -72,7 +69,8 @@ fn a_kill_during_a_backup_leaves_the_good_one_with_its_history() {
     });
     let (good, left) = (files(dir, "jsonl").pop().unwrap(), files(dir, "unfinished").remove(0));
     let copy = restored(&[], &good);
-    assert_eq!((read(&copy, "orders"), read(&copy, "large").len()), ("two".into(), 2 << 20));
+    assert_eq!(copy.configuration("orders").text(), "two");
+    assert_eq!(copy.configuration("large").text().len(), 2 << 20);
     assert_eq!(history(&copy, "orders"), ["U one", "I one"]);
 
     server.restart();
@@ -85,18 +83,18 @@ fn a_kill_during_a_backup_leaves_the_good_one_with_its_history() {
 fn a_start_on_an_empty_volume_rotates_no_good_backup_away() {
     let mut server = Server::configured(&[], &properties(Path::new("backups"), 2));
     let dir = server.home().join("backups");
-    let good = ["one", "two", "three"].map(|text| change(&server, &dir, "orders", text));
+    let good = ["one", "two", "three"].map(|text| backup_after(&server, &dir, "orders", text));
     server.wait_for_output("nacre.backup.dir is on the same disk as the data");
     assert_eq!([&dir, &good[2]].map(|path| fs::metadata(path).unwrap().permissions().mode() & 0o777), [0o700, 0o600]);
     server.kill9();
     fs::remove_dir_all(server.home().join("data")).unwrap();
     server.restart();
-    let later = ["a", "b", "c", "d", "e"].map(|text| change(&server, &dir, "other", text));
+    let later = ["a", "b", "c", "d", "e"].map(|text| backup_after(&server, &dir, "other", text));
     // One of the two may be the last of a day.
     assert!(!later[0].exists() || !later[1].exists());
     assert!(good[1].exists());
     let copy = restored(&[], &good[2]);
-    assert_eq!(read(&copy, "orders"), "three");
+    assert_eq!(copy.configuration("orders").text(), "three");
     assert_eq!(history(&copy, "orders"), ["U two", "U one", "I one"]);
 }
 
@@ -107,16 +105,16 @@ fn a_full_disk_for_backups_is_a_trouble_and_harms_nothing_else() {
         Err(why) => return skip("backups on a small disk", &why),
     };
     let server = Server::configured(&[], &properties(disk.path(), 1));
-    let good = change(&server, disk.path(), "orders", "one");
+    let good = backup_after(&server, disk.path(), "orders", "one");
     disk.fill();
-    assert_eq!(publish(&server, "orders", "two").text(), "true");
+    server.publish("orders", "two");
     wait_for_metric(&server, "nacre_backup_healthy", 0.0);
     wait_until(LIMIT, "the trouble", || {
-        let entries = ask(&server, "GET", "journal?kind=trouble", &[]).text();
+        let entries = server.fetch("/v1/journal?kind=trouble").text();
         (entries.contains("\"backup\"") && entries.contains("no space left")).then_some(()).ok_or(entries)
     });
-    assert_eq!(publish(&server, "orders", "three").text(), "true");
-    assert_eq!(ask(&server, "GET", "console/health/readiness", &[]).status, 200);
+    server.publish("orders", "three");
+    assert_eq!(server.fetch("/v1/console/health/readiness").status, 200);
     assert_eq!((files(disk.path(), "jsonl"), files(disk.path(), "unfinished")), (vec![good], vec![]));
     assert!(!server.whole_log().contains("same disk"));
     disk.empty();
@@ -132,34 +130,33 @@ fn backups_on_the_disk_of_the_data_leave_the_store_its_room() {
     let mut server = Server::stopped_in(disk.path(), &[], |_| {});
     server.configure(&properties(Path::new("backups"), 1_000));
     server.restart();
-    publish(&server, "large", &noise(1 << 20));
+    server.publish("large", &noise(1 << 20));
     wait_until(LIMIT, "the backups stop", || {
-        assert_eq!(publish(&server, "small", &noise(8)).text(), "true");
+        server.publish("small", &noise(8));
         server.whole_log().contains("the disk of the data can spare").then_some(()).ok_or_else(|| server.log())
     });
     assert!(files(&server.home().join("backups"), "jsonl").len() > 3);
-    assert_eq!(publish(&server, "further", &noise(1 << 20)).text(), "true");
+    server.publish("further", &noise(1 << 20));
     assert_eq!(Page::of(&server).get("nacre_disk_too_full"), 0.0);
 }
 
 #[test]
 fn a_download_restores_with_its_tokens_and_is_refused_once_logins_are_off() {
     let mut server = Server::configured(&[], "nacos.core.auth.enabled=true\nnacre.auth.admin.password=correct-horse\n");
-    let login = ask(&server, "POST", "auth/login", &[("username", "nacos"), ("password", "correct-horse")]);
-    let token = serde_json::from_slice::<Value>(&login.body).unwrap()["accessToken"].as_str().unwrap().to_owned();
-    let (target, text) = (format!("cs/configs?group=G&dataId=orders&accessToken={token}"), noise(300_000));
-    assert_eq!(ask(&server, "POST", &target, &[("content", &text)]).text(), "true");
-    assert_eq!(ask(&server, "GET", "backup", &[]).status, 403);
-    let answer = ask(&server, "GET", &format!("backup?accessToken={token}"), &[]);
+    let token = server.post("/v1/auth/login", FORM, b"username=nacos&password=correct-horse").token();
+    let (target, text) = (format!("/v1/cs/configs?group=G&dataId=orders&accessToken={token}"), noise(300_000));
+    assert_eq!(server.try_post_form(&target, &[("content", &text)], &[]).unwrap().text(), "true");
+    assert_eq!(server.fetch("/v1/backup").status, 403);
+    let answer = server.fetch(&format!("/v1/backup?accessToken={token}"));
     assert!(answer.header("Content-Disposition").unwrap().starts_with("attachment;filename=nacre-20"));
     let file = server.home().join("download");
     fs::write(&file, &answer.body).unwrap();
-    assert!(ask(&restored(&["--auth"], &file), "GET", &target, &[]).text() == text);
+    assert!(restored(&["--auth"], &file).fetch(&target).text() == text);
 
     server.kill9();
     server.configure("");
     server.restart();
-    let refusal = ask(&server, "GET", "backup", &[]);
+    let refusal = server.fetch("/v1/backup");
     assert!(refusal.status == 403 && refusal.text().contains("logins are off"), "{}", refusal.text());
 }
 
@@ -169,7 +166,7 @@ fn stalled_downloads_are_limited_and_keep_their_moment() {
     fs::write(server.home().join("data/token.key"), "secret").unwrap();
     // This is more than the buffers of a connection take.
     for name in ["a", "b", "c"] {
-        publish(&server, name, &noise(2 << 20));
+        server.publish(name, &noise(2 << 20));
     }
     let begin = |_| {
         let mut stream = TcpStream::connect(server.address()).unwrap();
@@ -178,28 +175,28 @@ fn stalled_downloads_are_limited_and_keep_their_moment() {
         stream
     };
     let mut stalled: Vec<_> = (0..4).map(begin).collect();
-    assert_eq!(ask(&server, "GET", "backup", &[]).status, 503);
-    assert_eq!(publish(&server, "later.yaml", "text").text(), "true");
+    assert_eq!(server.fetch("/v1/backup").status, 503);
+    server.publish("later.yaml", "text");
     let (mut answer, file) = (String::new(), path(&server, "download"));
     stalled[0].read_to_string(&mut answer).unwrap();
     assert!(!answer.contains("later.yaml") && !answer.contains("\"tokenKey\""));
     fs::write(&file, answer.split_once("\r\n\r\n").unwrap().1).unwrap();
     said(&["verify", &file]);
-    assert!(ask(&server, "GET", "backup", &[]).text().contains("later.yaml"));
+    assert!(server.fetch("/v1/backup").text().contains("later.yaml"));
 }
 
 #[test]
 fn a_backup_of_gzip_is_read_and_other_compressions_are_named() {
     let folder = tempfile::tempdir().unwrap();
     let server = Server::configured(&[], &properties(folder.path(), 1));
-    let backup = change(&server, folder.path(), "orders", "quince");
+    let backup = backup_after(&server, folder.path(), "orders", "quince");
     let mut packing = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::default());
     packing.write_all(&fs::read(backup).unwrap()).unwrap();
     let (packed, file) = (packing.finish().unwrap(), path(&server, "backup.gz"));
     fs::write(&file, &packed).unwrap();
     assert!(said(&["verify", &file]).contains("sound"));
-    assert_eq!(read(&restored(&[], file.as_ref()), "orders"), "quince");
-    assert_eq!(read(&Server::start(&["--preload", &file]), "orders"), "quince");
+    assert_eq!(restored(&[], file.as_ref()).configuration("orders").text(), "quince");
+    assert_eq!(Server::start(&["--preload", &file]).configuration("orders").text(), "quince");
     for (bytes, expected) in [
         (&packed[..packed.len() - 4], "damaged"),
         (b"\x28\xb5\x2f\xfd...", "compressed with zstd"),
@@ -209,7 +206,7 @@ fn a_backup_of_gzip_is_read_and_other_compressions_are_named() {
     ] {
         fs::write(&file, bytes).unwrap();
         let output = store(&["verify", &file]);
-        let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        let text = printed(&output);
         assert!(output.status.code() == Some(1) && text.contains(expected), "{text}");
         assert_eq!(text.contains("damaged"), expected == "damaged", "{text}");
     }

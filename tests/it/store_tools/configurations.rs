@@ -7,13 +7,9 @@ use zip::write::SimpleFileOptions;
 use super::*;
 use crate::client::Client;
 
-fn json(answer: &Answer) -> Value {
-    serde_json::from_slice(&answer.body).unwrap_or_else(|_| panic!("{}", answer.text()))
-}
-
 /// Returns the operation and the text of each entry in the history, the newest first.
 pub(super) fn history(server: &Server, name: &str) -> Vec<String> {
-    let get = |more: &str| json(&ask(server, "GET", &format!("cs/history?group=G&dataId={name}&{more}"), &[]));
+    let get = |more: &str| server.fetch(&format!("/v1/cs/history?group=G&dataId={name}&{more}")).json();
     let entry = |item: &Value| {
         let entry = get(&format!("nid={}", item["id"].as_str().expect("a number")));
         ["opType", "content"].map(|field| entry[field].as_str().expect("a text").trim()).join(" ")
@@ -22,9 +18,8 @@ pub(super) fn history(server: &Server, name: &str) -> Vec<String> {
 }
 
 fn publish_beta(server: &Server, name: &str, text: &str) {
-    let target = format!("/nacos/v1/cs/configs?group=G&dataId={name}&content={text}");
-    let answer = server.client().send("POST", &target, &[("betaIps".into(), "127.9.0.1".into())], None);
-    assert_eq!(answer.expect("an answer").text(), "true");
+    let target = format!("/v1/cs/configs?group=G&dataId={name}&content={text}");
+    assert_eq!(server.ask_with("POST", &target, &[("betaIps", "127.9.0.1")]).text(), "true");
 }
 
 #[test]
@@ -33,14 +28,14 @@ fn a_merge_keeps_replaced_texts_in_the_history_and_names_its_changes() {
     let mut server = Server::configured(&[], "nacre.v1.like=2\n");
     let [data, backup] = ["data", "backup"].map(|name| path(&server, name));
     for name in ["changed", "removed", "same"] {
-        publish(&server, name, "old");
+        server.publish(name, "old");
     }
     publish_beta(&server, "changed", "old-beta");
     said(&["export", &data, &backup]);
-    publish(&server, "changed", "new");
+    server.publish("changed", "new");
     publish_beta(&server, "changed", "new-beta");
-    publish(&server, "removed", "new");
-    assert_eq!(ask(&server, "DELETE", "cs/configs?group=G&dataId=removed", &[]).text(), "true");
+    server.publish("removed", "new");
+    assert_eq!(server.ask("DELETE", "/v1/cs/configs?group=G&dataId=removed").text(), "true");
     assert!(server.term().success());
 
     let merge = || {
@@ -55,22 +50,21 @@ fn a_merge_keeps_replaced_texts_in_the_history_and_names_its_changes() {
     assert_eq!(merge(), changes);
     assert_eq!(merge(), [""; 0]);
     server.restart();
-    assert_eq!(["changed", "removed"].map(|name| read(&server, name)), ["old", "old"]);
+    assert_eq!(["changed", "removed"].map(|name| server.configuration(name).text()), ["old", "old"]);
     assert_eq!(history(&server, "changed"), ["U new", "U new-beta", "U old-beta", "U old", "I old-beta", "I old"]);
     assert_eq!(history(&server, "removed"), ["I old", "D new", "U old", "I old"]);
     assert_eq!(history(&server, "same"), ["I old"]);
 }
 
 pub(crate) fn import(server: &Server, archive: &[u8]) -> Value {
-    upload(server, "/nacos/v1/cs/configs?import=true&policy=OVERWRITE", archive)["data"]["succCount"].take()
+    upload(server, "/v1/cs/configs?import=true&policy=OVERWRITE", archive)["data"]["succCount"].take()
 }
 
 fn upload(server: &Server, target: &str, archive: &[u8]) -> Value {
     let start = "--X\r\nContent-Disposition: form-data; name=\"file\"; filename=\"a.zip\"\r\n\r\n";
-    let headers = [("Content-Type".into(), "multipart/form-data; boundary=X".into())];
     let body = [start.as_bytes(), archive, b"\r\n--X--\r\n"].concat();
     let mut client = Client::with_timeout(server.address(), Duration::from_secs(60));
-    json(&client.send("POST", target, &headers, Some(&body)).expect("an answer"))
+    client.post(target, "multipart/form-data; boundary=X", &body).json()
 }
 
 #[test]
@@ -84,9 +78,9 @@ fn an_import_with_bad_metadata_has_the_code_of_nacos_and_names_the_line() {
         }
         zip.finish().expect("an archive").into_inner()
     };
-    let catalog = || json(&server.client().get("/nacos/v1/cs/configs/catalog?group=G&dataId=a").expect("an answer"));
+    let catalog = || server.fetch("/v1/cs/configs/catalog?group=G&dataId=a").json();
     for bytes in [archive(".metadata.yml", "metadata:\n- {group: G}"), archive(".meta.yml", "G.a.app=1\rG.b.app")] {
-        for target in ["/nacos/v1/cs/configs?import=true", "/nacos/v3/admin/cs/config/import"] {
+        for target in ["/v1/cs/configs?import=true", "/v3/admin/cs/config/import"] {
             let answer = upload(&server, target, &bytes);
             assert!(answer["code"] == 100_002 && answer["data"]["succCount"] == 0, "{answer}");
             assert!(answer["data"]["reason"].as_str().expect("a reason").starts_with("line 2 of .meta"), "{answer}");
@@ -101,7 +95,7 @@ fn an_import_with_bad_metadata_has_the_code_of_nacos_and_names_the_line() {
 
 fn export(server: &Server, more: &str) -> Answer {
     let mut client = Client::with_timeout(server.address(), Duration::from_secs(60));
-    client.get(&format!("/nacos/v1/cs/configs?exportV2=true&ids=&{more}")).expect("an answer")
+    client.fetch(&format!("/v1/cs/configs?exportV2=true&ids=&{more}"))
 }
 
 #[test]
@@ -126,7 +120,7 @@ fn an_export_that_exceeds_a_request_is_refused_and_its_parts_are_imported() {
     // Together, the four texts take a little more than 3 MiB in an archive, and the first three take much of that.
     for (name, bytes) in [("a1", 1_300_000), ("a2", 1_300_000), ("a3", 1_300_000), ("b", 500_000)] {
         let text: String = std::iter::repeat_with(|| random.alphanumeric()).take(bytes).collect();
-        assert_eq!(publish(&server, name, &text).text(), "true");
+        server.publish(name, &text);
     }
     let refusal = export(&server, "");
     assert!(refusal.status == 400 && refusal.text().contains("in parts"), "{}", refusal.status);

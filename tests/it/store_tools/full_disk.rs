@@ -8,8 +8,7 @@ const PATIENCE: Duration = Duration::from_secs(60);
 
 fn publish_soon(server: &Server, name: &str, text: &str) {
     wait_until(PATIENCE, "a publication", || {
-        let answer = publish(server, name, text);
-        if answer.status == 200 { Ok(()) } else { Err(answer.text()) }
+        server.try_publish(name, text, &[]).expect("an answer").require_ok().map(drop)
     });
 }
 
@@ -21,7 +20,7 @@ fn fill_and_rescue(server: &mut Server, small: &SmallDisk) {
     for round in 0..200 {
         let metadata = format!("k={round}{}", "x".repeat(30_000));
         let fields = [("serviceName", "s"), ("ip", "127.9.0.1"), ("port", "1"), ("metadata", &metadata)];
-        assert_eq!(ask(server, "POST", "ns/instance", &fields).text(), "ok");
+        assert_eq!(server.try_post_form("/v1/ns/instance", &fields, &[]).unwrap().text(), "ok");
     }
     server.kill9();
     // A node that ran on the small disk would have compacted in time.
@@ -35,7 +34,7 @@ fn fill_and_rescue(server: &mut Server, small: &SmallDisk) {
     said(&["compact", data, "--scratch", &scratch]);
     server.restart();
     assert!(server.restore_report()["damage"].is_null(), "{}", server.restore_report());
-    assert_eq!(read(server, "a"), "before");
+    assert_eq!(server.configuration("a").text(), "before");
     publish_soon(server, "a", "after");
 }
 

@@ -9,7 +9,7 @@ use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, ExtendedKeyUsa
 
 use super::*;
 use crate::cluster::trio::owned_by;
-use crate::newer_naming::send;
+use crate::requests::Requests;
 
 const TRUST: &str = "nacre.cluster.tls.trust=conf/trust.pem\n";
 const REQUIRED: &str = "nacre.cluster.tls.required=true\n";
@@ -71,7 +71,7 @@ fn tap(known: SocketAddr, hidden: SocketAddr, capture: Weak<Capture>) {
 fn spread(servers: &[Server], text: &str) {
     let until_done = |server: &Server, request: &str, wanted: &str| {
         wait_until(PATIENCE, request, || {
-            let answer = send(server, request).text();
+            let answer = server.ask_line(request).text();
             if answer.contains(wanted) { Ok(()) } else { Err(answer) }
         });
     };
@@ -129,7 +129,7 @@ fn members_switch_to_tls_one_by_one_and_then_no_text_can_be_captured() {
         server.signal("HUP");
         wait_for_lines(server, "changed settings are now in effect", 2);
         for request in ["GET /v1/core/cluster/pulse", "POST /v1/core/cluster/server/leave"] {
-            let refusal = send(server, request);
+            let refusal = server.ask_line(request);
             assert!(refusal.status == 403 && refusal.text().contains("cluster.tls.required"), "{}", refusal.text());
         }
     }
@@ -153,7 +153,7 @@ fn a_member_with_a_wrong_certificate_gets_nothing_until_it_is_replaced() {
         wait_for_lines(&trio.servers[0], "its certificate doesn't fit", round + 1);
         wait_for_lines(&trio.servers[2], "it refuses the certificate of this node", 2 * round + 2);
         spread(&trio.servers[..2], "secret");
-        assert_eq!(send(&trio.servers[2], "GET /v1/cs/configs?dataId=n0&group=G").status, 503);
+        assert_eq!(trio.servers[2].fetch("/v1/cs/configs?dataId=n0&group=G").status, 503);
         trio.kill9(&[2]);
     }
     trio.servers[2].restart_without_peers();
@@ -176,7 +176,7 @@ fn members_may_share_one_self_signed_certificate_and_send_nothing_to_one_without
     trio.servers[2].restart_without_peers();
     wait_for_lines(&trio.servers[0], "can't be reached, because it uses no TLS", 1);
     spread(&trio.servers[..2], "secret");
-    assert_eq!(send(&trio.servers[2], "GET /v1/cs/configs?dataId=n0&group=G").status, 503);
+    assert_eq!(trio.servers[2].fetch("/v1/cs/configs?dataId=n0&group=G").status, 503);
 }
 
 #[test]

@@ -3,7 +3,9 @@
 use serde_json::Value;
 use tempfile::TempDir;
 
-use super::{shown, tool};
+use super::tool;
+use crate::program::printed;
+use crate::requests::Requests;
 use crate::server::{Server, free_port};
 
 const PASSWORD: &str = "a-Long-1-Password";
@@ -13,23 +15,19 @@ const PASSWORD: &str = "a-Long-1-Password";
 pub(super) fn run(flags: &str, arguments: &[&str]) -> (Option<i32>, Value, String) {
     let flags: Vec<&str> = flags.split_whitespace().collect();
     let output = tool(&[&flags, arguments, &["--json", "-"]].concat());
-    (output.status.code(), serde_json::from_slice(&output.stdout).unwrap_or_default(), shown(&output))
+    (output.status.code(), serde_json::from_slice(&output.stdout).unwrap_or_default(), printed(&output))
 }
 
 /// Starts a node. Returns it with the flags for `nacre load` over HTTP and over gRPC.
 pub(super) fn start(flags: &[&str], properties: &str) -> (Server, [String; 2]) {
-    let grpc_port = free_port();
-    let mut server = Server::stopped(flags, |_| {});
-    server.configure(properties);
-    server.set_variable("NACRE_GRPC_PORT", &grpc_port.to_string());
-    server.restart();
+    let (server, grpc_port) = Server::with_grpc(flags, properties);
     let http = format!("load --server {} --timeout 60s --verify-wait 60s", server.address());
     (server, [format!("{http} --grpc --grpc-port {grpc_port}"), http])
 }
 
 /// Returns the status of a read of the first configuration of `nacre load`.
 fn status_of_first(server: &Server) -> u16 {
-    server.client().get("/nacos/v1/cs/configs?dataId=nacre-load-1-00000.yaml&group=DEFAULT_GROUP").unwrap().status
+    server.fetch("/v1/cs/configs?dataId=nacre-load-1-00000.yaml&group=DEFAULT_GROUP").status
 }
 
 #[test]

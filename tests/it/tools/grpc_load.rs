@@ -6,6 +6,8 @@ use serde_json::Value;
 
 use super::configurations::{run, start};
 use super::wait_for_instances;
+use crate::program::nacre;
+use crate::requests::Requests;
 
 /// 12 instances do not divide evenly among 5 connections.
 const SIZE: &str = "--services 4 --instances 3 --connections 5 --warm-up 0s";
@@ -25,7 +27,7 @@ fn scenarios_over_grpc_are_verified_in_lists_and_at_subscribers() {
         assert!(found["registered"].as_u64() > Some(0) && found["missing"] == 0 && found["undead"] == 0, "{text}");
         assert!(subscribers["count"] == 6 && subscribers["wrong"] == 0, "{text}");
         assert!(subscribers["pushes"].as_u64() > Some(0), "{text}");
-        let left = server.client().get("/nacos/v1/ns/instance/list?serviceName=nacre-load-1-00000").unwrap();
+        let left = server.fetch("/v1/ns/instance/list?serviceName=nacre-load-1-00000");
         assert!(left.text().contains(r#""hosts":[]"#), "instances are left: {}", left.text());
     }
     for (flags, said) in [("--connections 2", "--connections must be at least --instances"), ("--keep", "--keep can't")]
@@ -39,7 +41,7 @@ fn scenarios_over_grpc_are_verified_in_lists_and_at_subscribers() {
 fn a_load_over_grpc_notices_what_a_restart_has_lost() {
     let (mut server, [load, _]) = start(&["--durability", "off"], "");
     let flags = format!("{load} {SIZE} --scenario register --rate 100 --duration 60s --json -");
-    let mut command = Command::new(env!("CARGO_BIN_EXE_nacre"));
+    let mut command = nacre();
     command.env_remove("NACRE_PASSWORD").args(flags.split(' ')).stdout(Stdio::piped()).stderr(Stdio::null());
     let load = command.spawn().unwrap();
     wait_for_instances(&server, 12);

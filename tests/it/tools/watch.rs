@@ -10,13 +10,15 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::{shown, tool};
+use super::tool;
 use crate::client::Client;
+use crate::program::{nacre, printed};
+use crate::requests::Requests;
 use crate::server::{Server, free_port};
 use crate::wait::wait_until;
 
 const SECRET: &str = "a-Long-1-Password";
-const INSTANCE: &str = "/nacos/v1/ns/instance";
+const INSTANCE: &str = "/v1/ns/instance";
 /// Nobody has created this namespace.
 const ORDERS: &str = "namespaceId=shop&serviceName=EU@@orders&ip=127.0.0.1&port=1";
 const STOCK: &str = "serviceName=stock&ip=127.0.0.1&port=2";
@@ -33,10 +35,10 @@ impl Application {
         thread::spawn(move || {
             let mut client = Client::new(server);
             while ended.recv_timeout(Duration::from_millis(50)) == Err(RecvTimeoutError::Timeout) {
-                let beat = client.send("PUT", &format!("{INSTANCE}/beat?{instance}"), &[], None);
+                let beat = client.exchange("PUT", &format!("{INSTANCE}/beat?{instance}"), &[], None);
                 if beat.is_ok_and(|answer| answer.text().contains("20404")) {
                     // After a failure, the next beat leads here again.
-                    let _ = client.send("POST", &format!("{INSTANCE}?{instance}"), &[], None);
+                    let _ = client.exchange("POST", &format!("{INSTANCE}?{instance}"), &[], None);
                 }
             }
         });
@@ -64,8 +66,8 @@ impl Target {
     /// Runs a drill. Returns its exit code, its JSON report and all that it has printed.
     fn drill(&self, durability: &str, more: &str) -> (Option<i32>, Value, String) {
         let output = tool(&self.flags(durability, more).iter().map(String::as_str).collect::<Vec<_>>());
-        assert!(!shown(&output).contains(SECRET), "{}", shown(&output));
-        (output.status.code(), serde_json::from_slice(&output.stdout).unwrap_or_default(), shown(&output))
+        assert!(!printed(&output).contains(SECRET), "{}", printed(&output));
+        (output.status.code(), serde_json::from_slice(&output.stdout).unwrap_or_default(), printed(&output))
     }
 
     /// Returns the id of the process that a drill has started last.
@@ -74,12 +76,8 @@ impl Target {
     }
 
     /// Repeats a request about an instance until it succeeds.
-    fn send(&self, method: &str, query: &str) {
-        wait_until(Duration::from_secs(20), query, || {
-            let answer = self.0.client().send(method, &format!("{INSTANCE}?{query}"), &[], None);
-            let answer = answer.map_err(|error| error.to_string())?;
-            if answer.status == 200 { Ok(()) } else { Err(answer.text()) }
-        });
+    fn insist(&self, method: &str, query: &str) {
+        wait_until(Duration::from_secs(20), query, || self.0.try_change(method, &format!("{INSTANCE}?{query}")));
     }
 
     fn answers(&self) -> bool {
@@ -101,12 +99,12 @@ fn a_watching_drill_finds_lost_instances_lost_changes_and_failed_calls() {
     let _applications = [ORDERS, STOCK].map(|instance| Application::start(target.0.address(), instance));
     let metadata = format!("%7B%22zone%22:%22%3Cb%3E%22,%22apiKey%22:%22{SECRET}%22%7D");
     // An update creates a missing instance, and the registration of the application would then replace it.
-    target.send("GET", ORDERS);
-    target.send("PUT", &format!("{ORDERS}&weight=3&enabled=false&metadata={metadata}"));
-    target.send("GET", STOCK);
+    target.insist("GET", ORDERS);
+    target.insist("PUT", &format!("{ORDERS}&weight=3&enabled=false&metadata={metadata}"));
+    target.insist("GET", STOCK);
     // No application would register this instance again.
     let long_life = "preserved.heart.beat.timeout=600000,preserved.ip.delete.timeout=600000";
-    target.send("POST", &format!("serviceName=stock&ip=127.0.0.1&port=3&metadata={long_life}"));
+    target.insist("POST", &format!("serviceName=stock&ip=127.0.0.1&port=3&metadata={long_life}"));
 
     let steady = format!("--probe http://{}{READINESS}?token={SECRET}", other.address());
     let (code, report, printed) = target.drill("synced", &format!("--pid {} --rounds 2 {steady}", target.0.pid()));
@@ -166,7 +164,7 @@ fn a_watching_drill_restarts_nothing_if_it_cannot_judge_the_restart() {
         assert!(found == Some(code) && printed.contains(said) && printed.lines().count() == 1, "{flags}: {printed}");
     };
     refuses(&pid, 3, "nothing to watch, because no instance is registered in any namespace");
-    target.send("POST", STOCK);
+    target.insist("POST", STOCK);
     let (url, nobody) = (format!("http://{}", target.0.address()), format!("http://127.0.0.1:{}", free_port()));
     for (flags, code, said) in [
         ("--group EU".to_owned(), 3, "nothing to watch, because no instance is registered in group EU"),
@@ -187,13 +185,13 @@ fn a_watching_drill_restarts_nothing_if_it_cannot_judge_the_restart() {
 #[test]
 fn a_registry_that_never_rests_is_restarted_all_the_same() {
     let target = Target(Server::start(&["--durability", "written"]));
-    target.send("POST", STOCK);
+    target.insist("POST", STOCK);
     let (address, (_alive, ended)) = (target.0.address(), mpsc::channel::<()>());
     thread::spawn(move || {
         let (mut client, mut number) = (Client::new(address), 0_u64);
         while ended.recv_timeout(Duration::from_millis(2)) == Err(RecvTimeoutError::Timeout) {
             number += 1;
-            let _ = client.send("POST", &format!("{INSTANCE}?{STOCK}&metadata=number={number}"), &[], None);
+            let _ = client.exchange("POST", &format!("{INSTANCE}?{STOCK}&metadata=number={number}"), &[], None);
         }
     });
     let flags = format!("--pid {} --patience 2s --probe http://{address}{READINESS}", target.0.pid());
@@ -204,25 +202,25 @@ fn a_registry_that_never_rests_is_restarted_all_the_same() {
 #[test]
 fn a_server_that_a_failing_command_has_stopped_is_started_again() {
     let target = Target(Server::start(&["--durability", "written"]));
-    target.send("POST", STOCK);
+    target.insist("POST", STOCK);
     let flags = format!("--pid {0} --stop kill${{IFS}}-9${{IFS}}{0};false", target.0.pid());
     let (code, _, printed) = target.drill("written", &flags);
     assert!(code == Some(3) && printed.contains("was started again"), "{printed}");
-    target.send("GET", STOCK);
+    target.insist("GET", STOCK);
 }
 
 #[test]
 fn an_interrupted_drill_starts_the_server_of_the_user_again() {
     let mut target = Target(Server::start(&["--durability", "written"]));
-    target.send("POST", STOCK);
-    let mut drill = Command::new(env!("CARGO_BIN_EXE_nacre"));
+    target.insist("POST", STOCK);
+    let mut drill = nacre();
     drill.args(target.flags("written", &format!("--pid {} --down 10m", target.0.pid())));
     let drill = drill.env("TMPDIR", target.0.home()).stderr(Stdio::piped()).spawn().unwrap();
     target.0.wait_end(Duration::from_secs(20));
     Command::new("sh").args(["-c", &format!("kill -s TERM {}", drill.id())]).status().unwrap();
     let output = drill.wait_with_output().unwrap();
-    assert!(output.status.code() == Some(3) && shown(&output).contains("interrupted"), "{}", shown(&output));
-    target.send("GET", STOCK);
+    assert!(output.status.code() == Some(3) && printed(&output).contains("interrupted"), "{}", printed(&output));
+    target.insist("GET", STOCK);
 }
 
 #[test]
@@ -231,10 +229,10 @@ fn the_server_of_the_user_comes_back_however_the_drill_ends() {
     let slow_stop = "--running --stop kill${IFS}-9${IFS}$PPID;sleep${IFS}1;kill${IFS}PID";
     for (signals, stop) in [("HUP", "--pid PID"), ("KILL", "--pid PID"), ("INT TERM", "--pid PID"), ("", slow_stop)] {
         let mut target = Target(Server::start(&["--durability", "written"]));
-        target.send("POST", STOCK);
+        target.insist("POST", STOCK);
         let stop =
             stop.replace(" PID", &format!(" {}", target.0.pid())).replace("}PID", &format!("}}{}", target.0.pid()));
-        let mut drill = Command::new(env!("CARGO_BIN_EXE_nacre"));
+        let mut drill = nacre();
         drill.args(target.flags("written", &format!("{stop} --down 10m"))).env("TMPDIR", target.0.home());
         let mut drill = drill.process_group(0).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
         target.0.wait_end(Duration::from_secs(20));
@@ -244,6 +242,6 @@ fn the_server_of_the_user_comes_back_however_the_drill_ends() {
             Command::new("sh").args(["-c", &kill]).stderr(Stdio::null()).status().unwrap();
         }
         drill.wait().unwrap();
-        target.send("GET", STOCK);
+        target.insist("GET", STOCK);
     }
 }

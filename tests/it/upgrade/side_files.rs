@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
-use super::{ARCHIVES, Archive, LIMIT, YEAR_MS, archives, files, get, write_new};
+use super::{ARCHIVES, Archive, LIMIT, YEAR_MS, archives, files, reread, write_new};
 use crate::cluster::trio::Trio;
 use crate::server::Server;
 use crate::wait::wait_until;
@@ -39,7 +39,7 @@ fn assert_has_journal(server: &Server, archive: &Archive) {
     let file = rusqlite::Connection::open(archive.data(0).join("journal.db")).unwrap();
     assert!(file.query_row("PRAGMA user_version", [], |row| row.get::<_, i64>(0)).unwrap() >= 2);
     wait_until(LIMIT, "all recorded entries", || {
-        let page = get(server, &archive.expected.token, "/nacos/v1/journal?pageSize=1000&after=0")?;
+        let page = reread(server, &archive.expected.token, "/nacos/v1/journal?pageSize=1000&after=0")?;
         let entries = page["entries"].as_array().unwrap();
         let missing = archive.expected.journal.iter().find(|entry| !entries.contains(entry));
         missing.map_or(Ok(()), |entry| Err(format!("{entry} is missing")))
@@ -81,7 +81,7 @@ fn the_ages_of_the_history_go_on() {
         assert!(!histories.is_empty());
         for target in histories.keys() {
             wait_until(LIMIT, target, || {
-                let left = get(&server, &archive.expected.token, target)?["totalCount"].take();
+                let left = reread(&server, &archive.expected.token, target)?["totalCount"].take();
                 if left == 0 { Ok(()) } else { Err(format!("{left} entries are left")) }
             });
         }
@@ -93,7 +93,7 @@ fn an_instance_that_was_unhealthy_at_an_orderly_stop_stays_so() {
     for archive in with_side_files(&["stopped"]) {
         let server = archive.start(YEAR_MS, |home| archive.copy_data(0, home));
         let target = "/nacos/v1/ns/instance?namespaceId=unwell&serviceName=orders&clusterName=c-1&ip=127.0.0.1&port=1";
-        assert_eq!(get(&server, &archive.expected.token, target).unwrap()["healthy"], false);
+        assert_eq!(reread(&server, &archive.expected.token, target).unwrap()["healthy"], false);
     }
 }
 

@@ -57,7 +57,7 @@ fn lists(client: &mut Client) -> Option<View> {
     for service in services() {
         let answer = client.get(&format!("/nacos/v1/ns/instance/list?serviceName={service}"));
         let answer = answer.ok().filter(|answer| answer.status == 200)?;
-        take_list(&mut view, &service, &serde_json::from_slice(&answer.body).expect("a list in JSON"));
+        take_list(&mut view, &service, &answer.json());
     }
     Some(view)
 }

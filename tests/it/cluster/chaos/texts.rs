@@ -19,8 +19,9 @@ use super::{BEAT, REQUEST_TIMEOUT};
 use crate::client::{Answer, Client, form};
 use crate::grpc::client::Client as GrpcClient;
 use crate::grpc::configurations::md5;
+use crate::requests::{FORM, Requests};
 
-const CONFIGS: &str = "/nacos/v1/cs/configs";
+const CONFIGS: &str = "/v1/cs/configs";
 /// A long poll asks for this time, which is the shortest that a node grants.
 const POLL: Duration = Duration::from_secs(10);
 /// The clients pause for up to this time between two requests.
@@ -75,14 +76,14 @@ impl Wanderer {
         PAUSE.mul_f64(self.rng.f64())
     }
 
-    fn send(&self, method: &str, key: usize, more: &str) -> std::io::Result<Answer> {
+    fn about_key(&self, method: &str, key: usize, more: &str) -> std::io::Result<Answer> {
         let target = format!("{CONFIGS}?group=G&dataId={}{more}", name(key));
-        Client::with_timeout(self.members[self.member], REQUEST_TIMEOUT).send(method, &target, &[], None)
+        Client::with_timeout(self.members[self.member], REQUEST_TIMEOUT).exchange(method, &target, &[], None)
     }
 
     /// Returns the text of a key, and whether it is marked as stale.
-    fn get(&self, key: usize) -> Option<(Text, bool)> {
-        let answer = self.send("GET", key, "").ok()?;
+    fn text_at(&self, key: usize) -> Option<(Text, bool)> {
+        let answer = self.about_key("GET", key, "").ok()?;
         let text = match answer.status {
             200 => text_of(&answer.text()),
             404 => 0,
@@ -103,8 +104,8 @@ impl Wanderer {
             let Some(_turn) = Turn::take() else { continue };
             let (key, text, began) = (self.rng.usize(..KEYS), self.rng.usize(..TEXTS.len()), now());
             let answer = match TEXTS[text] {
-                "" => self.send("DELETE", key, ""),
-                content => self.send("POST", key, &format!("&content={content}")),
+                "" => self.about_key("DELETE", key, ""),
+                content => self.about_key("POST", key, &format!("&content={content}")),
             };
             let is_acknowledged = answer.as_ref().is_ok_and(|answer| answer.status == 200 && answer.text() == "true");
             if !answer.is_err_and(|error| error.kind() == ErrorKind::ConnectionRefused) {
@@ -118,7 +119,7 @@ impl Wanderer {
         loop {
             sleep(self.pause() / 2);
             let (key, began) = (self.rng.usize(..KEYS), now());
-            let found = self.get(key);
+            let found = self.text_at(key);
             match found {
                 Some((text, false)) => record().texts.add(key, Kind::Read, text, self.member, began),
                 Some((_, true)) => record().texts.stale_reads += 1,
@@ -133,17 +134,16 @@ impl Wanderer {
     fn poll(mut self) {
         let listener = format!("long poll {}", self.member);
         let timeout = POLL.as_millis().to_string();
-        let headers = [("Content-Type", "application/x-www-form-urlencoded"), ("Long-Pulling-Timeout", &timeout)];
-        let headers = headers.map(|(name, value)| (name.to_owned(), value.to_owned()));
+        let headers = [("Content-Type", FORM), ("Long-Pulling-Timeout", &timeout)];
         loop {
             let held = record().texts.held(&listener);
             let list = (0..KEYS).map(|key| format!("{}\u{2}G\u{2}{}\u{1}", name(key), md5_of(held[key])));
             let body = form(&[("Listening-Configs", &list.collect::<String>())]);
             let mut client = Client::with_timeout(self.members[self.member], POLL + REQUEST_TIMEOUT);
-            let answer = client.send("POST", &format!("{CONFIGS}/listener"), &headers, Some(body.as_bytes()));
+            let answer = client.exchange("POST", &format!("{CONFIGS}/listener"), &headers, Some(body.as_bytes()));
             let changed = answer.ok().filter(|answer| answer.status == 200).map(|answer| answer.text());
             for key in (0..KEYS).filter(|key| changed.as_ref().is_some_and(|names| names.contains(&name(*key)))) {
-                if let Some((text, _)) = self.get(key) {
+                if let Some((text, _)) = self.text_at(key) {
                     record().texts.take(&listener, key, text, self.member);
                 }
             }

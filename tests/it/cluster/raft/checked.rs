@@ -11,9 +11,10 @@ use super::{PROPERTIES, leader};
 use crate::wait::wait_until;
 use nacre::cluster::ownership::hash;
 
-use crate::client::{Client, form};
+use crate::client::form;
 use crate::cluster::trio::Trio;
 use crate::population::say;
+use crate::requests::Requests;
 
 const SERVICE: &str = "checked";
 
@@ -24,8 +25,7 @@ const SEEN: Duration = Duration::from_secs(20);
 /// The health of the instance as the node knows it. Lists can't be used, because they show all instances as healthy if
 /// none is.
 fn health(server: SocketAddr) -> String {
-    let target = format!("/nacos/v1/ns/instance/statuses?key=public%23%23DEFAULT_GROUP%40%40{SERVICE}");
-    Client::new(server).get(&target).expect("an answer").text()
+    server.fetch(&format!("/v1/ns/instance/statuses?key=public%23%23DEFAULT_GROUP%40%40{SERVICE}")).text()
 }
 
 fn wait(trio: &Trio, healthy: bool) -> Duration {
@@ -41,7 +41,7 @@ fn wait(trio: &Trio, healthy: bool) -> Duration {
 
 /// Number of TCP checks that this node has done.
 fn checks(server: SocketAddr) -> u64 {
-    let answer = Client::new(server).get("/nacos/actuator/prometheus").expect("an answer");
+    let answer = server.fetch("/actuator/prometheus");
     let line = r#"nacre_checks_total{kind="tcp"} "#;
     let text = answer.text();
     let value = text.lines().find_map(|one| one.strip_prefix(line)).unwrap_or_else(|| panic!("no checks in {text}"));
@@ -69,9 +69,7 @@ fn only_the_owner_checks_instances_and_all_nodes_show_the_results() {
     let listening = listen(listener, stop.clone());
     let trio = Trio::start(&[PROPERTIES, "management.endpoints.web.exposure.include=*\n"].concat());
     let pairs = [("serviceName", SERVICE), ("ip", "127.0.0.1"), ("port", &*port), ("ephemeral", "false")];
-    let target = format!("/nacos/v1/ns/instance?{}", form(&pairs));
-    let answer = Client::new(trio.addresses()[0]).send("POST", &target, &[], None).expect("an answer");
-    assert_eq!(answer.text(), "ok");
+    trio.servers[0].call_ok("POST", "/v1/ns/instance", &pairs);
     wait(&trio, true);
     stop.store(true, Ordering::Relaxed);
     listening.join().expect("the listener does not panic");
@@ -97,9 +95,9 @@ fn health_that_was_set_by_request_outlasts_the_return_of_the_owner() {
     let others = [(owner + 1) % 3, (owner + 2) % 3];
     let through = trio.addresses()[others[0]];
     let send = |method: &str, path: &str, more: &[(&str, &str)]| {
-        let target = format!("/nacos/v1/ns/{path}?serviceName={SERVICE}&ip=127.0.0.1&port=1&{}", form(more));
+        let target = format!("/v1/ns/{path}?serviceName={SERVICE}&ip=127.0.0.1&port=1&{}", form(more));
         wait_until(SEEN, path, || {
-            let text = Client::new(through).send(method, &target, &[], None).expect("an answer").text();
+            let text = through.ask(method, &target).text();
             if text == "ok" { Ok(()) } else { Err(text) }
         });
     };

@@ -2,13 +2,12 @@
 //!
 //! `NACRE_FAILOVER_KILLS` sets the number of kills (default: 3).
 
-use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use super::{PROPERTIES, leader, quantiles};
-use crate::client::{Client, form};
 use crate::cluster::trio::Trio;
 use crate::population::{say, setting};
+use crate::requests::{Requests, instance_target};
 
 const KILLS: u64 = 3;
 /// With at least this many kills, the 99th percentile must be within the goal. With fewer kills, only the median must
@@ -18,15 +17,9 @@ const GOAL: Duration = Duration::from_secs(3);
 /// The limit for each single kill when there are only a few.
 const WORST: Duration = Duration::from_secs(8);
 
-fn register(server: SocketAddr, number: u64) -> Result<(), String> {
-    let port = (number + 1).to_string();
-    let pairs = [("serviceName", "failover"), ("ip", "10.7.1.1"), ("port", &*port), ("ephemeral", "false")];
-    let answer = Client::new(server).send("POST", &format!("/nacos/v1/ns/instance?{}", form(&pairs)), &[], None);
-    match answer {
-        Ok(answer) if answer.status == 200 => Ok(()),
-        Ok(answer) => Err(answer.text()),
-        Err(error) => Err(error.to_string()),
-    }
+/// Returns the target for a persistent instance that no other number has.
+fn persistent(number: u64) -> String {
+    instance_target("failover", "10.7.1.1", u16::try_from(number + 1).expect("a port"), "ephemeral=false")
 }
 
 #[test]
@@ -36,14 +29,14 @@ fn writes_are_soon_accepted_again_after_the_leader_was_killed() {
     let mut times = Vec::new();
     for number in 0..kills {
         let victim = leader(&trio, &[0, 1, 2]);
-        register(trio.addresses()[victim], 2 * number).unwrap_or_else(|fault| panic!("with a leader: {fault}"));
+        trio.servers[victim].change("POST", &persistent(2 * number));
         let survivors: Vec<_> = (0..3).filter(|other| *other != victim).map(|other| trio.addresses()[other]).collect();
         trio.kill9(&[victim]);
         let began = Instant::now();
         let mut refusals = Vec::new();
         // The client tries the nodes one after the other, as real clients do.
         for server in survivors.iter().cycle() {
-            match register(*server, 2 * number + 1) {
+            match server.try_change("POST", &persistent(2 * number + 1)) {
                 Ok(()) => break,
                 Err(refusal) => refusals.push(refusal),
             }

@@ -10,8 +10,9 @@ use serde_json::Value;
 
 use super::{PROPERTIES, leader};
 use crate::auth;
-use crate::client::{Client, form};
+use crate::client::form;
 use crate::cluster::trio::Trio;
+use crate::requests::{Requests, instance_target};
 use crate::server::name_members;
 use crate::wait::wait_until;
 
@@ -31,27 +32,11 @@ const SHOWN: [&str; 9] = [
 const VOLATILE: [&str; 4] = ["lastRefTime", "checksum", "lastBeat", "healthy"];
 const JOINED: Duration = Duration::from_secs(20);
 
-/// Sends a request as the administrator, if there is a `token`.
-fn write_as(token: &str, server: SocketAddr, method: &str, path: &str, pairs: &[(&str, &str)]) {
-    let mut target = format!("/nacos/v1{path}?{}", form(pairs));
-    if !token.is_empty() {
-        target += &format!("&accessToken={token}");
-    }
-    let answer = Client::new(server).send(method, &target, &[], None);
-    let answer = answer.expect("an answer");
-    assert_eq!(answer.status, 200, "{method} {path}: {}", answer.text());
-}
-
-fn login(server: SocketAddr) -> String {
-    let target = "/nacos/v1/auth/login?username=nacos&password=nacos";
-    let answer = Client::new(server).send("POST", target, &[], None).expect("an answer");
-    let body: Value = serde_json::from_slice(&answer.body).expect("a token as JSON");
-    body["accessToken"].as_str().expect("a token").to_owned()
-}
-
 fn fill(server: SocketAddr) {
-    let token = login(server);
-    let write = |method, path, pairs: &[_]| write_as(&token, server, method, path, pairs);
+    let token = server.log_in("nacos", "nacos");
+    let write = |method: &str, path: &str, pairs: &[(&str, &str)]| {
+        server.change(method, &format!("/v1{path}?{}&accessToken={token}", form(pairs)));
+    };
     write("PUT", "/ns/operator/switches", &[("entry", "healthCheckEnabled"), ("value", "false")]);
     write("PUT", "/ns/operator/switches", &[("entry", "defaultCacheMillis"), ("value", "4321")]);
     for ip in ["10.6.0.1", "10.6.0.2", "10.6.0.3"] {
@@ -63,11 +48,8 @@ fn fill(server: SocketAddr) {
     let settings = [("serviceName", "kept"), ("protectThreshold", "0.5"), ("metadata", "team=x")];
     write("PUT", "/ns/service", &settings);
     write("POST", "/ns/service", &[("serviceName", "empty"), ("metadata", "a=b")]);
-    write(
-        "POST",
-        "/console/namespaces",
-        &[("customNamespaceId", "dev"), ("namespaceName", "Dev"), ("namespaceDesc", "d")],
-    );
+    let namespace = [("customNamespaceId", "dev"), ("namespaceName", "Dev"), ("namespaceDesc", "d")];
+    write("POST", "/console/namespaces", &namespace);
     write("POST", "/auth/users", &[("username", "anna"), ("password", "pw")]);
     write("POST", "/auth/roles", &[("role", "dev"), ("username", "anna")]);
     write("POST", "/auth/permissions", &[("role", "dev"), ("resource", "dev:*:*"), ("action", "rw")]);
@@ -90,10 +72,8 @@ fn drop_volatile(value: &mut Value) {
 fn shown(server: SocketAddr) -> Result<Vec<Value>, String> {
     let mut all = Vec::new();
     for path in SHOWN {
-        let answer = Client::new(server).get(&format!("/nacos/v1{path}")).map_err(|error| error.to_string())?;
-        if answer.status != 200 {
-            return Err(format!("{path}: {} {}", answer.status, answer.text()));
-        }
+        let answer = server.exchange("GET", &format!("/v1{path}"), &[], None).map_err(|error| error.to_string())?;
+        let answer = answer.require_ok().map_err(|refusal| format!("{path}: {refusal}"))?;
         let mut value = serde_json::from_slice(&answer.body).map_err(|error| format!("{path}: {error}"))?;
         drop_volatile(&mut value);
         all.push(value);
@@ -143,13 +123,7 @@ fn one_becomes_three(earlier: Duration) {
     // The new nodes must keep the data and accept writes when the first one is gone.
     trio.kill9(&[first]);
     leader(&trio, &[0, 2]);
-    write_as(
-        "",
-        addresses[0],
-        "DELETE",
-        "/ns/instance",
-        &[("serviceName", "kept"), ("ip", "10.6.0.3"), ("port", "80"), ("ephemeral", "false")],
-    );
+    addresses[0].change("DELETE", &instance_target("kept", "10.6.0.3", 80, "ephemeral=false"));
     trio.start_again(&[first]);
     // The node lists what it has restored until it has caught up.
     wait_until(

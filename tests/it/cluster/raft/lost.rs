@@ -2,13 +2,12 @@
 
 use std::fs;
 use std::net::SocketAddr;
-use std::process::Command;
 use std::time::Duration;
 
 use super::PROPERTIES;
-use crate::client::{Answer, Client, form};
 use crate::cluster::trio::{Trio, serves};
-use crate::cluster::watch::list;
+use crate::program::{nacre, printed};
+use crate::requests::{Requests, instance_target};
 use crate::server::Server;
 use crate::wait::wait_until;
 
@@ -17,25 +16,10 @@ const SERVICE: &str = "lost-majority";
 const REFUSED: Duration = Duration::from_secs(8);
 const LIMIT: Duration = Duration::from_secs(20);
 
-fn register(server: SocketAddr, ip: &str) -> Answer {
-    let pairs = [("serviceName", SERVICE), ("ip", ip), ("port", "80"), ("ephemeral", "false")];
-    let target = format!("/nacos/v1/ns/instance?{}", form(&pairs));
-    Client::new(server).send("POST", &target, &[], None).expect("an answer")
-}
-
-fn listed(server: SocketAddr) -> Result<Vec<String>, String> {
-    let seen = list(&mut Client::new(server), SERVICE).map_err(|error| error.to_string())??;
-    Ok(seen.into_keys().map(|(ip, _)| ip).collect())
-}
-
 fn order_a_snapshot(server: SocketAddr) {
-    let order = |body: &str| {
-        let headers = [("Content-Type".to_owned(), "application/json".to_owned())];
-        let answer = Client::new(server).send("POST", "/nacos/v1/core/ops/raft", &headers, Some(body.as_bytes()));
-        answer.expect("an answer").text()
-    };
+    let order = |body: &str| server.post("/v1/core/ops/raft", "application/json", body.as_bytes()).text();
     let figure = |name: &str| {
-        let page = Client::new(server).get("/nacos/actuator/prometheus").expect("an answer").text();
+        let page = server.fetch("/actuator/prometheus").text();
         let line = page.lines().find(|line| line.starts_with(&format!("{name} "))).map(str::to_owned);
         line.and_then(|line| line.split(' ').nth(1)?.parse::<f64>().ok()).expect("a figure")
     };
@@ -56,10 +40,8 @@ fn lose_disk(trio: &Trio, number: usize) {
 
 /// Lets a node continue alone. Returns the output of the command.
 fn go_on_alone(trio: &Trio, number: usize) -> String {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_nacre"));
-    command.args(["store", "go-on-alone", "--home"]).arg(trio.servers[number].home());
-    let output = command.output().expect("the binary starts");
-    format!("{}{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr))
+    let output = nacre().args(["store", "go-on-alone", "--home"]).arg(trio.servers[number].home()).output();
+    printed(&output.expect("the binary starts"))
 }
 
 #[test]
@@ -67,12 +49,11 @@ fn an_operator_can_let_the_last_of_three_nodes_continue_alone() {
     let mut trio = Trio::start(&[PROPERTIES, "management.endpoints.web.exposure.include=*\n"].concat());
     let addresses = trio.addresses();
     for (server, ip) in addresses.iter().zip(["10.7.0.1", "10.7.0.2", "10.7.0.3"]) {
-        let answer = register(*server, ip);
-        assert_eq!(answer.status, 200, "{}", answer.text());
+        server.register(SERVICE, ip, 80, "ephemeral=false");
     }
     let all = ["10.7.0.1", "10.7.0.2", "10.7.0.3"];
     let survivor = 1;
-    wait_until(LIMIT, "the survivor has all instances", || match listed(addresses[survivor])? {
+    wait_until(LIMIT, "the survivor has all instances", || match addresses[survivor].listed(SERVICE)? {
         ips if ips == all => Ok(()),
         ips => Err(format!("{ips:?}")),
     });
@@ -87,13 +68,13 @@ fn an_operator_can_let_the_last_of_three_nodes_continue_alone() {
     for server in addresses {
         let mut answer = None;
         let took = wait_until(LIMIT, "an answer", || {
-            answer = Some(register(server, "10.7.0.9"));
+            answer = Some(server.ask("POST", &instance_target(SERVICE, "10.7.0.9", 80, "ephemeral=false")));
             Ok(())
         });
         let status = answer.map_or(0, |answer| answer.status);
         assert!((500..=503).contains(&status) && took < REFUSED, "{server} answered {status} after {took:?}");
     }
-    assert_eq!(listed(addresses[survivor]).as_deref(), Ok(&all.map(str::to_owned)[..]), "reading must still work");
+    assert_eq!(addresses[survivor].listed(SERVICE).expect("reading must still work"), all);
 
     // The log must say what the operator can do.
     wait_until(LIMIT, "a hint", || match trio.servers[survivor].whole_log() {
@@ -106,17 +87,15 @@ fn an_operator_can_let_the_last_of_three_nodes_continue_alone() {
     let done = go_on_alone(&trio, survivor);
     assert!(done.contains("this node goes on alone"), "{done}");
     trio.servers[survivor].restart();
-    wait_until(LIMIT, "a write of the survivor alone", || match register(addresses[survivor], "10.7.0.4").status {
-        200 => Ok(()),
-        status => Err(status.to_string()),
-    });
+    let fourth = instance_target(SERVICE, "10.7.0.4", 80, "ephemeral=false");
+    addresses[survivor].wait_for_status(LIMIT, "POST", &fourth, 200);
     // The data of one of the lost nodes are found again. The other node starts without data.
     fs::remove_dir_all(trio.servers[2].home().join("data")).expect("a folder of data");
     fs::rename(trio.servers[2].home().join("lost"), trio.servers[2].home().join("data")).expect("the old disk");
     lose_disk(&trio, 0);
     trio.start_again(&[0, 2]);
     for server in addresses {
-        wait_until(LIMIT, "the node has all instances", || match listed(server)? {
+        wait_until(LIMIT, "the node has all instances", || match server.listed(SERVICE)? {
             ips if ips == ["10.7.0.1", "10.7.0.2", "10.7.0.3", "10.7.0.4"] => Ok(()),
             ips => Err(format!("{server} lists {ips:?}")),
         });

@@ -5,9 +5,9 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use super::{PROPERTIES, leader};
-use crate::client::{Answer, Client, form};
+use crate::client::Answer;
 use crate::cluster::lan::{self, Lan, tell};
-use crate::cluster::watch::list;
+use crate::requests::Requests;
 use crate::wait::wait_until;
 
 /// The refusal must come within this time. The node waits for a leader for 5 s.
@@ -22,17 +22,11 @@ const UNKNOWN: &str = "caused: com.alibaba.nacos.consistency.exception.Consisten
 const PERSISTENT: &str = "agreed";
 const EPHEMERAL: &str = "spread";
 
-fn register(server: SocketAddr, service: &str, ip: &str, ephemeral: bool) -> (Answer, Duration) {
+fn timed_registration(server: SocketAddr, service: &str, ip: &str, ephemeral: bool) -> (Answer, Duration) {
     let (ephemeral, began) = (ephemeral.to_string(), Instant::now());
     let long = r#"{"preserved.heart.beat.timeout":"600000","preserved.ip.delete.timeout":"600000"}"#;
     let pairs = [("serviceName", service), ("ip", ip), ("port", "80"), ("ephemeral", &*ephemeral), ("metadata", long)];
-    let answer = Client::new(server).send("POST", &format!("/nacos/v1/ns/instance?{}", form(&pairs)), &[], None);
-    (answer.expect("an answer"), began.elapsed())
-}
-
-fn listed(server: SocketAddr, service: &str) -> Vec<String> {
-    let seen = list(&mut Client::new(server), service).expect("an answer").expect("a list");
-    seen.into_keys().map(|(ip, _)| ip).collect()
+    (server.call("POST", "/v1/ns/instance", &pairs), began.elapsed())
 }
 
 /// Cuts the node `alone` off, writes on both sides, and connects it again. The number `round` makes the addresses
@@ -46,20 +40,20 @@ fn cut_off(lan: &Lan, alone: usize, round: usize, agreed: &mut Vec<String>, spre
     let mut refused = 0;
     for number in 0..3 {
         let ip = format!("10.6.{round}.{number}");
-        let (answer, took) = register(addresses[alone], PERSISTENT, &ip, false);
+        let (answer, took) = timed_registration(addresses[alone], PERSISTENT, &ip, false);
         let text = answer.text();
         assert!(took < REFUSED, "after {took:?}: {text}");
         assert!(answer.status == 500 && (text == NO_LEADER || text == UNKNOWN), "{} {text}", answer.status);
         // A write with an unknown result may or may not have taken effect.
         if text == NO_LEADER {
             refused += 1;
-            assert!(!listed(addresses[alone], PERSISTENT).contains(&ip), "{ip} was refused but is listed");
+            assert!(!addresses[alone].listed(PERSISTENT).unwrap().contains(&ip), "{ip} was refused but is listed");
         }
         outcomes.push(took);
         let ip = format!("10.6.{round}.{}", 100 + number);
-        let (answer, took) = register(addresses[alone], EPHEMERAL, &ip, true);
+        let (answer, took) = timed_registration(addresses[alone], EPHEMERAL, &ip, true);
         assert_eq!((answer.status, answer.text().as_str()), (200, "ok"), "ephemeral, after {took:?}");
-        assert!(listed(addresses[alone], EPHEMERAL).contains(&ip), "{ip} was accepted but is not listed");
+        assert!(addresses[alone].listed(EPHEMERAL).unwrap().contains(&ip), "{ip} was accepted but is not listed");
         outcomes.push(took);
         spread.push(ip);
     }
@@ -67,7 +61,7 @@ fn cut_off(lan: &Lan, alone: usize, round: usize, agreed: &mut Vec<String>, spre
     leader(&lan.trio, &others);
     for (number, other) in others.iter().enumerate() {
         let ip = format!("10.6.{round}.{}", 200 + number);
-        let (answer, took) = register(addresses[*other], PERSISTENT, &ip, false);
+        let (answer, took) = timed_registration(addresses[*other], PERSISTENT, &ip, false);
         assert_eq!((answer.status, answer.text().as_str()), (200, "ok"), "through the majority, after {took:?}");
         agreed.push(ip);
     }
@@ -77,8 +71,8 @@ fn cut_off(lan: &Lan, alone: usize, round: usize, agreed: &mut Vec<String>, spre
 
 fn all_agree(lan: &Lan, agreed: &[String], spread: &[String]) -> Duration {
     wait_until(RECOVERY_LIMIT, "all agree", || {
-        let persistent = lan.trio.addresses().map(|address| listed(address, PERSISTENT));
-        let ephemeral = lan.trio.addresses().map(|address| listed(address, EPHEMERAL));
+        let persistent = lan.trio.addresses().map(|address| address.listed(PERSISTENT).unwrap());
+        let ephemeral = lan.trio.addresses().map(|address| address.listed(EPHEMERAL).unwrap());
         let same = |lists: &[Vec<String>; 3]| lists[0] == lists[1] && lists[1] == lists[2];
         let complete = agreed.iter().all(|ip| persistent[0].contains(ip)) && ephemeral[0].len() == spread.len();
         if same(&persistent) && same(&ephemeral) && complete {
@@ -98,7 +92,7 @@ fn an_isolated_node_refuses_persistent_writes_and_accepts_ephemeral_ones() {
     let lan = Lan::start(PROPERTIES);
     let first = leader(&lan.trio, &[0, 1, 2]);
     let (mut agreed, mut spread) = (vec!["10.6.9.9".to_owned()], Vec::new());
-    let (answer, _) = register(lan.trio.addresses()[first], PERSISTENT, "10.6.9.9", false);
+    let (answer, _) = timed_registration(lan.trio.addresses()[first], PERSISTENT, "10.6.9.9", false);
     assert_eq!(answer.text(), "ok");
     // First the leader is cut off, and then another node.
     cut_off(&lan, first, 0, &mut agreed, &mut spread);

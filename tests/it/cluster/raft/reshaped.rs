@@ -5,9 +5,8 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use super::PROPERTIES;
-use crate::client::{Client, form};
 use crate::cluster::trio::{Trio, group_of};
-use crate::cluster::watch::list;
+use crate::requests::{Requests, instance_target};
 use crate::server::name_members;
 use crate::wait::wait_until;
 
@@ -32,17 +31,9 @@ impl ChangingCluster {
     fn write(&mut self, through: &[usize]) {
         for number in through {
             let ip = format!("10.8.{}.{number}", self.acknowledged.len());
-            let pairs = [("serviceName", SERVICE), ("ip", &*ip), ("port", "80"), ("ephemeral", "false")];
-            let target = format!("/nacos/v1/ns/instance?{}", form(&pairs));
+            let target = instance_target(SERVICE, &ip, 80, "ephemeral=false");
             let server = self.trio.addresses()[*number];
-            wait_until(LIMIT, "a persistent write", || {
-                let answer = Client::new(server).send("POST", &target, &[], None).map_err(|error| error.to_string())?;
-                if answer.status == 200 {
-                    Ok(())
-                } else {
-                    Err(format!("{server}: {} {}", answer.status, answer.text()))
-                }
-            });
+            wait_until(LIMIT, "a persistent write", || server.try_change("POST", &target));
             self.acknowledged.push(ip);
         }
     }
@@ -54,9 +45,7 @@ impl ChangingCluster {
         for number in among {
             let server = self.trio.addresses()[*number];
             wait_until(LIMIT, "the nodes list exactly the acknowledged instances", || {
-                let seen = list(&mut Client::new(server), SERVICE).map_err(|error| error.to_string())??;
-                let mut seen: Vec<String> = seen.into_keys().map(|(ip, _)| ip).collect();
-                seen.sort();
+                let seen = server.listed(SERVICE)?;
                 if seen == wanted { Ok(()) } else { Err(format!("{server} lists {seen:?}, not {wanted:?}")) }
             });
         }

@@ -4,19 +4,19 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 
 use super::*;
+use crate::requests::FORM;
 
 const TOO_LARGE: &str = "an answer may have 67108864 bytes";
 
 /// Publishes a text that takes 24 MiB as JSON.
 fn publish_escaped(node: &Node, name: &str) {
     let form = format!("dataId={name}&group=G&content=a{}", "\u{1}".repeat(4 << 20));
-    let headers = [("Content-Type".into(), "application/x-www-form-urlencoded".into())];
-    assert_eq!(node.server.client().send("POST", CONFIGS, &headers, Some(form.as_bytes())).unwrap().text(), "true");
+    assert_eq!(node.server.post(CONFIGS, FORM, form.as_bytes()).text(), "true");
 }
 
 #[track_caller]
 fn assert_too_large(node: &Node, target: &str) {
-    let answer = ask(node.server.address(), "GET", target);
+    let answer = node.server.fetch(target);
     assert!(answer.status == 400 && answer.text().contains(TOO_LARGE), "{target}: {:.200}", answer.text());
 }
 
@@ -27,7 +27,7 @@ fn a_page_that_is_too_large_as_json_is_refused() {
     for path in ["/v1/cs/configs", "/v2/cs/config/searchDetail"] {
         assert_too_large(&node, &format!("{path}?search=blur&dataId=&group=&pageNo=1&pageSize=3"));
     }
-    let page = ask(node.server.address(), "GET", "/v1/cs/configs?search=blur&dataId=&group=&pageNo=3&pageSize=1");
+    let page = node.server.fetch("/v1/cs/configs?search=blur&dataId=&group=&pageNo=3&pageSize=1");
     assert!(page.status == 200 && page.body.len() > 24 << 20);
 }
 
@@ -53,14 +53,12 @@ fn slow_readers_share_one_encoded_text() {
 #[tokio::test]
 async fn a_list_that_is_too_large_as_json_is_refused_on_every_route() {
     let node = Node::start();
-    let headers = [("Content-Type".into(), "application/x-www-form-urlencoded".into())];
     let metadata = format!("a{}a", "\u{1}".repeat(60_000));
     for port in 1..=190 {
         let form = format!(
             "serviceName=G@@s&ip=10.0.0.1&port={port}&metadata=preserved.ip.delete.timeout=900000,a={metadata}"
         );
-        let answer = node.server.client().send("POST", "/nacos/v1/ns/instance", &headers, Some(form.as_bytes()));
-        assert_eq!(answer.unwrap().text(), "ok");
+        assert_eq!(node.server.post("/v1/ns/instance", FORM, form.as_bytes()).text(), "ok");
     }
     for path in [
         "/v1/ns/instance/list?",
@@ -79,7 +77,7 @@ async fn a_list_that_is_too_large_as_json_is_refused_on_every_route() {
         );
     }
     let page = "/v2/ns/catalog/instances?serviceName=G@@s&pageNo=190&pageSize=1";
-    assert_eq!(ask_json(node.server.address(), page)["data"]["instances"][0]["metadata"]["a"], metadata);
+    assert_eq!(node.server.fetch(page).json()["data"]["instances"][0]["metadata"]["a"], metadata);
     let mut client = Client::connect_lively(node.port).await;
     let (_, answer) = client.request("ServiceQueryRequest", json!({"serviceName": "s", "groupName": "G"})).await;
     assert!(answer["message"].as_str().unwrap().contains(TOO_LARGE), "{answer}");

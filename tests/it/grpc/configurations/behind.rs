@@ -28,8 +28,8 @@ fn leave_behind(disk: &SmallDisk, full: SocketAddr, other: SocketAddr, login: &s
     wait_until(PATIENCE, "a member that is behind", || {
         disk.fill();
         seed += 1;
-        post(other, &format!("/nacos{target}"), &[("content", &noise(seed, 100_000))], &[]).unwrap();
-        let answer = ask(full, "GET", &target);
+        patient(other).try_post_form(&target, &[("content", &noise(seed, 100_000))], &[]).unwrap();
+        let answer = full.fetch(&target);
         (answer.status == 503).then_some(()).ok_or(answer.status.to_string())
     });
 }
@@ -46,17 +46,10 @@ fn a_member_that_is_behind_denies_nothing() {
         Err(why) => return skip("the denials of a full member", &why),
     };
     let [other, _, full] = trio.addresses();
-    let log_in = |login: &str| {
-        let answer: Value =
-            serde_json::from_slice(&ask(other, "POST", &format!("/v1/auth/login?{login}")).body).unwrap();
-        format!("accessToken={}", answer["accessToken"].as_str().unwrap())
-    };
+    let log_in = |login: &str| format!("accessToken={}", other.ask("POST", &format!("/v1/auth/login?{login}")).token());
     let admin = log_in(ADMIN);
     let succeed = |server: SocketAddr, method: &str, target: &str| {
-        wait_until(PATIENCE, target, || {
-            let answer = ask(server, method, &format!("{target}&{admin}"));
-            (answer.status == 200).then_some(()).ok_or_else(|| answer.text())
-        });
+        server.wait_for_status(PATIENCE, method, &format!("{target}&{admin}"), 200);
     };
     let ephemeral = "/v1/ns/instance?serviceName=e&ip=127.9.0.1&port=1";
     succeed(full, "POST", &format!("{ephemeral}&metadata=preserved.ip.delete.timeout=900000"));
@@ -81,16 +74,16 @@ fn a_member_that_is_behind_denies_nothing() {
         ("POST", format!("/v1/auth/roles?username=new&role=another&{admin}")),
     ];
     for (method, target) in unavailable {
-        let answer = ask(full, method, &target);
+        let answer = full.ask(method, &target);
         assert_eq!(answer.status, 503, "{target}: {}", answer.text());
     }
     succeed(full, "GET", ephemeral);
-    assert_eq!(ask(full, "GET", &format!("{list}&{ADMIN}")).status, 200);
-    assert_eq!(ask(full, "GET", &format!("{ephemeral}&{ADMIN}")).status, 200);
+    assert_eq!(full.fetch(&format!("{list}&{ADMIN}")).status, 200);
+    assert_eq!(full.fetch(&format!("{ephemeral}&{ADMIN}")).status, 200);
     for login in ["", "accessToken=forged", &format!("accessToken={}", expired_token())] {
-        assert_eq!(ask(full, "GET", &format!("{list}&{login}")).status, 403, "{login}");
+        assert_eq!(full.fetch(&format!("{list}&{login}")).status, 403, "{login}");
     }
-    let services = ask(full, "GET", &format!("/v1/ns/service/list?pageNo=1&pageSize=9&{admin}"));
+    let services = full.fetch(&format!("/v1/ns/service/list?pageNo=1&pageSize=9&{admin}"));
     assert_eq!((services.status, services.header("Nacre-Stale")), (200, Some("true")));
 }
 
@@ -113,7 +106,7 @@ fn a_full_member_serves_no_old_text_while_further_members_are_only_listed() {
     leave_behind(&disks[full], addresses[full], addresses[leader], "");
     for _ in 0..10 {
         thread::sleep(Duration::from_millis(200));
-        assert_eq!(read(addresses[full], "filler").status, 503);
+        assert_eq!(addresses[full].configuration("filler").status, 503);
     }
 }
 
@@ -130,7 +123,7 @@ fn applications_can_start_while_one_follower_is_full_and_the_other_is_down() {
     leave_behind(&disks[full], addresses[full], addresses[leader], "");
     trio.kill9(&[dead]);
     wait_until(PATIENCE, "the text", || {
-        let answer = read(addresses[leader], "a");
+        let answer = addresses[leader].configuration("a");
         (answer.text() == "1").then_some(()).ok_or_else(|| answer.text())
     });
 }
@@ -144,5 +137,5 @@ fn logins_can_be_switched_on_member_by_member() {
     server.configure(LOGINS);
     server.spawn();
     server.wait_ready().unwrap();
-    assert_eq!(ask(server.address(), "POST", &format!("/v1/auth/login?{ADMIN}")).status, 200);
+    server.change("POST", &format!("/v1/auth/login?{ADMIN}"));
 }

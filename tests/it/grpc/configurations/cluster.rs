@@ -19,7 +19,7 @@ nacos.core.auth.server.identity.value=members-of-one-test
 /// Publishes as soon as the members have told each other their format levels.
 pub(super) fn publish_first(server: SocketAddr, name: &str, text: &str) {
     wait_until(PATIENCE, "the first publication", || {
-        let answer = try_publish(server, name, text, &[]).map_err(|error| error.to_string())?.text();
+        let answer = patient(server).try_publish(name, text, &[]).map_err(|error| error.to_string())?.text();
         if answer == "true" { Ok(()) } else { Err(answer) }
     });
 }
@@ -27,7 +27,8 @@ pub(super) fn publish_first(server: SocketAddr, name: &str, text: &str) {
 pub(super) fn leader(trio: &Trio) -> usize {
     let mut found = None;
     wait_until(PATIENCE, "a leader", || {
-        let leads = |server| ask(server, "GET", "/actuator/prometheus").text().contains("\nnacre_raft_is_leader 1\n");
+        let leads =
+            |server: SocketAddr| server.fetch("/actuator/prometheus").text().contains("\nnacre_raft_is_leader 1\n");
         found = trio.addresses().into_iter().position(leads);
         found.map(drop).ok_or_else(String::new)
     });
@@ -45,11 +46,12 @@ fn eight_writers_lose_no_increase_while_leaders_are_killed() {
         let mut acknowledged = Vec::new();
         for attempt in (0..100_000).take_while(|_| !is_over.load(Ordering::Relaxed)) {
             let (server, line) = (addresses[(writer + attempt) % 3], format!("{writer}-{attempt}"));
-            let before = client::Client::new(server).get(&format!("{CONFIGS}?dataId=counter&group=G"));
+            let before = server.exchange("GET", &format!("{CONFIGS}?dataId=counter&group=G"), &[], None);
             assert!(!before.as_ref().is_ok_and(|answer| answer.status == 404), "a wrong \"not found\"");
             let text = before.ok().filter(|answer| answer.status == 200).map(|answer| answer.text());
-            let publish =
-                |text: String| try_publish(server, "counter", &format!("{text}{line}\n"), &[("casMd5", &md5(&text))]);
+            let publish = |text: String| {
+                patient(server).try_publish("counter", &format!("{text}{line}\n"), &[("casMd5", &md5(&text))])
+            };
             if text.map(publish).is_some_and(|answer| answer.is_ok_and(|answer| answer.text() == "true")) {
                 acknowledged.push(line);
                 count.fetch_add(1, Ordering::Relaxed);
@@ -82,7 +84,7 @@ fn eight_writers_lose_no_increase_while_leaders_are_killed() {
     });
     for address in addresses {
         wait_until(PATIENCE, "all increases", || {
-            let text = read(address, "counter").text();
+            let text = address.configuration("counter").text();
             let lines: BTreeSet<&str> = text.lines().collect();
             assert_eq!(lines.len(), text.lines().count(), "an increase was applied twice");
             acknowledged
@@ -97,22 +99,22 @@ fn eight_writers_lose_no_increase_while_leaders_are_killed() {
 async fn no_member_says_not_found_unless_it_is_sure() {
     let mut cluster = Cluster::start_with(&[]);
     let (addresses, large) = (cluster.trio.addresses(), noise(1, 400_000));
-    wait_until(PATIENCE, "certainty", || (read(addresses[2], "a").status == 404).then_some(()).ok_or_else(String::new));
+    addresses[2].wait_for_status(PATIENCE, "GET", "/v1/cs/configs?group=G&dataId=a", 404);
     let mut client = Client::connect_lively(cluster.port(2)).await;
     client.succeed("ConfigBatchListenRequest", listening("", "a", "")).await;
     publish_first(addresses[0], "a", &large);
     assert_eq!(notified(&mut client).await, ["", "a"]);
-    let listeners = ask_json(addresses[0], "/v1/cs/listener?ip=127.0.0.1");
+    let listeners = addresses[0].fetch("/v1/cs/listener?ip=127.0.0.1").json();
     assert_eq!(listeners["lisentersGroupkeyStatus"], json!({"a+G": ""}));
     for number in 0..6 {
-        publish(addresses[number % 3], &number.to_string(), "new");
-        assert_ne!(read(addresses[(number + 1) % 3], &number.to_string()).status, 404);
+        patient(addresses[number % 3]).publish(&number.to_string(), "new");
+        assert_ne!(addresses[(number + 1) % 3].configuration(&number.to_string()).status, 404);
     }
 
     let trio = &mut cluster.trio;
     let wait_for_text = |number: usize| {
         wait_until(2 * PATIENCE, "the text", || {
-            let answer = client::Client::new(addresses[number]).get(&format!("{CONFIGS}?dataId=a&group=G"));
+            let answer = addresses[number].exchange("GET", &format!("{CONFIGS}?dataId=a&group=G"), &[], None);
             let answer = answer.map_err(|error| error.to_string())?;
             assert_ne!(answer.status, 404);
             assert_ne!(compare(addresses[number], "a", &md5(&large)).text(), "a%02G%01\n");
@@ -122,7 +124,7 @@ async fn no_member_says_not_found_unless_it_is_sure() {
     trio.kill9(&[0, 1, 2]);
     trio.servers[0].spawn();
     wait_for_text(0);
-    assert_eq!(read(addresses[0], "never").status, 503, "without a majority, a missing key may exist");
+    assert_eq!(addresses[0].configuration("never").status, 503, "without a majority, a missing key may exist");
 
     // One member has lost its rows, and the other one is still down.
     destroy_rows(&trio.servers[1].home());
@@ -133,9 +135,7 @@ async fn no_member_says_not_found_unless_it_is_sure() {
     trio.servers[2].spawn();
     wait_for_text(2);
     for address in addresses {
-        wait_until(PATIENCE, "certainty", || {
-            (read(address, "never").status == 404).then_some(()).ok_or_else(String::new)
-        });
+        address.wait_for_status(PATIENCE, "GET", "/v1/cs/configs?group=G&dataId=never", 404);
     }
 }
 
@@ -144,12 +144,12 @@ fn a_member_that_has_missed_a_rollback_causes_no_event() {
     let mut trio = Trio::start("");
     let addresses = trio.addresses();
     publish_first(addresses[0], "a", "good");
-    publish(addresses[0], "a", "bad");
+    patient(addresses[0]).publish("a", "bad");
     trio.kill9(&[0]);
     publish_first(addresses[1], "a", "good");
     trio.kill9(&[1, 2]);
     trio.servers[0].restart_without_peers();
-    wait_until(PATIENCE, "a text", || (read(addresses[0], "a").status == 200).then_some(()).ok_or_else(String::new));
+    addresses[0].wait_for_status(PATIENCE, "GET", "/v1/cs/configs?group=G&dataId=a", 200);
     assert_eq!(compare(addresses[0], "a", &md5("good")).status, 503);
 }
 
@@ -159,26 +159,26 @@ async fn a_member_without_a_majority_marks_its_answers_and_leads_nobody_back() {
     let mut cluster = Cluster::start_with(&[]);
     let address = cluster.trio.addresses()[0];
     publish_first(address, "a", "good");
-    publish(address, "a", "bad");
-    assert_eq!(read(address, "a").header("Nacre-Stale"), None);
+    patient(address).publish("a", "bad");
+    assert_eq!(address.configuration("a").header("Nacre-Stale"), None);
     cluster.trio.kill9(&[1, 2]);
     wait_until(PATIENCE, "a stale text", || {
-        let answer = read(address, "a");
+        let answer = address.configuration("a");
         assert!(answer.status == 503 || answer.header("Nacre-Stale") == Some("true"), "{}", answer.text());
         (answer.text() == "bad").then_some(()).ok_or_else(|| answer.text())
     });
     for (held, status) in [(md5("good"), 503), (String::new(), 503), (md5("bad"), 200)] {
         assert_eq!(compare(address, "a", &held).status, status, "{held}");
     }
-    assert_eq!(ask(address, "GET", "/v1/console/namespaces").header("Nacre-Stale"), Some("true"));
-    assert!(ask(address, "GET", "/v1/cs/configs?dataId=a").text().contains("'group'"));
+    assert_eq!(address.fetch("/v1/console/namespaces").header("Nacre-Stale"), Some("true"));
+    assert!(address.fetch("/v1/cs/configs?dataId=a").text().contains("'group'"));
     for missing in [
         "/v1/ns/service?serviceName=a",
         "/v1/cs/configs?dataId=a&group=G&beta=true",
         "/v1/console/namespaces?checkNamespaceIdExist=true&customNamespaceId=n",
         "/v3/admin/core/namespace/check?namespaceId=n",
     ] {
-        assert_eq!(ask(address, "GET", missing).status, 503, "{missing}");
+        assert_eq!(address.fetch(missing).status, 503, "{missing}");
     }
     let mut client = Client::connect_lively(cluster.port(0)).await;
     assert_eq!(client.succeed("ConfigQueryRequest", key("a")).await["content"], "bad");
@@ -208,11 +208,13 @@ fn a_member_with_a_full_disk_serves_no_old_text() {
     }
     publish_first(other, "a", "new");
     for _ in 0..2 {
-        let (text, changes) = (read(full, "a"), compare(full, "a", &md5("old")));
+        let (text, changes) = (full.configuration("a"), compare(full, "a", &md5("old")));
         assert!(text.status == 503 && changes.status == 503, "{} {}", text.text(), changes.text());
     }
     disk.empty();
-    wait_until(PATIENCE, "the new text", || (read(full, "a").text() == "new").then_some(()).ok_or_else(String::new));
+    wait_until(PATIENCE, "the new text", || {
+        (full.configuration("a").text() == "new").then_some(()).ok_or_else(String::new)
+    });
 }
 
 #[test]
@@ -220,7 +222,7 @@ fn the_next_request_sees_the_last_one_on_any_member() {
     let servers = Trio::start(LOGINS).servers;
     let mut members = servers.iter().map(|server| server.address()).cycle();
     let mut next = |method: &str, target: String| {
-        let answer = ask(members.next().unwrap(), method, &target);
+        let answer = members.next().unwrap().ask(method, &target);
         assert_eq!(answer.status, 200, "{target}: {}", answer.text());
         answer.text()
     };

@@ -13,10 +13,10 @@ async fn a_text_may_have_eight_mebibytes() {
     let address = node.server.address();
     // In a form, most of these bytes take three.
     let text = "{:}a".repeat(MAX_TEXT_BYTES / 4);
-    publish(address, "a", &text);
-    let refusal = try_publish(address, "a", &format!("{text}b"), &[]).unwrap();
+    patient(address).publish("a", &text);
+    let refusal = patient(address).try_publish("a", &format!("{text}b"), &[]).unwrap();
     assert!(refusal.status == 400 && refusal.text().contains("a text may have 8388608"), "{}", refusal.status);
-    assert!(read(address, "a").text() == text);
+    assert!(address.configuration("a").text() == text);
     // The requests above block this thread, so an earlier client could give no sign of life meanwhile.
     let mut client = Client::connect_lively(node.port).await;
     assert!(client.succeed("ConfigQueryRequest", key("a")).await["content"] == text);
@@ -27,12 +27,12 @@ fn the_line_of_a_publication_may_have_512_kibibytes() {
     let node = Node::start();
     let mut client = node.server.client();
     // After a large body, the server reads a whole line at once.
-    client.send("POST", CONFIGS, &[], Some(&vec![b'a'; 2 << 20])).unwrap();
+    client.exchange("POST", CONFIGS, &[], Some(&vec![b'a'; 2 << 20])).unwrap();
     let mut in_query =
-        |text: &str| client.send("POST", &format!("{CONFIGS}?dataId=a&group=G&content={text}"), &[], None);
+        |text: &str| client.exchange("POST", &format!("{CONFIGS}?dataId=a&group=G&content={text}"), &[], None);
     for text in [noise(0, 70_000), noise(1, 10), noise(2, 9_000), noise(3, 511 << 10), noise(4, 70_000), noise(5, 10)] {
         assert_eq!(in_query(&text).unwrap().text(), "true");
-        assert!(read(node.server.address(), "a").text() == text);
+        assert!(node.server.configuration("a").text() == text);
     }
     assert!(matches!(in_query(&noise(6, 513 << 10)).unwrap().status, 414 | 431));
 
@@ -45,7 +45,7 @@ fn the_line_of_a_publication_may_have_512_kibibytes() {
     }
     let mut answer = String::new();
     slow.read_to_string(&mut answer).unwrap();
-    assert!(answer.ends_with("true") && read(node.server.address(), "a").text() == noise(7, 70_000), "{answer}");
+    assert!(answer.ends_with("true") && node.server.configuration("a").text() == noise(7, 70_000), "{answer}");
 }
 
 #[test]
@@ -53,44 +53,44 @@ fn the_oldest_history_goes_for_the_quota_and_current_texts_never_do() {
     let mut node = Node::start_with("nacre.configurations.quota-bytes=1MB\n");
     let address = node.server.address();
     for version in 0..8 {
-        publish(address, "a", &noise(version, 200_000));
+        patient(address).publish("a", &noise(version, 200_000));
     }
     let kept = history(address, "a")["totalCount"].as_u64().unwrap();
     assert!((1..=5).contains(&kept), "{kept}");
     let newest = history(address, "a")["pageItems"][0]["id"].as_str().unwrap().to_owned();
-    let entry = ask_json(address, &format!("/v1/cs/history?dataId=a&group=G&nid={newest}"));
+    let entry = address.fetch(&format!("/v1/cs/history?dataId=a&group=G&nid={newest}")).json();
     assert_eq!(entry["md5"], md5(&noise(6, 200_000)));
 
-    let refusal = try_publish(address, "b", &noise(9, 900_000), &[]).unwrap();
+    let refusal = patient(address).try_publish("b", &noise(9, 900_000), &[]).unwrap();
     assert!(refusal.status == 400 && refusal.text().contains("quota"), "{}", refusal.text());
-    assert_eq!(try_publish(address, "a", &noise(9, 900_000), &[("casMd5", "other")]).unwrap().status, 500);
+    assert_eq!(patient(address).try_publish("a", &noise(9, 900_000), &[("casMd5", "other")]).unwrap().status, 500);
     assert_eq!(history(address, "a")["totalCount"], kept);
-    publish(address, "b", &noise(10, 800_000));
-    publish(address, "b", &noise(11, 790_000));
+    patient(address).publish("b", &noise(10, 800_000));
+    patient(address).publish("b", &noise(11, 790_000));
     node.crash();
-    assert!(read(address, "a").text() == noise(7, 200_000) && read(address, "b").text() == noise(11, 790_000));
+    assert!(address.configuration("a").text() == noise(7, 200_000));
+    assert!(address.configuration("b").text() == noise(11, 790_000));
 }
 
 #[test]
 fn old_history_goes_with_its_texts() {
     let mut node = Node::start();
     let address = node.server.address();
-    ["1", "2", "3"].iter().for_each(|text| publish(address, "a", text));
+    ["1", "2", "3"].iter().for_each(|text| patient(address).publish("a", text));
     node.server.configure("nacos.config.retention.days=0\nmanagement.endpoints.web.exposure.include=*\n");
     node.crash();
     wait_until(PATIENCE, "an empty history", || {
         (history(address, "a")["totalCount"] == 0).then_some(()).ok_or_else(String::new)
     });
-    assert_eq!(read(address, "a").text(), "3");
-    assert!(ask(address, "GET", "/actuator/prometheus").text().contains("\nnacre_store_rows 2\n"));
+    assert_eq!(address.configuration("a").text(), "3");
+    assert!(address.fetch("/actuator/prometheus").text().contains("\nnacre_store_rows 2\n"));
 }
 
 #[tokio::test]
 async fn a_listener_with_too_many_keys_is_refused() {
     let node = Node::start();
     let list: String = (0..=10_000).map(|number| format!("{number}\u{2}G\u{2}\u{1}")).collect();
-    let refusal =
-        post(node.server.address(), &format!("{CONFIGS}/listener"), &[("Listening-Configs", &list)], &[]).unwrap();
+    let refusal = post_listener(node.server.address(), &list, &[]);
     assert!(refusal.status == 400 && refusal.text().contains("10000"), "{}", refusal.text());
     let mut client = Client::connect_lively(node.port).await;
     for (numbers, code) in [(0..6_000, 0), (6_000..12_000, 400), (6_000..10_000, 0)] {

@@ -24,7 +24,7 @@ async fn a_name_that_cannot_exist_keeps_no_listener_from_its_other_keys() {
     let (address, mut client) = (node.server.address(), Client::connect_lively(node.port).await);
     let keys = ["odd::*.condition-router", "a"].map(|name| json!({"dataId": name, "group": "G", "md5": ""}));
     client.succeed("ConfigBatchListenRequest", json!({"listen": true, "configListenContexts": keys})).await;
-    publish(address, "a", "1");
+    patient(address).publish("a", "1");
     assert_eq!(notified(&mut client).await, ["", "a"]);
     assert_eq!(compare(address, "odd,name\u{2}G\u{2}\u{1}a", "").text(), "a%02G%01\n");
 }
@@ -33,11 +33,8 @@ async fn a_name_that_cannot_exist_keeps_no_listener_from_its_other_keys() {
 fn what_could_not_be_read_again_is_refused() {
     let node = Node::start();
     let address = node.server.address();
-    let send = |content_type: &str, body: &[u8]| {
-        let headers = [("Content-Type".to_owned(), content_type.to_owned())];
-        let target = format!("{CONFIGS}?dataId=a&group=G");
-        client::Client::new(address).send("POST", &target, &headers, Some(body)).unwrap()
-    };
+    let send =
+        |content_type: &str, body: &[u8]| address.post(&format!("{CONFIGS}?dataId=a&group=G"), content_type, body);
     let form = "application/x-www-form-urlencoded";
     let part = b"--X\r\nContent-Disposition: form-data; name=\"content\"\r\n\r\n\xd6\xd0\r\n--X--\r\n";
     let garbled: [(&str, &[u8]); 5] = [
@@ -51,9 +48,9 @@ fn what_could_not_be_read_again_is_refused() {
         let refusal = send(content_type, body);
         assert!(refusal.status == 400 && refusal.text().contains("UTF-8"), "{body:?}: {}", refusal.text());
     }
-    assert_eq!(try_publish(address, " a", "1", &[]).unwrap().status, 400);
-    assert_eq!(read(address, "a").status, 404);
-    assert_eq!(ask(address, "POST", "/v1/console/namespaces?customNamespaceId=n&namespaceName=%D6%D0").status, 400);
+    assert_eq!(patient(address).try_publish(" a", "1", &[]).unwrap().status, 400);
+    assert_eq!(address.configuration("a").status, 404);
+    assert_eq!(address.ask("POST", "/v1/console/namespaces?customNamespaceId=n&namespaceName=%D6%D0").status, 400);
     for (charset, body, text) in [
         ("GBK", "content=%D6%D0", "中"),
         ("GBK", "encoding=GBK&content=%D6%D0%CE%C4&desc=%D6%D0", "中文"),
@@ -62,7 +59,7 @@ fn what_could_not_be_read_again_is_refused() {
         ("UTF-8", "content=%EF%BF%BD", "\u{fffd}"),
     ] {
         assert_eq!(send(&format!("{form};charset={charset}"), body.as_bytes()).text(), "true");
-        assert_eq!(read(address, "a").text(), text);
+        assert_eq!(address.configuration("a").text(), text);
     }
 }
 
@@ -70,9 +67,9 @@ fn what_could_not_be_read_again_is_refused() {
 fn a_flag_as_python_writes_it_ends_only_the_beta() {
     let node = Node::start();
     let address = node.server.address();
-    publish(address, "a", "1");
-    assert!(ask(address, "DELETE", "/v1/cs/configs?group=G&dataId=a&beta=True").text().contains("beta"));
-    assert_eq!(read(address, "a").text(), "1");
+    patient(address).publish("a", "1");
+    assert!(address.ask("DELETE", "/v1/cs/configs?group=G&dataId=a&beta=True").text().contains("beta"));
+    assert_eq!(address.configuration("a").text(), "1");
 }
 
 #[test]
@@ -81,15 +78,15 @@ fn an_import_cuts_off_the_blanks_that_an_earlier_release_has_exported() {
     let archive =
         archive([("a ", "1"), (" a", "4"), ("b ", "2"), ("b", "3")].map(|(name, text)| (name.to_owned(), text)));
     assert_eq!(import(&node.server, &archive), 2);
-    assert_eq!(["a", "b"].map(|name| read(node.server.address(), name).text()), ["1", "3"]);
+    assert_eq!(["a", "b"].map(|name| node.server.configuration(name).text()), ["1", "3"]);
 }
 
 #[test]
 fn the_type_has_the_header_that_old_java_clients_look_for() {
     let node = Node::start();
-    publish(node.server.address(), "a", "1");
+    patient(node.server.address()).publish("a", "1");
     let (mut socket, mut answer) = (TcpStream::connect(node.server.address()).unwrap(), String::new());
-    write!(socket, "GET {CONFIGS}?dataId=a&group=G HTTP/1.0\r\n\r\n").unwrap();
+    write!(socket, "GET /nacos{CONFIGS}?dataId=a&group=G HTTP/1.0\r\n\r\n").unwrap();
     socket.read_to_string(&mut answer).unwrap();
     assert!(answer.contains("\r\nConfig-Type: text\r\n"), "{answer}");
 }

@@ -8,13 +8,9 @@ async fn a_user_only_gets_the_keys_of_their_permissions() {
     let Node { server, port } = Node::start_with(PROPERTIES);
     let site = Site::of(server);
     for name in ["open", "secret"] {
-        assert_eq!(
-            site.by(&site.admin, "POST", &format!("/v1/cs/configs?dataId={name}&group=G&content=x")).status,
-            200
-        );
+        site.manage("POST", &format!("/v1/cs/configs?dataId={name}&group=G&content=x"));
     }
-    let json_of = |answer: Answer| serde_json::from_slice::<Value>(&answer.body).unwrap();
-    let details = json_of(site.by(&site.admin, "GET", "/v1/cs/configs?show=all&dataId=secret&group=G"));
+    let details = site.by(&site.admin, "GET", "/v1/cs/configs?show=all&dataId=secret&group=G").json();
     assert_eq!(details["createUser"], "nacos");
     let id = details["id"].as_str().unwrap();
     let token =
@@ -57,9 +53,8 @@ async fn a_user_only_gets_the_keys_of_their_permissions() {
     }
     let copy = json!([{"cfgId": id, "dataId": "copy"}]).to_string();
     let target = format!("{CONFIGS}?clone=true&tenant=&accessToken={token}");
-    assert_eq!(site.server.client().send("POST", &target, &[], Some(copy.as_bytes())).unwrap().status, 403);
-    let found =
-        json_of(site.by(&token, "GET", "/v1/cs/configs?search=blur&dataId=&group=&tenant=*&pageNo=1&pageSize=9"));
+    assert_eq!(site.exchange("POST", &target, &[], Some(copy.as_bytes())).unwrap().status, 403);
+    let found = site.by(&token, "GET", "/v1/cs/configs?search=blur&dataId=&group=&tenant=*&pageNo=1&pageSize=9").json();
     assert_eq!([&found["totalCount"], &found["pageItems"][0]["dataId"]], [&json!(1), &json!("open")]);
 
     let mut client = Client::connect_lively(port).await;
@@ -83,14 +78,14 @@ async fn a_user_only_gets_the_keys_of_their_permissions() {
 fn operations_of_operators_count_as_administration() {
     let node = Node::start_with(&PROPERTIES.replace("auth.enabled", "auth.admin.enabled"));
     let address = node.server.address();
-    publish(address, "a", "1");
-    assert_eq!(read(address, "a").text(), "1");
+    patient(address).publish("a", "1");
+    assert_eq!(address.configuration("a").text(), "1");
     for (method, target) in [
         ("GET", "/v1/cs/configs?export=true&ids="),
         ("POST", "/v1/cs/configs?import=true"),
         ("DELETE", "/v1/cs/configs?delType=ids&ids=1"),
         ("GET", "/v1/cs/history?search=accurate&dataId=a&group=G"),
     ] {
-        assert_eq!(ask(address, method, target).status, 403, "{target}");
+        assert_eq!(address.ask(method, target).status, 403, "{target}");
     }
 }

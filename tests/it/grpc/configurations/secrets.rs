@@ -23,7 +23,7 @@ async fn texts_and_patterns_stay_out_of_all_logs() {
     for (method, target) in REQUESTS {
         // With the illegal namespace, the request also gets a line among the refused ones.
         for rest in ["", "&tenant=%21&namespaceId=%21"] {
-            ask(address, method, &format!("{target}=*Sesame*&Sesame&key=Sesame&dataId=a{rest}"));
+            address.ask(method, &format!("{target}=*Sesame*&Sesame&key=Sesame&dataId=a{rest}"));
         }
     }
     let mut client = Client::connect_lively(node.port).await;

@@ -9,7 +9,7 @@ const GRAY: &str = "/v3/admin/cs/config/gray";
 fn try_gray(server: SocketAddr, name: &str, rule: &str, priority: &str, text: &str) -> Answer {
     let key = [("dataId", "a"), ("groupName", "G"), ("content", text)];
     let rule = [("grayName", name), ("grayMatchRuleExp", rule), ("grayPriority", priority)];
-    post(server, &format!("/nacos{GRAY}"), &[key, rule].concat(), &[]).unwrap()
+    patient(server).try_post_form(GRAY, &[key, rule].concat(), &[]).unwrap()
 }
 
 fn gray(server: SocketAddr, name: &str, rule: &str, priority: &str, text: &str) {
@@ -18,7 +18,7 @@ fn gray(server: SocketAddr, name: &str, rule: &str, priority: &str, text: &str) 
 }
 
 fn promote(server: SocketAddr, more: &str) -> Answer {
-    ask(server, "POST", &format!("/v1/cs/variants/promote?dataId=a&group=G&{more}"))
+    server.ask("POST", &format!("/v1/cs/variants/promote?dataId=a&group=G&{more}"))
 }
 
 async fn labelled(port: u16, labels: Value) -> Client {
@@ -33,7 +33,7 @@ async fn text_of(client: &mut Client) -> Value {
 
 /// Returns the entries of the history, the newest first, each as its operation and the name of its variant.
 fn changes(server: SocketAddr) -> Vec<String> {
-    let page = ask_json(server, "/v3/admin/cs/history/list?dataId=a&groupName=G");
+    let page = server.fetch("/v3/admin/cs/history/list?dataId=a&groupName=G").json();
     let entry = |item: &Value| ["opType", "grayName"].map(|name| item[name].as_str().unwrap().trim()).join(" ");
     page["data"]["pageItems"].as_array().unwrap().iter().map(|item| entry(item).trim().to_owned()).collect()
 }
@@ -43,17 +43,17 @@ async fn a_text_for_a_tag_is_read_by_parameter_or_header_over_both_transports() 
     let node = Node::start();
     let (address, mut client) = (node.server.address(), Client::connect_lively(node.port).await);
     let with_header = |tag: &str| {
-        let headers = [("Vipserver-Tag".into(), tag.into())];
-        node.server.client().send("GET", &format!("{CONFIGS}?dataId=a&group=G"), &headers, None).unwrap().text()
+        node.server.ask_with("GET", &format!("{CONFIGS}?dataId=a&group=G"), &[("Vipserver-Tag", tag)]).text()
     };
-    assert_eq!(ask(address, "POST", "/v1/cs/configs?dataId=a&group=G&content=all&type=yaml").text(), "true");
-    assert_eq!(ask(address, "POST", "/v1/cs/configs?dataId=a&group=G&content=blue&tag=blue").text(), "true");
+    assert_eq!(address.ask("POST", "/v1/cs/configs?dataId=a&group=G&content=all&type=yaml").text(), "true");
+    assert_eq!(address.ask("POST", "/v1/cs/configs?dataId=a&group=G&content=blue&tag=blue").text(), "true");
     let green = json!({"dataId": "a", "group": "G", "content": "green", "additionMap": {"tag": "green"}});
     client.succeed("ConfigPublishRequest", green).await;
 
-    assert_eq!(["a", "a&tag=blue", "a&tag=green"].map(|name| read(address, name).text()), ["all", "blue", "green"]);
-    assert_eq!(read(address, "a&tag=blue").header("Config-Type"), Some("yaml"));
-    assert_eq!(read(address, "a&tag=red").status, 404);
+    let texts = ["a", "a&tag=blue", "a&tag=green"].map(|name| address.configuration(name).text());
+    assert_eq!(texts, ["all", "blue", "green"]);
+    assert_eq!(address.configuration("a&tag=blue").header("Config-Type"), Some("yaml"));
+    assert_eq!(address.configuration("a&tag=red").status, 404);
     assert_eq!(["blue", "red"].map(with_header), ["blue", "all"]);
     let tagged = |tag: &str| json!({"dataId": "a", "group": "G", "tag": tag});
     assert_eq!(client.succeed("ConfigQueryRequest", tagged("blue")).await["content"], "blue");
@@ -61,12 +61,12 @@ async fn a_text_for_a_tag_is_read_by_parameter_or_header_over_both_transports() 
 
     let list = format!("a\u{2}G\u{2}{}\u{1}", md5("all"));
     let headers = [("Long-Pulling-Timeout", "30000"), ("Vipserver-Tag", "blue")];
-    let poll = post(address, &format!("{CONFIGS}/listener"), &[("Listening-Configs", &list)], &headers).unwrap();
+    let poll = post_listener(address, &list, &headers);
     assert_eq!((&*poll.text(), &*compare(address, "a", &md5("all")).text()), ("a%02G%01\n", ""));
 
     client.succeed("ConfigRemoveRequest", tagged("green")).await;
-    assert_eq!(ask(address, "DELETE", "/v1/cs/configs?dataId=a&group=G&tag=blue").text(), "true");
-    assert_eq!(["a", "a&tag=blue", "a&tag=green"].map(|name| read(address, name).status), [200, 404, 404]);
+    assert_eq!(address.ask("DELETE", "/v1/cs/configs?dataId=a&group=G&tag=blue").text(), "true");
+    assert_eq!(["a", "a&tag=blue", "a&tag=green"].map(|name| address.configuration(name).status), [200, 404, 404]);
     assert_eq!(changes(address), ["D tag_blue", "D tag_green", "I tag_green", "I tag_blue", "I"]);
     assert_eq!(history(address, "a")["totalCount"], 1, "the form of Nacos 1.4 can't mark a variant");
 }
@@ -75,14 +75,14 @@ async fn a_text_for_a_tag_is_read_by_parameter_or_header_over_both_transports() 
 async fn a_canary_reaches_its_labels_and_is_promoted_in_one_step() {
     let node = Node::start();
     let address = node.server.address();
-    assert_eq!(ask(address, "POST", "/v1/cs/configs?dataId=a&group=G&content=old&desc=kept").text(), "true");
+    assert_eq!(address.ask("POST", "/v1/cs/configs?dataId=a&group=G&content=old&desc=kept").text(), "true");
     let mut canary = labelled(node.port, json!({"app_stage": "canary", "app_zone": "a"})).await;
     let mut stable = labelled(node.port, json!({"stage": "canary", "app_zone": "b"})).await;
     for client in [&mut canary, &mut stable] {
         client.succeed("ConfigBatchListenRequest", listening("", "a", &md5("old"))).await;
     }
     let reached = |rule: &str| {
-        let answer = ask_json(address, &format!("/v1/cs/variants/reach?dataId=a&group=G&grayName=new&{rule}"));
+        let answer = address.fetch(&format!("/v1/cs/variants/reach?dataId=a&group=G&grayName=new&{rule}")).json();
         let all = answer["listeners"].as_array().unwrap().iter();
         json!(all.filter(|one| one["reached"] == true).map(|one| &one["labels"]["zone"]).collect::<Vec<_>>())
     };
@@ -95,20 +95,20 @@ async fn a_canary_reaches_its_labels_and_is_promoted_in_one_step() {
     assert_eq!(reached("grayRuleExp=zone%3Da&grayPriority=6"), json!(["a"]));
     gray(address, "zones", "zone=a,b", "", "zoned");
     assert_eq!([text_of(&mut canary).await, text_of(&mut stable).await], ["new", "zoned"]);
-    let shown = ask_json(address, &format!("{GRAY}?dataId=a&groupName=G&grayName=canary"))["data"].take();
+    let shown = address.fetch(&format!("{GRAY}?dataId=a&groupName=G&grayName=canary")).json()["data"].take();
     let rule: Value = serde_json::from_str(shown["grayRule"].as_str().unwrap()).unwrap();
     assert_eq!(rule, json!({"type": "tagv2", "version": "1.0.0", "expr": "stage=canary", "priority": 5}));
-    assert_eq!(ask(address, "DELETE", &format!("{GRAY}?dataId=a&groupName=G&grayName=zones")).status, 200);
+    address.change("DELETE", &format!("{GRAY}?dataId=a&groupName=G&grayName=zones"));
 
     assert_eq!(promote(address, &format!("grayName=canary&casMd5={}", md5("other"))).status, 500);
     assert_eq!(text_of(&mut stable).await, "old");
     assert_eq!(promote(address, &format!("grayName=canary&casMd5={}", md5("new"))).text(), "true");
     assert_eq!([text_of(&mut canary).await, text_of(&mut stable).await], ["new", "new"]);
-    assert_eq!(ask_json(address, "/v1/cs/configs?show=all&dataId=a&group=G")["desc"], "kept");
+    assert_eq!(address.fetch("/v1/cs/configs?show=all&dataId=a&group=G").json()["desc"], "kept");
     assert_eq!(promote(address, "grayName=canary").status, 400);
     assert_eq!(changes(address), ["D canary", "U", "D zones", "I zones", "I canary", "I"]);
     wait_until(PATIENCE, "the journal", || {
-        let entries = ask_json(address, "/v1/journal?kind=configuration")["entries"].take();
+        let entries = address.fetch("/v1/journal?kind=configuration").json()["entries"].take();
         let details: Vec<_> =
             entries.as_array().unwrap().iter().map(|one| one["detail"].as_str().unwrap_or("")).collect();
         (details == ["canary", "", "zones", "zones", "canary", ""]).then_some(()).ok_or(format!("{entries}"))
@@ -119,7 +119,7 @@ async fn a_canary_reaches_its_labels_and_is_promoted_in_one_step() {
 fn a_wrong_rule_and_one_variant_too_many_publish_nothing() {
     let node = Node::start();
     let address = node.server.address();
-    publish(address, "a", "all");
+    patient(address).publish("a", "all");
     for (name, rule, priority) in [
         ("x", "", ""),
         ("", "a=b", ""),
@@ -141,17 +141,17 @@ fn a_wrong_rule_and_one_variant_too_many_publish_nothing() {
         ["tag=a/b", "tag=seventeen-letters", "tag=a&betaIps=10.0.0.1", "grayName=x", "grayType=other&grayRuleExp=a"]
     {
         assert_eq!(
-            ask(address, "POST", &format!("/v1/cs/configs?dataId=a&group=G&content=few&{more}")).status,
+            address.ask("POST", &format!("/v1/cs/configs?dataId=a&group=G&content=few&{more}")).status,
             400,
             "{more}"
         );
     }
-    assert_eq!(ask(address, "POST", "/v1/cs/variants?dataId=a&group=G&content=few&grayName=&tag=").status, 400);
+    assert_eq!(address.ask("POST", "/v1/cs/variants?dataId=a&group=G&content=few&grayName=&tag=").status, 400);
     assert_eq!(changes(address), ["I"]);
     (0..10).for_each(|number| gray(address, &format!("v{number}"), "a=b", "", "few"));
     assert!(try_gray(address, "v10", "a=b", "", "few").text().contains("may have 10 variants"));
     gray(address, "v0", "a=c", "", "fewer");
-    assert_eq!(read(address, "a").text(), "all");
+    assert_eq!(address.configuration("a").text(), "all");
 }
 
 #[test]
@@ -160,15 +160,15 @@ fn a_promotion_stays_in_its_namespace_and_keeps_the_type() {
     let address = node.server.address();
     for namespace in ["", "prod"] {
         let target = format!("/v1/cs/variants?dataId=a&group=G&content=new&tag=x&namespaceId={namespace}");
-        assert_eq!(ask(address, "POST", &target).text(), "true");
+        assert_eq!(address.ask("POST", &target).text(), "true");
         let target = format!("/v1/cs/configs?dataId=a&group=G&content=old&type=yaml&tenant={namespace}");
-        assert_eq!(ask(address, "POST", &target).text(), "true");
+        assert_eq!(address.ask("POST", &target).text(), "true");
     }
     assert_eq!(promote(address, "grayName=tag_x&namespaceId=prod&tenant=dev").status, 400);
     assert_eq!(promote(address, "grayName=tag_x&namespaceId=prod").text(), "true");
-    let promoted = read(address, "a&tenant=prod");
+    let promoted = address.configuration("a&tenant=prod");
     assert_eq!((&*promoted.text(), promoted.header("Config-Type")), ("new", Some("yaml")));
-    assert_eq!(read(address, "a").text(), "old");
+    assert_eq!(address.configuration("a").text(), "old");
 }
 
 /// The damage may have taken the promotion, by which the listener has got the text of the variant.
@@ -176,7 +176,7 @@ fn a_promotion_stays_in_its_namespace_and_keeps_the_type() {
 fn after_damage_a_variant_does_not_prove_that_a_listener_is_behind() {
     let [mut node, mut damaged] = [Node::start(), Node::start()];
     for one in [&mut node, &mut damaged] {
-        ["first", "second"].into_iter().for_each(|text| publish(one.server.address(), "a", text));
+        ["first", "second"].into_iter().for_each(|text| patient(one.server.address()).publish("a", text));
         gray(one.server.address(), "canary", "stage=canary", "", "third");
         one.server.kill9();
     }
@@ -194,30 +194,28 @@ fn after_damage_a_variant_does_not_prove_that_a_listener_is_behind() {
 #[test]
 fn variants_survive_a_kill_and_a_backup_and_come_back_from_the_history() {
     let mut node = Node::start();
-    publish(node.server.address(), "a", "all");
-    assert_eq!(
-        ask(node.server.address(), "POST", "/v1/cs/configs?dataId=a&group=G&content=blue&tag=blue").text(),
-        "true"
-    );
-    assert_eq!(try_publish(node.server.address(), "a", "few", &[("betaIps", "10.0.0.9")]).unwrap().text(), "true");
+    patient(node.server.address()).publish("a", "all");
+    assert_eq!(node.server.ask("POST", "/v1/cs/configs?dataId=a&group=G&content=blue&tag=blue").text(), "true");
+    let beta = patient(node.server.address()).try_publish("a", "few", &[("betaIps", "10.0.0.9")]);
+    assert_eq!(beta.unwrap().text(), "true");
     node.crash();
-    assert_eq!(read(node.server.address(), "a&tag=blue").text(), "blue");
+    assert_eq!(node.server.configuration("a&tag=blue").text(), "blue");
     let backup = node.server.home().join("backup");
     store(&node, &["export"], Some(&backup));
 
     let address = node.server.address();
-    assert_eq!(ask(address, "DELETE", "/v1/cs/configs?dataId=a&group=G").text(), "true");
-    assert_eq!(read(address, "a&tag=blue").status, 404);
+    assert_eq!(address.ask("DELETE", "/v1/cs/configs?dataId=a&group=G").text(), "true");
+    assert_eq!(address.configuration("a&tag=blue").status, 404);
     assert_eq!(changes(address), ["D beta", "D tag_blue", "D", "I beta", "I tag_blue", "I"]);
-    let page = ask_json(address, "/v3/admin/cs/history/list?dataId=a&groupName=G");
+    let page = address.fetch("/v3/admin/cs/history/list?dataId=a&groupName=G").json();
     let number = page["data"]["pageItems"][1]["id"].as_str().unwrap();
-    assert_eq!(ask(address, "POST", &format!("/v1/cs/history/rollback?dataId=a&group=G&nid={number}")).text(), "true");
-    assert_eq!((read(address, "a").status, &*read(address, "a&tag=blue").text()), (404, "blue"));
+    assert_eq!(address.ask("POST", &format!("/v1/cs/history/rollback?dataId=a&group=G&nid={number}")).text(), "true");
+    assert_eq!((address.configuration("a").status, &*address.configuration("a&tag=blue").text()), (404, "blue"));
 
     let mut restored = Node::stopped("");
     store(&restored, &["import"], Some(&backup));
     restored.server.restart();
-    assert_eq!(["a", "a&tag=blue"].map(|name| read(restored.server.address(), name).text()), ["all", "blue"]);
+    assert_eq!(["a", "a&tag=blue"].map(|name| restored.server.configuration(name).text()), ["all", "blue"]);
 }
 
 #[tokio::test]
@@ -233,13 +231,13 @@ async fn every_member_serves_a_variant_and_knows_the_labels_of_all_listeners() {
     assert_eq!(text_of(&mut canary).await, "new");
     canary.succeed("ConfigBatchListenRequest", listening("", "a", &md5("new"))).await;
     wait_until(PATIENCE, "the listener of another member", || {
-        let answer = ask_json(first, "/v1/cs/variants/reach?dataId=a&group=G&grayName=a&grayRuleExp=stage%3Dcanary");
+        let answer = first.fetch("/v1/cs/variants/reach?dataId=a&group=G&grayName=a&grayRuleExp=stage%3Dcanary").json();
         (answer["listeners"][0]["reached"] == true).then_some(()).ok_or(answer.to_string())
     });
     assert_eq!(promote(second, "grayName=canary").text(), "true");
     for member in [first, second, third] {
         assert_eq!(
-            (read(member, "a").text(), changes(member)),
+            (member.configuration("a").text(), changes(member)),
             ("new".into(), ["D canary", "U", "I canary", "I"].map(String::from).into())
         );
     }

@@ -56,7 +56,7 @@ async fn a_damaged_node_reports_no_removal_until_an_operator_allows_it() {
         assert_eq!(watcher.event().await, "-new");
         watchers.push(watcher);
     }
-    crate::client::Client::new(address).send("DELETE", "/nacos/v1/cs/doubt", &[], None).unwrap();
+    address.ask("DELETE", "/v1/cs/doubt");
     for watcher in &mut watchers {
         assert_eq!(watcher.event().await, "-lost");
     }
@@ -82,8 +82,7 @@ async fn a_member_that_has_missed_changes_causes_no_wrong_event() {
     cluster.trio.kill9(&[2]);
     Kind::Configurations.remove(first, "old");
     Kind::Configurations.create(first, "agreed");
-    let answer = crate::client::Client::new(first).send("POST", &format!("/nacos{persistent}"), &[], None).unwrap();
-    assert_eq!(answer.status, 200, "{}", answer.text());
+    first.change("POST", &persistent);
     cluster.trio.kill9(&[0, 1]);
     cluster.trio.servers[2].spawn();
     cluster.trio.servers[2].wait_ready().unwrap();
