@@ -11,7 +11,7 @@ use serde_json::json;
 use crate::cluster::trio::{self, Trio, states};
 use crate::requests::Requests;
 use crate::server::Server;
-use crate::wait::wait_until;
+use crate::wait::{wait_for_count, wait_for_value};
 
 /// Nodes ask the address server every 5 s, so a new list must take effect within this time.
 const HEARD: Duration = Duration::from_secs(20);
@@ -64,10 +64,7 @@ fn names(server: SocketAddr) -> Vec<String> {
 }
 
 fn wait_for_names(server: SocketAddr, wanted: &[String]) {
-    wait_until(HEARD, "the members are those of the list", || {
-        let names = names(server);
-        if names == wanted { Ok(()) } else { Err(format!("the members of {server} are {names:?}")) }
-    });
+    wait_for_value(HEARD, &format!("the members of {server}"), wanted, || names(server));
 }
 
 #[test]
@@ -94,10 +91,7 @@ fn three_nodes_find_each_other_through_an_address_server() {
     for (status, text) in [(200, ""), (500, "127.0.0.1:1"), (200, "127.0.0.1:x")] {
         source.set(status, text);
         let before = source.asked.lock().expect("a lock").len();
-        wait_until(HEARD, "all have asked again", || {
-            let times = source.asked.lock().expect("a lock").len() - before;
-            if times > 4 { Ok(()) } else { Err(format!("{times} times")) }
-        });
+        wait_for_count(HEARD, "all have asked again", before + 5, || source.asked.lock().expect("a lock").len());
         assert_eq!(names(addresses[0]), two, "after {status} {text}");
     }
     let log = trio.servers[0].whole_log();

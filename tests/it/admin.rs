@@ -15,7 +15,7 @@ use crate::cluster::trio::Trio;
 use crate::newer_naming::column;
 use crate::requests::{FORM, Requests};
 use crate::server::Server;
-use crate::wait::wait_until;
+use crate::wait::{wait_for_value, wait_until};
 
 const PATIENCE: Duration = Duration::from_secs(60);
 const CONFIG: &str = "/v3/admin/cs/config";
@@ -145,11 +145,8 @@ fn every_member_shows_what_was_changed_at_another() {
     let trio = Trio::start("");
     let [first, second, third] = trio.addresses().map(Tool::at);
     let key = "groupName=G&dataId=a";
-    wait_until(PATIENCE, "the first publication", || {
-        match first.reply("POST", CONFIG, &format!("{key}&content=one")) {
-            (200, _) => Ok(()),
-            (_, body) => Err(body.to_string()),
-        }
+    wait_for_value(PATIENCE, "the first publication", 200, || {
+        first.reply("POST", CONFIG, &format!("{key}&content=one")).0
     });
     let dev = "namespaceId=dev&namespaceName=Dev&namespaceDesc=new";
     assert_eq!(first.data("POST", NAMESPACE, dev), true);

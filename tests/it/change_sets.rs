@@ -20,6 +20,7 @@ use crate::client::{Client, form};
 use crate::program::nacre;
 use crate::requests::{FORM, Requests};
 use crate::server::Server;
+use crate::wait::wait_for_part;
 
 /// What a command has printed, and its exit code.
 struct Done {
@@ -274,10 +275,8 @@ fn listen(server: &Server, md5: &str) -> thread::JoinHandle<()> {
     let listener = thread::spawn(move || {
         drop(client.exchange("POST", "/v1/cs/configs/listener", &headers, Some(body.as_bytes())))
     });
-    crate::wait::wait_until(std::time::Duration::from_secs(30), "the listener", || {
-        let listed = about_key(server, "configs/listener", "/G/a", &[]).to_string();
-        if listed.contains(md5) { Ok(()) } else { Err(listed) }
-    });
+    let listeners = || about_key(server, "configs/listener", "/G/a", &[]).to_string();
+    wait_for_part(std::time::Duration::from_secs(30), md5, listeners);
     listener
 }
 

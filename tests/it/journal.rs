@@ -18,7 +18,7 @@ use crate::cluster::trio::{Trio, owned_by};
 use crate::program::{nacre, printed};
 use crate::requests::Requests;
 use crate::server::Server;
-use crate::wait::wait_until;
+use crate::wait::{wait_for_value, wait_until};
 
 const PATIENCE: Duration = Duration::from_secs(30);
 /// An instance with these metadata needs no beats during a test.
@@ -44,10 +44,7 @@ fn lines(entries: &[Value], fields: &str) -> Vec<String> {
 }
 
 fn wait_for_lines(server: &Server, query: &str, fields: &str, expected: &[&str]) {
-    wait_until(PATIENCE, query, || {
-        let found = lines(&entries(server, query), fields);
-        if found == expected { Ok(()) } else { Err(format!("{found:#?}")) }
-    });
+    wait_for_value(PATIENCE, query, expected, || lines(&entries(server, query), fields));
 }
 
 /// Runs the program, and returns its exit code and all that it has printed.
@@ -132,10 +129,8 @@ fn an_import_has_an_entry_and_a_log_line_for_each_text_even_after_a_kill() {
     let body = [head, &archive.finish().unwrap().into_inner()[..], b"\r\n--b--\r\n"].concat();
     let answer = server.post("/v1/cs/configs?import=true", "multipart/form-data; boundary=b", &body);
     assert_eq!(answer.json()["data"]["succCount"], 200);
-    wait_until(PATIENCE, "a log line for each text", || {
-        let log = fs::read_to_string(server.home().join("logs/naming-server.log")).unwrap_or_default();
-        if log.matches("was published").count() == 200 { Ok(()) } else { Err(log) }
-    });
+    let log = || fs::read_to_string(server.home().join("logs/naming-server.log")).unwrap_or_default();
+    wait_for_value(PATIENCE, "a log line for each text", 200, || log().matches("was published").count());
     assert_eq!(entries(&server, "kind=configuration").len(), 200);
     // An earlier copy of the journal stands for one whose last entries were lost.
     server.term();
@@ -285,10 +280,8 @@ fn a_start_keeps_the_lists_that_the_running_node_kept() {
     let filler = "x".repeat(5_000);
     let mut server = stopped_with_small_journal(45, &filler);
     server.restart();
-    wait_until(PATIENCE, "the present list", || {
-        let answer = server.fetch("/v1/journal/instances?serviceName=s").text();
-        if answer.matches(&filler).count() == 45 { Ok(()) } else { Err(format!("{answer:.200}")) }
-    });
+    let list = || server.fetch("/v1/journal/instances?serviceName=s").text();
+    wait_for_value(PATIENCE, "the present list", 45, || list().matches(&filler).count());
 }
 
 #[test]

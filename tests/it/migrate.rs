@@ -18,7 +18,7 @@ use crate::program::{nacre, printed};
 use crate::requests::{Pairs, Requests};
 use crate::server::{Server, free_port};
 use crate::store_tools::store;
-use crate::wait::wait_until;
+use crate::wait::{wait_for_value, wait_until};
 use data::{Configuration, Data, MANY, ODD_TEXT, PASSWORD, md5};
 use stand_in::{Mishap, StandIn, Version};
 
@@ -159,10 +159,7 @@ fn check_services(root: &Visitor<'_>, printed: &str) {
     assert_eq!(json!([host["ip"], host["ephemeral"], host["healthy"]]), json!(["127.0.0.6", false, false]));
 
     assert_eq!(counts(printed, "ephemeral instances"), [6, 6, 0]);
-    wait_until(PATIENCE, "the instance without a client expires", || {
-        let left = root.addresses("public", "dead");
-        if left.is_empty() { Ok(()) } else { Err(format!("{left:?}")) }
-    });
+    wait_for_value(PATIENCE, "the instance without a client expires", 0, || root.addresses("public", "dead").len());
 }
 
 fn check_settings(version: Version, root: &Visitor<'_>, printed: &str) {

@@ -13,7 +13,7 @@ use serde_json::Value;
 
 use crate::client::{Answer, Client, form};
 use crate::server::Server;
-use crate::wait::wait_until;
+use crate::wait::{wait_for_part, wait_until};
 
 /// The content type of a form.
 pub(crate) const FORM: &str = "application/x-www-form-urlencoded";
@@ -113,10 +113,7 @@ pub(crate) trait Requests: Sized {
     where
         Self: Copy,
     {
-        wait_until(limit, part, || {
-            let text = self.fetch(target).text();
-            if text.contains(part) { Ok(()) } else { Err(format!("{text:.10000}")) }
-        });
+        wait_for_part(limit, part, || self.fetch(target).text());
     }
 
     /// Registers an instance. `more` holds further parameters, which are already encoded.

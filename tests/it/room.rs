@@ -13,7 +13,7 @@ use crate::metrics::{OPENED, Page};
 use crate::population::{noise, skip};
 use crate::requests::{FORM, Requests};
 use crate::server::Server;
-use crate::wait::wait_until;
+use crate::wait::{wait_for_value, wait_until};
 
 const LIMIT: Duration = Duration::from_secs(30);
 const MIB: f64 = 1_048_576.0;
@@ -187,9 +187,7 @@ fn a_shortage_erases_only_what_new_entries_displace() {
         assert!(refusal.status == 500 && refusal.text().contains("--scratch"), "{}", refusal.text());
     }
     update(&server, 400);
-    wait_until(LIMIT, "an alarm", || {
-        expect(journal(&server, &[("kind", "trouble"), ("name", "disk")]).len() == 1, "none")
-    });
+    wait_for_value(LIMIT, "an alarm", 1, || journal(&server, &[("kind", "trouble"), ("name", "disk")]).len());
 }
 
 #[test]

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use crate::requests::{FORM, Requests};
 use crate::server::Server;
-use crate::wait::wait_until;
+use crate::wait::wait_for_count;
 
 const TIMEOUT: Duration = Duration::from_secs(20);
 const LIST: &str = "/v1/ns/instance/list?serviceName=orders";
@@ -16,10 +16,8 @@ const INSTANCE: &str = "/v1/ns/instance?serviceName=orders&ip=10.0.0.1&port=80";
 /// Sends SIGHUP and waits until the log says for the `times`-th time that it was handled. Returns the whole log.
 fn reload(server: &Server, times: usize) -> String {
     server.signal("HUP");
-    wait_until(TIMEOUT, "SIGHUP is handled", || {
-        let count = server.whole_log().lines().filter(|line| line.contains("SIGHUP: ")).count();
-        if count >= times { Ok(()) } else { Err(server.log()) }
-    });
+    let count = || server.whole_log().lines().filter(|line| line.contains("SIGHUP: ")).count();
+    wait_for_count(TIMEOUT, "SIGHUP is handled", times, count);
     // There may be a second line after the first one.
     thread::sleep(Duration::from_millis(50));
     server.whole_log()

@@ -15,7 +15,7 @@ use crate::cluster::trio::Trio;
 use crate::program::{nacre, printed};
 use crate::requests::{Requests, instance_target};
 use crate::server::Server;
-use crate::wait::wait_until;
+use crate::wait::{wait_for_value, wait_until};
 
 pub(crate) fn store(arguments: &[&str]) -> Output {
     nacre().arg("store").args(arguments).output().expect("the binary starts")
@@ -91,10 +91,8 @@ fn a_member_refuses_a_merge_and_names_the_way_that_works() {
         server.wait_for_status(patience, "POST", &instance_target("db", "127.9.0.1", port, "ephemeral=false"), 200);
     };
     let all_list = |trio: &Trio, count: usize| {
-        wait_until(patience, "complete lists", || {
-            let counts = trio.servers.each_ref().map(|server| hosts(server, "db").len());
-            if counts == [count; 3] { Ok(()) } else { Err(format!("{counts:?}")) }
-        });
+        let counts = || trio.servers.each_ref().map(|server| hosts(server, "db").len());
+        wait_for_value(patience, "complete lists", [count; 3], counts);
     };
     let (other, mut trio) = (Server::start(&[]), Trio::start(""));
     let [data, backup, current] = ["data", "backup", "current"].map(|name| path(&trio.servers[0], name));

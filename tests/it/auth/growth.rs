@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::cluster::trio::Trio;
 use crate::requests::Requests;
 use crate::server::{Server, name_members};
-use crate::wait::wait_until;
+use crate::wait::{wait_for_part, wait_for_value};
 
 const LOGINS: &str = "nacos.core.auth.enabled=true\nnacre.auth.admin.password=correct-horse\n";
 const IDENTITY: &str =
@@ -24,10 +24,8 @@ fn status(server: &Server, token: &str) -> u16 {
 }
 
 fn wait_for_status(trio: &Trio, token: &str, wanted: u16) {
-    wait_until(PATIENCE, "all members judge the token alike", || {
-        let found = trio.servers.each_ref().map(|server| status(server, token));
-        if found == [wanted; 3] { Ok(()) } else { Err(format!("{found:?}")) }
-    });
+    let statuses = || trio.servers.each_ref().map(|server| status(server, token));
+    wait_for_value(PATIENCE, "all members judge the token alike", [wanted; 3], statuses);
 }
 
 /// Returns a cluster with these properties, and a token from the time when its first member stood alone.
@@ -58,10 +56,8 @@ fn tokens_outlast_the_growth_and_end_with_a_later_key() {
         assert_eq!(trio.servers.each_ref().map(|server| status(server, &token)), [200; 3], "{properties}");
         trio.servers.iter().for_each(|server| wait_for_status(&trio, &server.log_in("nacos", "correct-horse"), 200));
 
-        wait_until(PATIENCE, "the loan is stored", || {
-            let stored = fs::read_to_string(trio.servers[1].home().join("data/token.loans")).unwrap_or_default();
-            if stored.contains(&trio.addresses()[0].to_string()) { Ok(()) } else { Err(String::new()) }
-        });
+        let loans = || fs::read_to_string(trio.servers[1].home().join("data/token.loans")).unwrap_or_default();
+        wait_for_part(PATIENCE, &trio.addresses()[0].to_string(), loans);
         trio.kill9(&[0, 1]);
         trio.servers[1].restart();
         assert_eq!(status(&trio.servers[1], &token), 200, "the lender is down: {properties}");

@@ -11,7 +11,7 @@ use super::{PROPERTIES, Site, refusal};
 use crate::logs::{ACCESS, log_files};
 use crate::requests::Requests;
 use crate::server::Server;
-use crate::wait::wait_until;
+use crate::wait::wait_for_value;
 
 const LIST: &str = "/v1/ns/instance/list?serviceName=s";
 const USERS: &str = "/v1/auth/users?pageNo=1&pageSize=9";
@@ -257,10 +257,7 @@ fn every_start_warns_about_the_default_password_of_nacos() {
     site.server.term();
     assert_eq!(warned(&site), 1);
     site.server.restart();
-    wait_until(Duration::from_secs(20), "a second warning", || match warned(&site) {
-        2 => Ok(()),
-        times => Err(format!("there are {times}")),
-    });
+    wait_for_value(Duration::from_secs(20), "a second warning", 2, || warned(&site));
     site.admin("PUT", "/v1/auth/users?username=nacos&newPassword=a+much+better+one");
     site.server.term();
     site.server.restart();

@@ -16,7 +16,7 @@ use crate::client::{Answer, form};
 use crate::grpc::client::Client as GrpcClient;
 use crate::requests::{Pairs, Requests};
 use crate::server::{Server, free_port, name_members};
-use crate::wait::wait_until;
+use crate::wait::{wait_for_count, wait_for_value, wait_until};
 
 const SOON: Duration = Duration::from_secs(20);
 const DATUM: &str = "/nacos/v1/ns/distro/datum";
@@ -89,10 +89,7 @@ impl Mixed {
 
     fn wait_listed(&self, service: &str, wanted: &[(&str, bool)]) {
         let wanted: Vec<_> = wanted.iter().map(|(ip, healthy)| ((*ip).to_owned(), *healthy)).collect();
-        wait_until(SOON, service, || {
-            let seen = self.health_of(service);
-            (seen == wanted).then_some(()).ok_or_else(|| format!("{seen:?}"))
-        });
+        wait_for_value(SOON, service, wanted, || self.health_of(service));
     }
 
     /// The owner of a service as the nacre node sees it. `name` includes the group.
@@ -201,10 +198,7 @@ fn point_1_a_report_is_answered() {
 #[test]
 fn point_2_the_node_reports_itself_with_a_version() {
     let mixed = Mixed::start();
-    wait_until(Duration::from_secs(15), "three reports", || {
-        let count = mixed.fake.seen_at("POST", REPORT).len();
-        (count >= 3).then_some(()).ok_or_else(|| count.to_string())
-    });
+    wait_for_count(Duration::from_secs(15), "three reports", 3, || mixed.fake.seen_at("POST", REPORT).len());
     let reports = mixed.fake.seen_at("POST", REPORT);
     for report in &reports {
         let kind = report.header("Content-Type").unwrap_or_default();

@@ -23,7 +23,7 @@ use super::client::Client;
 use crate::client::{self, Answer, form};
 use crate::program::nacre;
 use crate::requests::{Pairs, Requests};
-use crate::wait::wait_until;
+use crate::wait::{wait_for_count, wait_until};
 
 const CONFIGS: &str = "/v1/cs/configs";
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -171,8 +171,8 @@ fn texts_survive_a_kill_and_a_backup_and_appear_in_no_log() {
         files.iter().map(|file| fs::read_to_string(file).unwrap()).chain([node.server.whole_log()]).collect()
     };
     // A thread of its own writes the logs, so a kill may lose their last lines.
-    crate::wait::wait_until(std::time::Duration::from_secs(30), "both publications are logged", || {
-        (logs_of(&node).matches("public/G/large was published").count() >= 2).then_some(()).ok_or_else(String::new)
+    wait_for_count(PATIENCE, "logged publications", 2, || {
+        logs_of(&node).matches("public/G/large was published").count()
     });
     node.crash();
     check(&node);

@@ -8,7 +8,7 @@ use tokio::task::JoinSet;
 use super::client::{Client, addresses, batch_request};
 use super::{Node, heavy_instances, query};
 use crate::requests::Requests;
-use crate::wait::wait_until;
+use crate::wait::wait_for_part;
 
 #[tokio::test]
 async fn a_batch_that_the_committer_refuses_changes_nothing() {
@@ -90,9 +90,7 @@ async fn a_list_that_is_too_large_fails_alone() {
     client.succeed("SubscribeServiceRequest", twice.clone()).await;
     client.next().await;
     provider.register_batch("s", &heavy_instances(0..90)).await;
-    wait_until(Duration::from_secs(30), "a line in the log", || {
-        if node.server.whole_log().contains("too large for one gRPC message") { Ok(()) } else { Err("none".into()) }
-    });
+    wait_for_part(Duration::from_secs(30), "too large for one gRPC message", || node.server.whole_log());
     assert_eq!(client.fail("ServiceQueryRequest", twice).await, 400);
     provider.register("s", "10.0.0.2").await;
     while addresses(&client.next().await.1) != ["10.0.0.2", "10.0.0.2"] {}

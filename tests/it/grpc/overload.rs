@@ -17,7 +17,7 @@ use tokio::task::{JoinSet, spawn_blocking};
 use super::client::{Client, field, message};
 use super::{Node, heavy_instances};
 use crate::requests::Requests;
-use crate::wait::wait_until;
+use crate::wait::wait_for_count;
 
 const CONNECTIONS: usize = 20;
 const CAP_BYTES: u64 = 1 << 30;
@@ -143,7 +143,8 @@ fn observe(node: &Node, name: &str, load: impl Future<Output = Option<Duration>>
 async fn leave_lists_unread(node: &Node, lists_each: usize) {
     let mut provider = Client::connect_lively(node.port).await;
     provider.register_batch("large", &heavy_instances(0..150)).await;
-    let closed_before = node.server.whole_log().matches(OVER_BUDGET).count();
+    let closed = || node.server.whole_log().matches(OVER_BUDGET).count();
+    let closed_before = closed();
     let mut deaf = JoinSet::new();
     for number in 0..CONNECTIONS {
         let (client, http) = (Client::connect_lively(node.port).await, node.server.address());
@@ -156,10 +157,7 @@ async fn leave_lists_unread(node: &Node, lists_each: usize) {
         });
     }
     let _open = deaf.join_all().await;
-    wait_until(Duration::from_secs(180), "the budget closes a connection", || {
-        let closed = node.server.whole_log().matches(OVER_BUDGET).count();
-        if closed > closed_before { Ok(()) } else { Err("none is closed".into()) }
-    });
+    wait_for_count(Duration::from_secs(180), "the budget closes a connection", closed_before + 1, closed);
 }
 
 /// Begins as many requests of 10 MiB as the connections allow, and sends only `bytes` of each.

@@ -18,7 +18,7 @@ use crate::cluster::trio::Trio;
 use crate::metrics::OPENED;
 use crate::requests::Requests;
 use crate::server::Server;
-use crate::wait::wait_until;
+use crate::wait::{wait_for_count, wait_for_value, wait_until};
 
 /// An instance with these metadata is gone a second after its registration.
 const DYING: &str =
@@ -84,10 +84,8 @@ impl Receiver {
     }
 
     fn wait_for_refusals(&self, count: usize) {
-        wait_until(2 * PATIENCE, "attempts", || {
-            let refused = self.requests.lock().unwrap().iter().filter(|(_, is_taken)| !is_taken).count();
-            if refused >= count { Ok(()) } else { Err(format!("{refused} were refused")) }
-        });
+        let refused = || self.requests.lock().unwrap().iter().filter(|(_, is_taken)| !is_taken).count();
+        wait_for_count(2 * PATIENCE, "refused attempts", count, refused);
     }
 }
 
@@ -162,10 +160,8 @@ fn a_member_that_gets_no_answers_begins_no_outage() {
     register_dying_pair(&trio.servers[2], "elsewhere", &DYING.replace("delete.timeout=1000", "delete.timeout=3000"));
     trio.servers[..2].iter().for_each(|server| server.signal("STOP"));
     // This takes longer than the outage would.
-    wait_until(2 * PATIENCE, "a trouble", || {
-        let troubles = lines(&entries(&trio.servers[2], "kind=trouble&name=unfit"), "action");
-        if troubles == ["began"] { Ok(()) } else { Err(format!("{troubles:?}")) }
-    });
+    let troubles = || lines(&entries(&trio.servers[2], "kind=trouble&name=unfit"), "action");
+    wait_for_value(2 * PATIENCE, "a trouble", ["began"], troubles);
     let outages = entries(&trio.servers[2], "kind=outage");
     trio.servers[..2].iter().for_each(|server| server.signal("CONT"));
     assert_eq!(outages, [] as [Value; 0]);

@@ -10,6 +10,7 @@ use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, ExtendedKeyUsa
 use super::*;
 use crate::cluster::trio::owned_by;
 use crate::requests::Requests;
+use crate::wait::{wait_for_count, wait_for_part};
 
 const TRUST: &str = "nacre.cluster.tls.trust=conf/trust.pem\n";
 const REQUIRED: &str = "nacre.cluster.tls.required=true\n";
@@ -70,10 +71,7 @@ fn tap(known: SocketAddr, hidden: SocketAddr, capture: Weak<Capture>) {
 /// Publishes `text` and registers it as metadata through each of these nodes, and waits until all of them have both.
 fn spread(servers: &[Server], text: &str) {
     let until_done = |server: &Server, request: &str, wanted: &str| {
-        wait_until(PATIENCE, request, || {
-            let answer = server.ask_line(request).text();
-            if answer.contains(wanted) { Ok(()) } else { Err(answer) }
-        });
+        wait_for_part(PATIENCE, wanted, || server.ask_line(request).text());
     };
     for (number, server) in servers.iter().enumerate() {
         let (key, service) = (format!("dataId=n{number}&group=G"), owned_by((number + 1) % 3, 3, "s"));
@@ -91,9 +89,7 @@ fn spread(servers: &[Server], text: &str) {
 }
 
 fn wait_for_lines(server: &Server, text: &str, count: usize) {
-    wait_until(PATIENCE, text, || {
-        (server.whole_log().matches(text).count() >= count).then_some(()).ok_or_else(|| server.log())
-    });
+    wait_for_count(PATIENCE, text, count, || server.whole_log().matches(text).count());
 }
 
 #[test]

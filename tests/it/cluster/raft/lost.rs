@@ -9,7 +9,7 @@ use crate::cluster::trio::{Trio, serves};
 use crate::program::{nacre, printed};
 use crate::requests::{Requests, instance_target};
 use crate::server::Server;
-use crate::wait::wait_until;
+use crate::wait::{wait_for_part, wait_until};
 
 const SERVICE: &str = "lost-majority";
 /// The answer to a write that finds no majority must come within this time. The node itself gives up after 5 s.
@@ -77,10 +77,7 @@ fn an_operator_can_let_the_last_of_three_nodes_continue_alone() {
     assert_eq!(addresses[survivor].listed(SERVICE).expect("reading must still work"), all);
 
     // The log must say what the operator can do.
-    wait_until(LIMIT, "a hint", || match trio.servers[survivor].whole_log() {
-        log if log.contains("nacre store go-on-alone") => Ok(()),
-        log => Err(log),
-    });
+    wait_for_part(LIMIT, "nacre store go-on-alone", || trio.servers[survivor].whole_log());
     let refused = go_on_alone(&trio, survivor);
     assert!(refused.contains("in use by another process"), "{refused}");
     trio.kill9(&[0, 1, 2]);

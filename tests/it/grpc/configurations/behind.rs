@@ -8,6 +8,7 @@ use crate::cluster::trio::{Trio, states};
 use crate::disk_full::SmallDisk;
 use crate::population::skip;
 use crate::server::{free_port, name_members};
+use crate::wait::wait_for_value;
 
 const METRICS: &str = "management.endpoints.web.exposure.include=*\n";
 const ADMIN: &str = "username=nacos&password=correct-horse";
@@ -122,10 +123,7 @@ fn applications_can_start_while_one_follower_is_full_and_the_other_is_down() {
     publish_first(addresses[full], "a", "1");
     leave_behind(&disks[full], addresses[full], addresses[leader], "");
     trio.kill9(&[dead]);
-    wait_until(PATIENCE, "the text", || {
-        let answer = addresses[leader].configuration("a");
-        (answer.text() == "1").then_some(()).ok_or_else(|| answer.text())
-    });
+    wait_for_value(PATIENCE, "the text", "1", || addresses[leader].configuration("a").text());
 }
 
 #[test]

@@ -7,6 +7,7 @@ use super::*;
 use crate::cluster::trio::Trio;
 use crate::disk_full::SmallDisk;
 use crate::grpc::cluster::Cluster;
+use crate::wait::wait_for_value;
 
 /// The properties of a cluster with logins.
 pub(super) const LOGINS: &str = "nacos.core.auth.enabled=true
@@ -212,9 +213,7 @@ fn a_member_with_a_full_disk_serves_no_old_text() {
         assert!(text.status == 503 && changes.status == 503, "{} {}", text.text(), changes.text());
     }
     disk.empty();
-    wait_until(PATIENCE, "the new text", || {
-        (full.configuration("a").text() == "new").then_some(()).ok_or_else(String::new)
-    });
+    wait_for_value(PATIENCE, "the new text", "new", || full.configuration("a").text());
 }
 
 #[test]

@@ -4,6 +4,7 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 
 use super::*;
+use crate::wait::wait_for_value;
 
 const MAX_TEXT_BYTES: usize = 8 << 20;
 
@@ -79,9 +80,7 @@ fn old_history_goes_with_its_texts() {
     ["1", "2", "3"].iter().for_each(|text| patient(address).publish("a", text));
     node.server.configure("nacos.config.retention.days=0\nmanagement.endpoints.web.exposure.include=*\n");
     node.crash();
-    wait_until(PATIENCE, "an empty history", || {
-        (history(address, "a")["totalCount"] == 0).then_some(()).ok_or_else(String::new)
-    });
+    wait_for_value(PATIENCE, "an empty history", 0, || history(address, "a")["totalCount"].take());
     assert_eq!(address.configuration("a").text(), "3");
     assert!(address.fetch("/actuator/prometheus").text().contains("\nnacre_store_rows 2\n"));
 }

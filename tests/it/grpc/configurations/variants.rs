@@ -3,6 +3,7 @@
 use super::cluster::publish_first;
 use super::*;
 use crate::grpc::cluster::Cluster;
+use crate::wait::wait_for_value;
 
 const GRAY: &str = "/v3/admin/cs/config/gray";
 
@@ -223,10 +224,7 @@ async fn every_member_serves_a_variant_and_knows_the_labels_of_all_listeners() {
     let cluster = Cluster::start_with(&[]);
     let [first, second, third] = cluster.trio.addresses();
     publish_first(first, "a", "old");
-    wait_until(PATIENCE, "the format levels", || {
-        let answer = try_gray(second, "canary", "stage=canary", "", "new");
-        (answer.status == 200).then_some(()).ok_or(answer.text())
-    });
+    wait_for_value(PATIENCE, "the format levels", 200, || try_gray(second, "canary", "stage=canary", "", "new").status);
     let mut canary = labelled(cluster.port(2), json!({"app_stage": "canary"})).await;
     assert_eq!(text_of(&mut canary).await, "new");
     canary.succeed("ConfigBatchListenRequest", listening("", "a", &md5("new"))).await;
