@@ -1,15 +1,200 @@
-//! The commands of the program `nacre`.
+//! Reads the command line of the program `nacre`, and runs the command that it names.
+//!
+//! Each command has a module of its name, with its flags and its help. The other modules serve several commands:
+//!
+//! | module | purpose |
+//! |---|---|
+//! | [`exit`] | the exit codes, and the last words of a command |
+//! | [`endpoint`] | the URL of a server, the certificates to trust, and the ways in which a request fails |
+//! | [`client`] | the HTTP client and the login of `configs`, `journal`, `migrate` and `drill --watch` |
+//! | [`reader`] | reads whole lists through that client, from nacre or from a Nacos of any version |
+//! | [`loadgen`] | the load generator of `load`, `drill` and `bench`, with a faster client of its own |
+//! | [`span`] | durations in flags |
 
 pub mod bench;
-pub(crate) mod client;
+mod client;
+mod completions;
 pub mod configs;
 pub mod drill;
+pub(crate) mod exit;
+mod init;
 pub mod journal;
 pub mod load;
 pub(crate) mod loadgen;
+mod man;
 pub mod migrate;
+pub(crate) mod notify;
 mod reader;
 pub(crate) mod serve;
 mod span;
 pub(crate) mod store;
 pub(crate) mod user;
+
+use std::io;
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use clap::error::ErrorKind;
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
+
+use self::bench::flags::{BenchFlags, LightnessFlags};
+use self::configs::flags::ConfigsFlags;
+use self::drill::flags::{ConfigDrillFlags, DrillFlags, WatchFlags};
+use self::exit::{FAILED, MISCONFIGURED, fail};
+use self::journal::flags::JournalFlags;
+use self::load::flags::{ConfigLoadFlags, LoadFlags};
+use self::migrate::flags::MigrateFlags;
+use self::notify::NotifyCommand;
+use self::store::StoreFlags;
+use self::user::{UserCommand, UserFlags};
+use crate::error::Error;
+use crate::model::release;
+use crate::settings::flags::{Flags, StartFlags};
+
+/// A service registry and configuration service for Nacos clients that does not forget its instances
+#[derive(Debug, Parser)]
+#[command(name = "nacre", version, long_version = release::description())]
+#[command(after_help = serve::HELP, args_conflicts_with_subcommands = true)]
+struct Cli {
+    #[command(subcommand)]
+    command: Option<Command>,
+    #[command(flatten)]
+    flags: Flags,
+    #[command(flatten)]
+    start: StartFlags,
+}
+
+#[derive(Debug, Subcommand)]
+enum Command {
+    /// Run a node. This is what nacre does without a command
+    #[command(after_help = serve::HELP)]
+    Serve {
+        #[command(flatten)]
+        flags: Box<Flags>,
+        #[command(flatten)]
+        start: StartFlags,
+    },
+    /// Check, compare and apply configurations from files, and undo that
+    #[command(after_help = configs::flags::HELP)]
+    Configs(Box<ConfigsFlags>),
+    /// Copy all data of a running Nacos 1.4, 2.x or 3.x into a new data folder
+    #[command(after_help = migrate::flags::HELP)]
+    Migrate(Box<MigrateFlags>),
+    /// Print what has happened on a node, or the list of a service at a past time
+    #[command(after_help = journal::flags::HELP)]
+    Journal(Box<JournalFlags>),
+    /// Try the notifications of a node
+    #[command(subcommand)]
+    Notify(NotifyCommand),
+    /// Send requests to a server and check that it keeps what it acknowledges. Works with nacre and Nacos
+    #[command(after_help = load::flags::HELP)]
+    Load {
+        #[command(flatten)]
+        flags: Box<LoadFlags>,
+        #[command(flatten)]
+        configurations: ConfigLoadFlags,
+    },
+    /// Kill and restart a server and measure what its clients notice. Works with nacre and Nacos
+    #[command(after_help = drill::flags::HELP)]
+    Drill {
+        #[command(flatten)]
+        flags: Box<DrillFlags>,
+        #[command(flatten)]
+        configurations: ConfigDrillFlags,
+        #[command(flatten)]
+        watch: WatchFlags,
+    },
+    /// Measure how fast each durability mode is on this machine
+    #[command(after_help = bench::flags::HELP)]
+    Bench {
+        #[command(flatten)]
+        flags: Box<BenchFlags>,
+        #[command(flatten)]
+        lightness: LightnessFlags,
+    },
+    /// Write conf/application.properties with all properties and their explanations. Never replaces a file
+    Init {
+        /// Home folder of the node [env: NACOS_HOME] [default: the working directory]
+        #[arg(long, value_name = "DIR")]
+        home: Option<PathBuf>,
+    },
+    /// Inspect, check, back up and move the data of a node
+    Store {
+        #[command(flatten)]
+        flags: StoreFlags,
+        /// Folder for temporary copies of a store [default: the system's folder for temporary files]. On a full disk,
+        /// compact needs this flag, with a folder on another disk
+        #[arg(long, value_name = "DIR", global = true)]
+        scratch: Option<PathBuf>,
+    },
+    /// Help users who can't log in any more
+    User(UserFlags),
+    /// Print a completion script for a shell
+    #[command(after_help = "nacre completions bash > /usr/share/bash-completion/completions/nacre")]
+    Completions {
+        /// Name of the shell
+        shell: clap_complete::Shell,
+    },
+    /// Print the manual page
+    #[command(after_help = "nacre man | man -l -")]
+    Man,
+}
+
+/// Runs the command in the arguments of this process, and returns its exit code.
+pub fn run() -> ExitCode {
+    let cli = match parse() {
+        Ok(cli) => cli,
+        Err(error) => return usage(&error),
+    };
+    match cli.command.unwrap_or_else(|| Command::Serve { flags: Box::new(cli.flags), start: cli.start }) {
+        Command::Serve { flags, start } => serve::command(*flags, &start),
+        // As with diff and grep, every error has the exit code 2.
+        Command::Configs(flags) => {
+            exit::code(configs::run(&flags).map_err(|error| Error::Input(error.message().into())))
+        }
+        Command::Migrate(flags) => migrate::command(&flags),
+        Command::Journal(flags) => exit::code(journal::run(&flags, &mut io::stdout().lock(), &mut io::stderr())),
+        Command::Notify(NotifyCommand::Test { home }) => notify::test(home),
+        Command::Load { flags, configurations } => exit::code(load::run_with(&flags, &configurations)),
+        Command::Drill { flags, watch, .. } if watch.watch => exit::code(drill::watch(&flags, &watch)),
+        Command::Drill { flags, configurations, .. } => exit::code(drill::run_with(&flags, &configurations)),
+        Command::Bench { flags, lightness } => exit::code(bench::run_with(&flags, &lightness)),
+        Command::Init { home } => init::command(home),
+        Command::Store { flags, scratch } => store::command(&flags.command, scratch.as_deref()),
+        Command::User(UserFlags { command: UserCommand::Passwd { user, stdin, home } }) => {
+            user::passwd(&user, stdin, home)
+        }
+        Command::Completions { shell } => completions::command(shell, Cli::command()),
+        Command::Man => man::command(Cli::command()),
+    }
+}
+
+/// Parses the command line.
+fn parse() -> Result<Cli, clap::Error> {
+    let given = Cli::command().try_get_matches()?;
+    if let Some(load) = given.subcommand_matches("load") {
+        LoadFlags::check_given(load).map_err(|error| clap::Error::raw(ErrorKind::ArgumentConflict, error))?;
+    }
+    let mut cli = Cli::from_arg_matches(&given)?;
+    if let (Some(Command::Drill { watch, .. }), Some(drill)) = (&mut cli.command, given.subcommand_matches("drill")) {
+        watch.narrow(drill);
+    }
+    Ok(cli)
+}
+
+/// Handles a command line that doesn't lead to a command. Prints the help and the version in the format of the library
+/// `clap`, and any error as a single line.
+fn usage(error: &clap::Error) -> ExitCode {
+    if matches!(error.kind(), ErrorKind::DisplayHelp | ErrorKind::DisplayVersion) {
+        return if error.print().is_ok() { ExitCode::SUCCESS } else { ExitCode::from(FAILED) };
+    }
+    let text = error.to_string();
+    let lines: Vec<&str> = text
+        .lines()
+        .map(str::trim)
+        .take_while(|line| !line.starts_with("Usage:") && !line.starts_with("For more information"))
+        .filter(|line| !line.is_empty())
+        .collect();
+    let line = lines.join("; ");
+    fail(MISCONFIGURED, &format!("{} (see nacre --help)", line.strip_prefix("error: ").unwrap_or(&line)))
+}

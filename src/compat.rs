@@ -4,6 +4,7 @@
 
 pub mod holders;
 pub(crate) mod http;
+pub(crate) mod node;
 
 pub use crate::cli::{configs, journal as recall, migrate};
 
@@ -21,10 +22,11 @@ pub mod config {
         pub use crate::cli::bench::flags::{BenchFlags, LightnessFlags, Mode, Part};
         pub use crate::cli::configs::flags::ConfigsFlags;
         pub use crate::cli::drill::flags::{ConfigDrillFlags, DrillFlags, WatchFlags};
-        pub use crate::cli::journal::flags::{JournalFlags, NotifyCommand};
+        pub use crate::cli::journal::flags::JournalFlags;
         pub use crate::cli::load::flags::{ConfigLoadFlags, LoadFlags, Scenario};
         pub use crate::cli::loadgen::flags::TargetFlags;
         pub use crate::cli::migrate::flags::MigrateFlags;
+        pub use crate::cli::notify::NotifyCommand;
         pub use crate::cli::store::{DataFlags, StoreCommand, StoreFlags};
         pub use crate::cli::user::{UserCommand, UserFlags};
         pub use crate::settings::flags::{Flags, PreloadFlags, StartFlags};
@@ -33,6 +35,7 @@ pub mod config {
 
 /// The commands that test and measure a server, and their load generator.
 pub mod tools {
+    pub use crate::cli::exit::Verdict;
     pub use crate::cli::loadgen::*;
     pub use crate::cli::{bench, drill, load};
 }

@@ -163,4 +163,9 @@ pub mod webhook;
 pub mod wire;
 
 #[doc(hidden)]
+pub use cli::run as run_cli;
+#[doc(hidden)]
 pub use compat::{config, configs, migrate, recall, tools};
+pub use error::Error;
+pub use node::{Node, Options};
+pub use settings::Durability;

@@ -154,7 +154,16 @@ pub fn environment() -> impl Iterator<Item = (String, String)> {
 impl Config {
     /// Reads the configuration. Creates and changes no files.
     pub fn load(flags: &Flags, environment: impl IntoIterator<Item = (String, String)>) -> Result<Self> {
-        let mut sources = Sources::new(flags, environment);
+        Self::load_with(flags, &[], environment)
+    }
+
+    /// Like [`Config::load`], with the names and values that a program has set. They count like flags.
+    pub(crate) fn load_with(
+        flags: &Flags,
+        options: &[(String, String)],
+        environment: impl IntoIterator<Item = (String, String)>,
+    ) -> Result<Self> {
+        let mut sources = Sources::new(flags, options, environment);
         let home = home(flags, &mut sources)?;
         sources.warnings.extend(ignored::files(&home));
         sources.add_file(&properties_path(&home))?;
@@ -215,6 +224,11 @@ impl Config {
             warnings: sources.warnings,
             unused: sources.unused,
         })
+    }
+
+    /// Reads the configuration of the node with this home folder, for a command that works on its files.
+    pub(crate) fn of_home(home: Option<PathBuf>) -> Result<Self> {
+        Self::load(&Flags { home, ..Flags::default() }, environment())
     }
 
     /// Adopts new values from `later`, a configuration that was read while the node runs. Properties that need a

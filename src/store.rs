@@ -69,6 +69,7 @@ use room::Room;
 
 pub use crate::model::restart::RestoreReport;
 pub use codec::check_size;
+pub(crate) use engine::wait_until_closed;
 pub use folder::replace_file;
 pub(crate) use folder::{KEY_FILE, SERIES_FILE, utc};
 pub(crate) use lock::is_locked;

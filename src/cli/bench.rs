@@ -37,13 +37,14 @@ use tokio::runtime::Runtime;
 
 use self::server::Server;
 use crate::cli::bench::flags::{BenchFlags, LightnessFlags, Mode, Part};
+use crate::cli::exit::Verdict;
 use crate::cli::loadgen::fleet::{Fleet, MAX_INSTANCES};
 use crate::cli::loadgen::generator::{Generator, Load, Pace, Settings, Until};
 use crate::cli::loadgen::lists::{Verification, verify};
 use crate::cli::loadgen::report::{Progress, Report, Section};
 use crate::cli::loadgen::stats::{LatencySummary, LoadStats};
 use crate::cli::loadgen::workload::Workload;
-use crate::cli::loadgen::{Verdict, allow_connections, cores, stop_on_signal};
+use crate::cli::loadgen::{allow_connections, cores, stop_on_signal};
 use crate::error::{Error, Result};
 
 /// Longest time to wait for one answer.

@@ -15,7 +15,7 @@ use std::io::{self, IsTerminal};
 use serde_json::json;
 
 use crate::cli::configs::flags::{ChangeFlags, ConfigsCommand, ConfigsFlags, SourceFlags};
-use crate::cli::loadgen::Verdict;
+use crate::cli::exit::Verdict;
 use crate::error::{Error, Refusal, Result};
 use crate::import;
 use crate::model::DEFAULT_NAMESPACE;

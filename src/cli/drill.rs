@@ -42,9 +42,10 @@ use self::report::DrillFigures;
 use self::round::Drill;
 use self::timeline::Timeline;
 use crate::cli::drill::flags::{ConfigDrillFlags, DrillFlags, WatchFlags};
+use crate::cli::exit::Verdict;
 use crate::cli::loadgen::client::Session;
 use crate::cli::loadgen::report::Progress;
-use crate::cli::loadgen::{RunInfo, Verdict, allow_connections, signal};
+use crate::cli::loadgen::{RunInfo, allow_connections, signal};
 use crate::error::{Error, Result};
 
 /// Runs `nacre drill`, which restarts a server and measures what its clients notice.

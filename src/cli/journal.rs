@@ -11,8 +11,8 @@ use std::time::Duration;
 
 use jiff::Zoned;
 
+use crate::cli::exit::Verdict;
 use crate::cli::journal::flags::JournalFlags;
-use crate::cli::loadgen::Verdict;
 use crate::error::{Error, Result, one_line};
 use crate::journal::{Filter, MAX_PAGE, Past};
 use crate::model::address::with_port;

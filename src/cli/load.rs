@@ -24,6 +24,7 @@ use serde::Serialize;
 
 use self::audience::{Audience, Outcome};
 use self::requests::Requests;
+use crate::cli::exit::Verdict;
 use crate::cli::load::flags::{ConfigLoadFlags, LoadFlags, Scenario};
 use crate::cli::loadgen::client::Session;
 use crate::cli::loadgen::fleet::{Fleet, MAX_INSTANCES, RequestKind};
@@ -32,7 +33,7 @@ use crate::cli::loadgen::lists::{Verification, verify};
 use crate::cli::loadgen::report::{Progress, Report, grouped};
 use crate::cli::loadgen::stats::{FaultCount, LoadStats};
 use crate::cli::loadgen::workload::Workload;
-use crate::cli::loadgen::{RunInfo, Verdict, allow_connections, cores, runtime, stop_on_signal};
+use crate::cli::loadgen::{RunInfo, allow_connections, cores, runtime, stop_on_signal};
 use crate::error::{Error, Result};
 
 const DEFAULT_DURATION: Duration = Duration::from_secs(10);

@@ -45,16 +45,6 @@ use serde::Serialize;
 use self::client::{Connection, Request, Session};
 use crate::error::{Error, Result};
 
-/// Whether a server passed the test by `nacre load`, `nacre drill` or `nacre bench`. A command that can't finish its
-/// test returns an error instead.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Verdict {
-    /// The server did what it should.
-    Good,
-    /// The server failed the test, for example because it has lost data.
-    Bad,
-}
-
 /// Facts about one run of `nacre load` or `nacre drill`. They are part of the JSON report.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub(super) struct RunInfo {

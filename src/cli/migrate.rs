@@ -25,13 +25,17 @@ mod services;
 mod settings;
 
 use std::collections::BTreeSet;
+use std::io::Write as _;
+use std::process::ExitCode;
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use crate::cli::exit::{self, MISCONFIGURED, Verdict, fail, print};
 use crate::cli::migrate::flags::MigrateFlags;
 use crate::cli::reader::{self as source, Generation, Source};
 use crate::error::Result;
-use crate::settings::Config;
+use crate::settings::{Config, Flags, environment};
 use crate::store::tools::{self, Job, Owner};
+use crate::telemetry::progress::Bar;
 pub use changes::Changes;
 use changes::Fingerprints;
 pub(crate) use configurations::read_namespace;
@@ -40,6 +44,27 @@ pub use report::Report;
 
 const ONE_PART: &str = "This server runs only one of its two parts, so it has none of these";
 const NO_FINGERPRINTS: &str = "The copy is complete, but --verify won't work, because its file can't be written";
+
+/// Runs the command, and prints its report.
+pub(super) fn command(flags: &MigrateFlags) -> ExitCode {
+    let of_node = Flags { home: flags.home.clone(), data_dir: flags.data_dir.clone(), ..Flags::default() };
+    let config = match Config::load(&of_node, environment()) {
+        Ok(config) => config,
+        Err(error) => return fail(MISCONFIGURED, error.message()),
+    };
+    let bar = Bar::on_terminal();
+    let progress = |what: &str, done, of| bar.show(what, done, of);
+    let result = if flags.verify {
+        verify(flags, &config, &progress).map(|found| (found.to_string(), found.is_source_unchanged()))
+    } else {
+        run(flags, &config, &progress).map(|report| (report.to_string(), report.is_complete()))
+    };
+    bar.clear();
+    exit::code(result.map(|(text, is_good)| {
+        let is_printed = print(|out| out.write_all(text.as_bytes())) == ExitCode::SUCCESS;
+        if is_printed && is_good { Verdict::Good } else { Verdict::Bad }
+    }))
+}
 
 /// Copies the server that `flags` name into the data folder of `config`. `progress` is that of [`Job`].
 ///

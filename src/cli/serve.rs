@@ -1,5 +1,175 @@
-//! `nacre serve` runs a node.
+//! Carries out `nacre serve`, which runs a node as the only job of this process.
+//!
+//! Everything that concerns the whole process is here, and not in `node`: the logger, the signals, the service manager
+//! and the parent process. Log filters of users name these modules as parts of `nacre::node`, so their lines say so.
 
-pub(crate) mod parent;
-pub(crate) mod signals;
-pub(crate) mod systemd;
+mod parent;
+mod signals;
+mod systemd;
+
+use std::io::{self, Write as _};
+use std::os::unix::process::CommandExt as _;
+use std::process::ExitCode;
+use std::time::Duration;
+
+use super::exit::{FAILED, MISCONFIGURED, fail};
+use crate::error::Result;
+use crate::node::{self, Parts, Serving};
+use crate::settings::flags::StartFlags;
+use crate::settings::{self, Config, Flags, Source};
+use crate::store::Progress;
+use crate::telemetry::progress::Bar;
+use crate::telemetry::{self, Logging};
+
+/// Text below the help of this command.
+pub(super) const HELP: &str = "\
+Examples:
+  nacre                                    listen on the ports 8848 and 9848, keep the data in ./data
+  nacre --home /srv/nacre --port 8849      use another folder and port
+  nacre --durability written               write faster; survive a killed process, but no power loss
+  nacre --preload config.sql               start with the configurations of an SQL dump
+  nacre --owned --home /tmp/test           take free ports, print them, end with the parent process
+  nacre --check-config                     show all properties and where their values come from
+  SERVER_PORT=8849 nacre                   set a property by an environment variable
+
+Flags win over environment variables, and variables over the file HOME/conf/application.properties. \
+`nacre init` writes this file, which lists every property with its default. Properties have the same names as in Nacos.
+
+Files:
+  HOME/conf/application.properties    the configuration
+  HOME/conf/cluster.conf              the members of the cluster
+  HOME/data                           the store; locked while the node runs
+  HOME/logs                           log files; the log also goes to standard error
+
+Signals:
+  SIGTERM, Ctrl-C    finish the requests in progress and stop; a second signal stops at once
+  SIGHUP             read the configuration again
+
+Exit codes:
+  0  the node was stopped by a signal or with its parent, or --check-config found no error
+  1  the node could not start or failed; one line on standard error says why
+  2  the flags or the configuration are wrong; one line on standard error says where";
+
+/// Why a node has stopped without an error.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Ending {
+    /// A signal has asked for it.
+    Signal,
+    /// The list of members has come to name the node, which has to start again to join them.
+    Join,
+}
+
+pub(super) fn command(flags: Flags, start: &StartFlags) -> ExitCode {
+    let (flags, config, logging) = match configure(flags, start) {
+        Ok(all) => all,
+        Err(error) => return fail(MISCONFIGURED, error.message()),
+    };
+    if flags.check_config {
+        return if show(&config).is_ok() { ExitCode::SUCCESS } else { ExitCode::from(FAILED) };
+    }
+    node::log_doubts(&config);
+    let served = run(config, flags, start, true);
+    // Write the waiting log lines first, so that the error is the last line on standard error.
+    logging.stop();
+    match served {
+        Ok(Ending::Signal) => ExitCode::SUCCESS,
+        Ok(Ending::Join) => {
+            let exec = |program| std::process::Command::new(program).args(std::env::args_os().skip(1)).exec();
+            fail(FAILED, &format!("the node can't start again: {}", std::env::current_exe().map_or_else(|e| e, exec)))
+        }
+        Err(error) => fail(FAILED, error.message()),
+    }
+}
+
+/// Runs a node until it has to stop. After a SIGHUP, it reads its configuration again with the same `flags`. The
+/// result is only [`Ending::Join`] if the caller `can_restart` the process.
+pub(crate) fn run(config: Config, flags: Flags, start: &StartFlags, can_restart: bool) -> Result<Ending> {
+    if start.owned {
+        parent::follow()?;
+    }
+    // With transparent huge pages, the small heap of every thread takes 2 MiB, which adds 20 MiB to an idle node. The
+    // node also works when this call fails.
+    #[cfg(target_os = "linux")]
+    let _ = rustix::thread::disable_transparent_huge_pages(true);
+    let mut parts = Parts::new()?;
+    let may_join = can_restart && !start.owned && !start.forget_instances;
+    let served = serve(&mut parts, config, flags, start, may_join);
+    // The process ends now, so it waits for no work that is left, such as a notification.
+    let stopped = parts.stop(Duration::ZERO);
+    served.and_then(|ending| stopped.map(|()| ending)).inspect(|_| tracing::info!(target: "nacre::node", "stopped"))
+}
+
+fn serve(parts: &mut Parts, config: Config, flags: Flags, start: &StartFlags, may_join: bool) -> Result<Ending> {
+    let runtime = parts.runtime().clone();
+    let hangups = signals::hangups(&runtime)?;
+    let opened = parts.open(config, start, show_progress())?;
+    // Until here, a signal simply ends the process. Once a client can get an answer, the stop has to be orderly.
+    let signal = signals::stop_requested(&runtime)?;
+    let Serving { app, addresses, reloader, drain, failure, listed } = parts.serve(opened)?;
+    systemd::ready(&systemd::status(&app));
+    if start.owned {
+        runtime.spawn(parent::report(app.clone(), addresses));
+    }
+    let watching = runtime.spawn(systemd::watch(app.clone()));
+    let reloading = runtime.spawn(signals::reload(hangups, flags, reloader, app));
+    let ending = runtime.block_on(async {
+        tokio::select! {
+            () = signal => Ok(Ending::Signal),
+            error = failure => Err(error),
+            () = listed, if may_join => Ok(Ending::Join),
+        }
+    });
+    reloading.abort();
+    if ending == Ok(Ending::Join) {
+        systemd::reloading()
+    } else {
+        systemd::stopping(drain())
+    }
+    parts.close_ports();
+    watching.abort();
+    ending
+}
+
+/// Returns a function that shows how many of the stored data have been read, both on the terminal and in the status of
+/// the service manager, until it is dropped.
+fn show_progress() -> impl Fn(Progress) {
+    let bar = Bar::on_terminal();
+    let service_manager = systemd::RestoreNotifier::start();
+    move |progress| {
+        bar.show("restoring rows", progress.rows, progress.expected_rows);
+        service_manager.show(progress);
+    }
+}
+
+/// Reads the configuration and starts logging.
+fn configure(flags: Flags, start: &StartFlags) -> Result<(Flags, Config, Logging)> {
+    let flags = start.complete(flags, settings::environment())?;
+    let config = Config::load(&flags, settings::environment())?;
+    let logging = telemetry::start(&config.log)?;
+    Ok((flags, config, logging))
+}
+
+/// Prints the answer to `--check-config`: every property with its value, and where the value was set.
+fn show(config: &Config) -> io::Result<()> {
+    let mut out = io::stdout().lock();
+    writeln!(out, "# configuration is good; home {}, data {}", config.home.display(), config.data_dir.display())?;
+    for line in config.summary() {
+        writeln!(out, "# {line}")?;
+    }
+    for warning in &config.warnings {
+        writeln!(out, "# warning: {warning}")?;
+    }
+    if let Some(advice) = config.advice() {
+        writeln!(out, "# advice: {advice}")?;
+    }
+    if !config.unused.is_empty() {
+        writeln!(out, "# ignored, because only Nacos needs them: {}", config.unused.join(", "))?;
+    }
+    for setting in &config.settings {
+        match &setting.source {
+            Source::Default => writeln!(out, "{}={}", setting.key.name, setting.value())?,
+            source => writeln!(out, "{}={}    (from {source})", setting.key.name, setting.value())?,
+        }
+    }
+    out.flush()
+}

@@ -1,6 +1,15 @@
-//! Defines the flags of `nacre store`, which inspects, checks, backs up and moves the data of a node.
+//! Carries out `nacre store`, which inspects, checks, backs up and moves the data of a node.
 
-use std::path::PathBuf;
+use std::io::{self, Write as _};
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+use super::exit::{FAILED, MISCONFIGURED, fail};
+use crate::error::{Error, Result};
+use crate::node;
+use crate::settings::Config;
+use crate::store::tools::{self, Job, Owner};
+use crate::telemetry::progress::Bar;
 
 /// Text below the help of `nacre store`.
 const EXAMPLES: &str = "\
@@ -130,4 +139,89 @@ impl StoreCommand {
         }
         Ok((DataFlags { dir, home }, file.filter(|path| path.as_os_str() != "-")))
     }
+}
+
+/// Runs a subcommand of `nacre store`, such as `nacre store export`.
+pub(super) fn command(command: &StoreCommand, scratch: Option<&Path>) -> ExitCode {
+    let (data, file) = match command.paths() {
+        Ok(paths) => paths,
+        Err(text) => return fail(MISCONFIGURED, &format!("{text} (see nacre store --help)")),
+    };
+    let dir = match data.dir.map_or_else(|| Config::of_home(data.home).map(|config| config.data_dir), Ok) {
+        Ok(dir) => dir,
+        Err(error) => return fail(MISCONFIGURED, error.message()),
+    };
+    if let Some(scratch) = scratch
+        && let Err(error) = use_scratch(scratch)
+    {
+        return fail(
+            FAILED,
+            &format!("--scratch {}: must be a folder that can be written: {}", scratch.display(), error.kind()),
+        );
+    }
+    let bar = Bar::on_terminal();
+    let job = Job { dir, progress: &|what, done, of| bar.show(what, done, of) };
+    let owner = Owner::of(&job.dir);
+    let done = run(command, &job, file.as_deref(), scratch);
+    // These commands create files, also when they fail. If root has run them, the node could not read the files.
+    let writes =
+        matches!(command, StoreCommand::Import { .. } | StoreCommand::Compact { .. } | StoreCommand::GoOnAlone { .. });
+    let has_written = writes && !matches!(done, Err(Error::Setup(_)));
+    let taken = owner.filter(|_| has_written).map_or(Ok(()), |owner| owner.take_files());
+    let done = done.and_then(|done| taken.map(|()| done));
+    bar.clear();
+    match done {
+        Ok((text, code)) => {
+            let printed = if matches!(command, StoreCommand::Export { .. }) {
+                // The exported data may go to standard output, so this summary goes to standard error.
+                io::stderr().lock().write_all(text.as_bytes())
+            } else {
+                io::stdout().lock().write_all(text.as_bytes())
+            };
+            if printed.is_ok() { code } else { ExitCode::from(FAILED) }
+        }
+        Err(error) => fail(FAILED, error.message()),
+    }
+}
+
+/// Makes `folder` the place for all temporary files of this process. Fails if nothing can be created there.
+fn use_scratch(folder: &Path) -> io::Result<()> {
+    tempfile::tempdir_in(folder)?.close()?;
+    // Only a second call can fail, and this is the only one.
+    let _ = tempfile::env::override_temp_dir(folder);
+    Ok(())
+}
+
+/// Runs a subcommand of `nacre store` on the store. Returns the text to print and the exit code.
+fn run(
+    command: &StoreCommand,
+    job: &Job<'_>,
+    file: Option<&Path>,
+    scratch: Option<&Path>,
+) -> Result<(String, ExitCode)> {
+    let text = match command {
+        StoreCommand::Inspect { json, .. } => {
+            let found = tools::inspect(job)?;
+            if *json { json_of(&found)? } else { found.to_string() }
+        }
+        StoreCommand::Verify { json, .. } => {
+            let found = tools::verify(job)?;
+            node::check_format(&job.dir)?;
+            let code = if found.is_sound() { ExitCode::SUCCESS } else { ExitCode::from(FAILED) };
+            return Ok((if *json { json_of(&found)? } else { found.to_string() }, code));
+        }
+        StoreCommand::Export { despite_damage, .. } => tools::export(job, file, *despite_damage)?.to_string(),
+        StoreCommand::Import { merge, .. } => tools::import(job, file, *merge)?.to_string(),
+        StoreCommand::Compact { .. } => match scratch {
+            Some(scratch) => tools::compact_with_scratch(job, scratch)?.to_string(),
+            None => tools::compact(job)?.to_string(),
+        },
+        StoreCommand::GoOnAlone { .. } => node::go_on_alone(&job.dir)?,
+    };
+    Ok((text, ExitCode::SUCCESS))
+}
+
+fn json_of(found: &impl serde::Serialize) -> Result<String> {
+    let json = serde_json::to_string_pretty(found).map_err(|error| Error::Storage(error.to_string()))?;
+    Ok(json + "\n")
 }

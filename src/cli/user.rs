@@ -1,6 +1,12 @@
-//! Defines the flags of `nacre user`, which sets a new password for a user who can't log in any more.
+//! Carries out `nacre user`, which sets a new password for a user who can't log in any more.
 
+use std::io::{self, Write as _};
 use std::path::PathBuf;
+use std::process::ExitCode;
+
+use super::exit::{FAILED, MISCONFIGURED, fail, print};
+use crate::node;
+use crate::settings::{self, Config};
 
 /// Text below the help of `nacre user passwd`.
 const EXAMPLES: &str = "\
@@ -35,4 +41,23 @@ pub enum UserCommand {
         #[arg(long, value_name = "DIR")]
         home: Option<PathBuf>,
     },
+}
+
+/// Runs `nacre user passwd`, which sets a new password for `user`.
+pub(super) fn passwd(user: &str, stdin: bool, home: Option<PathBuf>) -> ExitCode {
+    let config = match Config::of_home(home) {
+        Ok(config) => config,
+        Err(error) => return fail(MISCONFIGURED, error.message()),
+    };
+    let given = match stdin.then(|| settings::read_password(io::stdin().lock())).transpose() {
+        Ok(given) => given.unwrap_or_default(),
+        Err(error) => return fail(MISCONFIGURED, error.message()),
+    };
+    match node::check_user(&config, user).and_then(|()| node::set_password(&config.data_dir, user, &given)) {
+        Ok(password) => print(|out| {
+            let shown = if given.is_empty() { format!("the password {password}") } else { "the new password".into() };
+            writeln!(out, "When the node starts, the user {user} gets {shown}")
+        }),
+        Err(error) => fail(FAILED, error.message()),
+    }
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::runtime::Runtime;
+use tokio::runtime::Handle;
 
 use super::lookup::{self, member, warn_if_unlisted};
 use super::{accounts, address};
@@ -91,7 +91,7 @@ pub(super) fn prepare(
     shared: &SharedState,
     notes: PendingChanges,
     report: &RestoreReport,
-    runtime: &Runtime,
+    runtime: &Handle,
 ) -> Result<Option<Arc<Cluster>>> {
     if config.standalone {
         return Ok(None);
@@ -135,8 +135,8 @@ pub(super) fn prepare(
 }
 
 /// Starts the replication. Its messages name the identity of the cluster, so the Raft log must be open.
-pub(super) fn start(cluster: Option<&Arc<Cluster>>, runtime: &Runtime) -> Result<Option<Driver>> {
-    cluster.map(|cluster| Driver::start(cluster.clone(), runtime.handle().clone())).transpose()
+pub(super) fn start(cluster: Option<&Arc<Cluster>>, runtime: &Handle) -> Result<Option<Driver>> {
+    cluster.map(|cluster| Driver::start(cluster.clone(), runtime.clone())).transpose()
 }
 
 fn settings(config: &Config) -> Settings {

@@ -13,9 +13,10 @@ use std::time::{Duration, Instant};
 use socket2::{Domain, Protocol, Socket, Type};
 use tokio::net::TcpListener;
 
+use super::files::Files;
 use crate::api::App;
 use crate::error::{Error, Result};
-use crate::net::server::Server;
+use crate::net::server::{Limits, Server};
 use crate::registry::EXPIRY_GRACE_MS;
 use crate::settings::{Config, GrpcPort};
 
@@ -35,6 +36,40 @@ const RELEASE_POLL: Duration = Duration::from_millis(10);
 
 /// How often the node looks whether clients can reach it. This is shorter than the grace after a timeout.
 const DEAFNESS_POLL: Duration = Duration::from_millis(EXPIRY_GRACE_MS / 2);
+
+/// The ports of a node. No other process can use them any more, but connections are refused until the node listens on
+/// them.
+pub(super) struct Sockets {
+    /// For clients that use HTTP.
+    pub(super) http: Socket,
+    /// For clients that use gRPC. `None` if this is switched off.
+    pub(super) grpc: Option<Socket>,
+    /// For metrics. `None` if they are only served on the port for clients.
+    pub(super) metrics: Option<Socket>,
+    pub(super) files: Files,
+}
+
+impl Sockets {
+    pub(super) fn bind(config: &Config) -> Result<Self> {
+        let (http, grpc) = bind_pair(config)?;
+        let metrics = config.metrics.bind.map(|(address, port)| bind(address, port)).transpose()?;
+        let files = Files::obtain(config, 1 + usize::from(grpc.is_some()));
+        Ok(Self { http, grpc, metrics, files })
+    }
+}
+
+/// Returns the limits for clients that use HTTP.
+pub(super) fn limits(config: &Config) -> Limits {
+    Limits {
+        max_connections: config.http.max_connections,
+        max_head_bytes: config.http.max_header_bytes,
+        head_timeout_ms: config.http.head_timeout_ms,
+        body_timeout_ms: config.http.body_timeout_ms,
+        idle_timeout_ms: config.http.idle_timeout_ms,
+        drain_ms: config.http.drain_ms,
+        ..Limits::default()
+    }
+}
 
 /// Keeps the time in which one of the `servers` accepts nobody from counting against instances. This never returns.
 pub(super) async fn excuse_silence(app: Arc<App>, servers: [Server; 2]) {

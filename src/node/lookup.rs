@@ -70,20 +70,17 @@ pub(super) struct MemberLookup {
 
 impl MemberLookup {
     /// Starts to follow the source of the member list that is configured. Must be called within the Tokio runtime.
-    ///
-    /// # Errors
-    /// [`Error::Setup`] when a thread can't be started.
-    pub(super) fn start(config: &Config, members: Arc<Members>, group: Option<Consensus>) -> Result<Self> {
+    pub(super) fn start(config: &Config, members: Arc<Members>, group: Option<Consensus>) -> Self {
         let source = config.named_by.lookup();
         let lists = match source {
             Some(Lookup::File) => {
                 let in_file = if config.named_by == NamedBy::File { config.members.clone() } else { Vec::new() };
-                watch::follow(config.conf_dir(), in_file)?
+                watch::follow(config.conf_dir(), in_file)
             }
             Some(Lookup::AddressServer) => AddressServer::of(config).follow(config.members.clone()),
             None => mpsc::channel(1).1,
         };
-        Ok(Self { lists, latest: tokio::sync::watch::Sender::new(config.members.clone()), source, members, group })
+        Self { lists, latest: tokio::sync::watch::Sender::new(config.members.clone()), source, members, group }
     }
 
     /// Changes the source of the member list to `to`, which is the file `cluster.conf` or an address server. Applies
@@ -107,7 +104,7 @@ impl MemberLookup {
                 if list.is_empty() {
                     return Err(Error::Refused("conf/cluster.conf names no members".into()));
                 }
-                (list.clone(), watch::follow(config.conf_dir(), list)?)
+                (list.clone(), watch::follow(config.conf_dir(), list))
             }
             Lookup::AddressServer => {
                 let server = AddressServer::of(config);
@@ -115,7 +112,7 @@ impl MemberLookup {
                 (list.clone(), server.follow(list))
             }
         };
-        // This assignment drops the old receiver of member lists. The task or thread that has sent lists to it then
+        // This assignment drops the old receiver of member lists. The task that has sent lists to it then
         // ends.
         (self.source, self.lists) = (Some(to), lists);
         self.apply_list(config, Ok(list));

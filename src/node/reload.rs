@@ -1,30 +1,43 @@
 //! Applies changes of the configuration while the node runs.
 //!
-//! At SIGHUP the configuration is read again. Settings that can change without a restart
+//! A [`Reloader`] has the configuration read again. Settings that can change without a restart
 //! ([`Key::is_live`](settings::Key::is_live)) take effect together. If one of them is invalid, all of them keep their old
-//! values. The list of members also changes without a signal, whenever its [source](super::lookup) has a new list.
+//! values. The list of members also changes without that, whenever its [source](super::lookup) has a new list.
 //! So does the certificate, whenever its files have been renewed.
 
 use std::sync::Arc;
 
-use tokio::signal::unix::Signal;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, oneshot};
 use tokio::time::MissedTickBehavior;
 
 use super::lookup::MemberLookup;
-use super::{accounts, grpc, limits, new_password, tls, token_keys};
+use super::{accounts, grpc, listener, new_password, tls, token_keys};
 use crate::api::App;
 use crate::api::SwitchLookup;
-use crate::cli::serve::systemd;
 use crate::error::{Error, Result};
 use crate::net::server::Server;
 use crate::settings::Parsed;
-use crate::settings::{self, Config, Diff, Flags};
+use crate::settings::{self, Config, Diff};
 use crate::telemetry;
+
+type Read = Box<dyn FnOnce() -> Result<Config> + Send>;
+type Request = (Read, oneshot::Sender<Result<Diff>>);
+
+/// Lets whoever runs a node give it a new configuration.
+pub(crate) struct Reloader(pub(super) mpsc::Sender<Request>);
+
+impl Reloader {
+    /// Applies the configuration that `read` returns, and says what has changed.
+    pub(crate) async fn reload(&self, read: impl FnOnce() -> Result<Config> + Send + 'static) -> Result<Diff> {
+        let (reply, answer) = oneshot::channel();
+        // If the request can't be sent, `reply` is dropped with it.
+        let _ = self.0.send((Box::new(read), reply)).await;
+        answer.await.unwrap_or_else(|_| Err(Error::Unavailable("the node is stopping".into())))
+    }
+}
 
 /// All parts of the node that have settings which can change while it runs.
 pub(super) struct Reload {
-    pub(super) flags: Flags,
     /// The settings that are currently in effect.
     pub(super) config: Parsed,
     pub(super) app: Arc<App>,
@@ -37,15 +50,15 @@ pub(super) struct Reload {
 }
 
 impl Reload {
-    /// Reloads the configuration at each SIGHUP and applies every new list of members and every new certificate.
-    pub(super) async fn run(mut self, mut hangups: Signal) {
+    /// Reloads the configuration at each request, and applies every new list of members and every new certificate.
+    pub(super) async fn run(mut self, mut requests: mpsc::Receiver<Request>) {
         let mut renewals = tokio::time::interval(tls::RENEWAL_INTERVAL);
         renewals.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let (mut last_fault, mut reminders) = (None, tokio::time::interval(tls::REMINDER_INTERVAL));
         reminders.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             tokio::select! {
-                Some(()) = hangups.recv() => self.handle_hangup().await,
+                Some((read, reply)) = requests.recv() => drop(reply.send(self.reload(read).await)),
                 Some(list) = self.member_lookup.lists.recv() => self.member_lookup.apply_list(&mut self.config, list),
                 Some(SwitchLookup { to, outcome }) = self.switches.recv() => {
                     // Sending fails when the operator's request has been cancelled, which doesn't matter here.
@@ -70,19 +83,9 @@ impl Reload {
         *last_fault = fault;
     }
 
-    async fn handle_hangup(&mut self) {
-        systemd::reloading();
-        match self.reload().await {
-            Ok(found) => log_changes(&found),
-            Err(error) => tracing::error!("SIGHUP: the configuration is unchanged: {error}"),
-        }
-        systemd::ready(&systemd::status(&self.app));
-    }
-
-    async fn reload(&mut self) -> Result<Diff> {
-        let flags = self.flags.clone();
+    async fn reload(&mut self, read: Read) -> Result<Diff> {
         let read = move || {
-            let config = Parsed::new(Config::load(&flags, settings::environment())?)?;
+            let config = Parsed::new(read()?)?;
             let auth = accounts::options(&config)?;
             Ok((config, auth))
         };
@@ -116,24 +119,12 @@ impl Reload {
         self.app.live.set(http.cors_allow_origins.clone(), http.max_body_bytes, http.max_peer_body_bytes);
         self.app.push.set_allow_client_ip(new.push_allow_client_ip.clone());
         *self.app.state().notifications.settings.write() = new.added.notify.clone();
-        self.server.set_limits(limits(&new));
+        self.server.set_limits(listener::limits(&new));
         self.grpc_server.set_limits(grpc::limits(&new));
         self.config.take_live(new)?;
         if found.live.contains(&settings::MEMBERS_KEY) {
             self.member_lookup.apply_members(&self.config);
         }
         Ok(found)
-    }
-}
-
-fn log_changes(found: &Diff) {
-    if found.is_empty() {
-        tracing::info!("SIGHUP: the configuration was read again and has not changed");
-    }
-    if !found.live.is_empty() {
-        tracing::info!(changed = found.live.join(","), "SIGHUP: the changed settings are now in effect");
-    }
-    if !found.at_start.is_empty() {
-        tracing::warn!(changed = found.at_start.join(","), "SIGHUP: these settings take effect at the next start");
     }
 }

@@ -1,9 +1,8 @@
-//! Shows the progress while the node reads its stored data at the start, and restores the subscriptions afterwards.
+//! Checks the data folder before the node reads it, and restores the subscriptions afterwards.
 //! This module also sets the options of the store and the journal, and logs a summary.
 
 use std::sync::Arc;
 
-use crate::cli::serve::systemd::RestoreNotifier;
 use crate::commit::feed::Feed;
 pub(super) use crate::commit::wall_now_ms;
 use crate::commit::{Ephemeral, Started};
@@ -14,25 +13,7 @@ use crate::push::Push;
 use crate::registry::Registry;
 use crate::settings::flags::StartFlags;
 use crate::settings::{self, Config, JournalSettings, Parsed};
-use crate::store::{Durability, Options, Progress, RestoreReport};
-use crate::telemetry::progress::Bar;
-
-/// Shows how many of the stored data have been read, both on the terminal and in the status of the service manager.
-pub(super) struct ProgressDisplay {
-    bar: Bar,
-    service_manager: RestoreNotifier,
-}
-
-impl ProgressDisplay {
-    pub(super) fn start() -> Self {
-        Self { bar: Bar::on_terminal(), service_manager: RestoreNotifier::start() }
-    }
-
-    pub(super) fn show(&self, progress: Progress) {
-        self.bar.show("restoring rows", progress.rows, progress.expected_rows);
-        self.service_manager.show(progress);
-    }
-}
+use crate::store::{Durability, Options, RestoreReport};
 
 /// Gives a process that is ending time to release the data folder. Then fails if the Raft log has a later format level.
 /// The store is opened first, and it must stay untouched then.

@@ -7,16 +7,15 @@
 use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
-use std::thread;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use notify::event::{AccessKind, AccessMode};
 use notify::{Event, EventKind, RecommendedWatcher, RecursiveMode, Watcher};
-use tokio::sync::mpsc;
+use tokio::sync::{Notify, mpsc};
+use tokio::time::timeout;
 
 use super::lookup::MemberList;
-use crate::error::{Error, Result};
 use crate::settings::{self, Member};
 
 /// The file cluster.conf is read at this interval even if no change is reported.
@@ -29,51 +28,46 @@ const MAX_DELAY: Duration = Duration::from_millis(500);
 
 /// Watches the file cluster.conf in the folder `conf` and sends the member list to the returned receiver whenever the
 /// members have changed. `known` is the list that the node has already. The watching ends when the receiver is dropped.
-///
-/// # Errors
-/// [`Error::Setup`] when a thread can't be started.
-pub(super) fn follow(conf: PathBuf, known: Vec<Member>) -> Result<mpsc::Receiver<MemberList>> {
+pub(super) fn follow(conf: PathBuf, known: Vec<Member>) -> mpsc::Receiver<MemberList> {
     follow_every(conf, known, POLL)
 }
 
-fn follow_every(conf: PathBuf, known: Vec<Member>, poll: Duration) -> Result<mpsc::Receiver<MemberList>> {
+fn follow_every(conf: PathBuf, known: Vec<Member>, poll: Duration) -> mpsc::Receiver<MemberList> {
     let (sender, lists) = mpsc::channel(1);
-    let (changed, changes) = sync_channel(1);
-    let watch = FileWatcher { conf, last: Ok(known), watching: None, changed, changes, has_warned: false };
-    let thread = thread::Builder::new().name("members".into());
-    thread
-        .spawn(move || watch.run(&sender, poll))
-        .map_err(|e| Error::Setup(format!("the thread that watches cluster.conf can't start: {e}")))?;
-    Ok(lists)
+    let watch = FileWatcher { conf, watching: None, changed: Arc::default(), has_warned: false };
+    tokio::spawn(watch.run(Ok(known), sender, poll));
+    lists
 }
 
 struct FileWatcher {
     conf: PathBuf,
-    last: MemberList,
     /// The folder of cluster.conf, and the watcher that reports changes in it. The folder is identified by device and
     /// inode, because another folder may replace it under the same name.
     watching: Option<((u64, u64), RecommendedWatcher)>,
-    /// Receives a message when the operating system has reported a change in the folder of cluster.conf.
-    changes: Receiver<()>,
-    changed: SyncSender<()>,
+    /// Is notified when the operating system has reported a change in the folder of cluster.conf.
+    changed: Arc<Notify>,
     has_warned: bool,
 }
 
 impl FileWatcher {
-    fn run(mut self, lists: &mpsc::Sender<MemberList>, poll: Duration) {
+    async fn run(mut self, mut last: MemberList, lists: mpsc::Sender<MemberList>, poll: Duration) {
         while !lists.is_closed() {
-            self.keep_watching();
-            let found = settings::read_members(&self.conf.join("cluster.conf"));
+            let read = tokio::task::spawn_blocking(move || {
+                self.keep_watching();
+                (settings::read_members(&self.conf.join("cluster.conf")), self)
+            });
+            let Ok((found, watcher)) = read.await else { return };
+            self = watcher;
             let found = found.map(Option::unwrap_or_default).map_err(|error| error.message().to_owned());
-            if found != self.last {
-                self.last.clone_from(&found);
-                if lists.blocking_send(found).is_err() {
+            if found != last {
+                last.clone_from(&found);
+                if lists.send(found).await.is_err() {
                     return;
                 }
             }
-            if self.changes.recv_timeout(poll).is_ok() {
+            if timeout(poll, self.changed.notified()).await.is_ok() {
                 let end = Instant::now() + MAX_DELAY;
-                while Instant::now() < end && self.changes.recv_timeout(QUIET_TIME).is_ok() {}
+                while Instant::now() < end && timeout(QUIET_TIME, self.changed.notified()).await.is_ok() {}
             }
         }
     }
@@ -105,9 +99,7 @@ impl FileWatcher {
         // React to every change in the folder, because cluster.conf may be a symbolic link to another file in it.
         let mut watcher = notify::recommended_watcher(move |event: notify::Result<Event>| {
             if event.is_ok_and(|event| is_change(event.kind)) {
-                // The channel has room for one message. If it is full, an earlier change hasn't been handled yet, and
-                // the node will read cluster.conf anyway.
-                let _ = changed.try_send(());
+                changed.notify_one();
             }
         })?;
         watcher.watch(conf, RecursiveMode::NonRecursive)?;
@@ -136,62 +128,62 @@ mod tests {
     }
 
     /// Waits for the next member list. Returns `None` after 2 seconds, because a change must have been noticed by then.
-    fn next(lists: &mut mpsc::Receiver<MemberList>) -> Option<String> {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
-        let next = runtime.block_on(async { tokio::time::timeout(LIMIT, lists.recv()).await });
-        next.ok().map(|list| names(list.expect("somebody who reads")))
+    async fn next(lists: &mut mpsc::Receiver<MemberList>) -> Option<String> {
+        timeout(LIMIT, lists.recv()).await.ok().map(|list| names(list.expect("somebody who reads")))
     }
 
-    #[test]
-    fn tells_of_every_way_to_change_the_file_once() {
+    #[tokio::test(flavor = "multi_thread")]
+    async fn tells_of_every_way_to_change_the_file_once() {
         let folder = tempfile::tempdir().unwrap();
         let conf = folder.path().join("conf");
         fs::create_dir(&conf).unwrap();
         let file = conf.join("cluster.conf");
         fs::write(&file, "a:1").unwrap();
-        let mut lists = follow_every(conf.clone(), Vec::new(), NEVER).unwrap();
-        assert_eq!(next(&mut lists).as_deref(), Some("a:1"), "changed between the start and now");
+        let mut lists = follow_every(conf.clone(), Vec::new(), NEVER);
+        assert_eq!(next(&mut lists).await.as_deref(), Some("a:1"), "changed between the start and now");
         fs::write(&file, "a:1\nb:2").unwrap();
-        assert_eq!(next(&mut lists).as_deref(), Some("a:1 b:2"), "written in place");
+        assert_eq!(next(&mut lists).await.as_deref(), Some("a:1 b:2"), "written in place");
         fs::write(conf.join("cluster.conf~"), "c:3").unwrap();
         fs::rename(conf.join("cluster.conf~"), &file).unwrap();
-        assert_eq!(next(&mut lists).as_deref(), Some("c:3"), "renamed");
+        assert_eq!(next(&mut lists).await.as_deref(), Some("c:3"), "renamed");
         fs::write(&file, "c:x").unwrap();
-        assert!(next(&mut lists).is_some_and(|fault| fault.contains("cluster.conf line 1: c:x must be host:port")));
+        assert!(
+            next(&mut lists).await.is_some_and(|fault| fault.contains("cluster.conf line 1: c:x must be host:port"))
+        );
         fs::write(&file, "# another comment\nc:3").unwrap();
-        assert_eq!(next(&mut lists).as_deref(), Some("c:3"), "right again");
+        assert_eq!(next(&mut lists).await.as_deref(), Some("c:3"), "right again");
         fs::write(&file, "c:3 # the same").unwrap();
         fs::write(conf.join("other"), "d:4").unwrap();
-        assert_eq!(next(&mut lists), None, "nothing that matters");
+        assert_eq!(next(&mut lists).await, None, "nothing that matters");
         // Kubernetes mounts the file as a link into a folder that is replaced as a whole.
         fs::create_dir(conf.join("..1")).unwrap();
         fs::write(conf.join("..1/cluster.conf"), "d:4").unwrap();
         std::os::unix::fs::symlink("..1", conf.join("..data")).unwrap();
         std::os::unix::fs::symlink("..data/cluster.conf", conf.join("link")).unwrap();
         fs::rename(conf.join("link"), &file).unwrap();
-        assert_eq!(next(&mut lists).as_deref(), Some("d:4"), "a link");
+        assert_eq!(next(&mut lists).await.as_deref(), Some("d:4"), "a link");
         fs::create_dir(conf.join("..2")).unwrap();
         fs::write(conf.join("..2/cluster.conf"), "e:5").unwrap();
         std::os::unix::fs::symlink("..2", conf.join("..next")).unwrap();
         fs::rename(conf.join("..next"), conf.join("..data")).unwrap();
-        assert_eq!(next(&mut lists).as_deref(), Some("e:5"), "what it links to is replaced");
+        assert_eq!(next(&mut lists).await.as_deref(), Some("e:5"), "what it links to is replaced");
         fs::remove_file(&file).unwrap();
-        assert_eq!(next(&mut lists).as_deref(), Some(""), "removed");
+        assert_eq!(next(&mut lists).await.as_deref(), Some(""), "removed");
     }
 
-    #[test]
-    fn looks_for_itself_where_the_system_tells_nothing() {
+    #[tokio::test(flavor = "multi_thread")]
+    async fn looks_for_itself_where_the_system_tells_nothing() {
         let folder = tempfile::tempdir().unwrap();
         let conf = folder.path().join("conf");
-        let mut lists = follow_every(conf.clone(), Vec::new(), Duration::from_millis(200)).unwrap();
-        assert_eq!(next(&mut lists), None, "there is no folder");
+        let mut lists = follow_every(conf.clone(), Vec::new(), Duration::from_millis(200));
+        assert_eq!(next(&mut lists).await, None, "there is no folder");
         fs::create_dir(&conf).unwrap();
         fs::write(conf.join("cluster.conf"), "a:1").unwrap();
-        assert_eq!(next(&mut lists).as_deref(), Some("a:1"));
+        assert_eq!(next(&mut lists).await.as_deref(), Some("a:1"));
         fs::rename(&conf, folder.path().join("old")).unwrap();
-        assert_eq!(next(&mut lists).as_deref(), Some(""));
+        assert_eq!(next(&mut lists).await.as_deref(), Some(""));
         fs::create_dir(&conf).unwrap();
         fs::write(conf.join("cluster.conf"), "b:2").unwrap();
-        assert_eq!(next(&mut lists).as_deref(), Some("b:2"), "another folder of that name");
+        assert_eq!(next(&mut lists).await.as_deref(), Some("b:2"), "another folder of that name");
     }
 }

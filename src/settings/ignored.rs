@@ -202,6 +202,10 @@ fn is_stray(name: &str, text: &str, follows_secret: bool) -> bool {
 impl Report {
     fn add(&mut self, written: &str, text: &str, source: &Source) -> Result<()> {
         let name = value::shown(name_of(written, text));
+        if *source == Source::Options {
+            let (nearest, _) = nearest(&name, names::all());
+            return Err(Error::Setup(format!("{name} (from {source}): no such property, did you mean {nearest}?")));
+        }
         let is_variable = matches!(source, Source::Environment(variable) if variable == written);
         if let Some((retired, reason)) = RETIRED.iter().find(|(retired, _)| canonical(retired) == canonical(written)) {
             // The files of Nacos' image switch the warm-up on, which asks for what nacre always does.

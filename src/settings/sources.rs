@@ -32,6 +32,8 @@ pub enum Source {
     File(String, usize),
     /// Nobody has set the property, so it has its default value.
     Default,
+    /// The [`Options`](crate::Options) of a node within another program.
+    Options,
 }
 
 impl fmt::Display for Source {
@@ -41,6 +43,7 @@ impl fmt::Display for Source {
             Source::Environment(name) => write!(f, "environment variable {name}"),
             Source::File(path, line) => write!(f, "{path} line {line}"),
             Source::Default => f.write_str("default"),
+            Source::Options => f.write_str("the options of the node"),
         }
     }
 }
@@ -121,12 +124,20 @@ pub(super) struct Sources {
 }
 
 impl Sources {
-    /// Collects the values from the flags and the environment variables. Call [`Sources::add_file`] later to add the
+    /// Collects the values from flags, options and environment variables. Call [`Sources::add_file`] later to add the
     /// properties file, because a flag or a variable can say where that file is.
-    pub(super) fn new(flags: &Flags, environment: impl IntoIterator<Item = (String, String)>) -> Self {
+    pub(super) fn new(
+        flags: &Flags,
+        options: &[(String, String)],
+        environment: impl IntoIterator<Item = (String, String)>,
+    ) -> Self {
         let mut sources = Self::default();
         for (flag, name, text) in flags.properties() {
             sources.add(name, &text, Source::Flag(flag), Layer::Flag);
+        }
+        let mut seen = HashSet::new();
+        for (name, text) in options.iter().rev().filter(|(name, _)| seen.insert(canonical(name))) {
+            sources.add(name, text, Source::Options, Layer::Flag);
         }
         let environment: Vec<_> = environment.into_iter().filter(|(name, text)| !is_service_link(name, text)).collect();
         for (name, text) in &environment {

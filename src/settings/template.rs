@@ -20,7 +20,7 @@ pub fn write_template(
     environment: impl IntoIterator<Item = (String, String)>,
 ) -> Result<PathBuf> {
     let flags = Flags { home, ..Flags::default() };
-    let home = super::home(&flags, &mut Sources::new(&flags, environment))?;
+    let home = super::home(&flags, &mut Sources::new(&flags, &[], environment))?;
     let path = properties_path(&home);
     let fault = |fault: String| Error::Setup(format!("{} {fault}", path.display()));
     let unwritable = |error| fault(format!("can't be written: {error}"));

@@ -30,8 +30,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Once;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{self, RecvTimeoutError};
-use std::thread;
+use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
 
 use self::naps::Naps;
 use super::folder::{DB_FILE, explained, is_same_file, sync_dir};
@@ -207,7 +209,22 @@ impl Drop for Engine {
         // Close the database on a thread of its own, because sled may block for ever. It does no harm if closing fails,
         // because all data have been flushed already. If the thread can't be started, the database is closed right
         // here.
-        drop(thread::Builder::new().name("nacre-store-drop".to_owned()).spawn(close));
+        let thread = thread::Builder::new().name("nacre-store-drop".to_owned()).spawn(close);
+        let mut closing = CLOSING.lock();
+        closing.retain(|(_, thread)| !thread.is_finished());
+        closing.extend(thread.map(|thread| (self.path.clone(), thread)));
+    }
+}
+
+/// The databases that may still be closing, each with the thread that does it.
+static CLOSING: Mutex<Vec<(PathBuf, JoinHandle<()>)>> = Mutex::new(Vec::new());
+
+/// Waits until the databases below `dir` that have been dropped are closed, but no longer than `patience`.
+pub(crate) fn wait_until_closed(dir: &Path, patience: Duration) {
+    let end = Instant::now() + patience;
+    let is_open = |(path, thread): &(PathBuf, JoinHandle<()>)| path.starts_with(dir) && !thread.is_finished();
+    while CLOSING.lock().iter().any(is_open) && Instant::now() < end {
+        thread::sleep(Duration::from_millis(1));
     }
 }
 

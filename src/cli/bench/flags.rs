@@ -5,6 +5,27 @@ use std::time::Duration;
 
 use crate::cli::span::span;
 
+/// Text below the help of this command.
+pub(crate) const HELP: &str = "\
+Examples:
+  nacre bench                                               measure the usual parts, print tables
+  nacre bench --html bench.html --json bench.json           also write the results to files
+  nacre bench --only persistence                            what does persistence cost on this machine?
+  nacre bench --only lightness --baseline ./nacre-old       compare memory and CPU time with another version
+  nacre bench --only rates --modes synced,off --rounds 9    compare two durability modes
+  nacre bench --only scale --scale 10k,100k,1m              measure restarts, memory and disk
+  nacre bench --only service                                measure one service with 10,000 instances
+  nacre bench --only config-read,config-scale               measure reads and memory of configurations
+
+The tool starts nodes on free ports of the loopback interface. Their data are in a new folder in the working directory \
+(or in --dir, to measure another disk). At the end the nodes are stopped and the folder is removed.
+
+Exit codes:
+  0  everything was measured
+  1  everything was measured, but something that was acknowledged is missing
+  2  the flags are wrong; one line on standard error says what
+  3  the measurement failed, for example because a node doesn't start";
+
 /// Maximum number of instances that the flag `--scale` accepts.
 const MAX_SCALE: u32 = 5_000_000;
 /// Maximum number that the flag `--clients` accepts. Each client needs a local port, and Linux has about 28,000.

@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::screen::Screen;
-use crate::cli::loadgen::Verdict;
+use crate::cli::exit::Verdict;
 use crate::error::{Error, Result};
 use crate::model::configuration::Kind;
 use crate::wire::source::Source;

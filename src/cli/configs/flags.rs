@@ -9,6 +9,22 @@ use crate::cli::span::span;
 use crate::model::configuration::Dialect;
 use crate::settings::flags::dialect;
 
+/// Text below the help of this command.
+pub(crate) const HELP: &str = "\
+Examples:
+  nacre configs pull configs --namespace prod          write a namespace to the folder configs
+  nacre configs check configs                          find mistakes in names and syntax
+  nacre configs diff configs --namespace prod          show what would change
+  nacre configs apply configs --namespace prod --wait  change it, and wait for the applications
+  nacre configs apply namespace:dev --namespace test   copy one namespace to another
+  nacre configs apply config.sql                       load an SQL dump of Nacos, with its namespaces
+  nacre configs undo 12                                take a change set back
+
+Exit codes:
+  0  check and diff have found nothing, or the command is done
+  1  check has found mistakes or diff differences; an apply was declined, or its plan was outdated; listeners stay behind
+  2  an error; one line on standard error says what";
+
 /// Flags of `nacre configs`.
 #[derive(Debug, Clone, clap::Args)]
 pub struct ConfigsFlags {

@@ -8,7 +8,7 @@ use std::path::Path;
 use serde_json::json;
 
 use super::screen::Screen;
-use crate::cli::loadgen::Verdict;
+use crate::cli::exit::Verdict;
 use crate::error::{Error, Result};
 use crate::import::folder;
 use crate::wire::archive::layout::{self, MANIFEST_FILE};

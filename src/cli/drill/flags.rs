@@ -9,6 +9,39 @@ use clap::parser::ValueSource;
 use crate::cli::loadgen::flags::TargetFlags;
 use crate::cli::span::span;
 
+/// Text below the help of this command.
+pub(crate) const HELP: &str = "\
+Examples:
+  nacre drill --server http://127.0.0.1:8848 --start 'nacre serve --home /srv/nacre --port 8848' --html drill.html
+  nacre drill --server http://127.0.0.1:8848 --start 'nacre serve --durability off' --clients 500 --rounds 3
+  nacre drill --server http://127.0.0.1:8848 --start 'bash nacos/bin/startup.sh -m standalone' --kill TERM --down 2s
+  nacre drill --server http://127.0.0.1:8848 --start 'bash nacos/bin/startup.sh -m standalone' --grpc
+  nacre drill --server http://127.0.0.1:8848 --start 'nacre serve --home /srv/nacre' --configurations 100
+  nacre drill --server http://127.0.0.1:8848 --start 'nacre serve' --pid 4711 --watch --probe http://127.0.0.1:8080/
+
+The drill starts a server, kills it and starts it again. Meanwhile its clients beat like the Java client 1.4.2, \
+register again when the server doesn't know them any more, and receive pushes. At the end the server is stopped \
+(unless --leave-running is given).
+
+With --grpc, the clients behave like the Java client 2.5. They have no heartbeats but keep a connection open. After a \
+restart, all of them connect and register again. The drill only counts those whose instance the server had lost.
+
+With --configurations, the clients publish, read and listen to configurations named nacre-drill-SEED-*.yaml instead, \
+which are removed at the end. The server must never lose an acknowledged text, answer that a configuration doesn't \
+exist, or go back to an older text.
+
+With --watch, the drill registers nothing and watches your own applications. It shows for each service how long its \
+list was short, which instances never came back, and which lost an operator's change. A server that ran before the \
+drill is left running, even if the drill is killed.
+
+Reports hide the passwords and keys in --start, --stop and --probe that a name or a URL shows to be one.
+
+Exit codes:
+  0  all results are within the limits (--max-missing and the other flags --max-*)
+  1  a limit was exceeded, the lists did not become complete again, or a configuration was lost or wrong
+  2  the flags are wrong; one line on standard error says what
+  3  the drill could not be run, for example because the server doesn't start or there is nothing to watch";
+
 /// Flags of `nacre drill`, a test that restarts a server. The command-line parser has only checked each value by
 /// itself. The module `tools::drill` checks whether the values fit together.
 #[derive(Debug, Clone, Default, PartialEq, clap::Args)]

@@ -38,9 +38,10 @@ use super::process::ServerProcess;
 use super::round::CHECK_INTERVAL;
 use super::with_log;
 use crate::cli::drill::flags::{DrillFlags, WatchFlags};
+use crate::cli::exit::Verdict;
 use crate::cli::loadgen::client::Session;
 use crate::cli::loadgen::report::Progress;
-use crate::cli::loadgen::{RunInfo, Verdict, runtime, stop_on_signal};
+use crate::cli::loadgen::{RunInfo, runtime, stop_on_signal};
 use crate::cli::reader::Source;
 use crate::error::{Error, Result};
 

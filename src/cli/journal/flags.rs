@@ -1,6 +1,23 @@
-//! Defines the flags of `nacre journal` and `nacre notify`.
+//! Defines the flags of `nacre journal`.
 
 use std::path::PathBuf;
+
+/// Text below the help of this command.
+pub(crate) const HELP: &str = "\
+Examples:
+  nacre journal                                              the latest entries of the node in this folder
+  nacre journal --server localhost --follow                  those of a running node, and all that follow
+  nacre journal --kind configuration --user ann --since -7d  what one user has published
+  nacre journal --service orders --at \"2026-12-26 03:12\"     the list of a service as it was then
+
+A time is a date with a time of day, a time of day alone, a span such as -2h or -30m, a Unix time, or `now`. Without \
+a zone, it is in that of this machine.
+
+Exit codes:
+  0  the entries or the list were printed
+  1  the time lies in a gap or before what the journal keeps; one line on standard error says which
+  2  the flags are wrong, or the time is in the future
+  3  the journal can't be read";
 
 /// Flags of `nacre journal`.
 #[derive(Debug, Clone, PartialEq, Eq, clap::Args)]
@@ -57,15 +74,4 @@ pub struct JournalFlags {
     /// Print JSON, one entry in each line
     #[arg(long)]
     pub(crate) json: bool,
-}
-
-/// Flags of `nacre notify`.
-#[derive(Debug, Clone, PartialEq, Eq, clap::Subcommand)]
-pub enum NotifyCommand {
-    /// Send a test message to the receiver in nacre.notify.url, and say what it has answered
-    Test {
-        /// Home folder of the node [env: NACOS_HOME] [default: the working directory]
-        #[arg(long, value_name = "DIR")]
-        home: Option<PathBuf>,
-    },
 }

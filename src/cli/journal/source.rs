@@ -13,7 +13,7 @@ use crate::cli::loadgen::flags::TargetFlags;
 use crate::error::{Error, Result};
 use crate::journal::{Database, Filter, Page, Past, Visible};
 use crate::model::ServiceKey;
-use crate::settings::{self, Config, Flags};
+use crate::settings::Config;
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// A running node is at most this many ms ahead of its file.
@@ -27,8 +27,7 @@ pub(super) enum Source {
 impl Source {
     pub(super) fn of(flags: &JournalFlags) -> Result<Self> {
         let Some(server) = flags.server.clone() else {
-            let of_node = Flags { home: flags.home.clone(), ..Flags::default() };
-            let configured = || Config::load(&of_node, settings::environment()).map(|config| config.data_dir);
+            let configured = || Config::of_home(flags.home.clone()).map(|config| config.data_dir);
             let dir = flags.data_dir.clone().map_or_else(configured, Ok);
             return dir.map(Self::Folder).map_err(|error| Error::Input(error.to_string()));
         };

@@ -11,13 +11,14 @@ use serde::Serialize;
 
 use super::requests::Requests;
 use super::{pace, settings};
+use crate::cli::exit::Verdict;
 use crate::cli::load::flags::{ConfigLoadFlags, LoadFlags, Scenario};
 use crate::cli::loadgen::client::Session;
 use crate::cli::loadgen::configurations::notifications::{self, Notifications, Plan};
 use crate::cli::loadgen::configurations::{Catalog, ConfigGenerator, ConfigRequest, TextVerification};
 use crate::cli::loadgen::naming_client::wait_for_grpc;
 use crate::cli::loadgen::report::{Progress, Report, grouped};
-use crate::cli::loadgen::{RunInfo, Verdict, allow_connections, runtime, stop_on_signal};
+use crate::cli::loadgen::{RunInfo, allow_connections, runtime, stop_on_signal};
 use crate::error::Result;
 
 /// The results of a scenario for configurations, as they are written to the JSON report.

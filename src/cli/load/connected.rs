@@ -17,6 +17,8 @@ use tokio::task::JoinSet;
 
 use super::subscribers::{self, Notifications};
 use super::{DEFAULT_DURATION, Tool};
+use crate::cli::exit::Verdict;
+use crate::cli::loadgen::RunInfo;
 use crate::cli::loadgen::client::Session;
 use crate::cli::loadgen::crowd::gather;
 use crate::cli::loadgen::fleet::{Fleet, RequestKind};
@@ -25,7 +27,6 @@ use crate::cli::loadgen::lists::Verification;
 use crate::cli::loadgen::naming_client::{Duty, NamingClient, Notice, wait_for_grpc};
 use crate::cli::loadgen::report::{Report, Section, Table, figure, grouped};
 use crate::cli::loadgen::workload::Expected;
-use crate::cli::loadgen::{RunInfo, Verdict};
 use crate::error::{Error, Result};
 
 /// Maximum number of clients. Each one needs a local port, and Linux has about 28,000 of them.

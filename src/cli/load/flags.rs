@@ -9,6 +9,36 @@ use crate::cli::loadgen::flags::TargetFlags;
 use crate::cli::span::span;
 use crate::error::{Error, Result};
 
+/// Text below the help of this command.
+pub(crate) const HELP: &str = "\
+Examples:
+  nacre load --server http://127.0.0.1:8848
+  nacre load --server http://127.0.0.1:8848 --scenario beat-light --connections 64 --duration 30s
+  nacre load --server http://127.0.0.1:8848 --scenario register --rate 20000 --json load.json
+  nacre load --server http://127.0.0.1:8848 --grpc --services 500 --duration 2m
+  nacre load --server http://127.0.0.1:8848 --grpc --scenario churn --services 100 --subscribers 300
+  nacre load --server http://127.0.0.1:8848 --scenario config-read --configurations 1000
+  nacre load --server http://127.0.0.1:8848 --scenario config-listen --listeners 500 --grpc
+
+The tool registers instances in services named nacre-load-SEED-*, and removes them at the end (unless --keep is given). \
+Before that it reads all lists and compares them with the acknowledged requests.
+
+With --grpc, the scenarios register, list and churn are sent over gRPC. A connection holds one instance of a service, \
+so --connections must be at least --instances. The last lists that --subscribers receive are compared too.
+
+With --grpc and no scenario it sends no load. Instead, each instance has a client of its own, which registers it and \
+stays connected, like an application with the Java client 2.5. The tool measures how long all clients take to register. \
+When you restart the server meanwhile, it also measures how long they take to return.
+
+The scenarios config-* publish configurations named nacre-load-SEED-*.yaml, check every text that they read, and remove \
+the configurations at the end (unless --keep is given). With --grpc they send the same requests over gRPC.
+
+Exit codes:
+  0  the server has everything that was acknowledged
+  1  something that was acknowledged is missing or wrong, a listener has missed a text, or nothing was acknowledged
+  2  the flags are wrong; one line on standard error says what
+  3  the load could not be sent, for example because there is no server";
+
 const DEFAULT_CONFIGURATIONS: u32 = 100;
 const DEFAULT_TEXT_BYTES: u32 = 1_024;
 const DEFAULT_LISTENERS: u32 = 100;

@@ -20,7 +20,7 @@ use serde::Serialize;
 use self::chart::Chart;
 pub use self::progress::Progress;
 pub use self::table::Table;
-use super::Verdict;
+use crate::cli::exit::Verdict;
 use crate::error::{Error, Result};
 
 /// The results of `nacre load`, `nacre drill` or `nacre bench`, in a form that can be written as text and as an HTML

@@ -2,6 +2,27 @@
 
 use std::path::PathBuf;
 
+/// Text below the help of this command.
+pub(crate) const HELP: &str = "\
+Examples:
+  nacre migrate --from http://nacos.example:8848 --dry-run            show what would be copied
+  nacre migrate --from http://nacos.example:8848 --home /srv/nacre    copy into /srv/nacre/data
+  nacre migrate --from nacos.example --home /srv/nacre --verify       name what has changed since the copy
+  NACRE_PASSWORD=... nacre migrate --from nacos.example --username nacos
+
+The command copies namespaces, configurations with their variants, services, clusters, persistent and ephemeral \
+instances, users with their passwords, roles, permissions and switches. It changes nothing in Nacos. The data folder \
+gets the whole copy or nothing.
+
+Afterwards, stop Nacos and start nacre at its address. The ephemeral instances wait for their clients as after a \
+restart. For a cluster, copy into the folder of one member before any member is started.
+
+Exit codes:
+  0  everything was copied; with --verify, nothing has changed in Nacos
+  1  the copy was made, but some things had to be left out; with --verify, Nacos has changed; the result names them
+  2  the flags or the configuration are wrong; one line on standard error says what
+  3  nothing was copied or compared, for example because the password is wrong or the folder has data";
+
 /// The Nacos server that `nacre migrate` reads, and the data folder that it fills.
 #[derive(Debug, Clone, Default, PartialEq, Eq, clap::Args)]
 #[non_exhaustive]

@@ -6,27 +6,26 @@
 //! signal for the death of a parent is of no use, because it also comes when the starting *thread* ends.
 
 use std::io::{self, Write as _};
-use std::net::{Ipv4Addr, SocketAddr};
 use std::os::unix::process::parent_id;
 use std::sync::Arc;
 use std::time::Duration;
 
 use rustix::fs::{FileType, fstat};
 use serde_json::json;
-use tokio::net::TcpListener;
 
 use super::signals;
 use crate::api::App;
 use crate::error::{Error, Result};
 use crate::model::release;
-use crate::settings::Config;
+use crate::node::Addresses;
 
+const LOG: &str = "nacre::node::parent";
 const PARENT_POLL: Duration = Duration::from_millis(100);
 const READY_POLL: Duration = Duration::from_millis(5);
 
 /// From now on, the process ends with its parent. It then waits for no request and no disk, because nobody would be left
 /// to kill a node that hangs.
-pub(crate) fn follow() -> Result<()> {
+pub(super) fn follow() -> Result<()> {
     let parent = parent_id();
     end_after("the parent process has ended", move || {
         while parent_id() == parent {
@@ -53,27 +52,21 @@ fn end_after(reason: &'static str, wait: impl FnOnce() + Send + 'static) -> Resu
     thread.map(drop).map_err(|error| Error::Setup(format!("--owned: the parent can't be watched: {error}")))
 }
 
-/// Prints one line of JSON on standard output as soon as the node is ready. Must be called within the Tokio runtime.
-pub(crate) fn report(app: Arc<App>, config: &Config, grpc: Option<&TcpListener>, metrics: Option<&TcpListener>) {
-    let port_of = |listener: Option<&TcpListener>| Some(listener?.local_addr().ok()?.port());
-    let ip = config.bind.filter(|ip| !ip.is_unspecified()).unwrap_or(Ipv4Addr::LOCALHOST.into());
-    let address = SocketAddr::new(ip, app.port);
-    let scheme = if config.tls.certificate.is_some() { "https" } else { "http" };
+/// Prints one line of JSON on standard output as soon as the node is ready.
+pub(super) async fn report(app: Arc<App>, addresses: Addresses) {
     let line = json!({
-        "address": address,
-        "url": format!("{scheme}://{address}{}", app.context),
-        "port": app.port,
-        "grpcPort": port_of(grpc),
-        "metricsPort": port_of(metrics),
+        "address": addresses.http,
+        "url": addresses.url,
+        "port": addresses.http.port(),
+        "grpcPort": addresses.grpc_port,
+        "metricsPort": addresses.metrics_port,
         "pid": std::process::id(),
         "version": release::VERSION,
     });
-    tokio::spawn(async move {
-        while app.unready().is_some() {
-            tokio::time::sleep(READY_POLL).await;
-        }
-        if let Err(error) = writeln!(io::stdout(), "{line}") {
-            tracing::warn!(%error, "--owned: the ports can't be printed");
-        }
-    });
+    while app.unready().is_some() {
+        tokio::time::sleep(READY_POLL).await;
+    }
+    if let Err(error) = writeln!(io::stdout(), "{line}") {
+        tracing::warn!(target: LOG, %error, "--owned: the ports can't be printed");
+    }
 }

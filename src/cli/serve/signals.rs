@@ -1,13 +1,20 @@
 //! Handles Unix signals. SIGTERM and SIGINT stop the node, and a second one of them ends the process at once. SIGHUP
 //! reloads the configuration.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::runtime::Runtime;
+use tokio::runtime::Handle;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
+use super::systemd;
+use crate::api::App;
 use crate::error::{Error, Result};
+use crate::node::Reloader;
+use crate::settings::{self, Config, Diff, Flags};
 
+const LOG: &str = "nacre::node::signals";
+const RELOAD_LOG: &str = "nacre::node::reload";
 /// Exit code after a second stop signal. The process then ends at once: running requests are cut off, and the store is
 /// left as after a crash.
 const EXIT_CODE_FORCED: i32 = 1;
@@ -23,21 +30,21 @@ fn listen(kind: SignalKind) -> Result<Signal> {
 ///
 /// # Errors
 /// [`Error::Setup`] when the operating system refuses the signal handler.
-pub(crate) fn hangups(runtime: &Runtime) -> Result<Signal> {
+pub(super) fn hangups(runtime: &Handle) -> Result<Signal> {
     let _inside = runtime.enter();
     listen(SignalKind::hangup())
 }
 
 /// Returns a future that completes at the first SIGTERM or SIGINT. A second signal then ends the process immediately.
-/// Must be called within the Tokio runtime.
 ///
 /// # Errors
 /// [`Error::Setup`] when the operating system refuses the signal handler.
-pub(crate) fn stop_requested() -> Result<impl Future<Output = ()>> {
+pub(super) fn stop_requested(runtime: &Handle) -> Result<impl Future<Output = ()> + use<>> {
+    let _inside = runtime.enter();
     let (mut terminate, mut interrupt) = (listen(SignalKind::terminate())?, listen(SignalKind::interrupt())?);
     Ok(async move {
         let name = next_stop_signal(&mut terminate, &mut interrupt).await;
-        tracing::info!("{name}: stopping");
+        tracing::info!(target: LOG, "{name}: stopping");
         tokio::spawn(async move {
             let name = next_stop_signal(&mut terminate, &mut interrupt).await;
             end_at_once(&format!("{name} again"), EXIT_CODE_FORCED);
@@ -46,8 +53,8 @@ pub(crate) fn stop_requested() -> Result<impl Future<Output = ()>> {
 }
 
 /// Ends the process without waiting for requests or closing the store.
-pub(crate) fn end_at_once(reason: &str, exit_code: i32) {
-    tracing::warn!("{reason}: ending at once");
+pub(super) fn end_at_once(reason: &str, exit_code: i32) {
+    tracing::warn!(target: LOG, "{reason}: ending at once");
     std::thread::sleep(LOG_FLUSH_TIME);
     std::process::exit(exit_code);
 }
@@ -56,5 +63,32 @@ async fn next_stop_signal(terminate: &mut Signal, interrupt: &mut Signal) -> &'s
     tokio::select! {
         _ = terminate.recv() => "SIGTERM",
         _ = interrupt.recv() => "SIGINT",
+    }
+}
+
+/// Lets the node read its configuration again at each SIGHUP.
+pub(super) async fn reload(mut hangups: Signal, flags: Flags, node: Reloader, app: Arc<App>) {
+    while hangups.recv().await.is_some() {
+        systemd::reloading();
+        let flags = flags.clone();
+        match node.reload(move || Config::load(&flags, settings::environment())).await {
+            Ok(found) => log_changes(&found),
+            Err(error) => tracing::error!(target: RELOAD_LOG, "SIGHUP: the configuration is unchanged: {error}"),
+        }
+        systemd::ready(&systemd::status(&app));
+    }
+}
+
+fn log_changes(found: &Diff) {
+    if found.is_empty() {
+        tracing::info!(target: RELOAD_LOG, "SIGHUP: the configuration was read again and has not changed");
+    }
+    if !found.live.is_empty() {
+        let changed = found.live.join(",");
+        tracing::info!(target: RELOAD_LOG, changed, "SIGHUP: the changed settings are now in effect");
+    }
+    if !found.at_start.is_empty() {
+        let changed = found.at_start.join(",");
+        tracing::warn!(target: RELOAD_LOG, changed, "SIGHUP: these settings take effect at the next start");
     }
 }

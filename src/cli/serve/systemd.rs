@@ -12,6 +12,7 @@ use sd_notify::NotifyState;
 use crate::api::App;
 use crate::store::Progress;
 
+const LOG: &str = "nacre::node::systemd";
 /// While the node reads a large amount of stored data, it asks systemd this often to extend the start timeout. Each
 /// request extends it by [`EXTEND_FOR`].
 const EXTEND_EVERY: Duration = Duration::from_secs(2);
@@ -27,7 +28,7 @@ const MIN_PATIENCE: Duration = Duration::from_secs(1);
 
 fn notify(states: &[NotifyState<'_>]) {
     if let Err(error) = sd_notify::notify(states) {
-        tracing::debug!(%error, "the service manager can't be notified");
+        tracing::debug!(target: LOG, %error, "the service manager can't be notified");
     }
 }
 
@@ -36,12 +37,12 @@ fn notify(states: &[NotifyState<'_>]) {
 /// A new member of a cluster may still refuse clients until its peers have answered, and `status` says so. systemd must
 /// not wait for that. It may start the members one after the other, and then the first one would wait forever for
 /// members that are not started yet.
-pub(crate) fn ready(status: &str) {
+pub(super) fn ready(status: &str) {
     notify(&[NotifyState::Ready, NotifyState::Status(status)]);
 }
 
 /// Tells systemd that the configuration is being reloaded. Call [`ready`] when that is finished.
-pub(crate) fn reloading() {
+pub(super) fn reloading() {
     match NotifyState::monotonic_usec_now() {
         Ok(now) => notify(&[NotifyState::Reloading, now]),
         Err(_) => notify(&[NotifyState::Reloading]),
@@ -50,7 +51,7 @@ pub(crate) fn reloading() {
 
 /// Tells systemd that the node is stopping. Running requests may take up to `drain` to finish. After that, the node
 /// needs some more time to close the store.
-pub(crate) fn stopping(drain: Duration) {
+pub(super) fn stopping(drain: Duration) {
     let status = NotifyState::Status("finishing requests, closing the store");
     notify(&[NotifyState::Stopping, extend(drain.saturating_add(EXTEND_FOR)), status]);
 }
@@ -61,7 +62,7 @@ fn extend(time: Duration) -> NotifyState<'static> {
 }
 
 /// Returns one line for the status in systemd: how many services and instances there are, and why the node isn't ready.
-pub(crate) fn status(app: &App) -> String {
+pub(super) fn status(app: &App) -> String {
     let (services, instances) = (app.registry.service_count(), app.registry.instance_count());
     let unready = app.unready().map(|reason| format!("; not ready: {reason}")).unwrap_or_default();
     format!("{services} services, {instances} instances{unready}")
@@ -69,13 +70,13 @@ pub(crate) fn status(app: &App) -> String {
 
 /// Keeps systemd informed while the node reads its stored data. As long as this value exists, the start timeout is
 /// extended again and again, and the status shows the progress.
-pub(crate) struct RestoreNotifier {
+pub(super) struct RestoreNotifier {
     progress: Arc<Mutex<Option<Progress>>>,
     thread: Option<(SyncSender<()>, JoinHandle<()>)>,
 }
 
 impl RestoreNotifier {
-    pub(crate) fn start() -> Self {
+    pub(super) fn start() -> Self {
         let progress = Arc::new(Mutex::new(None));
         if std::env::var_os("NOTIFY_SOCKET").is_none() {
             return Self { progress, thread: None };
@@ -97,7 +98,7 @@ impl RestoreNotifier {
         Self { progress, thread: thread.map(|thread| (stop, thread)) }
     }
 
-    pub(crate) fn show(&self, progress: Progress) {
+    pub(super) fn show(&self, progress: Progress) {
         if self.thread.is_some() {
             *self.progress.lock() = Some(progress);
         }
@@ -128,7 +129,7 @@ fn progress_text(progress: &Progress) -> String {
 /// restarts the node.
 ///
 /// If no watchdog is configured, this function only updates the status when the node has become ready.
-pub(crate) async fn watch(app: Arc<App>) {
+pub(super) async fn watch(app: Arc<App>) {
     let Some(limit) = sd_notify::watchdog_enabled().filter(|limit| !limit.is_zero()) else {
         return wait_ready(&app).await;
     };
@@ -145,7 +146,7 @@ pub(crate) async fn watch(app: Arc<App>) {
         match parts.iter().find(|(_, alive)| !alive) {
             None => notify(&[NotifyState::Watchdog, NotifyState::Status(&status(&app))]),
             Some((part, _)) => {
-                tracing::error!(part, "this part of the node is stuck, so the watchdog messages stop");
+                tracing::error!(target: LOG, part, "this part of the node is stuck, so the watchdog messages stop");
                 notify(&[NotifyState::Status(&format!("the {part} is stuck"))]);
             }
         }

@@ -26,18 +26,26 @@ pub struct StartFlags {
 
 impl StartFlags {
     /// Adds the port and the address of an owned node to `flags`, unless a setting names others.
-    pub fn complete(&self, mut flags: Flags, environment: impl IntoIterator<Item = (String, String)>) -> Result<Flags> {
-        if self.owned {
-            let settings = Config::load(&flags, environment)?.settings;
-            let is_unset = |name| settings.iter().any(|one| one.key.name == name && one.source == Source::Default);
-            if is_unset("server.port") {
-                flags.port = Some("0".into());
-            }
-            if is_unset("server.address") {
-                flags.bind = Some("127.0.0.1".into());
-            }
+    pub fn complete(&self, flags: Flags, environment: impl IntoIterator<Item = (String, String)>) -> Result<Flags> {
+        if !self.owned {
+            return Ok(flags);
         }
-        Ok(flags)
+        let config = Config::load(&flags, environment)?;
+        Ok(flags.local_unless_set(&config))
+    }
+}
+
+impl Flags {
+    /// Asks for free ports on the loopback address, unless `config` names others.
+    pub(crate) fn local_unless_set(mut self, config: &Config) -> Self {
+        let is_unset = |name| config.settings.iter().any(|one| one.key.name == name && one.source == Source::Default);
+        if is_unset("server.port") {
+            self.port = Some("0".into());
+        }
+        if is_unset("server.address") {
+            self.bind = Some("127.0.0.1".into());
+        }
+        self
     }
 }
 

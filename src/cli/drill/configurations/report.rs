@@ -7,10 +7,11 @@ use serde::Serialize;
 use super::observations::{Answers, Survey};
 use crate::cli::drill::flags::DrillFlags;
 use crate::cli::drill::outline::Outline;
+use crate::cli::exit::Verdict;
+use crate::cli::loadgen::RunInfo;
 use crate::cli::loadgen::configurations::TextVerification;
 use crate::cli::loadgen::report::chart::{Chart, Series, time_chart};
 use crate::cli::loadgen::report::{Report, Section, Table, figure, grouped};
-use crate::cli::loadgen::{RunInfo, Verdict};
 use crate::error::{Error, Result};
 
 const NOTES: &[&str] = &[

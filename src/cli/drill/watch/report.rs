@@ -8,7 +8,7 @@ use serde::Serialize;
 use super::round::{LostChange, ProbeFigures, Round, ServiceFigures};
 use crate::cli::drill::flags::{DrillFlags, WatchFlags};
 use crate::cli::drill::outline::Outline;
-use crate::cli::loadgen::Verdict;
+use crate::cli::exit::Verdict;
 use crate::cli::loadgen::report::chart::{Chart, Lane, lane_chart, lane_text};
 use crate::cli::loadgen::report::{Report, Section, Table, grouped};
 use crate::error::Result;

@@ -1,0 +1,266 @@
+//! Starts the parts of a node, up to the moment at which it could accept clients.
+
+use std::sync::Arc;
+
+use futures_util::FutureExt as _;
+use tokio::sync::mpsc;
+
+use super::cluster::{self, SharedState};
+use super::figures::{self, NodeMetrics};
+use super::listener::{self, Sockets};
+use super::serve::Opened;
+use super::{Parts, accounts, consensus, grpc, preload, restore, tls};
+use crate::api::live::LiveSettings;
+use crate::api::records::Console;
+use crate::api::records::events::Events;
+use crate::api::state::NodeState;
+use crate::api::{Actuator, App, Collect, SwitchLookup, subscriptions};
+use crate::auth::Auth;
+use crate::cluster::driver::PendingChanges;
+use crate::cluster::members::Members;
+use crate::cluster::{Cluster, ownership};
+use crate::commit::feed::Feed;
+use crate::commit::{self, Listener};
+use crate::error::Result;
+use crate::health::checks::reach::Reach;
+use crate::health::counters::HealthCounters;
+use crate::health::{self, AskPeers, Health, Inbox};
+use crate::model::clock::{AWAKE_START_MS, AwakeClock};
+use crate::net::server::Server;
+use crate::push::Push;
+use crate::registry::Registry;
+use crate::settings::flags::StartFlags;
+use crate::settings::{self, Config, Parsed};
+use crate::store::Progress;
+use crate::telemetry::process::ProcessMeter;
+
+/// A node that has read its stored data.
+struct Restored {
+    shared: SharedState,
+    audience: Audience,
+    console: Arc<Console>,
+    state: Arc<NodeState>,
+    auth: Auth,
+}
+
+/// The parts that are told of every change of the data.
+struct Audience {
+    health: Inbox,
+    push: Push,
+    console: Arc<Events>,
+    peers: PendingChanges,
+}
+
+/// What has been started around the restored data, and the use cases need to know.
+struct Surroundings {
+    port: u16,
+    health: Arc<HealthCounters>,
+    cluster: Option<Arc<Cluster>>,
+    server: Server,
+    grpc_server: Server,
+    switch_lookup: mpsc::Sender<SwitchLookup>,
+}
+
+impl Parts {
+    /// Starts all parts, and opens the ports. Clients get no answer before [`Parts::serve`]. `progress` hears how far
+    /// the stored data have been read, and is dropped then.
+    pub(crate) fn open(
+        &mut self,
+        mut config: Config,
+        start: &StartFlags,
+        progress: impl Fn(Progress),
+    ) -> Result<Opened> {
+        let process = ProcessMeter::start();
+        let started_ms = restore::wall_now_ms();
+        let sockets = Sockets::bind(&config)?;
+        let port = listener::port(&sockets.http).unwrap_or(config.port);
+        let members = self.runtime.block_on(cluster::find_members(&mut config, port))?;
+        let config = Parsed::new(config)?;
+        let restored = self.restore(&config, start, members, started_ms, progress)?;
+        let health = self.check_health(&config, &restored, sockets.files.checks)?;
+        let cluster = self.join_cluster(&config, &restored)?;
+        let (server, grpc_server) =
+            Server::pair(listener::limits(&config), grpc::limits(&config), sockets.files.connections);
+        let (switch_lookup, switches) = mpsc::channel(1);
+        let around = Surroundings { port, health, cluster, server, grpc_server, switch_lookup };
+        let app = self.assemble(&config, restored, &around, process);
+        self.sender = Some(subscriptions::start_sender(&app, config.bind)?);
+        let Surroundings { server, grpc_server, .. } = around;
+        self.runtime.block_on(async {
+            if let Some(cluster) = &app.cluster {
+                cluster::wait_for_comparison(cluster, config.restore.peer_wait_ms).await;
+            }
+            tls::apply((&config.tls, &config.member_tls), &app, &server, &grpc_server)?;
+            server.set_proxies(&config.added.proxies.trusted);
+            let failure = preload::run(&start.preload, &app).await?.boxed();
+            let http = listener::listen(sockets.http)?;
+            let grpc = sockets.grpc.map(listener::listen).transpose()?;
+            let metrics = sockets.metrics.map(listener::listen).transpose()?;
+            if app.consensus.is_none() {
+                accounts::ensure_admin(&config, &app).await?;
+            }
+            Ok(Opened { config, app, server, grpc_server, http, grpc, metrics, switches, failure })
+        })
+    }
+
+    /// Reads the stored data into a new registry, and starts the committer and the journal.
+    fn restore(
+        &mut self,
+        config: &Parsed,
+        start: &StartFlags,
+        members: Arc<Members>,
+        started_ms: u64,
+        progress: impl Fn(Progress),
+    ) -> Result<Restored> {
+        let clock = AwakeClock::starting_at(AWAKE_START_MS);
+        let registry = empty_registry(config);
+        let audience = Audience {
+            health: Inbox::default(),
+            push: Push::new(clock.clone(), config.push_allow_client_ip.clone()),
+            console: Arc::new(Events::new(registry.clone())),
+            peers: PendingChanges::default(),
+        };
+        let feed = Arc::new(Feed::default());
+        let options = (commit_options(config, &members), restore::ephemeral(config, start)?);
+        restore::check_folder(config)?;
+        let listeners = (audience.listeners(config), Some(feed.clone()));
+        let started = commit::start_feeding(registry.clone(), clock.clone(), options, listeners, &progress)?;
+        drop(progress);
+        let journal = restore::start_journal(config, &registry, &started, feed);
+        self.committer = Some((started.commit.clone(), started.thread));
+        let journal = self.journal.insert(journal?);
+        let restart = restore::finish(config, &registry, &audience.push, &started.restored, started_ms);
+        audience.health.note_all(&registry);
+        let state = NodeState::with_journal(config, journal.clone());
+        let console = Arc::new(Console::with_state(restart, audience.console.clone(), started.stats, state.clone()));
+        let shared = SharedState { registry, members, commit: started.commit, clock };
+        Ok(Restored { shared, audience, console, state, auth: accounts::auth(config)? })
+    }
+
+    /// Starts the timers for beats, and the active checks, of which at most `checks` run at a time.
+    fn check_health(&mut self, config: &Parsed, restored: &Restored, checks: usize) -> Result<Arc<HealthCounters>> {
+        let SharedState { registry, members, commit, clock } = restored.shared.clone();
+        let naming = &config.naming;
+        let peers = restored.audience.peers.clone();
+        let options = health::Options {
+            expire_instance: naming.expire_instance,
+            clean_empty: naming.empty_service_clean.then_some((naming.clean_initial_delay_ms, naming.clean_period_ms)),
+            is_owner: cluster::is_owner(members, registry.clone()),
+            ask: (!config.standalone).then(|| -> AskPeers { Arc::new(move |key| peers.add_silent(key)) }),
+        };
+        let allowed = &config.added.checks;
+        let reach = Reach { networks: allowed.networks.clone(), allows_names: allowed.allows_names };
+        let away_ms = config.added.waits.member_lost_ms;
+        let inbox = restored.audience.health.clone();
+        let health = Health::start_within((reach, checks), away_ms, registry, commit, clock, inbox, options)?;
+        Ok(self.health.insert(health).counters())
+    }
+
+    /// Starts Raft and the replication of ephemeral instances. The result is `None` if the node runs alone.
+    fn join_cluster(&mut self, config: &Parsed, restored: &Restored) -> Result<Option<Arc<Cluster>>> {
+        let Restored { shared, audience, console, .. } = restored;
+        let report = &console.restart.report;
+        let cluster = cluster::prepare(config, shared, audience.peers.clone(), report, self.runtime())?;
+        self.group = self.runtime.block_on(consensus::start(config, shared, report, cluster.as_ref()))?;
+        self.driver = cluster::start(cluster.as_ref(), self.runtime())?;
+        Ok(cluster)
+    }
+
+    /// Puts together all that the use cases work with, and the metrics of all parts.
+    fn assemble(&self, config: &Parsed, restored: Restored, around: &Surroundings, process: ProcessMeter) -> Arc<App> {
+        let SharedState { registry, members, commit, clock } = restored.shared;
+        let traffic = Arc::new(crate::console::routes::traffic());
+        let metrics = Arc::new(NodeMetrics {
+            registry: registry.clone(),
+            commit: commit.clone(),
+            console: restored.console.clone(),
+            state: restored.state,
+            health: around.health.clone(),
+            push: restored.audience.push.clone(),
+            traffic: traffic.clone(),
+            server: around.server.clone(),
+            grpc_server: around.grpc_server.clone(),
+            clock: clock.clone(),
+            process,
+            settings: figures::Settings::of(config),
+            members: members.clone(),
+            cluster: around.cluster.clone(),
+            group: self.group.clone(),
+            render_lock: Default::default(),
+        });
+        self.runtime.spawn(figures::keep_history(metrics.clone()));
+        Arc::new(App {
+            registry,
+            commit,
+            clock,
+            context: config.context_path.clone(),
+            members,
+            cluster: around.cluster.clone(),
+            consensus: self.group.clone(),
+            port: around.port,
+            function_mode: config.function_mode.map(str::to_owned),
+            live: live(config),
+            push: restored.audience.push,
+            auth: restored.auth,
+            traffic,
+            actuator: actuator(config, metrics),
+            console: restored.console,
+            switch_lookup: around.switch_lookup.clone(),
+        })
+    }
+}
+
+impl Audience {
+    /// Returns the functions that the committer calls after every change.
+    fn listeners(&self, config: &Config) -> Vec<Listener> {
+        let (health, push, console, peers) =
+            (self.health.clone(), self.push.clone(), self.console.clone(), self.peers.clone());
+        let mut listeners: Vec<Listener> = vec![
+            Box::new(move |changes| health.note(changes)),
+            Box::new(move |changes| push.note(changes)),
+            Box::new(move |changes| console.tally(changes)),
+        ];
+        if !config.standalone {
+            listeners.push(Box::new(move |changes| peers.add_all(changes)));
+        }
+        listeners
+    }
+}
+
+/// Returns the settings for the paths under `/actuator`.
+fn actuator(config: &Config, metrics: Arc<NodeMetrics>) -> Actuator {
+    let exposes = |name| config.metrics.exposes(name);
+    let collect: Collect = Arc::new(move || metrics.page());
+    Actuator { info: exposes("info"), prometheus: exposes("prometheus"), collect }
+}
+
+/// Returns an empty registry, into which the stored data will be read. In a cluster, the registry also remembers
+/// removed instances, so that the other nodes learn of each removal.
+fn empty_registry(config: &Config) -> Arc<Registry> {
+    let registry = Registry::default();
+    if !config.standalone {
+        registry.unlisted().keep();
+    }
+    Arc::new(registry)
+}
+
+fn live(config: &Parsed) -> LiveSettings {
+    let http = &config.http;
+    let live = LiveSettings::new(http.cors_allow_origins.clone(), http.max_body_bytes, http.max_peer_body_bytes);
+    live.set_hosts(config.added.guards.hosts.clone());
+    live
+}
+
+fn commit_options(config: &Config, members: &Members) -> commit::Options {
+    commit::Options {
+        store: restore::options(config),
+        max_downtime_ms: config.restore.max_downtime_ms,
+        node: ownership::hash(&members.own().address()),
+        queue_len: config.commit.queue_len,
+        batch_rows: config.commit.batch_rows,
+        on_failure: match config.store.on_failure {
+            settings::OnFailure::Refuse => commit::OnFailure::Refuse,
+            settings::OnFailure::Memory => commit::OnFailure::Memory,
+        },
+    }
+}
