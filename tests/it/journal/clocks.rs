@@ -48,7 +48,7 @@ fn a_member_with_a_wrong_clock_has_a_trouble_and_the_dates_of_the_majority() {
     ahead.iter().for_each(|(name, value)| trio.servers[2].set_variable(name, value));
     let trio = trio.started();
     wait_for_lines(&trio.servers[2], "kind=trouble&name=clock", "action", &["began"]);
-    assert_eq!(trio.servers.each_ref().map(publish), [(0, 1), (0, 2), (0, 3)]);
+    assert_eq!(trio.servers.each_ref().map(publish_and_date), [(0, 1), (0, 2), (0, 3)]);
     assert!(entries(&trio.servers[0], "kind=trouble&name=clock").is_empty());
     let all = entries(&trio.servers[2], "");
     assert!(all.iter().all(|entry| days_ahead(entry["timeMs"].as_u64().unwrap()) == 0), "{all:#?}");
