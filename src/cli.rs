@@ -16,6 +16,7 @@ mod client;
 mod completions;
 pub mod configs;
 pub mod drill;
+pub(crate) mod endpoint;
 pub(crate) mod exit;
 mod init;
 pub mod journal;

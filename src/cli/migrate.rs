@@ -4,7 +4,7 @@
 //! turns the answers into rows in memory. Only when all is read does it write them, as one batch.
 //!
 //! ```text
-//!  source (version, pages, repetitions) -> settings -> configurations -> services -> store
+//!  reader (version, pages, repetitions) -> settings -> configurations -> services -> store
 //!                                              '-------------'--------------'-----> report
 //! ```
 //!
@@ -29,9 +29,10 @@ use std::io::Write as _;
 use std::process::ExitCode;
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use crate::cli::client::Login;
 use crate::cli::exit::{self, MISCONFIGURED, Verdict, fail, print};
 use crate::cli::migrate::flags::MigrateFlags;
-use crate::cli::reader::{self as source, Generation, Source};
+use crate::cli::reader::{Generation, Reader};
 use crate::error::Result;
 use crate::settings::{Config, Flags, environment};
 use crate::store::tools::{self, Job, Owner};
@@ -78,7 +79,7 @@ pub fn run(
 ) -> Result<Report> {
     let job = Job { dir: config.data_dir.clone(), progress };
     tools::check_vacant(&job)?;
-    let source = Source::open(flags, progress)?;
+    let source = open(flags, progress)?;
     let (harvest, created) = read(&source, flags, config)?;
     let fingerprints = harvest.fingerprints();
     let advice = config.advice_after_nacos_2().filter(|_| source.generation != Generation::One);
@@ -104,13 +105,17 @@ pub fn verify(
     progress: &(dyn Fn(&str, u64, Option<u64>) + Sync),
 ) -> Result<Changes> {
     let copy = Fingerprints::read(&config.data_dir)?;
-    let (harvest, _) = read(&Source::open(flags, progress)?, flags, config)?;
+    let (harvest, _) = read(&open(flags, progress)?, flags, config)?;
     let stored = tools::stored_rows(&Job { dir: config.data_dir.clone(), progress })?;
     Ok(Changes::since(&copy, &harvest.fingerprints(), &Fingerprints::of(stored.iter())))
 }
 
+fn open<'a>(flags: &MigrateFlags, progress: &'a (dyn Fn(&str, u64, Option<u64>) + Sync)) -> Result<Reader<'a>> {
+    Reader::open(&flags.from, Login::of(flags.username.as_deref(), flags.password.as_deref())?, progress)
+}
+
 /// Reads all data of the server. Also returns the ids of the namespaces that somebody has created.
-fn read(source: &Source<'_>, flags: &MigrateFlags, config: &Config) -> Result<(Harvest, BTreeSet<String>)> {
+fn read(source: &Reader<'_>, flags: &MigrateFlags, config: &Config) -> Result<(Harvest, BTreeSet<String>)> {
     let began_us = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |time| time.as_micros() as u64);
     let mut harvest = Harvest::default();
     settings::copy_accounts(source, &mut harvest)?;

@@ -1,7 +1,7 @@
 //! Reads answers and whole lists from a Nacos server, whose data may change meanwhile.
 //!
 //! Nacos has no snapshots, and its pages have no promised order. So a list only counts if it has as many different
-//! items as the server has announced. [`Source::settle`] reads the details of each item, gets the list again, and
+//! items as the server has announced. [`Reader::settle`] reads the details of each item, gets the list again, and
 //! repeats this for the items that have changed.
 
 pub(crate) mod catalog;
@@ -14,10 +14,8 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::cli::client::{Reader, Reply};
-use crate::cli::loadgen::client::Fault;
-use crate::cli::loadgen::flags::TargetFlags;
-use crate::cli::migrate::flags::MigrateFlags;
+use super::client::{Client, Login, Reply};
+use super::endpoint::{Endpoint, Fault};
 use crate::error::{Error, Result};
 use crate::model::configuration::{Text, TextId};
 
@@ -51,7 +49,7 @@ const COPYING: Manner = Manner {
     pauses_ms: &[0, 200, 800],
     consequence: "nothing was copied, because ",
 };
-/// `nacre drill` measures when the server fails. It only repeats a request because an idle connection may be closed.
+/// `nacre drill` measures when the server fails. So it makes no pause before it repeats a request.
 const WATCHING: Manner =
     Manner { flag: "--server", timeout: Duration::from_secs(10), pauses_ms: &[0], consequence: "" };
 
@@ -103,8 +101,8 @@ pub(crate) struct Settled<K, V> {
 }
 
 /// A Nacos server that is being read.
-pub(crate) struct Source<'a> {
-    pub(crate) reader: Reader,
+pub(crate) struct Reader<'a> {
+    pub(crate) client: Client,
     pub(crate) version: String,
     pub(crate) generation: Generation,
     /// The only part that the server says it runs, or an empty text.
@@ -113,53 +111,56 @@ pub(crate) struct Source<'a> {
     progress: &'a (dyn Fn(&str, u64, Option<u64>) + Sync),
 }
 
-impl<'a> Source<'a> {
+impl<'a> Reader<'a> {
     /// Opens the server that `nacre migrate` copies.
-    pub(crate) fn open(flags: &MigrateFlags, progress: &'a (dyn Fn(&str, u64, Option<u64>) + Sync)) -> Result<Self> {
-        let (server, username, password) = (flags.from.clone(), flags.username.clone(), flags.password.clone());
-        let target = TargetFlags { server, username, password, allow_remote: true, ..TargetFlags::default() };
-        Self::connect(&target, COPYING, progress)
-    }
-
-    /// Opens a server whose configurations `nacre configs` reads.
-    pub(crate) fn of_texts(target: &TargetFlags) -> Result<Self> {
-        Self::connect(target, Manner { flag: "the URL", consequence: "", ..COPYING }, &|_, _, _| {})
-    }
-
-    /// Opens the server that `nacre drill` watches.
-    pub(super) fn watch(target: &TargetFlags) -> Result<Self> {
-        Self::connect(target, WATCHING, &|_, _, _| {})
-    }
-
-    /// Finds out the version of the server and logs in. A server that has nothing at the context path may have none.
-    fn connect(
-        target: &TargetFlags,
-        manner: Manner,
+    pub(crate) fn open(
+        url: &str,
+        login: Option<Login>,
         progress: &'a (dyn Fn(&str, u64, Option<u64>) + Sync),
     ) -> Result<Self> {
         progress("connecting", 0, None);
-        let reader = |at_root| Reader::new(manner.flag, target, at_root, manner.timeout);
-        let readers = [reader(false)?, reader(true)?];
-        let (place, mut first_answer) = (readers[0].place(), None);
-        for reader in readers {
-            for route in ["/v1/console/server/state", "/v3/admin/core/state"] {
-                let reply = reader.get(route);
-                let reply = reply.map_err(|fault| Error::Unavailable(format!("{place} can't be reached: {fault}")))?;
-                let Some((version, generation)) = version_in(&reply) else {
-                    first_answer.get_or_insert(reply.to_string());
-                    continue;
-                };
-                reader.log_in()?;
-                let state = interpret(&reply).and_then(Found::shown).unwrap_or_default();
-                let function_mode = text(&state, "function_mode").to_owned();
-                return Ok(Self { reader, version, generation, function_mode, manner, progress });
-            }
+        Self::connect(Endpoint::parse(COPYING.flag, url, true)?, login, COPYING, progress)
+    }
+
+    /// Opens a server whose configurations `nacre configs` reads.
+    pub(crate) fn of_texts(url: &str, login: Option<Login>) -> Result<Self> {
+        let manner = Manner { flag: "the URL", consequence: "", ..COPYING };
+        Self::connect(Endpoint::parse(manner.flag, url, true)?, login, manner, &|_, _, _| {})
+    }
+
+    /// Opens the server that `nacre drill` watches.
+    pub(super) fn watch(url: &str, allow_remote: bool, login: Option<Login>) -> Result<Self> {
+        Self::connect(Endpoint::parse(WATCHING.flag, url, allow_remote)?, login, WATCHING, &|_, _, _| {})
+    }
+
+    /// Finds out the version of the server and logs in.
+    fn connect(
+        endpoint: Endpoint,
+        login: Option<Login>,
+        manner: Manner,
+        progress: &'a (dyn Fn(&str, u64, Option<u64>) + Sync),
+    ) -> Result<Self> {
+        let has_context = endpoint.context.is_some();
+        let mut client = Client::find(endpoint, login, manner.timeout)?;
+        // Nothing is changed, so it does no harm to doubt the path too.
+        if has_context {
+            client.try_without_context();
         }
-        Err(Error::Unavailable(format!(
-            "there is no Nacos at {place} ({}); {} needs the port and the context path that clients use",
-            first_answer.unwrap_or_default(),
-            manner.flag
-        )))
+        let place = client.place();
+        let reply = client
+            .greeting
+            .as_ref()
+            .map_err(|fault| Error::Unavailable(format!("{place} can't be reached: {fault}")))?;
+        let state = reply.state().ok_or_else(|| {
+            let flag = manner.flag;
+            Error::Unavailable(format!(
+                "there is no Nacos at {place} ({reply}); {flag} needs the port and the context path that clients use"
+            ))
+        })?;
+        let (version, generation) = version_in(&state, reply);
+        let function_mode = text(&state, "function_mode").to_owned();
+        client.log_in()?;
+        Ok(Self { client, version, generation, function_mode, manner, progress })
     }
 
     /// Chooses between the word that Nacos 1.4 and 2.x use and that of 3.x.
@@ -175,12 +176,12 @@ impl<'a> Source<'a> {
 
     /// Returns the error for a request whose answer is of no use.
     pub(crate) fn failure(&self, target: &str, why: &dyn fmt::Display) -> Error {
-        Error::Unavailable(format!("{}GET {}{target} failed: {why}", self.manner.consequence, self.reader.place()))
+        Error::Unavailable(format!("{}GET {}{target} failed: {why}", self.manner.consequence, self.client.place()))
     }
 
     fn denial(&self, target: &str, reply: &Reply) -> Error {
-        let (place, route) = (self.reader.place(), target.split('?').next().unwrap_or_default());
-        Error::Denied(match self.reader.user() {
+        let (place, route) = (self.client.place(), target.split('?').next().unwrap_or_default());
+        Error::Denied(match self.client.user() {
             Some(user) => format!("{user} may not read {place}{route} ({reply}); log in as a user with ROLE_ADMIN"),
             None => format!("{place} asks for a login ({reply}); use --username and NACRE_PASSWORD"),
         })
@@ -202,16 +203,10 @@ impl<'a> Source<'a> {
     }
 
     fn find_as(&self, target: &str, interpret: fn(&Reply) -> Result<Found<Value>, String>) -> Result<Found<Value>> {
-        let (mut pauses, mut has_new_token) = (self.manner.pauses_ms.iter().copied(), false);
+        let mut pauses = self.manner.pauses_ms.iter().copied();
         loop {
-            let why = match self.reader.get(target) {
-                Ok(reply) if reply.is_denied() && has_new_token => return Err(self.denial(target, &reply)),
-                Ok(reply) if reply.is_denied() => {
-                    // The token may have expired.
-                    self.reader.log_in()?;
-                    has_new_token = true;
-                    continue;
-                }
+            let why = match self.client.get(target)? {
+                Ok(reply) if reply.is_denied() => return Err(self.denial(target, &reply)),
                 Ok(reply) => match interpret(&reply) {
                     Ok(found) => return Ok(found),
                     Err(why) => why,
@@ -240,9 +235,9 @@ impl<'a> Source<'a> {
         Ok(items)
     }
 
-    /// Reads something that the copy can do without. The request is sent only once.
+    /// Reads something that the copy can do without. A failed request is not repeated.
     pub(crate) fn glance(&self, target: &str) -> Option<Value> {
-        interpret(&self.reader.get(target).ok()?).ok()?.shown().ok()
+        interpret(&self.client.get(target).ok()?.ok()?).ok()?.shown().ok()
     }
 
     /// Reads all pages of a list that the server must have. `keep` takes from each item what the caller needs.
@@ -367,17 +362,16 @@ pub(crate) fn member<'v>(object: &'v Value, names: &[&str]) -> &'v Value {
     names.iter().filter_map(|name| object.get(name)).find(|value| !value.is_null()).unwrap_or(&Value::Null)
 }
 
-fn version_in(reply: &Reply) -> Option<(String, Generation)> {
-    let state = interpret(reply).ok()?.shown().ok()?;
-    let version = state.get("version")?.as_str().unwrap_or("of an unknown version");
+fn version_in(state: &Value, reply: &Reply) -> (String, Generation) {
+    let version = state.get("version").and_then(Value::as_str).unwrap_or("of an unknown version");
     let generation = match version.split('.').next().and_then(|major| major.parse::<u32>().ok()) {
         Some(0 | 1) => Generation::One,
         Some(3..) => Generation::Three,
         // Only the routes of Nacos 3 put the state into an envelope.
-        None if reply.json()?.get("data").is_some() => Generation::Three,
+        None if reply.json().is_some_and(|json| json.get("data").is_some()) => Generation::Three,
         Some(2) | None => Generation::Two,
     };
-    Some((version.to_owned(), generation))
+    (version.to_owned(), generation)
 }
 
 /// Takes the content out of an answer and its envelope. An error means that another attempt may succeed.

@@ -23,6 +23,7 @@ mod configs;
 mod conformance;
 mod damage;
 mod disk_full;
+mod embedded;
 mod folders;
 mod fuzz;
 mod grpc;

@@ -1,6 +1,4 @@
 //! Waiting for something that happens in another process.
-//!
-//! A wait of less than ten seconds must call [`wait_until`] itself, because `tests/tidy/timing.rs` looks for that name.
 
 use std::fmt::Debug;
 use std::thread;

@@ -26,7 +26,7 @@ static WORD: LazyLock<Regex> = LazyLock::new(|| pattern(r"\w+"));
 static MEASURED: LazyLock<Regex> = LazyLock::new(|| pattern(r"let (\w+) = [^;{]*\.elapsed\(\)[^;{]*;"));
 static ASSERTION: LazyLock<Regex> = LazyLock::new(|| pattern(r#"(?m)^( *)assert!\(\s*((?s).*?)(?:,\s*"|\);)"#));
 static BELOW: LazyLock<Regex> = LazyLock::new(|| pattern(r"(\S+) <=? (\S+)|\.\.\S+\.contains\(&(\S+)"));
-static WAIT: LazyLock<Regex> = LazyLock::new(|| pattern(r"wait_until\(\s*([^,]+),"));
+static WAIT: LazyLock<Regex> = LazyLock::new(|| pattern(r"wait_(?:until|for_\w+)\(\s*([^,]+),"));
 static DEADLINE: LazyLock<Regex> = LazyLock::new(|| pattern(r"let (\w+) = \S*Instant::now\(\) \+ ([^;]+);"));
 
 /// The durations that a file has given names to.

@@ -5,10 +5,9 @@ use std::time::Duration;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::cli::client::{Reader, Reply};
-use crate::cli::configs::flags::{ConfigsFlags, SourceFlags};
-use crate::cli::loadgen::client::{Fault, encoded};
-use crate::cli::loadgen::flags::TargetFlags;
+use super::flags::{ConfigsFlags, SourceFlags};
+use crate::cli::client::{Client, Login, Reply};
+use crate::cli::endpoint::{Endpoint, Fault, encoded};
 use crate::cli::migrate;
 use crate::error::{Error, Result};
 use crate::wire::change_set::{Audience, Listed, Plan, Request, WRONG_JSON};
@@ -22,8 +21,9 @@ const USUAL_BODY_BYTES: usize = 48 << 20;
 const MAYBE_APPLIED: &str = "the change set may have been applied all the same; `nacre configs log` shows it then";
 
 pub(super) struct Server {
-    reader: Reader,
-    target: TargetFlags,
+    client: Client,
+    url: String,
+    login: Option<Login>,
     /// The flag that names the user.
     user_flag: &'static str,
 }
@@ -45,22 +45,17 @@ impl Server {
         user: &Option<String>,
         password: &Option<String>,
     ) -> Result<Self> {
-        let username = user.clone().filter(|name| !name.is_empty());
-        if username.is_some() && password.is_none() {
-            return Err(Error::Input(format!("{user_flag} needs a password")));
-        }
-        let (server, password) = (url.to_owned(), password.clone());
-        let target = TargetFlags { server, username, password, allow_remote: true, ..TargetFlags::default() };
-        let reader = Reader::new(flag, &target, false, TIMEOUT)?;
-        reader.log_in().map_err(|error| Error::Denied(error.message().replace("--username", user_flag)))?;
-        Ok(Self { reader, target, user_flag })
+        let login = Login::named(user_flag, user.as_deref(), password.as_deref())?;
+        let client = Client::find(Endpoint::parse(flag, url, true)?, login.clone(), TIMEOUT)?;
+        client.log_in()?;
+        Ok(Self { client, url: url.to_owned(), login, user_flag })
     }
 
     /// Asks for the plan. If the server is too old for all of the `request`, that is reduced to what it can do.
     pub(super) fn plan(&self, request: &mut Request) -> Result<Plan> {
-        let body = json_of(request);
+        let body = json::to_vec(request);
         let is_large = body.len() > USUAL_BODY_BYTES;
-        match self.reader.post_json("/v1/cs/plan", body) {
+        match self.client.post_json("/v1/cs/plan", body) {
             // The server doesn't read the rest of a body that it refuses.
             Err(Fault::Closed) if is_large => Err(self.too_large()),
             Ok(reply) if is_too_old(&reply) && request.reduce_for_earlier_release() => self.plan(request),
@@ -69,14 +64,14 @@ impl Server {
     }
 
     fn too_large(&self) -> Error {
-        Error::Input(format!("the source is too large for {}; take it in parts with --only", self.reader.place()))
+        Error::Input(format!("the source is too large for {}; take it in parts with --only", self.client.place()))
     }
 
     pub(super) fn apply(&self, request: &Request) -> Result<Plan> {
         // The token may have expired while the plan was being read.
-        self.reader.log_in()?;
+        self.client.log_in()?;
         let reply = self.post("/v1/cs/change-sets", request);
-        let may_have_arrived = !matches!(reply, Err(Fault::Unreachable(_)));
+        let may_have_arrived = reply.as_ref().err().is_none_or(|fault| fault.may_have_arrived());
         self.read(reply).map_err(|error| match error {
             Error::Unavailable(why) if may_have_arrived => Error::Undecided(format!("{why}; {MAYBE_APPLIED}")),
             error => error,
@@ -84,7 +79,7 @@ impl Server {
     }
 
     pub(super) fn change_sets(&self, namespace: Option<&str>) -> Result<Vec<Listed>> {
-        self.read(self.reader.get(&format!("/v1/cs/change-sets?namespace={}", encoded(namespace.unwrap_or("*")))))
+        self.read(self.client.get(&format!("/v1/cs/change-sets?namespace={}", encoded(namespace.unwrap_or("*"))))?)
     }
 
     pub(super) fn audience(&self, keys: &[String]) -> Result<Audience> {
@@ -97,7 +92,7 @@ impl Server {
         let only = chosen.only.iter().map(|pattern| patterns::split(pattern).1.to_owned()).collect();
         let choice = Choice { namespace: Some(namespace.to_owned()), only, ..Choice::default() }.checked()?;
         let mut source: Source = match self.post("/v1/cs/source?origins=true&past=true", &choice) {
-            Ok(reply) if lacks_route(&reply) => migrate::read_namespace(&self.target, &choice),
+            Ok(reply) if lacks_route(&reply) => migrate::read_namespace(&self.url, self.login.clone(), &choice),
             reply => self.read(reply),
         }?;
         source.texts.retain(|one| chosen.takes(&one.group, &one.data_id));
@@ -105,11 +100,11 @@ impl Server {
     }
 
     fn post(&self, path: &str, body: &impl Serialize) -> Result<Reply, Fault> {
-        self.reader.post_json(path, json_of(body))
+        self.client.post_json(path, json::to_vec(body))
     }
 
     fn read<T: DeserializeOwned>(&self, reply: Result<Reply, Fault>) -> Result<T> {
-        let place = self.reader.place();
+        let place = self.client.place();
         let reply = reply.map_err(|fault| Error::Unavailable(format!("{place} gives no answer: {fault}")))?;
         if reply.is_ok() {
             return reply.parsed().ok_or_else(|| Error::Unavailable(format!("{place} doesn't answer like nacre")));
@@ -122,7 +117,7 @@ impl Server {
                 "{place} is too old for this source: .gitignore, `ignore` and `check: false` need nacre 0.3 or later"
             )),
             400 => Error::Input(reason(&reply)),
-            401 | 403 if self.reader.user().is_none() => {
+            401 | 403 if self.client.user().is_none() => {
                 Error::Denied(format!("{place} asks for a login ({reply}); use {}", self.user_flag))
             }
             401 | 403 => Error::Denied(reason(&reply)),
@@ -140,10 +135,6 @@ impl Server {
 fn reason(reply: &Reply) -> String {
     let text = reply.explanation();
     text.strip_prefix("caused: ").and_then(|inner| inner.strip_suffix(';')).unwrap_or(&text).to_owned()
-}
-
-fn json_of(body: &impl Serialize) -> String {
-    String::from_utf8(json::to_vec(body)).unwrap_or_default()
 }
 
 fn lacks_route(reply: &Reply) -> bool {

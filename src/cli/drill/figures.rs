@@ -99,7 +99,7 @@ impl Figures {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cli::loadgen::events::Survey;
+    use crate::cli::drill::events::Survey;
 
     const MOMENTS: Moments = Moments {
         stop: Duration::from_millis(1_000),

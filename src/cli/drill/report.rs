@@ -257,7 +257,7 @@ fn charts(number: usize, round: &Round, grpc: bool) -> [Chart; 2] {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cli::loadgen::changes::Change;
+    use crate::cli::drill::changes::Change;
 
     #[test]
     fn each_limit_is_checked() {

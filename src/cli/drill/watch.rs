@@ -37,12 +37,13 @@ use super::outline::Outline;
 use super::process::ServerProcess;
 use super::round::CHECK_INTERVAL;
 use super::with_log;
+use crate::cli::client::Login;
 use crate::cli::drill::flags::{DrillFlags, WatchFlags};
 use crate::cli::exit::Verdict;
 use crate::cli::loadgen::client::Session;
 use crate::cli::loadgen::report::Progress;
 use crate::cli::loadgen::{RunInfo, runtime, stop_on_signal};
-use crate::cli::reader::Source;
+use crate::cli::reader::Reader;
 use crate::error::{Error, Result};
 
 /// The default of `--warm` for a server that runs already.
@@ -122,10 +123,12 @@ impl Drill<'_> {
     }
 
     /// Logs in to the server. If the drill has started it, this waits until it answers.
-    fn open(&mut self) -> Result<Source<'static>> {
+    fn open(&mut self) -> Result<Reader<'static>> {
         let end = Instant::now() + self.flags.patience;
+        let target = &self.flags.target;
+        let login = Login::named("--username", target.username.as_deref(), target.password.as_deref())?;
         loop {
-            match Source::watch(&self.flags.target) {
+            match Reader::watch(&target.server, target.allow_remote, login.clone()) {
                 Err(Error::Unavailable(_)) if !self.server.was_running && Instant::now() < end => {
                     self.pause(self.flags.poll)?;
                 }
@@ -136,7 +139,7 @@ impl Drill<'_> {
 
     /// Notes what is registered, as soon as that has not changed and no probe has failed for the time `--warm`. Also
     /// returns when this time began.
-    fn take_notes(&mut self, source: &Source<'_>, is_first: bool) -> Result<(Inventory, Instant)> {
+    fn take_notes(&mut self, source: &Reader<'_>, is_first: bool) -> Result<(Inventory, Instant)> {
         // Applications need time to find a server that the drill has started. Otherwise there is no reason to wait.
         let (may_wait, are_arriving) = (self.server.is_started(), is_first && !self.server.was_running);
         let warm = self.flags.warm.unwrap_or(if are_arriving { ARRIVAL } else { WARM });
@@ -173,7 +176,7 @@ impl Drill<'_> {
 
     /// Restarts the server while another thread compares its catalog with the `inventory`, which has been valid
     /// `since` that time.
-    fn round(&mut self, name: &str, source: &Source<'_>, inventory: &Inventory, since: Instant) -> Result<Round> {
+    fn round(&mut self, name: &str, source: &Reader<'_>, inventory: &Inventory, since: Instant) -> Result<Round> {
         let (history, poll) = (Mutex::new(History::new(since)), self.flags.poll);
         let (keep_surveying, ended) = std::sync::mpsc::channel::<()>();
         let stop = Instant::now();

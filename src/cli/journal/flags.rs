@@ -25,7 +25,7 @@ pub struct JournalFlags {
     /// URL of the node, such as http://127.0.0.1:8848. Without it, the command reads the file in the data folder
     #[arg(long, value_name = "URL", conflicts_with_all = ["home", "data_dir"])]
     pub(crate) server: Option<String>,
-    /// User to log in as
+    /// User to log in as [default: NACRE_USERNAME, if the node asks for a login]
     #[arg(long, value_name = "NAME", requires = "password", requires = "server")]
     pub(crate) username: Option<String>,
     /// Password of the user. When it is given in the environment, other users of this machine can't see it

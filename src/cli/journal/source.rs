@@ -1,15 +1,13 @@
 //! Gets pages and lists for `nacre journal`, from a running node or from a data folder.
 
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::time::Duration;
 
 use serde::de::DeserializeOwned;
-use tokio::runtime::Runtime;
 
-use crate::cli::journal::flags::JournalFlags;
-use crate::cli::loadgen::client::{Connection, Request, Session};
-use crate::cli::loadgen::flags::TargetFlags;
+use super::flags::JournalFlags;
+use crate::cli::client::{Client, Login};
+use crate::cli::endpoint::Endpoint;
 use crate::error::{Error, Result};
 use crate::journal::{Database, Filter, Page, Past, Visible};
 use crate::model::ServiceKey;
@@ -20,27 +18,24 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 const WRITE_DELAY_MS: u64 = 400;
 
 pub(super) enum Source {
-    Node(Box<(Runtime, Arc<Session>, Connection)>),
+    Node(Box<Client>),
     Folder(PathBuf),
 }
 
 impl Source {
     pub(super) fn of(flags: &JournalFlags) -> Result<Self> {
-        let Some(server) = flags.server.clone() else {
+        let Some(server) = &flags.server else {
             let configured = || Config::of_home(flags.home.clone()).map(|config| config.data_dir);
             let dir = flags.data_dir.clone().map_or_else(configured, Ok);
             return dir.map(Self::Folder).map_err(|error| Error::Input(error.to_string()));
         };
-        let (username, password) = (flags.username.clone(), flags.password.clone());
-        let session =
-            Session::from_flags(&TargetFlags { server, username, password, allow_remote: true, ..Default::default() })?;
-        let runtime = crate::cli::loadgen::runtime(1)?;
-        runtime.block_on(session.log_in())?;
-        let connection = Connection::new(&session, TIMEOUT);
-        Ok(Self::Node(Box::new((runtime, session, connection))))
+        let login = Login::of(flags.username.as_deref(), flags.password.as_deref())?;
+        let client = Client::find(Endpoint::parse("--server", server, true)?, login, TIMEOUT)?;
+        client.log_in()?;
+        Ok(Self::Node(Box::new(client)))
     }
 
-    pub(super) fn page(&mut self, filter: &Filter) -> Result<Page> {
+    pub(super) fn page(&self, filter: &Filter) -> Result<Page> {
         let everything: Visible = Box::new(|_| true);
         let kinds: Vec<_> = filter.kinds.iter().map(|kind| kind.word()).collect();
         let params = [
@@ -61,7 +56,7 @@ impl Source {
         })
     }
 
-    pub(super) fn past(&mut self, key: &ServiceKey, at_ms: u64) -> Result<Past> {
+    pub(super) fn past(&self, key: &ServiceKey, at_ms: u64) -> Result<Past> {
         let now_ms = jiff::Timestamp::now().as_millisecond().unsigned_abs();
         if matches!(self, Self::Folder(_)) {
             std::thread::sleep(Duration::from_millis((at_ms + WRITE_DELAY_MS).saturating_sub(now_ms)));
@@ -75,13 +70,13 @@ impl Source {
 
     /// Asks the route at `path` of a node, or lets `read` ask the file.
     fn get<T: DeserializeOwned>(
-        &mut self,
+        &self,
         path: &str,
         params: &[(&str, Option<String>)],
         read: impl FnOnce(&Database) -> Result<T, String>,
     ) -> Result<T> {
-        let (runtime, session, connection) = match self {
-            Self::Node(node) => &mut **node,
+        let client = match self {
+            Self::Node(client) => client,
             Self::Folder(dir) => {
                 let result =
                     Database::open_to_read(dir).map_err(|error| error.to_string()).and_then(|database| read(&database));
@@ -93,19 +88,16 @@ impl Source {
             }
         };
         let given = params.iter().filter_map(|(name, value)| Some((name, value.as_ref()?)));
-        let request = Request::get(format!(
-            "{path}?{}",
-            form_urlencoded::Serializer::new(String::new()).extend_pairs(given).finish()
-        ));
-        let answer = runtime.block_on(connection.send(&request));
-        let answer = answer.map_err(|fault| Error::Unavailable(format!("{}: {fault}", session.url())))?;
-        serde_json::from_slice(answer.body).map_err(|_| {
-            let body = String::from_utf8_lossy(answer.body);
-            let text = format!("{} has answered with status {}: {body:.300}", session.url(), answer.status);
-            match answer.status {
+        let query = form_urlencoded::Serializer::new(String::new()).extend_pairs(given).finish();
+        let place = client.place();
+        let reply = client.get(&format!("{path}?{query}"))?;
+        let reply = reply.map_err(|fault| Error::Unavailable(format!("{place} gives no answer: {fault}")))?;
+        reply.parsed().ok_or_else(|| {
+            let text = format!("{place} has answered with {reply}");
+            match reply.status() {
                 400 => Error::Input(text),
-                403 => Error::Denied(format!("{text}; log in with --username")),
-                404 | 501 => Error::Refused(format!("{} has no journal", session.url())),
+                401 | 403 => Error::Denied(format!("{text}; log in with --username")),
+                404 | 501 => Error::Refused(format!("{place} has no journal")),
                 _ => Error::Unavailable(text),
             }
         })

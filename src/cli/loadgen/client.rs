@@ -16,10 +16,12 @@ mod server;
 mod session;
 mod transport;
 
-pub use connection::{Answer, Connection, Fault, Request};
+pub use connection::{Answer, Connection, Request};
 pub use grpc::{GrpcConnection, GrpcFault, GrpcStream};
 pub use server::Server;
 pub use session::Session;
+
+pub use crate::cli::endpoint::{Fault, encoded};
 
 #[cfg(test)]
 pub(crate) mod fake;
@@ -27,8 +29,3 @@ pub(crate) mod fake;
 pub(crate) mod fake_grpc;
 #[cfg(test)]
 mod tests;
-
-/// Encodes `text` so that it can be a value in a URL query or a form.
-pub fn encoded(text: &str) -> String {
-    form_urlencoded::byte_serialize(text.as_bytes()).collect()
-}

@@ -11,8 +11,8 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use serde_json::Value;
 
 use super::report::Harvest;
-use super::source::{Found, Generation, Source, member, text};
-use crate::cli::loadgen::client::encoded;
+use crate::cli::endpoint::encoded;
+use crate::cli::reader::{Found, Generation, Reader, member, text};
 use crate::error::Result;
 use crate::model::address::canonical;
 use crate::model::lifetime::ConnectedClient;
@@ -71,7 +71,7 @@ impl Clients {
     }
 }
 
-pub(super) fn read(source: &Source<'_>, harvest: &mut Harvest) -> Result<Clients> {
+pub(super) fn read(source: &Reader<'_>, harvest: &mut Harvest) -> Result<Clients> {
     let mut clients = Clients::default();
     let route = source.either("/v2/ns/client", "/v3/admin/ns/client");
     // nacre calls itself Nacos 1.4, but has connected clients.
@@ -105,7 +105,7 @@ fn is_connection(id: &str) -> bool {
 }
 
 /// Returns what a client has registered, and the client itself if it has a connection.
-fn read_one(source: &Source<'_>, route: &str, id: &str) -> Result<(Vec<Value>, Option<Holder>)> {
+fn read_one(source: &Reader<'_>, route: &str, id: &str) -> Result<(Vec<Value>, Option<Holder>)> {
     let published = source.find(&format!("{route}/publish/list?clientId={}", encoded(id)))?.shown().unwrap_or_default();
     let published = published.as_array().cloned().unwrap_or_default();
     if published.is_empty() || !is_connection(id) {

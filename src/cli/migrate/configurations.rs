@@ -13,9 +13,9 @@ use std::sync::Arc;
 use serde_json::Value;
 
 use super::report::Harvest;
-use super::source::{Found, Generation, Listed, Source, member, text};
-use crate::cli::loadgen::client::encoded;
-use crate::cli::loadgen::flags::TargetFlags;
+use crate::cli::client::Login;
+use crate::cli::endpoint::encoded;
+use crate::cli::reader::{Found, Generation, Listed, Reader, member, text};
 use crate::error::{Error, Result};
 use crate::model::address::ip_of;
 use crate::model::configuration::variant::Rule;
@@ -73,7 +73,7 @@ struct Texts {
 }
 
 /// Copies all configurations. It looks for a variant for each of the `tags`, beside those that the history names.
-pub(super) fn copy(source: &Source<'_>, tags: &[String], quota_bytes: usize, harvest: &mut Harvest) -> Result<()> {
+pub(super) fn copy(source: &Reader<'_>, tags: &[String], quota_bytes: usize, harvest: &mut Harvest) -> Result<()> {
     tags.iter().try_for_each(|tag| rule::check(Rule::Tag(tag)))?;
     let all = || list(source, list_route(source));
     let settled = source.settle("reading configurations", all, |name| read(source, name, Some(tags)))?;
@@ -125,8 +125,8 @@ pub(super) fn copy(source: &Source<'_>, tags: &[String], quota_bytes: usize, har
 }
 
 /// Reads the current texts that `choice` means in its namespace, for `nacre configs`.
-pub(crate) fn read_namespace(target: &TargetFlags, choice: &Choice) -> Result<wire::source::Source> {
-    let (source, mut texts) = (Source::of_texts(target)?, wire::source::Source::default());
+pub(crate) fn read_namespace(url: &str, login: Option<Login>, choice: &Choice) -> Result<wire::source::Source> {
+    let (source, mut texts) = (Reader::of_texts(url, login)?, wire::source::Source::default());
     let namespace = choice.namespace.as_deref().unwrap_or(DEFAULT_NAMESPACE);
     let tenant = if namespace == DEFAULT_NAMESPACE { source.either("", namespace) } else { namespace };
     let route = format!("{}{}", list_route(&source).trim_end_matches('*'), encoded(tenant));
@@ -135,7 +135,7 @@ pub(crate) fn read_namespace(target: &TargetFlags, choice: &Choice) -> Result<wi
         let mut listed = list(&source, &route)?;
         listed.retain(|(name, _)| name.tenant == tenant);
         if listed.is_empty() {
-            let place = source.reader.place();
+            let place = source.client.place();
             return Err(Error::Input(format!("{place} has no configurations in the namespace {namespace}")));
         }
         listed.retain(|(name, _)| choice.takes(&name.group, &name.data_id));
@@ -169,14 +169,14 @@ fn add(harvest: &mut Harvest, key: &Key, Packed { configuration, pieces, remarks
 }
 
 /// Returns the route that lists the configurations of all namespaces, also of those that nobody has created.
-pub(super) fn list_route(source: &Source<'_>) -> &'static str {
+pub(super) fn list_route(source: &Reader<'_>) -> &'static str {
     source.either(
         "/v1/cs/configs?search=blur&dataId=&group=&tenant=*",
         "/v3/admin/cs/config/list?search=blur&namespaceId=*",
     )
 }
 
-fn list(source: &Source<'_>, route: &str) -> Result<Vec<Listed<Name>>> {
+fn list(source: &Reader<'_>, route: &str) -> Result<Vec<Listed<Name>>> {
     let names = source.either(["tenant", "group", "dataId"], ["namespaceId", "groupName", "dataId"]);
     source.list(route, PAGE, |item| {
         let [tenant, group, data_id] = names.map(|name| text(&item, name).to_owned());
@@ -187,7 +187,7 @@ fn list(source: &Source<'_>, route: &str) -> Result<Vec<Listed<Name>>> {
 }
 
 /// Reads the texts of a configuration. Without `tags`, the only variant that is read is the beta text.
-fn read(source: &Source<'_>, name: &Name, tags: Option<&[String]>) -> Result<Found<Texts>> {
+fn read(source: &Reader<'_>, name: &Name, tags: Option<&[String]>) -> Result<Found<Texts>> {
     let [tenant, group, data_id] = [&name.tenant, &name.group, &name.data_id].map(|part| encoded(part));
     let query = source.either(
         format!("dataId={data_id}&group={group}&tenant={tenant}"),
@@ -221,7 +221,7 @@ fn has_right_md5(details: &Value) -> bool {
 }
 
 /// Replaces a text that an encryption plugin has decrypted by the stored one, which Nacos 3 shows to clients.
-fn take_stored_text(source: &Source<'_>, query: &str, details: &mut Value) {
+fn take_stored_text(source: &Reader<'_>, query: &str, details: &mut Value) {
     let Some(served) = source.glance(&format!("/v3/client/cs/config?{query}")) else { return };
     let is_stored = text(&served, "md5") == text(details, "md5") && has_right_md5(&served);
     if let Some(members) = details.as_object_mut().filter(|_| is_stored) {

@@ -32,7 +32,7 @@ pub struct MigrateFlags {
     #[arg(long, value_name = "URL")]
     #[allow(rustdoc::bare_urls, reason = "this comment is the text of --help")]
     pub from: String,
-    /// Administrator of the Nacos server to log in as
+    /// Administrator of the Nacos server to log in as [default: NACRE_USERNAME, if the server asks for a login]
     #[arg(long, value_name = "NAME", requires = "password")]
     pub username: Option<String>,
     /// Password of the user. When it is given in the environment, other users of this machine can't see it

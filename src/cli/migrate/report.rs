@@ -5,8 +5,8 @@ use std::fmt;
 use std::path::PathBuf;
 
 use super::changes::Fingerprints;
-use super::source::Source;
 use crate::cli::loadgen::report::Table;
+use crate::cli::reader::Reader;
 use crate::error::one_line;
 use crate::model::configuration::RecordKey;
 use crate::model::kind::RowKind;
@@ -91,7 +91,7 @@ impl Harvest {
     /// Returns the rows and the report. `created` are the namespaces that Nacos lists, and `dir` is `None` in a dry run.
     pub(super) fn finish(
         mut self,
-        source: &Source<'_>,
+        source: &Reader<'_>,
         created: &BTreeSet<String>,
         dir: Option<PathBuf>,
         advice: Option<&'static str>,
@@ -102,8 +102,8 @@ impl Harvest {
         let Self { rows, left_out, remarks } = self;
         let mut copied = BTreeMap::new();
         rows.values().for_each(|row| *copied.entry(RowKind::of(row)).or_default() += 1);
-        let server = format!("Nacos {} at {}", source.version, source.reader.place());
-        let has_login = source.reader.user().is_some();
+        let server = format!("Nacos {} at {}", source.version, source.client.place());
+        let has_login = source.client.user().is_some();
         (rows.into_values().collect(), Report { server, has_login, advice, dir, copied, left_out, remarks })
     }
 }

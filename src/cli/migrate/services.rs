@@ -12,8 +12,8 @@ use serde_json::{Value, json};
 
 use super::clients::{self, Clients, Holder};
 use super::report::Harvest;
-use super::source::catalog::{self, Service, cluster_name};
-use super::source::{Source, member, text};
+use crate::cli::reader::catalog::{self, Service, cluster_name};
+use crate::cli::reader::{Reader, member, text};
 use crate::error::Result;
 use crate::model::address::{canonical, with_port};
 use crate::model::fact::{Stamp, Version};
@@ -35,7 +35,7 @@ const MISCOUNTED: &str = "Nacos counts more instances in these services than it 
 /// Copies the services of all namespaces. Ephemeral instances get the time `began_us`, so that everything that their
 /// clients do from now on counts as later.
 pub(super) fn copy(
-    source: &Source<'_>,
+    source: &Reader<'_>,
     created: &BTreeSet<String>,
     began_us: u64,
     harvest: &mut Harvest,

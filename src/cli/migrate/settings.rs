@@ -6,8 +6,8 @@ use std::sync::Arc;
 use serde_json::Value;
 
 use super::report::Harvest;
-use super::source::{Generation, LARGE_PAGE, Source, catalog, text};
-use crate::cli::loadgen::client::encoded;
+use crate::cli::endpoint::encoded;
+use crate::cli::reader::{Generation, LARGE_PAGE, Reader, catalog, text};
 use crate::error::Result;
 use crate::model::account::{ADMIN_USER, DEFAULT_PASSWORD};
 use crate::model::command::Switch;
@@ -23,7 +23,7 @@ const PUBLIC_PASSWORD: &str = "This user has the password `nacos`, which everybo
 const MAX_COST: u32 = 12;
 
 /// Returns the route of the switches.
-pub(super) fn switches_route(source: &Source<'_>) -> &'static str {
+pub(super) fn switches_route(source: &Reader<'_>) -> &'static str {
     source.either("/v1/ns/operator/switches", "/v3/admin/ns/ops/switches")
 }
 
@@ -37,13 +37,13 @@ fn row(key: SettingKey, setting: Setting) -> Row {
 }
 
 /// Reads a list of accounts. Each item comes with a number that keeps its place in the list.
-fn numbered(source: &Source<'_>, route: &str) -> Result<impl Iterator<Item = (Value, u64)>> {
+fn numbered(source: &Reader<'_>, route: &str) -> Result<impl Iterator<Item = (Value, u64)>> {
     // Nacos 2.x fails without the parameter `search`.
     let items = source.list(&format!("{route}?search=accurate"), LARGE_PAGE, |item| item)?;
     Ok(items.into_iter().map(|(item, _)| item).zip(1..))
 }
 
-pub(super) fn copy_accounts(source: &Source<'_>, harvest: &mut Harvest) -> Result<()> {
+pub(super) fn copy_accounts(source: &Reader<'_>, harvest: &mut Harvest) -> Result<()> {
     for (user, created) in numbered(source, source.either("/v1/auth/users", "/v3/auth/user/list"))? {
         let (name, hash) = (text(&user, "username"), text(&user, "password"));
         let hash = Some(hash).filter(|hash| hash.parse::<bcrypt::HashParts>().is_ok());
@@ -77,7 +77,7 @@ pub(super) fn copy_accounts(source: &Source<'_>, harvest: &mut Harvest) -> Resul
 }
 
 /// Copies the switches, if an operator has changed any.
-pub(super) fn copy_switches(source: &Source<'_>, harvest: &mut Harvest) -> Result<()> {
+pub(super) fn copy_switches(source: &Reader<'_>, harvest: &mut Harvest) -> Result<()> {
     let mut shown = source.get(switches_route(source))?;
     if let Some(members) = shown.as_object_mut() {
         // These describe the old servers. The status, for example, may have been set to send their clients away.
@@ -98,7 +98,7 @@ pub(super) fn copy_switches(source: &Source<'_>, harvest: &mut Harvest) -> Resul
 }
 
 /// Copies the namespaces that somebody has created. Returns their ids and that of the public one.
-pub(super) fn copy_namespaces(source: &Source<'_>, harvest: &mut Harvest) -> Result<BTreeSet<String>> {
+pub(super) fn copy_namespaces(source: &Reader<'_>, harvest: &mut Harvest) -> Result<BTreeSet<String>> {
     let listed = catalog::created_namespaces(source)?;
     let mut ids = BTreeSet::from([DEFAULT_NAMESPACE.to_owned()]);
     for (namespace, created) in listed.iter().zip(1..) {

@@ -7,8 +7,8 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::{Found, Generation, LARGE_PAGE, Listed, Source, member, text};
-use crate::cli::loadgen::client::encoded;
+use super::{Found, Generation, LARGE_PAGE, Listed, Reader, member, text};
+use crate::cli::endpoint::encoded;
 use crate::error::Result;
 use crate::model::{GROUP_SEPARATOR, ServiceKey};
 
@@ -37,12 +37,12 @@ pub(crate) struct Service {
 }
 
 /// Lists the public namespace and all that somebody has created.
-pub(crate) fn created_namespaces(source: &Source<'_>) -> Result<Vec<Value>> {
+pub(crate) fn created_namespaces(source: &Reader<'_>) -> Result<Vec<Value>> {
     source.array(source.either("/v1/console/namespaces", "/v3/admin/core/namespace/list"))
 }
 
 /// Adds to the known `namespaces` those that have services although nobody has created them. Nacos 3 doesn't name them.
-pub(crate) fn namespaces(source: &Source<'_>, mut namespaces: BTreeSet<String>) -> Result<BTreeSet<String>> {
+pub(crate) fn namespaces(source: &Reader<'_>, mut namespaces: BTreeSet<String>) -> Result<BTreeSet<String>> {
     if source.generation != Generation::Three {
         let names = source.get("/v1/ns/service/names")?;
         let by_namespace = member(&names, &["services", "META-INF/services"]).as_object();
@@ -54,7 +54,7 @@ pub(crate) fn namespaces(source: &Source<'_>, mut namespaces: BTreeSet<String>) 
 }
 
 /// Lists the services of all groups in these namespaces.
-pub(crate) fn list(source: &Source<'_>, namespaces: &BTreeSet<String>) -> Result<Vec<Listed<Summary>>> {
+pub(crate) fn list(source: &Reader<'_>, namespaces: &BTreeSet<String>) -> Result<Vec<Listed<Summary>>> {
     let (route, mut all) = (source.either("/v1/ns/catalog/services", "/v3/admin/ns/service/list"), Vec::new());
     for namespace in namespaces {
         all.extend(source.list(&format!("{route}?namespaceId={}", encoded(namespace)), LARGE_PAGE, |item| {
@@ -67,7 +67,7 @@ pub(crate) fn list(source: &Source<'_>, namespaces: &BTreeSet<String>) -> Result
 }
 
 /// Reads a service with its clusters and all their instances.
-pub(crate) fn read(source: &Source<'_>, summary: &Summary) -> Result<Found<Service>> {
+pub(crate) fn read(source: &Reader<'_>, summary: &Summary) -> Result<Found<Service>> {
     let [namespace, group, name] = [&summary.namespace, &summary.group, &summary.name].map(|part| encoded(part));
     let query = source.either(
         format!("namespaceId={namespace}&serviceName={}", encoded(&summary.key().name)),

@@ -8,10 +8,10 @@ use serde::Serialize;
 use serde_json::Value;
 
 use crate::cli::drill::flags::WatchFlags;
-use crate::cli::loadgen::client::encoded;
+use crate::cli::endpoint::encoded;
 use crate::cli::loadgen::report::secrets::{HIDDEN, is_secret, without_secrets};
 use crate::cli::reader::catalog::{self, Summary};
-use crate::cli::reader::{Found, Generation, Source, member, text};
+use crate::cli::reader::{Found, Generation, Reader, member, text};
 use crate::error::{Error, Result};
 use crate::model::address::{canonical, with_port};
 use crate::model::{DEFAULT_NAMESPACE, GROUP_SEPARATOR};
@@ -56,7 +56,7 @@ pub(super) type Differences = BTreeMap<usize, Difference>;
 
 impl Inventory {
     /// Reads all services that the user wants to watch. It is an error if none of them has an instance.
-    pub(super) fn take(source: &Source<'_>, watch: &WatchFlags) -> Result<Self> {
+    pub(super) fn take(source: &Reader<'_>, watch: &WatchFlags) -> Result<Self> {
         let namespaces = match watch.only_namespace.as_deref() {
             Some("") => BTreeSet::from([DEFAULT_NAMESPACE.to_owned()]),
             Some(namespace) => BTreeSet::from([namespace.to_owned()]),
@@ -73,7 +73,7 @@ impl Inventory {
             let group = watch.only_group.as_ref().map_or(String::new(), |name| format!("group {name} of "));
             return Err(Error::Unavailable(format!(
                 "there is nothing to watch, because no instance is registered in {group}{namespace} at {}",
-                source.reader.place()
+                source.client.place()
             )));
         }
         Ok(Self { services })
@@ -89,14 +89,14 @@ impl Inventory {
     }
 
     /// Reads the noted services again. Instances that have been added since don't count.
-    pub(super) fn compare(&self, source: &Source<'_>) -> Result<Differences> {
+    pub(super) fn compare(&self, source: &Reader<'_>) -> Result<Differences> {
         let all = source.each("", &self.services, |(summary, noted)| Ok(difference(noted, &read(source, summary)?)))?;
         Ok(all.into_iter().enumerate().filter(|(_, one)| *one != Difference::default()).collect())
     }
 }
 
 /// Returns the ids of all namespaces that may have services, whether somebody has created them or not.
-fn all_namespaces(source: &Source<'_>) -> Result<BTreeSet<String>> {
+fn all_namespaces(source: &Reader<'_>) -> Result<BTreeSet<String>> {
     let mut ids = BTreeSet::from([DEFAULT_NAMESPACE.to_owned()]);
     let created = catalog::created_namespaces(source)?;
     ids.extend(created.iter().map(|namespace| text(namespace, "namespace").to_owned()));
@@ -114,7 +114,7 @@ fn all_namespaces(source: &Source<'_>) -> Result<BTreeSet<String>> {
 }
 
 /// Reads the instances of a service. A service that the server doesn't know has none.
-fn read(source: &Source<'_>, summary: &Summary) -> Result<Instances> {
+fn read(source: &Reader<'_>, summary: &Summary) -> Result<Instances> {
     match catalog::read(source, summary)? {
         Found::Here(service) => Ok(service.instances.iter().map(|host| (name_of(host), noted(host))).collect()),
         Found::Gone => Ok(Instances::new()),

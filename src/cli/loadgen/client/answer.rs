@@ -3,11 +3,10 @@
 use tokio::io::{AsyncBufRead, AsyncBufReadExt as _, AsyncReadExt as _};
 
 use super::Fault;
+pub(super) use crate::cli::endpoint::MAX_BODY_BYTES;
 
 /// Maximum size of an answer's head in bytes.
 const MAX_HEAD_BYTES: u64 = 64 << 10;
-/// Maximum size of an answer's body in bytes. For comparison, a list of 100,000 instances has about 35 MB.
-pub(super) const MAX_BODY_BYTES: u64 = 64 << 20;
 /// Maximum number of headers in an answer.
 const MAX_HEADERS: usize = 64;
 

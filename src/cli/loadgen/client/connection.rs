@@ -1,52 +1,13 @@
 //! Sends requests over a single connection, one after the other.
 
-use std::fmt;
-use std::io::ErrorKind;
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::io::{AsyncWriteExt as _, BufReader};
 
-use super::Session;
 use super::answer::read_answer;
 use super::transport::{HTTP_1, Stream};
-
-/// The reason why a request got no answer.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Fault {
-    /// The TCP connection could not be opened.
-    Unreachable(ErrorKind),
-    /// The server closed the connection before the answer was complete.
-    Closed,
-    /// The answer did not arrive in time. The server may still carry out the request.
-    Timeout,
-    /// The server sent something that is not a valid HTTP answer.
-    Malformed(&'static str),
-    /// The answer exceeds the size limits of this client.
-    TooLarge,
-    /// The TLS handshake has failed for this reason.
-    Tls(&'static str),
-}
-
-impl Fault {
-    /// Returns whether the server may have received the request. If so, it may have carried it out.
-    pub fn may_have_arrived(self) -> bool {
-        !matches!(self, Self::Unreachable(_) | Self::Tls(_))
-    }
-}
-
-impl fmt::Display for Fault {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Unreachable(kind) => write!(f, "{kind}"),
-            Self::Closed => f.write_str("connection closed"),
-            Self::Timeout => f.write_str("timeout"),
-            Self::Malformed(what) => write!(f, "malformed answer: {what}"),
-            Self::TooLarge => f.write_str("answer too large"),
-            Self::Tls(why) => f.write_str(why),
-        }
-    }
-}
+use super::{Fault, Session};
 
 /// The parts of a request that differ from one request to the next. [`Session`] adds the headers.
 #[derive(Debug, Clone, Default)]
@@ -103,7 +64,7 @@ impl Connection {
 
     /// Sends a request that the server may hold back for up to `hold`, and reads the answer. Each line of the
     /// additional `headers` ends in CRLF. The request is never repeated, so the caller notices every lost connection.
-    pub(crate) async fn long_poll(
+    pub(in crate::cli::loadgen) async fn long_poll(
         &mut self,
         request: &Request,
         headers: &str,

@@ -8,8 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::{Value, json};
 
 use super::{ENCRYPTED, Name, Packed, pack};
-use crate::cli::loadgen::client::encoded;
-use crate::cli::reader::{Found, Generation, Source, member, text};
+use crate::cli::endpoint::encoded;
+use crate::cli::reader::{Found, Generation, Reader, member, text};
 use crate::error::Result;
 use crate::model::configuration::Text;
 use crate::model::configuration::variant::{BETA, Rule, name_for_tag, tag_in};
@@ -20,7 +20,7 @@ const PAGE: usize = 500;
 
 /// Reads the variants of the configuration that `query` names. An error in the list says why one can't be copied.
 pub(super) fn read(
-    source: &Source<'_>,
+    source: &Reader<'_>,
     (name, query): (&Name, &str),
     details: &Value,
     beta: Option<Text>,
@@ -53,7 +53,7 @@ pub(super) fn read(
 }
 
 /// Returns the newest entry in the history for each variant, unless that is a removal. `gap` hears why one may be missing.
-fn in_history(source: &Source<'_>, query: &str, mut gap: impl FnMut(String)) -> Result<BTreeMap<String, Value>> {
+fn in_history(source: &Reader<'_>, query: &str, mut gap: impl FnMut(String)) -> Result<BTreeMap<String, Value>> {
     let is_early = ["2.0.", "2.1.", "2.2.", "2.3.", "2.4."].iter().any(|start| source.version.starts_with(start));
     if source.generation == Generation::One || is_early {
         return Ok(BTreeMap::new());
@@ -85,18 +85,18 @@ fn name_in(entry: &Value) -> Option<String> {
 }
 
 /// Reads all of an entry that the list of the history has. Nacos 3 fails with status 500 if it has just expired.
-fn whole(source: &Source<'_>, query: &str, entry: &Value) -> Result<Value, String> {
+fn whole(source: &Reader<'_>, query: &str, entry: &Value) -> Result<Value, String> {
     let (route, id) = (source.either("/v1/cs/history", "/v3/admin/cs/history"), member(entry, &["id"]).to_string());
     let found = source.find(&format!("{route}?{query}&nid={}", encoded(id.trim_matches('"'))));
     found.map_err(|_| format!("Nacos fails to show the entry {id}"))?.shown()
 }
 
 /// Returns the text of a variant that was never changed. The entries for changes only have the text before them.
-fn first_text(source: &Source<'_>, query: &str, newest: &Value) -> Option<Value> {
+fn first_text(source: &Reader<'_>, query: &str, newest: &Value) -> Option<Value> {
     (text(newest, "opType").trim() == "I").then(|| whole(source, query, newest).ok()).flatten()
 }
 
-fn served(source: &Source<'_>, name: &Name, tag: &str) -> Result<Found<Value>> {
+fn served(source: &Reader<'_>, name: &Name, tag: &str) -> Result<Found<Value>> {
     let [tenant, group, data_id, tag] = [&name.tenant, &name.group, &name.data_id, tag].map(encoded);
     source.find_text(&format!("/v1/cs/configs?dataId={data_id}&group={group}&tenant={tenant}&tag={tag}"))
 }
