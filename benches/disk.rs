@@ -26,8 +26,8 @@ mod instances;
 mod load;
 #[path = "disk/long_run.rs"]
 mod long_run;
-#[allow(dead_code, reason = "shared with rooms.rs")]
-#[path = "rooms/population.rs"]
+#[allow(dead_code, reason = "shared with modules.rs")]
+#[path = "modules/population.rs"]
 mod population;
 
 use harness::{client, loads, server, servers, wait};

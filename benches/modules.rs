@@ -1,4 +1,4 @@
-//! Measures the speed of single modules with the library `criterion`: `cargo bench --bench rooms -- [FILTER]`.
+//! Measures the speed of single modules with the library `criterion`: `cargo bench --bench modules -- [FILTER]`.
 //!
 //! | group | what it measures |
 //! |---|---|
@@ -20,19 +20,19 @@
     reason = "a program that measures; what goes wrong ends it"
 )]
 
-#[path = "rooms/append.rs"]
+#[path = "modules/append.rs"]
 mod append;
-#[path = "rooms/codec.rs"]
+#[path = "modules/codec.rs"]
 mod codec;
-#[path = "rooms/ids.rs"]
+#[path = "modules/ids.rs"]
 mod ids;
-#[path = "rooms/population.rs"]
+#[path = "modules/population.rs"]
 mod population;
-#[path = "rooms/recover.rs"]
+#[path = "modules/recover.rs"]
 mod recover;
-#[path = "rooms/registry.rs"]
+#[path = "modules/registry.rs"]
 mod registry;
-#[path = "rooms/wheel.rs"]
+#[path = "modules/wheel.rs"]
 mod wheel;
 
 use std::time::Duration;
@@ -59,8 +59,8 @@ fn settings() -> Criterion {
 }
 
 criterion_group! {
-    name = rooms;
+    name = modules;
     config = settings();
     targets = codec::bench, append::bench, recover::bench, registry::apply, registry::list, ids::bench, wheel::bench
 }
-criterion_main!(rooms);
+criterion_main!(modules);

@@ -60,7 +60,7 @@ pub(crate) fn now_ms() -> u64 {
 pub(crate) fn folder() -> TempDir {
     let place = env!("CARGO_TARGET_TMPDIR");
     std::fs::create_dir_all(place).unwrap();
-    tempfile::Builder::new().prefix("rooms-").tempdir_in(place).unwrap()
+    tempfile::Builder::new().prefix("modules-").tempdir_in(place).unwrap()
 }
 
 /// Opens the store in `folder`. Returns the store and the number of rows that were read from it.
