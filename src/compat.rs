@@ -1,10 +1,13 @@
 //! Keeps the Rust paths and items of earlier releases that nacre itself doesn't need.
 //!
-//! Nothing imports this module. Each item appears at its released path by a hidden `pub use`.
+//! Nothing imports this module. Each item appears at its released path by a hidden `pub use`. A short method
+//! that needs the private fields of its type stays with that type.
 
 pub mod holders;
 pub(crate) mod http;
+mod lifetime;
 pub(crate) mod node;
+mod updates;
 
 pub use crate::cli::{configs, journal as recall, migrate};
 
@@ -38,4 +41,15 @@ pub mod tools {
     pub use crate::cli::exit::Verdict;
     pub use crate::cli::loadgen::*;
     pub use crate::cli::{bench, drill, load};
+}
+
+/// Earlier names of the settings for logs.
+pub(crate) mod telemetry {
+    /// The earlier name of [`LogLimits`](crate::settings::LogLimits).
+    #[deprecated(note = "use `config::LogLimits`")]
+    pub type Keep = crate::settings::LogLimits;
+
+    /// The earlier name of [`LogFileSettings`](crate::settings::LogFileSettings).
+    #[deprecated(note = "use `config::LogFileSettings`, in which the field `keep` is called `limits`")]
+    pub type FileSettings = crate::settings::LogFileSettings;
 }

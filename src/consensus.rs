@@ -475,6 +475,12 @@ impl Consensus {
         }
     }
 
+    /// Returns a way to reach the group that doesn't keep it in memory, for a part that the group itself holds.
+    pub(crate) fn weak(&self) -> impl Fn() -> Option<Self> + use<> {
+        let inner = Arc::downgrade(&self.inner);
+        move || inner.upgrade().map(|inner| Self { inner })
+    }
+
     /// Returns the counters of the commands that clients of this node have sent.
     pub fn proposals(&self) -> &Proposals {
         &self.inner.proposals

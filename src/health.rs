@@ -39,7 +39,7 @@ use checks::reach::Reach;
 use counters::HealthCounters;
 use expiry::{Expirations, Expiry};
 use sweep::Sweep;
-use takeover::Tenants;
+use takeover::Takeovers;
 
 /// Interval in ms at which a thread checks whether instances have expired. It also advances the awake clock, which
 /// stands still while the process is suspended.
@@ -193,7 +193,7 @@ impl Health {
         let stop = Arc::new(AtomicBool::new(false));
         let restored = inbox.0.lock().ephemeral.clone();
         let mut health_loop = HealthLoop {
-            tenants: Tenants::default(),
+            takeovers: Takeovers::default(),
             expiry: Expiry::new(
                 clock.now_ms(),
                 options.expire_instance,
@@ -239,7 +239,7 @@ struct HealthLoop {
     clock: AwakeClock,
     inbox: Inbox,
     expiry: Expiry,
-    tenants: Tenants,
+    takeovers: Takeovers,
     sweep: Option<Sweep>,
     is_owner: IsOwner,
     ask: Option<AskPeers>,
@@ -252,7 +252,7 @@ struct HealthLoop {
 
 impl HealthLoop {
     fn run(&mut self, restored: Vec<Placed>, stop: &AtomicBool) {
-        self.tenants = Tenants::new(restored, self.ask.clone());
+        self.takeovers = Takeovers::new(restored, self.ask.clone());
         let mut last = Instant::now();
         while !stop.load(Ordering::Relaxed) {
             std::thread::sleep(Duration::from_millis(TICK_MS));
@@ -294,9 +294,9 @@ impl HealthLoop {
         let enabled = self.switches.health_check_enabled;
         let added = self.inbox.take_added();
         if enabled {
-            added.into_iter().for_each(|added| self.tenants.note(added, now_ms));
+            added.into_iter().for_each(|added| self.takeovers.note(added, now_ms));
         }
-        self.tenants.tick(&self.registry, now_ms, |command| enabled && self.commit.post(command).is_ok());
+        self.takeovers.tick(&self.registry, now_ms, |command| enabled && self.commit.post(command).is_ok());
         let Expirations { commands, silent } = self.expiry.tick(&self.registry, now_ms, enabled, &*self.is_owner);
         if let Some(ask) = &self.ask {
             silent.into_iter().for_each(|key| ask(key));

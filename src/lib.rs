@@ -1,171 +1,221 @@
-//! # nacre: a service registry that does not forget
+//! nacre is a service registry and configuration service that Nacos clients from 1.0 to 3.x use unchanged. Unlike Nacos,
+//! it still has its instances after a restart.
 //!
-//! nacre is a server that every Nacos client from 1.0 to 3.x can use unchanged. Clients register their *instances* (an
-//! IP address and a port) under the name of a service, and other clients ask for the instances of that service.
-//! Ephemeral instances only stay registered while their clients give signs of life. Clients of Nacos 1.x use HTTP and
-//! send heartbeats (*beats*). Clients of Nacos 2.x and 3.x use gRPC and keep a connection open.
+//! Most people run the program `nacre`, and the [`guide`] is its manual. This library runs the same server within a Rust
+//! program or test: a [`Node`] starts with its [`Options`], and an [`Error`] says why it can't.
 //!
-//! Nacos keeps ephemeral instances in memory only. nacre writes every change to a local store *before* the change takes
-//! effect. So after a restart, a node still has every instance that it had acknowledged, and its first answer is
-//! complete.
+//! ```
+//! use nacre::{Node, Options};
 //!
-//! Clients also publish, read and listen to *configurations*, which are texts. They take the same way as persistent
-//! instances: `api::configurations` makes a command, `consensus` agrees on it, and `commit` stores it. An import, a clone, a
-//! rollback or `nacre configs apply` changes several of them with one command, which becomes a *change set*. Beside its
-//! text for all clients, a configuration can have *variants* for some of them (`model::configuration::variant`).
+//! # #[tokio::main(flavor = "current_thread")]
+//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! # tokio_rustls::rustls::crypto::aws_lc_rs::default_provider().install_default().ok();
+//! let home = tempfile::tempdir()?;
+//! let node = Node::start(Options::new(home.path())).await?;
 //!
-//! ## Flow of the data
-//! ```text
-//!  request:    client -> net -> http or grpc (decode) -> api::admit -> use case in api -> http or grpc (encode)
-//!  read:       api -> registry -> answer
-//!  write:      api, health checks, cluster -> commit -> store (append, sync) -> registry (apply) -> answer
-//!                                                                                  |
-//!                                                                                Change -> health: timers for beats
-//!                                                                                       -> push -> subscribers, listeners
-//!                                                                                       -> cluster -> other nodes
-//!                                                                                       -> journal -> incidents, notifications
-//!  beat:       api -> registry (one atomic operation, never the disk)
-//!  connected:  grpc -> api -> registry (a beat every 5 s for each instance of an open connection)
-//!  subscribe:  api -> push -> answer
-//!                      |
-//!                    commit -> store (HTTP only; later, without a sync of its own)
+//! // Give `node.address()` to any Nacos client. This example speaks HTTP itself.
+//! let http = reqwest::Client::builder().no_proxy().pool_max_idle_per_host(0).build()?;
+//! let instance = format!("{}/v1/ns/instance?serviceName=orders&ip=127.0.0.1&port=8080", node.url());
+//! http.post(&instance).send().await?.error_for_status()?;
+//!
+//! let node = node.restart().await?;
+//! assert_eq!(http.get(&instance).send().await?.status(), 200);
+//! node.stop().await?;
+//! # Ok(())
+//! # }
 //! ```
 //!
-//! Four examples show how the modules work together.
-//!
-//! ### An ephemeral instance is registered through a node that doesn't own its service
-//! 1. `http::forward` asks `api::forwarding`, which finds that another node owns the service. The request gets a
-//!    *stamp*, the current time of the cluster clock (`commit::ClusterTime`). Of two changes, the one with the later
-//!    stamp wins, on every node and in whatever order they arrive.
-//! 2. `api::forwarding` sends the request and its stamp to the owner.
-//! 3. On the owner, `commit` turns the request into a row, stores the row, applies it to the registry and acknowledges
-//!    the request. If the owner already knows a later change of the instance, the request changes nothing.
-//! 4. The owner's answer contains a *fact*: the new state of the instance with its stamp. The first node merges the
-//!    fact into its own data before it answers the client. So the client finds its change on the node that it uses.
-//! 5. The owner sends the fact to all other members within 100 ms. If this message gets lost, the nodes find the
-//!    difference when they next compare their data (`cluster::core::round`).
-//! 6. If the owner can't be reached or can't store anything, the first node does steps 3 and 5 itself, with the same
-//!    stamp. The owner may still carry out the request later. Because of the equal stamp, this changes nothing.
-//!
-//! ### An ephemeral instance is registered over gRPC
-//! 1. `grpc` passes the request on to `api::instances::connected`, which notes that the instance belongs to the
-//!    connection of this client. The request is not forwarded to the owner of the service.
-//! 2. `commit` stores the instance and applies it to the registry. `cluster` sends it to all other members.
-//! 3. `push` decides which subscribers need the new list. Those that use gRPC get it through their connections, and the
-//!    others get it by UDP.
-//! 4. While the client is connected, `api::instances::keeper` records a beat for the instance every 5 s and puts it
-//!    back if it is missing. What operators change lies on top of the registration and never replaces it
-//!    (`model::parts`).
-//! 5. When the connection ends, the instance stays registered for a while. The client connects again, to this node or
-//!    to another one, and repeats its registration. This changes nothing, so no subscriber gets a new list.
-//!
-//! ### A node restarts
-//! 1. `store` replays its log into the registry. At first all ephemeral instances count as healthy, and their clients
-//!    get the full timeout to send the next beat or to connect again.
-//! 2. `cluster` compares the data of this node with every member that it can reach. Both sides merge the differences.
-//! 3. The node accepts clients as soon as it has data. With a store it has them at once, and otherwise it waits for the
-//!    data of another member. If all members say that they have no data, this is a new cluster.
-//! 4. `health` removes an instance if no node has received a beat from its client within the timeout. If some node did
-//!    receive one, that node reverses the removal.
-//!
-//! ### A persistent instance is registered
-//! 1. `api` creates the same command as for an ephemeral instance. But all nodes have to agree on it, so it goes to
-//!    `consensus`.
-//! 2. The leader of the Raft group appends the command to its log, and so do the followers. The command is agreed on
-//!    when a majority has it on disk.
-//! 3. Every node then passes the command to its own `commit`, together with its index in the Raft log.
-//! 4. The node that received the request answers when it has carried out the command itself.
-//!
-//! ## Modules, in reading order
-//! | module | purpose |
-//! |---|---|
-//! | [`model`] | data types that all modules share: keys, instances, configurations, settings, commands, rows |
-//! | [`error`] | the error type; its variants say what the caller can do |
-//! | [`registry`] | the state in memory: applies rows and answers queries, without I/O and without a clock |
-//! | [`store`] | the state on disk: a log of rows that is replayed at the start |
-//! | [`commit`] | the write path: every change of the store and the registry goes through it |
-//! | [`health`] | removes instances whose beats are missing, and checks persistent instances actively |
-//! | [`push`] | remembers subscribers of services, listeners of configurations and watchers of patterns, and tells them of changes |
-//! | [`cluster`] | the members, the owner of each service, and the replication of ephemeral instances |
-//! | [`consensus`] | the replication of persistent instances, configurations, settings and users with Raft |
-//! | `journal` | what has happened: entries, and the past lists of services, in SQLite |
-//! | `backup` | writes, verifies and rotates the backups of a running node |
-//! | [`webhook`] | sends a notification to a chat or to any other receiver |
-//! | [`wire`] | translates between Nacos' text formats and the types in `model` |
-//! | `sources` | reads the folders, archives, SQL dumps and backups from which change sets are made |
-//! | [`net`] | listeners, proxies, TLS, connections, and the memory and threads that they share |
-//! | [`auth`] | tokens, passwords and rights |
-//! | [`api`] | admits each request, and has one function for each use case; it knows no transport |
-//! | [`http`] | translates the HTTP APIs of Nacos to the use cases |
-//! | [`grpc`] | translates the gRPC API of Nacos 2.x and 3.x to the use cases |
-//! | [`console`] | the web pages |
-//! | [`config`] | reads flags, environment variables and the files in `conf/` |
-//! | [`telemetry`] | logs and metrics |
-//! | [`tools`] | command-line tools that test and measure any server with this API; they share only `model`, `error`, the flags and `grpc::payload` with the server |
-//! | [`migrate`] | copies a running Nacos server into a new data folder |
-//! | [`configs`] | checks, compares, applies and pulls configurations: `nacre configs` |
-//! | [`recall`] | prints the journal of a node: `nacre journal` |
-//! | [`node`] | starts and stops all parts in the right order; the only file that knows all of them |
-//! | [`guide`] | no code, but guides for people who run nacre |
-//! | `src/kits` | no Rust, but the [kits](guide::kits) for pytest and JUnit, which run the program, and an example |
-//!
-//! ## What is always true
-//! [`guide::design`] has the promises behind these rules, their reasons, and the words of the code.
-//!
-//! - A change is only visible and acknowledged after it is as durable as the configuration demands. There is one
-//!   exception: while the store is broken, changes of the health of instances still take effect, and are stored later.
-//! - A use case takes a value that only `api::admit` makes, so no transport can leave out the check.
-//! - A transport has no command, and reaches the registry, the committer and the cluster only through `api`. The routes
-//!   between members are the exception. [`guide::contributing`] shows how to add to each layer.
-//! - A member that is not fit says so, and sends its clients away if it knows of a fit one (`api::fitness`).
-//! - Only `commit` changes the registry or appends to the store.
-//! - A beat never touches the disk. A list that many clients ask for in the same way is built only once for each state
-//!   of its service.
-//! - An instance never expires because of a time during which this process didn't run. It doesn't expire either while
-//!   another node within reach receives its beats or is connected to its client.
-//! - An older change never replaces a later one. No instance is removed merely because another node doesn't mention it.
-//! - Data of every earlier release are read. Data of a later one stop the start and stay untouched (`model::format`).
-//! - Only a current node tells a listener of a change, or says that agreed data don't exist (`api::current`).
-//! - The disk always has room for the next compaction (`store::room`).
-//! - The journal holds up no request, and says so where it doesn't know the past (`journal`).
-//! - Damaged data are always reported, and kept until an operator removes them.
-//!
-//! The test `tests/tidy.rs` checks which module may import which, and limits the size of files and functions.
-//!
-//! Many comments name a page such as `spec/push.md`. These pages describe how Nacos and its clients behave. They are
-//! in `src/guide/spec/`, and a number after the name is that of a section.
+//! The modules of the server are hidden here. Those of their items that a release has made public keep working.
+//! Contributors get their documentation from `cargo internals`, and begin at the module `map`.
 
+/// # The map of the code
+///
+/// nacre is a server that every Nacos client from 1.0 to 3.x can use unchanged. Clients register their *instances* (an
+/// IP address and a port) under the name of a service, and other clients ask for the instances of that service.
+/// Ephemeral instances only stay registered while their clients give signs of life. Clients of Nacos 1.x use HTTP and
+/// send heartbeats (*beats*). Clients of Nacos 2.x and 3.x use gRPC and keep a connection open.
+///
+/// Nacos keeps ephemeral instances in memory only. nacre writes every change to a local store *before* the change takes
+/// effect. So after a restart, a node still has every instance that it had acknowledged, and its first answer is
+/// complete.
+///
+/// Clients also publish, read and listen to *configurations*, which are texts. They take the same way as persistent
+/// instances: `api::configurations` makes a command, `consensus` agrees on it, and `commit` stores it. An import, a clone, a
+/// rollback or `nacre configs apply` changes several of them with one command, which becomes a *change set*. Beside its
+/// text for all clients, a configuration can have *variants* for some of them (`model::configuration::variant`).
+///
+/// ## Flow of the data
+/// ```text
+///  request:    client -> net -> http or grpc (decode) -> api::admit -> use case in api -> http or grpc (encode)
+///  read:       api -> registry -> answer
+///  write:      api, health checks, cluster -> commit -> store (append, sync) -> registry (apply) -> answer
+///                                                                                  |
+///                                                                                Change -> health: timers for beats
+///                                                                                       -> push -> subscribers, listeners
+///                                                                                       -> cluster -> other nodes
+///                                                                                       -> journal -> incidents, notifications
+///  beat:       api -> registry (one atomic operation, never the disk)
+///  connected:  grpc -> api -> registry (a beat every 5 s for each instance of an open connection)
+///  subscribe:  api -> push -> answer
+///                      |
+///                    commit -> store (HTTP only; later, without a sync of its own)
+/// ```
+///
+/// Four examples show how the modules work together.
+///
+/// ### An ephemeral instance is registered through a node that doesn't own its service
+/// 1. `http::forward` asks `api::forwarding`, which finds that another node owns the service. The request gets a
+///    *stamp*, the current time of the cluster clock (`commit::ClusterTime`). Of two changes, the one with the later
+///    stamp wins, on every node and in whatever order they arrive.
+/// 2. `api::forwarding` sends the request and its stamp to the owner.
+/// 3. On the owner, `commit` turns the request into a row, stores the row, applies it to the registry and acknowledges
+///    the request. If the owner already knows a later change of the instance, the request changes nothing.
+/// 4. The owner's answer contains a *fact*: the new state of the instance with its stamp. The first node merges the
+///    fact into its own data before it answers the client. So the client finds its change on the node that it uses.
+/// 5. The owner sends the fact to all other members within 100 ms. If this message gets lost, the nodes find the
+///    difference when they next compare their data (`cluster::core::round`).
+/// 6. If the owner can't be reached or can't store anything, the first node does steps 3 and 5 itself, with the same
+///    stamp. The owner may still carry out the request later. Because of the equal stamp, this changes nothing.
+///
+/// ### An ephemeral instance is registered over gRPC
+/// 1. `grpc` passes the request on to `api::instances::connected`, which notes that the instance belongs to the
+///    connection of this client. The request is not forwarded to the owner of the service.
+/// 2. `commit` stores the instance and applies it to the registry. `cluster` sends it to all other members.
+/// 3. `push` decides which subscribers need the new list. Those that use gRPC get it through their connections, and the
+///    others get it by UDP.
+/// 4. While the client is connected, `api::instances::keeper` records a beat for the instance every 5 s and puts it
+///    back if it is missing. What operators change lies on top of the registration and never replaces it
+///    (`model::parts`).
+/// 5. When the connection ends, the instance stays registered for a while. The client connects again, to this node or
+///    to another one, and repeats its registration. This changes nothing, so no subscriber gets a new list.
+///
+/// ### A node restarts
+/// 1. `store` replays its log into the registry. At first all ephemeral instances count as healthy, and their clients
+///    get the full timeout to send the next beat or to connect again.
+/// 2. `cluster` compares the data of this node with every member that it can reach. Both sides merge the differences.
+/// 3. The node accepts clients as soon as it has data. With a store it has them at once, and otherwise it waits for the
+///    data of another member. If all members say that they have no data, this is a new cluster.
+/// 4. `health` removes an instance if no node has received a beat from its client within the timeout. If some node did
+///    receive one, that node reverses the removal.
+///
+/// ### A persistent instance is registered
+/// 1. `api` creates the same command as for an ephemeral instance. But all nodes have to agree on it, so it goes to
+///    `consensus`.
+/// 2. The leader of the Raft group appends the command to its log, and so do the followers. The command is agreed on
+///    when a majority has it on disk.
+/// 3. Every node then passes the command to its own `commit`, together with its index in the Raft log.
+/// 4. The node that received the request answers when it has carried out the command itself.
+///
+/// ## Modules, in reading order
+/// | module | purpose |
+/// |---|---|
+/// | [`model`] | data types that all modules share: keys, instances, configurations, settings, commands, rows |
+/// | [`error`] | the error type; its variants say what the caller can do |
+/// | [`registry`] | the state in memory: applies rows and answers queries, without I/O and without a clock |
+/// | [`store`] | the state on disk: a log of rows that is replayed at the start |
+/// | [`commit`] | the write path: every change of the store and the registry goes through it |
+/// | [`health`] | removes instances whose beats are missing, and checks persistent instances actively |
+/// | [`push`] | remembers subscribers of services, listeners of configurations and watchers of patterns, and tells them of changes |
+/// | [`cluster`] | the members, the owner of each service, and the replication of ephemeral instances |
+/// | [`consensus`] | the replication of persistent instances, configurations, settings and users with Raft |
+/// | [`journal`] | what has happened: entries, and the past lists of services, in SQLite |
+/// | [`backup`] | writes, verifies and rotates the backups of a running node |
+/// | [`webhook`] | sends a notification to a chat or to any other receiver |
+/// | [`wire`] | translates between Nacos' text formats and the types in `model` |
+/// | [`import`] | reads the folders, archives, SQL dumps and backups from which change sets are made |
+/// | [`net`] | listeners, proxies, TLS, connections, and the memory and threads that they share |
+/// | [`auth`] | tokens, passwords and rights |
+/// | [`api`] | admits each request, and has one function for each use case; it knows no transport |
+/// | [`http`] | translates the HTTP APIs of Nacos to the use cases |
+/// | [`grpc`] | translates the gRPC API of Nacos 2.x and 3.x to the use cases |
+/// | [`console`] | the web pages |
+/// | [`settings`] | reads flags, environment variables and the files in `conf/` |
+/// | [`telemetry`] | logs and metrics |
+/// | [`node`] | starts and stops all parts in the right order; [`Node`] does that within another program |
+/// | [`cli`] | the program: one module for each command, their HTTP client, and the load generator |
+/// | [`compat`] | what only the Rust paths and items of earlier releases need; nothing imports it |
+/// | [`guide`] | no code, but guides for people who run nacre |
+/// | `src/kits` | no Rust, but the [kits](guide::kits) for pytest and JUnit, which run the program, and an example |
+///
+/// ## What is always true
+/// [`guide::design`] has the promises behind these rules, their reasons, and the words of the code.
+///
+/// - A change is only visible and acknowledged after it is as durable as the configuration demands. There is one
+///   exception: while the store is broken, changes of the health of instances still take effect, and are stored later.
+/// - A use case takes a value that only `api::admit` makes, so no transport can leave out the check.
+/// - A transport has no command, and reaches the registry, the committer and the cluster only through `api`. The routes
+///   between members are the exception. [`guide::contributing`] shows how to add to each layer.
+/// - A member that is not fit says so, and sends its clients away if it knows of a fit one (`api::fitness`).
+/// - Only `commit` changes the registry or appends to the store.
+/// - A beat never touches the disk. A list that many clients ask for in the same way is built only once for each state
+///   of its service.
+/// - An instance never expires because of a time during which this process didn't run. It doesn't expire either while
+///   another node within reach receives its beats or is connected to its client.
+/// - An older change never replaces a later one. No instance is removed merely because another node doesn't mention it.
+/// - Data of every earlier release are read. Data of a later one stop the start and stay untouched (`model::format`).
+/// - Only a current node tells a listener of a change, or says that agreed data don't exist (`api::current`).
+/// - The disk always has room for the next compaction (`store::room`).
+/// - The journal holds up no request, and says so where it doesn't know the past (`journal`).
+/// - Damaged data are always reported, and kept until an operator removes them.
+///
+/// The test `tests/tidy.rs` checks which module may import which, and limits the size of files and functions.
+///
+/// Many comments name a page such as `spec/push.md`. These pages describe how Nacos and its clients behave. They are
+/// in `src/guide/spec/`, and a number after the name is that of a section.
+mod map {}
+
+#[cfg_attr(not(internals), doc(hidden))]
 pub mod api;
+#[cfg_attr(not(internals), doc(hidden))]
 pub mod auth;
 mod backup;
 mod cli;
+#[cfg_attr(not(internals), doc(hidden))]
 pub mod cluster;
+#[cfg_attr(not(internals), doc(hidden))]
 pub mod commit;
 mod compat;
+#[cfg_attr(not(internals), doc(hidden))]
 pub mod consensus;
+#[cfg_attr(not(internals), doc(hidden))]
 pub mod console;
+#[cfg_attr(not(internals), doc(hidden))]
 pub mod error;
+#[cfg_attr(not(internals), doc(hidden))]
 pub mod grpc;
 pub mod guide;
+#[cfg_attr(not(internals), doc(hidden))]
 pub mod health;
+#[cfg_attr(not(internals), doc(hidden))]
 pub mod http;
 mod import;
 mod journal;
+#[cfg_attr(not(internals), doc(hidden))]
 pub mod model;
+#[cfg_attr(not(internals), doc(hidden))]
 pub mod net;
+#[cfg_attr(not(internals), doc(hidden))]
 pub mod node;
+#[cfg_attr(not(internals), doc(hidden))]
 pub mod push;
+#[cfg_attr(not(internals), doc(hidden))]
 pub mod registry;
 mod settings;
+#[cfg_attr(not(internals), doc(hidden))]
 pub mod store;
+#[cfg_attr(not(internals), doc(hidden))]
 pub mod telemetry;
+#[cfg_attr(not(internals), doc(hidden))]
 pub mod webhook;
+#[cfg_attr(not(internals), doc(hidden))]
 pub mod wire;
 
 #[doc(hidden)]
 pub use cli::run as run_cli;
 #[doc(hidden)]
 pub use compat::{config, configs, migrate, recall, tools};
+#[doc(inline)]
 pub use error::Error;
+#[doc(inline)]
 pub use node::{Node, Options};
 pub use settings::Durability;

@@ -54,7 +54,6 @@ pub(crate) use serve::{Addresses, Serving};
 use tokio::sync::oneshot;
 
 #[doc(hidden)]
-#[allow(deprecated, reason = "a released name")]
 pub use crate::compat::node::*;
 pub use crate::consensus::{check_format, go_on_alone};
 use crate::error::{Error, Result};

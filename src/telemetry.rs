@@ -56,13 +56,8 @@ use limit::{LimitLayer, Limiter};
 use reports::{Losses, Reports};
 use writer::{FileLines, FileThread};
 
-/// The earlier name of [`LogLimits`](crate::settings::LogLimits).
-#[deprecated(note = "use `config::LogLimits`")]
-pub type Keep = crate::settings::LogLimits;
-
-/// The earlier name of [`LogFileSettings`](crate::settings::LogFileSettings).
-#[deprecated(note = "use `config::LogFileSettings`, in which the field `keep` is called `limits`")]
-pub type FileSettings = crate::settings::LogFileSettings;
+#[doc(hidden)]
+pub use crate::compat::telemetry::*;
 
 /// The threads that write the log of this process. Call [`stop`](Logging::stop) before the process ends, so that no
 /// line is lost.

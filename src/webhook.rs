@@ -1,4 +1,4 @@
-//! Sends a notification to a receiver over HTTP, and implements `nacre notify test`.
+//! Sends a notification to a receiver over HTTP.
 //!
 //! The URL of a chat's robot is a secret, so no message of this module contains it.
 

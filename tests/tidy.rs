@@ -27,8 +27,9 @@ use std::collections::BTreeSet;
 use regex::Regex;
 use source::{Source, files, sources, starts_with, text};
 
-/// The top-level modules that each top-level module may import. `model`, `error` and the module itself are always
-/// allowed. An entry like `a::b` only allows this part of a module. Test code may also import everything that the
+/// The modules that each module may import. The longest name that fits a file counts. `model`, `error` and the file's
+/// own top-level module are always allowed.
+/// An entry like `a::b` only allows this part of a module. Test code may also import everything that the
 /// allowed modules may import themselves. A hidden `pub use`, which keeps a released path alive, is no import.
 const MAY_IMPORT: &[(&str, &[&str])] = &[
     ("model", &[]),
@@ -95,19 +96,17 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
             "grpc",
         ],
     ),
-    ("cli::loadgen", &["cli::loadgen", "grpc::payload"]),
-    ("cli::load", &["cli::load", "cli::loadgen", "cli::exit", "cli::span", "grpc::payload"]),
-    ("cli::bench", &["cli::bench", "cli::load", "cli::drill", "cli::loadgen", "cli::exit", "cli::span"]),
-    (
-        "cli::drill",
-        &["cli::drill", "cli::load", "cli::loadgen", "cli::exit", "cli::span", "cli::reader", "cli::client"],
-    ),
-    ("cli::migrate", &["cli", "settings", "wire", "registry", "store::tools", "telemetry::progress"]),
-    ("cli::configs", &["cli", "settings", "wire", "import"]),
-    ("cli::journal", &["cli", "settings", "journal"]),
     ("cli", &["settings", "webhook", "node", "telemetry", "store::tools"]),
-    ("cli::serve", &["cli", "settings", "node", "telemetry", "api", "store::Progress"]),
-    ("compat", &["cli", "settings", "node", "api", "auth", "http", "registry", "commit"]),
+    ("cli::serve", &["settings", "node", "telemetry", "api::App", "store::Progress"]),
+    ("cli::migrate", &["settings", "wire", "registry", "store::tools", "telemetry::progress"]),
+    ("cli::configs", &["settings", "wire", "import"]),
+    ("cli::journal", &["settings", "journal"]),
+    // The tools that measure a server share next to nothing with it.
+    ("cli::loadgen", &["grpc::payload"]),
+    ("cli::load", &[]),
+    ("cli::drill", &[]),
+    ("cli::bench", &["grpc::payload"]),
+    ("compat", &["cli", "settings", "api", "auth", "http", "registry"]),
     ("main", &["run_cli"]),
     ("build", &[]),
     ("guide", &[]),
@@ -115,15 +114,12 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
 ];
 
 /// Crates that only certain modules may use.
-const CRATE_ROOMS: &[(&str, &[&str])] = &[
+const CRATE_USERS: &[(&str, &[&str])] = &[
     ("sled", &["store::engine"]),
     ("bincode", &["store::codec"]),
-    (
-        "hyper",
-        &["auth", "api::traffic", "console", "http", "grpc", "cluster::peer", "health::checks::http", "cli::loadgen"],
-    ),
-    ("hyper_util", &["http", "grpc", "cluster::peer", "health::checks::http", "cli::loadgen"]),
-    ("http_body_util", &["http", "cluster::peer", "health::checks::http", "cli::loadgen"]),
+    ("hyper", &["auth", "api::traffic", "console", "http", "grpc", "cluster::peer", "health::checks::http", "cli"]),
+    ("hyper_util", &["http", "grpc", "cluster::peer", "health::checks::http", "cli"]),
+    ("http_body_util", &["http", "cluster::peer", "health::checks::http", "cli::bench"]),
     (
         "tokio_rustls",
         &[
@@ -131,6 +127,7 @@ const CRATE_ROOMS: &[(&str, &[&str])] = &[
             "net::tls",
             "cluster::tls",
             "health::checks::mysql",
+            "cli::endpoint::tls",
             "cli::loadgen::client::transport",
             "webhook",
         ],
@@ -142,13 +139,13 @@ const CRATE_ROOMS: &[(&str, &[&str])] = &[
     ("url", &["health::checks::http", "settings::journal"]),
     ("similar", &["api::configurations::plan"]),
     ("rusqlite", &["journal"]),
-    ("reqwest", &["webhook"]),
+    ("reqwest", &["webhook", "cli::client"]),
     ("hdrhistogram", &["cli::loadgen"]),
     ("httparse", &["cli::loadgen::client"]),
-    ("rustix", &["error::rights", "store::log", "store::mount", "store::tools::owner", "backup::round", "node"]),
-    ("clap", &["main", "settings::flags"]),
-    ("clap_complete", &["main"]),
-    ("clap_mangen", &["main"]),
+    ("rustix", &["error::rights", "store::log", "store::mount", "store::tools::owner", "backup::round", "cli::serve"]),
+    ("clap", &["cli", "settings::flags"]),
+    ("clap_complete", &["cli"]),
+    ("clap_mangen", &["cli::man"]),
     ("sd_notify", &["cli::serve::systemd"]),
     ("java_properties", &["settings"]),
     ("notify", &["node::watch"]),
@@ -158,7 +155,7 @@ const CRATE_ROOMS: &[(&str, &[&str])] = &[
 ];
 
 /// The only modules that choose an HTTP status. The second list has modules that read the statuses of other servers.
-const STATUS_ROOMS: &[&str] = &["http::reply", "http::server", "net::tls", "api::traffic", "http::body"];
+const STATUS_CHOOSERS: &[&str] = &["http::reply", "http::server", "net::tls", "api::traffic", "http::body"];
 const STATUS_READERS: &[&str] = &["cli::loadgen", "cluster::peer", "health"];
 
 /// The modules that translate requests. They reach the state of the node only through `api`.
@@ -185,40 +182,46 @@ fn report(rule: &str, faults: &[String]) {
     assert!(faults.is_empty(), "\n{rule}\n  {}\n", faults.join("\n  "));
 }
 
-/// The modules that `room` may import, or `None` if the table has no row for it.
-fn allowed_imports(room: &str) -> Option<&'static [&'static str]> {
-    MAY_IMPORT.iter().find(|(name, _)| *name == room).map(|(_, rooms)| *rooms)
+/// The modules that `module` may import, or `None` if the table has no row for it.
+fn allowed_imports(module: &str) -> Option<&'static [&'static str]> {
+    MAY_IMPORT.iter().find(|(name, _)| *name == module).map(|(_, modules)| *modules)
 }
 
-fn may_import(room: &str, path: &[String], test: bool) -> bool {
-    let mut allowed: BTreeSet<&str> = ["model", "error", room].into();
-    let mut queue: Vec<&str> = allowed_imports(room).unwrap_or_default().to_vec();
+/// The name of the row of [`MAY_IMPORT`] that applies to `source`.
+fn row_of(source: &Source) -> &str {
+    let names = MAY_IMPORT.iter().map(|(name, _)| *name);
+    names.filter(|name| source.is_in(name)).max_by_key(|name| name.len()).unwrap_or(source.top_module())
+}
+
+fn may_import(module: &str, path: &[String], test: bool) -> bool {
+    let mut allowed: BTreeSet<&str> = ["model", "error", module.split("::").next().unwrap_or(module)].into();
+    let mut queue: Vec<&str> = allowed_imports(module).unwrap_or_default().to_vec();
     while let Some(next) = queue.pop() {
         if allowed.insert(next) && test {
-            let room = next.split("::").next().unwrap_or(next);
-            allowed.insert(room);
-            queue.extend(allowed_imports(room).unwrap_or_default());
+            let module = next.split("::").next().unwrap_or(next);
+            allowed.insert(module);
+            queue.extend(allowed_imports(module).unwrap_or_default());
         }
     }
     // These modules may import nothing else, not even each other.
-    if matches!(room, "model" | "error" | "lib") {
-        allowed = [room].into();
+    if matches!(module, "model" | "error" | "lib") {
+        allowed = [module].into();
     }
     allowed.iter().any(|prefix| starts_with(path, prefix))
 }
 
 #[test]
-fn rooms_import_only_what_the_table_allows() {
+fn modules_import_only_what_the_table_allows() {
     let mut faults = Vec::new();
     for source in sources("src") {
-        let room = source.room();
-        if allowed_imports(room).is_none() {
-            faults.push(format!("{}: the module `{room}` has no row in the table", source.file));
+        let module = row_of(&source);
+        if allowed_imports(module).is_none() {
+            faults.push(format!("{}: the module `{module}` has no row in the table", source.file));
             continue;
         }
         for at in source.inner.iter().filter(|at| !at.what.is_empty()) {
-            if !may_import(room, &at.what, at.test) {
-                faults.push(format!("{}:{}: {room} may not use crate::{}", source.file, at.line, at.what.join("::")));
+            if !may_import(module, &at.what, at.test) {
+                faults.push(format!("{}:{}: {module} may not use crate::{}", source.file, at.line, at.what.join("::")));
             }
         }
     }
@@ -238,7 +241,7 @@ fn passes_api(source: &Source) -> Vec<(usize, String)> {
     let places = pattern.find_iter(&source.text).map(|found| {
         (source.text[..found.start()].matches('\n').count() + 1, found.as_str().split_whitespace().collect::<String>())
     });
-    let is_behind = |path: &[String]| BEHIND_API.iter().any(|room| starts_with(path, room));
+    let is_behind = |path: &[String]| BEHIND_API.iter().any(|module| starts_with(path, module));
     let imports = source.inner.iter().filter(|at| !at.test && is_behind(&at.what));
     places.filter(|(line, _)| is_code(*line)).chain(imports.map(|at| (at.line, at.what.join("::")))).collect()
 }
@@ -247,7 +250,7 @@ fn passes_api(source: &Source) -> Vec<(usize, String)> {
 fn transports_only_call_use_cases() {
     let mut faults = Vec::new();
     for source in sources("src") {
-        let is_in = |rooms: &[&str]| rooms.iter().any(|room| source.is_in(room));
+        let is_in = |modules: &[&str]| modules.iter().any(|module| source.is_in(module));
         if is_in(TRANSPORTS) && !is_in(MAY_PASS_API) {
             faults.extend(passes_api(&source).iter().map(|(line, what)| format!("{}:{line}: {what}", source.file)));
         }
@@ -260,13 +263,13 @@ fn transports_only_call_use_cases() {
 }
 
 #[test]
-fn crates_stay_in_their_rooms() {
+fn crates_stay_in_their_modules() {
     let mut faults = Vec::new();
     for source in sources("src") {
         for at in &source.outer {
-            let Some((name, rooms)) = CRATE_ROOMS.iter().find(|(name, _)| *name == at.what[0]) else { continue };
-            if !rooms.iter().any(|room| source.is_in(room)) {
-                faults.push(format!("{}:{}: {name} may only be used in {}", source.file, at.line, rooms.join(", ")));
+            let Some((name, modules)) = CRATE_USERS.iter().find(|(name, _)| *name == at.what[0]) else { continue };
+            if !modules.iter().any(|module| source.is_in(module)) {
+                faults.push(format!("{}:{}: {name} may only be used in {}", source.file, at.line, modules.join(", ")));
             }
         }
     }
@@ -280,7 +283,7 @@ fn crates_stay_in_their_rooms() {
 fn pure_modules_do_no_io_and_read_no_clock() {
     let mut faults = Vec::new();
     for source in sources("src") {
-        let pure = ["registry", "model", "wire"].iter().any(|room| source.is_in(room));
+        let pure = ["registry", "model", "wire"].iter().any(|module| source.is_in(module));
         let wheel = ["health::wheel", "health::checks::schedule", "health::checks::result"]
             .iter()
             .any(|module| source.is_in(module));
@@ -415,8 +418,8 @@ fn http_statuses_are_chosen_in_one_place() {
     let number = Regex::new(r"^(?:4[0-3]\d|50\d)(?:u16)?$").expect("a valid expression");
     let mut faults = Vec::new();
     for source in sources("src") {
-        let is_in = |rooms: &[&str]| rooms.iter().any(|room| source.is_in(room));
-        if is_in(STATUS_ROOMS) || is_in(STATUS_READERS) {
+        let is_in = |modules: &[&str]| modules.iter().any(|module| source.is_in(module));
+        if is_in(STATUS_CHOOSERS) || is_in(STATUS_READERS) {
             continue;
         }
         for at in source.idents.iter().filter(|at| at.what == "StatusCode" && !at.test) {
@@ -432,7 +435,7 @@ fn http_statuses_are_chosen_in_one_place() {
     report(
         &format!(
             "Return an Error of the right class. Only these modules choose the HTTP status: {}.",
-            STATUS_ROOMS.join(", ")
+            STATUS_CHOOSERS.join(", ")
         ),
         &faults,
     );

@@ -14,7 +14,7 @@ pub(crate) mod connected;
 pub mod keeper;
 pub(crate) mod lists;
 mod meant;
-mod updates;
+pub(crate) mod updates;
 
 #[doc(hidden)]
 pub use crate::compat::holders;

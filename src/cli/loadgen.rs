@@ -1,5 +1,4 @@
-//! Implements the command-line tools `nacre load`, `nacre drill` and `nacre bench`, which test and measure a running
-//! server.
+//! The load generator that the tools `nacre load`, `nacre drill` and `nacre bench` share.
 //!
 //! The tools send HTTP requests to a server, as clients of Nacos 1.x do. `nacre load` and `nacre drill` can also use
 //! gRPC, as clients of Nacos 2.x and 3.x do. So they work with nacre and with Nacos, and the results can be compared.
@@ -7,15 +6,11 @@
 //!
 //! | module | purpose |
 //! |---|---|
-//! | [`load`] | `nacre load`: sends requests and verifies that the server keeps every change that it acknowledged |
-//! | [`drill`] | `nacre drill`: restarts a server and measures what its clients notice |
-//! | [`bench`](mod@bench) | `nacre bench`: measures nacre in every durability mode |
 //! | [`client`] | connections to a registry server |
 //! | [`naming_client`] | simulates an application that uses gRPC |
 //! | [`fleet`] | the services and instances that a tool registers |
 //! | [`fleet_connection`] | sends requests about these services and instances over gRPC |
 //! | `configurations` | publishes, reads and listens to configurations, and checks their texts |
-//! | `reader`, `source` | read all that a server has, in the way of its version |
 //! | [`workload`] | which requests a connection sends, and in which order |
 //! | [`generator`] | sends a workload over many connections; its `engine` schedules and times the requests |
 //! | `crowd` | starts many clients that stay connected |

@@ -1,4 +1,4 @@
-//! Keeps the released items of `http` that deal with commands or the registry. Handlers ask `api` instead.
+//! Keeps the released items of `http` that handlers don't need. For commands and the registry, they ask `api`.
 
 use std::sync::Arc;
 
@@ -9,6 +9,9 @@ use crate::http::params::Params;
 use crate::http::reply::{Failure, Reply};
 use crate::model::command::Command;
 use crate::registry::{Registry, Service, Settings};
+
+/// The maximum size of a form that a client may send, in bytes. `spec/instance-api.md` 1.1 asks for at least 8 MiB.
+pub const MAX_FORM_BYTES: usize = 8 << 20;
 
 /// The answer that is sent after a command has been carried out.
 pub enum Then {

@@ -55,7 +55,7 @@ fn member(number: usize) -> Member {
 }
 
 /// Starts a committer with a registry and a store in `dir`.
-fn rooms(dir: &Path, durability: Durability) -> (Arc<Registry>, Commit, JoinHandle<Result<()>>) {
+fn start_store(dir: &Path, durability: Durability) -> (Arc<Registry>, Commit, JoinHandle<Result<()>>) {
     let registry = Arc::new(Registry::default());
     let store_options = StoreOptions { durability, ..StoreOptions::new(dir) };
     let (options, clock) = (commit::Options::new(store_options), AwakeClock::starting_at(1_000));

@@ -1,9 +1,9 @@
-//! Finds restored instances whose address and port now belong to another application, which is called a new *tenant*.
+//! Finds restored instances whose address and port now belong to another application, which is a *takeover*.
 //!
 //! Containers often get each other's address at a reboot. The old instance then has an open port, so only its timeout
 //! would end it, and its callers would reach the wrong application until then.
 //!
-//! A port has a new tenant if a service that wasn't there before has registered it, and no client of an earlier one has
+//! A port is taken over if a service that wasn't there before has registered it, and no client of an earlier one has
 //! been heard within [`FOLLOW_MS`]. One of them is enough, so a process that slowly registers its many services again
 //! keeps them all. Nothing is removed: the instances are presumed dead until their own clients heal them.
 //!
@@ -30,7 +30,7 @@ const FORGET_MS: u64 = 10_000;
 
 /// The restored instances of all ports from which nothing has been heard.
 #[derive(Default)]
-pub(super) struct Tenants {
+pub(super) struct Takeovers {
     /// Each instance has the hash of its address and port, by which the list is sorted.
     earlier: Vec<(u64, Placed)>,
     later: BTreeMap<u64, Later>,
@@ -55,15 +55,15 @@ fn is_undecided((_, slot): &Placed) -> bool {
     !slot.is_gone() && !slot.is_presumed_dead() && !slot.with(Instance::is_marked)
 }
 
-impl Tenants {
+impl Takeovers {
     /// Begins with the `restored` ephemeral instances.
     pub(super) fn new(restored: Vec<Placed>, ask: Option<AskPeers>) -> Self {
-        let mut tenants = Self { ask, ..Self::default() };
+        let mut takeovers = Self { ask, ..Self::default() };
         // Any number of processes register the port 0, because they have none.
         let with_port = restored.into_iter().filter(|(_, slot)| slot.port() > 0);
-        tenants.earlier = with_port.map(|placed| (tenants.port_of(&placed.1), placed)).collect();
-        tenants.earlier.sort_unstable_by_key(|(port, _)| *port);
-        tenants
+        takeovers.earlier = with_port.map(|placed| (takeovers.port_of(&placed.1), placed)).collect();
+        takeovers.earlier.sort_unstable_by_key(|(port, _)| *port);
+        takeovers
     }
 
     fn port_of(&self, slot: &Slot) -> u64 {
@@ -95,7 +95,7 @@ impl Tenants {
                 return false;
             }
             // A peer may have passed on an instance whose client is just as dead.
-            let Some((tenant, _)) = later.instances.iter().find(|added| is_heard(added)) else {
+            let Some((newcomer, _)) = later.instances.iter().find(|added| is_heard(added)) else {
                 return earlier.clone().any(is_undecided);
             };
             if let Some(ask) = &self.ask {
@@ -119,10 +119,12 @@ impl Tenants {
                 }
                 left -= 1;
                 tracing::warn!(
+                    // Log filters of users know this name.
+                    target: "nacre::health::tenants",
                     service = &*service.key().name,
                     ip = slot.ip(),
                     port = slot.port(),
-                    other = &*tenant.key().name,
+                    other = &*newcomer.key().name,
                     "a restored instance is unhealthy, because another service has registered its address"
                 );
             }

@@ -9,8 +9,8 @@ use hyper::body::{Body, Incoming};
 use crate::net::budget::append;
 use crate::net::conn::Conn;
 
-/// The maximum size of a form that a client may send, in bytes. `spec/instance-api.md` 1.1 asks for at least 8 MiB.
-pub const MAX_FORM_BYTES: usize = 8 << 20;
+#[doc(hidden)]
+pub use crate::compat::http::MAX_FORM_BYTES;
 
 /// The reason why a request body could not be read.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -125,12 +125,14 @@ fn options(settings: RaftSettings, dir: PathBuf) -> Options {
 /// function makes them go through Raft if they change data that all members share. This node carries out all other
 /// commands alone.
 fn route_own_commands(commit: &Commit, group: &Consensus, runtime: Handle) {
-    let group = group.clone();
+    let group = group.weak();
     commit.intercept_posts(Box::new(move |command: &Command| {
+        // Once the group is gone, the node has stopped, and nothing may change any more.
+        let Some(group) = group() else { return true };
         if !group.is_agreed(command) {
             return false;
         }
-        let (group, command) = (group.clone(), command.clone());
+        let command = command.clone();
         runtime.spawn(async move {
             if let Err(error) = group.run(command).await {
                 tracing::debug!(%error, "the Raft group refused a command of this node; it will be repeated");

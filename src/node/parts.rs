@@ -91,3 +91,24 @@ impl Parts {
         closed
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+    use crate::node::Options;
+
+    #[test]
+    fn a_stopped_node_frees_its_memory() {
+        for members in ["", "127.0.0.1:1,127.0.0.1:2"] {
+            let home = tempfile::tempdir().unwrap();
+            let (config, start) = Options::new(home.path()).property("nacos.member.list", members).load().unwrap();
+            let mut parts = Parts::new().unwrap();
+            let opened = parts.open(config, &start, |_| ()).unwrap();
+            let registry = Arc::downgrade(&parts.serve(opened).unwrap().app.registry);
+            parts.stop(Duration::from_secs(30)).unwrap();
+            assert_eq!(registry.strong_count(), 0, "{members}");
+        }
+    }
+}

@@ -251,7 +251,7 @@ impl Slot {
         self.decide(last_beat_ms, REMOVING)
     }
 
-    /// Whether this instance is restored and unheard, and the downtime was long or its port has a new tenant. Clients
+    /// Whether this instance is restored and unheard, and the downtime was long or its port was taken over. Clients
     /// don't get it then. The committer ends this when the client is back, because the lists change.
     pub(crate) fn is_presumed_dead(&self) -> bool {
         self.last_beat.load(Ordering::Relaxed) & PRESUMED_DEAD != 0

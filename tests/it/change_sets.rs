@@ -17,7 +17,7 @@ use tempfile::TempDir;
 
 use crate::auth::{PROPERTIES, Site};
 use crate::client::{Client, form};
-use crate::program::nacre;
+use crate::program::{nacre, printed};
 use crate::requests::{FORM, Requests};
 use crate::server::Server;
 use crate::wait::wait_for_part;
@@ -235,6 +235,25 @@ fn a_change_set_whose_history_has_given_way_is_not_undone_in_part() {
     }
     configs(&server, &["undo", "1", "--yes", "--force"]).is(2, &["has lost 1 of its 2 entries"]);
     assert!(text(&server, "/G/calm").is_some());
+}
+
+#[test]
+fn the_commands_find_a_node_without_a_context_path_and_take_one_user_from_the_environment() {
+    let mut server = Server::stopped(&[], |_| {});
+    server.configure(&format!("{PROPERTIES}\nserver.servlet.contextPath=/\n"));
+    server.spawn();
+    server.wait_for_output("Nacos started successfully");
+    let (url, home) = (format!("http://localhost:{}/", server.address().port()), Folder::of(&[]));
+    let migrate = ["migrate", "--dry-run", "--home", home.path(), "--from"];
+    for command in [&["configs", "log", "--server"][..], &["journal", "--server"], &migrate] {
+        let run = |password| {
+            let variables = [("NACRE_USERNAME", "nacos"), ("NACRE_PASSWORD", password)];
+            nacre().args(command).arg(&url).envs(variables).output().unwrap()
+        };
+        let done = run("nacos");
+        assert!(done.status.success(), "{command:?}: {}", printed(&done));
+        assert!(printed(&run("wrong")).contains("nacos can't log in"), "{command:?}");
+    }
 }
 
 #[test]

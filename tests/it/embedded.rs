@@ -65,8 +65,9 @@ async fn a_failed_start_says_why_and_frees_its_port_and_folder() {
     let _turn = TURN.lock().await;
     let (home, port) = (tempfile::tempdir().unwrap(), free_port());
     let options = Options::new(home.path()).port(port).property("nacre.grpc.port", "off");
+    // The node meets this file after it has opened its store.
     fs::create_dir(home.path().join("data")).unwrap();
-    fs::write(home.path().join("data/raft"), "in the way").unwrap();
+    fs::write(home.path().join("data/protocol"), "in the way").unwrap();
     for (name, value, reason) in [
         ("server.prot", "1", "did you mean server.port?"),
         ("nacre.store.durability", "safe", "nacre.store.durability=safe (from the options of the node): must be"),

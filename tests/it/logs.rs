@@ -225,3 +225,15 @@ fn standard_error_has_the_local_time_in_both_formats() {
         assert!(time.ends_with(ending) && (before..jiff::Timestamp::now()).contains(&time.parse().unwrap()), "{log}");
     }
 }
+
+#[test]
+fn a_filter_finds_the_lines_of_the_program_below_the_released_module() {
+    let mut server = Server::stopped(&[], |_| {});
+    server.set_variable("RUST_LOG", "nacre::node=info");
+    server.restart();
+    server.signal("HUP");
+    server.wait_for_output("nacre::node::reload: SIGHUP");
+    assert!(server.term().success());
+    let lines = ["Nacos started successfully", "nacre::node::signals: SIGTERM", "nacre::node: stopped"];
+    assert!(lines.iter().all(|line| server.log().contains(line)), "{}", server.log());
+}

@@ -60,7 +60,7 @@ pub(crate) struct Source {
 
 impl Source {
     /// The top-level module to which the file belongs. This is `lib` or `main` for these two files.
-    pub(crate) fn room(&self) -> &str {
+    pub(crate) fn top_module(&self) -> &str {
         self.module.first().map_or("lib", String::as_str)
     }
 

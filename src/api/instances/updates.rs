@@ -23,7 +23,7 @@ pub enum Verb {
 
 /// How much of an instance an update is about.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Way {
+pub(crate) enum Way {
     Whole,
     /// The named fields, of which the metadata are one.
     Fields,
@@ -34,7 +34,7 @@ enum Way {
 
 /// The instance that an update means.
 #[derive(Debug, Clone, Copy)]
-enum Found {
+pub(crate) enum Found {
     Nothing,
     /// It doesn't exist, and connected clients use its service.
     NothingAmongConnected,
@@ -114,7 +114,7 @@ impl Request {
         }
     }
 
-    fn find(&self, registry: &Registry, way: Way) -> (InstanceKey, Found) {
+    pub(crate) fn find(&self, registry: &Registry, way: Way) -> (InstanceKey, Found) {
         let named = || meant(registry, self.key.clone(), Choice::Named);
         let is_named = self.names_kind && self.key.ephemeral;
         let choice = match way {
@@ -139,7 +139,7 @@ impl Request {
     }
 }
 
-fn not_exist(key: &InstanceKey) -> Error {
+pub(crate) fn not_exist(key: &InstanceKey) -> Error {
     Error::Refused(format!("instance not exist: {}", key.printed()))
 }
 
@@ -183,24 +183,6 @@ pub(super) fn for_all_members(app: &App, command: Command) -> Command {
     let kept = known.metadata.iter().filter(|_| !known.is_detached());
     let metadata = Some(Some(kept.chain(named.metadata.iter().flatten()).flat_map(Metadata::iter).collect()));
     Command::Patch(address, Patch { metadata, ..named })
-}
-
-impl Registry {
-    /// Returns the command for an update. The instance of a connected client only gets what is `named`. For any other,
-    /// `as_in_1x` makes the command, which may also create the instance, unless connected clients use the service.
-    #[doc(hidden)]
-    pub fn plan_update(
-        &self,
-        key: InstanceKey,
-        named: Patch,
-        as_in_1x: impl FnOnce(InstanceKey) -> Command,
-    ) -> Result<Command> {
-        match Request::new(key, Dialect::Nacos1).find(self, Way::Whole) {
-            (key, Found::Connected) => Ok(Command::Override(key, named)),
-            (key, Found::NothingAmongConnected) => Err(not_exist(&key)),
-            (key, Found::Nothing | Found::Plain | Found::PersistentOfLater | Found::Shadowed) => Ok(as_in_1x(key)),
-        }
-    }
 }
 
 #[cfg(test)]

@@ -30,7 +30,7 @@ Exit codes:
 pub struct ConfigsFlags {
     #[command(subcommand)]
     pub(crate) command: ConfigsCommand,
-    /// URL of the server; add the context path if it is not /nacos
+    /// URL of the server; add the context path if it is neither /nacos nor /
     #[arg(long, global = true, value_name = "URL", env = "NACRE_SERVER", default_value = "http://127.0.0.1:8848")]
     pub(crate) server: String,
     /// User to log in as

@@ -43,7 +43,7 @@ Exit codes:
   3  the drill could not be run, for example because the server doesn't start or there is nothing to watch";
 
 /// Flags of `nacre drill`, a test that restarts a server. The command-line parser has only checked each value by
-/// itself. The module `tools::drill` checks whether the values fit together.
+/// itself. The module `cli::drill` checks whether the values fit together.
 #[derive(Debug, Clone, Default, PartialEq, clap::Args)]
 pub struct DrillFlags {
     /// The server to test, and the user to log in as.

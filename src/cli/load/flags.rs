@@ -95,7 +95,7 @@ impl Scenario {
     }
 }
 
-/// Flags of `nacre load`. The command-line parser has only checked each value by itself. The module `tools::load`
+/// Flags of `nacre load`. The command-line parser has only checked each value by itself. The module `cli::load`
 /// checks whether the values fit together.
 #[derive(Debug, Clone, Default, PartialEq, clap::Args)]
 pub struct LoadFlags {

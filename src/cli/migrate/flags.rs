@@ -27,8 +27,8 @@ Exit codes:
 #[derive(Debug, Clone, Default, PartialEq, Eq, clap::Args)]
 #[non_exhaustive]
 pub struct MigrateFlags {
-    /// URL of the Nacos server, such as http://nacos.example:8848; add the context path if it is not /nacos. With
-    /// https://, the variable SSL_CERT_FILE can name the certificates to trust
+    /// URL of the Nacos server, such as http://nacos.example:8848; add the context path if it is neither /nacos nor
+    /// /. With https://, the variable SSL_CERT_FILE can name the certificates to trust
     #[arg(long, value_name = "URL")]
     #[allow(rustdoc::bare_urls, reason = "this comment is the text of --help")]
     pub from: String,

@@ -109,7 +109,7 @@ async fn with_stopped_clock<T>(work: impl Future<Output = T>) -> T {
 
 /// Runs `commands` on the real store in `dir`, whose node is not running. Returns the data after that.
 pub(super) async fn change_store(dir: &Path, commands: impl IntoIterator<Item = Command>) -> Arc<Registry> {
-    let (registry, commit, committer) = rooms(dir, Durability::Synced);
+    let (registry, commit, committer) = start_store(dir, Durability::Synced);
     for command in commands {
         with_stopped_clock(commit.run(command)).await.unwrap();
     }

@@ -218,7 +218,7 @@ impl World {
         let (dead, trap, store) = (direct.dead.clone(), direct.trap.clone(), direct.store.clone());
         let (mut group, mut committer) = (None, None);
         if let Some(dir) = self.folders.as_ref().map(|folders| folders.of(node)) {
-            let (registry, commit, thread) = rooms(&dir, Durability::Synced);
+            let (registry, commit, thread) = start_store(&dir, Durability::Synced);
             let options = Options { dir: dir.join(FOLDER), durability: Durability::Synced, ..options };
             let apply = Arc::new(Committer(commit.clone()));
             disk.registry = registry.clone();

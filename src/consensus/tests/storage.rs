@@ -41,7 +41,7 @@ pub(super) fn base(registry: Arc<Registry>, apply: impl Apply, ledger: Ledger) -
 impl StoreBuilder<Config, Log, StateMachine, Guard> for Builder {
     async fn build(&self) -> Result<(Guard, Log, StateMachine), StorageError<Id>> {
         let dir = tempfile::tempdir().unwrap();
-        let (registry, commit, _) = rooms(&dir.path().join("data"), Durability::Off);
+        let (registry, commit, _) = start_store(&dir.path().join("data"), Durability::Off);
         let ledger = Ledger::open(&dir.path().join("raft"), self.0, 0).unwrap();
         let content = ledger.content().clone();
         let base = base(registry, commit.clone(), ledger);
@@ -69,7 +69,7 @@ async fn no_command_of_an_entry_is_applied_twice() {
     use openraft::{CommittedLeaderId, EntryPayload, LogId};
 
     let dir = tempfile::tempdir().unwrap();
-    let (registry, commit, _) = rooms(&dir.path().join("data"), Durability::Off);
+    let (registry, commit, _) = start_store(&dir.path().join("data"), Durability::Off);
     let base = base(registry.clone(), commit.clone(), Ledger::open(dir.path(), Durability::Off, 0).unwrap());
     let open = || StateMachine::open(&base, Arc::default(), false, false);
     let grant = Command::Account(AccountChange::Grant { role: "r".into(), user: "u".into() });

@@ -40,7 +40,7 @@ fn play(events: &[(u64, Event)], ask: Option<AskPeers>) -> (Option<u64>, String)
     let row = |key| Row::Instance(key, Some(Arc::default()));
     direct::restore(&registry, [at_port("a"), at_port("b"), key("a", IP, 0)].map(row), START_MS);
     inbox.note_all(&registry);
-    let (mut tenants, mut told) = (Tenants::new(inbox.take_ephemeral(), ask), None);
+    let (mut takeovers, mut told) = (Takeovers::new(inbox.take_ephemeral(), ask), None);
     for second in 0..40 {
         let (now_ms, mut is_full) = (START_MS + second * 1_000, false);
         let stamp = Stamp { time_us: now_ms * 1_000, node: 0 };
@@ -59,21 +59,21 @@ fn play(events: &[(u64, Event)], ask: Option<AskPeers>) -> (Option<u64>, String)
                 Event::FullQueue => is_full = true,
             }
         }
-        inbox.take_added().into_iter().for_each(|added| tenants.note(added, now_ms));
-        tenants.tick(&registry, now_ms, |command| {
+        inbox.take_added().into_iter().for_each(|added| takeovers.note(added, now_ms));
+        takeovers.tick(&registry, now_ms, |command| {
             if !is_full && !run(command).is_empty() {
                 told = Some(second);
             }
             !is_full
         });
     }
-    assert!(told.is_none() || tenants.earlier.is_empty() && tenants.later.is_empty(), "nothing stays in memory");
+    assert!(told.is_none() || takeovers.earlier.is_empty() && takeovers.later.is_empty(), "nothing stays in memory");
     let is_dead = |slot: Arc<Slot>| slot.is_presumed_dead() && !slot.instance().healthy;
     (told, ["a", "b"].into_iter().filter(|name| registry.find(&at_port(name)).is_some_and(is_dead)).collect())
 }
 
 #[test]
-fn a_port_has_a_new_tenant_if_no_earlier_service_follows() {
+fn a_port_is_taken_over_if_no_earlier_service_follows() {
     use Event::*;
     let new = (2, Register("new"));
     for (events, told, dead) in [
