@@ -155,7 +155,7 @@ pub fn run() -> ExitCode {
         }
         Command::Migrate(flags) => migrate::command(&flags),
         Command::Journal(flags) => exit::code(journal::run(&flags, &mut io::stdout().lock(), &mut io::stderr())),
-        Command::Notify(NotifyCommand::Test { home }) => notify::test(home),
+        Command::Notify(NotifyCommand::Test { home }) => self::notify::test(home),
         Command::Load { flags, configurations } => exit::code(load::run_with(&flags, &configurations)),
         Command::Drill { flags, watch, .. } if watch.watch => exit::code(drill::watch(&flags, &watch)),
         Command::Drill { flags, configurations, .. } => exit::code(drill::run_with(&flags, &configurations)),

@@ -142,7 +142,10 @@ const CRATE_USERS: &[(&str, &[&str])] = &[
     ("reqwest", &["webhook", "cli::client"]),
     ("hdrhistogram", &["cli::loadgen"]),
     ("httparse", &["cli::loadgen::client"]),
-    ("rustix", &["error::rights", "store::log", "store::mount", "store::tools::owner", "backup::round", "cli::serve"]),
+    (
+        "rustix",
+        &["error::rights", "store::log", "store::mount", "store::tools::owner", "backup::round", "node", "cli::serve"],
+    ),
     ("clap", &["cli", "settings::flags"]),
     ("clap_complete", &["cli"]),
     ("clap_mangen", &["cli::man"]),
