@@ -19,6 +19,8 @@ pub mod command;
 pub mod configuration;
 pub(crate) mod encoding;
 pub mod fact;
+#[cfg(test)]
+pub(crate) mod fixtures;
 pub(crate) mod format;
 pub(crate) mod journal;
 pub(crate) mod kind;

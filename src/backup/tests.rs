@@ -6,6 +6,7 @@ use std::os::unix::fs::MetadataExt;
 use super::series::{Backup, MARK_FILE, outdated};
 use super::*;
 use crate::model::Row;
+use crate::model::fixtures::{role_row, setting_row};
 use crate::model::settings::{Setting, SettingKey};
 use crate::store::room::Room;
 use crate::store::{self, SERIES_FILE, Store};
@@ -21,12 +22,16 @@ fn options(home: &Path, data: &str) -> Options {
 
 /// Starts anew and runs one round on the data with this `version`.
 fn round(options: &Options, version: u64) -> Result<(), String> {
-    let key = SettingKey::Role { role: "r".into(), user: "u".into() };
-    run(options, vec![Row::Setting(key, Some(Arc::new(Setting::Role(version))))], MIDNIGHT + version * 1_000)
+    run(options, vec![role_row("u", version)], MIDNIGHT + version * 1_000)
 }
 
 fn run(options: &Options, rows: Vec<Row>, now_ms: u64) -> Result<(), String> {
     Rounds::new(options, &Room::default(), None).run(&Export::of_node(rows, false, None), now_ms)
+}
+
+/// Returns a stored service. A backup that has this row twice can't be imported.
+fn service_row() -> Row {
+    Row::Service(crate::model::ServiceKey::new("n", "g@@s"), Some(Arc::default()))
 }
 
 fn files(options: &Options) -> Vec<PathBuf> {
@@ -86,8 +91,7 @@ fn a_backup_that_would_not_import_is_dropped_and_displaces_none() {
     let home = tempfile::tempdir().unwrap();
     let options = options(home.path(), "data");
     (1..=2).for_each(|version| round(&options, version).unwrap());
-    let twice = Row::Service(crate::model::ServiceKey::new("n", "g@@s"), Some(Arc::default()));
-    let error = run(&options, vec![twice; 2], MIDNIGHT + HOUR).unwrap_err();
+    let error = run(&options, vec![service_row(); 2], MIDNIGHT + HOUR).unwrap_err();
     assert_eq!((&*error, versions(&options)), ("the file would not import: line 3: this row occurs twice", vec![1, 2]));
 }
 
@@ -98,8 +102,7 @@ fn backups_beyond_the_settings_go_before_a_write_if_the_later_ones_are_sound() {
         let options = options(home.path(), "data");
         (1..=5).for_each(|version| round(&Options { keep: 24, ..options.clone() }, version).unwrap());
         rotten.iter().for_each(|at| fs::write(&files(&options)[*at], "rotten").unwrap());
-        let twice = Row::Service(crate::model::ServiceKey::new("n", "g@@s"), Some(Arc::default()));
-        run(&options, vec![twice; 2], MIDNIGHT + HOUR).unwrap_err();
+        run(&options, vec![service_row(); 2], MIDNIGHT + HOUR).unwrap_err();
         assert_eq!(versions(&options), expected, "{rotten:?}");
     }
 }
@@ -158,9 +161,8 @@ fn a_series_goes_on_after_a_late_mount_unless_a_clone_has_continued_it() {
             fs::rename(series.with_extension("own"), &series).unwrap();
         }
         round(&Options { dir: home.path().join("bare"), ..options.clone() }, 4).unwrap();
-        let twice = Row::Service(crate::model::ServiceKey::new("n", "g@@s"), Some(Arc::default()));
         for _ in 0..10 {
-            run(&Options { dir: home.path().join("failing"), ..options.clone() }, vec![twice.clone(); 2], MIDNIGHT)
+            run(&Options { dir: home.path().join("failing"), ..options.clone() }, vec![service_row(); 2], MIDNIGHT)
                 .unwrap_err();
         }
         (5..=7).for_each(|version| round(&options, version).unwrap());
@@ -197,9 +199,7 @@ fn other_series_are_named_until_they_grow() {
 
 #[test]
 fn a_member_needs_the_data_of_its_group() {
-    let service = Row::Service(crate::model::ServiceKey::new("n", "g@@s"), Some(Arc::default()));
-    let installing = Row::Setting(SettingKey::RaftPosition, Some(Arc::new(Setting::RaftPosition("installing".into()))));
-    let rows = [service, installing];
+    let rows = [service_row(), setting_row(SettingKey::RaftPosition, Setting::RaftPosition("installing".into()))];
     assert_eq!([0, 1, 2].map(|count| lacks_agreed_data(&rows[..count])), [true, false, true]);
 }
 

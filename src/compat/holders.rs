@@ -201,13 +201,10 @@ pub fn beat(registry: &Registry, key: InstanceKey, now_ms: u64, member: Option<u
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::model::fixtures::key_at;
 
     fn service() -> ServiceKey {
-        ServiceKey::new("public", "G@@s")
-    }
-
-    fn key(ip: &str) -> InstanceKey {
-        InstanceKey { service: service(), cluster: "DEFAULT".into(), ip: ip.into(), port: 80, ephemeral: true }
+        key_at("a").service
     }
 
     fn two() -> Holders {
@@ -231,64 +228,64 @@ mod tests {
     #[test]
     fn a_registration_replaces_the_earlier_one_of_the_same_connection() {
         let mut holders = two();
-        assert_eq!(replace(&mut holders, 1, &[key("a")]), []);
-        assert_eq!(replace(&mut holders, 1, &[key("a")]), [], "an equal registration removes nothing");
-        assert_eq!(replace(&mut holders, 2, &[key("z")]), []);
-        assert_eq!(replace(&mut holders, 1, &[key("b"), key("c")]), [key("a")]);
-        assert_eq!(replace(&mut holders, 1, &[]), [key("b"), key("c")]);
-        assert_eq!((holders.of(1), holders.of(2)), (vec![], vec![key("z")]));
-        assert_eq!(holders.hold(3, &service(), [key("a")].iter()), None, "there is no such connection");
+        assert_eq!(replace(&mut holders, 1, &[key_at("a")]), []);
+        assert_eq!(replace(&mut holders, 1, &[key_at("a")]), [], "an equal registration removes nothing");
+        assert_eq!(replace(&mut holders, 2, &[key_at("z")]), []);
+        assert_eq!(replace(&mut holders, 1, &[key_at("b"), key_at("c")]), [key_at("a")]);
+        assert_eq!(replace(&mut holders, 1, &[]), [key_at("b"), key_at("c")]);
+        assert_eq!((holders.of(1), holders.of(2)), (vec![], vec![key_at("z")]));
+        assert_eq!(holders.hold(3, &service(), [key_at("a")].iter()), None, "there is no such connection");
     }
 
     #[test]
     fn of_two_registrations_at_the_same_time_the_later_one_counts() {
         let mut holders = two();
-        replace(&mut holders, 1, &[key("a")]);
-        let first = holders.hold(1, &service(), [key("b")].iter()).unwrap();
-        let second = holders.hold(1, &service(), [key("a")].iter()).unwrap();
+        replace(&mut holders, 1, &[key_at("a")]);
+        let first = holders.hold(1, &service(), [key_at("b")].iter()).unwrap();
+        let second = holders.hold(1, &service(), [key_at("a")].iter()).unwrap();
         assert_eq!(holders.drop_earlier(1, &service(), first), []);
-        assert_eq!(holders.drop_earlier(1, &service(), second), [key("b")]);
-        assert_eq!(holders.of(1), [key("a")]);
+        assert_eq!(holders.drop_earlier(1, &service(), second), [key_at("b")]);
+        assert_eq!(holders.of(1), [key_at("a")]);
     }
 
     #[test]
     fn the_late_end_of_an_old_connection_changes_nothing() {
         let mut holders = two();
-        replace(&mut holders, 1, &[key("a"), key("b")]);
-        replace(&mut holders, 2, &[key("a")]);
-        assert_eq!(holders.close(1, 5), [key("b")]);
-        assert_eq!((holders.orphans(), holders.of(2)), (vec![key("b")], vec![key("a")]));
+        replace(&mut holders, 1, &[key_at("a"), key_at("b")]);
+        replace(&mut holders, 2, &[key_at("a")]);
+        assert_eq!(holders.close(1, 5), [key_at("b")]);
+        assert_eq!((holders.orphans(), holders.of(2)), (vec![key_at("b")], vec![key_at("a")]));
         assert_eq!(holders.close(1, 5), []);
     }
 
     #[test]
     fn an_old_connection_cannot_remove_what_a_new_one_has_registered() {
         let mut holders = two();
-        replace(&mut holders, 1, &[key("a")]);
-        replace(&mut holders, 2, &[key("a")]);
+        replace(&mut holders, 1, &[key_at("a")]);
+        replace(&mut holders, 2, &[key_at("a")]);
         assert_eq!(replace(&mut holders, 1, &[]), []);
-        assert_eq!(holders.of(2), [key("a")]);
+        assert_eq!(holders.of(2), [key_at("a")]);
     }
 
     #[test]
     fn the_end_of_an_old_connection_removes_nothing_even_if_it_registered_last() {
         let mut holders = two();
-        replace(&mut holders, 2, &[key("a")]);
-        replace(&mut holders, 1, &[key("a")]);
+        replace(&mut holders, 2, &[key_at("a")]);
+        replace(&mut holders, 1, &[key_at("a")]);
         assert_eq!(holders.close(1, 5), [], "the new connection has registered it too");
-        assert_eq!(holders.close(2, 5), [key("a")]);
+        assert_eq!(holders.close(2, 5), [key_at("a")]);
     }
 
     #[test]
     fn an_instance_is_an_orphan_until_its_client_returns() {
         let mut holders = two();
-        holders.add_orphan(key("a"), 3);
-        replace(&mut holders, 1, &[key("a")]);
-        assert!(holders.orphan_since_ms(&key("a")).is_none() && !holders.forget_orphan(&key("a")));
-        holders.add_orphan(key("a"), 3);
+        holders.add_orphan(key_at("a"), 3);
+        replace(&mut holders, 1, &[key_at("a")]);
+        assert!(holders.orphan_since_ms(&key_at("a")).is_none() && !holders.forget_orphan(&key_at("a")));
+        holders.add_orphan(key_at("a"), 3);
         assert!(holders.orphans().is_empty(), "it has a connection");
         holders.close(1, 5);
-        assert_eq!(holders.orphan_since_ms(&key("a")), Some(5));
-        assert!(holders.forget_orphan(&key("a")) && holders.orphans().is_empty());
+        assert_eq!(holders.orphan_since_ms(&key_at("a")), Some(5));
+        assert!(holders.forget_orphan(&key_at("a")) && holders.orphans().is_empty());
     }
 }

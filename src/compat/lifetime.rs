@@ -79,15 +79,11 @@ fn merged(before: Option<&Metadata>, current: Option<&Metadata>, sent: Option<&M
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::model::fixtures::with_metadata;
 
     fn sent(weight: f64, metadata: &[(&str, &str)]) -> Instance {
         let client = ConnectedClient { node: 1, return_ms: 15_000, is_reachable: true, registered: None };
-        Instance {
-            weight,
-            metadata: Some(metadata.iter().copied().collect()),
-            lifetime: Lifetime::Connection(Box::new(client)),
-            ..Instance::default()
-        }
+        Instance { weight, lifetime: Lifetime::Connection(Box::new(client)), ..with_metadata(metadata) }
     }
 
     fn pairs(instance: &Instance) -> Vec<(&str, &str)> {

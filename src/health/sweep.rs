@@ -88,16 +88,8 @@ mod tests {
     use super::*;
     use crate::commit::direct;
     use crate::model::fact::Stamp;
+    use crate::model::fixtures::{instance_row, key, key_at, service};
     use crate::model::{ClusterKey, Instance, InstanceKey, Row};
-
-    fn key(name: &str) -> ServiceKey {
-        ServiceKey::new("public", name)
-    }
-
-    fn instance(name: &str) -> InstanceKey {
-        let service = key(name);
-        InstanceKey { service, cluster: "DEFAULT".into(), ip: "1.1.1.1".into(), port: 80, ephemeral: true }
-    }
 
     fn all(_: &str) -> bool {
         true
@@ -114,9 +106,8 @@ mod tests {
     #[test]
     fn empty_services_are_removed_in_the_fifth_round() {
         let registry = Registry::default();
-        registry.ensure_service(&key("g@@empty"));
-        let used = Row::Instance(instance("g@@used"), Some(Arc::new(Instance::default())));
-        registry.apply(used, 0, true);
+        registry.ensure_service(&service("g@@empty"));
+        registry.apply(instance_row(key("g@@used", "1.1.1.1"), Instance::default()), 0, true);
         let mut sweep = Sweep::new(0, 50_000, 30_000);
         assert_eq!(names(sweep.tick(49_999, &registry, &all)), [] as [&str; 0]);
         for round in 0..4 {
@@ -129,14 +120,14 @@ mod tests {
     #[test]
     fn an_instance_in_between_restarts_the_count() {
         let registry = Registry::default();
-        registry.ensure_service(&key("g@@s"));
+        registry.ensure_service(&service("g@@s"));
         let mut sweep = Sweep::new(0, 0, 1);
         for now in 0..4 {
             assert!(sweep.tick(now, &registry, &all).is_empty());
         }
-        registry.apply(Row::Instance(instance("g@@s"), Some(Arc::new(Instance::default()))), 0, true);
+        registry.apply(instance_row(key_at("1.1.1.1"), Instance::default()), 0, true);
         assert!(sweep.tick(4, &registry, &all).is_empty());
-        registry.apply(Row::Instance(instance("g@@s"), None), 0, true);
+        registry.apply(Row::Instance(key_at("1.1.1.1"), None), 0, true);
         for now in 5..9 {
             assert!(sweep.tick(now, &registry, &all).is_empty());
         }
@@ -146,8 +137,8 @@ mod tests {
     #[test]
     fn stored_services_are_removed_by_their_owner_only() {
         let registry = Registry::default();
-        registry.ensure_service(&key("g@@passing"));
-        registry.apply(Row::Service(key("g@@stored"), Some(Arc::default())), 0, true);
+        registry.ensure_service(&service("g@@passing"));
+        registry.apply(Row::Service(service("g@@stored"), Some(Arc::default())), 0, true);
         let mut sweep = Sweep::new(0, 0, 1);
         for now in 0..10 {
             let due = names(sweep.tick(now, &registry, &|_| false));
@@ -174,14 +165,14 @@ mod tests {
     #[test]
     fn an_empty_cluster_is_removed_although_its_service_stays() {
         let registry = Registry::default();
-        let in_cluster = |cluster: &str| InstanceKey { cluster: cluster.into(), ..instance("g@@s") };
+        let in_cluster = |cluster: &str| InstanceKey { cluster: cluster.into(), ..key_at("1.1.1.1") };
         for cluster in ["used", "left"] {
             registry.apply(Row::Instance(in_cluster(cluster), Some(Arc::default())), 0, true);
         }
-        let configured = ClusterKey { service: key("g@@s"), name: "configured".into() };
+        let configured = ClusterKey { service: service("g@@s"), name: "configured".into() };
         registry.apply(Row::Cluster(configured, Some(Arc::default())), 0, true);
         let clusters = || -> Vec<String> {
-            let service = registry.find_service(&key("g@@s")).unwrap();
+            let service = registry.find_service(&service("g@@s")).unwrap();
             service.clusters().iter().map(|cluster| cluster.name.to_string()).collect()
         };
         let mut rounds = Sweep::new(0, 0, 1);

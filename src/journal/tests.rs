@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use super::lists::{List, Look, Place};
 use super::*;
+use crate::model::fixtures::{namespace_row, service, user_row, with_metadata};
 use crate::model::journal::{Action, Kind, Subject, Why};
-use crate::model::settings::{Namespace, Setting, SettingKey, User};
-use crate::model::{ClusterKey, ClusterSettings, HealthChecker, Instance, Row, ServiceKey};
+use crate::model::{ClusterKey, ClusterSettings, HealthChecker, Instance, Row};
 
 fn database() -> Database {
     let mut database = Database::open(None).unwrap();
@@ -43,7 +43,7 @@ fn all(database: &Database) -> Vec<String> {
 #[test]
 fn every_kept_moment_has_its_list_and_old_rows_go() {
     let (mut database, mut rng) = (database(), fastrand::Rng::with_seed(1));
-    let keys = ["g@@a", "g@@b"].map(|name| ServiceKey::new("public", name));
+    let keys = ["g@@a", "g@@b"].map(service);
     let (mut lists, mut history) = ([List::new(), List::new()], Vec::new());
     for at_ms in 1..=6_000 {
         let (service, place, look) =
@@ -72,7 +72,7 @@ fn every_kept_moment_has_its_list_and_old_rows_go() {
 
 #[test]
 fn a_gap_hides_the_list_and_a_repeated_date_has_its_latest_one() {
-    let (mut database, key, other) = (database(), ServiceKey::new("public", "g@@a"), ServiceKey::new("public", "g@@b"));
+    let (mut database, key, other) = (database(), service("g@@a"), service("g@@b"));
     database.change_list(&key, 10, [(&place(1), Some(&look(1)))]).unwrap();
     assert!(
         database.begin_gap(Some(&key), 20, Why::Flood).unwrap()
@@ -140,13 +140,8 @@ fn pages_have_what_a_search_of_all_entries_finds() {
 
 #[test]
 fn lists_give_way_before_what_operators_did_even_if_their_changes_are_few() {
-    let (mut database, key) = (database(), ServiceKey::new("public", "g@@a"));
-    let large = |time_ms: u64| {
-        Look::of(&Instance {
-            metadata: Some([("a", time_ms.to_string().repeat(500))].into_iter().collect()),
-            ..Instance::default()
-        })
-    };
+    let (mut database, key) = (database(), service("g@@a"));
+    let large = |time_ms: u64| Look::of(&with_metadata(&[("a", &time_ms.to_string().repeat(500))]));
     for time_ms in 0..3_000 {
         let is_routine = time_ms % 3 == 0;
         database.add(&Entry::new(time_ms, Subject::named(Kind::Service, ""), Action::Updated), is_routine).unwrap();
@@ -166,7 +161,7 @@ fn lists_give_way_before_what_operators_did_even_if_their_changes_are_few() {
 
 #[test]
 fn a_leap_of_the_clock_is_a_gap() {
-    let (mut database, key) = (database(), ServiceKey::new("public", "g@@a"));
+    let (mut database, key) = (database(), service("g@@a"));
     database.marks.until_ms = 100;
     database.skip_to(5_000, Why::Clock).unwrap();
     database.marks.until_ms = 6_000;
@@ -190,23 +185,14 @@ fn a_stand_in_that_knew_nothing_adds_its_entries_and_leaves_the_memos() {
 
 #[test]
 fn missed_changes_are_filled_in_without_their_secrets() {
-    let setting = |key, value| Row::Setting(key, Some(Arc::new(value)));
-    let user = |hash: &str| {
-        setting(SettingKey::User("ann".into()), Setting::User(User { password_hash: hash.into(), created: 1 }))
-    };
-    let namespace = |id: &str| {
-        setting(
-            SettingKey::Namespace(id.into()),
-            Setting::Namespace(Namespace { name: "N".into(), description: None, created: 1 }),
-        )
-    };
     let checker = HealthChecker::Mysql { user: None, pwd: Some("secret-3".into()), cmd: None };
-    let key = ClusterKey { service: ServiceKey::new("public", "g@@s"), name: "c".into() };
+    let key = ClusterKey { service: service("g@@s"), name: "c".into() };
     let cluster = Row::Cluster(key, Some(Arc::new(ClusterSettings { checker, ..ClusterSettings::default() })));
     let mut database = database();
-    database.fill_in(&[user("secret-1"), namespace("old")], 1, true).unwrap();
+    database.fill_in(&[user_row("ann", "secret-1", 1), namespace_row("old", "N")], 1, true).unwrap();
+    let later = [user_row("ann", "secret-2", 1), namespace_row("new", "N"), cluster];
     for _ in 0..2 {
-        database.fill_in(&[user("secret-2"), namespace("new"), cluster.clone()], 2, false).unwrap();
+        database.fill_in(&later, 2, false).unwrap();
     }
     let expected = [
         "account ann updated: found in the store afterwards, password",
@@ -220,7 +206,7 @@ fn missed_changes_are_filled_in_without_their_secrets() {
 
 #[test]
 fn a_run_with_a_clock_that_is_behind_erases_no_list() {
-    let (mut database, key) = (database(), ServiceKey::new("public", "g@@a"));
+    let (mut database, key) = (database(), service("g@@a"));
     let add = |database: &mut Database, port, at_ms| {
         database.change_list(&key, at_ms, [(&place(port), Some(&look(1)))]).unwrap();
         database.marks.until_ms = at_ms + 10;

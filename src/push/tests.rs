@@ -1,15 +1,12 @@
 mod stored;
 
 use super::*;
+use crate::model::fixtures::service;
 use crate::push::unacknowledged::ACK_MS;
 
 use bytes::Bytes;
 
 const LIFE_MS: u64 = 10_000;
-
-fn service(name: &str) -> ServiceKey {
-    ServiceKey::new("public", name)
-}
 
 fn query(name: &str, port: u16, clusters: &str) -> NewSubscription {
     let address = SocketAddr::from(([127, 0, 0, 1], port));

@@ -88,17 +88,13 @@ fn may_return(known: &Instance) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::model::Row;
     use crate::model::fact::Version;
-    use crate::model::{Row, ServiceKey};
-
-    fn key(ip: &str) -> InstanceKey {
-        let service = ServiceKey::new("public", "g@@s");
-        InstanceKey { service, cluster: "DEFAULT".into(), ip: ip.into(), port: 80, ephemeral: true }
-    }
+    use crate::model::fixtures::key_at;
 
     #[test]
     fn stored_instances_with_one_address_stay_apart() {
-        let (registry, keys) = (Registry::default(), ["::1", "[::1]", "0::1"].map(key));
+        let (registry, keys) = (Registry::default(), ["::1", "[::1]", "0::1"].map(key_at));
         for key in &keys {
             registry.apply(Row::Instance(key.clone(), Some(Arc::default())), 1, true);
         }
@@ -114,8 +110,8 @@ mod tests {
         let registry = Registry::default();
         registry.unlisted().keep();
         let expired = Instance { version: Version::default().flipped(), ..Instance::default() };
-        registry.apply(Row::Instance(key("[::1]"), Some(Arc::new(expired))), 1, true);
-        assert_eq!(registry.key_for_change(key("::1")), key("[::1]"));
-        assert_eq!(registry.key_for_client(key("::1")), key("::1"));
+        registry.apply(Row::Instance(key_at("[::1]"), Some(Arc::new(expired))), 1, true);
+        assert_eq!(registry.key_for_change(key_at("::1")), key_at("[::1]"));
+        assert_eq!(registry.key_for_client(key_at("::1")), key_at("::1"));
     }
 }

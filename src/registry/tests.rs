@@ -5,10 +5,15 @@ use bytes::Bytes;
 
 use super::*;
 use crate::model::fact::{Stamp, Version};
+use crate::model::fixtures::{instance_row, tombstone, with_metadata};
 use crate::model::{ClusterKey, ClusterSettings, Instance, ServiceSettings};
 
-fn key(service: &str, cluster: &str, ip: &str, ephemeral: bool) -> InstanceKey {
-    InstanceKey { service: ServiceKey::new("ns", service), cluster: cluster.into(), ip: ip.into(), port: 80, ephemeral }
+fn key(cluster: &str, ip: &str, ephemeral: bool) -> InstanceKey {
+    InstanceKey { service: ServiceKey::new("ns", "g@@s"), cluster: cluster.into(), ip: ip.into(), port: 80, ephemeral }
+}
+
+fn first() -> InstanceKey {
+    key("A", "1.1.1.1", true)
 }
 
 fn put(registry: &Registry, key: InstanceKey) -> Arc<Slot> {
@@ -18,6 +23,14 @@ fn put(registry: &Registry, key: InstanceKey) -> Arc<Slot> {
     }
 }
 
+/// Creates a registry with the instance [`first`], and returns it with the service and the slot of this instance.
+fn with_first_instance() -> (Registry, Arc<Service>, Arc<Slot>) {
+    let registry = Registry::default();
+    let slot = put(&registry, first());
+    let service = registry.service("ns", "g@@s").unwrap();
+    (registry, service, slot)
+}
+
 const PLAIN: ListKey<'static> =
     ListKey { form: ListForm::PlainNames, healthy_only: false, cache_ms: 3_000, clusters: "" };
 
@@ -25,29 +38,27 @@ const PLAIN: ListKey<'static> =
 fn twins_of_address_cluster_and_kind_are_separate() {
     let registry = Registry::default();
     for (cluster, ephemeral) in [("A", true), ("A", false), ("B", true)] {
-        put(&registry, key("g@@s", cluster, "1.1.1.1", ephemeral));
+        put(&registry, key(cluster, "1.1.1.1", ephemeral));
     }
     assert_eq!((registry.service_count(), registry.instance_count()), (1, 3));
-    let gone = Row::Instance(key("g@@s", "A", "1.1.1.1", false), None);
+    let gone = Row::Instance(key("A", "1.1.1.1", false), None);
     assert!(registry.apply(gone.clone(), 8, false).is_some());
     assert!(registry.apply(gone, 8, false).is_none(), "nothing is left to remove");
-    assert!(registry.find(&key("g@@s", "A", "1.1.1.1", true)).is_some());
-    assert!(registry.find(&key("g@@s", "A", "1.1.1.1", false)).is_none());
+    assert!(registry.find(&first()).is_some());
+    assert!(registry.find(&key("A", "1.1.1.1", false)).is_none());
     assert_eq!(registry.instance_count(), 2);
 }
 
 #[test]
 fn a_list_is_kept_until_the_service_changes() {
-    let registry = Registry::default();
-    put(&registry, key("g@@s", "A", "1.1.1.1", true));
-    let service = registry.service("ns", "g@@s").unwrap();
+    let (registry, service, _) = with_first_instance();
     let view = service.view();
     let bytes = Bytes::from_static(b"list");
     service.keep_list(&view, &PLAIN, &bytes);
     assert_eq!(service.list(&PLAIN), Some(bytes.clone()));
     assert_eq!(service.list(&ListKey { form: ListForm::GroupedNames, ..PLAIN }), None, "another answer");
     assert_eq!(service.list(&ListKey { clusters: "A", ..PLAIN }), None, "another answer");
-    put(&registry, key("g@@s", "A", "1.1.1.1", true));
+    put(&registry, first());
     assert_eq!(service.list(&PLAIN), None, "a replaced instance is a change");
     service.keep_list(&view, &PLAIN, &bytes);
     assert_eq!(service.list(&PLAIN), None, "what was built from an older state is not kept");
@@ -55,9 +66,7 @@ fn a_list_is_kept_until_the_service_changes() {
 
 #[test]
 fn a_service_keeps_few_lists_whatever_clients_ask_for() {
-    let registry = Registry::default();
-    put(&registry, key("g@@s", "A", "1.1.1.1", true));
-    let service = registry.service("ns", "g@@s").unwrap();
+    let (_registry, service, _) = with_first_instance();
     let view = service.view();
     let names: Vec<String> = (0..100).map(|i| format!("C{i}")).collect();
     for name in &names {
@@ -72,13 +81,11 @@ fn a_service_keeps_few_lists_whatever_clients_ask_for() {
 
 #[test]
 fn ref_times_grow_with_every_state_even_when_the_clock_goes_back() {
-    let registry = Registry::default();
-    put(&registry, key("g@@s", "A", "1.1.1.1", true));
-    let service = registry.service("ns", "g@@s").unwrap();
+    let (registry, service, _) = with_first_instance();
     let view = service.view();
     assert_eq!(service.ref_ms(&view, 5_000), 5_000);
     assert_eq!(service.ref_ms(&view, 9_000), 5_000, "one state has one time");
-    put(&registry, key("g@@s", "A", "1.1.1.2", true));
+    put(&registry, key("A", "1.1.1.2", true));
     let later = service.view();
     assert_eq!(service.ref_ms(&later, 4_000), 5_001);
     assert_eq!(service.ref_ms(&later, 10_000), 5_001);
@@ -86,11 +93,9 @@ fn ref_times_grow_with_every_state_even_when_the_clock_goes_back() {
 
 #[test]
 fn an_answer_of_an_older_state_is_never_dated_after_the_newer_one() {
-    let registry = Registry::default();
-    put(&registry, key("g@@s", "A", "1.1.1.1", true));
-    let service = registry.service("ns", "g@@s").unwrap();
+    let (registry, service, _) = with_first_instance();
     let old = service.view();
-    put(&registry, key("g@@s", "A", "1.1.1.2", true));
+    put(&registry, key("A", "1.1.1.2", true));
     let new = service.view();
     assert_eq!(service.ref_ms(&new, 100), 100);
     assert_eq!(service.ref_ms(&old, 150), 99);
@@ -99,13 +104,11 @@ fn an_answer_of_an_older_state_is_never_dated_after_the_newer_one() {
 
 #[test]
 fn the_checksum_is_made_once_for_a_state() {
-    let registry = Registry::default();
-    put(&registry, key("g@@s", "A", "1.1.1.1", true));
-    let service = registry.service("ns", "g@@s").unwrap();
+    let (registry, service, _) = with_first_instance();
     let view = service.view();
     assert_eq!(&*service.checksum(&view, || "one".into()), "one");
     assert_eq!(&*service.checksum(&view, || panic!("made again")), "one");
-    put(&registry, key("g@@s", "A", "1.1.1.2", true));
+    put(&registry, key("A", "1.1.1.2", true));
     assert_eq!(&*service.checksum(&service.view(), || "two".into()), "two");
 }
 
@@ -113,7 +116,7 @@ fn the_checksum_is_made_once_for_a_state() {
 fn a_view_is_in_a_fixed_order() {
     let registry = Registry::default();
     for (cluster, ip) in [("B", "1"), ("A", "2"), ("A", "10"), ("A", "1")] {
-        put(&registry, key("g@@s", cluster, ip, true));
+        put(&registry, key(cluster, ip, true));
     }
     let view = registry.service("ns", "g@@s").unwrap().view();
     let order: Vec<_> = view.slots.iter().map(|slot| (slot.cluster().to_string(), slot.ip().to_owned())).collect();
@@ -123,12 +126,8 @@ fn a_view_is_in_a_fixed_order() {
 
 #[test]
 fn a_replacement_keeps_the_place_and_only_renews_the_beat_when_told() {
-    let registry = Registry::default();
-    let slot = put(&registry, key("g@@s", "A", "1.1.1.1", true));
-    let row = |weight| {
-        let instance = Instance { weight, ..Instance::default() };
-        Row::Instance(key("g@@s", "A", "1.1.1.1", true), Some(Arc::new(instance)))
-    };
+    let (registry, _, slot) = with_first_instance();
+    let row = |weight| instance_row(first(), Instance { weight, ..Instance::default() });
     registry.apply(row(2.0), 50, false);
     assert_eq!((slot.instance().weight, slot.last_beat_ms()), (2.0, 7));
     registry.apply(row(3.0), 60, true);
@@ -137,21 +136,19 @@ fn a_replacement_keeps_the_place_and_only_renews_the_beat_when_told() {
 
 #[test]
 fn an_instance_that_was_found_before_is_replaced_in_place_unless_it_has_gone() {
-    let registry = Registry::default();
-    let key = key("g@@s", "A", "1.1.1.1", true);
-    let first = put(&registry, key.clone());
-    let found = registry.look_up(&key);
-    let row = || Row::Instance(key.clone(), Some(Arc::default()));
+    let (registry, _, original) = with_first_instance();
+    let found = registry.look_up(&first());
+    let row = || Row::Instance(first(), Some(Arc::default()));
     let slot_after = |found: &Lookup| match registry.apply_found(row(), found.clone(), 9, true) {
         Some(Change::Put { slot, .. }) => slot,
         _ => panic!("the instance should have been put"),
     };
-    assert!(Arc::ptr_eq(&slot_after(&found), &first));
-    registry.apply_found(Row::Instance(key.clone(), None), found.clone(), 10, false);
-    assert!(first.is_gone());
+    assert!(Arc::ptr_eq(&slot_after(&found), &original));
+    registry.apply_found(Row::Instance(first(), None), found.clone(), 10, false);
+    assert!(original.is_gone());
     let second = slot_after(&found);
-    assert!(!Arc::ptr_eq(&second, &first) && !second.is_gone());
-    assert!(Arc::ptr_eq(&registry.find(&key).unwrap(), &second));
+    assert!(!Arc::ptr_eq(&second, &original) && !second.is_gone());
+    assert!(Arc::ptr_eq(&registry.find(&first()).unwrap(), &second));
     assert_eq!(registry.instance_count(), 1);
 }
 
@@ -162,7 +159,7 @@ fn rows_hold_what_has_to_be_stored_and_rebuild_the_same() {
     let cluster = ClusterKey { service: stored.clone(), name: "C".into() };
     registry.apply(Row::Service(stored, Some(Arc::new(ServiceSettings::default()))), 1, false);
     registry.apply(Row::Cluster(cluster, Some(Arc::new(ClusterSettings::default()))), 1, false);
-    put(&registry, key("g@@s", "A", "1.1.1.1", true));
+    put(&registry, first());
     registry.ensure_service(&ServiceKey::new("other", "g@@in-memory-only"));
     let rows: Vec<Row> = registry.rows().collect();
     assert_eq!(registry.row_count(), rows.len());
@@ -176,15 +173,14 @@ fn rows_hold_what_has_to_be_stored_and_rebuild_the_same() {
 #[test]
 fn without_its_settings_a_service_stays_as_long_as_it_has_instances() {
     let registry = Registry::default();
-    let key = key("g@@s", "A", "1.1.1.1", true);
     let settings = ServiceSettings { protect_threshold: 0.5, ..ServiceSettings::default() };
-    registry.apply(Row::Service(key.service.clone(), Some(Arc::new(settings))), 1, false);
-    let slot = put(&registry, key.clone());
-    let remove = || registry.apply(Row::Service(key.service.clone(), None), 1, false);
+    registry.apply(Row::Service(first().service, Some(Arc::new(settings))), 1, false);
+    let slot = put(&registry, first());
+    let remove = || registry.apply(Row::Service(first().service, None), 1, false);
     assert!(matches!(remove(), Some(Change::Settings { .. })));
-    let service = registry.find_service(&key.service).unwrap();
+    let service = registry.find_service(&first().service).unwrap();
     assert_eq!((service.is_stored(), service.settings().protect_threshold, registry.row_count()), (false, 0.0, 1));
-    registry.apply(Row::Instance(key.clone(), None), 1, false);
+    registry.apply(Row::Instance(first(), None), 1, false);
     assert!(slot.is_gone() && matches!(remove(), Some(Change::ServiceRemoved { .. })));
     assert_eq!((registry.service_count(), registry.instance_count(), registry.row_count()), (0, 0, 0));
 }
@@ -193,20 +189,17 @@ fn without_its_settings_a_service_stays_as_long_as_it_has_instances() {
 fn members_remember_and_store_what_is_taken_out_of_lists() {
     let registry = Registry::default();
     registry.unlisted().keep();
-    let key = key("g@@s", "A", "1.1.1.1", true);
-    let slot = put(&registry, key.clone());
-    let version = Version::new(Stamp { time_us: 5, node: 1 });
-    let row = |instance| Row::Instance(key.clone(), Some(Arc::new(instance)));
-    assert!(matches!(registry.apply(row(Instance::tombstone(version)), 9, false), Some(Change::Removed { .. })));
-    assert!(slot.is_gone() && registry.find(&key).is_none() && registry.fact(&key).unwrap().removed);
-    assert_eq!(registry.rows().collect::<Vec<_>>(), [row(Instance::tombstone(version))]);
+    let slot = put(&registry, first());
+    assert!(matches!(registry.apply(instance_row(first(), tombstone(5)), 9, false), Some(Change::Removed { .. })));
+    assert!(slot.is_gone() && registry.find(&first()).is_none() && registry.fact(&first()).unwrap().removed);
+    assert_eq!(registry.rows().collect::<Vec<_>>(), [instance_row(first(), tombstone(5))]);
     assert_eq!((registry.row_count(), registry.instance_count()), (1, 0));
-    put(&registry, key.clone());
+    put(&registry, first());
     assert_eq!((registry.row_count(), registry.instance_count(), registry.unlisted().len()), (1, 1, 0));
-    let expired = Instance { version: version.flipped(), ..Instance::default() };
-    registry.apply(row(expired), 9, false);
+    let expired = Instance { version: tombstone(5).version.flipped(), ..Instance::default() };
+    registry.apply(instance_row(first(), expired), 9, false);
     assert_eq!((registry.instance_count(), registry.unlisted().len()), (0, 1));
-    assert!(registry.apply(Row::Instance(key.clone(), None), 9, false).is_none() && registry.fact(&key).is_none());
+    assert!(registry.apply(Row::Instance(first(), None), 9, false).is_none() && registry.fact(&first()).is_none());
 }
 
 /// Computes the digest of a service from its instances, without using the sum that the service keeps.
@@ -218,7 +211,7 @@ fn digest_of(service: &Service) -> u64 {
 #[test]
 fn the_digest_of_a_service_follows_every_change_and_forgets_the_way() {
     let (registry, other) = (Registry::default(), Registry::default());
-    let keys = ["1", "2", "3"].map(|ip| key("g@@s", "A", ip, ip != "3"));
+    let keys = ["1", "2", "3"].map(|ip| key("A", ip, ip != "3"));
     let instance = |weight, healthy, time_us| {
         let version = Version::new(Stamp { time_us, node: 1 });
         Some(Arc::new(Instance { weight, healthy, version, ..Instance::default() }))
@@ -276,9 +269,7 @@ fn names_have_their_characters() {
 
 #[test]
 fn after_a_pause_what_was_heard_is_older_and_timeouts_are_longer() {
-    let registry = Registry::default();
-    let slot = put(&registry, key("g@@s", "c", "10.0.0.1", true));
-    let service = registry.service("ns", "g@@s").unwrap();
+    let (registry, service, slot) = with_first_instance();
     slot.touch(100_000);
     service.note_equal(120_000, &HashMap::new());
     registry.resume(30_000, 121_000);
@@ -293,11 +284,9 @@ fn after_a_pause_what_was_heard_is_older_and_timeouts_are_longer() {
 
 #[test]
 fn the_word_of_the_owner_counts_for_what_was_there_and_healthy_and_not_late() {
-    let registry = Registry::default();
-    let early = put(&registry, key("g@@s", "c", "10.0.0.1", true));
-    let service = registry.service("ns", "g@@s").unwrap();
+    let (registry, service, early) = with_first_instance();
     service.note_equal(120_000, &HashMap::new());
-    let new = put(&registry, key("g@@s", "c", "10.0.0.2", true));
+    let new = put(&registry, key("A", "1.1.1.2", true));
     early.touch(0);
     new.touch(0);
     // The owner of the service has confirmed at 120 s that it heard every client within the last 6 s. So 114 s is the
@@ -312,7 +301,7 @@ fn the_word_of_the_owner_counts_for_what_was_there_and_healthy_and_not_late() {
     service.note_equal(135_000, &HashMap::new());
     assert_eq!(service.heard_ms(&new), 129_000, "it is not late any more");
     let sick = Arc::new(Instance { healthy: false, ..Instance::default() });
-    registry.apply(Row::Instance(key("g@@s", "c", "10.0.0.1", true), Some(sick)), 1, false);
+    registry.apply(Row::Instance(first(), Some(sick)), 1, false);
     service.note_equal(140_000, &HashMap::new());
     assert_eq!(service.heard_ms(&early), 129_000, "both agree that it is dead, and know since when");
 }
@@ -320,11 +309,9 @@ fn the_word_of_the_owner_counts_for_what_was_there_and_healthy_and_not_late() {
 #[test]
 fn any_timeout_that_a_client_asks_for_can_be_counted_with() {
     let registry = Registry::default();
-    let key = key("g@@s", "c", "10.0.0.1", true);
-    let metadata = [("preserved.heart.beat.timeout", u64::MAX.to_string())].into_iter().collect();
-    let instance = Instance { metadata: Some(metadata), ..Instance::default() };
-    registry.apply(Row::Instance(key.clone(), Some(Arc::new(instance))), 1, false);
-    let (service, slot) = (registry.find_service(&key.service).unwrap(), registry.find(&key).unwrap());
+    let instance = with_metadata(&[("preserved.heart.beat.timeout", &u64::MAX.to_string())]);
+    registry.apply(Row::Instance(first(), Some(Arc::new(instance))), 1, false);
+    let (service, slot) = (registry.find_service(&first().service).unwrap(), registry.find(&first()).unwrap());
     service.note_equal(120_000, &HashMap::new());
     slot.touch(0);
     assert_eq!(service.heard_ms(&slot), 0);

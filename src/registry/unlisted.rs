@@ -267,23 +267,15 @@ fn weight(key: &InstanceKey, instance: &Instance) -> usize {
 mod tests {
     use super::*;
     use crate::model::fact::Stamp;
+    use crate::model::fixtures::{key, key_at, tombstone, with_metadata};
     use crate::model::lifetime::ConnectedClient;
     use crate::model::parts::Parts;
 
-    fn key(ip: &str) -> InstanceKey {
-        let service = ServiceKey::new("public", "g@@s");
-        InstanceKey { service, cluster: "DEFAULT".into(), ip: ip.into(), port: 80, ephemeral: true }
-    }
-
-    fn tombstone(time_us: u64) -> Arc<Instance> {
-        Arc::new(Instance::tombstone(Version::new(Stamp { time_us, node: 1 })))
-    }
-
     /// Returns the expired instance of a connected client.
     fn expired(metadata_bytes: usize) -> Parts {
-        let metadata = Some([("text", &*"x".repeat(metadata_bytes))].into_iter().collect());
+        let sent = with_metadata(&[("text", &"x".repeat(metadata_bytes))]);
         let client = ConnectedClient { node: 1, return_ms: 15_000, is_reachable: false, registered: None };
-        let parts = Parts::new(Entry::of(&Instance { metadata, ..Instance::default() }), client);
+        let parts = Parts::new(Entry::of(&sent), client);
         Parts { version: parts.version.flipped(), ..parts }
     }
 
@@ -298,12 +290,12 @@ mod tests {
     #[test]
     fn a_node_that_stands_alone_soon_keeps_only_the_last_ended_instance_of_a_service() {
         let unlisted = Unlisted::default();
-        unlisted.put(key("returned"), ended(), 0);
-        unlisted.put(key("returned"), Arc::new(expired(1).into_instance(true)), 0);
-        ["a", "b", "c"].iter().for_each(|ip| unlisted.put(key(ip), ended(), 1));
+        unlisted.put(key_at("returned"), ended(), 0);
+        unlisted.put(key_at("returned"), Arc::new(expired(1).into_instance(true)), 0);
+        ["a", "b", "c"].iter().for_each(|ip| unlisted.put(key_at(ip), ended(), 1));
         assert_eq!(unlisted.overdue(1 + PASSING_MS, 9), []);
         forget(&unlisted, 2 + PASSING_MS);
-        assert_eq!(unlisted.keys(), [key("returned"), key("c")]);
+        assert_eq!(unlisted.keys(), [key_at("returned"), key_at("c")]);
         forget(&unlisted, 2 + KEEP_MS);
         let state = unlisted.state.read();
         assert_eq!((state.bytes, state.services.len()), (0, 0));
@@ -317,12 +309,8 @@ mod tests {
             let mut counts = Vec::new();
             for second in 0..360 {
                 for number in second * 200..(second + 1) * 200 {
-                    let service = ServiceKey::new("public", &format!("g@@{:06}", number % services));
-                    unlisted.put(
-                        InstanceKey { service, ..key(&format!("{number:06}")) },
-                        ended.clone(),
-                        second * 1_000,
-                    );
+                    let key = key(&format!("g@@{:06}", number % services), &format!("{number:06}"));
+                    unlisted.put(key, ended.clone(), second * 1_000);
                 }
                 forget(&unlisted, second * 1_000);
                 counts.push(unlisted.len());
@@ -336,21 +324,21 @@ mod tests {
         let unlisted = Unlisted::default();
         let mut drained = expired(60_000);
         drained.set([(Field::Enabled, Value::Flag(false))], Stamp { time_us: 1, node: 1 });
-        unlisted.put(key("drained"), Arc::new(drained.into_instance(true)), 0);
-        unlisted.put(key("hidden"), Arc::new(expired(1).removed(parts::State::Hidden).into_instance(true)), 0);
+        unlisted.put(key_at("drained"), Arc::new(drained.into_instance(true)), 0);
+        unlisted.put(key_at("hidden"), Arc::new(expired(1).removed(parts::State::Hidden).into_instance(true)), 0);
         let large = Arc::new(expired(60_000).into_instance(true));
-        (1..=1_000).for_each(|number| unlisted.put(key(&number.to_string()), large.clone(), number));
+        (1..=1_000).for_each(|number| unlisted.put(key_at(&number.to_string()), large.clone(), number));
         assert_eq!(unlisted.overdue(1_000, 7).len(), 7);
         forget(&unlisted, 1_000);
         assert!((500..MAX_BYTES / 60_000).contains(&unlisted.len()), "{}", unlisted.len());
-        let is_kept = |ip| unlisted.get(&key(ip)).is_some();
+        let is_kept = |ip| unlisted.get(&key_at(ip)).is_some();
         assert_eq!(["drained", "hidden", "1", "1000"].map(is_kept), [true, true, false, true]);
-        (900..1_000).for_each(|number| unlisted.remove(&key(&number.to_string())));
+        (900..1_000).for_each(|number| unlisted.remove(&key_at(&number.to_string())));
         let count = unlisted.len();
         for new in ["901", "902", "903"] {
             unlisted.limit_disk(200_000);
             assert_eq!(unlisted.overdue(1_000, 1), []);
-            unlisted.put(key(new), large.clone(), 1_000);
+            unlisted.put(key_at(new), large.clone(), 1_000);
             forget(&unlisted, 1_000);
             assert_eq!((unlisted.len(), is_kept("drained"), is_kept(new)), (count, true, true));
         }
@@ -359,8 +347,8 @@ mod tests {
     #[test]
     fn a_node_that_stands_alone_remembers_nothing() {
         let unlisted = Unlisted::default();
-        unlisted.put(key("a"), tombstone(5), 5);
-        assert!(unlisted.is_empty() && unlisted.get(&key("a")).is_none());
+        unlisted.put(key_at("a"), Arc::new(tombstone(5)), 5);
+        assert!(unlisted.is_empty() && unlisted.get(&key_at("a")).is_none());
     }
 
     #[test]
@@ -368,15 +356,15 @@ mod tests {
         let unlisted = Unlisted::default();
         unlisted.keep();
         for number in 0..1_000 {
-            unlisted.put(key(&number.to_string()), tombstone(1), 1_000);
+            unlisted.put(key_at(&number.to_string()), Arc::new(tombstone(1)), 1_000);
         }
-        unlisted.put(key("0"), tombstone(2), 2_000);
-        assert_eq!((unlisted.len(), unlisted.get(&key("0")).unwrap().version.stamp.time_us), (1_000, 2));
+        unlisted.put(key_at("0"), Arc::new(tombstone(2)), 2_000);
+        assert_eq!((unlisted.len(), unlisted.get(&key_at("0")).unwrap().version.stamp.time_us), (1_000, 2));
         assert!(unlisted.overdue(1_000 + KEEP_MS, 5_000).is_empty());
         let overdue = unlisted.overdue(1_001 + KEEP_MS, 5_000);
         assert_eq!(overdue.len(), 999, "the later removal counts");
         overdue.iter().for_each(|(key, _)| unlisted.remove(key));
-        assert_eq!(unlisted.of(&key("0").service), [(key("0"), tombstone(2))]);
-        assert!(unlisted.state.read().services[&key("0").service].records.capacity() < 200);
+        assert_eq!(unlisted.of(&key_at("0").service), [(key_at("0"), Arc::new(tombstone(2)))]);
+        assert!(unlisted.state.read().services[&key_at("0").service].records.capacity() < 200);
     }
 }

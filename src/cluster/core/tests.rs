@@ -8,29 +8,17 @@ use std::collections::VecDeque;
 use super::*;
 use crate::commit::direct::carry_out;
 use crate::model::fact::{Stamp, Version};
-use crate::model::{Instance, InstanceKey, Row};
+use crate::model::fixtures::{instance_row, instances_in, key, tombstone, with_metadata};
+use crate::model::member::Extend;
+use crate::model::{Instance, InstanceKey};
 use crate::registry::Service;
 
 /// When all nodes start, in ms on the simulated monotonic clock.
 const START_MS: u64 = 1_000_000;
 
-fn key(service: &str, ip: &str) -> InstanceKey {
-    InstanceKey {
-        service: ServiceKey::new("public", service),
-        cluster: "DEFAULT".into(),
-        ip: ip.into(),
-        port: 80,
-        ephemeral: true,
-    }
-}
-
 /// Creates an instance that was last changed at `time_us`, a time in microseconds.
 fn live(time_us: u64, weight: f64) -> Instance {
     Instance { weight, version: Version::new(Stamp { time_us, node: 1 }), ..Instance::default() }
-}
-
-fn tombstone(time_us: u64) -> Instance {
-    Instance::tombstone(Version::new(Stamp { time_us, node: 1 }))
 }
 
 struct Node {
@@ -49,15 +37,14 @@ impl Node {
         };
         let members = Arc::new(Members::new(member(own), others.iter().map(|other| member(other)), 3));
         for other in others {
-            let extend =
-                crate::model::member::Extend { nacre: Some(1), version: Some("1.4.8".into()), ..Default::default() };
+            let extend = Extend { nacre: Some(1), version: Some("1.4.8".into()), ..Default::default() };
             members.note_report(other, extend, 1);
         }
         let registry = Arc::new(Registry::default());
         registry.unlisted().keep();
         registry.begin(START_MS);
         for (key, instance) in facts {
-            registry.apply(Row::Instance(key.clone(), Some(Arc::new(instance.clone()))), 0, false);
+            registry.apply(instance_row(key.clone(), instance.clone()), 0, false);
         }
         let core = Core::new(Settings::default(), members.clone(), registry.clone(), !facts.is_empty(), at(0));
         Self { core, registry, members, address: own.into() }
@@ -65,13 +52,7 @@ impl Node {
 
     /// Returns all instances of the node with their versions, ordered by key.
     fn facts(&self) -> Vec<(InstanceKey, Instance, Version)> {
-        let instance = |row| match row {
-            Row::Instance(key, Some(instance)) => Some((key, (*instance).clone(), instance.version)),
-            _ => None,
-        };
-        let mut facts: Vec<_> = self.registry.rows().filter_map(instance).collect();
-        facts.sort_by(|a, b| a.0.cmp(&b.0));
-        facts
+        instances_in(self.registry.rows())
     }
 
     fn run(&self, command: Command, now: Now) -> Result<Outcome> {

@@ -13,6 +13,7 @@ use tokio::task::JoinHandle;
 const PAUSE: Duration = Duration::from_millis(10);
 
 /// The reaction of a fake member to a request.
+#[derive(Clone)]
 pub(crate) enum Does {
     /// The fake member answers with these bytes and waits for the next request.
     Says(Vec<u8>),

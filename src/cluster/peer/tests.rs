@@ -23,6 +23,20 @@ fn ask() -> Outgoing {
     Outgoing::get("/nacos/x?a=b".into(), BOUNDS)
 }
 
+fn ok() -> Does {
+    Does::Says(answer(200, "x"))
+}
+
+/// Returns a client and a fake member that reacts to its requests in this order. The last reaction is repeated.
+async fn scripted(reactions: Vec<Does>) -> (Peers, Fake) {
+    (peers(), Fake::start(move |number, _| reactions[number.min(reactions.len() - 1)].clone()).await)
+}
+
+#[track_caller]
+fn assert_broken(answered: Result<Incoming, Failure>) {
+    assert!(matches!(answered, Err(Failure::Broken(_))), "{answered:?}");
+}
+
 fn gzip(text: &[u8]) -> Vec<u8> {
     let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
     encoder.write_all(text).unwrap();
@@ -36,8 +50,7 @@ fn labelled(body: &[u8]) -> Vec<u8> {
 
 #[tokio::test]
 async fn every_request_names_its_sender_and_connections_are_reused() {
-    let fake = Fake::saying(418, "tea").await;
-    let peers = peers();
+    let (peers, fake) = scripted(vec![Does::Says(answer(418, "tea"))]).await;
     for body in ["", "{}"] {
         let answer =
             peers.send(&fake.address, Outgoing::post("/nacos/x?a=b".into(), "application/json", body, BOUNDS)).await;
@@ -70,8 +83,7 @@ async fn every_request_names_its_sender_and_connections_are_reused() {
 
 #[tokio::test]
 async fn a_connection_that_died_while_it_was_kept_is_replaced() {
-    let fake = Fake::start(|_, _| Does::Ends(answer(200, "x"))).await;
-    let peers = peers();
+    let (peers, fake) = scripted(vec![Does::Ends(answer(200, "x"))]).await;
     for _ in 0..3 {
         peers.send(&fake.address, ask()).await.unwrap();
         // Wait until the client can see that the connection is closed.
@@ -82,31 +94,19 @@ async fn a_connection_that_died_while_it_was_kept_is_replaced() {
 
 #[tokio::test]
 async fn a_request_without_answer_on_an_idle_connection_is_repeated_once() {
-    let fake = Fake::start(|number, _| match number {
-        0 | 2 => Does::Says(answer(200, "x")),
-        _ => Does::Ends(Vec::new()),
-    })
-    .await;
-    let peers = peers();
+    let (peers, fake) = scripted(vec![ok(), Does::Ends(Vec::new()), ok(), Does::Ends(Vec::new())]).await;
     peers.send(&fake.address, ask()).await.unwrap();
     peers.send(&fake.address, ask()).await.unwrap();
     assert_eq!((fake.connections(), fake.asked().len()), (2, 3));
-    let failure = peers.send(&fake.address, ask()).await.unwrap_err();
-    assert!(matches!(failure, Failure::Broken(_)), "{failure}");
+    assert_broken(peers.send(&fake.address, ask()).await);
     assert_eq!((fake.connections(), fake.asked().len()), (3, 5), "once, not more");
 }
 
 #[tokio::test]
 async fn a_request_that_must_not_arrive_twice_is_sent_once() {
-    let fake = Fake::start(|number, _| match number {
-        0 | 2 => Does::Says(answer(200, "x")),
-        _ => Does::Ends(Vec::new()),
-    })
-    .await;
-    let peers = peers();
+    let (peers, fake) = scripted(vec![ok(), Does::Ends(Vec::new()), ok(), Does::Ends(Vec::new())]).await;
     peers.send_once(&fake.address, ask()).await.unwrap();
-    let failure = peers.send_once(&fake.address, ask()).await.unwrap_err();
-    assert!(matches!(failure, Failure::Broken(_)), "{failure}");
+    assert_broken(peers.send_once(&fake.address, ask()).await);
     assert_eq!((fake.connections(), fake.asked().len()), (1, 2), "it came, and was not answered");
     // If the client sees in time that an idle connection is closed, it sends the request over a new one.
     peers.send_once(&fake.address, ask()).await.unwrap();
@@ -115,15 +115,10 @@ async fn a_request_that_must_not_arrive_twice_is_sent_once() {
 
 #[tokio::test]
 async fn an_incomplete_answer_is_an_error_and_the_request_is_not_repeated() {
-    let fake = Fake::start(|number, _| match number {
-        0 => Does::Says(answer(200, "x")),
-        _ => Does::Ends(b"HTTP/1.1 200 OK\r\nContent-Length: 10\r\n\r\nhalf".to_vec()),
-    })
-    .await;
-    let peers = peers();
+    let half = b"HTTP/1.1 200 OK\r\nContent-Length: 10\r\n\r\nhalf".to_vec();
+    let (peers, fake) = scripted(vec![ok(), Does::Ends(half)]).await;
     peers.send(&fake.address, ask()).await.unwrap();
-    let failure = peers.send(&fake.address, ask()).await.unwrap_err();
-    assert!(matches!(failure, Failure::Broken(_)), "{failure}");
+    assert_broken(peers.send(&fake.address, ask()).await);
     assert_eq!(fake.asked().len(), 2);
 }
 
@@ -136,16 +131,14 @@ async fn a_refused_connection_differs_from_other_failures() {
         let failure = peers.send(nonsense, ask()).await.unwrap_err();
         assert!(matches!(failure, Failure::Broken(_)), "{nonsense}: {failure}");
     }
-    let failure = peers.send(&nobody().await, Outgoing::get("no target\r\n".into(), BOUNDS)).await.unwrap_err();
-    assert!(matches!(failure, Failure::Broken(_)), "{failure}");
+    assert_broken(peers.send(&nobody().await, Outgoing::get("no target\r\n".into(), BOUNDS)).await);
     let fake = Fake::start(|_, _| Does::Ends(b"220 mail.example ESMTP\r\n\r\n".to_vec())).await;
-    let failure = peers.send(&fake.address, ask()).await.unwrap_err();
-    assert!(matches!(failure, Failure::Broken(_)), "{failure}");
+    assert_broken(peers.send(&fake.address, ask()).await);
 }
 
 #[tokio::test]
 async fn a_request_to_the_old_address_of_a_member_is_given_up() {
-    let old = Fake::start(|number, _| if number == 0 { Does::Says(answer(200, "x")) } else { Does::Hangs }).await;
+    let (_, old) = scripted(vec![ok(), Does::Hangs]).await;
     let port = old.address.rsplit_once(':').unwrap().1.parse().unwrap();
     // The name can't be resolved, so the host keeps the address that the test sets.
     let member = Member::new("member..invalid", port);
@@ -170,12 +163,7 @@ async fn a_request_to_the_old_address_of_a_member_is_given_up() {
 
 #[tokio::test]
 async fn a_request_and_its_connection_time_out() {
-    let fake = Fake::start(|number, _| match number {
-        1 => Does::Hangs,
-        _ => Does::Says(answer(200, "x")),
-    })
-    .await;
-    let peers = peers();
+    let (peers, fake) = scripted(vec![ok(), Does::Hangs, ok()]).await;
     peers.send(&fake.address, ask()).await.unwrap();
     let bounds = Bounds { total: Duration::from_millis(50), ..BOUNDS };
     let failure = peers.send(&fake.address, Outgoing { bounds, ..ask() }).await.unwrap_err();
@@ -186,18 +174,15 @@ async fn a_request_and_its_connection_time_out() {
 
 #[tokio::test]
 async fn answers_come_in_all_forms() {
-    let fake = Fake::start(|number, _| {
-        Does::Says(match number {
-            0 => b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n4\r\ndefg\r\n0\r\n\r\n".to_vec(),
-            1 => labelled(&gzip(b"abcdefg")),
-            2 => labelled(b"abcdefg"),
-            // Without the header for gzip, the body is not decompressed.
-            3 => [b"HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\n".as_slice(), &[0x1f, 0x8b, 7]].concat(),
-            _ => b"HTTP/1.1 304 Not Modified\r\n\r\n".to_vec(),
-        })
-    })
-    .await;
-    let peers = peers();
+    let answers = [
+        b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n4\r\ndefg\r\n0\r\n\r\n".to_vec(),
+        labelled(&gzip(b"abcdefg")),
+        labelled(b"abcdefg"),
+        // Without the header for gzip, the body is not decompressed.
+        [b"HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\n".as_slice(), &[0x1f, 0x8b, 7]].concat(),
+        b"HTTP/1.1 304 Not Modified\r\n\r\n".to_vec(),
+    ];
+    let (peers, fake) = scripted(answers.map(Does::Says).to_vec()).await;
     for _ in 0..3 {
         assert_eq!(peers.send(&fake.address, ask()).await.unwrap().body, "abcdefg");
     }
@@ -210,16 +195,13 @@ async fn answers_come_in_all_forms() {
 #[tokio::test]
 async fn answers_are_bounded() {
     let zeros = vec![b'0'; 1_001];
-    let fake = Fake::start(move |number, _| {
-        Does::Says(match number {
-            0 => b"HTTP/1.1 200 OK\r\nContent-Length: 1001\r\n\r\n".to_vec(),
-            1 => [b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n3e9\r\n".as_slice(), &zeros, b"\r\n"].concat(),
-            2 => labelled(&gzip(&zeros)),
-            _ => labelled(&gzip(&zeros[1..])),
-        })
-    })
-    .await;
-    let peers = peers();
+    let answers = [
+        b"HTTP/1.1 200 OK\r\nContent-Length: 1001\r\n\r\n".to_vec(),
+        [b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n3e9\r\n".as_slice(), &zeros, b"\r\n"].concat(),
+        labelled(&gzip(&zeros)),
+        labelled(&gzip(&zeros[1..])),
+    ];
+    let (peers, fake) = scripted(answers.map(Does::Says).to_vec()).await;
     for _ in 0..3 {
         let failure = peers.send(&fake.address, ask()).await.unwrap_err();
         assert_eq!(failure, Failure::Broken("the answer is larger than 1000 bytes".into()));
@@ -230,13 +212,9 @@ async fn answers_are_bounded() {
 #[tokio::test]
 async fn large_answers_are_read_and_unpacked() {
     let text: Vec<u8> = (0..3_000_000).map(|_| fastrand::alphanumeric() as u8).collect();
-    let (plain, packed) = (text.clone(), gzip(&text));
-    let fake = Fake::start(move |number, _| {
-        let head = format!("HTTP/1.1 200 OK\r\nContent-Length: {}\r\n\r\n", plain.len());
-        Does::Says(if number == 0 { [head.as_bytes(), &plain].concat() } else { labelled(&packed) })
-    })
-    .await;
-    let peers = peers();
+    let head = format!("HTTP/1.1 200 OK\r\nContent-Length: {}\r\n\r\n", text.len());
+    let answers = [[head.as_bytes(), &text].concat(), labelled(&gzip(&text))];
+    let (peers, fake) = scripted(answers.map(Does::Says).to_vec()).await;
     for _ in 0..2 {
         let bounds = Bounds { max_answer_bytes: 3_000_000, ..BOUNDS };
         let answer = peers.send(&fake.address, Outgoing { bounds, ..ask() }).await.unwrap();
@@ -264,8 +242,7 @@ async fn forwarded_requests_are_limited_for_each_member_and_in_total() {
 
 #[tokio::test]
 async fn connections_that_nobody_uses_are_closed() {
-    let fake = Fake::saying(200, "x").await;
-    let peers = peers();
+    let (peers, fake) = scripted(vec![ok()]).await;
     peers.send(&fake.address, ask()).await.unwrap();
     let pool = peers.pool(&fake.address);
     let now = Instant::now();

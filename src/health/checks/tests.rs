@@ -8,7 +8,8 @@ use tokio::io::AsyncReadExt;
 use tokio::net::TcpListener;
 
 use super::*;
-use crate::model::{ClusterSettings, Instance, InstanceKey, Row, ServiceKey};
+use crate::model::fixtures::{instance_row, key_at};
+use crate::model::{ClusterSettings, Instance, InstanceKey};
 use crate::registry::{Change, Registry};
 
 /// Returns a port that neither accepts nor refuses connections while the returned sockets exist.
@@ -34,9 +35,7 @@ fn job(port: i32, settings: Option<ClusterSettings>, kind: CheckType) -> Job {
 }
 
 fn job_at(host: &str, port: i32, settings: Option<ClusterSettings>, kind: CheckType) -> Job {
-    let service = ServiceKey::new("public", "g@@s");
-    let key = InstanceKey { service, cluster: "c".into(), ip: host.into(), port, ephemeral: false };
-    let row = Row::Instance(key, Some(Arc::new(Instance::default())));
+    let row = instance_row(InstanceKey { port, ephemeral: false, ..key_at(host) }, Instance::default());
     let Some(Change::Put { slot, .. }) = Registry::default().apply(row, 0, true) else { panic!("not put") };
     Job { number: 1, slot, kind, settings: settings.map(Arc::new) }
 }
@@ -56,7 +55,7 @@ pub(super) async fn check_with(checker: HealthChecker, host: &str, port: i32) ->
     check(&job_at(host, port, Some(settings), kind)).await
 }
 
-async fn closed_port() -> i32 {
+pub(super) async fn closed_port() -> i32 {
     TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap().port().into()
 }
 

@@ -1,19 +1,8 @@
-use std::sync::Arc;
-
 use super::*;
-use crate::model::lifetime::{ConnectedClient, Lifetime};
-use crate::model::{BEAT_TIMEOUT_KEY, DELETE_TIMEOUT_KEY, Instance, InstanceKey, Row, ServiceKey};
+use crate::model::fixtures::{connected_to, instance_row, key, key_at, with_metadata};
+use crate::model::lifetime::Lifetime;
+use crate::model::{BEAT_TIMEOUT_KEY, DELETE_TIMEOUT_KEY, Instance, InstanceKey, Row};
 use crate::registry::{Change, Registry};
-
-fn key(ip: &str) -> InstanceKey {
-    InstanceKey {
-        service: ServiceKey::new("public", "DEFAULT_GROUP@@s"),
-        cluster: "DEFAULT".into(),
-        ip: ip.into(),
-        port: 80,
-        ephemeral: true,
-    }
-}
 
 /// Name of a service that another node owns.
 const NOT_OURS: &str = "DEFAULT_GROUP@@theirs";
@@ -36,15 +25,25 @@ impl World {
     }
 
     fn put(&mut self, key: InstanceKey, instance: Instance) {
-        let change = self.registry.apply(Row::Instance(key, Some(Arc::new(instance))), self.now_ms, true);
+        let change = self.registry.apply(instance_row(key, instance), self.now_ms, true);
         if let Some(Change::Put { service, slot, .. }) = change {
             self.expiry.watch(&self.registry, service, slot, self.now_ms);
         }
     }
 
     fn with_limits(&mut self, ip: &str, limits: &[(&str, &str)]) {
-        let metadata = limits.iter().copied().collect();
-        self.put(key(ip), Instance { metadata: Some(metadata), ..Instance::default() });
+        self.put(key_at(ip), with_metadata(limits));
+    }
+
+    /// Adds an instance with the default timeouts at `1.1.1.1`.
+    fn with_instance(mut self) -> Self {
+        self.put(key_at("1.1.1.1"), Instance::default());
+        self
+    }
+
+    /// Simulates `ms` milliseconds without beats, and checks what happens in them.
+    fn expect(&mut self, ms: u64, expected: &[(u64, &str, &str)]) {
+        assert_near(&self.run(ms, |_, _| {}), expected);
     }
 
     /// Simulates `ms` milliseconds and carries out all commands. Returns the time, the type and the instance of each
@@ -62,7 +61,7 @@ impl World {
                         let before = self.registry.find(&key).unwrap().instance();
                         let instance = Instance { healthy: false, ..(*before).clone() };
                         log.push((self.now_ms, "unhealthy", key.ip.to_string()));
-                        self.registry.apply(Row::Instance(key, Some(Arc::new(instance))), self.now_ms, false);
+                        self.registry.apply(instance_row(key, instance), self.now_ms, false);
                     }
                     Command::Expire { key, .. } => {
                         log.push((self.now_ms, "expire", key.ip.to_string()));
@@ -88,10 +87,8 @@ fn assert_near(log: &[(u64, &str, String)], expected: &[(u64, &str, &str)]) {
 
 #[test]
 fn a_silent_instance_is_unhealthy_after_15_s_and_expires_after_30_s() {
-    let mut world = World::new(true);
-    world.put(key("1.1.1.1"), Instance::default());
-    let log = world.run(60_000, |_, _| {});
-    assert_near(&log, &[(15_000, "unhealthy", "1.1.1.1"), (30_000, "expire", "1.1.1.1")]);
+    let mut world = World::new(true).with_instance();
+    world.expect(60_000, &[(15_000, "unhealthy", "1.1.1.1"), (30_000, "expire", "1.1.1.1")]);
     assert_eq!(world.registry.instance_count(), 0);
     world.run(60_000, |_, _| {});
     assert_eq!(world.expiry.planned(), 0, "what is gone is no longer looked at");
@@ -99,11 +96,10 @@ fn a_silent_instance_is_unhealthy_after_15_s_and_expires_after_30_s() {
 
 #[test]
 fn each_beat_restarts_the_whole_timeout() {
-    let mut world = World::new(true);
-    world.put(key("1.1.1.1"), Instance::default());
+    let mut world = World::new(true).with_instance();
     let beat = |now: u64, registry: &Registry| {
         if now.is_multiple_of(14_000) && now <= 140_000 {
-            registry.find(&key("1.1.1.1")).unwrap().touch(now);
+            registry.find(&key_at("1.1.1.1")).unwrap().touch(now);
         }
     };
     let log = world.run(200_000, beat);
@@ -127,33 +123,28 @@ fn every_instance_has_its_own_timeouts() {
 
 #[test]
 fn shorter_timeouts_replace_the_timer() {
-    let mut world = World::new(true);
-    world.put(key("1.1.1.1"), Instance::default());
+    let mut world = World::new(true).with_instance();
     world.run(1_000, |_, _| {});
     for _ in 0..100 {
         world.with_limits("1.1.1.1", &[(BEAT_TIMEOUT_KEY, "2000"), (DELETE_TIMEOUT_KEY, "3000")]);
     }
-    let log = world.run(10_000, |_, _| {});
-    assert_near(&log, &[(3_000, "unhealthy", "1.1.1.1"), (4_000, "expire", "1.1.1.1")]);
+    world.expect(10_000, &[(3_000, "unhealthy", "1.1.1.1"), (4_000, "expire", "1.1.1.1")]);
 }
 
 #[test]
 fn without_expiry_an_instance_only_becomes_unhealthy() {
-    let mut world = World::new(false);
-    world.put(key("1.1.1.1"), Instance::default());
-    let log = world.run(100_000, |_, _| {});
-    assert_near(&log, &[(15_000, "unhealthy", "1.1.1.1")]);
-    world.put(key("1.1.1.1"), Instance::default());
+    let mut world = World::new(false).with_instance();
+    world.expect(100_000, &[(15_000, "unhealthy", "1.1.1.1")]);
+    world.put(key_at("1.1.1.1"), Instance::default());
     let start = world.now_ms;
-    let log = world.run(40_000, |_, _| {});
-    assert_near(&log, &[(start + 15_000, "unhealthy", "1.1.1.1")]);
+    world.expect(40_000, &[(start + 15_000, "unhealthy", "1.1.1.1")]);
 }
 
 #[test]
 fn removed_instances_leave_memory_before_their_timeout() {
     let mut world = World::new(true);
     world.with_limits("1.1.1.1", &[(BEAT_TIMEOUT_KEY, "900000000000"), (DELETE_TIMEOUT_KEY, "900000000000")]);
-    world.registry.apply(Row::Instance(key("1.1.1.1"), None), world.now_ms, false);
+    world.registry.apply(Row::Instance(key_at("1.1.1.1"), None), world.now_ms, false);
     world.run(110_000, |_, _| {});
     assert_eq!(world.expiry.planned(), 0);
 }
@@ -162,7 +153,7 @@ fn removed_instances_leave_memory_before_their_timeout() {
 fn many_instances_expire_over_several_ticks() {
     let mut world = World::new(true);
     for number in 0..3_500 {
-        world.put(key(&format!("10.0.{}.{}", number / 256, number % 256)), Instance::default());
+        world.put(key_at(&format!("10.0.{}.{}", number / 256, number % 256)), Instance::default());
     }
     let mut at_once = std::collections::BTreeMap::new();
     for (at, what, _) in world.run(40_000, |_, _| {}) {
@@ -176,20 +167,19 @@ fn many_instances_expire_over_several_ticks() {
 #[test]
 fn marked_instances_are_left_alone() {
     let mut world = World::new(true);
-    world.put(key("1.1.1.1"), Instance { lifetime: Lifetime::Unlimited, ..Instance::default() });
-    assert_near(&world.run(100_000, |_, _| {}), &[]);
+    world.put(key_at("1.1.1.1"), Instance { lifetime: Lifetime::Unlimited, ..Instance::default() });
+    world.expect(100_000, &[]);
 }
 
 #[test]
 fn instances_expire_only_while_health_checks_are_enabled() {
-    let mut world = World::new(true);
-    world.put(key("1.1.1.1"), Instance::default());
+    let mut world = World::new(true).with_instance();
     world.enabled = false;
-    assert_near(&world.run(60_000, |_, _| {}), &[]);
+    world.expect(60_000, &[]);
     world.enabled = true;
     let log = world.run(2_000, |_, _| {});
     assert_eq!(log.iter().map(|(_, what, _)| *what).collect::<Vec<_>>(), ["expire"]);
-    world.put(key("1.1.1.2"), Instance::default());
+    world.put(key_at("1.1.1.2"), Instance::default());
     world.enabled = false;
     world.run(20_000, |_, _| {});
     world.enabled = true;
@@ -200,17 +190,14 @@ fn instances_expire_only_while_health_checks_are_enabled() {
 #[test]
 fn only_the_owner_uses_timeouts_below_the_defaults() {
     let mut world = World::new(true);
-    let limits = [(BEAT_TIMEOUT_KEY, "2000"), (DELETE_TIMEOUT_KEY, "4000")].into_iter().collect();
-    let theirs = InstanceKey { service: ServiceKey::new("public", NOT_OURS), ..key("1.1.1.1") };
-    world.put(theirs, Instance { metadata: Some(limits), ..Instance::default() });
-    let log = world.run(60_000, |_, _| {});
-    assert_near(&log, &[(15_000, "unhealthy", "1.1.1.1"), (30_000, "expire", "1.1.1.1")]);
+    let limits = with_metadata(&[(BEAT_TIMEOUT_KEY, "2000"), (DELETE_TIMEOUT_KEY, "4000")]);
+    world.put(key(NOT_OURS, "1.1.1.1"), limits);
+    world.expect(60_000, &[(15_000, "unhealthy", "1.1.1.1"), (30_000, "expire", "1.1.1.1")]);
 }
 
 #[test]
 fn peers_are_asked_before_an_instance_expires() {
-    let mut world = World::member();
-    world.put(key("1.1.1.1"), Instance::default());
+    let mut world = World::member().with_instance();
     let log = world.run(60_000, |_, _| {});
     let (asked, judged): (Vec<_>, Vec<_>) = log.into_iter().partition(|(_, what, _)| *what == "ask");
     assert_near(&judged, &[(15_000, "unhealthy", "1.1.1.1"), (30_000, "expire", "1.1.1.1")]);
@@ -222,11 +209,10 @@ fn peers_are_asked_before_an_instance_expires() {
 
 #[test]
 fn an_instance_does_not_expire_if_a_peer_has_received_a_beat() {
-    let mut world = World::member();
-    world.put(key("1.1.1.1"), Instance::default());
+    let mut world = World::member().with_instance();
     // Whenever this node asks about the client, another node answers that it has received a recent heartbeat.
     let heard = |now_ms: u64, registry: &Registry| {
-        let slot = registry.find(&key("1.1.1.1")).unwrap();
+        let slot = registry.find(&key_at("1.1.1.1")).unwrap();
         if now_ms > slot.last_beat_ms() + 12_500 {
             slot.hear(now_ms - 3_000);
         }
@@ -237,30 +223,24 @@ fn an_instance_does_not_expire_if_a_peer_has_received_a_beat() {
 
 #[test]
 fn clients_of_a_dead_member_have_time_to_connect_to_another_one() {
-    let connected_to = |node| {
-        let client = ConnectedClient { node, return_ms: 15_000, is_reachable: false, registered: None };
-        Instance { lifetime: Lifetime::Connection(Box::new(client)), ..Instance::default() }
-    };
     let mut world = World::member();
-    world.put(key("1.1.1.1"), connected_to(1));
-    world.put(key("1.1.1.2"), connected_to(2));
+    world.put(key_at("1.1.1.1"), connected_to(1));
+    world.put(key_at("1.1.1.2"), connected_to(2));
     let mut log = world.run(200_000, |_, _| {});
     log.retain(|(_, what, _)| *what != "ask");
     assert_near(&log, &[(15_000, "expire", "1.1.1.1"), (AWAY_MS, "expire", "1.1.1.2")]);
 
     let mut world = World::new(true);
-    world.put(key("1.1.1.2"), connected_to(2));
-    let log = world.run(60_000, |_, _| {});
-    assert_near(&log, &[(15_000, "expire", "1.1.1.2")]);
+    world.put(key_at("1.1.1.2"), connected_to(2));
+    world.expect(60_000, &[(15_000, "expire", "1.1.1.2")]);
 }
 
 #[test]
 fn a_cut_off_member_only_judges_the_clients_that_it_has_heard_since() {
-    let mut world = World::member();
-    world.put(key("1.1.1.1"), Instance::default());
+    let mut world = World::member().with_instance();
     world.registry.hearing().note_cut(crate::registry::Cut { since_ms: 1_000, until_ms: u64::MAX });
     world.run(2_000, |_, _| {});
-    world.put(key("1.1.1.2"), Instance::default());
+    world.put(key_at("1.1.1.2"), Instance::default());
     let mut log = world.run(AWAY_MS - 2_000, |_, _| {});
     log.retain(|(_, what, _)| *what != "ask");
     assert_near(&log, &[(17_000, "unhealthy", "1.1.1.2"), (32_000, "expire", "1.1.1.2")]);

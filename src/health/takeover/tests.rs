@@ -4,19 +4,13 @@ use super::*;
 use crate::commit::direct;
 use crate::health::Inbox;
 use crate::model::fact::Stamp;
-use crate::model::{InstanceKey, Row, ServiceKey};
+use crate::model::{InstanceKey, Row, fixtures};
 
 const START_MS: u64 = 100_000;
 const IP: &str = "fd00::1";
 
 fn key(service: &str, ip: &str, port: i32) -> InstanceKey {
-    InstanceKey {
-        service: ServiceKey::new("public", service),
-        cluster: "c".into(),
-        ip: ip.into(),
-        port,
-        ephemeral: true,
-    }
+    InstanceKey { port, ..fixtures::key(service, ip) }
 }
 
 #[derive(Debug, Clone, Copy)]

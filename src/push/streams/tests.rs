@@ -3,9 +3,11 @@
 use std::task::Waker;
 
 use super::*;
-use crate::model::{Instance, InstanceKey, Row};
+use crate::model::Instance;
+use crate::model::fixtures::{instance_row, key};
 use crate::registry::Registry;
 
+#[derive(Default)]
 struct World {
     registry: Registry,
     streams: Streams,
@@ -30,47 +32,40 @@ fn taken(outbox: &Outbox) -> Vec<String> {
 }
 
 impl World {
-    fn new() -> Self {
-        Self { registry: Registry::default(), streams: Streams::default() }
+    /// Advances the time to `now_ms`, and returns the services whose lists are then due in `outbox`.
+    fn offers(&self, outbox: &Outbox, now_ms: u64) -> Vec<String> {
+        self.streams.tick(now_ms);
+        taken(outbox)
     }
 
     fn change(&self, name: &str, weight: f64) {
-        let service = ServiceKey::new("public", name);
-        let key = InstanceKey { service, cluster: "c".into(), ip: "a".into(), port: 1, ephemeral: true };
-        let row = Row::Instance(key, Some(Arc::new(Instance { weight, ..Instance::default() })));
+        let row = instance_row(key(name, "a"), Instance { weight, ..Instance::default() });
         self.streams.note(&[self.registry.apply(row, 1, true).unwrap()]);
     }
 }
 
 #[test]
 fn changes_within_the_pause_come_together() {
-    let (world, client) = (World::new(), outbox(1));
+    let (world, client) = (World::default(), outbox(1));
     assert!(world.streams.subscribe(&client, topic("g@@a"), 0));
-    world.streams.tick(499);
-    assert_eq!(taken(&client), [""; 0]);
-    world.streams.tick(500);
-    assert_eq!(taken(&client), ["g@@a"], "a new subscriber always gets the list");
+    assert_eq!(world.offers(&client, 499), [""; 0]);
+    assert_eq!(world.offers(&client, 500), ["g@@a"], "a new subscriber always gets the list");
     world.change("g@@a", 1.0);
     world.change("g@@other", 1.0);
-    world.streams.tick(1_000);
-    assert_eq!(taken(&client), ["g@@a"]);
+    assert_eq!(world.offers(&client, 1_000), ["g@@a"]);
     world.change("g@@a", 2.0);
     world.change("g@@a", 3.0);
-    world.streams.tick(1_499);
-    assert_eq!(taken(&client), [""; 0]);
-    world.streams.tick(1_500);
-    assert_eq!(taken(&client), ["g@@a"]);
+    assert_eq!(world.offers(&client, 1_499), [""; 0]);
+    assert_eq!(world.offers(&client, 1_500), ["g@@a"]);
     world.change("g@@a", 3.0);
-    world.streams.tick(3_000);
-    assert_eq!(taken(&client), [""; 0], "the instance is as before");
+    assert_eq!(world.offers(&client, 3_000), [""; 0], "the instance is as before");
 }
 
 #[test]
 fn a_new_subscriber_gets_no_list_together_with_the_answer() {
-    let (world, old, new) = (World::new(), outbox(1), outbox(2));
+    let (world, old, new) = (World::default(), outbox(1), outbox(2));
     world.streams.subscribe(&old, topic("g@@a"), 0);
-    world.streams.tick(500);
-    taken(&old);
+    world.offers(&old, 500);
     world.streams.subscribe(&new, topic("g@@a"), 1_000);
     world.change("g@@a", 1.0);
     world.streams.tick(1_001);
@@ -88,7 +83,7 @@ fn a_new_subscriber_gets_no_list_together_with_the_answer() {
 
 #[test]
 fn a_slow_client_gets_one_list_for_many_changes() {
-    let (world, client) = (World::new(), outbox(1));
+    let (world, client) = (World::default(), outbox(1));
     world.streams.subscribe(&client, topic("g@@a"), 0);
     for number in 0..10_u32 {
         world.change("g@@a", f64::from(number));
@@ -99,27 +94,23 @@ fn a_slow_client_gets_one_list_for_many_changes() {
 
 #[test]
 fn a_list_is_repeated_until_it_is_acknowledged() {
-    let (world, client) = (World::new(), outbox(1));
+    let (world, client) = (World::default(), outbox(1));
     world.streams.subscribe(&client, topic("g@@a"), 0);
-    world.streams.tick(500);
-    assert_eq!(taken(&client).len(), 1);
+    assert_eq!(world.offers(&client, 500).len(), 1);
     let topic = Arc::new(topic("g@@a"));
     world.streams.sent(&client, &topic, 7, 500);
-    world.streams.tick(500 + ANSWER_MS);
-    assert_eq!(taken(&client).len(), 1);
+    assert_eq!(world.offers(&client, 500 + ANSWER_MS).len(), 1);
     world.streams.sent(&client, &topic, 8, 10_000);
     client.acknowledged(7);
-    world.streams.tick(10_000 + ANSWER_MS);
-    assert_eq!(taken(&client).len(), 1, "only the latest message counts");
+    assert_eq!(world.offers(&client, 10_000 + ANSWER_MS).len(), 1, "only the latest message counts");
     world.streams.sent(&client, &topic, 9, 20_000);
     client.acknowledged(9);
-    world.streams.tick(60_000);
-    assert_eq!(taken(&client).len(), 0);
+    assert_eq!(world.offers(&client, 60_000).len(), 0);
 }
 
 #[test]
 fn nothing_is_left_of_a_client_that_has_gone() {
-    let (world, client, other) = (World::new(), outbox(1), outbox(2));
+    let (world, client, other) = (World::default(), outbox(1), outbox(2));
     for name in ["g@@a", "g@@b"] {
         world.streams.subscribe(&client, topic(name), 0);
         world.streams.subscribe(&other, topic(name), 0);
@@ -135,17 +126,14 @@ fn nothing_is_left_of_a_client_that_has_gone() {
 
 #[test]
 fn a_withheld_list_is_offered_again_until_it_is_sent() {
-    let (streams, client, topic) = (Streams::default(), outbox(1), Arc::new(topic("g@@a")));
-    let offers = |now_ms| {
-        streams.tick(now_ms);
-        taken(&client).len()
-    };
-    streams.subscribe(&client, (*topic).clone(), 0);
+    let (world, client, topic) = (World::default(), outbox(1), Arc::new(topic("g@@a")));
+    let offers = |now_ms| world.offers(&client, now_ms).len();
+    world.streams.subscribe(&client, (*topic).clone(), 0);
     assert_eq!(offers(500), 1);
-    assert!(streams.withhold(&client, &topic, 500));
-    assert!(!streams.withhold(&client, &topic, 900), "only the first time is logged");
+    assert!(world.streams.withhold(&client, &topic, 500));
+    assert!(!world.streams.withhold(&client, &topic, 900), "only the first time is logged");
     assert_eq!((offers(500 + RETRY_MS), offers(900 + RETRY_MS)), (0, 1));
-    streams.withhold(&client, &topic, 2_000);
-    streams.sent(&client, &topic, 1, 2_500);
+    world.streams.withhold(&client, &topic, 2_000);
+    world.streams.sent(&client, &topic, 1, 2_500);
     assert_eq!(offers(2_000 + RETRY_MS), 0);
 }

@@ -1,15 +1,10 @@
 use super::*;
+use crate::model::fixtures::key_at;
 
 #[test]
 fn a_service_gives_memory_back_after_a_mass_removal() {
-    let service = Service::new(ServiceKey::new("ns", "g@@s"));
-    let key = |port: i32| InstanceKey {
-        service: service.key.clone(),
-        cluster: format!("C{}", port % 500).into(),
-        ip: "10.0.0.1".into(),
-        port,
-        ephemeral: true,
-    };
+    let key = |port: i32| InstanceKey { cluster: format!("C{}", port % 500).into(), port, ..key_at("10.0.0.1") };
+    let service = Service::new(key(0).service);
     for port in 0..10_000 {
         service.put(&key(port), None, Arc::default(), 0, true);
     }

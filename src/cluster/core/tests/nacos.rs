@@ -3,7 +3,7 @@
 use super::*;
 use crate::cluster::message::NacosRequest;
 use crate::cluster::ownership::Owner;
-use crate::model::lifetime::{ConnectedClient, Lifetime};
+use crate::model::fixtures::connected_to;
 use crate::wire::datum::{Datum, Listed};
 
 const OWN: &str = "10.0.0.1:8848";
@@ -19,7 +19,7 @@ struct World {
 impl World {
     fn new(facts: &[(InstanceKey, Instance)]) -> Self {
         let node = Node::new(OWN, &[NACOS, NACRE], facts);
-        let extend = crate::model::member::Extend { version: Some("1.4.8".into()), ..Default::default() };
+        let extend = Extend { version: Some("1.4.8".into()), ..Default::default() };
         node.members.note_report(NACOS, extend, 1);
         let mut world = Self { node, now: at(0) };
         world.pass(100);
@@ -66,6 +66,10 @@ impl World {
         let (answer, actions) = self.node.core.handle(Some(NACOS), Request::Nacos(request), self.now);
         assert_eq!(answer, Answer::Done);
         self.carry_out(actions)
+    }
+
+    fn receive_list(&mut self, service: &str, instances: &[(&str, f64, u64)]) {
+        self.receive(NacosRequest::Push(vec![list(service, self.now, instances)]));
     }
 
     /// Returns IP address and weight of all instances of a service.
@@ -115,8 +119,7 @@ fn the_meaning_of_a_list_depends_on_the_owner_of_the_service() {
         let service = owned_by(owner);
         let known = ["same", "changed", "missing"].map(|ip| (key(&service, ip), live(5, 1.0)));
         let mut world = World::new(&known);
-        let theirs = list(&service, world.now, &[("same", 1.0, 0), ("changed", 2.0, 0), ("new", 1.0, 0)]);
-        world.receive(NacosRequest::Push(vec![theirs]));
+        world.receive_list(&service, &[("same", 1.0, 0), ("changed", 2.0, 0), ("new", 1.0, 0)]);
         assert_eq!(world.list(&service), expected, "{owner}");
         let version = |ip: &str| world.node.registry.fact(&key(&service, ip)).unwrap().version;
         assert_eq!(version("same"), live(5, 1.0).version, "an equal instance got a new version");
@@ -130,14 +133,10 @@ fn the_meaning_of_a_list_depends_on_the_owner_of_the_service() {
 #[test]
 fn a_list_removes_no_instance_whose_client_is_connected_to_a_nacre_node() {
     let service = owned_by(NACOS);
-    let connected = |weight| {
-        let client = ConnectedClient { node: 1, return_ms: 15_000, is_reachable: false, registered: None };
-        Instance { lifetime: Lifetime::Connection(Box::new(client)), ..live(5, weight) }
-    };
-    let mut world = World::new(&[(key(&service, "1"), connected(1.0)), (key(&service, "2"), connected(1.0))]);
-    let theirs = list(&service, world.now, &[("2", 3.0, 0)]);
+    let connected = Instance { lifetime: connected_to(1).lifetime, ..live(5, 1.0) };
+    let mut world = World::new(&["1", "2"].map(|ip| (key(&service, ip), connected.clone())));
     for _ in 0..2 {
-        world.receive(NacosRequest::Push(vec![theirs.clone()]));
+        world.receive_list(&service, &[("2", 3.0, 0)]);
         assert_eq!(world.list(&service), pairs(&[("1", 1.0), ("2", 3.0)]));
         assert!(world.node.registry.fact(&key(&service, "2")).unwrap().connected_client().is_some());
     }
@@ -150,7 +149,7 @@ fn an_unconfirmed_instance_is_dropped_when_the_owner_does_not_know_it() {
     let view = owner.members.ownership();
     let name = (0..100).map(|number| format!("g@@s{number}")).find(|name| view.is_owner(name)).unwrap();
     let unconfirmed = key(&name, "1");
-    copy.registry.apply(Row::Instance(unconfirmed.clone(), Some(Arc::default())), 0, false);
+    copy.registry.apply(instance_row(unconfirmed.clone(), Instance::default()), 0, false);
     let mut cluster = Cluster::of(vec![copy, owner]);
     cluster.run(12_000);
     assert!(cluster.nodes.iter().all(|node| node.registry.fact(&unconfirmed).is_none()));
@@ -162,11 +161,9 @@ fn an_instance_that_was_removed_here_comes_back_only_with_a_later_beat() {
     let mut world = World::new(&[(key(&service, "1"), live(5, 1.0))]);
     world.node.run(Command::Deregister(key(&service, "1")), world.now).unwrap();
     world.pass(10_000);
-    let old = list(&service, world.now, &[("1", 1.0, 10_000)]);
-    world.receive(NacosRequest::Push(vec![old]));
+    world.receive_list(&service, &[("1", 1.0, 10_000)]);
     assert_eq!(world.list(&service), []);
-    let new = list(&service, world.now, &[("1", 1.0, 1_000)]);
-    world.receive(NacosRequest::Push(vec![new]));
+    world.receive_list(&service, &[("1", 1.0, 1_000)]);
     assert_eq!(world.list(&service), pairs(&[("1", 1.0)]));
 }
 
@@ -219,8 +216,7 @@ fn clients_of_a_nacos_node_are_alive_while_its_checksum_is_equal() {
     let service = owned_by(NACOS);
     let mut world = World::new(&[]);
     // The clock of the Nacos node is ten minutes slow.
-    let theirs = list(&service, world.now, &[("1", 1.0, 600_000)]);
-    world.receive(NacosRequest::Push(vec![theirs]));
+    world.receive_list(&service, &[("1", 1.0, 600_000)]);
     let known = world.node.registry.service("public", &service).unwrap();
     let silence_ms = |world: &World| world.now.awake_ms - world.node.registry.silent_from_ms(&known, &known.slots()[0]);
     for _ in 0..12 {

@@ -57,8 +57,8 @@ fn two_nodes_end_with_the_same_facts_whatever_they_began_with() {
 #[test]
 fn thousands_of_services_are_repaired() {
     // Each instance has 3 KB of metadata, so that all instances together don't fit into one answer.
-    let metadata: crate::model::Metadata = [("x", "x".repeat(3_000))].into_iter().collect();
-    let instance = |time_us| Instance { metadata: Some(metadata.clone()), ..live(time_us, 1.0) };
+    let large = with_metadata(&[("x", &"x".repeat(3_000))]);
+    let instance = |time_us| Instance { metadata: large.metadata.clone(), ..live(time_us, 1.0) };
     let facts = |numbers: std::ops::Range<u32>, time_us| -> Vec<_> {
         numbers.map(|number| (key(&format!("g@@s{number}"), "1"), instance(time_us))).collect()
     };
@@ -74,8 +74,7 @@ fn thousands_of_services_are_repaired() {
 
 #[test]
 fn a_service_that_fits_into_no_letter_is_repaired_in_several_rounds() {
-    let metadata: crate::model::Metadata = [("x", "x".repeat(50_000))].into_iter().collect();
-    let instance = Instance { metadata: Some(metadata), ..live(5, 1.0) };
+    let instance = Instance { metadata: with_metadata(&[("x", &"x".repeat(50_000))]).metadata, ..live(5, 1.0) };
     let facts: Vec<_> = (0..1_500).map(|number| (key("g@@s", &number.to_string()), instance.clone())).collect();
     let mut cluster = two(&facts, &[]);
     cluster.run(50_000);
@@ -150,8 +149,7 @@ fn all_that_is_overdue_is_forgotten_soon_however_much_that_is() {
     const DAY_MS: u64 = 86_400_000;
     let mut node = Node::new(A, &[B], &[]);
     for number in 0..3 * MAX_FORGOTTEN {
-        let row = Row::Instance(key("g@@s", &number.to_string()), Some(Arc::new(tombstone(5))));
-        node.registry.apply(row, START_MS, false);
+        node.registry.apply(instance_row(key("g@@s", &number.to_string()), tombstone(5)), START_MS, false);
     }
     for turn in 0..4 {
         let now = at(DAY_MS + 1_000 + turn * FORGET_PAUSE_MS);

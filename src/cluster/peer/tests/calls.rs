@@ -3,24 +3,15 @@
 use std::time::Instant as Moment;
 
 use super::*;
-use crate::cluster::message::NacosRequest;
-use crate::model::member::Member;
-use crate::model::{Instance, InstanceKey, ServiceKey};
+use crate::cluster::message::NacosRequest::{Checksums, Fetch, FetchAll, Push, Status, Statuses};
+use crate::cluster::message::Request::Nacos;
+use crate::model::Instance;
+use crate::model::fixtures::{key, service};
 use crate::wire::datum::{self, Datum, Listed};
-
-fn service(name: &str) -> ServiceKey {
-    ServiceKey::new("public", name)
-}
 
 fn list(name: &str, count: usize) -> Datum {
     let instances = (0..count).map(|n| Listed {
-        key: InstanceKey {
-            service: service(name),
-            cluster: "DEFAULT".into(),
-            ip: format!("10.0.{}.{}", n / 256, n % 256).as_str().into(),
-            port: 80,
-            ephemeral: true,
-        },
+        key: key(name, &format!("10.0.{}.{}", n / 256, n % 256)),
         instance: Arc::new(Instance::default()),
         last_beat_ms: 5,
     });
@@ -30,9 +21,8 @@ fn list(name: &str, count: usize) -> Datum {
 /// Sends `request` to a fake member that answers with `status` and `body`. Returns the HTTP request and the translated
 /// answer.
 async fn call(request: &Request, status: u16, body: &str) -> (String, Result<Answer, Failure>) {
-    let answer = answer(status, body);
-    let fake = Fake::start(move |_, _| Does::Says(answer.clone())).await;
-    let answered = peers().call(&fake.address, request).await;
+    let (peers, fake) = scripted(vec![Does::Says(answer(status, body))]).await;
+    let answered = peers.call(&fake.address, request).await;
     (fake.asked().remove(0), answered)
 }
 
@@ -48,22 +38,14 @@ async fn requests_are_those_of_nacos() {
     let cases = [
         (Request::Own, "GET /nacos/v1/core/cluster/self", String::new()),
         (
-            Request::Nacos(NacosRequest::Checksums { source: "10.0.0.1:8848".into(), sums }),
+            Nacos(Checksums { source: "10.0.0.1:8848".into(), sums }),
             "PUT /nacos/v1/ns/distro/checksum?source=10.0.0.1%3A8848",
             format!("{{\"{key}\":\"0f0a\",\"{}t\":null}}", &key[..key.len() - 1]),
         ),
+        (Nacos(Fetch(vec![service("G@@s")])), "GET /nacos/v1/ns/distro/datum", format!("{{\"keys\":\"{key}\"}}")),
+        (Nacos(FetchAll), "GET /nacos/v1/ns/distro/datums?encoding=UTF-8&nofix=1", String::new()),
         (
-            Request::Nacos(NacosRequest::Fetch(vec![service("G@@s")])),
-            "GET /nacos/v1/ns/distro/datum",
-            format!("{{\"keys\":\"{key}\"}}"),
-        ),
-        (
-            Request::Nacos(NacosRequest::FetchAll),
-            "GET /nacos/v1/ns/distro/datums?encoding=UTF-8&nofix=1",
-            String::new(),
-        ),
-        (
-            Request::Nacos(NacosRequest::Status {
+            Nacos(Status {
                 source: "10.0.0.1:8848".into(),
                 namespace: "public".into(),
                 sums: vec![("G@@s".into(), "3b".into())],
@@ -74,7 +56,7 @@ async fn requests_are_those_of_nacos() {
                 .to_owned(),
         ),
         (
-            Request::Nacos(NacosRequest::Statuses(service("G@@s"))),
+            Nacos(Statuses(service("G@@s"))),
             "GET /nacos/v1/ns/instance/statuses?key=public%23%23G%40%40s&encoding=UTF-8&nofix=1",
             String::new(),
         ),
@@ -91,7 +73,7 @@ async fn requests_are_those_of_nacos() {
 
 #[tokio::test]
 async fn lists_and_reports_are_sent() {
-    let (asked, answered) = call(&Request::Nacos(NacosRequest::Push(vec![list("G@@s", 2)])), 200, "ok").await;
+    let (asked, answered) = call(&Nacos(Push(vec![list("G@@s", 2)])), 200, "ok").await;
     let (line, body) = line_and_body(&asked);
     assert_eq!((line, answered), ("PUT /nacos/v1/ns/distro/datum", Ok(Answer::Done)));
     let pushed = datum::parse(body.as_bytes()).unwrap();
@@ -111,9 +93,9 @@ async fn lists_and_reports_are_sent() {
 #[tokio::test]
 async fn answers_mean_what_they_say() {
     let said = |status, text: &str| Err(Failure::Status(status, text.to_owned()));
-    let (report, push) = (Request::Report(Member::new("a", 1)), Request::Nacos(NacosRequest::Push(Vec::new())));
-    let statuses = Request::Nacos(NacosRequest::Statuses(service("G@@s")));
-    let fetch_all = Request::Nacos(NacosRequest::FetchAll);
+    let (report, push) = (Request::Report(Member::new("a", 1)), Nacos(Push(Vec::new())));
+    let statuses = Nacos(Statuses(service("G@@s")));
+    let fetch_all = Nacos(FetchAll);
     let stranger = "{\"code\":200,\"message\":null,\"data\":\"false\"}";
     let health = Answer::Health(vec![("10.1.0.1".into(), 8080, true), ("h_1".into(), 1, false)]);
     let cases = [
@@ -161,9 +143,9 @@ async fn large_lists_travel() {
     let body = String::from_utf8(body).unwrap();
     assert!(body.len() > 256 << 10);
     let begun = Moment::now();
-    let (_, answered) = call(&Request::Nacos(NacosRequest::FetchAll), 200, &body).await;
+    let (_, answered) = call(&Nacos(FetchAll), 200, &body).await;
     assert!(answered == Ok(Answer::Lists(data.clone())), "after {:?}", begun.elapsed());
-    let (asked, answered) = call(&Request::Nacos(NacosRequest::Push(data)), 200, "ok").await;
+    let (asked, answered) = call(&Nacos(Push(data)), 200, "ok").await;
     assert_eq!(answered, Ok(Answer::Done));
     assert_eq!(datum::parse(line_and_body(&asked).1.as_bytes()).unwrap()[0].instances.len(), 3_000);
 }

@@ -3,7 +3,7 @@ use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 
 use super::*;
-use crate::health::checks::tests::check_with;
+use crate::health::checks::tests::{check_with, closed_port};
 use crate::model::HealthChecker;
 
 async fn check(host: &str, port: i32, path: &str, headers: &str) -> CheckResult {
@@ -72,8 +72,7 @@ async fn every_result_of_the_http_check() {
 
 #[tokio::test]
 async fn a_refused_connection_and_paths_that_lead_nowhere() {
-    let port = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap().port();
-    assert_eq!(check("127.0.0.1", port.into(), "/", "").await, CheckResult::FailNow);
+    assert_eq!(check("127.0.0.1", closed_port().await, "/", "").await, CheckResult::FailNow);
     let (port, mut requests) = scripted("HTTP/1.1 200 OK\r\n\r\n").await;
     for path in ["http://127.0.0.1:1/", "//127.0.0.2/x", "https:/x", "file:///etc/passwd", "http://["] {
         assert_eq!(check("127.0.0.1", port, path, "").await, CheckResult::Fail, "{path}");

@@ -9,7 +9,7 @@ use tokio_rustls::rustls::crypto::aws_lc_rs;
 use tokio_rustls::rustls::pki_types::PrivateKeyDer;
 
 use super::*;
-use crate::health::checks::tests::check_with;
+use crate::health::checks::tests::{check_with, closed_port};
 use crate::model::HealthChecker;
 
 async fn check(host: &str, port: i32, login: Login<'_>) -> CheckResult {
@@ -71,26 +71,15 @@ async fn skip_packet(stream: &mut (impl AsyncRead + Unpin)) -> Option<Vec<u8>> {
     Some(body)
 }
 
-/// Starts a server that sends the given packets one by one. Before each further packet, it waits for a packet of the
-/// client. At the end it stays silent. Returns the port of the server.
-async fn scripted(lines: Vec<Vec<u8>>) -> i32 {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let port = listener.local_addr().unwrap().port();
-    tokio::spawn(async move {
-        let (mut stream, _) = listener.accept().await.unwrap();
-        for line in lines {
-            stream.write_all(&line).await.unwrap();
-            if skip_packet(&mut stream).await.is_none() {
-                return;
-            }
-        }
-        tokio::time::sleep(Duration::from_secs(10)).await;
-    });
-    port.into()
-}
-
+/// Runs `command` against a server that sends the `lines` one by one and then stays silent.
 async fn result(lines: Vec<Vec<u8>>, command: &str) -> CheckResult {
-    check("127.0.0.1", scripted(lines).await, Login { command: Some(command), ..LOGIN }).await
+    let server = async |listener: TcpListener| {
+        let (mut stream, _) = listener.accept().await.unwrap();
+        converse(&mut stream, &lines).await;
+        // The stream is returned, so that the connection stays open until the check has ended.
+        stream
+    };
+    against(Login { command: Some(command), ..LOGIN }, server).await.0
 }
 
 #[tokio::test]
@@ -116,8 +105,7 @@ async fn results_for_servers_that_are_not_mysql() {
     assert_eq!(result(vec![greeting(), done(2)], "select 1").await, CheckResult::Busy, "no answer");
     assert_eq!(result(vec![packet(0, b"SSH-2.0-rubbish\r\n")], "select 1").await, CheckResult::Fail);
     assert_eq!(result(vec![vec![0xff; 64]], "select 1").await, CheckResult::Fail, "more than is taken");
-    let port = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap().port();
-    assert_eq!(check("127.0.0.1", port.into(), LOGIN).await, CheckResult::FailNow);
+    assert_eq!(check("127.0.0.1", closed_port().await, LOGIN).await, CheckResult::FailNow);
     assert_eq!(check("127.0.0.1", 70_000, LOGIN).await, CheckResult::Fail);
 }
 
@@ -132,14 +120,14 @@ async fn converse(stream: &mut (impl AsyncRead + AsyncWrite + Unpin), lines: &[V
 }
 
 /// Runs a check against `server`, and returns the results of both.
-async fn against<T>(server: impl AsyncFnOnce(TcpListener) -> T) -> (CheckResult, T) {
+async fn against<T>(login: Login<'_>, server: impl AsyncFnOnce(TcpListener) -> T) -> (CheckResult, T) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = listener.local_addr().unwrap().port();
-    tokio::join!(check("127.0.0.1", port.into(), LOGIN), server(listener))
+    tokio::join!(check("127.0.0.1", port.into(), login), server(listener))
 }
 
 async fn dialogue(lines: &[Vec<u8>]) -> (CheckResult, Vec<Vec<u8>>) {
-    against(async |listener| converse(&mut listener.accept().await.unwrap().0, lines).await).await
+    against(LOGIN, async |listener| converse(&mut listener.accept().await.unwrap().0, lines).await).await
 }
 
 fn switch(number: u8, method: &str, nonce: &[u8]) -> Vec<u8> {
@@ -190,7 +178,7 @@ async fn tls_is_used_if_the_server_offers_it() {
         .unwrap()
         .with_no_client_auth()
         .with_single_cert(vec![made.cert.der().clone()], key);
-    let (result, answers) = against(async |listener| {
+    let (result, answers) = against(LOGIN, async |listener| {
         let (mut plain, _) = listener.accept().await.unwrap();
         converse(&mut plain, &[greeting_with_tls()]).await;
         let mut stream = TlsAcceptor::from(Arc::new(config.unwrap())).accept(plain).await.unwrap();
@@ -203,7 +191,7 @@ async fn tls_is_used_if_the_server_offers_it() {
 
 #[tokio::test]
 async fn a_server_whose_tls_is_too_old_is_checked_without_it() {
-    let (result, _) = against(async |listener| {
+    let (result, _) = against(LOGIN, async |listener| {
         converse(&mut listener.accept().await.unwrap().0, &[greeting_with_tls()]).await;
         converse(&mut listener.accept().await.unwrap().0, &[greeting_with_tls(), done(2), done(1)]).await
     })

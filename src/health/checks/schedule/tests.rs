@@ -21,6 +21,13 @@ impl World {
         Self { registry, schedule, params: CheckParams::default(), now_ms: 1 }
     }
 
+    /// Creates a world with a healthy instance at each of the `ports`.
+    fn with_ports(ports: &[i32]) -> Self {
+        let mut world = Self::new();
+        ports.iter().for_each(|port| world.put(&key("public", *port), Instance::default()));
+        world
+    }
+
     fn apply(&mut self, row: Row) {
         if let Some(Change::Put { service, slot, before: Before::Missing, .. }) =
             self.registry.apply(row, self.now_ms, true)
@@ -52,6 +59,12 @@ impl World {
         None
     }
 
+    /// Waits for the next checks and gives each of them this `result`. Returns what is reported.
+    fn round(&mut self, result: CheckResult) -> Vec<(InstanceKey, bool)> {
+        let (_, jobs) = self.next_run(8_000).unwrap();
+        self.finish(jobs, result)
+    }
+
     fn finish(&mut self, jobs: Vec<Job>, result: CheckResult) -> Vec<(InstanceKey, bool)> {
         let mut reported = Vec::new();
         for job in jobs {
@@ -78,8 +91,7 @@ fn key(namespace: &str, port: i32) -> InstanceKey {
 fn the_first_round_starts_two_to_seven_seconds_after_the_first_instance() {
     let mut firsts = Vec::new();
     for _ in 0..50 {
-        let mut world = World::new();
-        world.put(&key("public", 1), Instance::default());
+        let mut world = World::with_ports(&[1]);
         let (at, jobs) = world.next_run(7_200).unwrap();
         assert!((2_001..=7_151).contains(&at), "{at}");
         assert_eq!((jobs.len(), jobs[0].kind), (1, CheckType::Tcp));
@@ -95,9 +107,7 @@ fn the_first_round_starts_two_to_seven_seconds_after_the_first_instance() {
 
 #[test]
 fn every_result_moves_the_pause_of_the_cluster() {
-    let mut world = World::new();
-    world.put(&key("public", 1), Instance::default());
-    world.put(&key("public", 2), Instance::default());
+    let mut world = World::with_ports(&[1, 2]);
     for _ in 0..20 {
         let (_, jobs) = world.next_run(8_000).unwrap();
         assert_eq!(jobs.len(), 2);
@@ -105,11 +115,10 @@ fn every_result_moves_the_pause_of_the_cluster() {
         let _ = world.finish(jobs, OK);
     }
     let pause = |world: &mut World, result| {
-        let (first, jobs) = world.next_run(8_000).unwrap();
-        let _ = world.finish(jobs, result);
-        let (second, jobs) = world.next_run(8_000).unwrap();
-        let _ = world.finish(jobs, result);
-        second - first
+        world.round(result);
+        let first_ms = world.now_ms;
+        world.round(result);
+        world.now_ms - first_ms
     };
     assert!((1_000..=1_100).contains(&pause(&mut world, OK)), "the shortest pause of TCP");
     let _ = (0..10).map(|_| pause(&mut world, CheckResult::Busy)).count();
@@ -118,8 +127,7 @@ fn every_result_moves_the_pause_of_the_cluster() {
 
 #[test]
 fn a_running_check_is_not_started_twice_and_makes_the_pause_longer() {
-    let mut world = World::new();
-    world.put(&key("public", 1), Instance::default());
+    let mut world = World::with_ports(&[1]);
     let (first, held) = world.next_run(8_000).unwrap();
     assert_eq!(held.len(), 1);
     assert!(world.next_run(60_000).is_none(), "started twice");
@@ -136,14 +144,11 @@ fn three_successes_make_healthy_and_one_refusal_makes_unhealthy() {
     let sick = Instance { healthy: false, ..Instance::default() };
     world.put(&key("public", 1), sick);
     for reported in [vec![], vec![], vec![(key("public", 1), true)]] {
-        let jobs = world.next_run(8_000).unwrap().1;
-        assert_eq!(world.finish(jobs, OK), reported);
+        assert_eq!(world.round(OK), reported);
     }
     world.put(&key("public", 1), Instance::default());
-    let jobs = world.next_run(8_000).unwrap().1;
-    assert_eq!(world.finish(jobs, OK), [], "known as healthy");
-    let jobs = world.next_run(8_000).unwrap().1;
-    assert_eq!(world.finish(jobs, CheckResult::FailNow), [(key("public", 1), false)]);
+    assert_eq!(world.round(OK), [], "known as healthy");
+    assert_eq!(world.round(CheckResult::FailNow), [(key("public", 1), false)]);
 }
 
 #[test]
@@ -175,8 +180,7 @@ fn results_are_counted_from_zero_for_a_new_instance() {
     world.put(&key("public", 1), sick.clone());
     world.put(&key("public", 2), Instance::default());
     for _ in 0..2 {
-        let jobs = world.next_run(8_000).unwrap().1;
-        assert_eq!(world.finish(jobs, OK), []);
+        assert_eq!(world.round(OK), []);
     }
     let held = world.next_run(8_000).unwrap().1;
     world.apply(Row::Instance(key("public", 1), None));
@@ -228,13 +232,11 @@ fn marked_instances_and_those_of_the_checker_none_are_skipped() {
 
 #[test]
 fn the_switch_and_the_whitelist_are_read_at_each_run() {
-    let mut world = World::new();
-    world.put(&key("public", 1), Instance::default());
+    let mut world = World::with_ports(&[1]);
     world.params.enabled = false;
     assert!(world.next_run(20_000).is_none());
     world.params.whitelist.insert("g@@s".into());
-    let jobs = world.next_run(8_000).unwrap().1;
-    let _ = world.finish(jobs, OK);
+    world.round(OK);
     let http = HealthChecker::Http { path: "/".into(), headers: String::new(), expected_code: 200 };
     world.set_checker(&service("public"), http);
     assert!(world.next_run(20_000).is_none(), "the whitelist is not for HTTP");
@@ -244,17 +246,14 @@ fn the_switch_and_the_whitelist_are_read_at_each_run() {
 
 #[test]
 fn the_number_of_results_that_is_needed_can_be_changed() {
-    let mut world = World::new();
+    let mut world = World::with_ports(&[1]);
     world.params.check_times = 1;
-    world.put(&key("public", 1), Instance::default());
-    let jobs = world.next_run(8_000).unwrap().1;
-    assert_eq!(world.finish(jobs, CheckResult::Fail), [(key("public", 1), false)]);
+    assert_eq!(world.round(CheckResult::Fail), [(key("public", 1), false)]);
 }
 
 #[test]
 fn unexpected_results_are_ignored() {
-    let mut world = World::new();
-    world.put(&key("public", 1), Instance::default());
+    let mut world = World::with_ports(&[1]);
     let jobs = world.next_run(8_000).unwrap().1;
     let number = jobs[0].number;
     assert_eq!(world.finish(jobs, CheckResult::FailNow).len(), 1);
