@@ -58,7 +58,6 @@ fn users_roles_and_permissions_follow_the_rules() {
     let forbid = AccountChange::Forbid { role: "r".into(), resource: "*".into(), action: "r".into() };
     assert_eq!((world.account(forbid.clone()), world.account(forbid)), (Ok(()), Ok(())));
     assert_eq!(world.names().2, 0);
-    world.stop();
 }
 
 #[test]
@@ -78,7 +77,6 @@ fn a_role_that_nobody_holds_leaves_no_permission_behind() {
     }
     assert_eq!(world.names(), (vec!["u".into()], vec![], 0));
     world.account(AccountChange::DeleteUser { user: "x".into() }).unwrap();
-    world.stop();
 }
 
 #[test]
@@ -94,7 +92,6 @@ fn the_first_admin_is_created_only_once() {
         let refused = world.account(revoke(ADMIN_ROLE, user));
         assert_eq!(refused, input("role 'ROLE_ADMIN' is not permitted to delete!"));
     }
-    world.stop();
 }
 
 #[test]
@@ -105,5 +102,4 @@ fn account_changes_in_one_batch_see_each_other() {
     let good: Vec<bool> = outcomes.iter().map(Result::is_ok).collect();
     assert_eq!(good, [true, false, true, true, true]);
     assert_eq!(world.names(), (vec!["u".into()], vec![], 0));
-    world.stop();
 }

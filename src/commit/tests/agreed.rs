@@ -1,11 +1,10 @@
 //! Tests for commands from the Raft log. Each of them must have the same result on every node, even if the nodes have
 //! different ephemeral instances.
 
-use std::collections::BTreeMap;
-
 use super::*;
+use crate::model::ServiceSettings;
 use crate::model::account::{AccountChange, PasswordHash};
-use crate::model::{Row, ServiceSettings};
+use crate::model::fixtures::instances_in;
 
 impl World {
     fn agree(&self, command: Command, position: &str) -> Result<Outcome> {
@@ -27,13 +26,9 @@ impl World {
         rows
     }
 
-    fn ephemeral(&self) -> BTreeMap<InstanceKey, Arc<Instance>> {
-        let rows = self.registry.rows();
-        let ephemeral = rows.filter_map(|row| match row {
-            Row::Instance(key, Some(instance)) if key.ephemeral => Some((key, instance)),
-            _ => None,
-        });
-        ephemeral.collect()
+    fn ephemeral(&self) -> Vec<(InstanceKey, Instance)> {
+        let instances = instances_in(self.registry.rows()).into_iter();
+        instances.filter(|(key, ..)| key.ephemeral).map(|(key, instance, _)| (key, instance)).collect()
     }
 }
 
@@ -45,7 +40,7 @@ fn at(random: &mut fastrand::Rng, ephemeral: bool) -> InstanceKey {
 
 fn some_instance(random: &mut fastrand::Rng) -> Instance {
     let ids: &[_] = if random.bool() { &[("preserved.instance.id.generator", "snowflake")] } else { &[("a", "b")] };
-    Instance { weight: random.i32(0..3).into(), ..with(ids) }
+    Instance { weight: random.i32(0..3).into(), ..with_metadata(ids) }
 }
 
 fn some_command(random: &mut fastrand::Rng) -> Command {
@@ -53,14 +48,12 @@ fn some_command(random: &mut fastrand::Rng) -> Command {
     let service = key.service.clone();
     let cluster = ClusterKey { service: service.clone(), name: key.cluster.clone() };
     let settings = ServiceSettings { protect_threshold: random.f32(), ..ServiceSettings::default() };
-    let address =
-        Address { service: service.clone(), cluster: key.cluster.clone(), ip: key.ip.clone(), port: key.port };
     let user: Arc<str> = random.choice(&["u", "v"]).copied().unwrap().into();
     match random.u32(0..13) {
         0 | 1 => Command::Register(key, some_instance(random)),
         2 => Command::Deregister(key),
         3 => Command::Replace(key, some_instance(random), String::new()),
-        4 => Command::Patch(address, Patch { weight: Some(random.f64()), ..Patch::default() }),
+        4 => Command::Patch(address_of(&key), Patch { weight: Some(random.f64()), ..Patch::default() }),
         5 => {
             let scope = if random.bool() { Scope::All(false) } else { Scope::Instances(vec![key, at(random, true)]) };
             Command::ChangeMetadata(service, scope, MetadataChange::Merge([("x", "y")].into_iter().collect()))
@@ -119,21 +112,16 @@ fn raft_commands_have_the_same_result_on_every_node() {
         assert_eq!(third.agree(Command::Install(one.registry.agreed_rows()), "60"), Ok(Outcome::Done));
         assert_eq!(third.agreed(), one.agreed(), "seed {seed}");
         assert_eq!(third.ephemeral(), kept, "seed {seed}");
-        [one, other, third].into_iter().for_each(World::stop);
     }
 }
 
 #[test]
 fn the_raft_position_is_stored_with_the_changes() {
     let world = World::new(Durability::Synced);
-    let key = InstanceKey { ephemeral: false, ..key("g@@s", "1.1.1.1") };
-    world.agree(Command::Register(key.clone(), Instance::default()), "one").unwrap();
+    let key = InstanceKey { ephemeral: false, ..first() };
+    world.agree(register(key.clone()), "one").unwrap();
     world.agree(Command::CreateService(key.service.clone(), ServiceSettings::default()), "two").unwrap_err();
-    world.commit.stop();
-    world.thread.join().unwrap().unwrap();
-    let registry = Registry::default();
-    let mut take = |rows: Vec<Row>| rows.into_iter().for_each(|row| drop(registry.apply(row, 0, false)));
-    Store::open(StoreOptions::new(world.dir.path().join("data")), 0, &mut take, &|_| {}).unwrap();
+    let (registry, _) = world.restore();
     assert_eq!(registry.settings().agreed().as_deref(), Some("two"), "what was refused counts too");
     assert!(registry.find(&key).is_some());
 }
@@ -151,8 +139,7 @@ fn posted_commands_can_be_intercepted() {
     let service = ServiceKey::new("public", "g@@s");
     world.run(Command::CreateService(service.clone(), ServiceSettings::default())).unwrap();
     world.commit.post(Command::CleanService(service.clone())).unwrap();
-    world.commit.post(Command::Register(key("g@@t", "1.1.1.1"), Instance::default())).unwrap();
+    world.commit.post(register(key("g@@t", "1.1.1.1"))).unwrap();
     world.run(Command::Nothing).unwrap();
     assert_eq!((taken.load(Ordering::Relaxed), world.registry.service_count()), (1, 2));
-    world.stop();
 }

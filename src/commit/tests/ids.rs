@@ -3,11 +3,11 @@ use crate::commit::footprint::Footprint;
 use crate::model::ID_GENERATOR_KEY;
 
 fn numbered(host: u64) -> InstanceKey {
-    key("g@@s", &format!("10.0.0.{host}"))
+    key_at(&format!("10.0.0.{host}"))
 }
 
 fn register(host: u64) -> Command {
-    Command::Register(numbered(host), with(&[(ID_GENERATOR_KEY, "snowflake")]))
+    Command::Register(numbered(host), with_metadata(&[(ID_GENERATOR_KEY, "snowflake")]))
 }
 
 #[test]
@@ -29,5 +29,4 @@ fn simultaneous_registrations_get_the_smallest_free_ids() {
     let removals = [70, 3].map(|host| Command::Deregister(numbered(host)));
     world.together(removals.into_iter().chain([100, 200, 201, 202].map(register)).collect());
     assert_eq!([100, 200, 201, 202].map(id), [100, 3, 70, 200]);
-    world.stop();
 }

@@ -4,9 +4,8 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::commit::direct::{carry_out, carry_out_agreed};
-use crate::model::Row;
-use crate::model::command::Facts;
-use crate::model::fact::{Fact, Version};
+use crate::model::fact::Version;
+use crate::model::fixtures::{connected_to, instance_row, instances_in};
 
 /// A node of a simulated cluster.
 struct Node {
@@ -42,10 +41,10 @@ fn owned((time_us, mark, content): State) -> (u64, u32, Option<String>) {
 fn fact(ip: &str, (time_us, mark, content): State, age_ms: Option<u64>) -> Fact {
     let version = Version { mark, ..Version::new(Stamp { time_us, node: 1 }) };
     let instance = match content {
-        Some(content) => Instance { version, ..with(&[("v", content)]) },
+        Some(content) => Instance { version, ..with_metadata(&[("v", content)]) },
         None => Instance::tombstone(version),
     };
-    Fact { key: key("g@@s", ip), instance: Arc::new(instance), age_ms }
+    Fact { key: key_at(ip), instance: Arc::new(instance), age_ms }
 }
 
 impl Node {
@@ -67,23 +66,23 @@ impl Node {
     }
 
     fn knows(&self, ip: &str) -> Option<(u64, u32, Option<String>)> {
-        self.registry.fact(&key("g@@s", ip)).map(|instance| state_of(&instance))
+        self.registry.fact(&key_at(ip)).map(|instance| state_of(&instance))
     }
 
     /// Returns the copy of an instance that this node would send to others.
     fn tell(&self, ip: &str) -> Fact {
-        let key = key("g@@s", ip);
+        let key = key_at(ip);
         Fact { instance: self.registry.fact(&key).unwrap(), key, age_ms: None }
     }
 
     fn lists(&self, ip: &str) -> bool {
-        self.registry.find(&key("g@@s", ip)).is_some()
+        self.registry.find(&key_at(ip)).is_some()
     }
 }
 
 #[test]
 fn a_service_of_a_peer_is_created_but_not_passed_on() {
-    let (node, service) = (Node::running_for(0), key("g@@s", "").service);
+    let (node, service) = (Node::running_for(0), key_at("").service);
     let command = Command::Merge(Facts { services: vec![service.clone()], instances: Vec::new() });
     let done = carry_out(&node.registry, command, Stamp::default(), node.now_ms);
     assert!(node.registry.find_service(&service).is_some());
@@ -148,21 +147,18 @@ fn two_nodes_choose_the_same_of_two_copies_with_equal_versions() {
 fn expiry_by_a_node_that_missed_a_removal_does_not_undo_it() {
     let (a, b) = (Node::running_for(1_000_000), Node::running_for(1_000_000));
     for node in [&a, &b] {
-        node.merge(vec![
-            fact("left", (5, 0, Some("1")), Some(30_500)),
-            fact("changed", (5, 0, Some("1")), Some(30_500)),
-        ]);
+        node.merge(["left", "changed"].map(|ip| fact(ip, (5, 0, Some("1")), Some(30_500))).to_vec());
     }
     // The client sends its requests only to node A.
     let stamp = Stamp { time_us: 20_000, node: 2 };
-    carry_out(&a.registry, Command::Deregister(key("g@@s", "left")), stamp, a.now_ms);
-    carry_out(&a.registry, Command::Register(key("g@@s", "changed"), with(&[("v", "2")])), stamp, a.now_ms);
+    carry_out(&a.registry, Command::Deregister(key_at("left")), stamp, a.now_ms);
+    carry_out(&a.registry, Command::Register(key_at("changed"), with_metadata(&[("v", "2")])), stamp, a.now_ms);
     for ip in ["left", "changed"] {
-        let last_beat_ms = b.registry.find(&key("g@@s", ip)).unwrap().last_beat_ms();
+        let last_beat_ms = b.registry.find(&key_at(ip)).unwrap().last_beat_ms();
         // Node B has outdated copies of the instances, and they expire there. The late time of the expiry must not
         // matter.
         let stamp = Stamp { time_us: 90_000_000, node: 1 };
-        carry_out(&b.registry, Command::Expire { key: key("g@@s", ip), last_beat_ms }, stamp, b.now_ms + 1_000);
+        carry_out(&b.registry, Command::Expire { key: key_at(ip), last_beat_ms }, stamp, b.now_ms + 1_000);
         assert_eq!(b.knows(ip), Some((5, 1, Some("1".into()))));
     }
     for (from, to) in [(&b, &a), (&a, &b)] {
@@ -178,7 +174,7 @@ fn an_instance_stays_if_another_node_has_received_a_beat() {
     b.merge(vec![fact("a", (5, 1, Some("1")), None)]);
     c.merge(vec![fact("a", (5, 0, Some("1")), Some(10_000))]);
     let (_, objections) = c.merge(vec![b.tell("a")]);
-    assert_eq!((c.lists("a"), objections), (true, vec![key("g@@s", "a")]), "B has to hear of it");
+    assert_eq!((c.lists("a"), objections), (true, vec![key_at("a")]), "B has to hear of it");
     b.merge(vec![c.tell("a")]);
     assert!(b.lists("a"));
 }
@@ -186,7 +182,7 @@ fn an_instance_stays_if_another_node_has_received_a_beat() {
 #[test]
 fn a_restarted_node_does_not_accept_an_expiry_too_early() {
     let mut node = Node::running_for(2_000);
-    node.registry.apply(Row::Instance(key("g@@s", "a"), Some(fact("a", (5, 0, Some("1")), None).instance)), 0, false);
+    node.registry.apply(Row::Instance(key_at("a"), Some(fact("a", (5, 0, Some("1")), None).instance)), 0, false);
     let expired = || vec![fact("a", (5, 1, Some("1")), None)];
     assert_eq!(node.merge(expired()), (vec![], vec![]));
     assert!(node.lists("a"));
@@ -198,7 +194,7 @@ fn a_restarted_node_does_not_accept_an_expiry_too_early() {
 #[test]
 fn the_latest_beat_wins() {
     let node = Node::running_for(1_000_000);
-    let heard = |ip: &str| node.registry.find(&key("g@@s", ip)).unwrap().last_beat_ms();
+    let heard = |ip: &str| node.registry.find(&key_at(ip)).unwrap().last_beat_ms();
     let tell = |a: Option<u64>, b: Option<u64>| {
         node.merge(vec![fact("a", (5, 0, Some("")), a), fact("b", (5, 0, Some("")), b)])
     };
@@ -208,7 +204,7 @@ fn the_latest_beat_wins() {
     assert_eq!((heard("a"), heard("b")), (node.now_ms - 3_000, 0));
     let (rows, _) = tell(Some(50_000), None);
     assert_eq!((heard("a"), rows), (node.now_ms - 3_000, vec![]), "never back");
-    let found = node.registry.look_up(&key("g@@s", "b"));
+    let found = node.registry.look_up(&key_at("b"));
     let silent_from_ms = node.registry.silent_from_ms(&found.service.unwrap(), &found.slot.unwrap());
     assert_eq!(silent_from_ms, 100_000, "silence counts from the start if nobody knows more");
 }
@@ -220,7 +216,7 @@ fn an_instance_stays_healthy_on_nodes_with_a_recent_beat() {
         let fact = fact("a", (5, 0, Some("")), Some(age_ms));
         let instance = Arc::new(Instance { healthy, ..(*fact.instance).clone() });
         node.merge(vec![Fact { instance, ..fact }]);
-        node.registry.find(&key("g@@s", "a")).unwrap().instance().healthy
+        node.registry.find(&key_at("a")).unwrap().instance().healthy
     };
     assert!(!reported(false, 20_000));
     assert!(!reported(true, 20_000), "that was too long ago");
@@ -231,12 +227,12 @@ fn an_instance_stays_healthy_on_nodes_with_a_recent_beat() {
 #[test]
 fn persistent_instances_take_their_health_from_the_owner() {
     let node = Node::running_for(1_000_000);
-    let key = InstanceKey { ephemeral: false, ..key("g@@s", "1.1.1.1") };
-    node.registry.apply(Row::Instance(key.clone(), Some(Arc::new(with(&[("v", "agreed")])))), 0, false);
+    let key = InstanceKey { ephemeral: false, ..first() };
+    node.registry.apply(Row::Instance(key.clone(), Some(Arc::new(with_metadata(&[("v", "agreed")])))), 0, false);
     let sick = Arc::new(Instance { healthy: false, weight: 7.0, ..Instance::default() });
     node.merge(vec![Fact { key: key.clone(), instance: sick.clone(), age_ms: None }]);
     let known = node.registry.find(&key).unwrap().instance();
-    assert_eq!(*known, Instance { healthy: false, ..with(&[("v", "agreed")]) }, "all else is agreed on");
+    assert_eq!(*known, Instance { healthy: false, ..with_metadata(&[("v", "agreed")]) }, "all else is agreed on");
     let unknown = InstanceKey { ip: "2.2.2.2".into(), ..key };
     assert_eq!(node.merge(vec![Fact { key: unknown, instance: sick, age_ms: None }]).0, []);
     let command = Command::PeerHealth(ServiceKey::new("public", "g@@s"), vec![("1.1.1.1".into(), 80, true)]);
@@ -246,14 +242,12 @@ fn persistent_instances_take_their_health_from_the_owner() {
 #[test]
 fn a_copy_from_another_position_does_not_undo_an_agreed_health() {
     let mut node = Node::running_for(1_000_000);
-    let key = InstanceKey { ephemeral: false, ..key("g@@s", "1.1.1.1") };
+    let key = InstanceKey { ephemeral: false, ..first() };
     let cluster = ClusterKey { service: key.service.clone(), name: key.cluster.clone() };
-    let (service, cluster_name, ip) = (key.service.clone(), key.cluster.clone(), key.ip.clone());
-    let address = Address { service, cluster: cluster_name, ip, port: key.port };
     for command in [
-        Command::Register(key.clone(), Instance::default()),
+        register(key.clone()),
         Command::UpdateCluster(cluster, ClusterSettings { checker: HealthChecker::None, ..ClusterSettings::default() }),
-        Command::Patch(address, Patch { healthy: Some(false), ..Patch::default() }),
+        Command::Patch(address_of(&key), Patch { healthy: Some(false), ..Patch::default() }),
     ] {
         carry_out_agreed(&node.registry, command, node.now_ms).outcome.unwrap();
     }
@@ -270,7 +264,7 @@ fn a_copy_from_another_position_does_not_undo_an_agreed_health() {
 fn invalid_instances_from_peers_are_ignored() {
     let node = Node::running_for(1_000_000);
     let good = fact("1.1.1.1", (5, 0, Some("")), None);
-    let huge = Instance { version: good.instance.version, ..with(&[("x", &"x".repeat(100_000))]) };
+    let huge = Instance { version: good.instance.version, ..with_metadata(&[("x", &"x".repeat(100_000))]) };
     let odd_service = ServiceKey::new("public", "a b");
     let facts = vec![
         Fact { key: InstanceKey { cluster: "a b".into(), ..good.key.clone() }, ..good.clone() },
@@ -291,7 +285,7 @@ fn removing_an_unknown_instance_stores_a_tombstone() {
     let node = Node::running_for(1_000_000);
     let remove = |ip: &str| {
         let stamp = Stamp { time_us: 5, node: 1 };
-        carry_out(&node.registry, Command::Deregister(key("g@@s", ip)), stamp, node.now_ms).outcome
+        carry_out(&node.registry, Command::Deregister(key_at(ip)), stamp, node.now_ms).outcome
     };
     assert_eq!(remove("a"), Ok(Outcome::Done));
     node.merge(vec![fact("a", (4, 0, Some("late")), None)]);
@@ -308,7 +302,7 @@ fn an_instance_that_has_changed_is_not_forgotten() {
     // The node has decided to forget the removed instance. Before that takes effect, the client registers the instance
     // again.
     let stamp = Stamp { time_us: 6, node: 1 };
-    carry_out(&node.registry, Command::Register(key("g@@s", "again"), Instance::default()), stamp, node.now_ms);
+    carry_out(&node.registry, register(key_at("again")), stamp, node.now_ms);
     let done = carry_out(&node.registry, Command::Forget(overdue), stamp, node.now_ms);
     assert_eq!((done.rows.len(), node.knows("old"), node.lists("again")), (1, None, true));
 }
@@ -318,9 +312,9 @@ fn a_request_that_comes_late_changes_nothing_and_is_answered_like_any_other() {
     let node = Node::running_for(1_000_000);
     node.merge(vec![fact("a", (50, 0, Some("new")), None), fact("b", (50, 0, None), None)]);
     for ip in ["a", "b"] {
-        let key = key("g@@s", ip);
+        let key = key_at(ip);
         let before = node.knows(ip);
-        for command in [Command::Register(key.clone(), with(&[("v", "old")])), Command::Deregister(key)] {
+        for command in [Command::Register(key.clone(), with_metadata(&[("v", "old")])), Command::Deregister(key)] {
             let done = carry_out(&node.registry, command, Stamp { time_us: 49, node: 9 }, node.now_ms);
             assert_eq!((done.outcome, done.rows), (Ok(Outcome::Done), vec![]));
         }
@@ -343,13 +337,8 @@ fn any_message() -> impl Strategy<Value = Vec<Fact>> {
 
 /// Returns everything that a node knows about the service of the test: the rows of its registered instances, the keys
 /// of removed and expired ones, and the checksum of the service.
-fn all_of(node: &Node) -> (Vec<(InstanceKey, Version, Instance)>, Vec<InstanceKey>, u64) {
-    let instances = node.registry.rows().filter_map(|row| match row {
-        Row::Instance(key, Some(instance)) => Some((key, instance.version, (*instance).clone())),
-        _ => None,
-    });
-    let mut instances: Vec<_> = instances.collect();
-    instances.sort_by(|a, b| a.0.cmp(&b.0));
+fn all_of(node: &Node) -> (Vec<(InstanceKey, Instance, Version)>, Vec<InstanceKey>, u64) {
+    let instances = instances_in(node.registry.rows());
     let service = ServiceKey::new("public", "g@@s");
     let mut unlisted: Vec<_> = node.registry.unlisted().of(&service).into_iter().map(|(key, _)| key).collect();
     unlisted.sort();
@@ -371,31 +360,17 @@ proptest! {
 
 #[test]
 fn a_node_that_has_just_started_only_believes_the_member_of_a_connected_client() {
-    use crate::model::lifetime::{ConnectedClient, Lifetime};
-
-    let key = InstanceKey {
-        service: ServiceKey::new("public", "G@@s"),
-        cluster: "c".into(),
-        ip: "h".into(),
-        port: 1,
-        ephemeral: true,
-    };
-    let client = ConnectedClient { node: 7, return_ms: 15_000, is_reachable: false, registered: None };
     let version = Version::new(Stamp { time_us: 5, node: 7 });
-    let listed = Instance { lifetime: Lifetime::Connection(Box::new(client)), version, ..Instance::default() };
+    let listed = Instance { version, ..connected_to(7) };
     for (sender, is_listed) in [(8, true), (7, false)] {
         let registry = Registry::default();
         registry.unlisted().keep();
-        crate::commit::direct::restore(
-            &registry,
-            [Row::Instance(key.clone(), Some(Arc::new(listed.clone())))],
-            100_000,
-        );
+        direct::restore(&registry, [instance_row(first(), listed.clone())], 100_000);
         let instance = Arc::new(Instance { version: version.flipped(), ..listed.clone() });
-        let mut fact = Fact { key: key.clone(), instance, age_ms: None };
+        let mut fact = Fact { key: first(), instance, age_ms: None };
         fact.note_sender(sender);
         let merge = Command::Merge(Facts { services: Vec::new(), instances: vec![fact] });
         carry_out(&registry, merge, Stamp::default(), 101_000).outcome.unwrap();
-        assert_eq!(registry.find(&key).is_some(), is_listed, "from member {sender}");
+        assert_eq!(registry.find(&first()).is_some(), is_listed, "from member {sender}");
     }
 }

@@ -40,7 +40,6 @@ fn switch_changes_in_one_batch_are_all_applied() {
     assert_eq!(*world.registry.settings().stored_switches(), expected);
     world.run(stored(Switch::OverriddenServerStatus(None))).unwrap();
     assert_eq!(world.registry.settings().switches().overridden_server_status.as_deref(), Some(""));
-    world.stop();
 }
 
 #[test]
@@ -56,7 +55,6 @@ fn replacing_all_switches_keeps_the_fixed_ones() {
     world.run(stored(Switch::ClientBeatInterval(7_000))).unwrap();
     world.run(stored(Switch::All(Box::new(all)))).unwrap();
     assert_eq!(*world.registry.settings().switches(), Switches { check_times: 9, ..Switches::default() });
-    world.stop();
 }
 
 #[test]
@@ -73,7 +71,6 @@ fn debug_changes_count_from_what_is_stored_and_end_with_the_next_stored_change()
     assert_eq!((both(&settings.switches()), settings.switches().check_times), ((5_000, 4_000), 4));
     let rows = world.registry.rows().count();
     assert_eq!(rows, 1, "switches are one row");
-    world.stop();
 }
 
 #[test]
@@ -84,7 +81,6 @@ fn switches_too_large_to_be_stored_are_refused() {
         assert!(matches!(world.run(command), Err(Error::Input(_))));
     }
     assert_eq!(*world.registry.settings().switches(), Switches::default());
-    world.stop();
 }
 
 #[test]
@@ -106,5 +102,4 @@ fn namespaces_are_created_renamed_and_removed() {
     }
     world.run(label("a", "again")).unwrap();
     assert_eq!(names(), ["b=B", "a=again"]);
-    world.stop();
 }

@@ -2,7 +2,6 @@
 //! fails for a while.
 
 use super::*;
-use crate::model::Row;
 use crate::model::subscription::{SubscriberKey, Subscription, SubscriptionKey};
 
 type Change = (SubscriptionKey, Option<Arc<Subscription>>);
@@ -32,34 +31,27 @@ fn subscriptions_are_restored_and_need_no_sync() {
     assert_eq!(world.registry.subscriptions().count(), 900);
     assert_eq!(world.changes.load(Ordering::Relaxed), 0, "nothing that is told");
     // The same batch also contains an instance, so a sync to disk is necessary.
-    let commands = vec![Command::Subscriptions(vec![gone(101)]), Command::Register(key("g@@s", "1.1.1.1"), with(&[]))];
+    let commands = vec![Command::Subscriptions(vec![gone(101)]), register(first())];
     assert!(world.together(commands).iter().all(Result::is_ok));
     assert_eq!(world.stats.syncs.spread().count(), 1);
     assert_eq!(world.registry.rows().count(), 900);
-    let data = world.dir.path().join("data");
-    world.commit.stop();
-    world.thread.join().unwrap().unwrap();
-    let mut rows = Vec::new();
-    let (_, report) = Store::open(StoreOptions::new(data), 0, &mut |some| rows.extend(some), &|_| {}).unwrap();
+    let (restored, report) = world.restore();
     assert_eq!(report.damage, None);
     let (key, one) = made(1_000);
-    assert!(rows.contains(&Row::Subscription(key, one)));
+    let last = Row::Subscription(key, one);
+    assert!(restored.rows().any(|row| row == last));
 }
 
 #[test]
 fn subscriptions_take_effect_while_the_store_is_broken() {
     let registry = Registry::default();
     let mut batch = Batch::default();
-    let commands = [
-        Command::Register(key("g@@s", "1.1.1.1"), with(&[])),
-        Command::Subscriptions(vec![made(1), made(2)]),
-        Command::Subscriptions(vec![gone(1)]),
-    ];
+    let commands =
+        [register(first()), Command::Subscriptions(vec![made(1), made(2)]), Command::Subscriptions(vec![gone(1)])];
     for command in commands {
         assert!(!batch.conflicts_with(&command));
         let resolved = resolve::resolve(Visible::everything(&registry), &command, Stamp::default(), 1);
-        let stamp = Stamp { time_us: 1, node: 1 };
-        batch.push(Request { command, stamp, waiter: None, agreed: None, author: None }, resolved, &registry);
+        batch.push(request(command, 1), resolved, &registry);
     }
     let refused = Stored::Refused(Error::Storage("broken".into()));
     batch.apply(&registry, 1, &refused, &Status::default(), None);
