@@ -123,17 +123,16 @@ impl Pending {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
     use super::*;
-    use crate::model::settings::{Setting, SettingKey};
+    use crate::model::fixtures::role_row;
+    use crate::model::settings::SettingKey;
 
     #[test]
     fn memory_is_bounded_by_different_rows() {
         let mut pending = Pending::default();
         let row = |name: usize, at| {
-            let key = SettingKey::Role { role: "r".into(), user: name.to_string().into() };
-            Row::Setting(key, (at > 0).then(|| Arc::new(Setting::Role(at))))
+            let row = role_row(&name.to_string(), at);
+            if at > 0 { row } else { row.removal() }
         };
         for at in 0..100_000 {
             pending.push([&row(at % 100, at as u64)]).unwrap();

@@ -17,13 +17,17 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
+use tempfile::TempDir;
+
 use super::*;
 use crate::model::fact::{Stamp, Version};
+use crate::model::fixtures::{instance_row, instances_in, key, setting_row, with_metadata};
 use crate::model::lifetime::Lifetime;
 use crate::model::settings::{Namespace, Setting, SettingKey, Switches, User};
 use crate::model::subscription::{SubscriberKey, Subscription, SubscriptionKey};
 use crate::model::{ClusterKey, ClusterSettings, HealthChecker, Instance, InstanceKey, Selector, ServiceKey};
 use crate::model::{MAX_ROW_BYTES, Metadata, RowKey, ServiceSettings};
+use crate::store::tools::Job;
 
 const NOW_MS: u64 = 1_790_000_000_000;
 
@@ -53,6 +57,35 @@ fn open(dir: &Path) -> Opened {
     open_with(Options::new(dir)).unwrap()
 }
 
+/// Creates a store in a temporary folder, with the options that `tune` makes of the default ones.
+fn tuned_store(tune: impl FnOnce(Options) -> Options) -> (TempDir, Store) {
+    let dir = tempfile::tempdir().unwrap();
+    let store = open_with(tune(Options::new(dir.path()))).unwrap().store;
+    (dir, store)
+}
+
+/// Creates a store in a temporary folder, and appends `rows` in batches of up to 500.
+fn store_with(durability: Durability, rows: &[Row]) -> (TempDir, Store) {
+    let (dir, mut store) = tuned_store(|options| Options { durability, ..options });
+    rows.chunks(500).for_each(|batch| store.append(batch).unwrap());
+    (dir, store)
+}
+
+/// Returns the rows and the damage that a start finds in `dir`.
+fn reopen(dir: &Path) -> (Content, Option<String>) {
+    let opened = open(dir);
+    (opened.content, opened.report.damage)
+}
+
+/// Returns the rows and the damage that a start would find if the process were killed now.
+fn after_kill(dir: &Path) -> (Content, Option<String>) {
+    reopen(image(dir).path())
+}
+
+pub(super) fn job(dir: &Path) -> Job<'static> {
+    Job { dir: dir.to_owned(), progress: &|_, _, _| {} }
+}
+
 fn options(dir: &Path, durability: Durability) -> Options {
     Options { durability, ..Options::new(dir) }
 }
@@ -71,16 +104,13 @@ fn log_of(store: &Store) -> &Log {
 
 /// Returns an ephemeral instance whose version is derived from its weight, so that [`version_fits`] can check it.
 fn instance(service: &str, port: i32, weight: f64) -> Row {
-    let key = InstanceKey {
-        service: ServiceKey::new("public", &format!("DEFAULT_GROUP@@{service}")),
-        cluster: "DEFAULT".into(),
-        ip: "10.0.0.1".into(),
-        port,
-        ephemeral: true,
-    };
-    let metadata = Some([("version", "1"), ("zone", "a")].into_iter().collect());
+    let key = InstanceKey { port, ..key(&format!("DEFAULT_GROUP@@{service}"), "10.0.0.1") };
     let version = version_for(weight);
-    Row::Instance(key, Some(Arc::new(Instance { weight, metadata, version, ..Instance::default() })))
+    instance_row(key, Instance { weight, version, ..with_metadata(&[("version", "1"), ("zone", "a")]) })
+}
+
+fn instances(service: &str, ports: std::ops::Range<i32>, weight: f64) -> Vec<Row> {
+    ports.map(|port| instance(service, port, weight)).collect()
 }
 
 fn version_for(weight: f64) -> Version {
@@ -100,11 +130,7 @@ fn version_fits(row: &Row) -> bool {
 
 /// Returns the versions of all instances in `content`, ordered by key.
 fn versions(content: &Content) -> Vec<Version> {
-    let version = |row: &Row| match row {
-        Row::Instance(_, Some(instance)) => Some(instance.version),
-        _ => None,
-    };
-    content.values().filter_map(version).collect()
+    instances_in(content.values().cloned()).into_iter().map(|(.., version)| version).collect()
 }
 
 /// Returns service, cluster and instance rows that together use every field and every variant of their types.
@@ -159,15 +185,14 @@ fn every_setting() -> Vec<Row> {
     let text = |name: &str| name.into();
     let user = User { password_hash: "$2a$10$x".into(), created: 3 };
     let switches = Switches { client_beat_interval: 7_000, ..Switches::default() };
-    let of = |key, setting| Row::Setting(key, Some(Arc::new(setting)));
     let label = |description| Setting::Namespace(Namespace { name: "n".into(), description, created: 1 });
     vec![
-        of(SettingKey::Switches, Setting::Switches(Box::new(switches))),
-        of(SettingKey::Namespace(text("dev")), label(Some("d".into()))),
-        of(SettingKey::Namespace(text("bare")), label(None)),
-        of(SettingKey::User(text("nacos")), Setting::User(user)),
-        of(SettingKey::Role { role: text("ROLE_ADMIN"), user: text("nacos") }, Setting::Role(4)),
-        of(
+        setting_row(SettingKey::Switches, Setting::Switches(Box::new(switches))),
+        setting_row(SettingKey::Namespace(text("dev")), label(Some("d".into()))),
+        setting_row(SettingKey::Namespace(text("bare")), label(None)),
+        setting_row(SettingKey::User(text("nacos")), Setting::User(user)),
+        setting_row(SettingKey::Role { role: text("ROLE_ADMIN"), user: text("nacos") }, Setting::Role(4)),
+        setting_row(
             SettingKey::Permission { role: text("r"), resource: text("dev:*:*"), action: text("rw") },
             Setting::Permission(300),
         ),
@@ -211,6 +236,12 @@ fn apply(content: &mut Content, rows: &[Row]) {
     }
 }
 
+/// Appends `rows` to a store and applies them to its model.
+fn write(store: &mut Store, content: &mut Content, rows: &[Row]) {
+    store.append(rows).unwrap();
+    apply(content, rows);
+}
+
 fn content_of(rows: &[Row]) -> Content {
     let mut content = Content::new();
     apply(&mut content, rows);
@@ -218,7 +249,7 @@ fn content_of(rows: &[Row]) -> Content {
 }
 
 /// Copies a data folder. The copy is what remains when the process is killed at this moment.
-fn image(from: &Path) -> tempfile::TempDir {
+pub(super) fn image(from: &Path) -> TempDir {
     let to = tempfile::tempdir().unwrap();
     copy_dir(from, to.path());
     to
@@ -243,6 +274,36 @@ fn names_in(dir: &Path) -> Vec<String> {
         fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
     names.sort();
     names
+}
+
+/// Returns the content of every file below `dir`, by path.
+fn bytes_in(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    let mut found = BTreeMap::new();
+    for name in names_in(dir) {
+        let path = dir.join(name);
+        if path.is_dir() {
+            found.extend(bytes_in(&path));
+        } else {
+            found.insert(path.clone(), fs::read(&path).unwrap());
+        }
+    }
+    found
+}
+
+fn refuse_new(dir: &Path, is_refused: bool) {
+    let path = dir.join("refuse-new");
+    if is_refused { fs::write(path, "refused as asked").unwrap() } else { fs::remove_file(path).unwrap() }
+}
+
+/// Lets `change` work on the content of a file.
+fn edit(path: &Path, change: impl FnOnce(&mut Vec<u8>)) {
+    let mut bytes = fs::read(path).unwrap();
+    change(&mut bytes);
+    fs::write(path, bytes).unwrap();
+}
+
+fn cut_in_half(path: &Path) {
+    edit(path, |bytes| bytes.truncate(bytes.len() / 2));
 }
 
 fn count(counter: &std::sync::atomic::AtomicU64) -> u64 {

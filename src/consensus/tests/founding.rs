@@ -34,8 +34,7 @@ async fn nodes_of_two_groups_do_not_exchange_data() {
 
 #[tokio::test(start_paused = true)]
 async fn a_copy_of_a_node_takes_no_part() {
-    let mut world = World::with_real_limits();
-    world.start_group(&ALL).await;
+    let mut world = World::with_real_limits().with_group().await;
     world.run(1, register(1)).await.unwrap();
     // The group may have committed the entry without this node, but the copy needs it.
     world.until_ports(&[2], [1]).await;
@@ -64,8 +63,7 @@ async fn a_copy_of_a_node_takes_no_part() {
 
 #[tokio::test(start_paused = true)]
 async fn a_node_that_has_lost_its_data_joins_as_a_new_node() {
-    let mut world = World::on_disk();
-    world.start_group(&ALL).await;
+    let mut world = World::on_disk().with_group().await;
     world.run(1, register(1)).await.unwrap();
     let (old, dir) = (world.id(3), world.folder(3));
     world.close(&[3]).await;

@@ -8,8 +8,7 @@ use crate::model::ServiceSettings;
 
 #[tokio::test(start_paused = true)]
 async fn a_write_reaches_all_nodes_and_is_visible_at_once_on_its_own() {
-    let mut world = World::with_real_limits();
-    world.start_group(&ALL).await;
+    let world = World::with_real_limits().with_group().await;
     for node in ALL {
         let port = node as i32;
         assert_eq!(world.run(node, register(port)).await, Ok(Outcome::Done));
@@ -29,8 +28,7 @@ async fn a_write_reaches_all_nodes_and_is_visible_at_once_on_its_own() {
 
 #[tokio::test(start_paused = true)]
 async fn a_killed_leader_is_replaced_and_takes_part_again() {
-    let mut world = World::with_real_limits();
-    world.start_group(&ALL).await;
+    let mut world = World::with_real_limits().with_group().await;
     let mut expected = Vec::new();
     for round in 0..3 {
         let port = round * 10;
@@ -74,8 +72,7 @@ async fn a_restart_of_all_nodes_loses_nothing() {
 async fn a_command_for_persistent_and_ephemeral_instances_is_split() {
     use crate::model::Metadata;
     use crate::model::command::{MetadataChange, Scope};
-    let mut world = World::with_real_limits();
-    world.start_group(&ALL).await;
+    let world = World::with_real_limits().with_group().await;
     let ephemeral = Command::Register(key(2, true), Instance::default());
     assert!(!world.group(1).is_agreed(&ephemeral) && world.group(1).is_agreed(&register(1)));
     world.run_locally(1, ephemeral).await.unwrap();
@@ -93,8 +90,7 @@ async fn a_command_for_persistent_and_ephemeral_instances_is_split() {
 
 #[tokio::test(start_paused = true)]
 async fn only_one_of_many_equal_requests_succeeds() {
-    let mut world = World::with_real_limits();
-    world.start_group(&ALL).await;
+    let world = World::with_real_limits().with_group().await;
     let mut asking = tokio::task::JoinSet::new();
     for number in 0..300 {
         let group = world.group(ALL[number % 3]);
@@ -121,8 +117,7 @@ async fn only_one_of_many_equal_requests_succeeds() {
 
 #[tokio::test(start_paused = true)]
 async fn acknowledged_changes_survive_the_loss_of_any_node() {
-    let mut world = World::with_real_limits();
-    world.start_group(&ALL).await;
+    let mut world = World::with_real_limits().with_group().await;
     let acknowledged: Arc<Mutex<BTreeSet<i32>>> = Arc::default();
     let ended = Arc::new(AtomicBool::new(false));
     let mut writers = tokio::task::JoinSet::new();
@@ -165,8 +160,7 @@ async fn acknowledged_changes_survive_the_loss_of_any_node() {
 /// The member that checks the deletion doesn't know of the registrations yet.
 #[tokio::test(start_paused = true)]
 async fn deleting_an_empty_service_never_removes_a_registration() {
-    let mut world = World::with_real_limits();
-    world.start_group(&ALL).await;
+    let world = World::with_real_limits().with_group().await;
     let delete = || world.run(2, Command::DeleteEmptyService(service()));
     let is_gone = |world: &World| ALL.iter().all(|node| world.registry(*node).find_service(&service()).is_none());
     for node in ALL {

@@ -44,8 +44,7 @@ async fn a_node_without_its_disk_joins_as_a_new_node() {
 
 #[tokio::test(start_paused = true)]
 async fn the_voters_follow_the_member_list() {
-    let mut world = World::with_real_limits();
-    world.start_group(&ALL).await;
+    let mut world = World::with_real_limits().with_group().await;
     world.run(1, register(1)).await.unwrap();
     // Add a fourth member.
     let four = [1, 2, 3, 4];

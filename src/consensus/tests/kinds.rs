@@ -4,15 +4,15 @@ use super::*;
 use crate::model::configuration::{
     ChangeSet, Configuration, Content, Key, Kind, Operation, Record, RecordKey, Revision, Signature, Text,
 };
+use crate::model::fixtures::{namespace_row, role_row, setting_row, user_row};
 use crate::model::kind::RowKind;
-use crate::model::settings::{Namespace, Setting, SettingKey, User};
+use crate::model::settings::{Setting, SettingKey};
 use crate::model::subscription::{SubscriberKey, Subscription, SubscriptionKey};
 use crate::model::{ClusterKey, Row};
 use crate::store::tools::{self, Job};
 use crate::store::{Store, codec};
 
 fn example(kind: RowKind) -> Row {
-    let setting = |key, value| Row::Setting(key, Some(Arc::new(value)));
     let (text, pieces) = Text::pack("a: 1");
     let by = Signature { time_us: 5, user: Some("u".into()), address: [127, 0, 0, 1].into() };
     let content = Content { text, kind: Kind::Yaml, details: [("desc", "d")].into_iter().collect() };
@@ -42,20 +42,15 @@ fn example(kind: RowKind) -> Row {
         RowKind::PersistentInstances => Row::Instance(key(2, false), Some(Arc::default())),
         RowKind::Services => Row::Service(service(), Some(Arc::default())),
         RowKind::Clusters => Row::Cluster(ClusterKey { service: service(), name: "c".into() }, Some(Arc::default())),
-        RowKind::Switches => setting(SettingKey::Switches, Setting::Switches(Box::default())),
-        RowKind::Namespaces => {
-            let namespace = Namespace { name: "n".into(), description: None, created: 1 };
-            setting(SettingKey::Namespace("dev".into()), Setting::Namespace(namespace))
-        }
-        RowKind::Users => {
-            setting(SettingKey::User("u".into()), Setting::User(User { password_hash: "h".into(), created: 2 }))
-        }
-        RowKind::Roles => setting(SettingKey::Role { role: "r".into(), user: "u".into() }, Setting::Role(3)),
+        RowKind::Switches => setting_row(SettingKey::Switches, Setting::Switches(Box::default())),
+        RowKind::Namespaces => namespace_row("dev", "n"),
+        RowKind::Users => user_row("u", "h", 2),
+        RowKind::Roles => role_row("u", 3),
         RowKind::Permissions => {
             let key = SettingKey::Permission { role: "r".into(), resource: "dev:*:*".into(), action: "r".into() };
-            setting(key, Setting::Permission(4))
+            setting_row(key, Setting::Permission(4))
         }
-        RowKind::RaftPosition => setting(SettingKey::RaftPosition, Setting::RaftPosition("{}".into())),
+        RowKind::RaftPosition => setting_row(SettingKey::RaftPosition, Setting::RaftPosition("{}".into())),
         RowKind::Subscriptions => {
             let to = "127.0.0.1:5".parse().unwrap();
             let subscriber = Arc::new(SubscriberKey { listed: to, to, clusters: "".into(), agent: "a".into() });

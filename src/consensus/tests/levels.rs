@@ -16,9 +16,10 @@ fn unreadable_commands() -> [EncodedCommand; 4] {
     [later, vec![KNOWN, 200], vec![KNOWN, 0, 5], Vec::new()].map(EncodedCommand)
 }
 
-fn entry_with(command: EncodedCommand) -> Entry {
+/// Returns the first entry of a log.
+pub(super) fn entry_with(commands: Vec<EncodedCommand>) -> Entry {
     let log_id = Position::new(CommittedLeaderId::new(1, 1), 1);
-    Entry { log_id, payload: EntryPayload::Normal(CommandList(vec![command])) }
+    Entry { log_id, payload: EntryPayload::Normal(CommandList(commands)) }
 }
 
 #[tokio::test(start_paused = true)]
@@ -41,7 +42,7 @@ async fn a_leader_appends_no_command_that_it_cannot_decode() {
 #[test]
 fn a_follower_stores_no_command_that_it_cannot_decode() {
     let is_accepted = |command| {
-        let (vote, entries) = (Vote::new_committed(1, 1), vec![entry_with(command)]);
+        let (vote, entries) = (Vote::new_committed(1, 1), vec![entry_with(vec![command])]);
         let request = Request::Append(AppendEntriesRequest { vote, prev_log_id: None, entries, leader_commit: None });
         let sent =
             Envelope { group: GROUP.into(), from: address(1), id: 1, to: None, lineage: <_>::default(), request };
@@ -59,7 +60,7 @@ fn later_data_in_the_raft_log_stop_the_start() {
         assert!(check_format(dir.path()).unwrap_err().message().contains("use a later nacre"));
     };
     for command in unreadable_commands() {
-        let put = vec![(1, log::json(&entry_with(command)).unwrap())];
+        let put = vec![(1, log::json(&entry_with(vec![command])).unwrap())];
         assert_stops(&|ledger| ledger.write(LedgerUpdate { put: put.clone(), ..LedgerUpdate::default() }));
     }
     assert_stops(&|ledger| ledger.save_snapshot(Snapshot { head: Vec::new(), body: vec![KNOWN + 1] }));

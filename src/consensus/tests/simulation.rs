@@ -242,6 +242,12 @@ impl World {
         self.led(nodes, nodes).await
     }
 
+    /// Starts the usual cluster, and waits until all of its nodes vote.
+    pub(super) async fn with_group(mut self) -> Self {
+        self.start_group(&ALL).await;
+        self
+    }
+
     /// Stops nodes on real disks without telling the other members, and closes their files.
     pub(super) async fn close(&mut self, nodes: &[usize]) {
         for node in nodes {

@@ -9,7 +9,7 @@ use super::disk::Direct;
 use super::*;
 use crate::consensus::snapshot::{Meta, Taken};
 use crate::consensus::types::{Config, Fault, Position};
-use crate::model::settings::{Setting, SettingKey};
+use crate::model::fixtures::role_row;
 use crate::model::{ClusterKey, ClusterSettings, HealthChecker, Row};
 use crate::store::codec;
 
@@ -39,11 +39,12 @@ fn node() -> Base {
     node_with(Ledger::open(Path::new(""), Durability::Off, 0).unwrap())
 }
 
-/// Creates a node whose snapshots are real files in `dir`.
-fn node_on_disk(dir: &Path) -> Base {
-    let dir = dir.join("raft");
+/// Creates a node whose snapshots are real files in the returned folder.
+fn node_on_disk() -> (tempfile::TempDir, Base) {
+    let home = tempfile::tempdir().unwrap();
+    let dir = home.path().join("raft");
     let ledger = Ledger::open(&dir, Durability::Written, 0).unwrap();
-    Base { dir, ..node_with(ledger) }
+    (home, Base { dir, ..node_with(ledger) })
 }
 
 async fn machine(base: &Base) -> StateMachine {
@@ -52,8 +53,7 @@ async fn machine(base: &Base) -> StateMachine {
 
 /// Returns rows of 10 KB each.
 fn rows(numbers: std::ops::Range<u64>) -> Vec<Row> {
-    let key = |number| SettingKey::Role { role: "r".into(), user: format!("{number:010000}").into() };
-    numbers.map(|number| Row::Setting(key(number), Some(Arc::new(Setting::Role(number))))).collect()
+    numbers.map(|number| role_row(&format!("{number:010000}"), number)).collect()
 }
 
 fn position(index: u64) -> Position {
@@ -91,8 +91,7 @@ fn has_draft(base: &Base) -> bool {
 
 #[tokio::test(start_paused = true)]
 async fn an_arriving_snapshot_takes_turns_with_other_copies() {
-    let dir = tempfile::tempdir().unwrap();
-    let base = node_on_disk(dir.path());
+    let (_home, base) = node_on_disk();
     let (room, first) = (base.ledger.room(), || piece(1, 0, b"abc", false));
     let turn = room.turn().await;
     assert!(matches!(take(&base, first()).await, Taken::NotNow) && !has_draft(&base));
@@ -106,8 +105,7 @@ async fn an_arriving_snapshot_takes_turns_with_other_copies() {
 
 #[tokio::test(start_paused = true)]
 async fn an_abandoned_snapshot_frees_its_file_and_its_turn() {
-    let dir = tempfile::tempdir().unwrap();
-    let base = node_on_disk(dir.path());
+    let (_home, base) = node_on_disk();
     base.ledger.snapshots().take(piece(1, 0, b"abc", false), Duration::ZERO).await;
     until("a free turn", || base.ledger.room().try_turn_for_snapshot().is_some()).await;
     assert!(!has_draft(&base) && matches!(take(&base, piece(1, 3, b"d", false)).await, Taken::NotNow));
@@ -144,8 +142,7 @@ async fn a_slow_snapshot_does_not_replace_a_later_one() {
 
 #[tokio::test(start_paused = true)]
 async fn a_damaged_snapshot_is_not_kept() {
-    let dir = tempfile::tempdir().unwrap();
-    let base = node_on_disk(dir.path());
+    let (_home, base) = node_on_disk();
     let mut bytes = codec::pack(&rows(0..30)).unwrap();
     bytes[250_000] ^= 1;
     assert!(matches!(take(&base, piece(2, 0, &bytes, true)).await, Taken::NotNow));

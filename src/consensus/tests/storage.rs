@@ -63,10 +63,9 @@ fn the_openraft_suite_passes_in_memory() {
 
 #[tokio::test]
 async fn no_command_of_an_entry_is_applied_twice() {
-    use crate::consensus::entry::{CommandList, CommandOutcome, EncodedCommand};
+    use crate::consensus::entry::{CommandOutcome, EncodedCommand};
     use crate::model::account::{AccountChange, PasswordHash};
     use openraft::storage::RaftStateMachine;
-    use openraft::{CommittedLeaderId, EntryPayload, LogId};
 
     let dir = tempfile::tempdir().unwrap();
     let (registry, commit, _) = start_store(&dir.path().join("data"), Durability::Off);
@@ -75,8 +74,7 @@ async fn no_command_of_an_entry_is_applied_twice() {
     let grant = Command::Account(AccountChange::Grant { role: "r".into(), user: "u".into() });
     let add = Command::Account(AccountChange::AddUser { user: "u".into(), hash: PasswordHash("h".into()) });
     let commands = [&grant, &add].map(|command| EncodedCommand::of(command).unwrap());
-    let log_id = LogId::new(CommittedLeaderId::new(1, 1), 1);
-    let entry = || openraft::Entry { log_id, payload: EntryPayload::Normal(CommandList(commands.to_vec())) };
+    let entry = || levels::entry_with(commands.to_vec());
 
     let outcomes = open().await.unwrap().apply([entry()]).await.unwrap();
     assert!(
@@ -84,7 +82,7 @@ async fn no_command_of_an_entry_is_applied_twice() {
         "{outcomes:?}"
     );
     let (last, _) = open().await.unwrap().applied_state().await.unwrap();
-    assert_eq!(last, Some(log_id), "it is known after a restart");
+    assert_eq!(last, Some(entry().log_id), "it is known after a restart");
     // Simulate a crash in the middle of a log entry. The command that was refused must not be repeated, although it
     // would succeed now.
     let text = registry.settings().agreed().unwrap();

@@ -1,7 +1,5 @@
 //! Tests of a store in whose folder another one appears.
 
-use std::collections::BTreeMap;
-
 use super::*;
 use crate::store::ledger::{self, Ledger, LedgerUpdate, Snapshot};
 
@@ -18,23 +16,11 @@ const ARRIVALS: [(&str, Arrive); 4] = [
         copy_dir(other, data);
     }),
     ("copied into the emptied folder", |other, data| {
-        files(data).into_keys().for_each(|name| fs::remove_file(data.join(name)).unwrap());
+        bytes_in(data).into_keys().for_each(|path| fs::remove_file(path).unwrap());
         copy_dir(other, data);
     }),
     ("copied onto the open files", copy_dir),
 ];
-
-/// Returns the checksum of each file below `dir`.
-fn files(dir: &Path) -> BTreeMap<PathBuf, u32> {
-    let mut found = BTreeMap::new();
-    for name in names_in(dir).into_iter().map(PathBuf::from) {
-        match fs::read(dir.join(&name)) {
-            Ok(bytes) => found.extend([(name, crc32fast::hash(&bytes))]),
-            Err(_) => found.extend(files(&dir.join(&name)).into_iter().map(|(below, sum)| (name.join(below), sum))),
-        }
-    }
-    found
-}
 
 fn vote(number: u8) -> LedgerUpdate {
     LedgerUpdate { records: vec![("vote", [number].into())], ..LedgerUpdate::default() }
@@ -60,7 +46,7 @@ fn member(dir: &Path, rows: &[Row]) -> (Store, Ledger) {
 
 #[test]
 fn nothing_changes_a_file_of_another_store() {
-    let theirs: Vec<Row> = (0..3).map(|port| instance("theirs", port, 1.0)).collect();
+    let theirs = instances("theirs", 0..3, 1.0);
     let (ours, other) = ([instance("ours", 1, 1.0)], tempfile::tempdir().unwrap());
     drop(member(other.path(), &theirs));
     for (name, arrive) in ARRIVALS {
@@ -69,7 +55,7 @@ fn nothing_changes_a_file_of_another_store() {
         let (mut store, mut ledger) = member(&data, &ours);
         let draft = ledger.snapshots().draft(b"begun earlier").unwrap();
         arrive(other.path(), &data);
-        let before = files(&data);
+        let before = bytes_in(&data);
         let refusals = [
             ledger.write(vote(9)).unwrap_err(),
             ledger.rewrite().unwrap_err(),
@@ -85,17 +71,15 @@ fn nothing_changes_a_file_of_another_store() {
         tick(&mut store, NOW_MS + 5_000);
         assert!(store.close(1, NOW_MS + 6_000).is_err(), "{name}");
         drop(ledger);
-        assert_eq!(files(&data), before, "{name}");
-        let again = open(&data);
-        assert_eq!((again.content, again.report.damage), (content_of(&theirs), None), "{name}");
+        assert!(bytes_in(&data) == before, "{name}");
+        assert_eq!(reopen(&data), (content_of(&theirs), None), "{name}");
     }
 }
 
 #[test]
 fn own_generations_make_way_for_a_copy_once_it_is_whole() {
     let (dir, other, ours) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap(), [instance("ours", 1, 1.0)]);
-    let (data, theirs) =
-        (dir.path().join("data"), (0..9).map(|port| instance("theirs", port, 1.0)).collect::<Vec<_>>());
+    let (data, theirs) = (dir.path().join("data"), instances("theirs", 0..9, 1.0));
     drop(member(other.path(), &theirs));
     let (mut store, _) = member(&data, &ours);
     fs::remove_dir_all(&data).unwrap();
@@ -108,8 +92,7 @@ fn own_generations_make_way_for_a_copy_once_it_is_whole() {
     assert!(store.start_generation(&mut ours.iter().cloned()).is_err());
     drop(store);
     assert!(names_in(&data).iter().any(|name| name.ends_with("Z-store-000002")), "the own rows are kept");
-    let again = open(&data);
-    assert_eq!((again.content, again.report.damage), (content_of(&theirs), None));
+    assert_eq!(reopen(&data), (content_of(&theirs), None));
 }
 
 #[test]
@@ -153,7 +136,6 @@ fn lost_and_unrelated_files_are_no_other_store() {
         assert_eq!(ledger.snapshot(), Ok(Some(snapshot(0))), "case {case}");
         assert_eq!(fs::read_to_string(data.join(KEY_FILE)).unwrap(), "1", "case {case}");
         drop((store, ledger));
-        let again = open(&data);
-        assert_eq!((again.content, again.report.damage), (content_of(&ours), None), "case {case}");
+        assert_eq!(reopen(&data), (content_of(&ours), None), "case {case}");
     }
 }

@@ -26,18 +26,16 @@ fn conclude(store: &mut Store, now_ms: u64) {
     }
 }
 
-fn filled(dir: &Path, durability: Durability) -> (Store, Content) {
-    let mut store = open_with(options(dir, durability)).unwrap().store;
-    let rows: Vec<Row> = (0..10_000).map(|port| instance("a", port, 1.0)).collect();
-    rows.chunks(500).for_each(|batch| store.append(batch).unwrap());
-    (store, content_of(&rows))
+fn filled(durability: Durability) -> (TempDir, Store, Content) {
+    let rows = instances("a", 0..10_000, 1.0);
+    let (dir, store) = store_with(durability, &rows);
+    (dir, store, content_of(&rows))
 }
 
 #[test]
 fn a_compaction_can_be_killed_at_any_moment_while_rows_change() {
     for durability in [Durability::Synced, Durability::Written] {
-        let dir = tempfile::tempdir().unwrap();
-        let (mut store, mut content) = filled(dir.path(), durability);
+        let (dir, mut store, mut content) = filled(durability);
         let mut step = 0;
         compact(&mut store, &mut content, |store, content| {
             step += 1;
@@ -49,31 +47,24 @@ fn a_compaction_can_be_killed_at_any_moment_while_rows_change() {
                 instance("a", 9_000 + step, 0.0).removal(),
                 instance("0", step, 1.0),
             ];
-            store.append(&batch).unwrap();
-            apply(content, &batch);
-            let left = image(dir.path());
-            let again = open(left.path());
-            assert!(again.content == *content && again.report.damage.is_none(), "{durability}, step {step}");
+            write(store, content, &batch);
+            assert!(after_kill(dir.path()) == (content.clone(), None), "{durability}, step {step}");
         });
         assert!(step > 2);
         conclude(&mut store, NOW_MS);
         assert_eq!(names_in(dir.path()), ["CURRENT", "lock", "store-000021", "tail"]);
-        store.append(&[instance("after", 1, 1.0)]).unwrap();
-        apply(&mut content, &[instance("after", 1, 1.0)]);
+        write(&mut store, &mut content, &[instance("after", 1, 1.0)]);
         drop(store);
-        let again = open(dir.path());
-        assert!(again.content == content && again.report.damage.is_none());
+        assert!(reopen(dir.path()) == (content, None));
     }
 }
 
 /// The disk only has room for one copy, however often the node is killed.
 #[test]
 fn an_interrupted_compaction_is_continued() {
-    let mut dir = tempfile::tempdir().unwrap();
-    let mut store = open(dir.path()).store;
     let large = |port, weight| instance(&"a".repeat(1_000), port, weight);
     let rows: Vec<Row> = (0..8_000).map(|port| large(port, 1.0)).collect();
-    rows.chunks(500).for_each(|batch| store.append(batch).unwrap());
+    let (mut dir, mut store) = store_with(Durability::Synced, &rows);
     let (mut content, whole) = (content_of(&rows), log_of(&store).size().0);
     for round in 1..=3 {
         let some = content.clone();
@@ -83,8 +74,7 @@ fn an_interrupted_compaction_is_continued() {
             assert!(!store.compact(&mut some.by_ref().chain(std::iter::repeat(large(0, 1.0)))).unwrap());
         }
         let changes = [large(round, 2.0), large(7_000 + round, 2.0), large(10 + round, 0.0).removal()];
-        store.append(&changes).unwrap();
-        apply(&mut content, &changes);
+        write(&mut store, &mut content, &changes);
         dir = image(dir.path());
         store = open(dir.path()).store;
         assert!(store.is_compaction_due(|| content.len() as u64));
@@ -94,16 +84,14 @@ fn an_interrupted_compaction_is_continued() {
     conclude(&mut store, NOW_MS);
     assert!(!dir.path().join("store-000001").exists() && !dir.path().join("compacting").exists());
     drop(store);
-    let again = open(dir.path());
-    assert!(again.content == content && again.report.damage.is_none());
+    assert!(reopen(dir.path()) == (content, None));
 }
 
 /// The room on the disk is planned with this size.
 #[test]
 fn a_copy_is_little_larger_than_its_rows() {
     for name_bytes in [1, 6_400, 48_000] {
-        let dir = tempfile::tempdir().unwrap();
-        let mut store = open(dir.path()).store;
+        let (_dir, mut store) = store_with(Durability::Synced, &[]);
         let row = |port| instance(&"a".repeat(name_bytes), port, 1.0);
         let row_bytes = codec::size(&row(300));
         let count = (12 << 20) / row_bytes;
@@ -117,16 +105,13 @@ fn a_copy_is_little_larger_than_its_rows() {
 /// killed in between. If the new file turns out to be damaged, the old one must still be used.
 #[test]
 fn a_broken_copy_costs_nothing_while_the_old_files_are_there() {
-    let dir = tempfile::tempdir().unwrap();
-    let (mut store, mut content) = filled(dir.path(), Durability::Synced);
+    let (dir, mut store, mut content) = filled(Durability::Synced);
     compact(&mut store, &mut content, |_, _| ());
     let before = image(dir.path());
     conclude(&mut store, NOW_MS);
     drop(store);
     copy_dir(&before.path().join("store-000001"), &dir.path().join("store-000001"));
-    let copy = dir.path().join("store-000021/db");
-    let length = fs::metadata(&copy).unwrap().len();
-    fs::OpenOptions::new().write(true).open(&copy).unwrap().set_len(length / 2).unwrap();
+    cut_in_half(&dir.path().join("store-000021/db"));
     let opened = open(dir.path());
     assert!(opened.content == content);
     assert!(opened.report.damage.is_some_and(|damage| damage.starts_with("batch")));
@@ -135,29 +120,22 @@ fn a_broken_copy_costs_nothing_while_the_old_files_are_there() {
 
 #[test]
 fn a_copy_that_cannot_be_read_back_is_given_up() {
-    let dir = tempfile::tempdir().unwrap();
-    let (mut store, mut content) = filled(dir.path(), Durability::Written);
+    let (dir, mut store, mut content) = filled(Durability::Written);
     compact(&mut store, &mut content, |_, _| ());
     let copy = log_of(&store).written_generation();
     assert_eq!(copy.verify(), Ok(()));
-    let path = dir.path().join("store-000021/db");
-    let mut bytes = fs::read(&path).unwrap();
-    bytes.truncate(bytes.len() / 2);
-    fs::write(path, bytes).unwrap();
+    cut_in_half(&dir.path().join("store-000021/db"));
     assert!(copy.verify().is_err());
 }
 
 /// Repeated changes to the same rows must not let the log grow without limit.
 #[test]
 fn a_log_of_changes_stays_small() {
-    let dir = tempfile::tempdir().unwrap();
-    let options = Options { compact_min_bytes: 1 << 20, durability: Durability::Written, ..Options::new(dir.path()) };
-    let mut store = open_with(options).unwrap().store;
+    let (dir, mut store) =
+        tuned_store(|options| Options { compact_min_bytes: 1 << 20, durability: Durability::Written, ..options });
     let (mut content, mut now_ms) = (Content::new(), NOW_MS);
     for round in 0..200 {
-        let rows: Vec<Row> = (0..200).map(|port| instance("a", port, f64::from(round))).collect();
-        store.append(&rows).unwrap();
-        apply(&mut content, &rows);
+        write(&mut store, &mut content, &instances("a", 0..200, f64::from(round)));
         now_ms += 10_000;
         tick(&mut store, now_ms);
         if store.is_compaction_due(|| 200) {
@@ -179,9 +157,7 @@ fn files_of_many_starts_are_made_one() {
     for port in 0..20 {
         let mut opened = open(dir.path());
         assert_eq!(opened.content, content);
-        let row = instance("a", port, 1.0);
-        opened.store.append([&row]).unwrap();
-        content.insert(row.key(), row);
+        write(&mut opened.store, &mut content, &[instance("a", port, 1.0)]);
         tick(&mut opened.store, NOW_MS);
         if opened.store.is_compaction_due(|| 20) {
             compact(&mut opened.store, &mut content, |_, _| ());
@@ -193,9 +169,7 @@ fn files_of_many_starts_are_made_one() {
 
 #[test]
 fn a_clock_that_is_set_back_does_not_put_off_a_compaction() {
-    let dir = tempfile::tempdir().unwrap();
-    let options = Options { compact_min_bytes: 1, compact_factor: 1, ..Options::new(dir.path()) };
-    let mut store = open_with(options).unwrap().store;
+    let (_dir, mut store) = tuned_store(|options| Options { compact_min_bytes: 1, compact_factor: 1, ..options });
     store.append(&[instance("a", 1, 1.0)]).unwrap();
     tick(&mut store, NOW_MS + 86_400_000);
     assert!(store.is_compaction_due(|| 1));
@@ -208,12 +182,10 @@ fn a_clock_that_is_set_back_does_not_put_off_a_compaction() {
 /// the files of a busy node would keep growing for a minute, and its next start would take longer.
 #[test]
 fn a_compaction_that_helped_is_followed_by_another_as_soon_as_it_is_needed() {
-    let dir = tempfile::tempdir().unwrap();
-    let options = Options { compact_min_bytes: 1 << 20, ..Options::new(dir.path()) };
-    let mut store = open_with(options).unwrap().store;
+    let (_dir, mut store) = tuned_store(|options| Options { compact_min_bytes: 1 << 20, ..options });
     let live = [instance("a", 1, 1.0)];
     for round in 0..3 {
-        let many: Vec<Row> = (0..20_000).map(|port| instance("a", port, 1.0)).collect();
+        let many = instances("a", 0..20_000, 1.0);
         many.chunks(500).for_each(|batch| store.append(batch).unwrap());
         tick(&mut store, NOW_MS + round * 2_000);
         assert!(store.is_compaction_due(|| 1), "round {round}");
@@ -231,9 +203,8 @@ fn rows_that_change_often_do_not_hide_the_size_of_the_others() {
         ((0..5_000).map(small).collect(), vec![large(0); 300], true),
     ];
     for (mut valid, changes, is_due) in cases {
-        let dir = tempfile::tempdir().unwrap();
-        let options = Options { compact_min_bytes: 1 << 20, compact_factor: 6, ..Options::new(dir.path()) };
-        let mut store = open_with(options).unwrap().store;
+        let (_dir, mut store) =
+            tuned_store(|options| Options { compact_min_bytes: 1 << 20, compact_factor: 6, ..options });
         store.append(valid.iter().chain(&changes)).unwrap();
         valid.push(changes[0].clone());
         tick(&mut store, NOW_MS);

@@ -2,16 +2,14 @@
 
 use fastrand::Rng;
 
+use super::tools::filled;
 use super::*;
 
 /// Creates a store with 40 services of 50 instances each. The rows are written in 41 batches, and the store is closed.
 pub(super) fn build(dir: &Path) -> Content {
     let mut store = open_with(options(dir, Durability::Written)).unwrap().store;
     let mut content = Content::new();
-    let mut put = |batch: &[Row]| {
-        store.append(batch).unwrap();
-        apply(&mut content, batch);
-    };
+    let mut put = |batch: &[Row]| write(&mut store, &mut content, batch);
     for service in 0..40 {
         put(&(0..50).map(|port| instance(&format!("s{service:02}"), port, 1.0)).collect::<Vec<_>>());
     }
@@ -22,14 +20,9 @@ pub(super) fn build(dir: &Path) -> Content {
 
 /// Checks that damage is reported only once: the next start must find the same rows and report no damage.
 fn assert_reported_once(opened: Opened, dir: &Path) {
-    let content = opened.content;
     close(opened.store);
-    let again = open(dir);
-    assert_eq!((again.content == content, again.report.damage), (true, None));
-}
-
-fn truncate(path: &Path, length: u64) {
-    fs::OpenOptions::new().write(true).open(path).unwrap().set_len(length).unwrap();
+    let (content, damage) = reopen(dir);
+    assert_eq!((content == opened.content, damage), (true, None));
 }
 
 /// Damages the folder in 12 ways and compares the report and the number of restored rows with the expected ones.
@@ -52,7 +45,7 @@ fn missing_and_torn_files_have_stated_outcomes() {
         (|d| { fs::remove_dir_all(d.join("store-000001")).unwrap(); fs::remove_file(d.join("CURRENT")).unwrap(); },
          "CURRENT is missing, so missing batches at the beginning can't be noticed; batches 1 to 41: missing", 0),
         (|d| fs::remove_file(d.join("store-000001/db")).unwrap(), "batches 1 to 41: missing", 0),
-        (|d| truncate(&d.join("store-000001/db"), 0), "batches 1 to 41: missing", 0),
+        (|d| fs::write(d.join("store-000001/db"), "").unwrap(), "batches 1 to 41: missing", 0),
         // Damage to these files must have no effect. Only sled uses `conf` and `snap`, and nacre never opens existing
         // files with sled. The file `lock` is created again.
         (|d| fs::write(d.join("store-000001/conf"), "garbage of some length").unwrap(), "", 1_999),
@@ -87,9 +80,7 @@ fn a_first_start_cut_short_is_no_damage() {
 
 #[test]
 fn an_older_file_in_place_of_the_newest_is_seen() {
-    let dir = tempfile::tempdir().unwrap();
-    let mut store = open(dir.path()).store;
-    store.append(&[instance("a", 1, 1.0)]).unwrap();
+    let (dir, mut store) = store_with(Durability::Synced, &[instance("a", 1, 1.0)]);
     let older = image(dir.path());
     store.append(&[instance("a", 2, 1.0)]).unwrap();
     close(store);
@@ -106,9 +97,8 @@ fn an_older_file_in_place_of_the_newest_is_seen() {
 fn damage_is_reported_until_a_copy_has_been_written() {
     let dir = tempfile::tempdir().unwrap();
     let content = build(dir.path());
-    let path = dir.path().join("store-000001/db");
-    truncate(&path, fs::metadata(&path).unwrap().len() / 2);
-    fs::write(dir.path().join("refuse-new"), "refused as asked").unwrap();
+    cut_in_half(&dir.path().join("store-000001/db"));
+    refuse_new(dir.path(), true);
     let mut reports = Vec::new();
     for _ in 0..2 {
         let mut found = Content::new();
@@ -120,7 +110,7 @@ fn damage_is_reported_until_a_copy_has_been_written() {
         reports.push(report.damage.unwrap());
     }
     assert_eq!(reports[0], reports[1]);
-    fs::remove_file(dir.path().join("refuse-new")).unwrap();
+    refuse_new(dir.path(), false);
     let opened = open(dir.path());
     assert_eq!(opened.report.damage.as_ref(), Some(&reports[0]));
     assert_reported_once(opened, dir.path());
@@ -138,16 +128,10 @@ fn other_layouts_and_versions_are_refused_and_left_alone() {
     // Creates a store that contains a batch with another version number.
     let of_version = |name: &str, version: u8| {
         let dir = dir.path().join(name);
-        let mut store = open(&dir).store;
-        store.append(&[instance("a", 1, 1.0)]).unwrap();
-        close(store);
-        let path = dir.join("store-000001/db");
-        let mut bytes = fs::read(&path).unwrap();
+        filled(&dir, &[instance("a", 1, 1.0)]);
         let record = record::encode(version, 2, b"something else").unwrap().remove(0);
         // A damaged record must not hide the intact one behind it.
-        bytes.extend(&record[..record.len() - 1]);
-        bytes.extend(record);
-        fs::write(&path, bytes).unwrap();
+        edit(&dir.join("store-000001/db"), |bytes| bytes.extend(record[..record.len() - 1].iter().chain(&record)));
         fs::remove_file(dir.join("lock")).unwrap();
         dir
     };

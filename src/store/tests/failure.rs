@@ -6,15 +6,10 @@ use super::*;
 type Fail = fn(&Store);
 
 /// The two ways in which a write can fail: writing to sled and syncing the file.
-const FAULTS: [(&str, Fail); 2] = [
+pub(super) const FAULTS: [(&str, Fail); 2] = [
     ("write", |store| log_of(store).faults().write.set(true)),
     ("sync", |store| log_of(store).faults().sync.set(true)),
 ];
-
-fn refuse_new(dir: &Path, is_refused: bool) {
-    let path = dir.join("refuse-new");
-    if is_refused { fs::write(path, "refused as asked").unwrap() } else { fs::remove_file(path).unwrap() }
-}
 
 fn is_storage(result: Result<()>) -> bool {
     matches!(result, Err(Error::Storage(_)))
@@ -23,9 +18,7 @@ fn is_storage(result: Result<()>) -> bool {
 #[test]
 fn a_refused_write_never_comes_back_and_nothing_is_stored_until_the_store_is_mended() {
     for (name, fail) in FAULTS {
-        let dir = tempfile::tempdir().unwrap();
-        let mut store = open(dir.path()).store;
-        store.append(&[instance("a", 1, 1.0)]).unwrap();
+        let (dir, mut store) = store_with(Durability::Synced, &[instance("a", 1, 1.0)]);
         fail(&store);
         let refused = Error::Storage(format!("{name} failed as asked"));
         assert_eq!(store.append(&[instance("a", 2, 1.0)]).unwrap_err(), refused);
@@ -33,8 +26,7 @@ fn a_refused_write_never_comes_back_and_nothing_is_stored_until_the_store_is_men
         tick(&mut store, NOW_MS + 5_000);
         assert_eq!(count(&store.stats().failures), 1);
 
-        let left = image(dir.path());
-        assert_eq!(open(left.path()).content, content_of(&[instance("a", 1, 1.0)]), "{name}");
+        assert_eq!(after_kill(dir.path()).0, content_of(&[instance("a", 1, 1.0)]), "{name}");
 
         let live = [instance("a", 1, 1.0)];
         assert_eq!(count(&store.stats().rebuilds), 0);
@@ -42,9 +34,8 @@ fn a_refused_write_never_comes_back_and_nothing_is_stored_until_the_store_is_men
         assert_eq!(count(&store.stats().rebuilds), 1);
         store.append(&[instance("c", 1, 1.0)]).unwrap();
         drop(store);
-        let again = open(dir.path());
-        assert_eq!(again.content, content_of(&[live.to_vec(), vec![instance("c", 1, 1.0)]].concat()), "{name}");
-        assert_eq!(again.report.damage, None);
+        let expected = content_of(&[live.to_vec(), vec![instance("c", 1, 1.0)]].concat());
+        assert_eq!(reopen(dir.path()), (expected, None), "{name}");
     }
 }
 
@@ -53,9 +44,7 @@ fn a_refused_write_never_comes_back_and_nothing_is_stored_until_the_store_is_men
 #[test]
 fn what_took_effect_meanwhile_is_stored_first() {
     for (_, fail) in FAULTS {
-        let dir = tempfile::tempdir().unwrap();
-        let mut store = open(dir.path()).store;
-        store.append(&[instance("a", 1, 1.0), instance("a", 2, 1.0)]).unwrap();
+        let (dir, mut store) = store_with(Durability::Synced, &[instance("a", 1, 1.0), instance("a", 2, 1.0)]);
         fail(&store);
         assert!(is_storage(store.append(&[instance("a", 3, 1.0)])));
         store.append_later(&[instance("a", 1, 1.0).removal(), instance("b", 1, 1.0)]).unwrap();
@@ -68,17 +57,13 @@ fn what_took_effect_meanwhile_is_stored_first() {
         }
         refuse_new(dir.path(), false);
         store.start_generation(&mut live.iter().cloned()).unwrap();
-        let left = image(dir.path());
-        let again = open(left.path());
-        assert_eq!((again.content, again.report.damage), (content_of(&live), None));
+        assert_eq!(after_kill(dir.path()), (content_of(&live), None));
     }
 }
 
 #[test]
 fn a_failed_interval_sync_loses_nothing_that_was_acknowledged() {
-    let dir = tempfile::tempdir().unwrap();
-    let mut store = open_with(options(dir.path(), Durability::Interval)).unwrap().store;
-    store.append(&[instance("a", 1, 1.0)]).unwrap();
+    let (dir, mut store) = store_with(Durability::Interval, &[instance("a", 1, 1.0)]);
     log_of(&store).faults().sync.set(true);
     assert!(is_storage(store.tick(NOW_MS + 1_000, || 0)));
     tick(&mut store, NOW_MS + 2_000);
@@ -90,9 +75,7 @@ fn a_failed_interval_sync_loses_nothing_that_was_acknowledged() {
 #[test]
 fn pending_rows_cost_no_sync_and_survive_a_kill_after_the_next_tick() {
     for durability in [Durability::Synced, Durability::Written] {
-        let dir = tempfile::tempdir().unwrap();
-        let mut store = open_with(options(dir.path(), durability)).unwrap().store;
-        store.append(&[instance("a", 1, 1.0)]).unwrap();
+        let (dir, mut store) = store_with(durability, &[instance("a", 1, 1.0)]);
         let syncs = store.stats().syncs.spread().count();
         let rows: Vec<Row> = (1..=1500).map(subscriber).collect();
         rows.chunks(300).for_each(|rows| store.append_later(rows).unwrap());
@@ -100,18 +83,15 @@ fn pending_rows_cost_no_sync_and_survive_a_kill_after_the_next_tick() {
         tick(&mut store, NOW_MS + 100);
         let stats = store.stats();
         assert_eq!((stats.syncs.spread().count(), stats.batches.spread().count()), (syncs, 2), "{durability}");
-        let left = image(dir.path());
-        let again = open(left.path());
         let mut expected = content_of(&[rows, vec![instance("a", 1, 1.0)]].concat());
         expected.remove(&subscriber(7).key());
-        assert_eq!((again.content, again.report.damage), (expected, None), "{durability}");
+        assert_eq!(after_kill(dir.path()), (expected, None), "{durability}");
     }
 }
 
 #[test]
 fn a_disk_that_loses_written_rows_is_noticed_without_further_writes() {
-    let dir = tempfile::tempdir().unwrap();
-    let mut store = open_with(options(dir.path(), Durability::Written)).unwrap().store;
+    let (dir, mut store) = store_with(Durability::Written, &[]);
     let rows = [instance("a", 1, 1.0)];
     log_of(&store).faults().sync.set(true);
     store.append(&rows).unwrap();
@@ -122,36 +102,30 @@ fn a_disk_that_loses_written_rows_is_noticed_without_further_writes() {
     assert_eq!(open(dir.path()).content, content_of(&rows));
 }
 
-/// Combines the log and the tail of two different moments. A power cut may leave such a combination, because the two
-/// files are written independently.
-fn after_power_cut(store: &Path, tail: &Path) -> tempfile::TempDir {
+/// Reopens a store with the log and the tail of two different moments. A power cut may leave such a combination,
+/// because the two files are written independently.
+fn after_power_cut(store: &Path, tail: &Path) -> (Content, Option<String>) {
     let left = image(store);
     fs::copy(tail.join("tail"), left.path().join("tail")).unwrap();
-    left
+    reopen(left.path())
 }
 
 #[test]
 fn a_power_cut_may_take_pending_rows_but_nothing_else_unseen() {
-    let dir = tempfile::tempdir().unwrap();
-    let mut store = open(dir.path()).store;
-    store.append(&[instance("a", 1, 1.0)]).unwrap();
+    let (dir, mut store) = store_with(Durability::Synced, &[instance("a", 1, 1.0)]);
     let synced = image(dir.path());
     store.append_later(&[subscriber(1)]).unwrap();
     tick(&mut store, NOW_MS + 5_000);
     let handed_over = image(dir.path());
 
-    let left = after_power_cut(synced.path(), handed_over.path());
-    let again = open(left.path());
     let only_they = (content_of(&[instance("a", 1, 1.0)]), None);
-    assert_eq!((again.content, again.report.damage), only_they, "only they are lost");
-    let left = after_power_cut(handed_over.path(), synced.path());
-    let again = open(left.path());
-    assert_eq!((again.content.len(), again.report.damage), (2, None), "an older tail");
+    assert_eq!(after_power_cut(synced.path(), handed_over.path()), only_they, "only they are lost");
+    let (content, damage) = after_power_cut(handed_over.path(), synced.path());
+    assert_eq!((content.len(), damage), (2, None), "an older tail");
 
     store.append(&[instance("a", 2, 1.0)]).unwrap();
     for (lost, damage) in [(&synced, "batches 2 to 3: missing"), (&handed_over, "batch 3: missing")] {
-        let left = after_power_cut(lost.path(), dir.path());
-        assert_eq!(open(left.path()).report.damage.as_deref(), Some(damage));
+        assert_eq!(after_power_cut(lost.path(), dir.path()).1.as_deref(), Some(damage));
     }
 }
 
@@ -161,7 +135,7 @@ fn a_power_cut_may_take_pending_rows_but_nothing_else_unseen() {
 fn a_folder_that_vanishes_is_a_failed_store_until_everything_is_written_anew() {
     let dir = tempfile::tempdir().unwrap();
     let data = dir.path().join("data");
-    let live: Vec<Row> = (0..300).map(|port| instance("a", port, 1.0)).collect();
+    let live = instances("a", 0..300, 1.0);
     for is_idle in [false, true] {
         let mut store = open(&data).store;
         store.append(&live).unwrap();
@@ -174,10 +148,7 @@ fn a_folder_that_vanishes_is_a_failed_store_until_everything_is_written_anew() {
         store.start_generation(&mut live.iter().cloned()).unwrap();
         store.append(&[instance("c", 1, 1.0)]).unwrap();
         drop(store);
-        let again = open(&data);
-        assert_eq!(again.content, content_of(&[&live[..], &[instance("c", 1, 1.0)]].concat()));
-        assert_eq!(again.report.damage, None);
-        drop(again);
+        assert_eq!(reopen(&data), (content_of(&[&live[..], &[instance("c", 1, 1.0)]].concat()), None));
         fs::remove_dir_all(&data).unwrap();
     }
 }
@@ -185,9 +156,7 @@ fn a_folder_that_vanishes_is_a_failed_store_until_everything_is_written_anew() {
 /// A node whose disk was full for hours was still running, so these hours must not count as downtime.
 #[test]
 fn a_broken_store_still_notes_that_the_node_is_alive() {
-    let dir = tempfile::tempdir().unwrap();
-    let mut store = open(dir.path()).store;
-    store.append(&[instance("a", 1, 1.0)]).unwrap();
+    let (dir, mut store) = store_with(Durability::Synced, &[instance("a", 1, 1.0)]);
     tick(&mut store, NOW_MS - 9_000_000);
     log_of(&store).faults().write.set(true);
     assert!(is_storage(store.append(&[instance("a", 2, 1.0)])));

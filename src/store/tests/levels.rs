@@ -7,8 +7,7 @@ fn assert_refused_and_untouched(dir: &Path) {
     let files =
         || (names_in(dir), ["store-000001/db", "tail", "CURRENT"].map(|name| fs::read(dir.join(name)).unwrap()));
     let before = files();
-    let job = crate::store::tools::Job { dir: dir.to_owned(), progress: &|_, _, _| {} };
-    for result in [open_with(Options::new(dir)).map(drop), crate::store::tools::verify(&job).map(drop)] {
+    for result in [open_with(Options::new(dir)).map(drop), crate::store::tools::verify(&job(dir)).map(drop)] {
         assert!(matches!(&result, Err(Error::Setup(text)) if text.contains("use a later nacre")), "{result:?}");
     }
     assert!(files() == before);
@@ -18,8 +17,7 @@ fn assert_refused_and_untouched(dir: &Path) {
 fn a_row_of_an_unknown_kind_is_no_damage_but_stops_the_start() {
     // The first row is an unknown variant of `Row`, and the second one is an unknown setting.
     for (row, is_acknowledged) in [([99, 0], true), ([3, 99], true), ([99, 0], false)] {
-        let dir = tempfile::tempdir().unwrap();
-        let mut store = open(dir.path()).store;
+        let (dir, mut store) = store_with(Durability::Synced, &[]);
         let mut batch = Vec::new();
         codec::push(&mut batch, &instance("a", 1, 1.0)).unwrap();
         batch.extend([0, 0, 0, 2, 0, 0, 0, 2].iter().chain(&row));
@@ -32,9 +30,7 @@ fn a_row_of_an_unknown_kind_is_no_damage_but_stops_the_start() {
 
 #[test]
 fn a_log_whose_level_was_raised_stops_the_start() {
-    let dir = tempfile::tempdir().unwrap();
-    let mut store = open(dir.path()).store;
-    store.append(&[instance("a", 1, 1.0)]).unwrap();
+    let (dir, mut store) = store_with(Durability::Synced, &[instance("a", 1, 1.0)]);
     store.disk.as_mut().unwrap().log.raise_level(KNOWN + 1);
     store.append(&[instance("a", 2, 1.0)]).unwrap();
     assert_refused_and_untouched(image(dir.path()).path());

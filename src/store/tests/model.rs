@@ -6,6 +6,7 @@
 
 use fastrand::Rng;
 
+use super::failure::FAULTS;
 use super::*;
 
 /// Environment variables for long runs: the number of runs and the seed of the first one.
@@ -247,13 +248,8 @@ impl Run {
     /// Makes a write or a sync fail, writes some rows that can't be refused, and lets the store recover. Sometimes the
     /// first attempt to recover fails too.
     fn fail(&mut self) {
-        let is_sync = self.random.bool();
-        let faults = log_of(self.store()).faults();
-        if is_sync {
-            faults.sync.set(true)
-        } else {
-            faults.write.set(true)
-        }
+        let (_, fail) = FAULTS[usize::from(self.random.bool())];
+        fail(self.store());
         let rows = self.rows();
         let is_refused = self.store().append(&rows).is_err();
         if !is_refused {
@@ -266,10 +262,10 @@ impl Run {
         self.store().append_later(&observed).unwrap();
         self.stored(&observed);
         if self.random.bool() {
-            fs::write(self.dir.path().join("refuse-new"), "refused as asked").unwrap();
+            refuse_new(self.dir.path(), true);
             let content = self.content().clone();
             self.store().start_generation(&mut content.values().cloned()).unwrap_err();
-            fs::remove_file(self.dir.path().join("refuse-new")).unwrap();
+            refuse_new(self.dir.path(), false);
         }
         let content = self.content().clone();
         self.store().start_generation(&mut content.values().cloned()).unwrap();

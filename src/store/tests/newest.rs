@@ -45,8 +45,7 @@ fn churn(store: &mut Store, random: &mut Rng) {
 fn a_start_gives_what_a_replay_in_order_gives_also_after_damage() {
     let mut random = Rng::with_seed(7);
     for _ in 0..6 {
-        let dir = tempfile::tempdir().unwrap();
-        let mut store = open_with(options(dir.path(), Durability::Written)).unwrap().store;
+        let (dir, mut store) = store_with(Durability::Written, &[]);
         churn(&mut store, &mut random);
         let (content, count, damage) = restored(image(dir.path()).path());
         assert_eq!((&content, damage), (&replayed(dir.path()).0, None));
@@ -65,8 +64,7 @@ fn a_start_gives_what_a_replay_in_order_gives_also_after_damage() {
 /// key must then be restored.
 #[test]
 fn a_row_that_cannot_be_decoded_replaces_nothing() {
-    let dir = tempfile::tempdir().unwrap();
-    let mut store = open_with(options(dir.path(), Durability::Written)).unwrap().store;
+    let (dir, mut store) = store_with(Durability::Written, &[]);
     let (older, newer) = (instance("a", 1, 1.0), instance("a", 1, 2.0));
     (0..10).for_each(|_| store.append([&older]).unwrap());
     let mut bytes = Vec::new();

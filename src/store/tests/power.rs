@@ -27,13 +27,20 @@ fn settle(log: &mut Log, batch: &str) {
     log.record(true).unwrap();
 }
 
+/// Creates a log in a temporary folder, in which these `batches` are durable.
+fn log_with(batches: &[&str]) -> (TempDir, Log) {
+    let dir = tempfile::tempdir().unwrap();
+    let (mut log, ..) = begin(dir.path());
+    batches.iter().for_each(|batch| settle(&mut log, batch));
+    (dir, log)
+}
+
 /// sled reuses places in its file. After a power cut the reused place may have its new content while the end of the
 /// file, to which the old content was moved, is missing.
 #[test]
 fn what_was_synced_survives_a_power_cut_during_a_copy() {
     for run in 0..4 {
-        let dir = tempfile::tempdir().unwrap();
-        let (mut log, ..) = begin(dir.path());
+        let (dir, mut log) = log_with(&[]);
         let count = 100 + run * 37;
         (0..count).for_each(|at| settle(&mut log, &"a".repeat(300 + at * 97 % 3_000)));
         log.sync_tail();
@@ -62,9 +69,7 @@ fn what_was_synced_survives_a_power_cut_during_a_copy() {
 #[test]
 fn a_refused_batch_does_not_count_even_if_nothing_is_written_after_it() {
     for is_first in [false, true] {
-        let dir = tempfile::tempdir().unwrap();
-        let (mut log, ..) = begin(dir.path());
-        settle(&mut log, "one");
+        let (dir, mut log) = log_with(&["one"]);
         if is_first {
             log.begin_generation().unwrap();
         }
@@ -86,8 +91,7 @@ fn a_refused_batch_does_not_count_even_if_nothing_is_written_after_it() {
 /// mode `interval`, in which batches are flushed long before they are synced.
 #[test]
 fn a_failed_sync_takes_nothing_that_was_handed_over_before() {
-    let dir = tempfile::tempdir().unwrap();
-    let (mut log, ..) = begin(dir.path());
+    let (dir, mut log) = log_with(&[]);
     log.append([&b"one"[..]]).unwrap();
     log.flush().unwrap();
     log.faults().sync.set(true);
@@ -103,9 +107,7 @@ fn a_failed_sync_takes_nothing_that_was_handed_over_before() {
 #[test]
 fn after_a_failed_sync_and_a_power_cut_everything_new_counts() {
     for is_mending in [false, true] {
-        let dir = tempfile::tempdir().unwrap();
-        let (mut log, ..) = begin(dir.path());
-        settle(&mut log, "one");
+        let (dir, mut log) = log_with(&["one"]);
         let synced = image(dir.path());
         for _ in 0..5 {
             log.append([&b"unsynced"[..]]).unwrap();
@@ -133,19 +135,16 @@ fn after_a_failed_sync_and_a_power_cut_everything_new_counts() {
 
 #[test]
 fn later_batches_behind_a_damaged_one_are_kept_even_if_the_tail_does_not_know_them() {
-    let dir = tempfile::tempdir().unwrap();
-    let (mut log, ..) = begin(dir.path());
-    settle(&mut log, "one");
+    let (dir, mut log) = log_with(&["one"]);
     log.begin_generation().unwrap();
     let tail = fs::read(dir.path().join("tail")).unwrap();
     (0..5).for_each(|at| settle(&mut log, &format!("later {at}")));
     let left = image(dir.path());
     fs::write(left.path().join("tail"), tail).unwrap();
-    let file = left.path().join("store-000002/db");
-    let mut bytes = fs::read(&file).unwrap();
-    let places: Vec<usize> = memchr::memmem::find_iter(&bytes, "later 0").collect();
-    places.into_iter().for_each(|at| bytes[at] = b'X');
-    fs::write(&file, bytes).unwrap();
+    edit(&left.path().join("store-000002/db"), |bytes| {
+        let places: Vec<usize> = memchr::memmem::find_iter(bytes, "later 0").collect();
+        places.into_iter().for_each(|at| bytes[at] = b'X');
+    });
     let (_, _, batches) = begin(left.path());
     assert_eq!(batches.into_values().collect::<Vec<_>>(), ["one"]);
     let names = names_in(left.path());
@@ -156,8 +155,7 @@ fn later_batches_behind_a_damaged_one_are_kept_even_if_the_tail_does_not_know_th
 /// only the newer folder were deleted, this row would come back.
 #[test]
 fn when_an_older_file_can_not_be_removed_the_later_ones_stay_too() {
-    let dir = tempfile::tempdir().unwrap();
-    let (mut log, ..) = begin(dir.path());
+    let (dir, mut log) = log_with(&[]);
     for batch in ["put", "remove", "copy"] {
         settle(&mut log, batch);
         log.begin_generation().unwrap();

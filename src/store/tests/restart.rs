@@ -24,8 +24,7 @@ fn every_form_of_row_comes_back() {
 
 #[test]
 fn the_last_row_of_a_batch_counts_and_removals_remove() {
-    let dir = tempfile::tempdir().unwrap();
-    let mut store = open(dir.path()).store;
+    let (dir, mut store) = store_with(Durability::Synced, &[]);
     let row = |weight| instance("a", 1, weight);
     store.append(&[row(1.0), row(2.0), row(2.0).removal(), row(3.0), instance("b", 1, 1.0)]).unwrap();
     store.append(&[instance("b", 1, 1.0).removal(), instance("never", 1, 1.0).removal()]).unwrap();
@@ -41,9 +40,8 @@ fn the_last_row_of_a_batch_counts_and_removals_remove() {
 #[test]
 fn synced_and_written_survive_a_kill_and_interval_a_sync() {
     for (durability, syncs) in [(Durability::Synced, 3), (Durability::Written, 0), (Durability::Interval, 0)] {
-        let dir = tempfile::tempdir().unwrap();
-        let mut store = open_with(options(dir.path(), durability)).unwrap().store;
-        let rows: Vec<Row> = (0..3).map(|port| instance("a", port, 1.0)).collect();
+        let (dir, mut store) = store_with(durability, &[]);
+        let rows = instances("a", 0..3, 1.0);
         for row in &rows {
             store.append(std::slice::from_ref(row)).unwrap();
         }
@@ -55,9 +53,7 @@ fn synced_and_written_survive_a_kill_and_interval_a_sync() {
             tick(&mut store, NOW_MS + 2 * INTERVAL_MS);
             assert_eq!(store.stats().syncs.spread().count(), 1, "nothing new, nothing to sync");
         }
-        let left = image(dir.path());
-        let again = open(left.path());
-        assert_eq!((again.content, again.report.damage), (content_of(&rows), None), "{durability}");
+        assert_eq!(after_kill(dir.path()), (content_of(&rows), None), "{durability}");
         close(store);
     }
 }
@@ -107,8 +103,7 @@ fn a_folder_that_is_a_file_is_one_clear_line() {
 
 #[test]
 fn downtime_is_counted_from_the_last_tick() {
-    let dir = tempfile::tempdir().unwrap();
-    let mut store = open(dir.path()).store;
+    let (dir, mut store) = store_with(Durability::Synced, &[]);
     tick(&mut store, NOW_MS - 500_000);
     let left = image(dir.path());
     let report = open(left.path()).report;
@@ -119,12 +114,10 @@ fn downtime_is_counted_from_the_last_tick() {
 
 #[test]
 fn an_oversize_row_is_refused_and_nothing_of_its_batch_is_stored() {
-    let dir = tempfile::tempdir().unwrap();
-    let mut store = open(dir.path()).store;
+    let (dir, mut store) = store_with(Durability::Synced, &[]);
     let sized = |length: usize| {
         let Row::Instance(key, _) = instance("big", 1, 1.0) else { unreachable!() };
-        let metadata = Some([("k", "v".repeat(length))].into_iter().collect());
-        Row::Instance(key, Some(Arc::new(Instance { metadata, ..Instance::default() })))
+        instance_row(key, with_metadata(&[("k", &"v".repeat(length))]))
     };
     let largest = (0..=MAX_ROW_BYTES).rev().find(|length| check_size(&sized(*length)).is_ok()).unwrap();
     let error = check_size(&sized(largest + 1)).unwrap_err();
@@ -156,10 +149,8 @@ fn what_can_be_stored_can_be_removed_and_a_removal_can_become_a_tombstone() {
 
 #[test]
 fn progress_is_told_and_rows_of_many_services_come_back() {
-    let dir = tempfile::tempdir().unwrap();
-    let mut store = open_with(options(dir.path(), Durability::Written)).unwrap().store;
     let rows: Vec<Row> = (0..10_000).map(|n| instance(&format!("s{:04}", n / 10), n, f64::from(n))).collect();
-    rows.chunks(500).for_each(|batch| store.append(batch).unwrap());
+    let (dir, store) = store_with(Durability::Written, &rows);
     store.close(10_000, NOW_MS).unwrap();
     let seen = Mutex::new(Vec::new());
     let mut content = Content::new();
@@ -201,15 +192,11 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 12, failure_persistence: None, ..ProptestConfig::default() })]
     #[test]
     fn the_store_is_a_map_that_survives_restarts(steps in steps()) {
-        let mut dir = tempfile::tempdir().unwrap();
-        let mut store = open(dir.path()).store;
+        let (mut dir, mut store) = store_with(Durability::Synced, &[]);
         let mut model = Content::new();
         for step in steps {
             match step {
-                Step::Append(rows) => {
-                    store.append(&rows).unwrap();
-                    apply(&mut model, &rows);
-                }
+                Step::Append(rows) => write(&mut store, &mut model, &rows),
                 Step::Rebuild => store.rewrite(&mut model.values().cloned()).unwrap(),
                 Step::Reopen | Step::Kill => {
                     if matches!(step, Step::Reopen) {
@@ -231,8 +218,8 @@ proptest! {
 
 #[test]
 fn zeros_ahead_of_the_records_are_no_damage_and_lose_nothing() {
-    let dir = tempfile::tempdir().unwrap();
-    let (mut store, mut rows) = (open(dir.path()).store, Vec::new());
+    let (dir, mut store) = store_with(Durability::Synced, &[]);
+    let mut rows = Vec::new();
     let ends_in_zeros = || fs::read(dir.path().join("store-000001/db")).unwrap().ends_with(&[0; 16 << 10]);
     for runways in 1..=3 {
         for wanted in [false, true] {
@@ -244,7 +231,5 @@ fn zeros_ahead_of_the_records_are_no_damage_and_lose_nothing() {
             }
         }
     }
-    let left = image(dir.path());
-    let again = open(left.path());
-    assert!(again.report.damage.is_none() && again.content == content_of(&rows));
+    assert!(after_kill(dir.path()) == (content_of(&rows), None));
 }

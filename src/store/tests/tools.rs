@@ -1,35 +1,23 @@
 //! Tests of the tools behind `nacre store`.
 
 use std::os::unix::fs::PermissionsExt;
-use std::path::PathBuf;
 
 use super::damage::{build, harm};
 use super::*;
-use crate::store::tools::{self, Job};
+use crate::model::fixtures::{role_row, user_row};
+use crate::store::tools;
 
-fn job(dir: &Path) -> Job<'static> {
-    Job { dir: dir.to_owned(), progress: &|_, _, _| {} }
-}
-
-/// Returns the content of every file below `dir`, by path.
-fn bytes_in(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
-    let mut found = BTreeMap::new();
-    for name in names_in(dir) {
-        let path = dir.join(name);
-        if path.is_dir() {
-            found.extend(bytes_in(&path));
-        } else {
-            found.insert(path.clone(), fs::read(&path).unwrap());
-        }
-    }
-    found
-}
-
-fn filled(dir: &Path, rows: &[Row]) -> Content {
+pub(super) fn filled(dir: &Path, rows: &[Row]) -> Content {
     let mut store = open(dir).store;
     store.append(rows).unwrap();
     close(store);
     content_of(rows)
+}
+
+fn folder_with(rows: &[Row]) -> TempDir {
+    let dir = tempfile::tempdir().unwrap();
+    filled(dir.path(), rows);
+    dir
 }
 
 fn all_forms() -> Vec<Row> {
@@ -72,9 +60,14 @@ fn verify_finds_what_a_start_would_report() {
 
 #[test]
 fn verify_says_what_is_wrong_with_the_folder_and_with_a_batch() {
-    let dir = tempfile::tempdir().unwrap();
-    filled(dir.path(), &all_forms());
+    let dir = folder_with(&all_forms());
     assert!(tools::verify(&job(dir.path())).unwrap().is_sound());
+    fn flip_a_bit(dir: &Path) {
+        edit(&dir.join("store-000001/db"), |bytes| {
+            let mark = memchr::memmem::find(bytes, &record::MAGIC).unwrap();
+            bytes[mark + 40] ^= 1;
+        });
+    }
     type Harm = fn(&Path);
     let harms: [(Harm, &str); 6] = [
         (|dir| fs::write(dir.join("CURRENT"), "x").unwrap(), "CURRENT is unreadable"),
@@ -82,16 +75,7 @@ fn verify_says_what_is_wrong_with_the_folder_and_with_a_batch() {
         (|dir| fs::write(dir.join("tail"), "x").unwrap(), "the tail is unreadable"),
         (|dir| fs::remove_file(dir.join("store-000001/db")).unwrap(), "batch 1: missing"),
         (|dir| fs::remove_dir_all(dir.join("store-000001")).unwrap(), "batch 1: missing"),
-        (
-            |dir| {
-                let path = dir.join("store-000001/db");
-                let mut bytes = fs::read(&path).unwrap();
-                let mark = memchr::memmem::find(&bytes, &record::MAGIC).unwrap();
-                bytes[mark + 40] ^= 1;
-                fs::write(path, bytes).unwrap();
-            },
-            "batch 1: part 1 is missing or its checksum does not match",
-        ),
+        (flip_a_bit, "batch 1: part 1 is missing or its checksum does not match"),
     ];
     for (harm, said) in harms {
         let left = image(dir.path());
@@ -104,8 +88,7 @@ fn verify_says_what_is_wrong_with_the_folder_and_with_a_batch() {
 /// A backup must work without stopping the node.
 #[test]
 fn a_store_can_be_read_while_a_server_writes_to_it() {
-    let dir = tempfile::tempdir().unwrap();
-    let mut store = open_with(options(dir.path(), Durability::Written)).unwrap().store;
+    let (dir, mut store) = store_with(Durability::Written, &[]);
     let (done, data) = (std::sync::atomic::AtomicBool::new(false), dir.path());
     let reads = std::sync::atomic::AtomicU32::new(0);
     std::thread::scope(|scope| {
@@ -132,7 +115,7 @@ fn a_store_can_be_read_while_a_server_writes_to_it() {
         // On a busy machine the reader is slow, so the writes go on until it has had its turns or has failed.
         let is_reader_behind = || reads.load(Relaxed) <= 2 && !reading.is_finished();
         for round in (0..20_000).take_while(|round| *round < 400 || is_reader_behind()) {
-            store.append(&(0..50).map(|port| instance("s", port, f64::from(round))).collect::<Vec<_>>()).unwrap();
+            store.append(&instances("s", 0..50, f64::from(round))).unwrap();
             std::thread::sleep(std::time::Duration::from_millis(2));
         }
         done.store(true, Relaxed);
@@ -143,8 +126,7 @@ fn a_store_can_be_read_while_a_server_writes_to_it() {
 
 #[test]
 fn inspect_counts_what_is_there_and_changes_nothing() {
-    let dir = tempfile::tempdir().unwrap();
-    filled(dir.path(), &all_forms());
+    let dir = folder_with(&all_forms());
     fs::create_dir(dir.path().join("damaged-x-store-000009")).unwrap();
     fs::write(dir.path().join("damaged-x-store-000009/db"), "12345").unwrap();
     let before = bytes_in(dir.path());
@@ -239,33 +221,29 @@ fn a_stored_weight_that_is_no_number_does_not_spoil_a_backup() {
     assert!(exported(to.path(), &file).contains("\"weight\":0.0,"));
 }
 
+/// Merges a backup with the rows `backup` into a store with the rows `own`. Returns its folder and the tool's answer.
+fn merged(own: &[Row], backup: &[Row]) -> (TempDir, String) {
+    let [to, from] = [own, backup].map(folder_with);
+    let file = from.path().join("backup.jsonl");
+    exported(from.path(), &file);
+    let said = tools::import(&job(to.path()), Some(&file), true).unwrap().to_string();
+    (to, said)
+}
+
 #[test]
 fn merging_replaces_and_keeps() {
-    let [a, b] = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
-    filled(a.path(), &[instance("s", 1, 1.0), instance("s", 2, 1.0)]);
-    filled(b.path(), &[instance("s", 2, 9.0), instance("s", 3, 9.0)]);
-    let file = b.path().join("b.jsonl");
-    exported(b.path(), &file);
-    let imported = tools::import(&job(a.path()), Some(&file), true).unwrap();
-    assert!(imported.to_string().contains("the store now has 3 rows"), "{imported}");
-    let opened = open(a.path());
+    let own = [instance("s", 1, 1.0), instance("s", 2, 1.0)];
+    let (dir, said) = merged(&own, &[instance("s", 2, 9.0), instance("s", 3, 9.0)]);
+    assert!(said.contains("the store now has 3 rows"), "{said}");
     let all = [instance("s", 1, 1.0), instance("s", 2, 9.0), instance("s", 3, 9.0)];
-    assert_eq!((opened.content, opened.report.damage), (content_of(&all), None));
+    assert_eq!(reopen(dir.path()), (content_of(&all), None));
 }
 
 #[test]
 fn a_merge_names_the_accounts_that_it_changes() {
-    let user = |name: &str, hash: &str| {
-        let user = Setting::User(User { password_hash: hash.into(), created: 1 });
-        Row::Setting(SettingKey::User(name.into()), Some(Arc::new(user)))
-    };
-    let role = Row::Setting(SettingKey::Role { role: "r".into(), user: "a".into() }, Some(Arc::new(Setting::Role(1))));
-    let [a, b] = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
-    filled(a.path(), &[user("b", "new"), user("c", "old")]);
-    filled(b.path(), &[user("a", "old"), user("b", "old"), user("c", "old"), role]);
-    let file = b.path().join("b.jsonl");
-    exported(b.path(), &file);
-    let said = tools::import(&job(a.path()), Some(&file), true).unwrap().to_string();
+    let own = [user_row("b", "new", 1), user_row("c", "old", 1)];
+    let (_dir, said) =
+        merged(&own, &[user_row("a", "old", 1), user_row("b", "old", 1), user_row("c", "old", 1), role_row("a", 1)]);
     let changes = "roles\nbrought back the user a, with the password in the backup\n\
                    replaced the user b, with the password in the backup\nbrought back the role r of a\n";
     assert!(said.ends_with(changes), "{said}");
@@ -273,24 +251,17 @@ fn a_merge_names_the_accounts_that_it_changes() {
 
 #[test]
 fn what_is_merged_into_a_member_of_a_cluster_is_nothing_agreed_on() {
-    use crate::model::settings::{Setting, SettingKey};
-    let at = |text: &str| Row::Setting(SettingKey::RaftPosition, Some(Arc::new(Setting::RaftPosition(text.into()))));
-    let [a, b] = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
-    filled(a.path(), &[instance("s", 1, 1.0), at("here")]);
-    filled(b.path(), &[instance("s", 2, 1.0), at("there")]);
-    let file = b.path().join("b.jsonl");
-    exported(b.path(), &file);
-    tools::import(&job(a.path()), Some(&file), true).unwrap();
+    let at = |text: &str| setting_row(SettingKey::RaftPosition, Setting::RaftPosition(text.into()));
+    let own = [instance("s", 1, 1.0), at("here")];
+    let (dir, _) = merged(&own, &[instance("s", 2, 1.0), at("there")]);
     let all = [instance("s", 1, 1.0), instance("s", 2, 1.0), at("merged")];
-    let opened = open(a.path());
-    assert_eq!((opened.content, opened.report.damage), (content_of(&all), None));
+    assert_eq!(reopen(dir.path()), (content_of(&all), None));
 }
 
 /// Imports files with various mistakes. Each import must fail with the expected message and leave the store unchanged.
 #[test]
 fn an_import_is_all_or_nothing() {
-    let from = tempfile::tempdir().unwrap();
-    filled(from.path(), &[instance("s", 1, 1.0), instance("s", 2, 1.0), instance("s", 3, 1.0)]);
+    let from = folder_with(&[instance("s", 1, 1.0), instance("s", 2, 1.0), instance("s", 3, 1.0)]);
     let file = from.path().join("file");
     let good = exported(from.path(), &file);
     let lines: Vec<&str> = good.lines().collect();
@@ -344,8 +315,7 @@ fn an_import_is_all_or_nothing() {
         assert!(!verdict.is_sound() && verdict.to_string().contains(said), "{said}: {verdict}");
         let kept = filled(&to.path().join("other"), &[instance("t", 1, 1.0)]);
         assert!(tools::import(&job(&to.path().join("other")), Some(&file), true).is_err());
-        let opened = open(&to.path().join("other"));
-        assert_eq!((opened.content, opened.report.damage), (kept, None), "{said}");
+        assert_eq!(reopen(&to.path().join("other")), (kept, None), "{said}");
         // The failed import has created some files in the data folder. They must not prevent another import.
         fs::write(&file, &good).unwrap();
         tools::import(&job(to.path()), Some(&file), false).unwrap();
@@ -357,7 +327,7 @@ fn an_import_is_all_or_nothing() {
 #[test]
 fn an_interrupted_import_leaves_all_rows_or_none() {
     let from = tempfile::tempdir().unwrap();
-    let rows: Vec<_> = (0..2_500).map(|port| instance("s", port, 1.0)).collect();
+    let rows = instances("s", 0..2_500, 1.0);
     let file = from.path().join("file");
     tools::export_rows(rows.clone(), &file).unwrap();
     for old in [vec![], vec![instance("s", 1, 5.0), instance("t", 1, 1.0)]] {
@@ -372,13 +342,11 @@ fn an_interrupted_import_leaves_all_rows_or_none() {
 
         // The rename is done, but the tail doesn't know of it yet.
         fs::copy(images[3].path().join("tail"), to.path().join("tail")).unwrap();
-        let opened = open(to.path());
-        assert!(opened.content == after && opened.report.damage.is_none());
+        assert!(reopen(to.path()) == (after.clone(), None));
         for killed in images {
             let started = image(killed.path());
             assert!(started.path().join("import.unfinished").exists());
-            let opened = open(started.path());
-            assert_eq!((&opened.content, opened.report.damage), (&before, None));
+            assert_eq!(reopen(started.path()), (before.clone(), None));
             assert!(!started.path().join("import.unfinished").exists());
             tools::import(&job(killed.path()), Some(&file), !before.is_empty()).unwrap();
             assert!(open(killed.path()).content == after);
@@ -391,14 +359,13 @@ fn an_interrupted_import_leaves_all_rows_or_none() {
 
 #[test]
 fn compacting_keeps_the_rows_and_frees_the_rest() {
-    let dir = tempfile::tempdir().unwrap();
-    let mut store = open_with(options(dir.path(), Durability::Written)).unwrap().store;
+    let (dir, mut store) = store_with(Durability::Written, &[]);
     for round in 0..300 {
-        store.append(&(0..50).map(|port| instance("s", port, f64::from(round))).collect::<Vec<_>>()).unwrap();
+        store.append(&instances("s", 0..50, f64::from(round))).unwrap();
     }
     close(store);
     let before = json(&tools::inspect(&job(dir.path())).unwrap());
-    let content = content_of(&(0..50).map(|port| instance("s", port, 299.0)).collect::<Vec<_>>());
+    let content = content_of(&instances("s", 0..50, 299.0));
     println!("{}", tools::compact(&job(dir.path())).unwrap());
     let after = json(&tools::inspect(&job(dir.path())).unwrap());
     let size = |found: &serde_json::Value| found["generations"][0]["bytes"].as_u64().unwrap();
@@ -512,12 +479,7 @@ fn persistent_data_of_a_real_server_come_in() {
         use_instance_port: false,
         metadata: [("x", "y")].into_iter().collect(),
     };
-    let first = Instance {
-        weight: 2.5,
-        healthy: false,
-        metadata: Some([("zone", "ä")].into_iter().collect()),
-        ..Instance::default()
-    };
+    let first = Instance { weight: 2.5, healthy: false, ..with_metadata(&[("zone", "ä")]) };
     let dev = ServiceKey::new("dev", "g@@only-instances");
     let switches = Switches { client_beat_interval: 7_000, ..Switches::default() };
     let expected = content_of(&[
@@ -534,28 +496,22 @@ fn persistent_data_of_a_real_server_come_in() {
         let imported = tools::import(&job(dir.path()), Some(&home.path().join(below)), false).unwrap();
         let answer = imported.to_string();
         assert!(answer.contains("names of namespaces are not in that folder") && answer.contains("ids"), "{answer}");
-        let opened = open(dir.path());
-        assert_eq!((&opened.content, opened.report.damage), (&expected, None), "{below}");
+        assert_eq!(reopen(dir.path()), (expected.clone(), None), "{below}");
     }
 }
 
 #[test]
 fn a_wrong_record_of_a_real_server_is_named_and_nothing_comes_in() {
-    for (file, text, said) in [
-        ("public/com.alibaba.nacos.naming.x", "{\"key\":\"x\",\"value\":{}}", "unknown key"),
-        ("public/com.alibaba.nacos.naming.x", "", "EOF while parsing"),
+    let file = "public/com.alibaba.nacos.naming.x";
+    for (text, said) in [
+        ("{\"key\":\"x\",\"value\":{}}", "unknown key"),
+        ("", "EOF while parsing"),
+        ("{\"key\":\"com.alibaba.nacos.naming.iplist.x\",\"value\":{}}", "the key has no"),
         (
-            "public/com.alibaba.nacos.naming.x",
-            "{\"key\":\"com.alibaba.nacos.naming.iplist.x\",\"value\":{}}",
-            "the key has no",
-        ),
-        (
-            "public/com.alibaba.nacos.naming.x",
             "{\"key\":\"com.alibaba.nacos.naming.iplist.a##b@@c\",\"value\":{\"instanceList\":[{\"ip\":\"1\"}]}}",
             "missing field `port`",
         ),
         (
-            "public/com.alibaba.nacos.naming.x",
             "{\"key\":\"com.alibaba.nacos.naming.domains.meta.a##b@@c\",\"value\":{\"selector\":{\"type\":\"odd\"}}}",
             "SelectorType.odd",
         ),

@@ -5,7 +5,8 @@ use std::process::Command;
 
 use super::*;
 use crate::store::ledger::{self, Content};
-use crate::store::tools::{self, Job};
+use crate::store::tests::job;
+use crate::store::tools;
 
 thread_local! {
     /// How many more files the conversion may move before it is interrupted.
@@ -28,7 +29,7 @@ fn old_member() -> tempfile::TempDir {
 /// Returns the rows in `dir` as the lines of an export.
 fn rows(dir: &Path) -> Vec<String> {
     let file = tempfile::NamedTempFile::new().unwrap();
-    tools::export(&Job { dir: dir.to_owned(), progress: &|_, _, _| {} }, Some(file.path()), true).unwrap();
+    tools::export(&job(dir), Some(file.path()), true).unwrap();
     fs::read_to_string(&file).unwrap().lines().filter(|line| line.starts_with("{\"kind")).map(str::to_owned).collect()
 }
 

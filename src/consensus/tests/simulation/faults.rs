@@ -3,6 +3,7 @@
 use tokio::time::sleep;
 
 use super::*;
+use crate::model::fixtures::with_metadata;
 
 /// Starts three nodes and returns their numbers, the leader first.
 async fn cluster(seed: u64) -> (World, [usize; 3]) {
@@ -13,7 +14,7 @@ async fn cluster(seed: u64) -> (World, [usize; 3]) {
     world.settle(&ALL).await;
     sleep(Duration::from_secs(2)).await;
     let mut nodes = ALL;
-    nodes.sort_by_key(|node| !world.group(*node).state().unwrap().is_leader);
+    nodes.sort_by_key(|node| !world.state(*node).is_leader);
     (world, nodes)
 }
 
@@ -36,16 +37,15 @@ async fn a_member_catches_up_over_a_slow_link() {
     let (mut world, [leader, slow, _]) = cluster(0).await;
     world.kill(slow);
     for port in 100..108 {
-        let metadata = Some([("k", &*"v".repeat(20_000))].into_iter().collect());
-        let command = Command::Register(key(port, false), Instance { metadata, ..Instance::default() });
-        world.group(leader).run(command).await.unwrap();
+        let command = Command::Register(key(port, false), with_metadata(&[("k", &"v".repeat(20_000))]));
+        world.run(leader, command).await.unwrap();
         world.acknowledged.insert(port);
     }
-    let term = world.group(leader).state().unwrap().term;
+    let term = world.state(leader).term;
     *world.wires.time_per_byte.lock() = Duration::from_micros(10);
     world.start(slow, &ALL).await;
     world.settle(&ALL).await;
-    assert_eq!(world.group(leader).state().unwrap().term, term);
+    assert_eq!(world.state(leader).term, term);
 }
 
 #[tokio::test(start_paused = true)]
@@ -107,13 +107,13 @@ async fn a_member_whose_entries_the_group_has_lost_takes_over_the_data_of_the_gr
 #[tokio::test(start_paused = true)]
 async fn a_member_that_was_cut_off_causes_no_election() {
     let (mut world, [leader, cut, _]) = cluster(0).await;
-    let term = world.group(leader).state().unwrap().term;
+    let term = world.state(leader).term;
     world.cut(&[cut]);
     sleep(Duration::from_secs(10)).await;
     assert!(!world.group(cut).has_leader() && world.group(leader).has_leader());
     world.cut(&[]);
     world.settle(&ALL).await;
-    assert_eq!(world.group(cut).state().unwrap().term, term);
+    assert_eq!(world.state(cut).term, term);
 }
 
 #[tokio::test(start_paused = true)]
@@ -149,5 +149,5 @@ async fn a_leader_stays_if_no_member_can_store() {
     world.running.values().for_each(|process| process.store.is_full.store(true, Ordering::Relaxed));
     sleep(Duration::from_secs(10)).await;
     world.create_everywhere(0).await;
-    assert!(world.group(leader).state().unwrap().is_leader);
+    assert!(world.state(leader).is_leader);
 }

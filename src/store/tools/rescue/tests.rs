@@ -1,22 +1,17 @@
 //! Interrupts and disturbs the rescue of a member's folder.
 
 use std::os::unix::fs::chown;
-use std::process::Command;
-use std::sync::Arc;
 
 use parking_lot::Mutex;
 use tempfile::TempDir;
 
 use super::*;
 use crate::model::Row;
-use crate::model::settings::{Setting, SettingKey};
+use crate::model::fixtures::role_row;
 use crate::store::ledger::{Content, LedgerUpdate, Snapshot};
 use crate::store::tail::Checkpoint;
+use crate::store::tests::{image, job};
 use crate::store::tools::{compact, compact_with_scratch};
-
-fn job(dir: &Path) -> Job<'static> {
-    Job { dir: dir.to_owned(), progress: &|_, _, _| {} }
-}
 
 fn open(dir: &Path) -> Result<Store> {
     Store::open(Options::new(dir), 0, &mut drop, &|_| {}).map(|(store, _)| store)
@@ -30,8 +25,7 @@ fn member() -> TempDir {
     for round in 0..2 {
         let mut store = open(&data).unwrap();
         store.start_generation(&mut std::iter::empty()).unwrap();
-        let key = |user: u64| SettingKey::Role { role: "r".into(), user: user.to_string().into() };
-        let rows: Vec<_> = (0..50).map(|user| Row::Setting(key(user), Some(Arc::new(Setting::Role(round))))).collect();
+        let rows: Vec<_> = (0..50_u64).map(|user| role_row(&user.to_string(), round)).collect();
         store.append(&rows).unwrap();
         store.note_ahead(7);
         store.tick(5_000, || 50).unwrap();
@@ -64,10 +58,7 @@ fn images_of_a_rescue(home: &Path) -> Vec<TempDir> {
     let images = Mutex::new(Vec::new());
     let progress = |step: &str, done, _| {
         if step != "writing rows" || done == 25 {
-            let image = tempfile::tempdir().unwrap();
-            // The engine may remove a temporary file meanwhile, so the exit code says nothing.
-            Command::new("cp").arg("-a").arg(home.join(".")).arg(image.path()).output().unwrap();
-            images.lock().push(image);
+            images.lock().push(image(home));
         }
     };
     run(&Job { dir: home.join("data"), progress: &progress }, &home.join("scratch")).unwrap();
