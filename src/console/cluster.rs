@@ -230,15 +230,14 @@ fn copyable(view: &View, text: &str) -> Markup {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::http::world::{World, options, send};
+    use crate::http::world::{BROWSER, World, options};
 
     #[tokio::test]
     async fn from_ten_members_on_they_can_be_searched() {
         let others: Vec<String> = (2..=10).map(|number| format!("10.0.0.{number}")).collect();
         for (count, can_search, shown) in [(8, false, 9), (9, true, 1)] {
             let world = World::of(options(false), others.iter().take(count).map(String::as_str));
-            let to = world.serve().await;
-            let page = send("127.0.0.9", to, "GET /nacos/cluster?filter=0.0.4:", b"").await.text();
+            let page = world.serve(BROWSER).await.send("GET /nacos/cluster?filter=0.0.4:").await.text();
             assert_eq!(page.contains("name=\"filter\""), can_search, "{page}");
             assert_eq!(page.matches("<details").count(), shown, "{page}");
         }

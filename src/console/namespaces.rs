@@ -170,22 +170,17 @@ fn dialogs(view: &View) -> Markup {
 
 #[cfg(test)]
 mod tests {
-    use crate::http::world::{self, World, send};
-    use crate::model::account::ADMIN_ROLE;
-
-    const BROWSER: &str = "127.0.0.9";
+    use crate::http::world::{BROWSER, World};
 
     #[tokio::test]
     async fn only_admins_are_offered_changes() {
-        let world = World::alone();
-        world.user_with_password("nacos", "secret", &[ADMIN_ROLE]);
-        world.user_with_password("reader", "secret", &["readers"]);
-        world.permit("readers", "dev:*:*", "r");
-        let to = world.serve().await;
+        let world = World::with_admin();
+        world.add_reader("dev:*:*");
+        let browser = world.serve(BROWSER).await;
         for (user, may_change) in [("nacos", true), ("reader", false)] {
-            let cookie = world::log_in(BROWSER, to, user, "secret", "").await.cookie();
+            let session = browser.logged_in(user).await;
             for (page, api) in [("namespaces", "v1/console/namespaces\""), ("switches", "PUT v1/ns/operator/")] {
-                let heard = send(BROWSER, to, &format!("GET /nacos/{page}\n{cookie}"), b"").await;
+                let heard = session.send(&format!("GET /nacos/{page}")).await;
                 assert_eq!(heard.status, 200, "{page}");
                 assert_eq!(heard.text().contains(api), may_change, "{user} {page}: {}", heard.text());
             }

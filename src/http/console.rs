@@ -51,16 +51,12 @@ pub fn state(call: &Call<'_>) -> Result<Step> {
 
 #[cfg(test)]
 mod tests {
-    use crate::cluster::members::Members;
-    use crate::http::world::{World, options, send};
-    use crate::model::member::Member;
-    use crate::model::settings::{Setting, SettingKey, Switches};
+    use crate::http::world::{LOCALHOST, World};
+    use crate::model::settings::Switches;
 
     #[tokio::test]
     async fn a_node_is_ready_when_it_serves_clients() {
-        let peers = ["10.0.0.2", "10.0.0.3"].map(|host| Member::new(host, 8848));
-        let members = Members::new(Member::new("10.0.0.1", 8848), peers, 3);
-        let without_data = World::with_data(false, options(false), members, true);
+        let without_data = World::without_data(["10.0.0.2", "10.0.0.3"]);
         let waits = "Naming is not in readiness: Distro protocol is not initialized";
         // A node without data is not ready, unless an operator sets its status to UP. With the status DOWN, a node
         // refuses clients, but a ready node stays ready. Otherwise the operator could no longer reach the node to
@@ -73,14 +69,12 @@ mod tests {
             (&World::of_three(), Some("DOWN"), (200, "OK"), 503),
             (&World::of_one(), None, (200, "OK"), 200),
         ] {
-            let switches = Switches { overridden_server_status: said.map(str::to_owned), ..Switches::default() };
-            world.put(SettingKey::Switches, Setting::Switches(Box::new(switches)));
-            let to = world.serve().await;
-            let get = async |path: &str| send("127.0.0.1", to, &format!("GET /nacos/v1/{path}"), b"").await;
-            let probe = get("console/health/readiness").await;
+            world.set_switches(Switches { overridden_server_status: said.map(str::to_owned), ..Switches::default() });
+            let client = world.serve(LOCALHOST).await.below("/nacos/v1/");
+            let probe = client.send("GET console/health/readiness").await;
             assert_eq!((probe.status, probe.text().as_str()), readiness, "{said:?}");
-            assert_eq!(get("ns/instance/list?serviceName=s").await.status, list, "{said:?}");
-            assert_eq!(get("console/health/liveness").await.status, 200);
+            assert_eq!(client.send("GET ns/instance/list?serviceName=s").await.status, list, "{said:?}");
+            assert_eq!(client.send("GET console/health/liveness").await.status, 200);
         }
     }
 }

@@ -362,8 +362,7 @@ fn is_stale(route: &Route, admitted: &Option<Admitted>) -> bool {
 mod tests {
     use super::*;
     use crate::http::ns::instance;
-    use crate::http::world::{World, send};
-    use crate::net::server::{Limits, Server};
+    use crate::http::world::{LOCALHOST, World};
 
     /// Returns the size in bytes of the future that `answer` returns.
     fn size_of_future<F>(_answer: impl Fn(Request<Incoming>, Arc<Conn>) -> F) -> usize {
@@ -374,17 +373,13 @@ mod tests {
     async fn the_metrics_do_not_wait_for_an_export() {
         let mut world = World::of_one();
         Arc::get_mut(&mut world.app).unwrap().actuator.prometheus = true;
-        let router = Arc::new(Router::new(world.app.clone(), 100));
-        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let (address, serving) = (listener.local_addr().unwrap(), router.clone());
-        let answer = move |request, conn| serving.clone().answer(request, conn);
-        tokio::spawn(async move { Server::new(Limits::default()).run(listener, answer, std::future::pending()).await });
+        let client = world.serve(LOCALHOST).await;
+        let ip = LOCALHOST.parse().unwrap();
         // This work stands for an export that only ends after the metrics have arrived.
         let (end, ended) = std::sync::mpsc::channel::<()>();
-        let export =
-            world.app.state().slow_answers.run(address.ip(), move || ended.recv_timeout(Duration::from_secs(60)));
+        let export = world.app.state().slow_answers.run(ip, move || ended.recv_timeout(Duration::from_secs(60)));
         let scrape = async {
-            let status = send("127.0.0.1", address, "GET /nacos/actuator/prometheus", b"").await.status;
+            let status = client.send("GET /nacos/actuator/prometheus").await.status;
             (status, end.send(()))
         };
         assert_eq!(tokio::join!(biased; export, scrape), (Ok(Ok(())), (200, Ok(()))));

@@ -1,6 +1,6 @@
 //! Creates a small node for tests of the HTTP API. The node runs alone or in a cluster whose other members don't exist,
-//! and can answer requests on the loopback address. Tests write users, permissions and switches directly into its
-//! registry.
+//! and can answer the requests of a [`Client`] on the loopback address. Tests write users, permissions and switches
+//! directly into its registry.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
@@ -8,8 +8,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use hyper::Method;
 use hyper::header::HeaderMap;
+use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::{TcpListener, TcpSocket};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
 
 use super::actuator::Actuator;
 use super::call::{Call, Caller};
@@ -28,6 +29,7 @@ use crate::cluster::peer::{PeerOptions, Peers};
 use crate::cluster::{Cluster, Parts};
 use crate::commit::{self, Commit};
 use crate::model::Row;
+use crate::model::account::ADMIN_ROLE;
 use crate::model::clock::AwakeClock;
 use crate::model::member::Member;
 use crate::model::restart::{Restart, RestoredCounts};
@@ -42,10 +44,16 @@ use crate::store::{Durability, Options as StoreOptions};
 /// The maximum sizes of request bodies, from clients and from members of the cluster.
 const MAX_BODY_BYTES: (usize, usize) = (1 << 20, 8 << 20);
 
+// Clients connect from these loopback addresses, so that a node can tell them apart.
+pub(crate) const LOCALHOST: &str = "127.0.0.1";
+pub(crate) const MEMBER: &str = "127.0.0.2";
+pub(crate) const STRANGER: &str = "127.0.0.9";
+pub(crate) const BROWSER: &str = STRANGER;
+
 /// A node for tests. Its data are in a temporary folder.
 pub(crate) struct World {
     pub(crate) app: Arc<App>,
-    _dir: tempfile::TempDir,
+    dir: Arc<tempfile::TempDir>,
 }
 
 /// Returns options that switch authentication on or off. They contain no secret by which members recognize each other.
@@ -76,10 +84,22 @@ fn cluster(
     })
 }
 
+fn members_with<'a>(others: impl IntoIterator<Item = &'a str>) -> Members {
+    let others = others.into_iter().map(|host| Member::new(host, 8848));
+    Members::new(Member::new("10.0.0.1", 8848), others, 3)
+}
+
 impl World {
     /// Creates a node without a cluster, with authentication.
     pub(crate) fn alone() -> Self {
         Self::new(options(true), Members::alone(Member::new("10.0.0.1", 8848)), false)
+    }
+
+    /// Creates a node like [`alone`](Self::alone), with the admin `nacos`, whose password is `secret`.
+    pub(crate) fn with_admin() -> Self {
+        let world = Self::alone();
+        world.user_with_password("nacos", "secret", &[ADMIN_ROLE]);
+        world
     }
 
     /// Creates a node without a cluster and without authentication.
@@ -94,8 +114,12 @@ impl World {
 
     /// Creates the node 10.0.0.1 in a cluster with the hosts `others`. All of them use the port 8848.
     pub(crate) fn of<'a>(auth: Options, others: impl IntoIterator<Item = &'a str>) -> Self {
-        let others = others.into_iter().map(|host| Member::new(host, 8848));
-        Self::new(auth, Members::new(Member::new("10.0.0.1", 8848), others, 3), true)
+        Self::new(auth, members_with(others), true)
+    }
+
+    /// Creates a node like [`of`](Self::of) that has not loaded its data yet, without authentication.
+    pub(crate) fn without_data<'a>(others: impl IntoIterator<Item = &'a str>) -> Self {
+        Self::with_data(false, options(false), members_with(others), true)
     }
 
     /// Creates a node with these members. `clustered` says whether the node replicates data to the other members.
@@ -137,11 +161,15 @@ impl World {
             console,
             switch_lookup: tokio::sync::mpsc::channel(1).0,
         };
-        Self { app: Arc::new(app), _dir: dir }
+        Self { app: Arc::new(app), dir: Arc::new(dir) }
     }
 
     pub(crate) fn put(&self, key: SettingKey, setting: Setting) {
         self.app.registry.apply(Row::Setting(key, Some(Arc::new(setting))), 0, false);
+    }
+
+    pub(crate) fn set_switches(&self, switches: Switches) {
+        self.put(SettingKey::Switches, Setting::Switches(Box::new(switches)));
     }
 
     pub(crate) fn user(&self, name: &str, roles: &[&str]) {
@@ -159,6 +187,12 @@ impl World {
         self.put(SettingKey::User(name.into()), Setting::User(user));
     }
 
+    /// Adds the user `reader`, whose password is `secret` and who may read `resource`.
+    pub(crate) fn add_reader(&self, resource: &str) {
+        self.user_with_password("reader", "secret", &["readers"]);
+        self.permit("readers", resource, "r");
+    }
+
     pub(crate) fn permit(&self, role: &str, resource: &str, action: &str) {
         let (role, resource, action) = (role.into(), resource.into(), action.into());
         self.put(SettingKey::Permission { role, resource, action }, Setting::Permission(1));
@@ -174,14 +208,19 @@ impl World {
         look(&Call { app, route, method, path, headers, params, body, switches, peer, caller })
     }
 
-    /// Answers requests on the loopback address until the test ends. Returns the address and port.
-    pub(crate) async fn serve(&self) -> SocketAddr {
+    /// Answers requests on the loopback address until the test ends. Returns a client that connects from `ip`.
+    pub(crate) async fn serve(&self, ip: &str) -> Client {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let address = listener.local_addr().unwrap();
+        let to = listener.local_addr().unwrap();
         let router = Arc::new(Router::new(self.app.clone(), 100));
         let answer = move |request, conn: Arc<Conn>| router.clone().answer(request, conn);
-        tokio::spawn(async move { Server::new(Limits::default()).run(listener, answer, std::future::pending()).await });
-        address
+        // The folder stays while the node answers, so a test only has to keep the client.
+        let dir = self.dir.clone();
+        tokio::spawn(async move {
+            let _dir = dir;
+            Server::new(Limits::default()).run(listener, answer, std::future::pending()).await
+        });
+        Client { ip: ip.into(), to, base: String::new(), headers: String::new() }
     }
 }
 
@@ -198,43 +237,108 @@ impl Heard {
         String::from_utf8_lossy(&self.body).into_owned()
     }
 
-    /// Returns the value of the header `Set-Cookie`, which contains a cookie and its attributes.
-    pub(crate) fn set_cookie(&self) -> Option<&str> {
-        self.head.lines().find_map(|line| line.strip_prefix("Set-Cookie: "))
+    /// Returns the value of the first header with this name. The case of the name counts.
+    pub(crate) fn header(&self, name: &str) -> Option<&str> {
+        self.head.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(": "))
     }
 
-    /// Returns the request header by which a browser sends this cookie back, together with an unrelated cookie.
+    /// Checks that the response has this status, and that its body contains `part`.
+    #[track_caller]
+    pub(crate) fn assert_has(&self, status: u16, part: &str) {
+        let text = self.text();
+        assert!(self.status == status && text.contains(part), "expected {status} {part}, got {} {text}", self.status);
+    }
+
+    /// Returns the request header by which a browser sends the new cookie back, together with an unrelated cookie.
     pub(crate) fn cookie(&self) -> String {
-        format!("Cookie: other=1; {}", self.set_cookie().unwrap().split(';').next().unwrap())
+        format!("Cookie: other=1; {}", self.header("Set-Cookie").unwrap().split(';').next().unwrap())
     }
 }
 
-/// Logs a user in at the web console. `headers` are added to the request.
-pub(crate) async fn log_in(ip: &str, to: SocketAddr, user: &str, password: &str, headers: &str) -> Heard {
-    let form = "Content-Type: application/x-www-form-urlencoded";
-    let head = format!("POST /nacos/login\n{form}\nNacre-Console: 1\n{headers}");
-    send(ip, to, &head, format!("username={user}&password={password}").as_bytes()).await
+/// Sends requests to a running node, each on a new connection. A request is a text whose first line contains the method
+/// and the URL, and whose other lines contain headers.
+#[derive(Clone)]
+pub(crate) struct Client {
+    ip: String,
+    to: SocketAddr,
+    base: String,
+    headers: String,
 }
 
-/// Sends one request from the loopback address `ip` to the server `to`, and returns the response. The first line of
-/// `head` contains the method and the URL, and the other lines contain headers.
-pub(crate) async fn send(ip: &str, to: SocketAddr, head: &str, body: &[u8]) -> Heard {
+impl Client {
+    /// Returns a client that connects from the loopback address `ip`.
+    pub(crate) fn at(&self, ip: &str) -> Self {
+        Self { ip: ip.into(), ..self.clone() }
+    }
+
+    /// Returns a client that puts `base` in front of each URL.
+    pub(crate) fn below(&self, base: &str) -> Self {
+        Self { base: base.into(), ..self.clone() }
+    }
+
+    /// Returns a client that also adds these header lines to each request.
+    pub(crate) fn with(&self, headers: &str) -> Self {
+        Self { headers: format!("{}\n{headers}", self.headers), ..self.clone() }
+    }
+
+    /// Logs a user in at the web console.
+    pub(crate) async fn log_in(&self, user: &str, password: &str) -> Heard {
+        let request = "POST /nacos/login\nContent-Type: application/x-www-form-urlencoded\nNacre-Console: 1";
+        self.send_body(request, format!("username={user}&password={password}").as_bytes()).await
+    }
+
+    /// Logs in with the password `secret`, and returns a client that sends the cookie of the session.
+    pub(crate) async fn logged_in(&self, user: &str) -> Self {
+        self.with(&self.log_in(user, "secret").await.cookie())
+    }
+
+    /// Returns the status and the JSON of the response.
+    pub(crate) async fn ask(&self, request: &str) -> (u16, Value) {
+        let heard = self.send(request).await;
+        let answer = serde_json::from_slice(&heard.body);
+        (heard.status, answer.unwrap_or_else(|_| panic!("{request}: {}", heard.text())))
+    }
+
+    pub(crate) async fn send(&self, request: &str) -> Heard {
+        self.send_body(request, b"").await
+    }
+
+    pub(crate) async fn send_body(&self, request: &str, body: &[u8]) -> Heard {
+        let (line, headers) = request.split_once('\n').unwrap_or((request, ""));
+        let (method, url) = line.split_once(' ').unwrap();
+        let headers = headers.lines().chain(self.headers.lines()).filter(|header| !header.is_empty());
+        let headers: String = headers.map(|header| format!("{}\r\n", header.trim())).collect();
+        let length = if body.is_empty() { String::new() } else { format!("Content-Length: {}\r\n", body.len()) };
+        let head =
+            format!("{method} {}{url} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n{headers}{length}\r\n", self.base);
+        self.send_verbatim(&head, body).await
+    }
+
+    /// Sends exactly these bytes, and reads the response until the node closes the connection.
+    pub(crate) async fn send_verbatim(&self, head: &str, body: &[u8]) -> Heard {
+        let mut stream = connect(&self.ip, self.to).await;
+        stream.write_all(head.as_bytes()).await.unwrap();
+        // The server may refuse the request before it has read the whole body. Then writing the body fails, but there
+        // is still an answer.
+        let _ = stream.write_all(body).await;
+        let mut answer = Vec::new();
+        let _ = stream.read_to_end(&mut answer).await;
+        let end = answer.windows(4).position(|four| four == b"\r\n\r\n").expect("a head");
+        let body = answer.split_off(end + 4);
+        let head = String::from_utf8(answer).unwrap();
+        let status = head.split(' ').nth(1).unwrap().parse().unwrap();
+        Heard { status, head, body }
+    }
+}
+
+/// Opens a connection from the loopback address `ip` to the server `to`.
+pub(crate) async fn connect(ip: &str, to: SocketAddr) -> TcpStream {
     let socket = TcpSocket::new_v4().unwrap();
     socket.bind(SocketAddr::new(ip.parse().unwrap(), 0)).unwrap();
-    let mut stream = socket.connect(to).await.unwrap();
-    let (line, headers) = head.split_once('\n').unwrap_or((head, ""));
-    let headers: String = headers.lines().map(|header| format!("{}\r\n", header.trim())).collect();
-    let length = if body.is_empty() { String::new() } else { format!("Content-Length: {}\r\n", body.len()) };
-    let head = format!("{line} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n{headers}{length}\r\n");
-    stream.write_all(head.as_bytes()).await.unwrap();
-    // The server may refuse the request before it has read the whole body. Then writing the body fails, but there is
-    // still an answer.
-    let _ = stream.write_all(body).await;
-    let mut answer = Vec::new();
-    let _ = stream.read_to_end(&mut answer).await;
-    let end = answer.windows(4).position(|four| four == b"\r\n\r\n").expect("a head");
-    let body = answer.split_off(end + 4);
-    let head = String::from_utf8(answer).unwrap();
-    let status = head.split(' ').nth(1).unwrap().parse().unwrap();
-    Heard { status, head, body }
+    socket.connect(to).await.unwrap()
+}
+
+/// Returns what [`Client::ask`] gets when a request of the 2.x or 3.x API succeeds with `data`.
+pub(crate) fn success(data: impl Into<Value>) -> (u16, Value) {
+    (200, json!({"code": 0, "message": "success", "data": data.into()}))
 }

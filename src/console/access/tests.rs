@@ -1,30 +1,23 @@
-use std::net::SocketAddr;
+use crate::http::world::{BROWSER, Client, World};
 
-use crate::http::world::{self, World, send};
-use crate::model::account::ADMIN_ROLE;
-
-const BROWSER: &str = "127.0.0.9";
-
-async fn page(to: SocketAddr, query: &str, cookie: &str) -> String {
-    send(BROWSER, to, &format!("GET /nacos/access{query}\n{cookie}"), b"").await.text()
+async fn page(browser: &Client, query: &str) -> String {
+    browser.send(&format!("GET /nacos/access{query}")).await.text()
 }
 
 #[tokio::test]
 async fn an_admin_sees_who_may_do_what_and_can_delete_everybody_but_admins() {
-    let world = World::alone();
-    world.user_with_password("nacos", "secret", &[ADMIN_ROLE]);
+    let world = World::with_admin();
     world.user("\"><img src=x>", &["readers"]);
     world.permit("readers", "dev:*:*", "r");
-    let to = world.serve().await;
-    let cookie = world::log_in(BROWSER, to, "nacos", "secret", "").await.cookie();
-    let users = page(to, "", &cookie).await;
+    let admin = world.serve(BROWSER).await.logged_in("nacos").await;
+    let users = page(&admin, "").await;
     assert!(!users.contains("<img src=x"), "{users}");
     assert_eq!(users.matches("data-opens=\"password\"").count(), 2, "{users}");
     assert_eq!(users.matches("data-opens=\"delete\"").count(), 1, "{users}");
     assert!(users.contains("An admin can't be deleted"), "{users}");
-    let roles = page(to, "?part=roles", &cookie).await;
+    let roles = page(&admin, "?part=roles").await;
     assert_eq!(roles.matches("data-opens=\"unbind\"").count(), 1, "{roles}");
-    let permissions = page(to, "?part=permissions", &cookie).await;
+    let permissions = page(&admin, "?part=permissions").await;
     assert!(permissions.contains("<code>dev:*:*</code>") && permissions.contains("DELETE v1/auth/permissions"));
     assert!(permissions.contains("<option value=\":*:*\">public: services and"), "{permissions}");
 }
@@ -49,8 +42,7 @@ async fn rows_have_different_ids() {
     let world = World::of_one();
     world.user("ops-anna", &["dev"]);
     world.user("anna", &["dev-ops"]);
-    let to = world.serve().await;
-    let text = page(to, "?part=roles", "X: 1").await;
+    let text = page(&world.serve(BROWSER).await, "?part=roles").await;
     assert!(text.contains("id=\"role/dev/ops-anna\"") && text.contains("id=\"role/dev-ops/anna\""), "{text}");
 }
 
@@ -60,7 +52,7 @@ async fn another_number_of_rows_keeps_the_tab() {
     for number in 0..=50 {
         world.user(&format!("user-{number}"), &["dev"]);
     }
-    let text = page(world.serve().await, "?part=roles&page=2", "X: 1").await;
+    let text = page(&world.serve(BROWSER).await, "?part=roles&page=2").await;
     assert!(text.contains("href=\"access?part=roles&amp;size=100\""), "{text}");
 }
 
@@ -68,9 +60,9 @@ async fn another_number_of_rows_keeps_the_tab() {
 async fn with_authentication_off_the_page_says_why_it_changes_nothing() {
     let world = World::of_one();
     world.user("u", &["r"]);
-    let to = world.serve().await;
+    let browser = world.serve(BROWSER).await;
     for part in ["", "?part=roles", "?part=permissions"] {
-        let text = page(to, part, "X: 1").await;
+        let text = page(&browser, part).await;
         assert!(
             text.contains("while authentication is off") && text.contains("nacos.core.auth.enabled=true"),
             "{text}"

@@ -1,5 +1,5 @@
 use crate::commit::direct::carry_out;
-use crate::http::world::{World, send};
+use crate::http::world::{LOCALHOST, World};
 use crate::model::command::Command;
 use crate::model::{Instance, InstanceKey, ServiceKey};
 
@@ -13,7 +13,7 @@ fn key(namespace: &str, name: &str, port: i32) -> InstanceKey {
 }
 
 async fn page(world: &World, query: &str) -> String {
-    let answer = send("127.0.0.1", world.serve().await, &format!("GET /nacos/{query}"), b"").await;
+    let answer = world.serve(LOCALHOST).await.send(&format!("GET /nacos/{query}")).await;
     assert_eq!(answer.status, 200, "{}", answer.text());
     answer.text()
 }

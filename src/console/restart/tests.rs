@@ -1,6 +1,6 @@
 use super::*;
 use crate::console::words::ENGLISH;
-use crate::http::world::{World, send};
+use crate::http::world::{LOCALHOST, World};
 use crate::model::restart::RestoredCounts;
 
 /// The report of a store that existed before the start and was not damaged.
@@ -58,10 +58,10 @@ fn the_timeline_shows_what_was_recorded() {
 #[tokio::test]
 async fn the_page_is_there_in_both_languages() {
     let world = World::of_one();
-    let address = world.serve().await;
-    let text = send("127.0.0.1", address, "GET /nacos/restart", b"").await.text();
+    let browser = world.serve(LOCALHOST).await;
+    let text = browser.send("GET /nacos/restart").await.text();
     assert!(text.contains(&format!("kill -9 {}", std::process::id())), "{text}");
     assert!(text.contains("data-restored=\"First start: nothing to bring back\""), "{text}");
-    let text = send("127.0.0.1", address, "GET /nacos/restart\nAccept-Language: zh", b"").await.text();
+    let text = browser.send("GET /nacos/restart\nAccept-Language: zh").await.text();
     assert!(text.contains("首次启动：没有需要恢复的数据"), "{text}");
 }

@@ -44,29 +44,24 @@ mod tests {
     use super::*;
     use crate::cluster::message::Answer;
     use crate::commit::ClusterTime;
-    use crate::http::world::{World, options, send};
+    use crate::http::world::{LOCALHOST, MEMBER, STRANGER, World, options};
     use crate::model::command::Facts;
 
     const PATH: &str = "POST /nacos/v1/core/cluster/sync";
-    const MEMBER: &str = "127.0.0.2";
 
     #[tokio::test]
     async fn members_write_letters_and_get_them() {
         let world = World::of(options(false), [MEMBER]);
-        let (to, time) = (world.serve().await, world.app.commit.time());
+        let member = world.serve(MEMBER).await;
+        let time = world.app.commit.time();
         let letter = encoding::encode(time, &Sync::Change(Facts::default())).unwrap();
-        let heard = send(MEMBER, to, PATH, &letter).await;
+        let heard = member.send_body(PATH, &letter).await;
         assert_eq!((heard.status, encoding::decode(time, &heard.body)), (200, Ok(Answer::Facts(Facts::default()))));
-        assert_eq!(send("127.0.0.9", to, PATH, &letter).await.status, 403);
-        let heard = send(MEMBER, to, PATH, b"{}").await;
-        assert_eq!(heard.status, 400);
-        assert!(
-            heard.text().contains("the body is not a message of a nacre node with the same protocol version"),
-            "{}",
-            heard.text()
-        );
+        assert_eq!(member.at(STRANGER).send_body(PATH, &letter).await.status, 403);
+        let heard = member.send_body(PATH, b"{}").await;
+        heard.assert_has(400, "the body is not a message of a nacre node with the same protocol version");
         let long = vec![1; SHORT_BYTES + 1];
-        assert_eq!(send(MEMBER, to, PATH, &long).await.status, 400);
+        assert_eq!(member.send_body(PATH, &long).await.status, 400);
     }
 
     #[tokio::test]
@@ -74,8 +69,8 @@ mod tests {
         let world = World::of_one();
         let future = ClusterTime::new(1, u64::MAX, 0);
         let letter = encoding::encode(&future, &Sync::Change(Facts::default())).unwrap();
-        let heard = send("127.0.0.1", world.serve().await, PATH, &letter).await;
-        assert!(heard.status == 500 && heard.text().contains("stands alone"), "{}", heard.text());
+        let client = world.serve(LOCALHOST).await;
+        client.send_body(PATH, &letter).await.assert_has(500, "stands alone");
         assert!(world.app.commit.time().now_us() < future.now_us() / 2);
     }
 }

@@ -1,6 +1,6 @@
 use super::*;
 use crate::http::routes::{ROUTES, Route};
-use crate::http::world::{World, send};
+use crate::http::world::{BROWSER, World};
 
 fn asked(origins: &[&str], origin: &'static str) -> Option<(u16, HeaderMap)> {
     asked_for("accessToken", origins, origin)
@@ -98,7 +98,7 @@ fn pages_of_other_origins_are_told_apart_from_everybody_else() {
 #[tokio::test]
 async fn a_foreign_page_changes_nothing_with_logins_or_without() {
     for world in [World::of_one(), World::alone()] {
-        let to = world.serve().await;
+        let browser = world.serve(BROWSER).await;
         let mut changing = 0;
         for Route { method, path, .. } in ROUTES.iter() {
             // The test has its own rule for which routes change something. Logging in or out counts as harmless. A page
@@ -107,11 +107,11 @@ async fn a_foreign_page_changes_nothing_with_logins_or_without() {
             let is_harmless = path.ends_with("/login") || *path == "/logout" || *path == "/v3/auth/user/admin";
             let changes = (*method != Method::GET && !is_harmless) || path.ends_with("/clientBeat");
             let head = format!("{method} /nacos{path}\nOrigin: https://evil.example\nContent-Type: text/plain");
-            let heard = send("127.0.0.9", to, &head, b"x").await;
+            let heard = browser.send_body(&head, b"x").await;
             let refused = heard.status == 403 && heard.text().contains("pages of other origins");
             assert_eq!(refused, changes, "{method} {path}: {} {}", heard.status, heard.text());
             changing += usize::from(changes);
-            let own = send("127.0.0.9", to, &head.replace("https://evil.example", "http://x"), b"x").await;
+            let own = browser.send_body(&head.replace("https://evil.example", "http://x"), b"x").await;
             assert!(!own.text().contains("pages of other origins"), "{method} {path}: {}", own.text());
         }
         assert!(changing > 40);
@@ -120,8 +120,7 @@ async fn a_foreign_page_changes_nothing_with_logins_or_without() {
 
 #[tokio::test]
 async fn an_image_registers_nothing_and_resets_nothing() {
-    let world = World::of_one();
-    let to = world.serve().await;
+    let browser = World::of_one().serve(BROWSER).await;
     let beat = "GET /nacos/v1/ns/api/clientBeat?dom=s&ip=10.0.0.1&port=80";
     let reset = "GET /nacos/v1/ns/operator/push/state?reset=true";
     for (target, agent, status) in [
@@ -131,7 +130,7 @@ async fn an_image_registers_nothing_and_resets_nothing() {
         (reset, "curl/8.0", 200),
         ("GET /nacos/v1/ns/operator/push/state", "Mozilla/5.0", 200),
     ] {
-        let heard = send("127.0.0.9", to, &format!("{target}\nUser-Agent: {agent}"), b"").await;
+        let heard = browser.send(&format!("{target}\nUser-Agent: {agent}")).await;
         assert_eq!(heard.status, status, "{target} by {agent}: {}", heard.text());
     }
 }

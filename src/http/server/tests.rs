@@ -2,7 +2,7 @@ use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::sync::{Notify, oneshot};
 use tokio::task::JoinHandle;
@@ -10,6 +10,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::*;
 use crate::http::body::{self, BodyError};
+use crate::http::world::{self, LOCALHOST};
 use crate::net::server::{PLACE_WAIT, is_of_one_connection};
 
 /// The time limits are short, so that the tests are fast. They are still long enough that a busy machine doesn't exceed
@@ -56,20 +57,48 @@ impl Running {
         (cut, took)
     }
 
-    async fn connect(&self) -> TcpStream {
-        TcpStream::connect(self.address).await.unwrap()
+    /// Sends `request` on a new connection, and returns the connection.
+    async fn send(&self, request: &[u8]) -> TcpStream {
+        self.send_from(LOCALHOST, request).await
+    }
+
+    /// Like `send`, but connects from `ip`, so that the server sees another client.
+    async fn send_from(&self, ip: &str, request: &[u8]) -> TcpStream {
+        let mut stream = world::connect(ip, self.address).await;
+        stream.write_all(request).await.unwrap();
+        stream
     }
 
     /// Sends `request` on a new connection, and returns everything that the server sends until it closes the
     /// connection.
     async fn exchange(&self, request: &[u8]) -> String {
-        let mut stream = self.connect().await;
-        stream.write_all(request).await.unwrap();
-        to_end(&mut stream).await
+        to_end(&mut self.send(request).await).await
+    }
+
+    /// Returns a connection from `ip` on which the server has answered a request for `path`.
+    async fn idle_from(&self, ip: &str, path: &str) -> TcpStream {
+        let mut stream = world::connect(ip, self.address).await;
+        get(&mut stream, path).await;
+        stream
+    }
+
+    /// Returns a connection on which the server has begun to serve `/wait`.
+    async fn begin_waiting(&self) -> TcpStream {
+        let stream = self.send(b"GET /wait HTTP/1.1\r\n\r\n").await;
+        while !self.waiting.load(Ordering::SeqCst) {
+            sleep(Duration::from_millis(5)).await;
+        }
+        stream
     }
 }
 
-async fn to_end(stream: &mut TcpStream) -> String {
+/// Requests `path` on a connection that stays open, and returns the answer.
+async fn get(stream: &mut TcpStream, path: &str) -> String {
+    stream.write_all(format!("GET {path} HTTP/1.1\r\n\r\n").as_bytes()).await.unwrap();
+    until(stream, &format!("GET {path} ")).await
+}
+
+async fn to_end(stream: &mut (impl AsyncRead + Unpin)) -> String {
     let mut answer = Vec::new();
     // The server may reset the connection after its answer. The error doesn't matter then.
     let _ = timeout(Duration::from_secs(4), stream.read_to_end(&mut answer)).await.expect("connection stays open");
@@ -200,10 +229,9 @@ async fn malformed_heads() {
 #[tokio::test]
 async fn keep_alive_and_pipelining() {
     let running = start(patient()).await;
-    let mut stream = running.connect().await;
+    let mut stream = world::connect(LOCALHOST, running.address).await;
     for _ in 0..3 {
-        stream.write_all(b"GET /a HTTP/1.1\r\n\r\n").await.unwrap();
-        assert_eq!(status(&until(&mut stream, "GET /a ").await), "HTTP/1.1 200");
+        assert_eq!(status(&get(&mut stream, "/a").await), "HTTP/1.1 200");
     }
     stream
         .write_all(b"PUT /1 HTTP/1.1\r\nContent-Length: 2\r\n\r\nabGET /2 HTTP/1.1\r\n\r\nGET /3 HTTP/1.1\r\n\r\n")
@@ -226,7 +254,7 @@ async fn keep_alive_and_pipelining() {
 /// Sends `begin` on a new connection, and then `byte` every 60 ms until the server closes the connection. Returns the
 /// answer, and how long the connection was open in ms.
 async fn trickle(running: &Running, begin: &str, byte: &str) -> (String, u128) {
-    let stream = running.connect().await;
+    let stream = world::connect(LOCALHOST, running.address).await;
     let begun = Instant::now();
     let (mut read, mut write) = stream.into_split();
     write.write_all(begin.as_bytes()).await.unwrap();
@@ -244,11 +272,10 @@ async fn trickle(running: &Running, begin: &str, byte: &str) -> (String, u128) {
             sleep(Duration::from_secs(5)).await;
         }
     });
-    let mut answer = Vec::new();
-    let _ = timeout(Duration::from_secs(4), read.read_to_end(&mut answer)).await.expect("connection stays open");
+    let answer = to_end(&mut read).await;
     let open_ms = begun.elapsed().as_millis();
     sending.abort();
-    (String::from_utf8(answer).unwrap(), open_ms)
+    (answer, open_ms)
 }
 
 #[tokio::test]
@@ -288,7 +315,7 @@ async fn a_trickled_head_after_an_idle_time_has_its_own_limit() {
 #[tokio::test]
 async fn an_answered_client_has_the_idle_time() {
     let running = start(Limits { idle_timeout_ms: 60_000, ..limits() }).await;
-    let mut stream = running.connect().await;
+    let mut stream = world::connect(LOCALHOST, running.address).await;
     for request in ["GET /a HTTP/1.1\r\n\r\n", "PUT /a HTTP/1.1\r\nContent-Length: 0\r\n\r\n"] {
         stream.write_all(request.as_bytes()).await.unwrap();
         until(&mut stream, " /a ").await;
@@ -303,24 +330,19 @@ async fn an_answered_client_has_the_idle_time() {
 #[tokio::test]
 async fn time_in_which_the_process_stood_still_does_not_count() {
     let running = start(limits()).await;
-    let mut stream = running.connect().await;
-    stream.write_all(b"GET /a HTTP/1.1\r\n\r\n").await.unwrap();
-    until(&mut stream, "GET /a ").await;
+    let mut stream = running.idle_from(LOCALHOST, "/a").await;
     // The test and the server run on the same thread. Blocking it pauses the server as well.
     std::thread::sleep(Duration::from_millis(600));
     sleep(Duration::from_millis(60)).await;
-    stream.write_all(b"GET /b HTTP/1.1\r\n\r\n").await.unwrap();
-    until(&mut stream, "GET /b ").await;
+    get(&mut stream, "/b").await;
     assert_eq!(running.server.stats().reaped, 0);
 }
 
 #[tokio::test]
 async fn a_client_that_does_not_read_is_cut_off_and_a_slow_service_is_not() {
     let running = start(limits()).await;
-    let mut deaf = running.connect().await;
-    deaf.write_all(b"GET /big HTTP/1.1\r\n\r\n").await.unwrap();
-    let mut patient = running.connect().await;
-    patient.write_all(b"PUT /wait HTTP/1.1\r\nContent-Length: 1\r\n\r\nx").await.unwrap();
+    let _deaf = running.send(b"GET /big HTTP/1.1\r\n\r\n").await;
+    let mut patient = running.send(b"PUT /wait HTTP/1.1\r\nContent-Length: 1\r\n\r\nx").await;
     sleep(Duration::from_millis(700)).await;
     // The server doesn't count time during which the machine was paused. So on a busy machine it may close the
     // connection later.
@@ -355,13 +377,6 @@ async fn bodies_over_the_limit() {
     assert_eq!(status(&answer), "HTTP/1.1 400");
 }
 
-/// Connects from the address 127.0.0.`host`, so that the server sees another client.
-async fn connect_from(host: u8, running: &Running) -> TcpStream {
-    let socket = tokio::net::TcpSocket::new_v4().unwrap();
-    socket.bind(([127, 0, 0, host], 0).into()).unwrap();
-    socket.connect(running.address).await.unwrap()
-}
-
 /// Waits until the statistics of the server fulfil the condition `is_so`. `what` describes the condition for the error
 /// message.
 async fn wait_for(running: &Running, what: &str, is_so: impl Fn(&Stats) -> bool) {
@@ -388,11 +403,9 @@ fn patient() -> Limits {
 async fn who_sends_large_bodies_slowly_gives_way_to_others() {
     let running = start(Limits { max_body_memory: 1000, ..patient() }).await;
     let put = |length: usize| format!("PUT /a HTTP/1.1\r\n{CLOSE}Content-Length: {length}\r\n\r\n").into_bytes();
-    let mut slow = connect_from(2, &running).await;
-    slow.write_all(&[put(901), vec![b'x'; 900]].concat()).await.unwrap();
+    let mut slow = running.send_from("127.0.0.2", &[put(901), vec![b'x'; 900]].concat()).await;
     wait_for(&running, "the body arrives", |stats| stats.body_memory == 900).await;
-    let mut other = connect_from(3, &running).await;
-    other.write_all(&[put(201), vec![b'x'; 200]].concat()).await.unwrap();
+    let mut other = running.send_from("127.0.0.3", &[put(201), vec![b'x'; 200]].concat()).await;
     assert_eq!(to_end(&mut slow).await, "");
     other.write_all(b"x").await.unwrap();
     assert_eq!(body_of(&to_end(&mut other).await), "201 bytes");
@@ -405,50 +418,34 @@ async fn answers_that_nobody_reads_take_a_bounded_memory() {
     let running = start(Limits { max_body_memory: 3 * BIG, ..patient() }).await;
     let mut deaf = Vec::new();
     for number in 1..=8 {
-        let mut stream = connect_from(2, &running).await;
-        stream.write_all(b"GET /big HTTP/1.1\r\n\r\n").await.unwrap();
+        deaf.push(running.send_from("127.0.0.2", b"GET /big HTTP/1.1\r\n\r\n").await);
         wait_for(&running, "a request comes", |stats| stats.accepted == number && stats.in_flight == 0).await;
         wait_for(&running, "memory is bounded", |stats| stats.body_memory <= 3 * BIG).await;
-        deaf.push(stream);
     }
     assert!(running.server.stats().open <= 3);
-    let mut other = connect_from(3, &running).await;
-    other.write_all(format!("GET /big HTTP/1.1\r\n{CLOSE}\r\n").as_bytes()).await.unwrap();
+    let mut other = running.send_from("127.0.0.3", format!("GET /big HTTP/1.1\r\n{CLOSE}\r\n").as_bytes()).await;
     assert_eq!(body_of(&to_end(&mut other).await).len(), BIG);
 }
 
 #[tokio::test]
 async fn an_address_that_takes_all_places_gives_way_to_others() {
     let running = start(Limits { max_connections: 4, ..patient() }).await;
-    let mut one = connect_from(3, &running).await;
-    one.write_all(b"GET /a HTTP/1.1\r\n\r\n").await.unwrap();
-    until(&mut one, "GET /a ").await;
+    let mut one = running.idle_from("127.0.0.3", "/a").await;
     let mut greedy = Vec::new();
     for _ in 0..20 {
-        let mut stream = connect_from(2, &running).await;
-        stream.write_all(b"GET /b HTTP/1.1\r\n\r\n").await.unwrap();
-        until(&mut stream, "GET /b ").await;
-        greedy.push(stream);
+        greedy.push(running.idle_from("127.0.0.2", "/b").await);
     }
-    let mut newcomer = connect_from(4, &running).await;
-    newcomer.write_all(b"GET /c HTTP/1.1\r\n\r\n").await.unwrap();
-    until(&mut newcomer, "GET /c ").await;
+    let _newcomer = running.idle_from("127.0.0.4", "/c").await;
     // The oldest connection was not closed, because it is the only one from its address.
-    one.write_all(b"GET /d HTTP/1.1\r\n\r\n").await.unwrap();
-    until(&mut one, "GET /d ").await;
+    get(&mut one, "/d").await;
     assert!(running.server.stats().open <= 4);
 }
 
 #[tokio::test]
 async fn a_request_that_is_being_answered_gives_way_to_nobody() {
     let running = start(Limits { max_connections: 1, ..patient() }).await;
-    let mut busy = running.connect().await;
-    busy.write_all(b"GET /wait HTTP/1.1\r\n\r\n").await.unwrap();
-    while !running.waiting.load(Ordering::SeqCst) {
-        sleep(Duration::from_millis(5)).await;
-    }
-    let mut next = running.connect().await;
-    next.write_all(b"GET /b HTTP/1.1\r\n\r\n").await.unwrap();
+    let mut busy = running.begin_waiting().await;
+    let mut next = running.send(b"GET /b HTTP/1.1\r\n\r\n").await;
     let early = timeout(PLACE_WAIT * 3, next.read_u8()).await;
     assert!(early.is_err(), "{early:?}");
     running.go.notify_one();
@@ -460,14 +457,8 @@ async fn a_request_that_is_being_answered_gives_way_to_nobody() {
 async fn stopping_finishes_requests_in_flight() {
     let running = start(Limits { drain_ms: 3000, ..patient() }).await;
     let address = running.address;
-    let mut idle = running.connect().await;
-    idle.write_all(b"GET /a HTTP/1.1\r\n\r\n").await.unwrap();
-    until(&mut idle, "GET /a ").await;
-    let mut busy = running.connect().await;
-    busy.write_all(b"GET /wait HTTP/1.1\r\n\r\n").await.unwrap();
-    while !running.waiting.load(Ordering::SeqCst) {
-        sleep(Duration::from_millis(5)).await;
-    }
+    let mut idle = running.idle_from(LOCALHOST, "/a").await;
+    let mut busy = running.begin_waiting().await;
     let (go, server) = (Arc::clone(&running.go), running.server.clone());
     let stopping = tokio::spawn(running.stop());
     assert_eq!(to_end(&mut idle).await, "");
@@ -483,11 +474,7 @@ async fn stopping_finishes_requests_in_flight() {
 #[tokio::test]
 async fn stopping_does_not_wait_for_ever() {
     let running = start(limits()).await;
-    let mut busy = running.connect().await;
-    busy.write_all(b"GET /wait HTTP/1.1\r\n\r\n").await.unwrap();
-    while !running.waiting.load(Ordering::SeqCst) {
-        sleep(Duration::from_millis(5)).await;
-    }
+    let mut busy = running.begin_waiting().await;
     let server = running.server.clone();
     let (cut, took) = running.stop_in_virtual_time().await;
     assert_eq!(cut, 1);
@@ -500,11 +487,7 @@ async fn stopping_does_not_wait_for_ever() {
 #[tokio::test]
 async fn a_server_dropped_midway_closes_its_connections() {
     let running = start(patient()).await;
-    let mut stream = running.connect().await;
-    stream.write_all(b"GET /wait HTTP/1.1\r\n\r\n").await.unwrap();
-    while !running.waiting.load(Ordering::SeqCst) {
-        sleep(Duration::from_millis(5)).await;
-    }
+    let mut stream = running.begin_waiting().await;
     running.task.abort();
     assert_eq!(to_end(&mut stream).await, "");
 }
@@ -526,8 +509,7 @@ mod libc_code {
 #[tokio::test]
 async fn stopping_does_not_wait_for_the_rest_of_a_head() {
     let running = start(Limits { drain_ms: 5000, head_timeout_ms: 60_000, ..limits() }).await;
-    let mut half = running.connect().await;
-    half.write_all(b"GET /a HTTP/1.1\r\nHost:").await.unwrap();
+    let mut half = running.send(b"GET /a HTTP/1.1\r\nHost:").await;
     sleep(Duration::from_millis(100)).await;
     let (cut, took) = running.stop_in_virtual_time().await;
     assert_eq!(cut, 0);

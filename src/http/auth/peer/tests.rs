@@ -1,33 +1,28 @@
-use std::net::SocketAddr;
-
 use crate::auth::access::{PEER, PEER_OR_ADMIN};
 use crate::auth::{Options, now_s};
 use crate::http::routes::{ROUTES, Route};
-use crate::http::world::{Heard, World, options, send};
+use crate::http::world::{Client, Heard, LOCALHOST, MEMBER, STRANGER, World, options};
 use crate::model::account::ADMIN_ROLE;
 
-const MEMBER: &str = "127.0.0.2";
-const STRANGER: &str = "127.0.0.9";
+const PUSH: &str = "PUT /nacos/v1/ns/distro/datum";
 
-async fn ask(ip: &str, to: SocketAddr, method: &str, path: &str, headers: &str) -> Heard {
-    let head = format!("{method} /nacos{path}\nContent-Type: application/json\n{headers}");
-    send(ip, to, &head, b"[]").await
+async fn ask(client: &Client, method: &str, path: &str, headers: &str) -> Heard {
+    client.send_body(&format!("{method} /nacos{path}\nContent-Type: application/json\n{headers}"), b"[]").await
 }
 
 #[tokio::test]
 async fn a_stranger_gets_at_nothing_that_is_for_members() {
-    let world = World::of(options(false), [MEMBER]);
-    let to = world.serve().await;
+    let stranger = World::of(options(false), [MEMBER]).serve(STRANGER).await;
     let mut of_peers = 0;
     for Route { method, path, access, .. } in ROUTES.iter() {
         let method = method.as_str();
-        let heard = ask(STRANGER, to, method, path, "User-Agent: Nacos-Server:1.4.8").await;
+        let heard = ask(&stranger, method, path, "User-Agent: Nacos-Server:1.4.8").await;
         let guarded = [PEER, PEER_OR_ADMIN].contains(access);
         of_peers += usize::from(guarded);
         let refused = heard.status == 403 && heard.text().contains("only servers of this cluster may do this");
         assert_eq!(refused, guarded, "{method} {path}: {} {}", heard.status, heard.text());
         if guarded {
-            let heard = ask(MEMBER, to, method, path, "").await;
+            let heard = ask(&stranger.at(MEMBER), method, path, "").await;
             assert_ne!(heard.status, 403, "{method} {path}: {}", heard.text());
         }
     }
@@ -36,10 +31,9 @@ async fn a_stranger_gets_at_nothing_that_is_for_members() {
 
 #[tokio::test]
 async fn a_server_that_stands_alone_asks_nobody() {
-    let world = World::of_one();
-    let to = world.serve().await;
+    let stranger = World::of_one().serve(STRANGER).await;
     for Route { method, path, .. } in ROUTES.iter().filter(|route| route.access.is_of_peers()) {
-        let heard = ask(STRANGER, to, method.as_str(), path, "").await;
+        let heard = ask(&stranger, method.as_str(), path, "").await;
         assert_ne!(heard.status, 403, "{method} {path}: {}", heard.text());
     }
 }
@@ -49,20 +43,20 @@ async fn an_admin_may_what_admins_may_with_authentication_on() {
     let world = World::of(options(true), [MEMBER]);
     world.user("nacos", &[ADMIN_ROLE]);
     world.user("other", &[]);
-    let to = world.serve().await;
+    let member = world.serve(MEMBER).await;
     let bearer = |user: &str| {
         let token = world.app.auth.policy().tokens.issue(user, None, now_s()).unwrap();
         format!("Authorization: Bearer {token}")
     };
     for Route { method, path, access, .. } in ROUTES.iter().filter(|route| route.access.is_of_peers()) {
-        let status = async |ip: &str, headers: &str| ask(ip, to, method.as_str(), path, headers).await.status;
+        let status = async |ip: &str, headers: &str| ask(&member.at(ip), method.as_str(), path, headers).await.status;
         assert_ne!(status(MEMBER, "").await, 403, "{method} {path}");
         assert_eq!(status(STRANGER, "").await, 403, "{method} {path}");
         assert_eq!(status(STRANGER, &bearer("other")).await, 403, "{method} {path}");
         let admitted = status(STRANGER, &bearer("nacos")).await != 403;
         assert_eq!(admitted, *access == PEER_OR_ADMIN, "{method} {path}");
     }
-    let list = ask(MEMBER, to, "GET", "/v1/ns/instance/list?serviceName=s", "").await;
+    let list = ask(&member, "GET", "/v1/ns/instance/list?serviceName=s", "").await;
     assert_eq!(list.status, 403, "where a connection comes from is no login");
 }
 
@@ -74,8 +68,7 @@ async fn the_check_can_be_left_out_but_no_identity_can() {
     {
         let told = format!("authentication {enabled}, identity {}", identity.is_some());
         let world = World::of(Options { identity, check_peers: false, ..options(enabled) }, [MEMBER]);
-        let to = world.serve().await;
-        let heard = send(STRANGER, to, "PUT /nacos/v1/ns/distro/datum", b"{}").await;
+        let heard = world.serve(STRANGER).await.send_body(PUSH, b"{}").await;
         assert_eq!(heard.status, status, "{told}: {}", heard.text());
     }
 }
@@ -83,11 +76,11 @@ async fn the_check_can_be_left_out_but_no_identity_can() {
 #[tokio::test]
 async fn who_leaves_is_a_stranger() {
     let world = World::of(options(false), [MEMBER, "127.0.0.3"]);
-    let to = world.serve().await;
-    let push = async |ip: &str| send(ip, to, "PUT /nacos/v1/ns/distro/datum", b"{}").await.status;
+    let member = world.serve(MEMBER).await;
+    let push = async |ip: &str| member.at(ip).send_body(PUSH, b"{}").await.status;
     assert_eq!(push("127.0.0.3").await, 200);
     let leave = "POST /nacos/v1/core/cluster/server/leave\nContent-Type: application/json";
-    let heard = send(MEMBER, to, leave, br#"["127.0.0.3:8848","10.0.0.1:8848","8.8.8.8:1"]"#).await;
+    let heard = member.send_body(leave, br#"["127.0.0.3:8848","10.0.0.1:8848","8.8.8.8:1"]"#).await;
     assert_eq!(heard.text(), r#"{"code":200,"message":null,"data":"ok"}"#);
     assert_eq!(push("127.0.0.3").await, 403);
     let left: Vec<String> = world.app.members.all().iter().map(|member| member.address()).collect();
@@ -96,12 +89,11 @@ async fn who_leaves_is_a_stranger() {
 
 #[tokio::test]
 async fn a_member_that_is_listed_by_name_is_known_with_its_first_request() {
-    let world = World::of(options(false), ["localhost", "10.0.0.3"]);
-    let to = world.serve().await;
-    let push = async |ip: &str, headers: &str| ask(ip, to, "PUT", "/v1/ns/distro/datum", headers).await.status;
+    let client = World::of(options(false), ["localhost", "10.0.0.3"]).serve(LOCALHOST).await;
+    let push = async |ip: &str, headers: &str| ask(&client.at(ip), "PUT", "/v1/ns/distro/datum", headers).await.status;
     let claim = "Request-Source: localhost:8848";
-    assert_eq!(push("127.0.0.1", "").await, 403, "nobody has looked the name up");
-    assert_eq!(push("127.0.0.1", "Request-Source: 10.0.0.3:8848").await, 403, "another member lives there");
+    assert_eq!(push(LOCALHOST, "").await, 403, "nobody has looked the name up");
+    assert_eq!(push(LOCALHOST, "Request-Source: 10.0.0.3:8848").await, 403, "another member lives there");
     assert_eq!(push(STRANGER, claim).await, 403, "a claim is no proof");
-    assert_ne!(push("127.0.0.1", claim).await, 403);
+    assert_ne!(push(LOCALHOST, claim).await, 403);
 }

@@ -1,109 +1,93 @@
-use std::net::SocketAddr;
-
 use hyper::Method;
 
 use super::*;
 use crate::api::accounts::stored_hash;
 use crate::http::call::Caller;
 use crate::http::routes::ROUTES;
-use crate::http::world::{self, Heard, World, options, send};
-use crate::model::account::ADMIN_ROLE;
+use crate::http::world::{BROWSER, Client, World, options};
 
 const CONSOLE: &str = "Nacre-Console: 1";
-const BROWSER: &str = "127.0.0.9";
 /// A request that only a user with permission may send.
 const LIST: &str = "GET /nacos/v1/ns/service/list?pageNo=1&pageSize=9";
 
-/// Starts a node with authentication and an admin named `nacos`. Also returns the address of the node.
-async fn guarded() -> (World, SocketAddr) {
-    let world = World::alone();
-    world.user_with_password("nacos", "secret", &[ADMIN_ROLE]);
-    let to = world.serve().await;
-    (world, to)
-}
-
-async fn log_in(to: SocketAddr, password: &str, headers: &str) -> Heard {
-    world::log_in(BROWSER, to, "nacos", password, headers).await
-}
-
-async fn status(to: SocketAddr, head: &str, headers: &[&str]) -> u16 {
-    send(BROWSER, to, &format!("{head}\n{}", headers.join("\n")), b"").await.status
+async fn status(browser: &Client, request: &str, headers: &[&str]) -> u16 {
+    browser.with(&headers.join("\n")).send(request).await.status
 }
 
 #[tokio::test]
 async fn a_login_sets_a_cookie_that_the_api_takes_beside_the_header_alone() {
-    let (_world, to) = guarded().await;
-    let heard = log_in(to, "secret", "").await;
+    let browser = World::with_admin().serve(BROWSER).await;
+    let heard = browser.log_in("nacos", "secret").await;
     assert_eq!((heard.status, &*heard.text()), (200, "ok"));
-    let cookie = heard.set_cookie().unwrap();
+    let cookie = heard.header("Set-Cookie").unwrap();
     assert!(
         cookie.starts_with("nacre-8848=ey") && cookie.ends_with("; Max-Age=60; HttpOnly; SameSite=Lax"),
         "{cookie}"
     );
     let cookie = heard.cookie();
-    assert_eq!(status(to, LIST, &[&cookie, CONSOLE]).await, 200);
-    assert_eq!(status(to, LIST, &[&cookie]).await, 403);
-    assert_eq!(status(to, LIST, &[CONSOLE]).await, 403);
+    assert_eq!(status(&browser, LIST, &[&cookie, CONSOLE]).await, 200);
+    assert_eq!(status(&browser, LIST, &[&cookie]).await, 403);
+    assert_eq!(status(&browser, LIST, &[CONSOLE]).await, 403);
     // In this request, `username` names the user to delete and not the user who logs in.
     let delete = "DELETE /nacos/v1/auth/users?username=bob";
-    assert_eq!(status(to, delete, &[&cookie, CONSOLE]).await, 200);
-    assert_eq!(status(to, delete, &[&cookie]).await, 403);
+    assert_eq!(status(&browser, delete, &[&cookie, CONSOLE]).await, 200);
+    assert_eq!(status(&browser, delete, &[&cookie]).await, 403);
     let other_port = cookie.replace("nacre-8848", "nacre-8849");
-    assert_eq!(status(to, LIST, &[&other_port, CONSOLE]).await, 403);
+    assert_eq!(status(&browser, LIST, &[&other_port, CONSOLE]).await, 403);
 }
 
 #[tokio::test]
 async fn behind_tls_the_cookie_is_secure_and_a_logout_drops_it() {
-    let (_world, to) = guarded().await;
-    let heard = log_in(to, "secret", "X-Forwarded-Proto: https, http").await;
-    assert!(heard.set_cookie().unwrap().ends_with("; SameSite=Lax; Secure"));
-    let heard = send(BROWSER, to, &format!("POST /nacos/logout\n{CONSOLE}"), b"").await;
-    assert_eq!(heard.set_cookie(), Some("nacre-8848=; Max-Age=0; HttpOnly; SameSite=Lax"));
+    let browser = World::with_admin().serve(BROWSER).await;
+    let heard = browser.with("X-Forwarded-Proto: https, http").log_in("nacos", "secret").await;
+    assert!(heard.header("Set-Cookie").unwrap().ends_with("; SameSite=Lax; Secure"));
+    let heard = browser.send(&format!("POST /nacos/logout\n{CONSOLE}")).await;
+    assert_eq!(heard.header("Set-Cookie"), Some("nacre-8848=; Max-Age=0; HttpOnly; SameSite=Lax"));
 }
 
 #[tokio::test]
 async fn other_pages_can_neither_log_in_nor_out() {
-    let (_world, to) = guarded().await;
+    let browser = World::with_admin().serve(BROWSER).await;
     for head in ["POST /nacos/login?username=nacos&password=secret", "POST /nacos/logout"] {
-        let heard = send(BROWSER, to, head, b"").await;
-        assert_eq!((heard.status, heard.set_cookie()), (400, None), "{head}");
+        let heard = browser.send(head).await;
+        assert_eq!((heard.status, heard.header("Set-Cookie")), (400, None), "{head}");
     }
 }
 
 #[tokio::test]
 async fn wrong_passwords_are_refused_and_locked_out_as_in_the_api() {
-    let (_world, to) = guarded().await;
+    let browser = World::with_admin().serve(BROWSER).await;
     for guess in 0..10 {
-        let heard = log_in(to, &format!("wrong-{guess}"), "").await;
-        assert_eq!((heard.status, &*heard.text(), heard.set_cookie()), (403, "unknown user!", None));
+        let heard = browser.log_in("nacos", &format!("wrong-{guess}")).await;
+        assert_eq!((heard.status, &*heard.text(), heard.header("Set-Cookie")), (403, "unknown user!", None));
     }
-    let heard = log_in(to, "secret", "").await;
+    let heard = browser.log_in("nacos", "secret").await;
     assert!(heard.status == 429 && heard.head.contains("\r\nRetry-After: "), "{}", heard.head);
 }
 
 #[tokio::test]
 async fn a_foreign_page_locks_out_nobody_but_itself() {
-    let (_world, to) = guarded().await;
+    let browser = World::with_admin().serve(BROWSER).await;
     let login = "POST /nacos/v1/auth/login?username=nacos&password=";
     let foreign = "Origin: https://evil.example";
     let image = format!("{LIST}&username=nacos&password=image");
     for guess in 0..5 {
-        assert_eq!(status(to, &format!("{login}script-{guess}"), &[foreign]).await, 403);
-        assert_eq!(status(to, &format!("{image}-{guess}"), &["User-Agent: Mozilla/5.0"]).await, 403);
+        assert_eq!(status(&browser, &format!("{login}script-{guess}"), &[foreign]).await, 403);
+        assert_eq!(status(&browser, &format!("{image}-{guess}"), &["User-Agent: Mozilla/5.0"]).await, 403);
     }
-    assert_eq!(status(to, &format!("{login}secret"), &[foreign]).await, 429);
-    assert_eq!(status(to, &format!("{login}secret"), &[]).await, 200);
-    assert_eq!(log_in(to, "secret", "").await.status, 200);
+    assert_eq!(status(&browser, &format!("{login}secret"), &[foreign]).await, 429);
+    assert_eq!(status(&browser, &format!("{login}secret"), &[]).await, 200);
+    assert_eq!(browser.log_in("nacos", "secret").await.status, 200);
 }
 
 #[tokio::test]
 async fn a_new_password_ends_the_sessions_of_the_old_one() {
-    let (world, to) = guarded().await;
-    let cookie = log_in(to, "secret", "").await.cookie();
-    assert_eq!(status(to, LIST, &[&cookie, CONSOLE]).await, 200);
+    let world = World::with_admin();
+    let browser = world.serve(BROWSER).await;
+    let cookie = browser.log_in("nacos", "secret").await.cookie();
+    assert_eq!(status(&browser, LIST, &[&cookie, CONSOLE]).await, 200);
     world.user_with_password("nacos", "new", &[]);
-    let heard = send(BROWSER, to, &format!("{LIST}\n{cookie}\n{CONSOLE}"), b"").await;
-    assert!(heard.status == 403 && heard.text().contains("token expired!"), "{}", heard.text());
+    browser.with(&cookie).with(CONSOLE).send(LIST).await.assert_has(403, "token expired!");
 }
 
 /// Calls `look` with a request from the logged-in user `nacos` that matches the route `GET path`.

@@ -1,21 +1,17 @@
 use serde_json::{Value, json};
 
-use crate::http::world::{World, options, send};
-use crate::model::settings::{Setting, SettingKey, Switches};
+use crate::http::world::{MEMBER, World, options};
+use crate::model::settings::Switches;
 use crate::model::{Instance, InstanceKey, Row, ServiceKey};
-
-const MEMBER: &str = "127.0.0.2";
 
 /// Starts the node 10.0.0.1 in a cluster with the members 127.0.0.2 and 127.0.0.3. Also returns a function that sends a
 /// request from the address 127.0.0.2.
 async fn cluster() -> (World, impl AsyncFn(&str, Value) -> Value) {
     let world = World::of(options(false), [MEMBER, "127.0.0.3"]);
-    let to = world.serve().await;
+    let member = world.serve(MEMBER).await.below("/nacos/v1/").with("Content-Type: application/json;charset=UTF-8");
     let ask = async move |head: &str, body: Value| {
-        let (method, path) = head.split_once(' ').unwrap();
-        let head = format!("{method} /nacos/v1/{path}\nContent-Type: application/json;charset=UTF-8");
         let body = if body.is_null() { Vec::new() } else { body.to_string().into_bytes() };
-        let heard = send(MEMBER, to, &head, &body).await;
+        let heard = member.send_body(head, &body).await;
         assert_eq!(heard.status, 200, "{head}: {}", heard.text());
         serde_json::from_slice(&heard.body).unwrap_or_else(|_| heard.text().into())
     };
@@ -119,8 +115,7 @@ async fn owners_are_found_by_the_hash() {
     };
     let metrics = ask("GET ns/operator/metrics", json!(null)).await;
     assert_eq!((counts(&metrics), &metrics["status"]), ([3, 6, 1, 1], &json!("UP")));
-    let switches = Switches { distro_enabled: false, ..Switches::default() };
-    world.put(SettingKey::Switches, Setting::Switches(Box::new(switches)));
+    world.set_switches(Switches { distro_enabled: false, ..Switches::default() });
     assert_eq!(counts(&ask("GET ns/operator/metrics", json!(null)).await), [3, 6, 3, 6]);
     let found = ask("GET ns/operator/distro/server?serviceName=DEFAULT_GROUP@@ownb-0", json!(null)).await;
     assert_eq!(found["responsibleServer"], "10.0.0.1:8848");
@@ -138,12 +133,10 @@ async fn many_services_are_counted_elsewhere() {
 
 #[tokio::test]
 async fn a_status_report_is_for_members() {
-    let world = World::of(options(false), [MEMBER]);
-    let to = world.serve().await;
+    let member = World::of(options(false), [MEMBER]).serve(MEMBER).await.with("Content-Type: application/json");
     let post = async |sender: &str, statuses: &str| {
         let body = json!({"clientIP": sender, "statuses": statuses}).to_string();
-        let heard =
-            send(MEMBER, to, "POST /nacos/v1/ns/service/status\nContent-Type: application/json", body.as_bytes()).await;
+        let heard = member.send_body("POST /nacos/v1/ns/service/status", body.as_bytes()).await;
         (heard.status, heard.text())
     };
     let sums = r#"{"namespaceId":"public","serviceName2Checksum":{"G@@s":"0123"}}"#;

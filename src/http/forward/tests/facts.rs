@@ -1,27 +1,16 @@
 //! Tests of the data that nacre nodes add to a forwarded request and to its answer: the stamp of the request, and the
 //! facts (the changed instances with their stamps).
 
+use std::sync::Arc;
+
 use parking_lot::Mutex;
 
 use super::*;
 use crate::cluster::encoding;
 use crate::commit::ClusterTime;
-use crate::http::world::{Heard, send};
 use crate::model::command::Facts;
 use crate::model::fact::{Fact, Version};
 use crate::model::{Instance, Metadata};
-
-const SENDER: &str = "127.0.0.1:8849";
-
-fn key(service: &str) -> InstanceKey {
-    InstanceKey {
-        service: ServiceKey::new("public", &format!("DEFAULT_GROUP@@{service}")),
-        cluster: "DEFAULT".into(),
-        ip: "10.1.0.1".into(),
-        port: 80,
-        ephemeral: true,
-    }
-}
 
 /// A running node, and the name of a service that it owns. Its methods send requests as if another nacre node,
 /// [`SENDER`], had forwarded them.
@@ -39,27 +28,23 @@ impl Owner {
     }
 
     async fn forwarded(&self, method: &str, more: &str, stamp: &str) -> Heard {
-        let target = format!("/nacos/v1/ns/instance?serviceName={}&ip=10.1.0.1&port=80{more}", self.service);
-        self.send(method, &target, stamp).await
+        self.send(method, &format!("{}{more}", instance_url(&self.service)), stamp).await
     }
 
     async fn send(&self, method: &str, target: &str, stamp: &str) -> Heard {
-        let head = format!(
-            "{method} {target}\nUser-Agent: Nacos-Server:1.4.8\nRequest-Source: {SENDER}\nNacre-Client-Agent: x\n\
-             Nacre-Stamp: {stamp}"
-        );
-        send("127.0.0.1", self.world.address, &head, b"").await
+        let sender = format!("User-Agent: Nacos-Server:1.4.8\nRequest-Source: {SENDER}\nNacre-Client-Agent: x");
+        self.world.send(method, target, &format!("{sender}\nNacre-Stamp: {stamp}")).await
     }
 
     fn weight(&self) -> Option<f64> {
-        self.world.app.registry.find(&key(&self.service)).map(|slot| slot.instance().weight)
+        self.world.node.app.registry.find(&key(&self.service)).map(|slot| slot.instance().weight)
     }
 }
 
 /// Splits the body of an owner's response into the answer for the client and the facts (the changed instances) after
 /// it.
 fn parted(heard: &Heard) -> (String, Facts) {
-    let length = heard.head.lines().find_map(|line| line.strip_prefix("Nacre-Facts: ")).unwrap();
+    let length = heard.header("Nacre-Facts").unwrap();
     let (answer, letter) = heard.body.split_at(heard.body.len() - length.parse::<usize>().unwrap());
     let facts = encoding::decode(&ClusterTime::new(9, 0, 0), letter).unwrap();
     (String::from_utf8(answer.to_vec()).unwrap(), facts)
@@ -87,9 +72,9 @@ async fn the_owner_applies_a_request_unless_it_knows_something_later() {
 async fn a_change_by_an_operator_is_no_sign_of_life() {
     let owner = Owner::start().await;
     owner.forwarded("POST", "", "50.7").await;
-    owner.world.app.clock.advance(20_000);
+    owner.world.node.app.clock.advance(20_000);
     let change = "consistencyType=ephemeral&metadata=%7B%22a%22:%22b%22%7D";
-    let target = format!("/nacos/v1/ns/instance/metadata/batch?serviceName={}&{change}", owner.service);
+    let target = format!("/v1/ns/instance/metadata/batch?serviceName={}&{change}", owner.service);
     let heard = owner.send("PUT", &target, "51.7").await;
     let (_, facts) = parted(&heard);
     assert_eq!(facts.instances[0].instance.metadata.as_ref().unwrap().get("a"), Some("b"));
@@ -99,15 +84,13 @@ async fn a_change_by_an_operator_is_no_sign_of_life() {
 #[tokio::test]
 async fn an_owner_that_can_not_store_anything_leaves_the_request_to_the_other_node() {
     let owner = Owner::start().await;
-    owner.world.app.commit.stop();
-    while owner.world.app.commit.run(crate::model::command::Command::Nothing).await.is_ok() {
+    owner.world.node.app.commit.stop();
+    while owner.world.node.app.commit.run(crate::model::command::Command::Nothing).await.is_ok() {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
-    let heard = owner.forwarded("POST", "", "50.7").await;
-    assert_eq!(heard.status, 400);
-    assert!(heard.text().contains("receive invalid redirect request from peer"), "{}", heard.text());
+    owner.forwarded("POST", "", "50.7").await.assert_has(400, "receive invalid redirect request from peer");
     let own = owner.world.register(&owner.service).await;
-    assert_eq!(status(&own), "503", "a client hears why: {own}");
+    assert_eq!(own.status, 503, "a client hears why: {}", own.text());
 }
 
 /// Returns the response of an owner: the answer `ok` for the client, followed by these facts (the changed instances).
@@ -118,39 +101,39 @@ fn answer_with(facts: &Facts) -> Vec<u8> {
     [head.as_bytes(), &letter].concat()
 }
 
+/// Starts a pair whose peer is a nacre node and responds with what `answer` holds at that time.
+async fn nacre_pair(answer: Arc<Mutex<Vec<u8>>>) -> Pair {
+    let pair = Pair::with(Fake::start(move |_, _| Does::Says(answer.lock().clone())).await).await;
+    pair.world.meet_nacre(&pair.fake.address);
+    pair
+}
+
 #[tokio::test]
 async fn a_forwarded_beat_does_not_wait_for_the_committer() {
     let answer = Arc::new(Mutex::new(Vec::new()));
-    let says = answer.clone();
-    let fake = Fake::start(move |_, _| Does::Says(says.lock().clone())).await;
-    let world = World::start(&[&fake.address]).await;
-    world.meet_nacre(&fake.address);
-    let key = key(&world.service(&fake.address));
-    world.app.registry.apply(Row::Instance(key.clone(), Some(Arc::default())), 1, false);
+    let Pair { world, fake, service } = nacre_pair(answer.clone()).await;
+    let key = key(&service);
+    world.node.app.registry.apply(Row::Instance(key.clone(), Some(Arc::default())), 1, false);
     *answer.lock() = answer_with(&Facts { services: vec![key.service.clone()], instances: Vec::new() });
-    let target = format!("/v1/ns/instance/beat?serviceName={}&ip=10.1.0.1&port=80", key.service.plain_name());
+    let target = format!("/v1/ns/instance/beat?serviceName={service}&ip=10.1.0.1&port=80");
     let heard = world.send("PUT", &target, "").await;
-    assert_eq!((status(&heard), body_of(&heard), fake.asked().len()), ("200", "ok", 1));
-    assert_eq!(world.app.commit.status().batches().count(), 0);
+    assert_eq!((heard.status, &*heard.text(), fake.asked().len()), (200, "ok", 1));
+    assert_eq!(world.node.app.commit.status().batches().count(), 0);
 }
 
 #[tokio::test]
 async fn facts_of_the_owner_are_merged_before_the_client_has_its_answer() {
     let answer = Arc::new(Mutex::new(Vec::new()));
-    let says = answer.clone();
-    let fake = Fake::start(move |_, _| Does::Says(says.lock().clone())).await;
-    let world = World::start(&[&fake.address]).await;
-    world.meet_nacre(&fake.address);
-    let key = key(&world.service(&fake.address));
-    let service = key.service.plain_name().to_owned();
+    let Pair { world, fake, service } = nacre_pair(answer.clone()).await;
+    let key = key(&service);
     let metadata: Metadata = [("by", "owner")].into_iter().collect();
     let version = Version::new(Stamp { time_us: 5, node: 7 });
     let instance = Arc::new(Instance { metadata: Some(metadata), version, ..Instance::default() });
     let facts = Facts { services: Vec::new(), instances: vec![Fact { key: key.clone(), instance, age_ms: Some(0) }] };
     *answer.lock() = answer_with(&facts);
     let heard = world.register(&service).await;
-    assert_eq!((status(&heard), body_of(&heard)), ("200", "ok"));
-    let known = world.app.registry.find(&key).unwrap().instance();
+    assert_eq!((heard.status, &*heard.text()), (200, "ok"));
+    let known = world.node.app.registry.find(&key).unwrap().instance();
     assert_eq!((known.metadata.as_ref().unwrap().get("by"), known.version), (Some("owner"), version));
     let asked = fake.asked().remove(0);
     let stamp = asked.lines().find_map(|line| line.strip_prefix("nacre-stamp: ")).unwrap();

@@ -1,33 +1,24 @@
-use std::net::SocketAddr;
-
 use hyper::Method;
 use hyper::header::HeaderMap;
 
 use super::*;
 use crate::http::auth::Options;
-use crate::http::world::{Heard, World, options, send};
+use crate::http::world::{Client, Heard, LOCALHOST, MEMBER, STRANGER, World, options};
 use crate::model::{Instance, InstanceKey, ServiceKey};
 use crate::wire::datum::Listed;
 
-const MEMBER: &str = "127.0.0.2";
-const STRANGER: &str = "127.0.0.9";
 const KEY: &str = "com.alibaba.nacos.naming.iplist.ephemeral.public##";
 
-/// Starts the node 10.0.0.1 in a cluster with the members 127.0.0.2 and 127.0.0.3. Also returns the address at which
-/// the test can reach it.
-async fn cluster() -> (World, SocketAddr) {
-    let world = World::of(options(false), [MEMBER, "127.0.0.3"]);
-    let address = world.serve().await;
-    (world, address)
+/// Creates the node 10.0.0.1 in a cluster with the members 127.0.0.2 and 127.0.0.3.
+fn cluster() -> World {
+    World::of(options(false), [MEMBER, "127.0.0.3"])
 }
 
-/// Returns the request line and the headers that a Nacos node sends for `request`.
-fn head(request: &str) -> String {
-    let (method, path) = request.split_once(' ').unwrap();
-    format!(
-        "{method} /nacos/v1/ns/distro/{path}\nContent-Type: application/json;charset=UTF-8\nContent-Encoding: gzip\n\
-         User-Agent: Nacos-Server:1.4.8\nClient-Version: 1.4.8"
-    )
+/// Returns a client that sends the requests of a Nacos node from `ip`.
+async fn nacos_node(world: &World, ip: &str) -> Client {
+    let headers = "Content-Type: application/json;charset=UTF-8\nContent-Encoding: gzip\n\
+                   User-Agent: Nacos-Server:1.4.8\nClient-Version: 1.4.8";
+    world.serve(ip).await.below("/nacos/v1/ns/distro/").with(headers)
 }
 
 fn list(service: &str, instances: &str) -> String {
@@ -43,24 +34,18 @@ fn went_on(heard: &Heard) -> bool {
 
 #[tokio::test]
 async fn a_node_without_peers_has_none_of_these_paths() {
-    let world = World::of_one();
-    let to = world.serve().await;
+    let node = nacos_node(&World::of_one(), LOCALHOST).await;
     for request in ["PUT datum", "GET datum", "PUT checksum?source=x", "GET datums", "DELETE datum"] {
-        let heard = send("127.0.0.1", to, &head(request), b"{}").await;
+        let heard = node.send_body(request, b"{}").await;
         let (method, path) = request.split_once(' ').unwrap();
         let path = path.split('?').next().unwrap();
-        assert_eq!(heard.status, 501, "{request}");
-        assert!(
-            heard.text().contains(&format!("no such api:{method}:/nacos/v1/ns/distro/{path}\"")),
-            "{}",
-            heard.text()
-        );
+        heard.assert_has(501, &format!("no such api:{method}:/nacos/v1/ns/distro/{path}\""));
     }
 }
 
 #[tokio::test]
 async fn what_members_send_is_read_or_refused() {
-    let (_world, to) = cluster().await;
+    let member = nacos_node(&cluster(), MEMBER).await;
     let good = list("DEFAULT_GROUP@@a", r#"{"ip":"5.5.5.5","port":5}"#);
     let (bad_name, null_value) = (list("DEFAULT_GROUP@@a b", ""), format!("{{\"{KEY}G@@a\":{{\"value\":null}}}}"));
     let null_instance = list("DEFAULT_GROUP@@a", "null");
@@ -90,7 +75,7 @@ async fn what_members_send_is_read_or_refused() {
         ("POST datums", "{}", 501, "no such api:POST:/nacos/v1/ns/distro/datums"),
         ("GET checksum", "", 501, "no such api:GET:/nacos/v1/ns/distro/checksum"),
     ] {
-        let heard = send(MEMBER, to, &head(request), body.as_bytes()).await;
+        let heard = member.send_body(request, body.as_bytes()).await;
         assert_eq!(heard.status, status, "{request} {body}: {}", heard.text());
         assert!(heard.text().contains(text), "{request} {body}: {}", heard.text());
     }
@@ -101,16 +86,16 @@ async fn what_members_send_is_read_or_refused() {
         ("PUT checksum?source=127.0.0.2:8848", "{}"),
         ("GET datums?encoding=UTF-8&nofix=1", ""),
     ] {
-        let heard = send(MEMBER, to, &head(request), body.as_bytes()).await;
+        let heard = member.send_body(request, body.as_bytes()).await;
         assert!(went_on(&heard), "{request}: {} {}", heard.status, heard.text());
     }
 }
 
 #[tokio::test]
 async fn bodies_are_bounded_packed_or_not() {
-    let (_world, to) = cluster().await;
+    let member = nacos_node(&cluster(), MEMBER).await;
     let spaces = |bytes: usize| [&b"{"[..], &vec![b' '; bytes - 2], b"}"].concat();
-    let put = async |body: &[u8]| send(MEMBER, to, &head("PUT datum"), body).await;
+    let put = async |body: &[u8]| member.send_body("PUT datum", body).await;
     // This body is larger than a client may send. It is also large enough to be parsed on another thread.
     let large = spaces(3 << 20);
     assert_eq!(put(&large).await.text(), "ok");
@@ -129,10 +114,10 @@ async fn bodies_are_bounded_packed_or_not() {
 
 #[tokio::test]
 async fn strangers_are_refused_before_their_body_is_read() {
-    let (_world, to) = cluster().await;
+    let stranger = nacos_node(&cluster(), STRANGER).await;
     let large = vec![b' '; (4 << 20) + 1];
     for request in ["PUT datum", "GET datum", "PUT checksum?source=127.0.0.2:8848", "GET datums", "PUT datum/"] {
-        let heard = send(STRANGER, to, &head(request), &large).await;
+        let heard = stranger.send_body(request, &large).await;
         assert_eq!(heard.status, 403, "{request}");
         let message = "only servers of this cluster may do this: no member has the address 127.0.0.9";
         assert!(heard.text().contains(message), "{}", heard.text());
@@ -141,10 +126,10 @@ async fn strangers_are_refused_before_their_body_is_read() {
 
 #[tokio::test]
 async fn a_source_is_another_member() {
-    let (_world, to) = cluster().await;
+    let member = nacos_node(&cluster(), MEMBER).await;
     let (alien, other) = ("127.0.0.9:8848", "127.0.0.3:8848");
     for source in [alien, other, "127.0.0.2", "127.0.0.2:1", "10.0.0.1:8848", "evil.example:80"] {
-        let heard = send(MEMBER, to, &head(&format!("PUT checksum?source={source}")), b"{}").await;
+        let heard = member.send_body(&format!("PUT checksum?source={source}"), b"{}").await;
         assert_eq!((heard.status, heard.text()), (403, format!("source {source} is no other member of this cluster")));
     }
 }
@@ -203,10 +188,9 @@ async fn answers_of_the_cluster() {
 /// Returns the member that this node recognizes as the sender, if the connection comes from `ip` and a header names
 /// `source`.
 fn sender_of(ip: &str, source: &str) -> Option<String> {
-    let world = World::of(options(false), [MEMBER, "127.0.0.3"]);
     let mut headers = HeaderMap::new();
     headers.insert(SOURCE, source.parse().unwrap());
-    world.with_call("", |call| {
+    cluster().with_call("", |call| {
         let call = Call {
             headers: &headers,
             params: crate::http::params::Params::of_query(None),
@@ -230,11 +214,8 @@ async fn the_identity_counts_whether_there_is_authentication_or_not() {
     for enabled in [false, true] {
         let identity = Some(("x-cluster".to_owned(), "sesame".to_owned()));
         let world = World::of(Options { identity, ..options(enabled) }, [MEMBER]);
-        let to = world.serve().await;
-        let status = async |ip: &str, header: &str| {
-            let head = format!("{}\n{header}", head("PUT datum"));
-            send(ip, to, &head, b"{}").await.status
-        };
+        let node = nacos_node(&world, MEMBER).await;
+        let status = async |ip: &str, header: &str| node.at(ip).with(header).send_body("PUT datum", b"{}").await.status;
         assert_eq!(status(STRANGER, "X-Cluster: sesame").await, 200);
         for header in ["X-Cluster: sesam", "X-Cluster: Sesame", "X-Cluster:", "X-Other: sesame"] {
             assert_eq!(status(STRANGER, header).await, 403, "{header}");
