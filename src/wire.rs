@@ -42,6 +42,8 @@ pub mod statuses;
 pub mod switches;
 pub(crate) mod syntax;
 pub mod targets;
+#[cfg(test)]
+mod tests;
 pub mod v2;
 pub mod wrapped;
 

@@ -260,10 +260,7 @@ pub fn server_request<T: Serialize>(request_id: &str, module: &str, fields: T) -
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    fn text(json: Vec<u8>) -> String {
-        String::from_utf8(json).unwrap()
-    }
+    use crate::wire::tests::text;
 
     #[test]
     fn the_registration_of_a_real_client_is_read() {

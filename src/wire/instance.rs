@@ -194,12 +194,7 @@ mod tests {
     use super::*;
     use crate::model::ServiceKey;
     use crate::model::lifetime::Lifetime;
-
-    fn text(write: impl FnOnce(&mut Vec<u8>)) -> String {
-        let mut out = Vec::new();
-        write(&mut out);
-        String::from_utf8(out).unwrap()
-    }
+    use crate::wire::tests::written;
 
     fn key() -> InstanceKey {
         InstanceKey {
@@ -216,7 +211,7 @@ mod tests {
         let (key, instance) = (key(), Instance::default());
         let host = Host::new(&key, &instance);
         assert_eq!(
-            text(|out| write_host(&host, "DEFAULT_GROUP@@a", "a", true, out)),
+            written(|out| write_host(&host, "DEFAULT_GROUP@@a", "a", true, out)),
             concat!(
                 r##"{"ip":"1.1.1.1","port":80,"valid":true,"healthy":true,"marked":false,"##,
                 r##""instanceId":"1.1.1.1#80#DEFAULT#DEFAULT_GROUP@@a","metadata":{},"enabled":true,"##,
@@ -239,7 +234,7 @@ mod tests {
         };
         let host = Host { cluster: "C-1", ip: "[::1]\"", port: -5, ephemeral: false, instance: &instance };
         assert_eq!(
-            text(|out| write_host(&host, "G@@s", "G@@s", false, out)),
+            written(|out| write_host(&host, "G@@s", "G@@s", false, out)),
             concat!(
                 r##"{"ip":"[::1]\"","port":-5,"valid":false,"healthy":false,"marked":true,"instanceId":"7","##,
                 r##""metadata":null,"enabled":false,"weight":0.01,"clusterName":"C-1","serviceName":"G@@s","##,
@@ -258,7 +253,7 @@ mod tests {
         let instance = Instance { healthy: false, weight: 2.5, metadata, ..Instance::default() };
         let host = Host::new(&key, &instance);
         assert_eq!(
-            text(|out| write_detail(&host, "DEFAULT_GROUP@@a", out)),
+            written(|out| write_detail(&host, "DEFAULT_GROUP@@a", out)),
             concat!(
                 r##"{"service":"DEFAULT_GROUP@@a","ip":"1.1.1.1","port":80,"clusterName":"DEFAULT","weight":2.5,"##,
                 r##""healthy":false,"instanceId":"1.1.1.1#80#DEFAULT#DEFAULT_GROUP@@a","metadata":{"a":"1"}}"##

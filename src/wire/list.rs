@@ -124,6 +124,7 @@ mod tests {
 
     use super::*;
     use crate::model::Instance;
+    use crate::wire::tests::{json_text, written};
 
     const SUM: &str = "00e84167c3d7eb9a9f5be2db21d69fa4";
 
@@ -140,20 +141,13 @@ mod tests {
         }
     }
 
-    fn text(json: Vec<u8>) -> String {
-        let text = String::from_utf8(json).unwrap();
-        serde_json::from_str::<serde_json::Value>(&text).unwrap();
-        text
-    }
-
     #[test]
     fn a_list_with_hosts() {
         let instance = Instance::default();
         let host = Host { cluster: "DEFAULT", ip: "1.1.1.1", port: 80, ephemeral: true, instance: &instance };
-        let (none, mut h1, mut h2) = (Metadata::default(), Vec::new(), Vec::new());
-        instance::write_host(&host, "DEFAULT_GROUP@@a", "a", false, &mut h1);
-        instance::write_host(&host, "DEFAULT_GROUP@@a", "a", true, &mut h2);
-        let (h1, h2) = (String::from_utf8(h1).unwrap(), String::from_utf8(h2).unwrap());
+        let none = Metadata::default();
+        let h1 = written(|out| instance::write_host(&host, "DEFAULT_GROUP@@a", "a", false, out));
+        let h2 = written(|out| instance::write_host(&host, "DEFAULT_GROUP@@a", "a", true, out));
         let tail = format!(
             concat!(
                 r#""dom":"a","name":"DEFAULT_GROUP@@a","cacheMillis":3000,"lastRefTime":1700000000000,"#,
@@ -162,8 +156,8 @@ mod tests {
             sum = SUM
         );
         let two = shape(&none).full([(host, false), (host, true)].into_iter());
-        assert_eq!(text(two), format!(r#"{{"hosts":[{h1},{h2}],{tail}"#));
-        assert_eq!(text(shape(&none).full(iter::empty())), format!(r#"{{"hosts":[],{tail}"#));
+        assert_eq!(json_text(two), format!(r#"{{"hosts":[{h1},{h2}],{tail}"#));
+        assert_eq!(json_text(shape(&none).full(iter::empty())), format!(r#"{{"hosts":[],{tail}"#));
     }
 
     #[test]
@@ -171,7 +165,7 @@ mod tests {
         let metadata = [("a", "b\"")].into_iter().collect();
         let shape = ListShape { clusters: "x,\"y", env: "e", cache_millis: 10000, ..shape(&metadata) };
         assert_eq!(
-            text(shape.empty()),
+            json_text(shape.empty()),
             format!(
                 concat!(
                     r#"{{"dom":"a","name":"DEFAULT_GROUP@@a","cacheMillis":10000,"lastRefTime":1700000000000,"#,
@@ -188,7 +182,7 @@ mod tests {
         let (none, instance) = (Metadata::default(), Instance::default());
         let host = Host { cluster: "DEFAULT", ip: "1.1.1.1", port: 80, ephemeral: true, instance: &instance };
         let shape = ListShape { grouped_names: true, ..shape(&none) };
-        let list = text(shape.full(iter::once((host, true))));
+        let list = json_text(shape.full(iter::once((host, true))));
         assert!(list.contains(r#""dom":"DEFAULT_GROUP@@a","name":"DEFAULT_GROUP@@a""#), "{list}");
         assert!(list.contains(r#""serviceName":"DEFAULT_GROUP@@a","ephemeral""#), "{list}");
     }
@@ -196,7 +190,7 @@ mod tests {
     #[test]
     fn an_unknown_service() {
         assert_eq!(
-            text(unknown_service("G@@none", "c1,c2", 3000)),
+            json_text(unknown_service("G@@none", "c1,c2", 3000)),
             r#"{"name":"G@@none","clusters":"c1,c2","cacheMillis":3000,"hosts":[]}"#
         );
     }

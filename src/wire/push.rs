@@ -126,17 +126,12 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-
-    fn text(json: Vec<u8>) -> String {
-        let text = String::from_utf8(json).unwrap();
-        serde_json::from_str::<serde_json::Value>(&text).unwrap();
-        text
-    }
+    use crate::wire::tests::json_text;
 
     #[test]
     fn a_datagram_holds_a_list_as_text() {
         assert_eq!(
-            text([datagram_head(r#"{"dom":"a\"b"}"#), datagram_tail(1_702_622_686_968)].concat()),
+            json_text([datagram_head(r#"{"dom":"a\"b"}"#), datagram_tail(1_702_622_686_968)].concat()),
             r#"{"type":"dom","data":"{\"dom\":\"a\\\"b\"}","lastRefTime":1702622686968}"#
         );
     }
@@ -167,20 +162,20 @@ mod tests {
             service: "DEFAULT_GROUP@@a".into(),
         };
         assert_eq!(
-            text(subscribers("public", &[one], 7)),
+            json_text(subscribers("public", &[one], 7)),
             concat!(
                 r#"{"subscribers":[{"addrStr":"127.0.0.1:5555","agent":"Nacos-Java-Client:v1.4.8","app":"","#,
                 r#""ip":"127.0.0.1","namespaceId":"public","serviceName":"DEFAULT_GROUP@@a"}],"count":7}"#
             )
         );
-        assert_eq!(text(subscribers("x", &[], 0)), r#"{"subscribers":[],"count":0}"#);
+        assert_eq!(json_text(subscribers("x", &[], 0)), r#"{"subscribers":[],"count":0}"#);
     }
 
     #[test]
     fn states() {
-        assert_eq!(text(state(0, 0, None, true)), r#"{"succeed":0,"total":0,"ratio":0,"reset":true}"#);
+        assert_eq!(json_text(state(0, 0, None, true)), r#"{"succeed":0,"total":0,"ratio":0,"reset":true}"#);
         assert_eq!(
-            text(state(90, 149, Some(&["{}".into()]), false)),
+            json_text(state(90, 149, Some(&["{}".into()]), false)),
             r#"{"succeed":90,"total":149,"ratio":0.60402685,"data":["{}"],"reset":false}"#
         );
     }

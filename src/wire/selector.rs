@@ -114,50 +114,29 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-
-    fn printed(selector: &Selector) -> String {
-        let mut out = Vec::new();
-        write_json(selector, &mut out);
-        String::from_utf8(out).unwrap()
-    }
+    use crate::wire::tests::written;
 
     #[test]
     fn selectors_read() {
-        for (text, json) in [
-            ("", r#"{"type":"none"}"#),
-            (" ", r#"{"type":"none"}"#),
-            (r#"{"type":"none","expression":"x"}"#, r#"{"type":"none"}"#),
+        let printed = |text: &str| written(|out| write_json(&parse(text).unwrap(), out));
+        for text in ["", " ", r#"{"type":"none","expression":"x"}"#] {
+            assert_eq!(printed(text), r#"{"type":"none"}"#, "{text}");
+        }
+        // Each case has the expression, the members that follow it, and the labels that are found.
+        for (expression, more, labels) in [
+            ("CONSUMER.label.A=PROVIDER.label.A", "", r#"["A"]"#),
             (
-                r#"{"type":"label","expression":"CONSUMER.label.A=PROVIDER.label.A"}"#,
-                r#"{"type":"label","expression":"CONSUMER.label.A=PROVIDER.label.A","labels":["A"]}"#,
+                "CONSUMER.label.A = PROVIDER.label.A & CONSUMER.label.B=PROVIDER.label.B",
+                r#","labels":["no"]"#,
+                r#"["A","B"]"#,
             ),
-            (
-                concat!(
-                    r#"{"type":"label","#,
-                    r#""expression":"CONSUMER.label.A = PROVIDER.label.A & CONSUMER.label.B=PROVIDER.label.B","#,
-                    r#""labels":["no"]}"#
-                ),
-                concat!(
-                    r#"{"type":"label","#,
-                    r#""expression":"CONSUMER.label.A = PROVIDER.label.A & CONSUMER.label.B=PROVIDER.label.B","#,
-                    r#""labels":["A","B"]}"#
-                ),
-            ),
-            (
-                concat!(
-                    r#"{"type":"label","#,
-                    r#""expression":"CONSUMER.label.B=PROVIDER.label.B&CONSUMER.label.B=PROVIDER.label.B"}"#
-                ),
-                concat!(
-                    r#"{"type":"label","#,
-                    r#""expression":"CONSUMER.label.B=PROVIDER.label.B&CONSUMER.label.B=PROVIDER.label.B","#,
-                    r#""labels":["B"]}"#
-                ),
-            ),
-            (r#"{"type":"label","expression":""}"#, r#"{"type":"label","expression":"","labels":[]}"#),
-            (r#"{"type":"label","expression":" "}"#, r#"{"type":"label","expression":" ","labels":[]}"#),
+            ("CONSUMER.label.B=PROVIDER.label.B&CONSUMER.label.B=PROVIDER.label.B", "", r#"["B"]"#),
+            ("", "", "[]"),
+            (" ", "", "[]"),
         ] {
-            assert_eq!(printed(&parse(text).unwrap()), json, "{text}");
+            let text = format!(r#"{{"type":"label","expression":"{expression}"{more}}}"#);
+            let json = format!(r#"{{"type":"label","expression":"{expression}","labels":{labels}}}"#);
+            assert_eq!(printed(&text), json, "{text}");
         }
     }
 

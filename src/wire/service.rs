@@ -169,10 +169,7 @@ impl StatusReport {
 mod tests {
     use super::*;
     use crate::model::{HealthChecker, Selector};
-
-    fn text(bytes: Vec<u8>) -> String {
-        String::from_utf8(bytes).unwrap()
-    }
+    use crate::wire::tests::{text, written};
 
     #[test]
     fn a_service_shows_its_settings_and_clusters_but_no_password() {
@@ -203,9 +200,7 @@ mod tests {
     }
 
     fn report(sender: &str, namespace: &str, sums: &[(Arc<str>, Arc<str>)]) -> String {
-        let mut out = Vec::new();
-        write_report(sender, namespace, sums, &mut out);
-        text(out)
+        written(|out| write_report(sender, namespace, sums, out))
     }
 
     #[test]
@@ -227,9 +222,9 @@ mod tests {
     #[test]
     fn url_decoding_changes_nothing_in_a_report() {
         let sums = [(Arc::from("G@@s%20\"\\"), Arc::from("+1"))];
-        let written = report("h+%41:1", "a+b %2B é", &sums);
-        assert!(!written.contains(['%', '+']), "{written}");
-        let read = StatusReport::parse(&written).unwrap();
+        let body = report("h+%41:1", "a+b %2B é", &sums);
+        assert!(!body.contains(['%', '+']), "{body}");
+        let read = StatusReport::parse(&body).unwrap();
         assert_eq!((read.sender.as_str(), read.sums()), ("h+%41:1", Some(("a+b %2B é".into(), sums.to_vec()))));
     }
 

@@ -1,9 +1,6 @@
 use super::*;
 use crate::model::Instance;
-
-fn text(bytes: Vec<u8>) -> String {
-    String::from_utf8(bytes).unwrap()
-}
+use crate::wire::tests::text;
 
 fn host(instance: &Instance) -> Host<'_> {
     Host { cluster: "C", ip: "10.1.1.1", port: 80, ephemeral: true, instance }

@@ -2,21 +2,14 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::model::{HealthChecker, Instance};
-
-fn host<'a>(ip: &'a str, port: i32, cluster: &'a str, instance: &'a Instance) -> Host<'a> {
-    Host { cluster, ip, port, ephemeral: true, instance }
-}
+use crate::wire::tests::{host, written};
 
 fn service_text(clusters: &[(&str, &ClusterSettings)], counts: (usize, usize)) -> String {
-    let mut out = Vec::new();
-    write_service("G@@s", 0.35, clusters, counts, &mut out);
-    String::from_utf8(out).unwrap()
+    written(|out| write_service("G@@s", 0.35, clusters, counts, out))
 }
 
 fn host_text(hosts: &[Host<'_>]) -> String {
-    let mut out = Vec::new();
-    write_hosts(hosts, &mut out);
-    String::from_utf8(out).unwrap()
+    written(|out| write_hosts(hosts, out))
 }
 
 #[test]

@@ -6,6 +6,7 @@ use super::*;
 use crate::error::Error;
 use crate::model::lifetime::Lifetime;
 use crate::model::{Instance, InstanceKey, MAX_ROW_BYTES, Metadata};
+use crate::wire::tests::{any_damage, damaged, written};
 
 /// A message of a real Nacos node, recorded for section 3 of `spec/distro.md`.
 const CAPTURED: &str = concat!(
@@ -35,9 +36,7 @@ fn listed(ip: &str, cluster: &str, instance: Instance) -> Listed {
 }
 
 fn text(data: &[Datum]) -> String {
-    let mut out = Vec::new();
-    write(data, &mut out);
-    String::from_utf8(out).unwrap()
+    written(|out| write(data, out))
 }
 
 /// Returns a message with one list that contains the given instances.
@@ -212,20 +211,9 @@ proptest! {
     }
 
     #[test]
-    fn reading_never_panics(
-        datum in any_datum(),
-        changes in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>(), any::<bool>()), 1..6),
-    ) {
-        for mut body in [text(&[datum]).into_bytes(), CAPTURED.into()] {
-            for (at, byte, cut) in &changes {
-                let at = at.index(body.len());
-                if *cut {
-                    body.remove(at);
-                } else {
-                    body[at] = *byte;
-                }
-            }
-            let _ = parse(&body);
+    fn reading_never_panics(datum in any_datum(), damage in any_damage()) {
+        for message in [text(&[datum]).as_str(), CAPTURED] {
+            let _ = parse(&damaged(message, &damage));
         }
     }
 }

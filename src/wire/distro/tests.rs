@@ -3,10 +3,7 @@ use proptest::prelude::*;
 use super::*;
 use crate::model::Instance;
 use crate::model::lifetime::Lifetime;
-
-fn host<'a>(ip: &'a str, port: i32, cluster: &'a str, instance: &'a Instance) -> Host<'a> {
-    Host { cluster, ip, port, ephemeral: true, instance }
-}
+use crate::wire::tests::{host, written};
 
 #[test]
 fn checksums_are_those_of_real_nodes() {
@@ -47,9 +44,7 @@ fn maps_of_checksums() {
     let service = ServiceKey::new("public", "DEFAULT_GROUP@@ownb-0");
     let sums = vec![(service.clone(), Some("7f7db6b88ce58859712c6c5c2e9db2f2".into()))];
     assert_eq!(parse_checksums(captured.as_bytes()), Ok(sums.clone()));
-    let mut out = Vec::new();
-    write_checksums(&sums, &mut out);
-    assert_eq!(String::from_utf8(out).unwrap(), captured);
+    assert_eq!(written(|out| write_checksums(&sums, out)), captured);
     let more = captured.replace("\"7f7db6b88ce58859712c6c5c2e9db2f2\"", "null,\"other\":\"x\"");
     assert_eq!(parse_checksums(more.as_bytes()), Ok(vec![(service, None)]));
     assert_eq!(parse_checksums(b"{}"), Ok(Vec::new()));
@@ -64,14 +59,10 @@ fn keys_that_are_asked_for() {
     let captured = r##"{"keys":"com.alibaba.nacos.naming.iplist.ephemeral.public##DEFAULT_GROUP@@ownc-1"}"##;
     let one = ServiceKey::new("public", "DEFAULT_GROUP@@ownc-1");
     assert_eq!(parse_keys(captured.as_bytes()), Ok(vec![one.clone()]));
-    let mut out = Vec::new();
-    write_keys(std::slice::from_ref(&one), &mut out);
-    assert_eq!(String::from_utf8(out).unwrap(), captured);
+    assert_eq!(written(|out| write_keys(std::slice::from_ref(&one), out)), captured);
 
     let all = [one.clone(), ServiceKey::new("a,b\"", "G@@s"), one.clone()];
-    let mut out = Vec::new();
-    write_keys(&all, &mut out);
-    assert_eq!(parse_keys(&out), Ok(all.to_vec()));
+    assert_eq!(parse_keys(written(|out| write_keys(&all, out)).as_bytes()), Ok(all.to_vec()));
 
     let others =
         captured.replace("\"}", ",com.alibaba.nacos.naming.domains.meta.public##G@@s,com.alibaba.nacos.naming.x\"}");

@@ -1,6 +1,7 @@
 use proptest::prelude::*;
 
 use super::*;
+use crate::wire::tests::{any_damage, damaged, written};
 
 /// The description of a member that a real Nacos node has sent (`spec/members.md` 2).
 const CAPTURED: &str = concat!(
@@ -11,9 +12,7 @@ const CAPTURED: &str = concat!(
 );
 
 fn text(member: &Member, version: Option<&str>) -> String {
-    let mut out = Vec::new();
-    write(member, version, &mut out);
-    String::from_utf8(out).unwrap()
+    written(|out| write(member, version, out))
 }
 
 fn read(text: &str) -> Member {
@@ -158,19 +157,10 @@ fn lists_of_addresses() {
 
 proptest! {
     #[test]
-    fn reading_never_panics(
-        changes in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>(), any::<bool>()), 1..6),
-    ) {
+    fn reading_never_panics(damage in any_damage()) {
         let wrapped = format!(r#"{{"code":200,"message":null,"data":{CAPTURED}}}"#);
-        for mut body in [CAPTURED.as_bytes().to_vec(), wrapped.into_bytes()] {
-            for (at, byte, cut) in &changes {
-                let at = at.index(body.len());
-                if *cut {
-                    body.remove(at);
-                } else {
-                    body[at] = *byte;
-                }
-            }
+        for message in [CAPTURED, wrapped.as_str()] {
+            let body = damaged(message, &damage);
             let _ = (report(&body), own(&body), report_answer(&body));
         }
     }

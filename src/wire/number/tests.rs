@@ -1,17 +1,14 @@
 use proptest::prelude::*;
 
 use super::*;
+use crate::wire::tests::written;
 
 fn double(value: f64) -> String {
-    let mut out = Vec::new();
-    java_decimal(value, &mut out);
-    String::from_utf8(out).unwrap()
+    written(|out| java_decimal(value, out))
 }
 
 fn single(value: f32) -> String {
-    let mut out = Vec::new();
-    java_decimal(value, &mut out);
-    String::from_utf8(out).unwrap()
+    written(|out| java_decimal(value, out))
 }
 
 #[test]
