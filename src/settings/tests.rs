@@ -40,6 +40,11 @@ fn refused(properties: &str) -> String {
     one_line(&error, &home)
 }
 
+/// Returns the error message for a home folder whose files are invalid.
+fn refused_in(home: &TempDir) -> String {
+    one_line(&Config::load(&flags(home), []).unwrap_err(), home)
+}
+
 fn one_line(error: &Error, home: &TempDir) -> String {
     assert!(!error.message().contains(char::is_control), "{error:?}");
     let conf = home.path().join("conf");
@@ -366,11 +371,9 @@ fn bytes_that_are_not_utf_8_matter_only_in_properties() {
     fs::write(&path, b"# \xb6\xcb\xbf\xda\nserver.port=7\n").unwrap();
     assert_eq!(Config::load(&flags(&home), []).unwrap().port, 7);
     fs::write(&path, b"# \xb6\xcb\nnacre.data-dir=\xb6\n").unwrap();
-    let error = Config::load(&flags(&home), []).unwrap_err();
-    assert_eq!(one_line(&error, &home), "FILE line 2: not UTF-8; save the file as UTF-8 or use \\uXXXX");
+    assert_eq!(refused_in(&home), "FILE line 2: not UTF-8; save the file as UTF-8 or use \\uXXXX");
     fs::write(&path, vec![b'#'; (1 << 20) + 1]).unwrap();
-    let error = Config::load(&flags(&home), []).unwrap_err();
-    assert_eq!(one_line(&error, &home), "FILE can't be read: it is larger than 1048576 bytes");
+    assert_eq!(refused_in(&home), "FILE can't be read: it is larger than 1048576 bytes");
 }
 
 #[test]

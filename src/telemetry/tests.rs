@@ -5,20 +5,6 @@ use super::*;
 
 use tracing_subscriber::filter::LevelFilter;
 
-#[derive(Clone, Default)]
-struct Console(Arc<Mutex<Vec<u8>>>);
-
-impl io::Write for Console {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.0.lock().unwrap().extend_from_slice(bytes);
-        Ok(bytes.len())
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
-    }
-}
-
 /// Returns a limiter that drops no lines. Its clock advances by a minute with every line, so each line is the first of
 /// its minute.
 fn unlimited() -> Arc<Limiter> {
@@ -26,11 +12,11 @@ fn unlimited() -> Arc<Limiter> {
     Arc::new(Limiter::new(Box::new(move || now.fetch_add(60_000, Ordering::Relaxed))))
 }
 
-/// Collects the lines for the log files instead of writing them.
+/// Collects the messages for the console or for the log files instead of writing them.
 #[derive(Clone, Default)]
-struct Files(Arc<Mutex<Vec<Vec<u8>>>>);
+struct Output(Arc<Mutex<Vec<Vec<u8>>>>);
 
-impl io::Write for Files {
+impl io::Write for Output {
     fn write(&mut self, message: &[u8]) -> io::Result<usize> {
         self.0.lock().unwrap().push(message.to_vec());
         Ok(message.len())
@@ -41,7 +27,13 @@ impl io::Write for Files {
     }
 }
 
-impl Files {
+impl Output {
+    /// Returns the text that the console has received since the last call.
+    fn take_text(&self) -> String {
+        let messages = std::mem::take(&mut *self.0.lock().unwrap());
+        String::from_utf8(messages.concat()).unwrap()
+    }
+
     /// Returns the collected lines of one log, such as `naming-event`.
     fn log(&self, name: &str) -> String {
         let index = category::LOGS.iter().position(|(log, _)| *log == name).unwrap() as u8;
@@ -56,30 +48,28 @@ impl Files {
 }
 
 /// Runs `log` and returns the lines for the console and for the log files.
-fn filed(format: LogFormat, limiter: &Arc<Limiter>, log: impl FnOnce()) -> (String, Files) {
-    let (console, files) = (Console::default(), Files::default());
+fn filed(format: LogFormat, limiter: &Arc<Limiter>, log: impl FnOnce()) -> (String, Output) {
+    let (console, files) = (Output::default(), Output::default());
     let (into, style) = (console.clone(), Style { format, colours: false });
     let made = subscriber(&LogSettings::filter("info"), style, move || into.clone(), Some(files.clone()), limiter);
     let (subscriber, _levels) = made.unwrap();
     tracing::subscriber::with_default(subscriber, log);
-    let bytes = console.0.lock().unwrap().clone();
-    (String::from_utf8(bytes).unwrap(), files)
+    (console.take_text(), files)
 }
 
 #[test]
 fn lines_that_nobody_wants_are_dropped_without_asking_the_layers() {
-    let style = Style { format: LogFormat::Text, colours: false };
-    for files in [None, Some(Files::default())] {
-        let made = subscriber(&LogSettings::filter("info"), style, io::sink, files, &unlimited());
+    for files in [None, Some(Output::default())] {
+        let made = subscriber(&LogSettings::filter("info"), TEXT, io::sink, files, &unlimited());
         assert_eq!(made.unwrap().0.max_level_hint(), Some(LevelFilter::INFO));
     }
 }
 
 /// Builds a subscriber without log files.
-fn without_files(filter: &str, style: Style, limiter: &Arc<Limiter>) -> Result<(AnySubscriber, Levels, Console)> {
-    let console = Console::default();
+fn without_files(filter: &str, style: Style, limiter: &Arc<Limiter>) -> Result<(AnySubscriber, Levels, Output)> {
+    let console = Output::default();
     let into = console.clone();
-    let (subscriber, levels) = subscriber(filter, style, move || into.clone(), None::<Files>, limiter)?;
+    let (subscriber, levels) = subscriber(filter, style, move || into.clone(), None::<Output>, limiter)?;
     Ok((subscriber, levels, console))
 }
 
@@ -87,8 +77,7 @@ fn without_files(filter: &str, style: Style, limiter: &Arc<Limiter>) -> Result<(
 pub(super) fn logged(filter: &str, style: Style, log: impl FnOnce()) -> String {
     let (subscriber, _levels, console) = without_files(filter, style, &unlimited()).unwrap();
     tracing::subscriber::with_default(subscriber, log);
-    let bytes = console.0.lock().unwrap().clone();
-    String::from_utf8(bytes).unwrap()
+    console.take_text()
 }
 
 pub(super) const TEXT: Style = Style { format: LogFormat::Text, colours: false };
@@ -140,8 +129,7 @@ fn levels_change_while_logging_and_the_longest_target_counts() {
         tracing::debug!(target: "nacre::push::udp", "pushed");
         tracing::info!(target: "nacre::http", "served");
         tracing::debug!(target: "nacre::http", "detail");
-        let bytes = std::mem::take(&mut *lines.0.lock().unwrap());
-        let text = String::from_utf8(bytes).unwrap();
+        let text = lines.take_text();
         ["pushed", "served", "detail"].map(|word| text.contains(word))
     };
     tracing::subscriber::with_default(subscriber, || {
@@ -278,5 +266,5 @@ fn debug_lines_are_not_limited() {
     let limiter = Arc::new(Limiter::new(Box::new(|| 0)));
     let (subscriber, _levels, console) = without_files(&LogSettings::filter("debug"), TEXT, &limiter).unwrap();
     tracing::subscriber::with_default(subscriber, || (0..1_000).for_each(|number| tracing::debug!(number)));
-    assert_eq!(console.0.lock().unwrap().iter().filter(|byte| **byte == b'\n').count(), 1_000);
+    assert_eq!(console.take_text().matches('\n').count(), 1_000);
 }

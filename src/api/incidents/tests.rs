@@ -1,6 +1,6 @@
 //! Plays stories of one service through the real commands, feed and board, on a simulated clock.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::*;
 use crate::commit::direct::carry_out_into;
@@ -17,6 +17,20 @@ const START_MS: u64 = 1_800_000_000_000;
 
 fn service() -> ServiceKey {
     ServiceKey::new("prod", "G@@pay")
+}
+
+/// Returns what a settled member sees of a service that has no usable instance and no subscribers.
+pub(super) fn sight(service: ServiceKey) -> Sight {
+    Sight {
+        service,
+        is_settled: true,
+        has_usable: false,
+        subscribers: 0,
+        waiting: Vec::new(),
+        watch: None,
+        series: None,
+        listened: BTreeSet::new(),
+    }
 }
 
 #[derive(Default)]
@@ -174,17 +188,7 @@ fn a_quick_crash_loop_counts_in_full_although_each_run_connects_to_another_membe
     let sights = [0, 3_000, 6_000].map(|at_ms| {
         let mut series = series::Series::new(service(), at_ms);
         series.witness(Crash { at_ms, instance: "h:1".into(), cause: Why::Death, size: 2, is_belated: false });
-        let (has_usable, subscribers, waiting, watch, listened) = Default::default();
-        Sight {
-            service: service(),
-            is_settled: true,
-            series: Some(series),
-            has_usable,
-            subscribers,
-            waiting,
-            watch,
-            listened,
-        }
+        Sight { series: Some(series), ..sight(service()) }
     });
     let (mut own, rules) = (sights[0].series.clone().unwrap(), JournalSettings::default());
     for now_ms in [7_000, 9_000] {

@@ -256,6 +256,7 @@ impl Watch {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::api::incidents::tests::sight;
     use crate::model::journal::Crash;
 
     fn watch(at_ms: u64, cause: Why, phase: Phase) -> Watch {
@@ -296,9 +297,8 @@ mod tests {
             cases.into_iter().enumerate()
         {
             let (service, mut entries) = (own.loss.service.clone(), Vec::new());
-            let (waiting, series, listened) = Default::default();
-            let theirs = Sight { service, is_settled: true, has_usable, subscribers, waiting, watch, series, listened };
-            let mine = Sight { has_usable: false, subscribers: 0, watch: Some(own.clone()), ..theirs.clone() };
+            let theirs = Sight { has_usable, subscribers, watch, ..sight(service.clone()) };
+            let mine = Sight { watch: Some(own.clone()), ..sight(service) };
             let is_kept = own.compare(&[mine, theirs], 130_000, is_due, &mut entries);
             let found: Vec<_> = entries.iter().map(|entry| (entry.action, entry.reference.unwrap() / 1_000)).collect();
             assert_eq!((is_kept, found), (stays, expected), "case {number}");
@@ -309,18 +309,9 @@ mod tests {
     fn instances_that_end_on_two_members_at_once_are_an_outage_only_if_one_has_crashed() {
         for cause in [None, Some(Why::Death)] {
             let (mut own, mut entries) = (watch(100_000, Why::Peer, Phase::Waiting), Vec::new());
-            let (service, (waiting, listened)) = (own.loss.service.clone(), Default::default());
-            let (watch, series) = (Some(own.clone()), Some(Series::new(service.clone(), 100_000)));
-            let mine = Sight {
-                service,
-                is_settled: true,
-                has_usable: false,
-                subscribers: 0,
-                waiting,
-                watch,
-                series,
-                listened,
-            };
+            let service = own.loss.service.clone();
+            let series = Some(Series::new(service.clone(), 100_000));
+            let mine = Sight { watch: Some(own.clone()), series, ..sight(service) };
             let mut theirs = mine.clone();
             if let Some((series, cause)) = theirs.series.as_mut().zip(cause) {
                 series.witness(Crash {

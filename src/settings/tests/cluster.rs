@@ -93,12 +93,10 @@ fn members_are_named_by_flag_file_or_property_in_this_order() {
     let alone = Config::load(&flags(&home), env(&[("NACOS_STANDALONE", "true")])).unwrap();
     assert_eq!(found(&alone), (vec![], true, None));
     assert!(alone.warnings.len() == 1 && alone.warnings[0].contains("are ignored"), "{:?}", alone.warnings);
-    let error = Config::load(&flags(&home), []).unwrap_err();
     let fault = "10.0.0.3:x must be host:port, such as 192.168.16.101:8848 or [2001:db8::1]:8848";
-    assert_eq!(one_line(&error, &home), format!("CONF/cluster.conf line 2: {fault}"));
+    assert_eq!(refused_in(&home), format!("CONF/cluster.conf line 2: {fault}"));
     fs::write(&path, vec![b'#'; (1 << 20) + 1]).unwrap();
-    let error = Config::load(&flags(&home), []).unwrap_err();
-    assert_eq!(one_line(&error, &home), "CONF/cluster.conf can't be read: it is larger than 1048576 bytes");
+    assert_eq!(refused_in(&home), "CONF/cluster.conf can't be read: it is larger than 1048576 bytes");
 }
 
 #[test]

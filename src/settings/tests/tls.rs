@@ -38,7 +38,7 @@ fn wrong_certificates_and_keys_are_refused() {
     let refused = |properties: &str| {
         let home = home_with_files(properties);
         fs::write(home.path().join("damaged"), "-----BEGIN CERTIFICATE-----\n").unwrap();
-        one_line(&Config::load(&flags(&home), []).unwrap_err(), &home)
+        refused_in(&home)
     };
     let cases = [
         ("server.ssl.certificate=none.pem", "a PEM file with a certificate, but it can't be read: No such file"),
