@@ -70,7 +70,7 @@ fn wait_for_names(server: SocketAddr, wanted: &[String]) {
 #[test]
 fn three_nodes_find_each_other_through_an_address_server() {
     let source = AddressServer::start("");
-    let trio = Trio::stopped(&source.properties(), |_, _| Ipv4Addr::LOCALHOST);
+    let trio = Trio::stopped(&source.properties());
     for server in &trio.servers {
         std::fs::remove_file(server.home().join("conf/cluster.conf")).expect("no other list");
     }
@@ -103,8 +103,7 @@ fn three_nodes_find_each_other_through_an_address_server() {
 #[test]
 fn an_operator_switches_between_the_file_and_the_address_server() {
     let source = AddressServer::start("");
-    let mut server = Server::stopped(&[], |_| {});
-    server.configure(&source.properties().replace("address-server", "file"));
+    let mut server = Server::prepared(&[], &source.properties().replace("address-server", "file"));
     let own = server.address().to_string();
     let with = |other: &str| {
         let mut names = vec![own.clone(), other.to_owned()];

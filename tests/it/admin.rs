@@ -204,7 +204,7 @@ fn every_member_shows_what_was_changed_at_another() {
 
 #[test]
 fn the_setting_of_nacos_3_closes_the_routes_for_tools_and_leaves_clients_alone() {
-    let site = Site::of(Server::configured(&[], &PROPERTIES.replace("auth.enabled", "auth.admin.enabled")));
+    let site = Site::start_with(&PROPERTIES.replace("auth.enabled", "auth.admin.enabled"), &[]);
     let anybody = Tool::at(site.server.address());
     let admin = anybody.with("accessToken", &site.admin);
     assert_eq!(admin.data("POST", "/v3/auth/user", "username=shop&password=old"), "create user ok!");
@@ -262,8 +262,7 @@ fn the_setting_of_nacos_3_closes_the_routes_for_tools_and_leaves_clients_alone()
 #[test]
 fn the_root_leads_to_the_console() {
     for context in ["/nacos", "/tools/registry"] {
-        let mut server = Server::stopped(&[], |_| {});
-        server.configure(&format!("server.servlet.contextPath={context}\n"));
+        let mut server = Server::prepared(&[], &format!("server.servlet.contextPath={context}\n"));
         server.spawn();
         let (mut client, console) = (server.client(), format!("{context}/"));
         wait_until(PATIENCE, "the console", || {

@@ -44,11 +44,11 @@ pub(crate) struct Site {
 }
 
 impl Site {
-    fn start() -> Self {
+    pub(crate) fn start() -> Self {
         Self::start_with(PROPERTIES, &[])
     }
 
-    fn start_with(properties: &str, flags: &[&str]) -> Self {
+    pub(crate) fn start_with(properties: &str, flags: &[&str]) -> Self {
         Self::of(Server::configured(flags, properties))
     }
 

@@ -145,8 +145,7 @@ fn an_apply_writes_only_what_differs_and_an_undo_takes_it_back_after_a_kill() {
     assert_eq!((history(&server, "/G/same.yml").len(), text(&server, "/G/stray")), (1, None));
     configs(&server, &["apply", folder.path(), "--prune"]).is(0, &["3 unchanged"]);
 
-    server.kill9();
-    server.restart();
+    server.crash();
     configs(&server, &["log"]).is(0, &["+1 ~1 -1  why"]);
     publish_key(&server, "/H/new.json", &[("content", "[]"), ("src_user", "later")]);
     configs(&server, &["undo", "1", "--yes"]).is(2, &["public/H/new.json", "by later", "--force"]);
@@ -239,8 +238,7 @@ fn a_change_set_whose_history_has_given_way_is_not_undone_in_part() {
 
 #[test]
 fn the_commands_find_a_node_without_a_context_path_and_take_one_user_from_the_environment() {
-    let mut server = Server::stopped(&[], |_| {});
-    server.configure(&format!("{PROPERTIES}\nserver.servlet.contextPath=/\n"));
+    let mut server = Server::prepared(&[], &format!("{PROPERTIES}\nserver.servlet.contextPath=/\n"));
     server.spawn();
     server.wait_for_output("Nacos started successfully");
     let (url, home) = (format!("http://localhost:{}/", server.address().port()), Folder::of(&[]));
@@ -258,7 +256,7 @@ fn the_commands_find_a_node_without_a_context_path_and_take_one_user_from_the_en
 
 #[test]
 fn a_user_sees_and_changes_only_what_the_rights_allow() {
-    let site = Site::of(Server::configured(&[], PROPERTIES));
+    let site = Site::start();
     site.user("reader", "a-long-password", &[(":*:*", "r")]);
     site.user("writer", "a-long-password", &[(":OWN:*", "rw"), ("dev:*:*", "rw")]);
     let by = |user: &str, arguments: &[&str]| {

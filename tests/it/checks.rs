@@ -45,16 +45,14 @@ fn results_of_health_checks_survive_a_restart() {
     // result is stored too.
     server.call_ok("POST", "/v1/ns/instance", &[("serviceName", "t"), ("ip", "127.0.0.1"), ("port", "1")]);
     drop(listener);
-    server.kill9();
-    server.restart();
+    server.crash();
     assert_eq!(statuses(&server), found, "the first answer after the restart");
     wait_for(&server, "restored instances are checked", &format!("127.0.0.1:{open}_false"));
 }
 
 #[test]
 fn an_instance_outside_the_allowed_networks_is_reported_and_not_contacted() {
-    let mut server = Server::stopped(&[], |_| {});
-    server.configure(OPENED);
+    let mut server = Server::prepared(&[], OPENED);
     server.set_variable("NACRE_HEALTH_ALLOW_NETWORKS", "127.0.0.2");
     server.restart();
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");

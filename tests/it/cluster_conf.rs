@@ -103,12 +103,10 @@ fn sighup_reloads_members_from_properties() {
     server.configure(&format!("nacos.member.list={own},127.0.0.1:1\n"));
     server.restart_without_peers();
     assert_eq!(nodes(&server), ["127.0.0.1:1", "SELF"]);
-    server.configure(&format!("nacos.member.list={own},127.0.0.1:2\n"));
-    server.signal("HUP");
+    server.reconfigure(&format!("nacos.member.list={own},127.0.0.1:2\n"));
     wait_for_members(&server, &["127.0.0.1:2", "SELF"]);
     wait_for_log(&server, "now in effect changed=\"nacos.member.list\"", 1);
-    server.configure("");
-    server.signal("HUP");
+    server.reconfigure("");
     wait_for_log(&server, "at the next start changed=\"nacos.member.list\"", 1);
     assert_eq!(nodes(&server), ["127.0.0.1:2", "SELF"], "an empty list must be ignored");
     // When the file exists, it takes precedence over the property.

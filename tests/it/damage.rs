@@ -221,8 +221,7 @@ fn round(title: &str, base: &SavedData, rng: &mut Rng, tally: &mut Tally) {
     let mut client = server.client();
     assert_eq!(register_slot(&mut client, 0, 0, 0).expect("an answer").text(), "ok", "{title}: no writes");
     let before = compare(&server, base);
-    server.kill9();
-    server.restart();
+    server.crash();
     let report = server.restore_report();
     assert!(report["damage"].is_null(), "{title}: damaged again: {report}");
     assert_eq!(compare(&server, base), before, "{title}: the next start changed the data");
@@ -280,8 +279,7 @@ fn damage_of_files_without_rows_loses_nothing() {
     let wanted: Vec<_> = (0..PEOPLE.services).map(|number| PEOPLE.wanted(number)).collect();
     let mut server = Server::start(&[]);
     PEOPLE.register(&server);
-    server.kill9();
-    server.restart();
+    server.crash();
     server.kill9();
     let base = save("killed twice", &server, &wanted);
     for (name, changes, is_reported) in [
@@ -325,8 +323,7 @@ fn a_data_folder_that_disappears_is_written_again() {
         assert!(since.elapsed() < READY_WITHIN, "no writes {READY_WITHIN:?} after the folder has vanished");
         thread::sleep(Duration::from_millis(5));
     }
-    server.kill9();
-    server.restart();
-    assert!(server.restore_report()["damage"].is_null(), "{}", server.restore_report());
+    server.crash();
+    server.assert_undamaged();
     people.assert_listed(&server);
 }

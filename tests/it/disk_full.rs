@@ -28,8 +28,9 @@ const BACK_WITHIN: Duration = Duration::from_secs(5);
 pub(crate) struct SmallDisk(TempDir);
 
 impl SmallDisk {
-    pub(crate) fn mount() -> Result<Self, String> {
-        Self::of_mib(16)
+    /// Mounts a disk for a test. If this machine can't do that, the test is reported as skipped.
+    pub(crate) fn for_test(mib: usize, test: &str) -> Option<Self> {
+        Self::of_mib(mib).inspect_err(|why| skip(test, why)).ok()
     }
 
     pub(crate) fn of_mib(mib: usize) -> Result<Self, String> {
@@ -45,6 +46,11 @@ impl SmallDisk {
 
     pub(crate) fn path(&self) -> &Path {
         self.0.path()
+    }
+
+    /// From its next start on, the node has its data folder on this disk.
+    pub(crate) fn hold_data_of(&self, server: &mut Server) {
+        server.add_flag(&format!("--data-dir={}/data", self.path().display()));
     }
 
     fn ballast(&self) -> PathBuf {
@@ -105,6 +111,13 @@ impl Writer {
         answer
     }
 
+    /// Registers [`BEFORE`] instances, which the node must acknowledge.
+    fn write_many(&mut self, client: &mut Client) {
+        for _ in 0..BEFORE {
+            assert_eq!(self.write(client).text(), "ok");
+        }
+    }
+
     /// Checks that the node lists exactly the acknowledged instances.
     fn check(&self, server: &Server, when: &str) {
         let mut client = server.client();
@@ -139,17 +152,12 @@ fn write_until_accepted(writer: &mut Writer, client: &mut Client) {
 
 #[test]
 fn a_full_disk_refuses_writes_until_there_is_space() {
-    let small = match SmallDisk::mount() {
-        Ok(small) => small,
-        Err(why) => return skip("the test of the full disk", &why),
-    };
+    let Some(small) = SmallDisk::for_test(16, "the test of the full disk") else { return };
     let data = small.path().join("data");
     let mut server = Server::configured(&["--data-dir", data.to_str().expect("a plain path")], OPENED);
     let mut client = server.client();
     let mut writer = Writer::default();
-    for _ in 0..BEFORE {
-        assert_eq!(writer.write(&mut client).text(), "ok");
-    }
+    writer.write_many(&mut client);
     for turn in 1..=2 {
         small.fill();
         let refused = write_until_refused(&mut writer, &mut client);
@@ -179,12 +187,9 @@ fn a_full_disk_refuses_writes_until_there_is_space() {
         assert_eq!(client.fetch("/v1/console/health/readiness").status, 200);
         writer.check(&server, "with space again");
     }
-    for _ in 0..BEFORE {
-        assert_eq!(writer.write(&mut client).text(), "ok");
-    }
-    server.kill9();
-    server.restart();
-    assert!(server.restore_report()["damage"].is_null(), "{}", server.restore_report());
+    writer.write_many(&mut client);
+    server.crash();
+    server.assert_undamaged();
     writer.check(&server, "after a kill");
     killed_while_full(&small, &mut server, &mut writer);
 }
@@ -218,7 +223,7 @@ fn killed_while_full(small: &SmallDisk, server: &mut Server, writer: &mut Writer
     server.kill9();
     small.empty();
     server.restart();
-    assert!(server.restore_report()["damage"].is_null(), "{}", server.restore_report());
+    server.assert_undamaged();
     writer.check(server, "restarted with space again");
     write_until_accepted(writer, &mut server.client());
 }
@@ -227,18 +232,13 @@ fn killed_while_full(small: &SmallDisk, server: &mut Server, writer: &mut Writer
 /// instances stay healthy.
 #[test]
 fn time_with_a_full_disk_does_not_count_as_downtime() {
-    let small = match SmallDisk::mount() {
-        Ok(small) => small,
-        Err(why) => return skip("the test of a disk that is full for long", &why),
-    };
+    let Some(small) = SmallDisk::for_test(16, "the test of a disk that is full for long") else { return };
     let data = small.path().join("data");
     let flags = ["--data-dir", data.to_str().expect("a plain path")];
     let mut server = Server::configured(&flags, "nacre.restore.max-downtime-ms=3000\n");
     let mut client = server.client();
     let mut writer = Writer::default();
-    for _ in 0..BEFORE {
-        assert_eq!(writer.write(&mut client).text(), "ok");
-    }
+    writer.write_many(&mut client);
     small.fill();
     write_until_refused(&mut writer, &mut client);
     thread::sleep(Duration::from_secs(5));

@@ -379,9 +379,8 @@ fn random_malformed_requests_do_no_harm() {
     assert_eq!(raw_get(&server, "/nacos/v1/console/health/readiness").0, Some(200));
     assert!(!server.log().contains("panicked"), "{}", server.log());
     people.assert_listed(&server);
-    server.kill9();
-    server.restart();
-    assert!(server.restore_report()["damage"].is_null(), "{}", server.restore_report());
+    server.crash();
+    server.assert_undamaged();
 }
 
 /// Sends requests that are valid except for one strange value. Every route is tested with every parameter and every

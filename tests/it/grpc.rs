@@ -44,23 +44,15 @@ impl Node {
     }
 
     fn start_with(properties: &str) -> Self {
-        let mut node = Self::stopped(properties);
-        node.server.restart();
-        node
+        let (server, port) = Server::with_grpc(&[], properties);
+        Self { server, port }
     }
 
     /// Creates a node without starting it.
     fn stopped(properties: &str) -> Self {
-        let mut server = Server::stopped(&[], |_| {});
-        server.configure(properties);
+        let mut server = Server::prepared(&[], properties);
         let port = server.enable_grpc();
         Self { server, port }
-    }
-
-    /// Kills the node and starts it again.
-    fn crash(&mut self) {
-        self.server.kill9();
-        self.server.restart();
     }
 
     /// Sends a request to the HTTP API. Returns the content of the answer if it is JSON.
@@ -197,7 +189,7 @@ async fn a_crash_of_the_node_changes_nothing_for_anybody() {
         "PUT",
         "instance?serviceName=G@@s&ip=10.0.0.1&port=80&weight=7&enabled=true&metadata=%7B%22b%22:%222%22%7D",
     );
-    node.crash();
+    node.server.crash();
     assert_eq!(node.http_list("s"), ["10.0.0.1", "10.0.0.2"], "no client has returned yet");
 
     let mut subscriber = Client::connect(node.port).await;

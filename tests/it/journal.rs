@@ -55,7 +55,7 @@ fn run(arguments: &[&str]) -> (Option<i32>, String) {
 
 #[test]
 fn every_change_has_its_author_and_each_user_sees_what_they_may_read() {
-    let mut site = Site::of(Server::configured(&[], PROPERTIES));
+    let mut site = Site::start();
     let ann = site.user("ann", "secret-password", &[("dev:*:*", "rw")]);
     let changes = [
         (&site.admin, "POST", "console/namespaces?customNamespaceId=dev&namespaceName=Dev"),
@@ -70,8 +70,7 @@ fn every_change_has_its_author_and_each_user_sees_what_they_may_read() {
     for (token, method, target) in changes {
         assert_eq!(site.by(token, method, &format!("/v1/{target}")).status, 200, "{target}");
     }
-    site.server.term();
-    site.server.restart();
+    site.server.term_and_restart();
     let fields = "kind namespaceId name action instance detail user address";
     let seen = |token: &str, kinds| lines(&entries(&site.server, &format!("accessToken={token}&kind={kinds}")), fields);
     let expected = [
@@ -110,8 +109,7 @@ fn publications_and_other_changes_keep_their_order_within_a_millisecond() {
                 client.change("POST", &format!("/v1/{target}"));
             }
         }
-        server.term();
-        server.restart();
+        server.term_and_restart();
     }
     let kinds = lines(&entries(&server, "kind=instance,configuration"), "kind");
     assert_eq!(kinds, ["instance", "configuration"].repeat(150));
@@ -151,7 +149,7 @@ fn an_import_has_an_entry_and_a_log_line_for_each_text_even_after_a_kill() {
 
 #[test]
 fn all_members_have_the_same_entry_for_an_agreed_change_also_one_that_was_away() {
-    let mut trio = Trio::stopped(PROPERTIES, |_, _| std::net::Ipv4Addr::LOCALHOST).started();
+    let mut trio = Trio::start(PROPERTIES);
     let token = format!("accessToken={}", trio.servers[0].log_in("nacos", "nacos"));
     let service = owned_by(1, 3, "forwarded");
     trio.servers[0].change("POST", &format!("/v1/ns/instance?serviceName={service}&ip=10.0.0.1&port=1&{token}"));

@@ -196,8 +196,7 @@ fn the_check_recommends_the_property_for_the_file_of_a_later_nacos() {
         ("nacos.config.push.maxRetryTime=50\nnacre.v1.like=1.4\n", false),
         ("nacos.config.push.maxRetryTime=50\nnacre.v1.like=2\n", false),
     ] {
-        let server = Server::stopped(&[], |_| {});
-        server.configure(properties);
+        let server = Server::prepared(&[], properties);
         let output = nacre().env_clear().args(["--check-config", "--home"]).arg(server.home()).output().unwrap();
         let printed = String::from_utf8(output.stdout).unwrap();
         assert!(output.status.success(), "{properties}");

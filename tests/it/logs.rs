@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::net::UdpSocket;
 use std::time::Duration;
 
 use regex::Regex;
 
 use crate::client::{Client, encode, form};
+use crate::push::{JAVA, Subscriber};
 use crate::requests::Requests;
 use crate::server::Server;
 use crate::wait::wait_until;
@@ -126,14 +126,13 @@ fn the_access_log_has_the_format_of_nacos() {
 #[test]
 fn log_files_are_rotated_and_old_ones_deleted() {
     let properties = format!("{ACCESS}nacre.log.max-file-bytes=4KB\nnacre.log.access-max-total-bytes=32KB\n");
-    let mut server = Server::start_with(&[], |home| {
-        fs::create_dir(home.join("conf")).expect("a folder for the configuration");
-        fs::write(home.join("conf/application.properties"), properties).expect("a configuration file");
-        fs::create_dir(home.join("logs")).expect("a folder for logs");
-        for name in ["nacos.log.2020-01-01.0", "access_log.2020-01-01.log", "notes.log.2020-01-01.0"] {
-            fs::write(home.join("logs").join(name), "old\n").expect("an old file");
-        }
-    });
+    let mut server = Server::prepared(&[], &properties);
+    let logs = server.home().join("logs");
+    fs::create_dir(&logs).expect("a folder for logs");
+    for name in ["nacos.log.2020-01-01.0", "access_log.2020-01-01.log", "notes.log.2020-01-01.0"] {
+        fs::write(logs.join(name), "old\n").expect("an old file");
+    }
+    server.restart();
     let mut client = server.client();
     for number in 0..600 {
         client.fetch(&format!("/v1/ns/instance/list?serviceName=service-{number}"));
@@ -163,15 +162,14 @@ fn log_files_are_rotated_and_old_ones_deleted() {
 fn levels_of_log_files_can_be_changed_live() {
     let mut server = Server::start(&[]);
     let mut client = server.client();
-    let socket = UdpSocket::bind("127.0.0.1:0").expect("a socket");
-    socket.set_read_timeout(Some(WAIT)).expect("a time limit");
-    let port = socket.local_addr().expect("an address").port().to_string();
+    let subscriber = Subscriber::at("127.0.0.1", JAVA);
+    let port = subscriber.port().to_string();
     let query = form(&[("serviceName", "orders"), ("udpPort", &port), ("clientIP", "127.0.0.1")]);
     let list = format!("/v1/ns/instance/list?{query}");
     let change = |client: &mut Client, name: &str| {
-        client.ask_with("GET", &list, &[("User-Agent", "Nacos-Java-Client:v1.4.2")]);
+        client.ask_with("GET", &list, &[("User-Agent", JAVA)]);
         client.register("orders", "10.0.0.1", 80, &form(&[("metadata", name)]));
-        socket.recv(&mut [0; 65_536]).expect("a datagram");
+        subscriber.next(WAIT).expect("a datagram");
     };
     change(&mut client, "number=1");
     client.call_ok("PUT", "/v1/ns/operator/log", &[("logName", "naming-push"), ("logLevel", "DEBUG")]);

@@ -197,8 +197,7 @@ fn counters_match_the_traffic_and_restart_from_zero() {
     for (name, value) in before.figures.iter().filter(|(name, _)| name.contains("_total") || name.contains("_count")) {
         assert!(after.get(name) >= *value, "{name}");
     }
-    server.kill9();
-    server.restart();
+    server.crash();
     let page = Page::read(&mut server.client(), PAGE);
     assert_eq!((page.monitor("naming", "ipCount"), page.get("nacre_restore_skipped_rows")), (1.0, 0.0));
     assert!(page.get("nacre_restore_rows") >= 1.0 && page.get("nacre_restore_downtime_seconds") < 60.0);

@@ -5,7 +5,6 @@ mod kept;
 mod routes;
 mod stand_in;
 
-use std::net::Ipv4Addr;
 use std::path::Path;
 use std::time::Duration;
 
@@ -218,12 +217,12 @@ async fn returning_clients_take_over_their_instances_without_a_change() {
         let mut data = Data::plain(version);
         // A batch may have several entries for one address.
         data.services[0].add("127.0.0.3", Some("1700_127.0.0.3_4001"), json!({"metadata": {"zone": "c"}}));
-        let (source, port) = (StandIn::start(data), free_port());
+        let source = StandIn::start(data);
         let mut server = Server::stopped(&[], |home| assert_eq!(migrate(&source.url, home, &ROOT).0, 0));
         let copied = stored_instances(&server);
         let waits = [15_000, 75_000].map(|ms| copied.iter().position(|line| line.contains(&format!(":{ms}"))));
         assert_eq!((copied.len(), waits), (3, [Some(1), Some(2)]), "{copied:?}");
-        server.set_variable("NACRE_GRPC_PORT", &port.to_string());
+        let port = server.enable_grpc();
         server.restart();
 
         let mut client = Client::connect_lively(port).await;
@@ -250,7 +249,7 @@ async fn returning_clients_take_over_their_instances_without_a_change() {
 #[test]
 fn one_copy_serves_a_whole_cluster() {
     let source = StandIn::start(Data::plain(Version::V2));
-    let trio = Trio::stopped("", |_, _| Ipv4Addr::LOCALHOST);
+    let trio = Trio::stopped("");
     assert_eq!(migrate(&source.url, &trio.servers[2].home(), &ROOT).0, 0);
     for server in &trio.started().servers {
         let visitor = Visitor::anonymous(server);

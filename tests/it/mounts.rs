@@ -6,7 +6,6 @@ use std::process::Command;
 use std::time::Duration;
 
 use crate::disk_full::SmallDisk;
-use crate::population::skip;
 use crate::requests::Requests;
 use crate::server::Server;
 use crate::wait::wait_until;
@@ -41,7 +40,7 @@ impl Drop for MountPoint {
 }
 
 fn disk() -> Option<SmallDisk> {
-    SmallDisk::of_mib(200).inspect_err(|why| skip("a test of mounts", why)).ok()
+    SmallDisk::for_test(200, "a test of mounts")
 }
 
 fn names(folder: &Path) -> Vec<String> {
@@ -65,8 +64,7 @@ fn nothing_is_written_to_a_bare_mount_point() {
         let Some(disk) = disk() else { return };
         let folder = tempfile::tempdir().unwrap();
         let source = if is_same_device { folder.path() } else { disk.path() };
-        let mut server = Server::stopped(&[], |_| {});
-        server.configure(&format!("nacre.data-dir={data}\nnacre.journal.outage-ms=1000\n"));
+        let mut server = Server::prepared(&[], &format!("nacre.data-dir={data}\nnacre.journal.outage-ms=1000\n"));
         let point = MountPoint::new(server.home().join(point), source);
         server.restart();
         server.change("POST", &publication("before"));
@@ -79,8 +77,7 @@ fn nothing_is_written_to_a_bare_mount_point() {
         point.mount(source);
         server.wait_for_text(LIMIT, READINESS, "OK");
         server.change("POST", &publication("after"));
-        server.kill9();
-        server.restart();
+        server.crash();
         for (name, status) in [("before", 200), ("meanwhile", 404), ("after", 200)] {
             let answer = server.fetch(&format!("/v1/cs/configs?dataId={name}&group=G"));
             assert_eq!(answer.status, status, "{name} in {data}");
@@ -111,8 +108,7 @@ fn a_disk_that_returns_as_another_device_is_used_but_a_snapshot_is_not() {
     point.mount(second.path());
     server.wait_for_text(LIMIT, READINESS, "OK");
     server.change("POST", &publication("three"));
-    server.kill9();
-    server.restart();
+    server.crash();
     for name in ["one", "two", "three"] {
         server.wait_for_text(LIMIT, &format!("/v1/cs/configs?dataId={name}&group=G"), name);
     }
@@ -122,8 +118,8 @@ fn a_disk_that_returns_as_another_device_is_used_but_a_snapshot_is_not() {
 fn backups_wait_for_their_disk_and_go_on_in_their_series() {
     for dir in ["mnt", "mnt/nacre"] {
         let Some(disk) = disk() else { return };
-        let mut server = Server::stopped(&[], |_| {});
-        server.configure(&format!("nacre.backup.dir={dir}\nnacre.backup.every-ms=100\nnacre.backup.keep=1\n"));
+        let mut server =
+            Server::prepared(&[], &format!("nacre.backup.dir={dir}\nnacre.backup.every-ms=100\nnacre.backup.keep=1\n"));
         let (point, dir) = (MountPoint::new(server.home().join("mnt"), disk.path()), server.home().join(dir));
         let wait_for_file = |ending: &str| {
             let is_there = || dir.exists() && names(&dir).iter().any(|name| name.ends_with(ending));

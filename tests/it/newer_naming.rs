@@ -152,7 +152,7 @@ fn instances_are_managed() {
 
 #[test]
 fn a_user_sees_no_client_or_service_of_another_namespace() {
-    let site = Site::of(Server::configured(&["--durability", "off"], PROPERTIES));
+    let site = Site::start_with(PROPERTIES, &["--durability", "off"]);
     for instance in ["dev&serviceName=mine&port=1", "prod&serviceName=secret&port=1", "prod&serviceName=secret&port=2"]
     {
         data(&site.by(&site.admin, "POST", &format!("/v3/admin/ns/instance?ip=127.0.0.2&namespaceId={instance}")));

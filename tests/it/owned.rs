@@ -161,7 +161,6 @@ fn forgotten_instances_stay_away_and_all_else_stays() {
         assert_eq!(ask(&server, "GET", "ns/service/subscribers?serviceName=made")["count"], 0);
         assert_eq!(ask(&server, "PUT", "ns/instance/beat?serviceName=made&ip=127.0.0.1&port=2")["code"], 20404);
         assert_eq!(server.restore_report()["damage"], Value::Null);
-        server.kill9();
-        server.restart();
+        server.crash();
     }
 }

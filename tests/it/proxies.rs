@@ -46,8 +46,7 @@ fn header_for(client: &str) -> String {
 }
 
 fn with_grpc(properties: &str, allowed: &str) -> (Server, u16) {
-    let mut server = Server::stopped(&[], |_| {});
-    server.configure(properties);
+    let mut server = Server::prepared(&[], properties);
     let port = server.enable_grpc();
     server.set_variable("NACRE_HEALTH_ALLOW_NETWORKS", allowed);
     server.restart();
@@ -104,8 +103,7 @@ async fn the_port_of_a_dead_client_is_tried_if_its_proxy_is_trusted_and_its_netw
 #[test]
 fn wrong_passwords_lock_out_their_machine_alone_unless_the_proxy_is_unknown() {
     for (properties, status) in [(TRUSTED, 200), ("", 429)] {
-        let mut server = Server::stopped(&["--auth"], |_| {});
-        server.configure(properties);
+        let mut server = Server::prepared(&["--auth"], properties);
         server.set_variable("NACRE_AUTH_ADMIN_PASSWORD", "right-and-long");
         server.restart();
         let log_in = |from: &str, password: &str| {
@@ -164,8 +162,7 @@ fn a_proxy_is_refused_until_it_is_named_and_the_log_says_so_once() {
     assert!([probe(), probe()].iter().all(|answer| answer.contains(" 400 ")));
     server.wait_for_output("127.0.0.1 seems to be a proxy, because it sends a PROXY header");
     check_warnings(&server, true);
-    server.configure(TRUSTED);
-    server.signal("HUP");
+    server.reconfigure(TRUSTED);
     wait_until(PATIENCE, "the header is read", || probe().contains(" 200 ").then_some(()).ok_or_else(String::new));
 }
 
@@ -204,7 +201,7 @@ fn probes_answer_options_and_head_with_their_true_status() {
         (200, Some("GET,HEAD,POST,PUT,DELETE,OPTIONS"), "")
     );
 
-    let mut trio = Trio::stopped("", |_, _| std::net::Ipv4Addr::LOCALHOST);
+    let mut trio = Trio::stopped("");
     trio.servers[0].restart_without_peers();
     let [get, head, options] = statuses(&trio.servers[0], "/nacos/v1/console/health/readiness");
     assert!(get >= 500 && head == get && options == get, "{get} {head} {options}");

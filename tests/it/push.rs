@@ -12,26 +12,26 @@ use crate::population::report_skipped;
 use crate::requests::Requests;
 use crate::server::Server;
 
-const JAVA: &str = "Nacos-Java-Client:v1.4.2";
+pub(crate) const JAVA: &str = "Nacos-Java-Client:v1.4.2";
 
 /// A datagram that a subscriber received.
-struct Pushed {
+pub(crate) struct Pushed {
     number: i64,
     list: Value,
     from: SocketAddr,
 }
 
-struct Subscriber {
+pub(crate) struct Subscriber {
     socket: UdpSocket,
     agent: &'static str,
 }
 
 impl Subscriber {
-    fn at(ip: &str, agent: &'static str) -> Self {
+    pub(crate) fn at(ip: &str, agent: &'static str) -> Self {
         Self { socket: UdpSocket::bind((ip, 0)).expect("a socket"), agent }
     }
 
-    fn port(&self) -> u16 {
+    pub(crate) fn port(&self) -> u16 {
         self.socket.local_addr().expect("an address").port()
     }
 
@@ -40,7 +40,7 @@ impl Subscriber {
         subscribe(client, self.agent, self.port(), service, client_ip)
     }
 
-    fn next(&self, within: Duration) -> Option<Pushed> {
+    pub(crate) fn next(&self, within: Duration) -> Option<Pushed> {
         let mut buffer = vec![0; 65_536];
         self.socket.set_read_timeout(Some(within)).expect("a timeout");
         let (length, from) = self.socket.recv_from(&mut buffer).ok()?;
@@ -214,8 +214,7 @@ fn subscriptions_survive_a_kill() {
     let listed = subscribers(&mut client, "a");
     std::thread::sleep(STORED);
     for round in 0..2 {
-        server.kill9();
-        server.restart();
+        server.crash();
         let mut client = server.client();
         let report = server.restore_report();
         assert_eq!((&report["damage"], &report["subscriptions"]), (&Value::Null, &json!(2)), "{report}");
@@ -253,16 +252,14 @@ fn expired_subscriptions_are_removed_from_the_store() {
     server.register("a", "10.0.0.1", 80, "");
     assert!(subscriber.next(SILENCE).is_none());
     std::thread::sleep(STORED);
-    server.kill9();
-    server.restart();
+    server.crash();
     let report = server.restore_report();
     assert_eq!((&report["rows"], &report["subscriptions"]), (&json!(1), &json!(0)), "{report}");
     // Expired subscriptions are removed within 20 s. A push notices immediately that a subscription has expired after
     // 10 s.
     subscriber.subscribe(&mut server.client(), "a", "127.0.0.1");
     std::thread::sleep(STORED);
-    server.kill9();
-    server.restart();
+    server.crash();
     assert_eq!(server.restore_report()["subscriptions"], 1);
     std::thread::sleep(Duration::from_millis(10_600));
     server.register("a", "10.0.0.2", 80, "");
@@ -281,8 +278,7 @@ fn subscriptions_are_not_stored_without_durability() {
     server.register("a", "10.0.0.1", 80, "");
     assert!(subscriber.next(SOON).is_some());
     std::thread::sleep(STORED);
-    server.kill9();
-    server.restart();
+    server.crash();
     assert_eq!(subscribers(&mut server.client(), "a")["count"], 0);
 }
 

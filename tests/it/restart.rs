@@ -164,8 +164,7 @@ fn after_a_short_downtime_clients_get_their_full_time_to_beat() {
         assert_eq!(client.ask("POST", &target).text(), "ok");
     }
     assert_eq!(health(&mut client), [(1, true), (2, false), (3, true), (4, false)]);
-    server.kill9();
-    server.restart();
+    server.crash();
     assert_eq!(health(&mut server.client()), [(1, true), (2, true), (3, true), (4, false)]);
     assert_eq!(restored_lines(&server), 2, "one line a start\n{}", server.whole_log());
 }
@@ -185,8 +184,7 @@ fn a_start_that_is_paused_restores_everything() {
         thread::sleep(Duration::from_secs(2));
         server.signal("CONT");
         server.wait_ready().expect("it goes on");
-        let report = server.restore_report();
-        assert!(report["damage"].is_null() && report["moved_aside"].is_null(), "{report}");
+        assert!(server.assert_undamaged()["moved_aside"].is_null());
         people.assert_listed(&server);
         server.kill9();
     }

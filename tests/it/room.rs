@@ -1,7 +1,6 @@
 //! Tests of what gives way on a small disk. `benches/disk.rs` has the long runs with kills.
 
 use std::fs;
-use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use serde_json::Value;
@@ -10,7 +9,7 @@ use crate::client::{Answer, form};
 use crate::cluster::trio::Trio;
 use crate::disk_full::SmallDisk;
 use crate::metrics::{OPENED, Page};
-use crate::population::{noise, skip};
+use crate::population::noise;
 use crate::requests::{FORM, Requests};
 use crate::server::Server;
 use crate::wait::{wait_for_value, wait_until};
@@ -19,18 +18,9 @@ const LIMIT: Duration = Duration::from_secs(30);
 const MIB: f64 = 1_048_576.0;
 const QUOTA: &str = "nacre_configuration_quota_bytes";
 
-fn small_disk(mib: usize, test: &str) -> Option<SmallDisk> {
-    SmallDisk::of_mib(mib).inspect_err(|why| skip(test, why)).ok()
-}
-
-fn put_on(server: &mut Server, disk: &SmallDisk) {
-    server.add_flag(&format!("--data-dir={}/data", disk.path().display()));
-}
-
 fn start_on(disk: &SmallDisk) -> Server {
-    let mut server = Server::stopped(&[], |_| {});
-    server.configure(OPENED);
-    put_on(&mut server, disk);
+    let mut server = Server::prepared(&[], OPENED);
+    disk.hold_data_of(&mut server);
     server.restart();
     server
 }
@@ -97,7 +87,7 @@ fn fill_quota(server: &Server) -> String {
 
 #[test]
 fn things_give_way_in_order_and_removals_make_room_again() {
-    let Some(disk) = small_disk(40, "the order of giving way") else { return };
+    let Some(disk) = SmallDisk::for_test(40, "the order of giving way") else { return };
     let damaged = disk.path().join("data/damaged-20260101T000000Z-store-000001");
     fs::create_dir_all(&damaged).unwrap();
     fs::write(damaged.join("db"), vec![1; 8 << 20]).unwrap();
@@ -131,15 +121,14 @@ fn things_give_way_in_order_and_removals_make_room_again() {
 
     assert!(damaged.exists());
 
-    server.kill9();
-    server.restart();
+    server.crash();
     (1..port).for_each(|port| assert_eq!(instance(&server, "DELETE", port, 1).text(), "ok"));
     wait_until(LIMIT, "room for an instance", || expect(instance(&server, "POST", 1, 20_000).status == 200, "none"));
 }
 
 #[test]
 fn a_disk_that_others_fill_at_once_costs_no_history() {
-    let Some(disk) = small_disk(32, "a disk that others fill") else { return };
+    let Some(disk) = SmallDisk::for_test(32, "a disk that others fill") else { return };
     let server = start_on(&disk);
     (0..10).for_each(|_| assert_eq!(offer_noise(&server, "a", 200_000).status, 200));
     disk.fill();
@@ -153,7 +142,7 @@ fn a_disk_that_others_fill_at_once_costs_no_history() {
 
 #[test]
 fn a_shortage_erases_only_what_new_entries_displace() {
-    let Some(disk) = small_disk(128, "a shortage") else { return };
+    let Some(disk) = SmallDisk::for_test(128, "a shortage") else { return };
     let mut server = start_on(&disk);
     (0..40).for_each(|_| assert_eq!(offer_noise(&server, "a", 200_000).status, 200));
     let update = |server: &Server, round: usize| {
@@ -192,10 +181,10 @@ fn a_shortage_erases_only_what_new_entries_displace() {
 
 #[test]
 fn a_member_with_a_small_disk_becomes_unfit_and_the_others_go_on() {
-    let Some(disk) = small_disk(256, "the smallest disk of a cluster") else { return };
+    let Some(disk) = SmallDisk::for_test(256, "the smallest disk of a cluster") else { return };
     disk.leave(32 << 20);
-    let mut trio = Trio::stopped(OPENED, |_, _| Ipv4Addr::LOCALHOST);
-    put_on(&mut trio.servers[2], &disk);
+    let mut trio = Trio::stopped(OPENED);
+    disk.hold_data_of(&mut trio.servers[2]);
     let trio = trio.started();
     let [first, _, small] = &trio.servers;
     for _ in 0..150 {
@@ -213,10 +202,10 @@ fn a_member_with_a_small_disk_becomes_unfit_and_the_others_go_on() {
 
 #[test]
 fn the_shortage_of_a_majority_limits_the_cluster_and_all_members_tell_of_it() {
-    let [Some(one), Some(other)] = [48, 56].map(|mib| small_disk(mib, "two small disks")) else { return };
-    let mut trio = Trio::stopped(OPENED, |_, _| Ipv4Addr::LOCALHOST);
-    put_on(&mut trio.servers[1], &one);
-    put_on(&mut trio.servers[2], &other);
+    let [Some(one), Some(other)] = [48, 56].map(|mib| SmallDisk::for_test(mib, "two small disks")) else { return };
+    let mut trio = Trio::stopped(OPENED);
+    one.hold_data_of(&mut trio.servers[1]);
+    other.hold_data_of(&mut trio.servers[2]);
     let trio = trio.started();
     let first = &trio.servers[0];
     wait_for_metric(first, QUOTA, |bytes| (8.0 * MIB..8.5 * MIB).contains(&bytes));
@@ -228,10 +217,9 @@ fn the_shortage_of_a_majority_limits_the_cluster_and_all_members_tell_of_it() {
 
 #[test]
 fn a_snapshot_from_the_leader_only_needs_the_room_of_one_copy() {
-    let Some(disk) = small_disk(96, "a snapshot on a small disk") else { return };
-    let mut trio =
-        Trio::stopped(&format!("{OPENED}\nnacre.configurations.quota-bytes=14MB"), |_, _| Ipv4Addr::LOCALHOST);
-    put_on(&mut trio.servers[2], &disk);
+    let Some(disk) = SmallDisk::for_test(96, "a snapshot on a small disk") else { return };
+    let mut trio = Trio::stopped(&format!("{OPENED}\nnacre.configurations.quota-bytes=14MB"));
+    disk.hold_data_of(&mut trio.servers[2]);
     let mut trio = trio.started();
     trio.servers.iter().for_each(|server| wait_for_metric(server, QUOTA, |bytes| bytes < 15.0 * MIB));
     fill_quota(&trio.servers[2]);
@@ -253,10 +241,10 @@ fn a_snapshot_from_the_leader_only_needs_the_room_of_one_copy() {
 
 #[test]
 fn a_cluster_that_cannot_store_says_so_on_every_member() {
-    let [Some(one), Some(other)] = [(); 2].map(|()| small_disk(16, "two full members")) else { return };
-    let mut trio = Trio::stopped("", |_, _| Ipv4Addr::LOCALHOST);
-    put_on(&mut trio.servers[1], &one);
-    put_on(&mut trio.servers[2], &other);
+    let [Some(one), Some(other)] = [(); 2].map(|()| SmallDisk::for_test(16, "two full members")) else { return };
+    let mut trio = Trio::stopped("");
+    one.hold_data_of(&mut trio.servers[1]);
+    other.hold_data_of(&mut trio.servers[2]);
     let trio = trio.started();
     let readiness = |number: usize, query| submit(&trio.servers[number], "GET", "/console/health/readiness", query);
     wait_until(LIMIT, "a leader", || expect(offer_noise(&trio.servers[0], "a", 100).status == 200, "none"));

@@ -76,9 +76,8 @@ fn a_second_process_on_the_same_data_is_refused() {
     assert_eq!(line, format!("nacre: {} is in use by another process", server.address()));
     assert!(!other.path().join("data").exists(), "the start must fail before it creates the data folder");
     PEOPLE.assert_listed(&server);
-    server.kill9();
-    server.restart();
-    assert!(server.restore_report()["damage"].is_null(), "{}", server.restore_report());
+    server.crash();
+    server.assert_undamaged();
     PEOPLE.assert_listed(&server);
 }
 
@@ -140,20 +139,18 @@ fn an_invalid_property_is_reported_in_one_line_and_keeps_the_data() {
     assert!(server.term().success());
     let (home, data) = (server.home(), server.home().join("data"));
     let before = contents(&data);
-    fs::create_dir(home.join("conf")).expect("a folder");
-    let file = home.join("conf/application.properties");
     for (properties, said) in [
         ("nacre.store.durability=sometimes\n", "nacre.store.durability=sometimes"),
         ("nacre.http.head-timeout-ms=soon\n", "nacre.http.head-timeout-ms=soon"),
         ("nacre.no-such-thing=1\n", "nacre.no-such-thing"),
         ("nacre.commit.batch-rows=0\n", "nacre.commit.batch-rows=0"),
     ] {
-        fs::write(&file, properties).expect("a file");
+        server.configure(properties);
         let line = failed_start(2, &[], &home);
         assert!(line.contains(said) && line.contains("line 1"), "{line}");
     }
     assert!(before == contents(&data), "the data changed");
-    fs::remove_file(&file).expect("the file is removed");
+    fs::remove_file(home.join("conf/application.properties")).expect("the file is removed");
     server.restart();
     PEOPLE.assert_listed(&server);
 }
@@ -192,7 +189,7 @@ fn a_store_of_a_later_version_is_refused_and_kept() {
     assert!(!aside.into_iter().any(|name| name.starts_with("damaged")), "data of a later version are not damaged");
     fs::write(&file, before).expect("the file of before");
     server.restart();
-    assert!(server.restore_report()["damage"].is_null(), "{}", server.restore_report());
+    server.assert_undamaged();
     PEOPLE.assert_listed(&server);
 }
 
@@ -229,8 +226,7 @@ fn a_stop_is_quick_and_clean_with_idle_connections_open() {
     assert_eq!(status.code(), Some(0), "{}", server.log());
     assert!(took < STOPPED_WITHIN, "stopped only after {took:?}");
     server.restart();
-    let report = server.restore_report();
-    assert!(report["damage"].is_null() && report["skipped_rows"] == 0, "{report}");
+    assert_eq!(server.assert_undamaged()["skipped_rows"], 0);
     PEOPLE.assert_listed(&server);
 }
 
@@ -264,8 +260,7 @@ fn a_stop_under_load_loses_no_acknowledged_write() {
     });
     assert!(TcpListener::bind(server.address()).is_ok() || TcpStream::connect(server.address()).is_err());
     server.restart();
-    let report = server.restore_report();
-    assert!(report["damage"].is_null(), "{report}");
+    server.assert_undamaged();
     let mut client = server.client();
     for (writer, count) in (0..).zip(acknowledged.into_iter().map(AtomicU64::into_inner)) {
         assert!(count > 0, "writer {writer} wrote nothing");

@@ -45,16 +45,21 @@ impl Server {
 
     /// Starts a node with these properties and waits until it is ready.
     pub(crate) fn configured(flags: &[&str], properties: &str) -> Self {
-        Self::start_with(flags, |home| {
-            fs::create_dir(home.join("conf")).expect("a folder for the configuration");
-            fs::write(home.join("conf/application.properties"), properties).expect("a configuration file");
-        })
+        let mut server = Self::prepared(flags, properties);
+        server.restart();
+        server
+    }
+
+    /// Creates a node with these properties without starting it.
+    pub(crate) fn prepared(flags: &[&str], properties: &str) -> Self {
+        let server = Self::stopped(flags, |_| {});
+        server.configure(properties);
+        server
     }
 
     /// Like [`configured`](Self::configured), but the node also serves gRPC. The second value is its port for that.
     pub(crate) fn with_grpc(flags: &[&str], properties: &str) -> (Self, u16) {
-        let mut server = Self::stopped(flags, |_| {});
-        server.configure(properties);
+        let mut server = Self::prepared(flags, properties);
         let port = server.enable_grpc();
         server.restart();
         (server, port)
@@ -126,6 +131,12 @@ impl Server {
         fs::write(conf.join("application.properties"), properties).expect("a configuration file");
     }
 
+    /// Replaces the configuration file and sends SIGHUP. It doesn't wait until the node has read the file.
+    pub(crate) fn reconfigure(&self, properties: &str) {
+        self.configure(properties);
+        self.signal("HUP");
+    }
+
     /// Starts the process again with the same home folder and port, without waiting for anything.
     pub(crate) fn spawn(&mut self) {
         assert!(self.child.is_none(), "the server runs already");
@@ -150,6 +161,18 @@ impl Server {
     pub(crate) fn restart(&mut self) {
         self.spawn();
         self.wait_ready().unwrap_or_else(|reason| panic!("{reason}"));
+    }
+
+    /// Kills the process with SIGKILL, starts it again and waits until the node is ready.
+    pub(crate) fn crash(&mut self) {
+        self.kill9();
+        self.restart();
+    }
+
+    /// Stops the process with SIGTERM, starts it again and waits until the node is ready.
+    pub(crate) fn term_and_restart(&mut self) {
+        self.term();
+        self.restart();
     }
 
     /// Like [`restart`](Self::restart), with a flag for this start alone.
@@ -263,6 +286,14 @@ impl Server {
         let answer = self.client().get("/nacos/v1/ns/operator/restore").expect("an answer");
         assert_eq!(answer.status, 200, "{}", answer.text());
         serde_json::from_slice(&answer.body).expect("the report is JSON")
+    }
+
+    /// Checks that the last start has found no damage, and returns the report about it.
+    #[track_caller]
+    pub(crate) fn assert_undamaged(&self) -> Value {
+        let report = self.restore_report();
+        assert!(report["damage"].is_null(), "{report}");
+        report
     }
 
     /// The home folder of the node.

@@ -68,8 +68,7 @@ fn services_clusters_and_persistent_instances_survive_a_kill() {
     assert_eq!(before[0], json!({"doms": ["made", "registered"], "count": 2}));
     assert!(before.iter().any(|part| part.to_string().contains("10.0.0.2")), "{before:?}");
     for round in ["first", "second"] {
-        server.kill9();
-        server.restart();
+        server.crash();
         assert_eq!(shown(&server, &services), before, "after the {round} restart");
     }
 }
@@ -122,8 +121,7 @@ fn changes_by_operators_survive_restarts_and_beats_but_not_a_new_registration() 
         assert_eq!(ips, ["10.0.0.2"], "an instance that is offline is not listed");
     };
     holds(&server);
-    server.kill9();
-    server.restart();
+    server.crash();
     holds(&server);
 
     let beat = json!({"serviceName": "DEFAULT_GROUP@@s", "ip": "10.0.0.1", "port": 80, "weight": 1.0,

@@ -119,7 +119,7 @@ fn a_second_signal_ends_at_once() {
     assert!(server.log().contains("SIGINT again: ending at once"), "{}", server.log());
     server.restart();
     assert_eq!(server.restore_report()["rows"], 1);
-    assert!(server.restore_report()["damage"].is_null(), "{}", server.restore_report());
+    server.assert_undamaged();
 }
 
 #[test]

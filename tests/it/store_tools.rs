@@ -75,8 +75,7 @@ fn an_imported_backup_contains_the_same_instances() {
     assert!(imported.status.success(), "{imported:?}");
     server.restart();
     assert_eq!([hosts(&server, "orders"), hosts(&server, "stock")], before);
-    let report = server.restore_report();
-    assert!(report["damage"].is_null() && report["created"] == false, "{report}");
+    assert_eq!(server.assert_undamaged()["created"], false);
     assert!(server.term().success());
     let compacted = store(&["compact", &data_text]);
     assert!(compacted.status.success(), "{compacted:?}");

@@ -159,8 +159,7 @@ fn switches_and_namespaces_survive_a_kill_but_debug_changes_do_not() {
     assert_eq!(client.call("PUT", "/v1/ns/operator/switches", &pairs).text(), "ok");
     let debugged = client.fetch_json(SWITCHES);
     assert_eq!((&debugged["defaultCacheMillis"], &debugged["clientBeatInterval"]), (&json!(9000), &json!(7000)));
-    server.kill9();
-    server.restart();
+    server.crash();
     let mut client = server.client();
     assert_eq!(client.fetch_json(SWITCHES), stored);
     assert_eq!((&stored["clientBeatInterval"], &stored["overriddenServerStatus"]), (&json!(7000), &json!("")));

@@ -116,10 +116,8 @@ fn load(durability: &str) -> Result<Load, String> {
     });
     let calls = trace.counts();
     let took = began.elapsed();
-    server.kill9();
-    server.restart();
-    let report = server.restore_report();
-    assert!(report["damage"].is_null(), "{report}");
+    server.crash();
+    let report = server.assert_undamaged();
     // Batches are numbered from 1.
     let batches = report["sequence"].as_u64().expect("a number");
     say(&format!("sync test: {durability}: {REQUESTS} requests of {WRITERS} writers in {batches} batches: {calls:?}"));
@@ -176,13 +174,9 @@ fn subscriptions_cause_no_sync_and_renewals_no_write() {
         Err(why) => skip("the count of syncs", &why),
     }
     let restart = |server: &mut Server| {
-        server.kill9();
-        server.restart();
-        let report = server.restore_report();
-        assert_eq!(
-            (&report["damage"], report["rows"].as_u64()),
-            (&serde_json::Value::Null, Some(SUBSCRIPTIONS.into()))
-        );
+        server.crash();
+        let report = server.assert_undamaged();
+        assert_eq!(report["rows"], SUBSCRIPTIONS, "{report}");
         assert_eq!(report["rows"], report["subscriptions"], "{report}");
         report["sequence"].as_u64().expect("a number")
     };

@@ -69,8 +69,7 @@ fn systemd_gets_messages_about_start_reload_and_stop_in_order() {
     assert!(has(start.last().expect("READY"), "STATUS=0 services, 0 instances"), "{start:?}");
     let ready = server.client().get("/nacos/v1/console/health/readiness").expect("READY=1 means that it answers");
     assert_eq!(ready.status, 200);
-    server.configure("nacre.shutdown.drain-ms=40000");
-    server.signal("HUP");
+    server.reconfigure("nacre.shutdown.drain-ms=40000");
     let reload = manager.until("READY=1");
     assert!(has(&reload[0], "RELOADING=1") && reload[0].contains("MONOTONIC_USEC="), "{reload:?}");
     server.signal("TERM");

@@ -3,7 +3,6 @@
 mod members;
 
 use std::fs;
-use std::net::Ipv4Addr;
 use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::sync::Arc;
@@ -30,21 +29,31 @@ const LIST: &str = "/nacos/v1/ns/instance/list?serviceName=s";
 /// How long to wait for something that has to happen soon.
 const PATIENCE: Duration = Duration::from_secs(20);
 
+/// Writes a certificate and its key into the home folder of a node.
+fn install(home: &Path, certificate: &str, key: &rcgen::KeyPair) {
+    fs::create_dir_all(home.join("conf")).expect("a folder for the configuration");
+    fs::write(home.join("conf/node.key"), key.serialize_pem()).expect("a key file");
+    fs::write(home.join("conf/node.pem"), certificate).expect("a certificate file");
+}
+
+/// Gives a node a self-signed certificate with these parameters and a new key.
+fn install_self_signed(home: &Path, params: &rcgen::CertificateParams) {
+    let key = rcgen::KeyPair::generate().expect("a key");
+    install(home, &params.self_signed(&key).expect("a certificate").pem(), &key);
+}
+
 /// Creates a certificate for `localhost`, and writes it and its key into the home folder of a node.
 fn certify(home: &Path) -> CertificateDer<'static> {
     let CertifiedKey { cert, signing_key } =
         rcgen::generate_simple_self_signed(["localhost".to_owned()]).expect("a certificate");
-    fs::create_dir_all(home.join("conf")).expect("a folder for the configuration");
-    fs::write(home.join("conf/node.key"), signing_key.serialize_pem()).expect("a key file");
-    fs::write(home.join("conf/node.pem"), cert.pem()).expect("a certificate file");
+    install(home, &cert.pem(), &signing_key);
     cert.der().clone()
 }
 
 /// Starts a node with a new certificate. The second value is its port for gRPC.
 fn start(properties: &str) -> (Server, u16, CertificateDer<'static>) {
-    let mut server = Server::stopped(&[], |_| {});
+    let mut server = Server::prepared(&[], &format!("{FILES}{properties}"));
     let trusted = certify(&server.home());
-    server.configure(&format!("{FILES}{properties}"));
     let port = server.enable_grpc();
     server.restart();
     (server, port, trusted)
@@ -131,8 +140,7 @@ async fn renewed_files_and_the_requirement_of_tls_take_effect_after_sighup() {
     }
     assert!(get_over_tls(&server, &old, READINESS).await.is_err(), "the old certificate is still in use");
 
-    server.configure(&format!("{FILES}nacre.tls.required=true\n"));
-    server.signal("HUP");
+    server.reconfigure(&format!("{FILES}nacre.tls.required=true\n"));
     while server.client().get(LIST).expect("an answer").status != 400 {
         assert!(begin.elapsed() < PATIENCE, "TLS is not required\n{}", server.log());
         sleep(Duration::from_millis(20)).await;
@@ -149,12 +157,12 @@ async fn renewed_files_and_the_requirement_of_tls_take_effect_after_sighup() {
 
 #[tokio::test]
 async fn members_need_no_tls_even_if_clients_do() {
-    let prepare = |_, server: &mut Server| {
+    let mut trio = Trio::stopped(&format!("{FILES}nacre.tls.required=true\n"));
+    for server in &trio.servers {
         certify(&server.home());
-        Ipv4Addr::LOCALHOST
-    };
+    }
     // This waits until the nodes see each other.
-    let trio = Trio::stopped(&format!("{FILES}nacre.tls.required=true\n"), prepare).started();
+    trio.start_again(&[0, 1, 2]);
     // Another machine has another address than the members.
     let socket = TcpSocket::new_v4().expect("a socket");
     socket.bind(([127, 0, 0, 2], 0).into()).expect("a free port");
@@ -167,11 +175,9 @@ async fn members_need_no_tls_even_if_clients_do() {
 
 #[test]
 fn a_wrong_key_file_stops_the_start() {
-    let mut server = Server::stopped(&[], |_| {});
+    let mut server = Server::prepared(&[], FILES);
     certify(&server.home());
-    server.configure(FILES);
-    let other = Server::stopped(&[], |_| {});
-    certify(&other.home());
+    let other = Server::stopped(&[], |home| drop(certify(home)));
     fs::copy(other.home().join("conf/node.key"), server.home().join("conf/node.key")).expect("a copied file");
     server.spawn();
     assert_eq!(server.wait_end(PATIENCE).code(), Some(2));
@@ -204,9 +210,8 @@ async fn probes_need_no_tls_but_open_no_way_for_other_requests() {
 
 #[tokio::test]
 async fn a_renewed_certificate_needs_no_signal_and_a_bad_one_changes_nothing() {
-    let mut server = Server::stopped(&[], |_| {});
+    let mut server = Server::prepared(&[], FILES);
     let (home, port) = (server.home(), server.enable_grpc());
-    server.configure(FILES);
     // Kubernetes mounts the files as links into a folder that is replaced as a whole.
     let mount = |version: &str| {
         let trusted = certify(&home.join(version));
@@ -227,10 +232,9 @@ async fn a_renewed_certificate_needs_no_signal_and_a_bad_one_changes_nothing() {
     logged("openssl req -x509");
     get_over_tls(&server, &old, LIST).await.expect("the previous certificate");
 
-    let (key, mut expired) = (rcgen::KeyPair::generate().expect("a key"), rcgen::CertificateParams::default());
+    let mut expired = rcgen::CertificateParams::default();
     expired.not_after = rcgen::date_time_ymd(2020, 1, 1);
-    fs::write(home.join("conf/node.key"), key.serialize_pem()).expect("a key file");
-    fs::write(home.join("conf/node.pem"), expired.self_signed(&key).expect("a certificate").pem()).expect("a file");
+    install_self_signed(&home, &expired);
     logged("has expired; this command makes");
     get_over_tls(&server, &old, LIST).await.expect("the previous certificate");
 
@@ -263,12 +267,10 @@ fn the_tools_accept_https_and_verify_the_certificate() {
     // `openssl req -x509` makes a certificate that is marked as that of an authority.
     let mut marked = rcgen::CertificateParams::new(["localhost".to_owned()]).expect("a name");
     marked.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
-    let key = rcgen::KeyPair::generate().expect("a key");
     for is_marked in [false, true] {
         if is_marked {
             assert!(server.term().success());
-            fs::write(&own, marked.self_signed(&key).expect("a certificate").pem()).expect("a certificate file");
-            fs::write(home.join("conf/node.key"), key.serialize_pem()).expect("a key file");
+            install_self_signed(&home, &marked);
             server.restart();
             expect(load("localhost", &own, few), 0, "GOOD");
         }
@@ -279,13 +281,10 @@ fn the_tools_accept_https_and_verify_the_certificate() {
 
 #[test]
 fn the_log_reminds_of_a_certificate_that_expires_soon() {
-    let mut server = Server::stopped(&[], |home| drop(certify(home)));
-    let (key, mut params) = (rcgen::KeyPair::generate().expect("a key"), rcgen::CertificateParams::default());
+    let mut server = Server::prepared(&[], FILES);
+    let mut params = rcgen::CertificateParams::default();
     params.not_after = (std::time::SystemTime::now() + Duration::from_secs(60 * 3_600)).into();
-    fs::write(server.home().join("conf/node.key"), key.serialize_pem()).expect("a key file");
-    fs::write(server.home().join("conf/node.pem"), params.self_signed(&key).expect("a certificate").pem())
-        .expect("a file");
-    server.configure(FILES);
+    install_self_signed(&server.home(), &params);
     server.restart();
     server.wait_for_output("then refuse it days=3");
 }

@@ -85,8 +85,7 @@ fn load_over_a_kill(durability: &str) -> (Option<i32>, Value) {
     let command: Vec<String> = command.into_iter().map(str::to_owned).collect();
     let load = thread::spawn(move || tool(&command.iter().map(String::as_str).collect::<Vec<_>>()));
     wait_for_instances(&server, 600);
-    server.kill9();
-    server.restart();
+    server.crash();
     let output = load.join().expect("the load ends");
     let report = serde_json::from_slice(&output.stdout);
     (output.status.code(), report.unwrap_or_else(|error| panic!("{error}: {}", printed(&output))))
@@ -267,9 +266,8 @@ fn a_drill_with_grpc_only_counts_clients_that_the_server_has_lost() {
 
 #[test]
 fn a_load_with_grpc_measures_the_return_of_the_clients() {
-    let mut server = Server::stopped(&["--durability", "written"], |_| {});
-    let grpc_port = server.enable_grpc().to_string();
-    server.restart();
+    let (mut server, grpc_port) = Server::with_grpc(&["--durability", "written"], "");
+    let grpc_port = grpc_port.to_string();
     let url = server.address().to_string();
     let load = thread::spawn(move || {
         let target = ["load", "--server", &url, "--json", "-", "--grpc", "--grpc-port", &grpc_port];
@@ -278,8 +276,7 @@ fn a_load_with_grpc_measures_the_return_of_the_clients() {
     wait_for_instances(&server, 200);
     // The last clients must receive their answers before the server is killed.
     thread::sleep(Duration::from_secs(1));
-    server.kill9();
-    server.restart();
+    server.crash();
     let output = load.join().expect("the load ends");
     let report: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{}", printed(&output)));
     assert_eq!((output.status.code(), &report["verification"]["missing"]), (Some(0), &0.into()), "{report:#}");

@@ -7,7 +7,6 @@ mod side_files;
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
@@ -321,12 +320,6 @@ async fn about_service(client: &mut Client, kind: &str, mut content: Value) -> V
     client.succeed(kind, content).await
 }
 
-async fn connect(port: u16, token: &str) -> Client {
-    let mut client = Client::connect(port).await;
-    client.log_in(token);
-    client
-}
-
 impl Step {
     /// Returns the clients, which are still connected.
     async fn perform(&self, server: &Server, port: u16, token: &str) -> Vec<Client> {
@@ -337,7 +330,7 @@ impl Step {
             } else {
                 ("InstanceRequest", json!({"type": "registerInstance", "instance": sent}))
             };
-            let mut client = connect(port, token).await;
+            let mut client = Client::logged_in(port, token).await;
             about_service(&mut client, kind, content).await;
             clients.push(client);
         }
@@ -348,7 +341,7 @@ impl Step {
     }
 
     async fn assert_listed(&self, port: u16, token: &str) {
-        let answer = about_service(&mut connect(port, token).await, "ServiceQueryRequest", json!({})).await;
+        let answer = about_service(&mut Client::logged_in(port, token).await, "ServiceQueryRequest", json!({})).await;
         let hosts = &answer["serviceInfo"]["hosts"];
         let enabled: Vec<_> = hosts.as_array().unwrap().iter().filter(|host| host["enabled"] == true).collect();
         assert_eq!(enabled.len(), self.hosts.len(), "{hosts:#}");
@@ -379,8 +372,7 @@ async fn the_changes_of_an_operator_outlast_the_next_registration_and_can_be_tak
                 println!("step {number}");
                 let _clients = step.perform(&server, port, &token).await;
                 step.assert_listed(port, &token).await;
-                server.kill9();
-                server.restart();
+                server.crash();
                 step.assert_listed(port, &token).await;
             }
         }
@@ -402,7 +394,7 @@ fn killed_clusters_of_earlier_releases_open_whole() {
 fn assert_killed_clusters_open_whole(releases: impl Iterator<Item = &'static str>) {
     for archive in archives_of(releases, "cluster") {
         let Expected { token, answers, .. } = &archive.expected;
-        let mut trio = Trio::stopped(&archive.properties(YEAR_MS), |_, _| Ipv4Addr::LOCALHOST);
+        let mut trio = Trio::stopped(&archive.properties(YEAR_MS));
         // The member that is behind gets the first address, so that it would win where the address decides.
         let numbers = [2, 1, 0];
         for (server, number) in trio.servers.iter().zip(numbers) {

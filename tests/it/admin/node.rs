@@ -86,7 +86,7 @@ fn nobody_becomes_an_admin_by_asking_first() {
     assert_eq!(tool.codes("POST", FIRST_ADMIN, "password=mine"), (403, 10_001));
     assert_eq!(tool.column("/v3/auth/user/list", "", "username"), json!([]));
 
-    let site = Site::of(Server::configured(&[], PROPERTIES));
+    let site = Site::start();
     let tool = Tool::at(site.server.address());
     assert_eq!(tool.codes("POST", FIRST_ADMIN, "password=mine"), (200, 409));
     assert_eq!(tool.reply("POST", "/v3/auth/user/login", "username=nacos&password=mine").0, 403);

@@ -177,7 +177,7 @@ fn a_change_of_details_does_not_end_the_doubt_after_damage() {
 
 #[test]
 fn every_key_of_a_transfer_needs_its_right() {
-    let site = Site::of(Server::configured(&[], &PROPERTIES.replace("auth.enabled", "auth.admin.enabled")));
+    let site = Site::start_with(&PROPERTIES.replace("auth.enabled", "auth.admin.enabled"), &[]);
     let anybody = Tool::at(site.server.address());
     let admin = anybody.with("accessToken", &site.admin);
     let shop = anybody.with("accessToken", &site.user("shop", "pw", &[("dev:R:*", "r"), ("dev:W:*", "w")]));

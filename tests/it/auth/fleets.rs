@@ -50,8 +50,7 @@ async fn equal_logins_share_one_check_and_leave_one_line_each() {
         ("GET /nacos/v1/ns/instance/list?serviceName=s&username=shop&password=river-lamp-seven", "200"),
         ("POST /nacos/v1/auth/login?username=shop&password=river-lamp-seven", "200"),
     ] {
-        site.server.kill9();
-        site.server.restart();
+        site.server.crash();
         for _ in 0..2 {
             assert_eq!(all_at_once(site.server.address(), request).await, [(status.to_owned(), CLIENTS)].into());
         }

@@ -1,7 +1,6 @@
 //! Tests of the tokens of a node that has made its own key and then grows to a cluster.
 
 use std::fs;
-use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use crate::cluster::trio::Trio;
@@ -34,7 +33,7 @@ fn grown(properties: &str) -> (Trio, String) {
 }
 
 fn grown_after(properties: &str, meanwhile: impl FnOnce(&Server)) -> (Trio, String) {
-    let mut trio = Trio::stopped(properties, |_, _| Ipv4Addr::LOCALHOST);
+    let mut trio = Trio::stopped(properties);
     let (addresses, first) = (trio.addresses(), &mut trio.servers[0]);
     name_members(first, &[]);
     first.configure(LOGINS);
@@ -64,8 +63,7 @@ fn tokens_outlast_the_growth_and_end_with_a_later_key() {
         trio.servers[0].restart();
 
         for server in &trio.servers {
-            server.configure(&with_key(KEY, "ZGVm"));
-            server.signal("HUP");
+            server.reconfigure(&with_key(KEY, "ZGVm"));
         }
         wait_for_status(&trio, &token, 403);
     }
@@ -86,8 +84,7 @@ fn a_key_that_was_replaced_before_the_growth_is_not_lent() {
     // A backup has the replaced key, but not the record of which key signs.
     for is_restored in [false, true] {
         let (trio, token) = grown_after(&with_key(KEY, "YWJj"), |alone| {
-            alone.configure(&with_key(KEY, "YWJj"));
-            alone.signal("HUP");
+            alone.reconfigure(&with_key(KEY, "YWJj"));
             alone.wait_for_output("changed settings are now in effect");
             if is_restored {
                 fs::remove_file(alone.home().join("data/token.loans")).unwrap();

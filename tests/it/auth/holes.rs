@@ -18,8 +18,7 @@ const USERS: &str = "/v1/auth/users?pageNo=1&pageSize=9";
 
 /// Starts a node with these properties, which must fail. Returns the reason.
 fn refused_start(properties: &str) -> String {
-    let mut server = Server::stopped(&["--auth"], |_| {});
-    server.configure(properties);
+    let mut server = Server::prepared(&["--auth"], properties);
     server.spawn();
     server.wait_ready().expect_err("the server starts")
 }
@@ -242,8 +241,7 @@ fn there_is_no_default_password() {
     let (_, rest) = log.split_once("user nacos, password ").expect("the password is shown");
     let password = rest.split(' ').next().expect("a word").to_owned();
     assert!(password.len() >= 20, "{password}");
-    server.kill9();
-    server.restart();
+    server.crash();
     assert_eq!(server.whole_log().matches(&password).count(), 1, "shown once");
     let site = Site { server, admin: String::new() };
     assert_eq!(site.ask_for_token("nacos", "nacos").status, 403);
@@ -259,8 +257,7 @@ fn every_start_warns_about_the_default_password_of_nacos() {
     site.server.restart();
     wait_for_value(Duration::from_secs(20), "a second warning", 2, || warned(&site));
     site.admin("PUT", "/v1/auth/users?username=nacos&newPassword=a+much+better+one");
-    site.server.term();
-    site.server.restart();
+    site.server.term_and_restart();
     assert_eq!(warned(&site), 2);
 }
 

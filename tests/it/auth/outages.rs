@@ -21,8 +21,7 @@ impl Site {
 
     /// Reloads the node with these properties, and waits until it refuses this request of an anonymous caller.
     fn close(&self, properties: &[&str], method: &str, target: &str) {
-        self.server.configure(&properties.concat());
-        self.server.signal("HUP");
+        self.server.reconfigure(&properties.concat());
         self.wait_for_status(Duration::from_secs(30), method, target, 403);
     }
 }
@@ -54,8 +53,7 @@ fn logins_are_switched_on_under_a_running_client() {
 
     assert!(!site.server.whole_log().contains("this node has users"));
     site.server.configure("");
-    site.server.term();
-    site.server.restart();
+    site.server.term_and_restart();
     assert_eq!(site.ask_for_token("shop", "secret").json()["tokenTtl"], 10);
     site.server.term();
     site.server.wait_for_output("this node has users, but logins are off");

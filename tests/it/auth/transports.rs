@@ -124,8 +124,7 @@ async fn every_transport_decides_the_same() {
         let (server, port) = Server::with_grpc(&["--durability", "off"], properties);
         let site = Site::of(server);
         for (user, token, rights) in users(&site) {
-            let mut client = Client::connect(port).await;
-            client.log_in(&token);
+            let mut client = Client::logged_in(port, &token).await;
             for (use_case, right, ways) in USE_CASES {
                 let expected =
                     rights.contains(right.to_ascii_lowercase()) || !clients_need_logins && right.is_lowercase();

@@ -20,8 +20,7 @@ fn users_roles_and_permissions_survive_a_kill() {
     };
     let before = everything(&site);
     assert_eq!(before[0]["pageItems"].as_array().expect("a list").len(), 2);
-    site.server.kill9();
-    site.server.restart();
+    site.server.crash();
     // This request uses the administrator's old token. It is still valid because the signing key was stored at the
     // first start.
     assert_eq!(everything(&site), before);
@@ -151,8 +150,7 @@ fn a_lost_password_is_replaced_without_a_login() {
     let unknown = nacre().args(["user", "passwd", "nobody", "--home"]).arg(site.server.home()).output().unwrap();
     assert_eq!(unknown.status.code(), Some(1));
     assert!(String::from_utf8_lossy(&unknown.stderr).contains("there is no user nobody"));
-    site.server.term();
-    site.server.restart();
+    site.server.term_and_restart();
     let logins = [("nacos", "nacos"), ("nacos", &random), ("u", "old"), ("u", "first"), ("u", "new")];
     assert_eq!(logins.map(|(user, password)| site.ask_for_token(user, password).status), [403, 200, 403, 403, 200]);
     let mut files = std::fs::read_dir(site.server.home().join("data")).unwrap();

@@ -1,6 +1,5 @@
 //! Tests of change sets in a cluster.
 
-use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use super::*;
@@ -12,11 +11,11 @@ fn members_preload_once_and_of_two_applies_one_wins_wholly() {
     let names: Vec<String> = (0..50).map(|number| format!("G/{number}")).collect();
     let folder = |text: &str| Folder::of(&names.iter().map(|name| (&**name, text)).collect::<Vec<_>>());
     let first = folder("first");
-    let mut trio = Trio::stopped("", |_, server| {
+    let mut trio = Trio::stopped("");
+    for server in &mut trio.servers {
         server.set_variable("NACRE_PRELOAD", first.path());
-        Ipv4Addr::LOCALHOST
-    });
-    trio.servers.iter_mut().for_each(Server::spawn);
+        server.spawn();
+    }
     // A client that is there from the first moment must not make the cluster count as filled.
     let target = format!("/v1/cs/configs?{}", parameters("/EARLY/a", &[("content", "1")]));
     wait_until(Duration::from_secs(60), "a publication", || trio.servers[0].try_change("POST", &target));
@@ -41,7 +40,7 @@ fn members_preload_once_and_of_two_applies_one_wins_wholly() {
 
 #[test]
 fn a_missing_source_ends_a_member_only_if_its_cluster_is_empty() {
-    let mut trio = Trio::stopped("", |_, _| Ipv4Addr::LOCALHOST);
+    let mut trio = Trio::stopped("");
     trio.servers[0].set_variable("NACRE_PRELOAD", &Folder::of(&[]).file("gone.sql"));
     trio.servers.iter_mut().for_each(Server::spawn);
     assert_eq!(trio.servers[0].wait_end(Duration::from_secs(60)).code(), Some(1));

@@ -20,8 +20,7 @@ fn a_key_stays_an_applications_through_edits_undos_and_kills() {
     prune(&server, "*").is(0, &["1 new, 1 changed"]);
     prune(&server, "*").is(0, &["2 unchanged"]);
     fs::remove_file(folder.file("RULES/flow")).unwrap();
-    server.kill9();
-    server.restart();
+    server.crash();
     for only in ["*", "flow", "R*/*"] {
         prune(&server, only).is(0, &["public/RULES/flow is spared: it belongs to an application", "0 removed"]);
     }

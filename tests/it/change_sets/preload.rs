@@ -12,8 +12,7 @@ fn an_empty_node_is_filled_once() {
     assert_eq!(["/G/shop.yml", "dev/G/shop.yml"].map(|key| text(&server, key).unwrap()), [DUMPED, "name: test"]);
     configs(&server, &["undo", "1", "--yes"]).is(0, &["2 removed"]);
     fs::remove_file(folder.file("dump.sql")).unwrap();
-    server.kill9();
-    server.restart();
+    server.crash();
     assert_eq!(text(&server, "/G/shop.yml"), None);
 }
 
@@ -30,8 +29,10 @@ fn a_node_with_only_an_instance_is_not_touched() {
 #[test]
 fn a_bad_source_stops_the_start_and_leaves_the_node_empty() {
     let folder = Folder::of(&[("a.yml", "a: 1"), ("b c.yml", "b: 1")]);
-    let mut server = Server::stopped(&["--preload", folder.path(), "--preload-namespace", "dev", "--auth"], |_| {});
-    server.configure("nacre.auth.admin.password=nacos\n");
+    let mut server = Server::prepared(
+        &["--preload", folder.path(), "--preload-namespace", "dev", "--auth"],
+        "nacre.auth.admin.password=nacos\n",
+    );
     server.spawn();
     assert_eq!(server.wait_end(Duration::from_secs(60)).code(), Some(1));
     assert!(server.log().contains("b c.yml: invalid dataId"), "{}", server.log());

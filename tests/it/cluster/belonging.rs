@@ -1,7 +1,6 @@
 //! Tests that a member finds its own cluster, and no other one.
 
 use std::fs;
-use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use super::trio::Trio;
@@ -43,7 +42,7 @@ fn the_stored_group_replaces_an_empty_list_but_not_for_a_copy() {
 
 #[test]
 fn a_node_joins_when_its_list_comes_late() {
-    let mut trio = Trio::stopped("", |_, _| Ipv4Addr::LOCALHOST);
+    let mut trio = Trio::stopped("");
     name_members(&trio.servers[0], &[]);
     trio.servers[0].restart();
     name_members(&trio.servers[0], &trio.addresses());

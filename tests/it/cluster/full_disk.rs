@@ -1,6 +1,5 @@
 //! The disk of one node is full. Clients of the other nodes must not notice this, even if the node owns their service.
 
-use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use super::clients::{Instance, each, lasting};
@@ -8,7 +7,6 @@ use super::trio::{Trio, owned_by};
 use super::watch;
 use crate::client::Client;
 use crate::disk_full::SmallDisk;
-use crate::population::skip;
 use crate::requests::Requests;
 
 /// The number of the node with the full disk.
@@ -36,15 +34,9 @@ fn write_until_full(trio: &Trio) {
 
 #[test]
 fn clients_of_other_nodes_do_not_notice_a_full_disk() {
-    let small = match SmallDisk::mount() {
-        Ok(small) => small,
-        Err(why) => return skip("the test of a full disk in a cluster", &why),
-    };
-    let data = small.path().join("data");
-    let mut trio = Trio::stopped("", |_, _| Ipv4Addr::LOCALHOST);
-    for flag in ["--data-dir", data.to_str().expect("a plain path")] {
-        trio.servers[FULL].add_flag(flag);
-    }
+    let Some(small) = SmallDisk::for_test(16, "the test of a full disk in a cluster") else { return };
+    let mut trio = Trio::stopped("");
+    small.hold_data_of(&mut trio.servers[FULL]);
     let trio = trio.started();
     small.fill();
     write_until_full(&trio);

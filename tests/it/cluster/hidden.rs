@@ -1,7 +1,7 @@
 //! Tests of a node that can reach its peers, while they can't connect to it. It listens at the wrong address or is
 //! behind a firewall.
 
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -86,7 +86,7 @@ fn register_accepted(server: SocketAddr, instances: &[Instance]) -> Vec<Instance
 
 #[test]
 fn an_old_node_keeps_its_instances_when_it_joins_new_ones() {
-    let mut trio = Trio::stopped("", |_, _| Ipv4Addr::LOCALHOST);
+    let mut trio = Trio::stopped("");
     let members = trio.addresses();
     name_members(&trio.servers[0], &members[..1]);
     trio.hide(0);

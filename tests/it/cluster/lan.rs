@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 
 use super::trio::Trio;
 use crate::population::{say, skip};
+use crate::server::Server;
 use crate::wait::wait_until;
 
 /// The environment variable with the name of the scene that a test must run in the namespace.
@@ -144,7 +145,7 @@ impl Lan {
         ip("addr add 10.98.0.254/24 dev hub");
         ip("link set hub up");
         let mut holders = Vec::new();
-        let trio = Trio::stopped(properties, |number, server| {
+        let servers = [0, 1, 2].map(|number| {
             let holder = Holder::new();
             holder.wait_apart();
             ip(&format!("link add port{number} type veth peer name eth0 netns {}", holder.0.id()));
@@ -152,11 +153,12 @@ impl Lan {
             holder.ip("link set lo up");
             holder.ip(&format!("addr add {}/24 dev eth0", address(number)));
             holder.ip("link set eth0 up");
+            let mut server = Server::prepared(&[], properties);
             server.move_to(address(number), &["nsenter", &holder.namespace()]);
             holders.push(holder);
-            address(number)
+            server
         });
-        Self { trio, holders }
+        Self { trio: Trio::of(servers), holders }
     }
 
     /// Kills a node and gives it a new address for its next start, as it happens when a pod is replaced. The old

@@ -1,7 +1,7 @@
 //! Tests the probes of a cluster. A node may only be ready when it serves clients, and only say that its cluster is
 //! settled when every member takes part.
 
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -43,7 +43,7 @@ fn watch(server: SocketAddr) -> Answers {
 
 #[test]
 fn nodes_of_a_new_cluster_are_only_ready_when_they_serve_clients() {
-    let mut trio = Trio::stopped("", |_, _| Ipv4Addr::LOCALHOST);
+    let mut trio = Trio::stopped("");
     trio.servers.iter_mut().for_each(Server::spawn);
     let watching = trio.addresses().map(|address| thread::spawn(move || watch(address)));
     for answers in watching.map(|watching| watching.join().expect("the server gets ready")) {
@@ -67,7 +67,7 @@ fn a_single_node_is_settled_and_says_so_without_a_login() {
 
 #[test]
 fn a_cluster_is_not_settled_while_a_member_is_missing() {
-    let mut trio = Trio::stopped("", |_, _| Ipv4Addr::LOCALHOST);
+    let mut trio = Trio::stopped("");
     trio.servers[0].restart_without_peers();
     assert_eq!(ask_settled(&trio.servers[0]).0, 500, "a new cluster needs all members");
     trio.start_again(&[1, 2]);

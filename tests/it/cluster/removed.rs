@@ -1,6 +1,5 @@
 //! Deregistered instances must not come back, even if a node was down during the removal or has a wrong wall clock.
 
-use std::net::Ipv4Addr;
 use std::thread;
 use std::time::Duration;
 
@@ -53,7 +52,7 @@ fn removed_instances_stay_removed_after_a_restart_of_all_nodes() {
 /// can't do that.
 fn with_clock(offset_s: i64) -> Option<Trio> {
     let variables = clock::wrong_by(offset_s)?;
-    let mut trio = Trio::stopped("", |_, _| Ipv4Addr::LOCALHOST);
+    let mut trio = Trio::stopped("");
     variables.iter().for_each(|(name, value)| trio.servers[2].set_variable(name, value));
     Some(trio.started())
 }

@@ -73,19 +73,16 @@ pub(crate) fn owned_by(place: usize, count: usize, hint: &str) -> String {
 impl Trio {
     /// Starts three nodes on the loopback interface, and waits as [`started`](Self::started) does.
     pub(crate) fn start(properties: &str) -> Self {
-        let trio = Self::stopped(properties, |_, _| Ipv4Addr::LOCALHOST);
-        trio.started()
+        Self::stopped(properties).started()
     }
 
-    /// Creates three nodes without starting them. The function `place` prepares each of them and returns its IP
-    /// address.
-    pub(crate) fn stopped(properties: &str, mut place: impl FnMut(usize, &mut Server) -> Ipv4Addr) -> Self {
-        let mut servers = [0, 1, 2].map(|number| {
-            let mut server = Server::stopped(&[], |_| {});
-            place(number, &mut server);
-            server.configure(properties);
-            server
-        });
+    /// Creates three nodes without starting them.
+    pub(crate) fn stopped(properties: &str) -> Self {
+        Self::of([(); 3].map(|()| Server::prepared(&[], properties)))
+    }
+
+    /// Makes members of three nodes that don't run.
+    pub(crate) fn of(mut servers: [Server; 3]) -> Self {
         servers.sort_by_key(|server| server.address().to_string());
         let trio = Self { servers };
         trio.name_all();

@@ -155,6 +155,13 @@ impl Client {
         Self::connect_as(port, "Nacos-Java-Client:v2.5.1").await
     }
 
+    /// Connects, and sends this token with all requests.
+    pub(crate) async fn logged_in(port: u16, token: &str) -> Self {
+        let mut client = Self::connect(port).await;
+        client.log_in(token);
+        client
+    }
+
     /// Connects, and sends a sign of life every second as real clients do. So the node keeps the connection however
     /// long a test takes.
     pub(crate) async fn connect_lively(port: u16) -> Self {
@@ -346,6 +353,26 @@ impl Client {
     /// Waits for the next request of the server, and answers it. Returns its type and its content.
     pub(crate) async fn next(&mut self) -> (String, Value) {
         timeout(PATIENCE, self.receive()).await.expect("a request of the server").expect("an open stream")
+    }
+
+    /// Answers the requests of the server until one of this type comes, and returns its content.
+    pub(crate) async fn next_of(&mut self, wanted: &str) -> Value {
+        loop {
+            let (kind, content) = self.next().await;
+            if kind == wanted {
+                return content;
+            }
+        }
+    }
+
+    /// Returns the next list that the server pushes and whose number of instances is not `skipped`.
+    pub(crate) async fn next_list_not_of_size(&mut self, skipped: usize) -> Vec<String> {
+        loop {
+            let list = addresses(&self.next_of("NotifySubscriberRequest").await);
+            if list.len() != skipped {
+                return list;
+            }
+        }
     }
 
     /// Returns the next request of the server if one arrives within `wait`.

@@ -1,6 +1,5 @@
 //! Clients that use gRPC in a cluster of three nodes.
 
-use std::collections::BTreeMap;
 use std::net::TcpListener;
 use std::time::Duration;
 
@@ -10,15 +9,15 @@ use tokio::time::sleep;
 use super::client::Client;
 use crate::cluster::trio::{Trio, owned_by};
 use crate::requests::Requests;
-use crate::server::free_port;
+use crate::server::{Server, free_port};
 
 /// Longer than the time after which an instance without heartbeats would be removed.
 const WATCH: Duration = Duration::from_secs(25);
 
 pub(super) struct Cluster {
     pub(super) trio: Trio,
-    /// The port for gRPC of each node, by its port for HTTP.
-    ports: BTreeMap<u16, u16>,
+    /// The port for gRPC of each node.
+    ports: [u16; 3],
     /// The names of three services, each owned by another node.
     pub(super) services: [String; 3],
 }
@@ -37,19 +36,15 @@ impl Cluster {
     }
 
     fn stopped() -> Self {
-        let mut ports = BTreeMap::new();
-        let trio = Trio::stopped("", |_, server| {
-            let port = server.enable_grpc();
-            ports.insert(server.address().port(), port);
-            std::net::Ipv4Addr::LOCALHOST
-        });
+        let mut trio = Trio::stopped("");
+        let ports = trio.servers.each_mut().map(Server::enable_grpc);
         let services = [0, 1, 2].map(|owner| owned_by(owner, 3, "grpc"));
         Self { trio, ports, services }
     }
 
     /// The port for gRPC of a node.
     pub(super) fn port(&self, node: usize) -> u16 {
-        self.ports[&self.trio.servers[node].address().port()]
+        self.ports[node]
     }
 
     pub(super) async fn connect(&self, node: usize) -> Client {

@@ -59,7 +59,7 @@ fn compare(server: SocketAddr, name: &str, md5: &str) -> Answer {
     post_listener(server, &list, &headers)
 }
 
-fn key(name: &str) -> Value {
+pub(super) fn key(name: &str) -> Value {
     json!({"dataId": name, "group": "G"})
 }
 
@@ -69,12 +69,8 @@ fn listening(tenant: &str, name: &str, md5: &str) -> Value {
 
 /// Returns the tenant and the data id in the next notification.
 async fn notified(client: &mut Client) -> [Value; 2] {
-    loop {
-        let (kind, content) = client.next().await;
-        if kind == "ConfigChangeNotifyRequest" {
-            return [content["tenant"].clone(), content["dataId"].clone()];
-        }
-    }
+    let content = client.next_of("ConfigChangeNotifyRequest").await;
+    [content["tenant"].clone(), content["dataId"].clone()]
 }
 
 #[tokio::test]
@@ -174,7 +170,7 @@ fn texts_survive_a_kill_and_a_backup_and_appear_in_no_log() {
     wait_for_count(PATIENCE, "logged publications", 2, || {
         logs_of(&node).matches("public/G/large was published").count()
     });
-    node.crash();
+    node.server.crash();
     check(&node);
     let mut restored = Node::stopped("");
     let backup = restored.server.home().join("backup");
@@ -216,7 +212,7 @@ async fn a_damaged_node_never_says_not_found_until_an_operator_allows_it() {
     destroy_rows(&node.server.home());
     node.server.restart();
     assert!(node.server.restore_report()["damage"].is_string());
-    node.crash();
+    node.server.crash();
     assert_eq!(address.configuration("lost").status, 503);
     assert_eq!(compare(address, "lost", &md5("1")).text(), "");
     let mut client = Client::connect(node.port).await;
@@ -227,7 +223,7 @@ async fn a_damaged_node_never_says_not_found_until_an_operator_allows_it() {
     address.ask("DELETE", "/v1/cs/configs?dataId=new&group=G");
     assert_eq!(address.configuration("new").status, 404);
     assert_eq!(address.ask("DELETE", "/v1/cs/doubt").text(), "true");
-    node.crash();
+    node.server.crash();
     assert_eq!(address.configuration("lost").status, 404);
 }
 
@@ -246,7 +242,7 @@ fn the_doubt_outlasts_a_backup_and_a_lost_end_of_the_log() {
     store(&restored, &["import"], Some(&backup));
     for node in [&mut node, &mut restored] {
         node.server.restart();
-        node.crash();
+        node.server.crash();
         assert_eq!(node.server.configuration("lost").status, 503);
     }
 }

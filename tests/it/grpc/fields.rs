@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::{Value, json};
 
 use super::client::{Client, batch_request, instance_request};
+use super::configurations::key;
 use super::{Node, query, rights};
 
 const ANSWER: &str = "resultCode:int errorCode:int success:bool +requestId:text";
@@ -38,10 +39,6 @@ fn assert_fields(what: &str, object: &Value, expected: &[&str]) {
         assert_fields(what, list, &[SERVICE_INFO]);
         assert_fields(what, &list["hosts"][0], &[HOST]);
     }
-}
-
-fn key(name: &str) -> Value {
-    json!({"dataId": name, "group": "G"})
 }
 
 fn publication(text: &str) -> Value {

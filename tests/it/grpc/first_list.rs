@@ -8,7 +8,7 @@ use std::time::Duration;
 use serde_json::json;
 use tokio::time::sleep;
 
-use super::client::{Client, addresses};
+use super::client::Client;
 use super::{Node, query};
 use crate::clock::wrong_by;
 use crate::requests::Requests;
@@ -182,16 +182,6 @@ async fn the_first_list_after_a_start() {
     }
 }
 
-/// Returns the number of instances in the next list that differs in that from the `last` one.
-async fn next_size(subscriber: &mut Client, last: usize) -> usize {
-    loop {
-        let (kind, message) = subscriber.next().await;
-        if kind == "NotifySubscriberRequest" && addresses(&message).len() != last {
-            return addresses(&message).len();
-        }
-    }
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_downtime_is_judged_when_the_clock_is_set() {
     let Some(behind) = wrong_by(-86_400) else { return };
@@ -225,9 +215,13 @@ async fn a_downtime_is_judged_when_the_clock_is_set() {
         assert!(report["downtime_unknown"] == false && is_long == (first == Listed::Dead), "{report}");
         assert_eq!((scene.listed("well").await, scene.listed("back").await), (first, Listed::Healthy));
         if is_long {
-            assert_eq!(next_size(&mut caller, 1).await, 0, "it was unhealthy before, but the list has changed");
+            assert_eq!(
+                caller.next_list_not_of_size(1).await.len(),
+                0,
+                "it was unhealthy before, but the list has changed"
+            );
             scene.register("ill", 2, false).await;
-            assert_eq!(next_size(&mut caller, 0).await, 1, "its client repeats the same registration");
+            assert_eq!(caller.next_list_not_of_size(0).await.len(), 1, "its client repeats the same registration");
             assert_eq!(scene.listed("ill").await, Listed::Unhealthy);
         }
     }

@@ -67,8 +67,9 @@ fn a_backup_keeps_the_names() {
 #[tokio::test]
 async fn a_name_widens_no_right() {
     let (site, port) = rights::start("");
-    let mut client = Client::connect(port).await;
-    client.log_in(&site.user("shop", "pw", &[(":*:naming/orders", "rw"), (":G:naming/eu/a$b", "rw")]));
+    let mut client =
+        Client::logged_in(port, &site.user("shop", "pw", &[(":*:naming/orders", "rw"), (":G:naming/eu/a$b", "rw")]))
+            .await;
     client.register("eu/a$b", "10.0.0.1").await;
     for name in ["*", "order*", "eu/*", "orders,other", "other:naming/orders"] {
         assert_eq!(client.fail("ServiceQueryRequest", query(name)).await, 403, "{name}");

@@ -62,8 +62,7 @@ async fn a_forgotten_instance_returns_with_its_override() {
     server.kill9();
     server.restart_with("--forget-instances");
     assert_eq!(shown(&server, "weight"), json!([]));
-    server.kill9();
-    server.restart();
+    server.crash();
     assert_eq!(shown(&server, "weight"), json!([]));
     let _after = registered(port, instance("1")).await;
     assert_eq!((shown(&server, "weight"), shown(&server, "healthy")), (json!([7.0]), json!([true])));
@@ -98,7 +97,7 @@ async fn an_override_outlasts_everything_but_its_process() {
     operate(&node.server, "PUT v1/ns/instance?weight=7");
     drop(client);
     soon([&node.server], "weight", json!([])).await;
-    node.crash();
+    node.server.crash();
     let mut client = registered(node.port, instance("1")).await;
     operate(&node.server, "DELETE v1/ns/service?");
     assert_eq!(shown(&node.server, "weight"), json!([7.0]));
@@ -108,7 +107,7 @@ async fn an_override_outlasts_everything_but_its_process() {
     assert_eq!(shown(&node.server, "weight"), json!([7.0]));
 
     client.deregister("s", IP).await;
-    node.crash();
+    node.server.crash();
     assert_ne!(send_as(&node.server, "curl/8", "PUT v1/ns/instance?enabled=true"), 200);
     assert_eq!(shown(&node.server, "weight"), json!([]));
     let _new = registered(node.port, instance("2")).await;
@@ -122,7 +121,7 @@ async fn consumers_see_every_entry_as_it_was_registered() {
     let mut client = Client::connect(node.port).await;
     client.register_batch("s", &[entry("dubbo", false), entry("tri", true)]).await;
     operate(&node.server, "PUT v1/ns/instance?weight=2");
-    node.crash();
+    node.server.crash();
     operate(&node.server, "PUT v1/ns/instance/beat?");
     assert_eq!(shown(&node.server, "instanceId"), json!(["dubbo", "tri"]));
     assert_eq!(shown(&node.server, "healthy"), json!([false, true]));
@@ -227,7 +226,7 @@ async fn a_persistent_instance_of_a_grpc_client_keeps_what_an_update_does_not_na
     let mut node = Node::start();
     let request = instance_request("registerInstance", "s", instance("1"));
     Client::connect(node.port).await.succeed("PersistentInstanceRequest", request).await;
-    node.crash();
+    node.server.crash();
     let server = &node.server;
     for (agent, way) in [("curl/8", "PUT v1"), (JAVA, "PUT v1"), ("curl/8", "PATCH v1"), ("curl/8", "PUT v2")] {
         let update = |query| assert_eq!(send_as(server, agent, &format!("{way}/ns/instance?{query}")), 200, "{way}");

@@ -58,8 +58,7 @@ async fn logs_show_requests_and_users_but_no_tokens() {
     site.by(&site.admin, "POST", "/v1/auth/roles?username=%3Cb%3E&role=r");
     site.by(&site.admin, "POST", "/v1/auth/permissions?role=r&resource=:G:*&action=w");
     let token = site.log_in("<b>", "pw");
-    let mut client = Client::connect(port).await;
-    client.log_in(&token);
+    let mut client = Client::logged_in(port, &token).await;
     client.register("s", "127.0.0.2").await;
     client.log_in(FORGED);
     client.request("ServiceQueryRequest", query("a\nb")).await;

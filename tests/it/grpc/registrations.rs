@@ -11,7 +11,6 @@ use tokio::time::sleep;
 use super::Node;
 use super::client::{Client, addresses, batch_request, instance_request};
 use crate::disk_full::{SmallDisk, Writer, write_until_refused};
-use crate::population::skip;
 
 /// Longer than the time for which an instance of a Java client waits for the return of its client.
 const LONGEST_WAIT: Duration = Duration::from_secs(18);
@@ -201,10 +200,7 @@ async fn a_deregistration_needs_no_cluster() {
 
 #[tokio::test]
 async fn a_removal_that_has_failed_can_be_repeated() {
-    let small = match SmallDisk::mount() {
-        Ok(small) => small,
-        Err(why) => return skip("the test of a removal on a full disk", &why),
-    };
+    let Some(small) = SmallDisk::for_test(16, "the test of a removal on a full disk") else { return };
     let data = small.path().join("data");
     let mut node = Node::stopped("");
     node.server.set_variable("NACRE_DATA_DIR", data.to_str().unwrap());

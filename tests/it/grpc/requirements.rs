@@ -168,7 +168,7 @@ async fn the_time_of_a_list_grows_with_every_change_and_across_restarts() {
     // The node regularly stores the time.
     sleep(Duration::from_secs(3)).await;
     node.server.set_variable("FAKETIME", "+0s");
-    node.crash();
+    node.server.crash();
     let mut client = Client::connect(node.port).await;
     times.push(time_of_list(&mut client, "s").await);
     client.register("s", "10.0.0.4").await;

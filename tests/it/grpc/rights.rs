@@ -65,10 +65,9 @@ async fn the_server_identity_gives_no_rights() {
 #[tokio::test]
 async fn a_user_who_may_only_read_changes_nothing() {
     let (site, port) = start("");
-    let (mut owner, mut reader) = (Client::connect(port).await, Client::connect(port).await);
-    owner.log_in(&site.admin);
+    let mut owner = Client::logged_in(port, &site.admin).await;
     owner.register("s", "10.0.0.9").await;
-    reader.log_in(&site.user("reader", "pw", &[(":G:*", "r")]));
+    let mut reader = Client::logged_in(port, &site.user("reader", "pw", &[(":G:*", "r")])).await;
     for (number, (kind, content)) in requests().into_iter().enumerate() {
         if number < 4 {
             assert_eq!(reader.fail(kind, content).await, 403, "{kind}");
@@ -90,8 +89,7 @@ async fn a_user_who_may_only_read_changes_nothing() {
 #[tokio::test]
 async fn the_rights_for_one_group_are_none_for_another() {
     let (site, port) = start("");
-    let mut client = Client::connect(port).await;
-    client.log_in(&site.user("u", "pw", &[(":mine:*", "rw"), ("dev:*:*", "rw")]));
+    let mut client = Client::logged_in(port, &site.user("u", "pw", &[(":mine:*", "rw"), ("dev:*:*", "rw")])).await;
     let instance = json!({"ip": "10.0.0.1", "port": 80});
     for (namespace, group, service) in
         [("", "G", "mine@@s"), ("", "G@@mine", "s"), ("", "", "mine@@s"), ("", "G", "dev:mine@@s"), ("dev:x", "G", "s")]
@@ -109,8 +107,7 @@ async fn the_rights_for_one_group_are_none_for_another() {
 #[tokio::test]
 async fn an_instance_outlives_the_token_of_its_client() {
     let (site, port) = start("nacos.core.auth.default.token.expire.seconds=5\n");
-    let mut client = Client::connect(port).await;
-    client.log_in(&site.log_in("nacos", "nacos"));
+    let mut client = Client::logged_in(port, &site.log_in("nacos", "nacos")).await;
     client.register("s", "10.0.0.1").await;
     let begin = Instant::now();
     while client.request("ServiceQueryRequest", query("s")).await.1["errorCode"] != 403 {

@@ -56,7 +56,7 @@ async fn a_drained_client_that_returns_with_another_spelling_is_the_same_instanc
     client.register("s", "[FD00::A]").await;
     node.http("PUT", "instance?serviceName=G@@s&ip=fd00::a&port=80&enabled=false");
     node.http("DELETE", "instance?serviceName=G@@s&ip=fd00::a&port=80");
-    node.crash();
+    node.server.crash();
     let mut client = Client::connect(node.port).await;
     client.register("s", "fd00:0:0:0:0:0:0:a").await;
     assert_eq!(client.list("s").await, [""; 0]);

@@ -312,8 +312,7 @@ async fn watchers_connect_again_when_logins_are_switched_on() {
     let node = Node::start_with(&PROPERTIES.replace("auth.enabled=true", "auth.enabled=false"));
     let mut watcher = Watcher::connect(node.port, Kind::Configurations).await;
     watcher.watch(ALL).await;
-    node.server.configure(PROPERTIES);
-    node.server.signal("HUP");
+    node.server.reconfigure(PROPERTIES);
     assert!(!watcher.client.stream_end().await);
 }
 

@@ -1,7 +1,5 @@
 //! Tests the history and the journal of nodes whose clocks are wrong.
 
-use std::net::Ipv4Addr;
-
 use super::{KEEP, entries, now_ms, wait_for_lines};
 use crate::clock::wrong_by;
 use crate::cluster::trio::Trio;
@@ -44,7 +42,7 @@ fn starts_with_wrong_clocks_erase_nothing_and_leave_no_false_date_behind() {
 #[test]
 fn a_member_with_a_wrong_clock_has_a_trouble_and_the_dates_of_the_majority() {
     let Some(ahead) = wrong_by(40 * DAY_S) else { return };
-    let mut trio = Trio::stopped("nacre.journal.outage-ms=1000", |_, _| Ipv4Addr::LOCALHOST);
+    let mut trio = Trio::stopped("nacre.journal.outage-ms=1000");
     ahead.iter().for_each(|(name, value)| trio.servers[2].set_variable(name, value));
     let trio = trio.started();
     wait_for_lines(&trio.servers[2], "kind=trouble&name=clock", "action", &["began"]);

@@ -45,8 +45,7 @@ fn a_file_that_cannot_be_used_is_set_aside_whatever_the_error() {
         fault(&server.home().join("data/journal.db"));
         server.restart();
         server.wait_for_output("a new journal was begun");
-        server.term();
-        server.restart();
+        server.term_and_restart();
         assert_eq!(lines(&entries(&server, "kind=trouble"), "name action"), ["journal began"]);
         assert!(fs::symlink_metadata(server.home().join("data/journal.db-damaged")).is_ok());
     }
@@ -81,8 +80,7 @@ fn entries_that_the_memory_has_dropped_make_a_gap() {
         if count < 500 { Ok(()) } else { Err(count.to_string()) }
     });
     drop(reader);
-    server.term();
-    server.restart();
+    server.term_and_restart();
     assert!(has_gap(&server, "entries were dropped"), "{:#?}", entries(&server, "kind=node"));
     let all = ["namespace created", "trouble began", "trouble ended"];
     assert_eq!(lines(&entries(&server, "kind=trouble,namespace"), "kind action"), all);

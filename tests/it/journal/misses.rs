@@ -1,7 +1,7 @@
 //! Tests what the journal says about requests for names that are nearly right.
 
 use super::{KEEP, PATIENCE, entries, lines, run, wait_for_lines};
-use crate::auth::{PROPERTIES, Site};
+use crate::auth::Site;
 use crate::requests::Requests;
 use crate::server::Server;
 use crate::wait::wait_until;
@@ -53,8 +53,7 @@ fn a_miss_names_what_exists_and_the_property_once() {
             let has_all = advice.iter().all(|text| found.iter().any(|one| one.contains(text)));
             if has_all && found.len() == advice.len() + round { Ok(()) } else { Err(format!("{found:#?}")) }
         });
-        server.term();
-        server.restart();
+        server.term_and_restart();
     }
     let (_, printed) = run(&["journal", "--server", &server.address().to_string(), "--service", "last1"]);
     assert!(
@@ -65,7 +64,7 @@ fn a_miss_names_what_exists_and_the_property_once() {
 
 #[test]
 fn a_miss_is_only_shown_to_those_who_may_read_both_names() {
-    let site = Site::of(Server::configured(&[], PROPERTIES));
+    let site = Site::start();
     let ann = site.user("ann", "secret-password", &[("dev:*:*", "r")]);
     for (made, asked, names) in
         [("cs prod/G/a", "cs dev/G/a", &["a ann"][..]), ("cs dev/H/b", "cs dev/G/b", &["a ann", "b ann"])]

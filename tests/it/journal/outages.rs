@@ -233,10 +233,8 @@ fn a_cluster_tells_of_a_crash_loop_once_with_its_suspect_until_the_service_is_de
 
 #[test]
 fn suspects_outlast_a_restart_and_need_the_right_to_read_them() {
-    let mut site = Site::of(Server::configured(
-        &[],
-        &format!("{PROPERTIES}\nnacre.journal.outage-ms=1000\nnacre.incidents.reduced-ms=1000"),
-    ));
+    let mut site =
+        Site::start_with(&format!("{PROPERTIES}\nnacre.journal.outage-ms=1000\nnacre.incidents.reduced-ms=1000"), &[]);
     let ann = site.user("ann", "secret-password", &[("dev:*:*", "r")]);
     let admin = format!("accessToken={}", site.admin);
     site.server.change("POST", &format!("/v1/cs/configs?dataId=hidden&group=G&content=a&{admin}"));
@@ -245,8 +243,7 @@ fn suspects_outlast_a_restart_and_need_the_right_to_read_them() {
         site.server.register("s", "127.0.0.1", port, &format!("namespaceId=dev&{life}&{admin}"));
     }
     wait_for_lines(&site.server, &format!("kind=incident&{admin}"), "action", &["began"]);
-    site.server.kill9();
-    site.server.restart();
+    site.server.crash();
     for (token, may_see) in [(&site.admin, true), (&ann, false)] {
         for page in ["/v1/journal?kind=incident", "/service?namespaceId=dev&serviceName=s"] {
             wait_until(PATIENCE, page, || {

@@ -57,9 +57,9 @@ async fn what_operators_had_set_stays_and_what_the_client_had_set_follows_it() {
     data.services[0].add("127.0.0.3", Some("1700_127.0.0.3_4001"), set);
     data.services[0].add("127.0.0.4", Some("1700_127.0.0.4_4001"), json!({"weight": 3.0}));
     data.services[0].add("127.0.0.5", Some("1700_127.0.0.5_4001"), json!({"weight": 0.5}));
-    let (source, port) = (StandIn::start(data), free_port());
+    let source = StandIn::start(data);
     let mut server = Server::stopped(&[], |home| assert_eq!(migrate(&source.url, home, &ROOT).0, 0));
-    server.set_variable("NACRE_GRPC_PORT", &port.to_string());
+    let port = server.enable_grpc();
     for (version, weight) in [("1", 3.0), ("2", 5.0)] {
         server.restart();
         let (mut drained, mut other) = (Client::connect_lively(port).await, Client::connect_lively(port).await);
@@ -102,7 +102,7 @@ fn the_default_password_is_named_and_gives_way_to_the_given_one() {
     }
 
     let properties = "nacos.core.auth.enabled=true\nnacre.auth.admin.password=first-horse\n";
-    let mut trio = Trio::stopped(properties, |_, _| Ipv4Addr::LOCALHOST);
+    let mut trio = Trio::stopped(properties);
     assert_eq!(migrate(&source.url, &trio.servers[2].home(), &ROOT).0, 0);
     trio.start_again(&[0, 1, 2]);
     assert!(trio.servers.iter().all(|server| status(server, "nacos") != 200));

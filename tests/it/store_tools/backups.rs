@@ -9,7 +9,7 @@ use super::configurations::history;
 use super::*;
 use crate::disk_full::SmallDisk;
 use crate::metrics::{OPENED, Page};
-use crate::population::{noise, skip};
+use crate::population::noise;
 use crate::requests::FORM;
 
 const LIMIT: Duration = Duration::from_secs(60);
@@ -100,10 +100,7 @@ fn a_start_on_an_empty_volume_rotates_no_good_backup_away() {
 
 #[test]
 fn a_full_disk_for_backups_is_a_trouble_and_harms_nothing_else() {
-    let disk = match SmallDisk::mount() {
-        Ok(disk) => disk,
-        Err(why) => return skip("backups on a small disk", &why),
-    };
+    let Some(disk) = SmallDisk::for_test(16, "backups on a small disk") else { return };
     let server = Server::configured(&[], &properties(disk.path(), 1));
     let good = backup_after(&server, disk.path(), "orders", "one");
     disk.fill();
@@ -123,10 +120,7 @@ fn a_full_disk_for_backups_is_a_trouble_and_harms_nothing_else() {
 
 #[test]
 fn backups_on_the_disk_of_the_data_leave_the_store_its_room() {
-    let disk = match SmallDisk::of_mib(32) {
-        Ok(disk) => disk,
-        Err(why) => return skip("backups on a small disk", &why),
-    };
+    let Some(disk) = SmallDisk::for_test(32, "backups on a small disk") else { return };
     let mut server = Server::stopped_in(disk.path(), &[], |_| {});
     server.configure(&properties(Path::new("backups"), 1_000));
     server.restart();

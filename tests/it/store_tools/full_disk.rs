@@ -2,7 +2,6 @@
 
 use super::*;
 use crate::disk_full::SmallDisk;
-use crate::population::skip;
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
@@ -25,7 +24,7 @@ fn fill_and_rescue(server: &mut Server, small: &SmallDisk) {
     server.kill9();
     // A node that ran on the small disk would have compacted in time.
     assert!(Command::new("mv").args([&path(server, "data"), data]).status().expect("mv starts").success());
-    server.add_flag(&format!("--data-dir={data}"));
+    small.hold_data_of(server);
     small.fill();
     let refused = store(&["compact", data]);
     assert!(String::from_utf8_lossy(&refused.stderr).contains("--scratch DIR"), "{refused:?}");
@@ -33,26 +32,20 @@ fn fill_and_rescue(server: &mut Server, small: &SmallDisk) {
     assert!(String::from_utf8_lossy(&refused.stderr).contains("is unchanged"), "{refused:?}");
     said(&["compact", data, "--scratch", &scratch]);
     server.restart();
-    assert!(server.restore_report()["damage"].is_null(), "{}", server.restore_report());
+    server.assert_undamaged();
     assert_eq!(server.configuration("a").text(), "before");
     publish_soon(server, "a", "after");
 }
 
 #[test]
 fn a_single_node_gets_out() {
-    let small = match SmallDisk::mount() {
-        Ok(small) => small,
-        Err(why) => return skip("the rescue of a full disk", &why),
-    };
+    let Some(small) = SmallDisk::for_test(16, "the rescue of a full disk") else { return };
     fill_and_rescue(&mut Server::start(&[]), &small);
 }
 
 #[test]
 fn a_member_gets_out_and_keeps_its_raft_log() {
-    let small = match SmallDisk::mount() {
-        Ok(small) => small,
-        Err(why) => return skip("the rescue of a member's full disk", &why),
-    };
+    let Some(small) = SmallDisk::for_test(16, "the rescue of a member's full disk") else { return };
     let mut trio = Trio::start("");
     fill_and_rescue(&mut trio.servers[0], &small);
     let groups = fs::read_dir(small.path().join("data/protocol/raft")).expect("a folder");

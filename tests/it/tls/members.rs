@@ -24,25 +24,20 @@ fn authority() -> Authority {
     CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap()
 }
 
-fn write(server: &Server, name: &str, text: &str) {
-    fs::create_dir_all(server.home().join("conf")).unwrap();
-    fs::write(server.home().join("conf").join(name), text).unwrap();
-}
-
 /// Gives a node a certificate for `host` that is only meant for servers, as most authorities issue them.
 fn issue(server: &Server, authority: &Authority, host: &str) {
     let (mut params, key) = (CertificateParams::new([host.to_owned()]).unwrap(), KeyPair::generate().unwrap());
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
-    write(server, "node.key", &key.serialize_pem());
-    write(server, "node.pem", &params.signed_by(&key, authority).unwrap().pem());
+    install(&server.home(), &params.signed_by(&key, authority).unwrap().pem(), &key);
 }
 
 fn certified(properties: &str, authority: &Authority) -> Trio {
-    Trio::stopped(&format!("{FILES}{properties}"), |_, server| {
+    let trio = Trio::stopped(&format!("{FILES}{properties}"));
+    for server in &trio.servers {
         issue(server, authority, "127.0.0.1");
-        write(server, "trust.pem", &authority.pem());
-        Ipv4Addr::LOCALHOST
-    })
+        fs::write(server.home().join("conf/trust.pem"), authority.pem()).unwrap();
+    }
+    trio
 }
 
 /// Passes the connections to `known` on to `hidden`, and records their bytes for as long as `capture` exists.
@@ -111,8 +106,7 @@ fn members_switch_to_tls_one_by_one_and_then_no_text_can_be_captured() {
     trio.servers.iter_mut().for_each(|server| server.wait_ready().unwrap());
     for (number, server) in trio.servers.iter().enumerate() {
         assert!(is_captured(&trio.servers, &format!("before-member-{number}")));
-        server.configure(&format!("{FILES}{TRUST}"));
-        server.signal("HUP");
+        server.reconfigure(&format!("{FILES}{TRUST}"));
         wait_for_lines(server, "gets its data unencrypted", 2 - number);
     }
     trio.servers.iter().for_each(|server| wait_for_lines(server, "to a member are encrypted", 2));
@@ -121,8 +115,7 @@ fn members_switch_to_tls_one_by_one_and_then_no_text_can_be_captured() {
     assert!(!is_captured(&trio.servers, "with-optional-tls"));
 
     for server in &trio.servers {
-        server.configure(&format!("{FILES}{TRUST}{REQUIRED}"));
-        server.signal("HUP");
+        server.reconfigure(&format!("{FILES}{TRUST}{REQUIRED}"));
         wait_for_lines(server, "changed settings are now in effect", 2);
         for request in ["GET /v1/core/cluster/pulse", "POST /v1/core/cluster/server/leave"] {
             let refusal = server.ask_line(request);
@@ -161,12 +154,11 @@ fn a_member_with_a_wrong_certificate_gets_nothing_until_it_is_replaced() {
 #[test]
 fn members_may_share_one_self_signed_certificate_and_send_nothing_to_one_without_tls() {
     let shared = authority();
-    let mut trio = Trio::stopped(&format!("{FILES}nacre.cluster.tls.trust=conf/node.pem\n{REQUIRED}"), |_, server| {
-        write(server, "node.pem", &shared.pem());
-        write(server, "node.key", &shared.key().serialize_pem());
-        Ipv4Addr::LOCALHOST
-    })
-    .started();
+    let mut trio = Trio::stopped(&format!("{FILES}nacre.cluster.tls.trust=conf/node.pem\n{REQUIRED}"));
+    for server in &trio.servers {
+        install(&server.home(), &shared.pem(), shared.key());
+    }
+    trio.start_again(&[0, 1, 2]);
     trio.kill9(&[2]);
     trio.servers[2].configure("");
     trio.servers[2].restart_without_peers();
@@ -183,8 +175,8 @@ fn settings_that_cannot_work_stop_the_start() {
         (format!("{FILES}{TRUST}"), "it can't be read"),
         (format!("{FILES}nacre.cluster.tls.trust=conf/node.key\n"), "it has none"),
     ] {
-        let mut server = Server::stopped(&[], |home| drop(certify(home)));
-        server.configure(&properties);
+        let mut server = Server::prepared(&[], &properties);
+        certify(&server.home());
         server.spawn();
         assert_eq!(server.wait_end(PATIENCE).code(), Some(2));
         assert!(server.log().contains("nacre.cluster.tls.trust=") && server.log().contains(told), "{}", server.log());

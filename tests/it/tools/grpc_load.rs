@@ -45,8 +45,7 @@ fn a_load_over_grpc_notices_what_a_restart_has_lost() {
     command.env_remove("NACRE_PASSWORD").args(flags.split(' ')).stdout(Stdio::piped()).stderr(Stdio::null());
     let load = command.spawn().unwrap();
     wait_for_instances(&server, 12);
-    server.kill9();
-    server.restart();
+    server.crash();
     wait_for_instances(&server, 12);
     assert!(Command::new("sh").args(["-c", &format!("kill -INT {}", load.id())]).status().unwrap().success());
     let output = load.wait_with_output().unwrap();

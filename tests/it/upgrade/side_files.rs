@@ -2,7 +2,6 @@
 //! backups, and the note about unhealthy instances. `tests/upgrade/side_files.py` lets a node write them.
 
 use std::fs;
-use std::net::Ipv4Addr;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
@@ -52,7 +51,7 @@ fn a_journal_with_an_incident_and_a_miss_keeps_every_entry() {
         assert_has_journal(&archive.start(YEAR_MS, |home| archive.copy_data(0, home)), &archive);
     }
     for archive in with_side_files(&["cluster"]) {
-        let mut trio = Trio::stopped(&archive.properties(YEAR_MS), |_, _| Ipv4Addr::LOCALHOST);
+        let mut trio = Trio::stopped(&archive.properties(YEAR_MS));
         for (number, server) in trio.servers.iter().enumerate() {
             archive.copy_data(number, &server.home());
         }

@@ -121,7 +121,7 @@ pub(super) fn check_tools() -> Result<(), String> {
     let slow = "--net tc qdisc add dev lo root tbf rate 1mbit burst 8kb latency 1ms";
     output("unshare", &slow.split(' ').collect::<Vec<_>>())?;
     output("strace", &["-e", "inject=fsync:delay_enter=1s", "true"])?;
-    SmallDisk::mount().map(drop)
+    SmallDisk::of_mib(16).map(drop)
 }
 
 /// Delays every sync of a process until this value is dropped.
@@ -164,12 +164,11 @@ fn replace_folder(from: &Path, to: &Path) {
 
 impl Machines {
     pub(super) fn start() -> Self {
-        let disks = [(); 3].map(|()| SmallDisk::mount().expect("a small disk"));
+        let disks = [(); 3].map(|()| SmallDisk::of_mib(16).expect("a small disk"));
         let mut machines = Self { tracers: [None, None, None], lan: Lan::stopped(""), disks };
         for number in 0..3 {
-            let (data, _) = machines.folders(number);
             let server = &mut machines.lan.trio.servers[number];
-            server.add_flag(&format!("--data-dir={}", data.display()));
+            machines.disks[number].hold_data_of(server);
             server.set_variable("NACRE_GRPC_PORT", &grpc::port(server.address()).to_string());
             std::env::var("NACRE_CHAOS_PROGRAM").iter().for_each(|program| server.set_program(program));
         }

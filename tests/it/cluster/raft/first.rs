@@ -2,7 +2,7 @@
 //! nodes.
 
 use std::fs;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::thread;
 use std::time::Duration;
 
@@ -94,7 +94,7 @@ fn a_single_node_that_starts_last_keeps_its_data_in_a_cluster_of_three() {
 
 /// The first node has run alone. The two empty nodes start `earlier` than it does.
 fn one_becomes_three(earlier: Duration) {
-    let mut trio = Trio::stopped(PROPERTIES, |_, _| Ipv4Addr::LOCALHOST);
+    let mut trio = Trio::stopped(PROPERTIES);
     let addresses = trio.addresses();
     // A new cluster normally begins with node 0, so the old data are on another node.
     let first = 1;

@@ -6,7 +6,6 @@ use super::cluster::{LOGINS, leader, publish_first};
 use super::*;
 use crate::cluster::trio::{Trio, states};
 use crate::disk_full::SmallDisk;
-use crate::population::skip;
 use crate::server::{free_port, name_members};
 use crate::wait::wait_for_value;
 
@@ -14,13 +13,14 @@ const METRICS: &str = "management.endpoints.web.exposure.include=*\n";
 const ADMIN: &str = "username=nacos&password=correct-horse";
 
 /// Starts a cluster whose members have small disks.
-fn on_small_disks(properties: &str) -> Result<([SmallDisk; 3], Trio), String> {
-    let disks = [SmallDisk::mount()?, SmallDisk::mount()?, SmallDisk::mount()?];
-    let mut trio = Trio::stopped(properties, |_, _| Ipv4Addr::LOCALHOST);
+fn on_small_disks(properties: &str, test: &str) -> Option<([SmallDisk; 3], Trio)> {
+    let disk = || SmallDisk::for_test(16, test);
+    let disks = [disk()?, disk()?, disk()?];
+    let mut trio = Trio::stopped(properties);
     for (server, disk) in trio.servers.iter_mut().zip(&disks) {
-        server.add_flag(&format!("--data-dir={}/data", disk.path().display()));
+        disk.hold_data_of(server);
     }
-    Ok((disks, trio.started()))
+    Some((disks, trio.started()))
 }
 
 /// Fills a disk, and publishes at another member until the member of that disk has fallen behind.
@@ -42,10 +42,7 @@ fn expired_token() -> String {
 
 #[test]
 fn a_member_that_is_behind_denies_nothing() {
-    let (disks, trio) = match on_small_disks(LOGINS) {
-        Ok(started) => started,
-        Err(why) => return skip("the denials of a full member", &why),
-    };
+    let Some((disks, trio)) = on_small_disks(LOGINS, "the denials of a full member") else { return };
     let [other, _, full] = trio.addresses();
     let log_in = |login: &str| format!("accessToken={}", other.ask("POST", &format!("/v1/auth/login?{login}")).token());
     let admin = log_in(ADMIN);
@@ -91,10 +88,7 @@ fn a_member_that_is_behind_denies_nothing() {
 /// The pulses then carry no position in the Raft log, because the group is no majority of the list.
 #[test]
 fn a_full_member_serves_no_old_text_while_further_members_are_only_listed() {
-    let (disks, trio) = match on_small_disks(METRICS) {
-        Ok(started) => started,
-        Err(why) => return skip("a full member among listed ones", &why),
-    };
+    let Some((disks, trio)) = on_small_disks(METRICS, "a full member among listed ones") else { return };
     let (addresses, leader) = (trio.addresses(), leader(&trio));
     let full = (leader + 1) % 3;
     publish_first(addresses[full], "filler", "old");
@@ -114,10 +108,7 @@ fn a_full_member_serves_no_old_text_while_further_members_are_only_listed() {
 /// The full member still hears the leader, but the leader has no majority that could confirm it.
 #[test]
 fn applications_can_start_while_one_follower_is_full_and_the_other_is_down() {
-    let (disks, mut trio) = match on_small_disks(METRICS) {
-        Ok(started) => started,
-        Err(why) => return skip("a full and a dead follower", &why),
-    };
+    let Some((disks, mut trio)) = on_small_disks(METRICS, "a full and a dead follower") else { return };
     let (addresses, leader) = (trio.addresses(), leader(&trio));
     let (full, dead) = ((leader + 1) % 3, (leader + 2) % 3);
     publish_first(addresses[full], "a", "1");
@@ -133,7 +124,6 @@ fn logins_can_be_switched_on_member_by_member() {
     trio.kill9(&[follower]);
     let server = &mut trio.servers[follower];
     server.configure(LOGINS);
-    server.spawn();
-    server.wait_ready().unwrap();
+    server.restart();
     server.change("POST", &format!("/v1/auth/login?{ADMIN}"));
 }

@@ -194,12 +194,9 @@ async fn a_member_without_a_majority_marks_its_answers_and_leads_nobody_back() {
 
 #[test]
 fn a_member_with_a_full_disk_serves_no_old_text() {
-    let disk = match SmallDisk::mount() {
-        Ok(disk) => disk,
-        Err(why) => return crate::population::skip("the texts of a full member", &why),
-    };
-    let mut trio = Trio::stopped("", |_, _| std::net::Ipv4Addr::LOCALHOST);
-    trio.servers[2].add_flag(&format!("--data-dir={}/data", disk.path().display()));
+    let Some(disk) = SmallDisk::for_test(16, "the texts of a full member") else { return };
+    let mut trio = Trio::stopped("");
+    disk.hold_data_of(&mut trio.servers[2]);
     let trio = trio.started();
     let [other, _, full] = trio.addresses();
     publish_first(other, "a", "old");

@@ -68,7 +68,7 @@ fn the_oldest_history_goes_for_the_quota_and_current_texts_never_do() {
     assert_eq!(history(address, "a")["totalCount"], kept);
     patient(address).publish("b", &noise(10, 800_000));
     patient(address).publish("b", &noise(11, 790_000));
-    node.crash();
+    node.server.crash();
     assert!(address.configuration("a").text() == noise(7, 200_000));
     assert!(address.configuration("b").text() == noise(11, 790_000));
 }
@@ -79,7 +79,7 @@ fn old_history_goes_with_its_texts() {
     let address = node.server.address();
     ["1", "2", "3"].iter().for_each(|text| patient(address).publish("a", text));
     node.server.configure("nacos.config.retention.days=0\nmanagement.endpoints.web.exposure.include=*\n");
-    node.crash();
+    node.server.crash();
     wait_for_value(PATIENCE, "an empty history", 0, || history(address, "a")["totalCount"].take());
     assert_eq!(address.configuration("a").text(), "3");
     assert!(address.fetch("/actuator/prometheus").text().contains("\nnacre_store_rows 2\n"));

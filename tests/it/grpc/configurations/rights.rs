@@ -1,12 +1,11 @@
 //! Every key of a request is checked against the rights, however the request names it.
 
 use super::*;
-use crate::auth::{PROPERTIES, Site};
+use crate::auth::PROPERTIES;
 
 #[tokio::test]
 async fn a_user_only_gets_the_keys_of_their_permissions() {
-    let Node { server, port } = Node::start_with(PROPERTIES);
-    let site = Site::of(server);
+    let (site, port) = crate::grpc::rights::start("");
     for name in ["open", "secret"] {
         site.manage("POST", &format!("/v1/cs/configs?dataId={name}&group=G&content=x"));
     }

@@ -199,7 +199,7 @@ fn variants_survive_a_kill_and_a_backup_and_come_back_from_the_history() {
     assert_eq!(node.server.ask("POST", "/v1/cs/configs?dataId=a&group=G&content=blue&tag=blue").text(), "true");
     let beta = patient(node.server.address()).try_publish("a", "few", &[("betaIps", "10.0.0.9")]);
     assert_eq!(beta.unwrap().text(), "true");
-    node.crash();
+    node.server.crash();
     assert_eq!(node.server.configuration("a&tag=blue").text(), "blue");
     let backup = node.server.home().join("backup");
     store(&node, &["export"], Some(&backup));

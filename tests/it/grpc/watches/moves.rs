@@ -15,7 +15,7 @@ async fn after_a_crash_a_watcher_hears_only_what_it_has_missed() {
         ["gone", "kept", "new"].iter().for_each(|name| kind.create(address, name));
         kind.remove(address, "gone");
     }
-    node.crash();
+    node.server.crash();
     for kind in KINDS {
         let mut watcher = Watcher::connect(node.port, kind).await;
         assert_eq!(watcher.resume(ALL, &["connected", "gone", "kept"]).await, 0);
@@ -30,7 +30,7 @@ async fn a_service_that_the_store_lacks_has_time_to_return() {
     let mut node = Node::start();
     let address = node.server.address();
     Kind::Services.create(address, "stored");
-    node.crash();
+    node.server.crash();
     let mut watcher = Watcher::connect(node.port, Kind::Services).await;
     assert_eq!(watcher.resume(ALL, &["later-than-the-backup", "stored"]).await, 0);
     ["later-than-the-backup", "z"].iter().for_each(|name| Kind::Services.create(address, name));
@@ -45,7 +45,7 @@ async fn a_damaged_node_reports_no_removal_until_an_operator_allows_it() {
     node.server.kill9();
     destroy_rows(&node.server.home());
     node.server.restart();
-    node.crash();
+    node.server.crash();
     let mut watchers = Vec::new();
     for kind in KINDS {
         let mut watcher = Watcher::connect(node.port, kind).await;
@@ -84,8 +84,7 @@ async fn a_member_that_has_missed_changes_causes_no_wrong_event() {
     Kind::Configurations.create(first, "agreed");
     first.change("POST", &persistent);
     cluster.trio.kill9(&[0, 1]);
-    cluster.trio.servers[2].spawn();
-    cluster.trio.servers[2].wait_ready().unwrap();
+    cluster.trio.servers[2].restart();
 
     let mut of_texts = Watcher::connect(cluster.port(2), Kind::Configurations).await;
     assert_eq!(of_texts.resume(ALL, &["agreed"]).await, 500);
