@@ -14,15 +14,27 @@ use std::process::{Command, Output, Stdio};
 
 use tempfile::TempDir;
 
+/// Returns a command that runs nacre in `directory`, with an empty environment.
+fn command(directory: &Path, arguments: &[&str]) -> Command {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_nacre"));
+    command.env_clear().current_dir(directory).args(arguments);
+    command
+}
+
 /// Runs nacre with only this environment, and waits until it ends. The arguments must not start a node.
 fn nacre(directory: &Path, arguments: &[&str], environment: &[(&str, &str)]) -> Output {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_nacre"));
-    command.env_clear().envs(environment.iter().copied()).current_dir(directory).args(arguments);
-    command.output().unwrap()
+    command(directory, arguments).envs(environment.iter().copied()).output().unwrap()
 }
 
 fn stdout(output: &Output) -> &str {
     std::str::from_utf8(&output.stdout).unwrap()
+}
+
+/// Checks that a run has succeeded and has printed nothing on standard error. Returns its standard output.
+#[track_caller]
+fn quiet_success(output: Output) -> String {
+    assert!(output.status.success() && output.stderr.is_empty(), "{output:?}");
+    stdout(&output).to_owned()
 }
 
 /// Checks that a run has ended with this code and has printed a single line, on standard error. Returns this line.
@@ -45,11 +57,9 @@ fn home_with(properties: &str) -> TempDir {
 fn help_explains_flags_examples_and_exit_codes() {
     let home = home_with("");
     for arguments in [&["--help"][..], &["serve", "--help"], &["help", "serve"]] {
-        let output = nacre(home.path(), arguments, &[]);
-        assert_eq!(output.status.code(), Some(0));
-        assert!(output.stderr.is_empty());
+        let text = quiet_success(nacre(home.path(), arguments, &[]));
         for word in ["--home", "--durability", "--member", "--check-config", "Examples:", "Exit codes:", "NACOS_HOME"] {
-            assert!(stdout(&output).contains(word), "{arguments:?}: {word}");
+            assert!(text.contains(word), "{arguments:?}: {word}");
         }
     }
 }
@@ -63,10 +73,8 @@ fn completions_and_the_manual_page_know_the_flags() {
         (&["completions", "fish"], "durability"),
         (&["man"], "\\-\\-durability"),
     ] {
-        let output = nacre(home.path(), arguments, &[]);
-        assert_eq!(output.status.code(), Some(0), "{arguments:?}");
-        assert!(output.stderr.is_empty());
-        assert!(stdout(&output).contains(word) && stdout(&output).contains("nacre"), "{arguments:?}");
+        let text = quiet_success(nacre(home.path(), arguments, &[]));
+        assert!(text.contains(word) && text.contains("nacre"), "{arguments:?}");
     }
     assert!(refusal(&nacre(home.path(), &["completions", "cmd"], &[]), 2).contains("'cmd'"));
 }
@@ -83,10 +91,7 @@ fn check_config_shows_what_is_in_effect() {
     let home = home_with("server.tomcat.max-connections=7\nserver.ssl.key-store=x\n");
     let environment = [("SERVER_SERVLET_CONTEXT_PATH", "/x")];
     for arguments in [&["--check-config", "--port", "9"][..], &["serve", "--port=9", "--check-config"]] {
-        let output = nacre(home.path(), arguments, &environment);
-        assert_eq!(output.status.code(), Some(0));
-        assert!(output.stderr.is_empty());
-        let text = stdout(&output);
+        let text = quiet_success(nacre(home.path(), arguments, &environment));
         assert!(text.contains("server.port=9    (from flag --port)\n"), "{text}");
         assert!(text.contains("=/x    (from environment variable SERVER_SERVLET_CONTEXT_PATH)\n"), "{text}");
         assert!(text.contains("max-connections=7    (from ") && text.contains("application.properties line 1)\n"));
@@ -247,9 +252,8 @@ fn errors_of_store_tools_are_one_line() {
 #[test]
 fn a_killed_import_leaves_no_store() {
     let home = home_with("");
-    let mut command = Command::new(env!("CARGO_BIN_EXE_nacre"));
-    command.env_clear().current_dir(home.path()).args(["store", "import", "data", "-"]);
-    let mut child = command.stdin(Stdio::piped()).stdout(Stdio::null()).spawn().unwrap();
+    let mut import = command(home.path(), &["store", "import", "data", "-"]);
+    let mut child = import.stdin(Stdio::piped()).stdout(Stdio::null()).spawn().unwrap();
     let mut input = child.stdin.take().unwrap();
     writeln!(input, "{{\"nacre\":\"export\",\"format\":1,\"lastAliveMs\":1,\"rows\":1000000}}").unwrap();
     for n in 0..20_000 {

@@ -300,9 +300,8 @@ fn the_check_and_the_start_say_what_is_in_effect() {
     assert!(checked.contains("\n# members: none, the node runs alone\n# logins: off\n# TLS: off\n"), "{checked}");
     assert!(checked.contains("needs them: db.num\n") && checked.contains("cluster.conf.txt is ignored"), "{checked}");
     assert!(stdout(&nacre(home.path(), &["--check-config", "--home", "typo"], &[])).contains("typo doesn't exist"));
-    let mut command = Command::new(env!("CARGO_BIN_EXE_nacre"));
-    command.env_clear().current_dir(home.path()).args(["--bind", "127.0.0.1", "--port", "0"]);
-    let mut node = command.stderr(Stdio::piped()).spawn().unwrap();
+    let mut node =
+        command(home.path(), &["--bind", "127.0.0.1", "--port", "0"]).stderr(Stdio::piped()).spawn().unwrap();
     let mut log = String::new();
     for line in BufReader::new(node.stderr.take().unwrap()).lines().map_while(Result::ok) {
         log.push_str(&line);

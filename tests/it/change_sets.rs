@@ -17,31 +17,10 @@ use tempfile::TempDir;
 
 use crate::auth::{PROPERTIES, Site};
 use crate::client::{Client, form};
-use crate::program::{nacre, printed};
+use crate::program::{Done, execute, nacre};
 use crate::requests::{FORM, Requests};
 use crate::server::Server;
 use crate::wait::wait_for_part;
-
-/// What a command has printed, and its exit code.
-struct Done {
-    code: i32,
-    out: String,
-    err: String,
-}
-
-impl Done {
-    /// Fails unless the command has ended with `code`, and has said all `words`.
-    #[track_caller]
-    fn is(self, code: i32, words: &[&str]) -> Self {
-        let all = format!("{}{}", self.out, self.err);
-        assert!(self.code == code && words.iter().all(|word| all.contains(word)), "exit code {}:\n{all}", self.code);
-        self
-    }
-
-    fn json(&self) -> Value {
-        serde_json::from_str(&self.out).expect(&self.out)
-    }
-}
 
 fn start(server: &Server, arguments: &[&str]) -> Child {
     let mut command = nacre();
@@ -51,9 +30,7 @@ fn start(server: &Server, arguments: &[&str]) -> Child {
 
 fn finish(mut child: Child, answer: &str) -> Done {
     child.stdin.take().unwrap().write_all(answer.as_bytes()).unwrap();
-    let done = child.wait_with_output().unwrap();
-    let [out, err] = [done.stdout, done.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
-    Done { code: done.status.code().expect("an exit code"), out, err }
+    Done::from(child.wait_with_output().unwrap())
 }
 
 fn configs(server: &Server, arguments: &[&str]) -> Done {
@@ -246,11 +223,10 @@ fn the_commands_find_a_node_without_a_context_path_and_take_one_user_from_the_en
     for command in [&["configs", "log", "--server"][..], &["journal", "--server"], &migrate] {
         let run = |password| {
             let variables = [("NACRE_USERNAME", "nacos"), ("NACRE_PASSWORD", password)];
-            nacre().args(command).arg(&url).envs(variables).output().unwrap()
+            execute(nacre().args(command).arg(&url).envs(variables))
         };
-        let done = run("nacos");
-        assert!(done.status.success(), "{command:?}: {}", printed(&done));
-        assert!(printed(&run("wrong")).contains("nacos can't log in"), "{command:?}");
+        run("nacos").is(0, &[]);
+        assert!(run("wrong").printed().contains("nacos can't log in"), "{command:?}");
     }
 }
 

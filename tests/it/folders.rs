@@ -7,7 +7,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use crate::cluster::trio::Trio;
-use crate::program::nacre;
+use crate::program::{nacre, succeed};
 use crate::requests::Requests;
 use crate::server::Server;
 use crate::wait::wait_until;
@@ -40,8 +40,7 @@ fn an_import_creates_a_closed_folder() {
     assert!(server.term().success(), "{}", server.log());
     let (backup, new_home) = (server.home().join("backup"), server.home().join("new"));
     for (tool, home) in [("export", &server.home()), ("import", &new_home)] {
-        let output = nacre().args(["store", tool]).arg(&backup).arg("--home").arg(home).output().unwrap();
-        assert!(output.status.success(), "{output:?}");
+        succeed(nacre().args(["store", tool]).arg(&backup).arg("--home").arg(home));
     }
     assert_eq!(mode(&new_home.join("data")) & 0o007, 0);
 }
@@ -79,7 +78,7 @@ fn a_store_that_arrives_under_a_running_node_stays_whole() {
         assert_eq!(server.fetch("/v1/journal").status, 200);
         // A mount takes no time, so the node must not see the moment without a folder.
         server.signal("STOP");
-        assert!(Command::new("sh").args(["-c", arrival]).current_dir(server.home()).status().unwrap().success());
+        succeed(Command::new("sh").args(["-c", arrival]).current_dir(server.home()));
         let before = files(&data);
         server.signal("CONT");
         let readiness = "/v1/console/health/readiness";
@@ -109,8 +108,7 @@ fn a_folder_of_another_user_names_the_command_that_helps() {
             return crate::population::skip("the test of another user's folder", "not root");
         }
         assert!(server.term().success());
-        let shell =
-            |line: &str| assert!(Command::new("sh").args(["-c", line]).current_dir(&home).status().unwrap().success());
+        let shell = |line: &str| succeed(Command::new("sh").args(["-c", line]).current_dir(&home));
         shell(&format!("chmod 755 . .. && {preparation}"));
         server.move_to([127, 0, 0, 1].into(), &["setpriv", "--reuid=8848", "--regid=8848", "--clear-groups"]);
         server.spawn();

@@ -15,7 +15,7 @@ use serde_json::Value;
 
 use crate::auth::{PROPERTIES, Site};
 use crate::cluster::trio::{Trio, owned_by};
-use crate::program::{nacre, printed};
+use crate::program::{Done, execute, nacre};
 use crate::requests::Requests;
 use crate::server::Server;
 use crate::wait::{wait_for_value, wait_until};
@@ -47,10 +47,8 @@ fn wait_for_lines(server: &Server, query: &str, fields: &str, expected: &[&str])
     wait_for_value(PATIENCE, query, expected, || lines(&entries(server, query), fields));
 }
 
-/// Runs the program, and returns its exit code and all that it has printed.
-fn run(arguments: &[&str]) -> (Option<i32>, String) {
-    let output = nacre().args(arguments).output().unwrap();
-    (output.status.code(), printed(&output))
+fn run(arguments: &[&str]) -> Done {
+    execute(nacre().args(arguments))
 }
 
 #[test]
@@ -314,13 +312,13 @@ fn the_command_prints_follows_and_reads_a_stopped_node() {
     ];
     for source in [["--server", &address], ["--home", &home]] {
         for (flags, code, text) in &cases {
-            let (status, output) = run(&[&["journal"], &source[..], flags].concat());
-            assert!(status == Some(*code) && output.contains(text), "{source:?} {flags:?}: {status:?} {output}");
+            run(&[&["journal"], &source[..], flags].concat()).is(*code, &[*text]);
         }
         if source[0] == "--server" {
             server.term();
         }
     }
-    assert!(run(&["journal", "--home", &home, "--service", "orders", "--at", "now"]).1.contains("the node was down"));
-    assert_eq!(run(&["journal", "--server", &address]).0, Some(3));
+    let present = run(&["journal", "--home", &home, "--service", "orders", "--at", "now"]).printed();
+    assert!(present.contains("the node was down"), "{present}");
+    run(&["journal", "--server", &address]).is(3, &[]);
 }

@@ -9,7 +9,7 @@ use crate::client::encode;
 use crate::cluster::trio::Trio;
 use crate::conformance::replay_all;
 use crate::newer_naming::column;
-use crate::program::nacre;
+use crate::program::{nacre, succeed};
 use crate::requests::Requests;
 use crate::server::Server;
 
@@ -197,9 +197,7 @@ fn the_check_recommends_the_property_for_the_file_of_a_later_nacos() {
         ("nacos.config.push.maxRetryTime=50\nnacre.v1.like=2\n", false),
     ] {
         let server = Server::prepared(&[], properties);
-        let output = nacre().env_clear().args(["--check-config", "--home"]).arg(server.home()).output().unwrap();
-        let printed = String::from_utf8(output.stdout).unwrap();
-        assert!(output.status.success(), "{properties}");
+        let printed = succeed(nacre().env_clear().args(["--check-config", "--home"]).arg(server.home()));
         assert_eq!(printed.contains("Set nacre.v1.like=2"), is_advised, "{properties}");
     }
 }

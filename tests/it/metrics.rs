@@ -3,7 +3,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
-use std::process::Command;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -12,6 +11,7 @@ use openmetrics_parser::{PrometheusType, PrometheusValue};
 
 use crate::client::Client;
 use crate::requests::Requests;
+use crate::second::failed_start;
 use crate::server::{Server, free_port};
 
 const PAGE: &str = "/nacos/actuator/prometheus";
@@ -306,16 +306,8 @@ fn the_port_for_metrics_serves_nothing_else() {
     assert_eq!(server.client().get(PAGE).expect("an answer").status, 404, "closed on the port for clients");
     // When the port of the metrics is in use, the error must name this port.
     let home = tempfile::tempdir().expect("a temporary folder");
-    let output = Command::new("timeout")
-        .args(["-s", "KILL", "20", env!("CARGO_BIN_EXE_nacre"), "--bind", "127.0.0.1", "--port", "0"])
-        .args(["--metrics-bind", &bind, "--home"])
-        .arg(home.path())
-        .env_clear()
-        .output()
-        .expect("the binary runs");
-    let text = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(output.status.code(), Some(1), "{text}");
-    assert!(text.contains(&format!("nacre: {bind} is in use by another process")), "{text}");
+    let line = failed_start(1, &["--port", "0", "--metrics-bind", &bind], home.path());
+    assert!(line.starts_with(&format!("nacre: {bind} is in use by another process")), "{line}");
     assert!(!home.path().join("data").exists(), "it has not come as far as the data");
 }
 

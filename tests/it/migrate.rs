@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use crate::client::Answer;
 use crate::cluster::trio::Trio;
 use crate::grpc::client::{Client, addresses};
-use crate::program::{nacre, printed};
+use crate::program::{Done, execute, nacre};
 use crate::requests::{Pairs, Requests};
 use crate::server::{Server, free_port};
 use crate::store_tools::store;
@@ -22,25 +22,21 @@ use data::{Configuration, Data, MANY, ODD_TEXT, PASSWORD, md5};
 use stand_in::{Mishap, StandIn, Version};
 
 const ROOT: [&str; 2] = ["--username", "root"];
+const DRY_RUN: [&str; 3] = ["--username", "root", "--dry-run"];
 const PATIENCE: Duration = Duration::from_secs(30);
 /// A push that is due arrives within this time.
 const QUIET: Duration = Duration::from_millis(300);
 
-/// Runs `nacre migrate` and returns its exit code, and all that it has printed.
-fn migrate(url: &str, home: &Path, flags: &[&str]) -> (i32, String) {
-    let mut command = nacre();
-    command.args(["migrate", "--from", url, "--home"]).arg(home).args(flags).env("NACRE_PASSWORD", PASSWORD);
-    let output = command.output().expect("the binary starts");
-    (output.status.code().expect("a code"), printed(&output))
+fn migrate(url: &str, home: &Path, flags: &[&str]) -> Done {
+    execute(nacre().args(["migrate", "--from", url, "--home"]).arg(home).args(flags).env("NACRE_PASSWORD", PASSWORD))
 }
 
 /// Copies `source` as its administrator into a new node, and starts that. Also returns what the command has printed.
 fn moved(source: &StandIn, flags: &[&str], code: i32) -> (Server, String) {
-    let mut printed = (0, String::new());
-    let server =
-        Server::start_with(flags, |home| printed = migrate(&source.url, home, &[ROOT, ["--tag", "green"]].concat()));
-    assert_eq!(printed.0, code, "{}", printed.1);
-    (server, printed.1)
+    let mut server = Server::stopped(flags, |_| {});
+    let done = migrate(&source.url, &server.home(), &[ROOT, ["--tag", "green"]].concat()).is(code, &[]);
+    server.restart();
+    (server, done.printed())
 }
 
 /// Returns the numbers in one line of the table: found, copied and left out.
@@ -207,8 +203,7 @@ fn nacos_3_0_3_is_copied() {
 /// Returns the lines of a backup that describe the instances of a node.
 fn stored_instances(server: &Server) -> Vec<String> {
     let export = store(&["export", server.home().join("data").to_str().unwrap(), "-"]);
-    let lines = String::from_utf8(export.stdout).unwrap();
-    lines.lines().filter(|line| line.contains(r#""kind":"instance""#)).map(str::to_owned).collect()
+    export.out.lines().filter(|line| line.contains(r#""kind":"instance""#)).map(str::to_owned).collect()
 }
 
 #[tokio::test]
@@ -218,7 +213,7 @@ async fn returning_clients_take_over_their_instances_without_a_change() {
         // A batch may have several entries for one address.
         data.services[0].add("127.0.0.3", Some("1700_127.0.0.3_4001"), json!({"metadata": {"zone": "c"}}));
         let source = StandIn::start(data);
-        let mut server = Server::stopped(&[], |home| assert_eq!(migrate(&source.url, home, &ROOT).0, 0));
+        let mut server = Server::stopped(&[], |home| drop(migrate(&source.url, home, &ROOT).is(0, &[])));
         let copied = stored_instances(&server);
         let waits = [15_000, 75_000].map(|ms| copied.iter().position(|line| line.contains(&format!(":{ms}"))));
         assert_eq!((copied.len(), waits), (3, [Some(1), Some(2)]), "{copied:?}");
@@ -250,7 +245,7 @@ async fn returning_clients_take_over_their_instances_without_a_change() {
 fn one_copy_serves_a_whole_cluster() {
     let source = StandIn::start(Data::plain(Version::V2));
     let trio = Trio::stopped("");
-    assert_eq!(migrate(&source.url, &trio.servers[2].home(), &ROOT).0, 0);
+    migrate(&source.url, &trio.servers[2].home(), &ROOT).is(0, &[]);
     for server in &trio.started().servers {
         let visitor = Visitor::anonymous(server);
         assert_eq!(visitor.addresses("public", "orders"), ["127.0.0.2", "127.0.0.3", "127.0.0.4"]);
@@ -295,10 +290,9 @@ fn changes_and_passing_faults_during_the_copy_do_no_harm() {
 #[test]
 fn a_failure_has_one_line_and_leaves_no_folder() {
     let (source, home) = (StandIn::start(Data::plain(Version::V2)), tempfile::tempdir().unwrap());
-    let fails = |url: &str, flags: &[&str], code, words| {
-        let (exit_code, printed) = migrate(url, home.path(), flags);
-        assert_eq!((exit_code, printed.lines().count()), (code, 1), "{printed}");
-        assert!(printed.contains(words) && !home.path().join("data").exists(), "{printed}");
+    let fails = |url: &str, flags: &[&str], code: i32, words: &str| {
+        migrate(url, home.path(), flags).refuses(code, words);
+        assert!(!home.path().join("data").exists(), "{words}");
     };
     fails(&source.url, &["--username", "root", "--password", "wrong"], 3, "root can't log in");
     fails(&source.url, &["--username", "joe"], 3, "log in as a user with ROLE_ADMIN");
@@ -319,28 +313,23 @@ fn only_a_real_run_writes_and_only_into_a_vacant_folder() {
     let (source, home) = (StandIn::start(Data::plain(Version::V3)), tempfile::tempdir().unwrap());
     // A later Nacos 3 may only have its own route for logins.
     source.state().hook = Box::new(|target, _| target.contains("/v1/").then(|| Mishap::Answer((410, String::new()))));
-    let (code, printed) = migrate(&source.url, home.path(), &["--username", "root", "--dry-run"]);
-    assert!(code == 1 && printed.contains("dev/G/tried: tag_blue: Nacos has switched off the route"), "{printed}");
-    source
-        .state()
-        .data
-        .configurations
-        .iter_mut()
-        .for_each(|one| one.data_id = one.data_id.replace("tried", "untagged"));
+    migrate(&source.url, home.path(), &DRY_RUN).is(1, &["dev/G/tried: tag_blue: Nacos has switched off the route"]);
+    for one in &mut source.state().data.configurations {
+        one.data_id = one.data_id.replace("tried", "untagged");
+    }
     for (context, path) in [("/nacos", "/nacos/"), ("/registry", "/registry"), ("", "")] {
         source.state().context = context;
-        let (code, printed) =
-            migrate(&format!("{}{path}", source.url), home.path(), &["--username", "root", "--dry-run"]);
-        assert_eq!((code, counts(&printed, "configurations")), (0, vec![3, 3, 0]), "{printed}");
+        let printed = migrate(&format!("{}{path}", source.url), home.path(), &DRY_RUN).is(0, &[]).printed();
+        assert_eq!(counts(&printed, "configurations"), [3, 3, 0], "{printed}");
         assert_eq!(home.path().read_dir().unwrap().count(), 0);
     }
     let dir = home.path().join("elsewhere");
     let flags = ["--username", "root", "--data-dir", dir.to_str().unwrap()];
-    assert_eq!(migrate(&source.url, home.path(), &flags).0, 0);
-    assert!(store(&["verify", dir.to_str().unwrap()]).status.success());
+    migrate(&source.url, home.path(), &flags).is(0, &[]);
+    store(&["verify", dir.to_str().unwrap()]).is(0, &[]);
     source.state().requests.clear();
-    let (code, printed) = migrate(&source.url, home.path(), &flags);
-    assert!(code == 3 && printed.contains("has data already") && source.state().requests.is_empty(), "{printed}");
+    migrate(&source.url, home.path(), &flags).is(3, &["has data already"]);
+    assert!(source.state().requests.is_empty());
 }
 
 #[test]
@@ -349,11 +338,9 @@ fn a_failure_of_the_last_write_leaves_no_data() {
     // A new store gets its file `CURRENT` when all rows are on the disk. This folder prevents that.
     let obstacle = home.path().join("data/CURRENT.new");
     std::fs::create_dir_all(&obstacle).unwrap();
-    let (code, printed) = migrate(&source.url, home.path(), &ROOT);
-    assert!(code == 3 && printed.contains("CURRENT"), "{printed}");
+    migrate(&source.url, home.path(), &ROOT).is(3, &["CURRENT"]);
     std::fs::remove_dir(obstacle).unwrap();
-    let (code, printed) = migrate(&source.url, home.path(), &ROOT);
-    assert_eq!(code, 0, "{printed}");
+    migrate(&source.url, home.path(), &ROOT).is(0, &[]);
 }
 
 #[test]
@@ -361,6 +348,5 @@ fn instances_that_nacos_refuses_to_show_are_left_out() {
     let (source, home) = (StandIn::start(Data::plain(Version::V2)), tempfile::tempdir().unwrap());
     source.state().hook =
         Box::new(|target, _| target.contains("clusterName=west").then(|| Mishap::Answer((400, "illegal".into()))));
-    let (code, printed) = migrate(&source.url, home.path(), &["--username", "root", "--dry-run"]);
-    assert!(code == 1 && printed.contains("the instances of west in public/G@@orders: Nacos refuses"), "{printed}");
+    migrate(&source.url, home.path(), &DRY_RUN).is(1, &["the instances of west in public/G@@orders: Nacos refuses"]);
 }

@@ -5,7 +5,6 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
-use std::process::Output;
 use std::time::Duration;
 
 use nacre::config::{Config, DataFlags, Flags, LogFileSettings};
@@ -14,7 +13,7 @@ use nacre::http::routes::ROUTES;
 use crate::cluster::trio::{Trio, owned_by};
 use crate::metrics::{OPENED, Page};
 use crate::population::report_skipped;
-use crate::program::nacre;
+use crate::program::{Done, execute, nacre};
 use crate::requests::{Requests, instance_target};
 use crate::server::Server;
 use crate::wait::wait_until;
@@ -29,8 +28,8 @@ fn missing(kind: &str, mut exists: impl FnMut(&'static str) -> bool) -> Vec<&'st
 }
 
 /// Runs a command line that begins with `nacre` in `folder`.
-fn run(folder: &Path, line: &str) -> Output {
-    nacre().env_clear().current_dir(folder).args(line.split(' ').skip(1)).output().expect("the binary runs")
+fn run(folder: &Path, line: &str) -> Done {
+    execute(nacre().env_clear().current_dir(folder).args(line.split(' ').skip(1)))
 }
 
 #[test]
@@ -38,9 +37,9 @@ fn released_flags_exist() {
     let mut helps = BTreeMap::new();
     let gone = missing("flag", |line| {
         let (command, flag) = line.rsplit_once(' ').expect("a command and a flag");
-        let help = helps.entry(command).or_insert_with(|| run(Path::new("."), &format!("{command} --help")).stdout);
+        let help = helps.entry(command).or_insert_with(|| run(Path::new("."), &format!("{command} --help")).out);
         // A flag is declared at the beginning of a line. The examples and descriptions only mention it.
-        String::from_utf8_lossy(help).lines().any(|line| {
+        help.lines().any(|line| {
             let mut declared = line.split_whitespace().take_while(|word| word.starts_with('-'));
             declared.any(|word| word.trim_end_matches(',') == flag)
         })
@@ -57,9 +56,9 @@ fn released_properties_are_read_or_reported_as_having_no_effect() {
             return true;
         }
         fs::write(home.path().join("conf/application.properties"), format!("{name}=1000")).expect("a file");
-        let output = run(home.path(), "nacre --check-config");
+        let done = run(home.path(), "nacre --check-config");
         let is_warning = |line: &str| line.starts_with(&format!("# warning: {name} ")) && line.contains("no effect");
-        output.status.success() && String::from_utf8_lossy(&output.stdout).lines().any(is_warning)
+        done.code == 0 && done.out.lines().any(is_warning)
     });
     assert!(gone.is_empty(), "{gone:#?}");
 }
@@ -104,14 +103,12 @@ fn store_commands_take_a_scratch_folder_and_refuse_an_unusable_one() {
     let home = server.home();
     fs::create_dir(home.join("copies")).expect("a folder");
     for command in ["inspect data", "verify data", "export data backup", "import new backup", "compact data"] {
-        let output = run(&home, &format!("nacre store {command} --scratch copies"));
-        assert!(output.status.success(), "{command}: {output:?}");
+        run(&home, &format!("nacre store {command} --scratch copies")).is(0, &[]);
     }
     assert_eq!(fs::read_dir(home.join("copies")).expect("a folder").count(), 0);
     for unusable in ["missing", "backup"] {
-        let output = run(&home, &format!("nacre store verify data --scratch {unusable}"));
-        assert_eq!(output.status.code(), Some(1), "{output:?}");
-        assert!(output.stderr.starts_with(format!("nacre: --scratch {unusable}: must be").as_bytes()), "{output:?}");
+        let said = run(&home, &format!("nacre store verify data --scratch {unusable}")).is(1, &[]).err;
+        assert!(said.starts_with(&format!("nacre: --scratch {unusable}: must be")), "{said}");
     }
 }
 

@@ -5,12 +5,13 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::net::{TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::process::Command;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use crate::population::{Population, list_target, listed, place, register_slot, shape};
+use crate::program::{Done, execute};
 use crate::server::{Server, free_port};
 
 const PEOPLE: Population = Population { services: 5, size: 10 };
@@ -24,23 +25,15 @@ const FIRST_ANSWERS: Duration = Duration::from_secs(20);
 /// Seconds after which a start that should have failed is ended.
 const TIME_TO_FAIL_S: &str = "20";
 
-/// Runs the binary until it ends.
-fn run(arguments: &[&str], home: &Path) -> Output {
-    let mut command = Command::new("timeout");
-    command
-        .args(["-s", "KILL", TIME_TO_FAIL_S, env!("CARGO_BIN_EXE_nacre"), "--bind", "127.0.0.1", "--home"])
-        .arg(home);
-    command.args(arguments).env_clear().env("NACRE_GRPC_PORT", "off").output().expect("the binary runs")
-}
-
 /// Starts a node that must not start. Returns the one line that gives the reason.
-fn failed_start(code: i32, arguments: &[&str], home: &Path) -> String {
+pub(crate) fn failed_start(code: i32, arguments: &[&str], home: &Path) -> String {
     let port = free_port().to_string();
     let port: &[&str] = if arguments.contains(&"--port") { &[] } else { &["--port", &port] };
-    let output = run(&[port, arguments].concat(), home);
-    let text = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert_eq!(output.status.code(), Some(code), "{text}");
-    assert!(output.stdout.is_empty());
+    let mut command = Command::new("timeout");
+    command.args(["-s", "KILL", TIME_TO_FAIL_S, env!("CARGO_BIN_EXE_nacre"), "--bind", "127.0.0.1"]);
+    command.arg("--home").arg(home).args(port).args(arguments).env_clear().env("NACRE_GRPC_PORT", "off");
+    let Done { out, err: text, .. } = execute(&mut command).is(code, &[]);
+    assert!(out.is_empty());
     let (plain, logged): (Vec<&str>, Vec<&str>) = text.lines().partition(|line| line.starts_with("nacre: "));
     assert_eq!(plain.len(), 1, "{text}");
     // The node may log its normal work before it fails, but no further errors.

@@ -5,27 +5,33 @@ pub(crate) mod configurations;
 mod full_disk;
 
 use std::fs;
-use std::process::{Command, Output};
+use std::path::Path;
+use std::process::Command;
 use std::time::Duration;
 
 use serde_json::Value;
 
 use crate::client::Answer;
 use crate::cluster::trio::Trio;
-use crate::program::{nacre, printed};
+use crate::program::{Done, execute, nacre, succeed};
 use crate::requests::{Requests, instance_target};
 use crate::server::Server;
 use crate::wait::{wait_for_value, wait_until};
 
-pub(crate) fn store(arguments: &[&str]) -> Output {
-    nacre().arg("store").args(arguments).output().expect("the binary starts")
+pub(crate) fn store(arguments: &[&str]) -> Done {
+    execute(nacre().arg("store").args(arguments))
 }
 
 /// Runs a command that must succeed, and returns all that it has printed.
+#[track_caller]
 fn said(arguments: &[&str]) -> String {
-    let output = store(arguments);
-    assert!(output.status.success(), "{arguments:?}: {output:?}");
-    printed(&output)
+    store(arguments).is(0, &[]).printed()
+}
+
+/// Exports the data of a node to a backup, or imports them from one. Returns the standard output.
+#[track_caller]
+pub(crate) fn transfer(server: &Server, command: &[&str], backup: impl AsRef<Path>) -> String {
+    succeed(nacre().arg("store").args(command).arg(server.home().join("data")).arg(backup.as_ref()))
 }
 
 fn path(server: &Server, name: &str) -> String {
@@ -51,34 +57,26 @@ fn an_imported_backup_contains_the_same_instances() {
     }
     let before = [hosts(&server, "orders"), hosts(&server, "stock")];
     assert_eq!((before[0].len(), before[1].len()), (30, 5));
-    let data = server.home().join("data");
-    let (data_text, file) = (data.to_str().expect("a plain path").to_owned(), server.home().join("all.jsonl"));
-    let file_text = file.to_str().expect("a plain path");
+    let [data, file] = ["data", "all.jsonl"].map(|name| path(&server, name));
+    let read_and_export = || {
+        said(&["verify", &data]);
+        said(&["inspect", &data]);
+        said(&["export", &data, &file]);
+    };
     // A backup is possible while the node runs. Commands that write to the store are refused.
-    for arguments in [&["verify", &data_text][..], &["inspect", &data_text], &["export", &data_text, file_text]] {
-        let output = store(arguments);
-        assert!(output.status.success(), "{arguments:?}: {output:?}");
-    }
+    read_and_export();
     let backup = fs::read_to_string(&file).expect("an export");
     assert_eq!(backup.lines().filter(|line| line.contains("\"kind\":\"instance\"")).count(), 35);
-    let refused = store(&["compact", &data_text]);
-    let line = String::from_utf8_lossy(&refused.stderr).into_owned();
-    assert_eq!((refused.status.code(), line.lines().count()), (Some(1), 1), "{line}");
-    assert!(line.contains(&format!("in use by another process (process {})", server.pid())), "{line}");
+    store(&["compact", &data]).refuses(1, &format!("in use by another process (process {})", server.pid()));
     assert!(server.term().success());
-    for arguments in [&["verify", &data_text][..], &["inspect", &data_text], &["export", &data_text, file_text]] {
-        let output = store(arguments);
-        assert!(output.status.success(), "{arguments:?}: {output:?}");
-    }
+    read_and_export();
     fs::remove_dir_all(&data).expect("the data folder goes");
-    let imported = store(&["import", &data_text, file_text]);
-    assert!(imported.status.success(), "{imported:?}");
+    said(&["import", &data, &file]);
     server.restart();
     assert_eq!([hosts(&server, "orders"), hosts(&server, "stock")], before);
     assert_eq!(server.assert_undamaged()["created"], false);
     assert!(server.term().success());
-    let compacted = store(&["compact", &data_text]);
-    assert!(compacted.status.success(), "{compacted:?}");
+    said(&["compact", &data]);
     server.restart();
     assert_eq!([hosts(&server, "orders"), hosts(&server, "stock")], before);
 }
@@ -103,8 +101,7 @@ fn a_member_refuses_a_merge_and_names_the_way_that_works() {
         server.term();
     }
     let refused = store(&["import", "--merge", &data, &backup]);
-    let line = String::from_utf8_lossy(&refused.stderr);
-    assert!(!refused.status.success() && line.contains("move all data folders away"), "{refused:?}");
+    assert!(refused.code != 0 && refused.err.contains("move all data folders away"), "{}", refused.printed());
 
     let is_noted = |text: String| text.contains("may be behind the others: it has the Raft log up to entry ");
     assert!(is_noted(said(&["export", &data, &current])) && is_noted(said(&["verify", &current])));

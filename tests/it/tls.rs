@@ -19,7 +19,7 @@ use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
 use crate::cluster::trio::Trio;
 use crate::grpc::client::Client;
-use crate::program::{nacre, printed};
+use crate::program::{execute, nacre};
 use crate::server::Server;
 use crate::wait::wait_until;
 
@@ -250,16 +250,12 @@ fn the_tools_accept_https_and_verify_the_certificate() {
     let (port, home) = (server.address().port(), server.home());
     let load = |host: &str, trusted: &Path, more: &str| {
         let line = format!("load --server https://{host}:{port} --services 1 --instances 1 {more}");
-        let output = nacre().env_clear().env("SSL_CERT_FILE", trusted).args(line.split(' ')).output().expect("it runs");
-        (output.status.code(), printed(&output))
-    };
-    let expect = |(code, text): (Option<i32>, String), expected: i32, words: &str| {
-        assert!(code == Some(expected) && text.contains(words), "{code:?}: {text}");
+        execute(nacre().env_clear().env("SSL_CERT_FILE", trusted).args(line.split(' ')))
     };
     let (own, few) = (home.join("conf/node.pem"), "--count 5 --warm-up 0s");
-    expect(load("localhost", &own, few), 0, "https://localhost:");
-    expect(load("localhost", &own, &format!("--grpc --grpc-port {grpc_port} --duration 100ms")), 0, "GOOD");
-    expect(load("localhost", &home.join("missing.pem"), few), 2, "no certificate to trust");
+    load("localhost", &own, few).is(0, &["https://localhost:"]);
+    load("localhost", &own, &format!("--grpc --grpc-port {grpc_port} --duration 100ms")).is(0, &["GOOD"]);
+    load("localhost", &home.join("missing.pem"), few).is(2, &["no certificate to trust"]);
     let stranger = tempfile::tempdir().expect("a folder");
     certify(stranger.path());
     let other = stranger.path().join("conf/node.pem");
@@ -272,10 +268,10 @@ fn the_tools_accept_https_and_verify_the_certificate() {
             assert!(server.term().success());
             install_self_signed(&home, &marked);
             server.restart();
-            expect(load("localhost", &own, few), 0, "GOOD");
+            load("localhost", &own, few).is(0, &["GOOD"]);
         }
-        expect(load("127.0.0.1", &own, few), 3, "for another name");
-        expect(load("localhost", &other, few), 3, "is not trusted");
+        load("127.0.0.1", &own, few).is(3, &["for another name"]);
+        load("localhost", &other, few).is(3, &["is not trusted"]);
     }
 }
 

@@ -18,7 +18,7 @@ use tempfile::TempDir;
 use crate::client::{Answer, form};
 use crate::cluster::trio::Trio;
 use crate::grpc::client::Client;
-use crate::program::nacre;
+use crate::program::{nacre, succeed};
 use crate::requests::Requests;
 use crate::server::Server;
 use crate::wait::wait_until;
@@ -86,7 +86,7 @@ fn archives_of(releases: impl Iterator<Item = &'static str>, name: &str) -> impl
         let file = format!("{}/tests/upgrade/data/{commit}/{name}.tar.gz", env!("CARGO_MANIFEST_DIR"));
         println!("opening {file}");
         let folder = tempfile::tempdir().expect("a temporary folder");
-        run(Command::new("tar").args(["-xzf", &file, "-C"]).arg(folder.path()));
+        succeed(Command::new("tar").args(["-xzf", &file, "-C"]).arg(folder.path()));
         let expected = fs::read(folder.path().join("expected.json")).expect("the recorded answers");
         Archive { level: level.parse().expect("a level"), folder, expected: serde_json::from_slice(&expected).unwrap() }
     })
@@ -107,7 +107,7 @@ impl Archive {
     }
 
     fn copy_data(&self, number: usize, home: &Path) {
-        run(Command::new("cp").arg("-R").arg(self.data(number)).arg(home.join("data")));
+        succeed(Command::new("cp").arg("-R").arg(self.data(number)).arg(home.join("data")));
     }
 
     /// Starts a single node whose home folder was prepared by `fill`.
@@ -164,7 +164,7 @@ impl Archive {
 
     fn assert_imports_whole(&self, backup: &Path) {
         let server = self.start(YEAR_MS, |home| {
-            run(store("import", &home.join("data")).arg(backup));
+            succeed(store("import", &home.join("data")).arg(backup));
         });
         // A backup doesn't contain the generated key, so the old token isn't valid.
         let token = self.check_logins(&server);
@@ -172,13 +172,6 @@ impl Archive {
         compare(&server, &token, &self.expected.answers).unwrap();
         compare(&server, &token, &subscribers).unwrap();
     }
-}
-
-/// Runs a command that must succeed, and returns its output.
-pub(crate) fn run(command: &mut Command) -> String {
-    let output = command.output().expect("the program starts");
-    assert!(output.status.success(), "{command:?}: {output:?}");
-    String::from_utf8_lossy(&output.stdout).into_owned()
 }
 
 fn store(tool: &str, data: &Path) -> Command {
@@ -359,7 +352,7 @@ async fn the_changes_of_an_operator_outlast_the_next_registration_and_can_be_tak
         assert!(!archive.expected.steps.is_empty());
         let from_folder = Server::stopped(&[], |home| archive.copy_data(0, home));
         let from_backup = Server::stopped(&[], |home| {
-            run(store("import", &home.join("data")).arg(archive.path("backup.jsonl")));
+            succeed(store("import", &home.join("data")).arg(archive.path("backup.jsonl")));
         });
         for (mut server, max_downtime_ms) in [(from_folder, YEAR_MS), (from_backup, 0)] {
             let port = server.enable_grpc();
@@ -431,10 +424,10 @@ fn the_store_tools_read_every_folder_without_changing_it() {
     for archive in ARCHIVES.into_iter().flat_map(archives) {
         for data in (0..3).map(|number| archive.data(number)).filter(|data| data.exists()) {
             let before = files(&data);
-            run(&mut store("verify", &data));
-            let summary = run(&mut store("inspect", &data));
+            succeed(&mut store("verify", &data));
+            let summary = succeed(&mut store("inspect", &data));
             assert!(summary.contains("instance"), "{summary}");
-            run(store("export", &data).arg(data.with_extension("jsonl")));
+            succeed(store("export", &data).arg(data.with_extension("jsonl")));
             assert!(files(&data) == before, "the tools have changed {}", data.display());
         }
         archive.assert_imports_whole(&archive.path("node0.jsonl"));

@@ -9,14 +9,13 @@ use regex::Regex;
 use crate::logs::wait_for_line;
 use crate::metrics::{OPENED, Page};
 use crate::population::report_skipped;
-use crate::program::nacre;
+use crate::program::{nacre, succeed};
 use crate::requests::Requests;
 use crate::server::Server;
-use crate::upgrade::run;
 
 #[test]
 fn the_flag_the_log_the_console_and_a_metric_name_the_same_release() {
-    let line = run(nacre().arg("--version"));
+    let line = succeed(nacre().arg("--version"));
     let form = Regex::new(r"^nacre (\S+) \(commit ([0-9a-f]{7}(?:-modified)?|unknown), format level (\d+)\)\n$");
     let (_, [version, commit, level]) = form.unwrap().captures(&line).expect(&line).extract();
     assert_eq!(version, env!("CARGO_PKG_VERSION"));
@@ -52,7 +51,7 @@ fn the_build_script_names_a_commit_only_if_the_sources_come_from_it() {
     let folder = tempfile::tempdir().expect("a folder");
     let (script, outer) = (folder.path().join("script"), folder.path().join("outer"));
     let source = concat!(env!("CARGO_MANIFEST_DIR"), "/src/build.rs");
-    run(Command::new("rustc").args(["--edition=2024", source, "-o"]).arg(&script));
+    succeed(Command::new("rustc").args(["--edition=2024", source, "-o"]).arg(&script));
     let build = |folder: &Path, variables: &[(&str, &str)]| {
         let mut command = Command::new(&script);
         command.current_dir(folder).env_remove("SOURCE_COMMIT").envs(variables.iter().copied());
@@ -62,7 +61,7 @@ fn the_build_script_names_a_commit_only_if_the_sources_come_from_it() {
     };
     let git = |line: &str| {
         let settings = "-c user.name=test -c user.email=test@example.com -c commit.gpgsign=false";
-        run(Command::new("git").current_dir(&outer).args(settings.split(' ')).args(line.split(' ')))
+        succeed(Command::new("git").current_dir(&outer).args(settings.split(' ')).args(line.split(' ')))
     };
     let inner = outer.join("unpacked");
     fs::create_dir_all(&inner).unwrap();

@@ -4,9 +4,9 @@ use std::fs;
 use std::time::Duration;
 
 use super::Site;
-use crate::program::nacre;
 use crate::requests::Requests;
 use crate::server::Server;
+use crate::store_tools::transfer;
 
 const PASSWORD: &str = "nacre.auth.admin.password=nacos\n";
 const CONSOLE: &str = "nacos.core.auth.console.enabled=true\n";
@@ -76,21 +76,16 @@ fn the_console_and_the_administration_need_logins_on_their_own() {
 fn tokens_outlast_a_restore_and_a_merge() {
     let [mut first, mut second] = [(); 2].map(|()| Site::start_with(PASSWORD, &["--auth"]));
     let backup = first.server.home().join("backup");
-    let store = |site: &Site, words: &[&str]| {
-        let done = nacre().arg("store").args(words).arg(site.server.home().join("data")).arg(&backup).output().unwrap();
-        assert!(done.status.success(), "{done:?}");
-        String::from_utf8(done.stdout).unwrap()
-    };
-    store(&first, &["export"]);
+    transfer(&first.server, &["export"], &backup);
     first.server.term();
     fs::remove_dir_all(first.server.home().join("data")).unwrap();
-    store(&first, &["import"]);
+    transfer(&first.server, &["import"], &backup);
     first.server.restart();
     assert_eq!(first.by(&first.admin, "POST", REGISTER).status, 200);
 
     let token = second.user("shop", "secret", &[(":*:*", "w")]);
     second.server.term();
-    assert!(store(&second, &["import", "--merge"]).contains("keeps its own key"));
+    assert!(transfer(&second.server, &["import", "--merge"], &backup).contains("keeps its own key"));
     second.server.restart();
     assert_eq!(second.by(&token, "POST", REGISTER).status, 200);
 }

@@ -4,7 +4,7 @@ use std::io::{Read as _, Write as _};
 use std::process::Stdio;
 
 use super::{Site, refusal};
-use crate::program::nacre;
+use crate::program::{execute, nacre};
 use crate::requests::Requests;
 use crate::server::Server;
 
@@ -147,9 +147,8 @@ fn a_lost_password_is_replaced_without_a_login() {
         let said = passwd(&site.server, "u", Some(password));
         assert!(said.ends_with("gets the new password\n"), "{said}");
     }
-    let unknown = nacre().args(["user", "passwd", "nobody", "--home"]).arg(site.server.home()).output().unwrap();
-    assert_eq!(unknown.status.code(), Some(1));
-    assert!(String::from_utf8_lossy(&unknown.stderr).contains("there is no user nobody"));
+    let unknown = execute(nacre().args(["user", "passwd", "nobody", "--home"]).arg(site.server.home()));
+    assert!(unknown.is(1, &[]).err.contains("there is no user nobody"));
     site.server.term_and_restart();
     let logins = [("nacos", "nacos"), ("nacos", &random), ("u", "old"), ("u", "first"), ("u", "new")];
     assert_eq!(logins.map(|(user, password)| site.ask_for_token(user, password).status), [403, 200, 403, 403, 200]);

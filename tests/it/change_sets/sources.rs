@@ -4,6 +4,7 @@ use std::io::Cursor;
 use std::os::unix::fs::symlink;
 
 use super::*;
+use crate::store_tools::transfer;
 
 pub(super) const DUMP: &str = r"INSERT INTO `config_info` (`id`, `data_id`, `group_id`, `content`, `md5`, `tenant_id`, `type`) VALUES
 (1, 'shop.yml', 'G', '# 商店\r\nname: \'corner\'', 'stale', '', 'yaml'),
@@ -71,17 +72,7 @@ fn chosen_keys_come_back_from_a_backup_and_a_merge_brings_no_change_sets() {
     let (mut server, folder) = (Server::start(&[]), Folder::of(&[("G/a", "1"), ("G/b", "1")]));
     configs(&server, &["apply", folder.path(), "--yes", "--message", "saved"]).is(0, &[]);
     let backup = Folder::of(&[]);
-    let store = |server: &Server, arguments: &[&str]| {
-        let done = nacre()
-            .arg("store")
-            .args(arguments)
-            .arg(server.home().join("data"))
-            .arg(backup.file("saved"))
-            .output()
-            .unwrap();
-        assert!(done.status.success(), "{done:?}");
-    };
-    store(&server, &["export"]);
+    transfer(&server, &["export"], backup.file("saved"));
     ["/G/a", "/G/b"].iter().for_each(|key| publish_key(&server, key, &[("content", "2")]));
     configs(&server, &["apply", &backup.file("saved"), "--only", "G/a", "--yes"]).is(0, &["1 changed"]);
     assert_eq!(["/G/a", "/G/b"].map(|key| text(&server, key).unwrap()), ["1", "2"]);
@@ -89,7 +80,7 @@ fn chosen_keys_come_back_from_a_backup_and_a_merge_brings_no_change_sets() {
     server = Server::start(&[]);
     configs(&server, &["apply", Folder::of(&[("G/c", "1")]).path(), "--yes", "--message", "own"]).is(0, &[]);
     server.term();
-    store(&server, &["import", "--merge"]);
+    transfer(&server, &["import", "--merge"], backup.file("saved"));
     server.restart();
     assert!(!configs(&server, &["log"]).is(0, &["own"]).out.contains("saved"));
 }

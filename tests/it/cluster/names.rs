@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use super::lan::{self, Lan, tell};
 use super::trio::{serves, states};
+use crate::program::succeed;
 use crate::requests::{Requests, instance_target};
 use crate::wait::wait_until;
 
@@ -18,8 +19,7 @@ const FOUND: Duration = Duration::from_secs(10);
 /// Replaces /etc/hosts by a temporary file. Only this mount namespace sees the change.
 fn take_over_hosts() -> tempfile::NamedTempFile {
     let hosts = tempfile::NamedTempFile::new().expect("a file");
-    let mounted = Command::new("mount").arg("--bind").arg(hosts.path()).arg("/etc/hosts").status();
-    assert!(mounted.expect("the command mount").success(), "/etc/hosts can't be replaced");
+    succeed(Command::new("mount").arg("--bind").arg(hosts.path()).arg("/etc/hosts"));
     hosts
 }
 

@@ -21,7 +21,7 @@ use serde_json::{Value, json};
 use super::Node;
 use super::client::Client;
 use crate::client::{self, Answer, form};
-use crate::program::nacre;
+use crate::program::{nacre, succeed};
 use crate::requests::{Pairs, Requests};
 use crate::wait::{wait_for_count, wait_until};
 
@@ -185,8 +185,7 @@ fn texts_survive_a_kill_and_a_backup_and_appear_in_no_log() {
 
 /// Runs `nacre store` on the folder of a node.
 fn store(node: &Node, command: &[&str], file: Option<&Path>) {
-    let output = nacre().arg("store").args(command).args(file).arg("--home").arg(node.server.home()).output().unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    succeed(nacre().arg("store").args(command).args(file).arg("--home").arg(node.server.home()));
 }
 
 fn files_in(folder: &Path) -> Vec<std::path::PathBuf> {

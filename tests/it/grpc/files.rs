@@ -10,6 +10,7 @@ use tokio::time::sleep;
 
 use super::client::Client;
 use super::{Node, query};
+use crate::program::succeed;
 
 #[tokio::test]
 async fn leaked_connections_on_either_port_shut_nobody_out() {
@@ -39,11 +40,7 @@ async fn a_node_without_any_free_file_blames_no_instance() {
     let mut consumer = Client::connect_lively(node.port).await;
     node.http("POST", &format!("instance?serviceName=G@@s&ip=localhost&port={port}&ephemeral=false"));
     node.http("POST", "instance?serviceName=G@@s&ip=10.0.0.1&port=80");
-    let limit = |files| {
-        assert!(
-            Command::new("prlimit").args(["--pid", &node.server.pid().to_string(), files]).status().unwrap().success()
-        );
-    };
+    let limit = |files| succeed(Command::new("prlimit").args(["--pid", &node.server.pid().to_string(), files]));
     limit("--nofile=3:");
     let _beat = TcpStream::connect(node.server.address()).await.unwrap();
     // That is longer than the timeout for beats, and than three checks.

@@ -10,7 +10,7 @@ use super::{Node, query, rights};
 use crate::client::encode;
 use crate::requests::Requests;
 use crate::server::Server;
-use crate::store_tools::store;
+use crate::store_tools::transfer;
 use crate::wait::wait_until;
 
 const NAMES: [&str; 6] = ["consumers:a.B:1:*", "a,b", "eu/blue", "a.B$C::", "订单", r#"<"'\%41&+##>"#];
@@ -54,10 +54,10 @@ fn a_backup_keeps_the_names() {
         ask_about(&server, "POST", &format!("v3/client/ns/instance?{INSTANCE}&ephemeral=false"), name).expect(name);
     }
     assert!(server.term().success());
-    let [data, file] = ["data", "backup"].map(|name| server.home().join(name).display().to_string());
-    assert!(store(&["export", &data, &file]).status.success());
-    std::fs::remove_dir_all(&data).expect("the data folder goes");
-    assert!(store(&["import", &data, &file]).status.success());
+    let backup = server.home().join("backup");
+    transfer(&server, &["export"], &backup);
+    std::fs::remove_dir_all(server.home().join("data")).expect("the data folder goes");
+    transfer(&server, &["import"], &backup);
     server.restart();
     for name in NAMES {
         ask_about(&server, "GET", &format!("v1/ns/instance?{INSTANCE}"), name).expect(name);

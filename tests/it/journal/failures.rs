@@ -60,7 +60,7 @@ fn a_journal_with_a_write_ahead_log_opens_whole_and_no_file_is_mapped() {
     killed.execute_batch("PRAGMA journal_mode = WAL; UPDATE entries SET detail = 'only in the log'").unwrap();
     drop(killed);
     let home = server.home().display().to_string();
-    let printed = || run(&["journal", "--home", &home]).1;
+    let printed = || run(&["journal", "--home", &home]).printed();
     assert!(printed().contains("only in the log"), "{}", printed());
     server.restart();
     wait_for_lines(&server, "kind=node,trouble", "action", &["started", "stopped", "started"]);

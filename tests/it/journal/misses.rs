@@ -55,11 +55,9 @@ fn a_miss_names_what_exists_and_the_property_once() {
         });
         server.term_and_restart();
     }
-    let (_, printed) = run(&["journal", "--server", &server.address().to_string(), "--service", "last1"]);
-    assert!(
-        printed.contains("miss 7f/H/last1 requested: by cart, not found, but service 7f/G/last1 exists"),
-        "{printed}"
-    );
+    let printed = run(&["journal", "--server", &server.address().to_string(), "--service", "last1"]).printed();
+    let miss = "miss 7f/H/last1 requested: by cart, not found, but service 7f/G/last1 exists";
+    assert!(printed.contains(miss), "{printed}");
 }
 
 #[test]

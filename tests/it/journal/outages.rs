@@ -123,8 +123,7 @@ fn an_outage_is_shown_and_sent_once_and_outlasts_a_restart() {
         "{metrics}"
     );
     receiver.wait_for_refusals(2);
-    let (code, output) = run(&["notify", "test", "--home", &home]);
-    assert!(code == Some(1) && output.contains("errcode"), "{output}");
+    run(&["notify", "test", "--home", &home]).is(1, &["errcode"]);
 
     server.kill9();
     receiver.refuses.store(false, Relaxed);
@@ -138,7 +137,7 @@ fn an_outage_is_shown_and_sent_once_and_outlasts_a_restart() {
     assert_eq!(receiver.taken()[0], ["outage needed began", "outage dead began"]);
     assert_eq!(receiver.taken().concat().len(), 4);
     assert!(server.fetch("/").text().contains("All services are well"));
-    assert_eq!(run(&["notify", "test", "--home", &home]).0, Some(0));
+    run(&["notify", "test", "--home", &home]).is(0, &[]);
 }
 
 #[test]

@@ -18,8 +18,8 @@ fn a_source_that_runs_one_part_is_copied() {
                 _ if target.ends_with("/state") => answer(&json!({"version": version.name(), "function_mode": mode})),
                 _ => target.contains(missing).then(|| Mishap::Answer((404, String::new()))),
             });
-            let (code, printed) = migrate(&source.url, home.path(), &ROOT);
-            assert_eq!((code, printed.contains("only one of its two parts")), (0, missing != "@"), "{printed}");
+            let printed = migrate(&source.url, home.path(), &ROOT).is(0, &[]).printed();
+            assert_eq!(printed.contains("only one of its two parts"), missing != "@", "{printed}");
             assert_eq!(["configurations", "ephemeral instances"].map(|kind| counts(&printed, kind)[1]), expected);
         }
     }
@@ -58,7 +58,7 @@ async fn what_operators_had_set_stays_and_what_the_client_had_set_follows_it() {
     data.services[0].add("127.0.0.4", Some("1700_127.0.0.4_4001"), json!({"weight": 3.0}));
     data.services[0].add("127.0.0.5", Some("1700_127.0.0.5_4001"), json!({"weight": 0.5}));
     let source = StandIn::start(data);
-    let mut server = Server::stopped(&[], |home| assert_eq!(migrate(&source.url, home, &ROOT).0, 0));
+    let mut server = Server::stopped(&[], |home| drop(migrate(&source.url, home, &ROOT).is(0, &[])));
     let port = server.enable_grpc();
     for (version, weight) in [("1", 3.0), ("2", 5.0)] {
         server.restart();
@@ -103,7 +103,7 @@ fn the_default_password_is_named_and_gives_way_to_the_given_one() {
 
     let properties = "nacos.core.auth.enabled=true\nnacre.auth.admin.password=first-horse\n";
     let mut trio = Trio::stopped(properties);
-    assert_eq!(migrate(&source.url, &trio.servers[2].home(), &ROOT).0, 0);
+    migrate(&source.url, &trio.servers[2].home(), &ROOT).is(0, &[]);
     trio.start_again(&[0, 1, 2]);
     assert!(trio.servers.iter().all(|server| status(server, "nacos") != 200));
     wait_until(PATIENCE, "a member replaces the password", || {
@@ -119,12 +119,10 @@ fn verify_names_the_changes_of_each_server_since_the_copy() {
         let (server, _) = moved(&source, &[], 1);
         let verify = |home: &Path| migrate(&source.url, home, &["--username", "root", "--tag", "green", "--verify"]);
         source.state().data.services[0].hosts[0].1["healthy"] = false.into();
-        assert_eq!(verify(&server.home()), (0, "Nothing has changed in Nacos since the copy.\n".to_owned()));
+        assert_eq!(verify(&server.home()).is(0, &[]).printed(), "Nothing has changed in Nacos since the copy.\n");
 
-        let published = server.client().send("POST", "/nacos/v1/cs/configs?dataId=own&group=G&content=x", &[], None);
-        assert_eq!(published.unwrap().status, 200);
-        let (code, printed) = verify(&server.home());
-        assert!(code == 0 && printed.contains("configurations in nacre:\n  new: public/G/own\n"), "{printed}");
+        server.change("POST", "/v1/cs/configs?dataId=own&group=G&content=x");
+        verify(&server.home()).is(0, &["configurations in nacre:\n  new: public/G/own\n"]);
 
         let mut state = source.state();
         state.data.configurations[2].text = "newer".into();
@@ -132,15 +130,13 @@ fn verify_names_the_changes_of_each_server_since_the_copy() {
         state.data.services[0].hosts[0].1["weight"] = 0.into();
         state.data.resources.remove(0);
         drop(state);
-        let (code, printed) = verify(&server.home());
         let expected = [
             "configurations in Nacos:\n  new: dev/G/added\n  removed: dev/G/cipher-by-client\n  changed: dev/G/tried\n\n",
             "instances in Nacos:\n  changed: 127.0.0.2:80 of DEFAULT in public/G@@orders\n\n",
             "permissions in Nacos:\n  removed: r on dev:*:* for readers\n\n",
             "since the copy: 5.",
         ];
-        assert!(code == 1 && expected.iter().all(|text| printed.contains(text)), "{printed}");
-        let (code, printed) = verify(tempfile::tempdir().unwrap().path());
-        assert!(code == 3 && printed.contains("there is no copy to verify"), "{printed}");
+        verify(&server.home()).is(1, &expected);
+        verify(tempfile::tempdir().unwrap().path()).is(3, &["there is no copy to verify"]);
     }
 }

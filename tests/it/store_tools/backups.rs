@@ -3,7 +3,7 @@
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::os::unix::fs::PermissionsExt;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use super::configurations::history;
 use super::*;
@@ -36,7 +36,7 @@ fn backup_after(server: &Server, dir: &Path, name: &str, text: &str) -> PathBuf 
 
 fn restored(flags: &[&str], backup: &Path) -> Server {
     let mut server = Server::stopped(flags, |_| {});
-    said(&["import", &path(&server, "data"), backup.to_str().expect("a plain path")]);
+    transfer(&server, &["import"], backup);
     server.restart();
     server
 }
@@ -199,9 +199,7 @@ fn a_backup_of_gzip_is_read_and_other_compressions_are_named() {
         (b"PK\x03\x04...", "compressed with ZIP"),
     ] {
         fs::write(&file, bytes).unwrap();
-        let output = store(&["verify", &file]);
-        let text = printed(&output);
-        assert!(output.status.code() == Some(1) && text.contains(expected), "{text}");
+        let text = store(&["verify", &file]).is(1, &[expected]).printed();
         assert_eq!(text.contains("damaged"), expected == "damaged", "{text}");
     }
 }

@@ -23,13 +23,13 @@ fn fill_and_rescue(server: &mut Server, small: &SmallDisk) {
     }
     server.kill9();
     // A node that ran on the small disk would have compacted in time.
-    assert!(Command::new("mv").args([&path(server, "data"), data]).status().expect("mv starts").success());
+    succeed(Command::new("mv").args([&path(server, "data"), data]));
     small.hold_data_of(server);
     small.fill();
     let refused = store(&["compact", data]);
-    assert!(String::from_utf8_lossy(&refused.stderr).contains("--scratch DIR"), "{refused:?}");
+    assert!(refused.err.contains("--scratch DIR"), "{}", refused.printed());
     let refused = store(&["compact", data, "--scratch", small.path().to_str().expect("a plain path")]);
-    assert!(String::from_utf8_lossy(&refused.stderr).contains("is unchanged"), "{refused:?}");
+    assert!(refused.err.contains("is unchanged"), "{}", refused.printed());
     said(&["compact", data, "--scratch", &scratch]);
     server.restart();
     server.assert_undamaged();

@@ -1,22 +1,13 @@
 //! The scenarios of `nacre load` and `nacre drill` for configurations, against a real node.
 
-use serde_json::Value;
 use tempfile::TempDir;
 
-use super::tool;
-use crate::program::printed;
+use super::run;
+use crate::program::Done;
 use crate::requests::Requests;
 use crate::server::{Server, free_port};
 
 const PASSWORD: &str = "a-Long-1-Password";
-
-/// Runs a tool with `flags`, which are separated by spaces, and with further arguments. Returns its exit code, its JSON
-/// report and everything that it has printed.
-pub(super) fn run(flags: &str, arguments: &[&str]) -> (Option<i32>, Value, String) {
-    let flags: Vec<&str> = flags.split_whitespace().collect();
-    let output = tool(&[&flags, arguments, &["--json", "-"]].concat());
-    (output.status.code(), serde_json::from_slice(&output.stdout).unwrap_or_default(), printed(&output))
-}
 
 /// Starts a node. Returns it with the flags for `nacre load` over HTTP and over gRPC.
 pub(super) fn start(flags: &[&str], properties: &str) -> (Server, [String; 2]) {
@@ -36,15 +27,15 @@ fn reads_and_publications_are_counted_verified_and_removed() {
     let size = "--configurations 10 --connections 4 --count 50 --warm-up 0s";
     for load in &loads {
         for request in ["read", "publish"] {
-            let (code, report, text) = run(&format!("{load} --scenario config-{request} {size}"), &[]);
-            assert_eq!((code, &report["total"]["good"]), (Some(0), &50.into()), "{text}");
-            assert!(report["requests"][0]["request"] == request && report["fault_count"] == 0, "{text}");
-            assert!(report["verification"]["acknowledged"].as_u64() > Some(0), "{text}");
-            assert_eq!(status_of_first(&server), 404, "{text}");
+            let report = run(&format!("{load} --scenario config-{request} {size}"), &[]).is(0, &[]).json();
+            assert_eq!(report["total"]["good"], 50, "{report:#}");
+            assert!(report["requests"][0]["request"] == request && report["fault_count"] == 0, "{report:#}");
+            assert!(report["verification"]["acknowledged"].as_u64() > Some(0), "{report:#}");
+            assert_eq!(status_of_first(&server), 404, "{report:#}");
         }
     }
-    let (code, _, text) = run(&format!("{} --scenario config-read {size} --text-bytes 200000 --keep", loads[1]), &[]);
-    assert_eq!((code, status_of_first(&server)), (Some(0), 200), "{text}");
+    run(&format!("{} --scenario config-read {size} --text-bytes 200000 --keep", loads[1]), &[]).is(0, &[]);
+    assert_eq!(status_of_first(&server), 200);
 }
 
 #[test]
@@ -52,12 +43,12 @@ fn every_listener_gets_every_text_in_a_namespace_with_logins() {
     let (_server, loads) = start(&["--auth"], &format!("nacre.auth.admin.password={PASSWORD}\n"));
     for load in loads {
         let load = format!("{load} --scenario config-listen --listeners 5 --count 3 --namespace team --group a:b");
-        let (code, report, text) = run(&load, &["--username", "nacos", "--password", PASSWORD]);
+        let report =
+            run(&load, &["--username", "nacos", "--password", PASSWORD]).is(0, &["3 publications to 5"]).json();
         let found = &report["notifications"];
-        assert_eq!((code, &found["publications"], &found["missed"]), (Some(0), &3.into(), &0.into()), "{text}");
-        assert!(found["read"]["max_ms"].as_f64() > Some(0.0) && text.contains("3 publications to 5"), "{text}");
-        let (code, _, text) = run(&load, &[]);
-        assert!(code == Some(3) && text.contains("can't be published") && text.contains("403"), "{text}");
+        assert!(found["publications"] == 3 && found["missed"] == 0, "{report:#}");
+        assert!(found["read"]["max_ms"].as_f64() > Some(0.0), "{report:#}");
+        run(&load, &[]).is(3, &["can't be published", "403"]);
     }
 }
 
@@ -76,14 +67,13 @@ fn flags_without_an_effect_are_refused() {
         ("drill --start true --configurations 5 --max-missing 1", "--max-missing"),
         ("drill --start true --configurations 0", "--configurations"),
     ] {
-        let (code, _, text) = run(flags, &["--server", &nobody]);
-        assert!(code == Some(2) && text.contains(said) && text.lines().count() == 1, "{flags}: {text}");
+        run(flags, &["--server", &nobody]).refuses(2, said);
     }
 }
 
 /// Runs a short drill with 4 configurations and 6 listeners. `serve` and `flags` are further flags for the node and for
 /// the drill. The shell runs `prepare` in the home folder before each start.
-fn drill(home: &TempDir, prepare: &str, serve: &str, flags: &str) -> (Option<i32>, Value, String) {
+fn drill(home: &TempDir, prepare: &str, serve: &str, flags: &str) -> Done {
     let (port, grpc_port, binary) = (free_port(), free_port(), env!("CARGO_BIN_EXE_nacre"));
     let start = format!(
         "cd '{}'; {prepare}\nNACRE_GRPC_PORT={grpc_port} exec '{binary}' --home . --bind 127.0.0.1 --port {port} {serve}",
@@ -98,17 +88,16 @@ fn drill(home: &TempDir, prepare: &str, serve: &str, flags: &str) -> (Option<i32
 fn a_node_that_stores_its_texts_passes_the_drill() {
     for protocol in ["", "--grpc"] {
         let home = tempfile::tempdir().unwrap();
-        let (code, report, text) = drill(&home, "", "", &format!("--rounds 2 {protocol}"));
-        assert_eq!((code, report["rounds"].as_array().map(Vec::len)), (Some(0), Some(2)), "{text}");
+        let report = drill(&home, "", "", &format!("--rounds 2 {protocol}")).is(0, &[]).json();
+        assert_eq!(report["rounds"].as_array().map(Vec::len), Some(2), "{report:#}");
         for round in report["rounds"].as_array().unwrap() {
             for name in ["not_found", "older", "wrong_events", "stale_reads", "listeners_away", "listeners_behind"] {
-                assert_eq!(round[name], 0, "{name}: {text}");
+                assert_eq!(round[name], 0, "{name}: {report:#}");
             }
-            assert!(round["verification"]["acknowledged"] == 4 && round["gap_ms"].is_u64(), "{text}");
+            assert!(round["verification"]["acknowledged"] == 4 && round["gap_ms"].is_u64(), "{report:#}");
         }
         let server = Server::start(&["--data-dir", home.path().join("data").to_str().unwrap()]);
-        let left = server.client().get("/nacos/v1/cs/configs?dataId=nacre-drill-1-00000.yaml&group=DEFAULT_GROUP");
-        assert_eq!(left.unwrap().status, 404);
+        assert_eq!(server.fetch("/v1/cs/configs?dataId=nacre-drill-1-00000.yaml&group=DEFAULT_GROUP").status, 404);
     }
 }
 
@@ -117,12 +106,11 @@ fn a_node_that_stores_nothing_fails_the_drill() {
     for protocol in ["", "--grpc"] {
         let home = tempfile::tempdir().unwrap();
         let page = home.path().join("page.html");
-        let (code, report, text) =
-            drill(&home, "", "--durability off", &format!("{protocol} --html {}", page.display()));
+        let done = drill(&home, "", "--durability off", &format!("{protocol} --html {}", page.display()));
+        let report = done.is(1, &["6 events of listeners were wrong", "4 are missing"]).json();
         let round = &report["rounds"][0];
-        assert_eq!((code, &round["verification"]["missing"]), (Some(1), &4.into()), "{text}");
-        assert!(round["not_found"].as_u64() >= Some(4) && round["wrong_events"] == 6, "{text}");
-        assert!(text.contains("6 events of listeners were wrong") && text.contains("4 are missing"), "{text}");
+        assert_eq!(round["verification"]["missing"], 4, "{report:#}");
+        assert!(round["not_found"].as_u64() >= Some(4) && round["wrong_events"] == 6, "{report:#}");
         let page = std::fs::read_to_string(page).unwrap();
         assert!(page.contains("<svg") && page.contains("Not good") && !page.contains("NaN"), "{page}");
     }
@@ -132,9 +120,9 @@ fn a_node_that_stores_nothing_fails_the_drill() {
 fn a_node_that_returns_with_old_data_fails_the_drill() {
     // The second start keeps a copy of the data, and the third start goes back to this copy.
     let go_back = "if [ -d old ]; then rm -r data; mv old data; elif [ -d data ]; then cp -a data old; fi";
-    let (code, report, text) = drill(&tempfile::tempdir().unwrap(), go_back, "", "--rounds 2");
-    let round = &report["rounds"][1];
-    assert_eq!((code, &round["verification"]["older"]), (Some(1), &4.into()), "{text}");
-    assert!(round["older"].as_u64() >= Some(4) && round["wrong_events"] == 6 && round["not_found"] == 0, "{text}");
-    assert!(!text.contains("Round 1:") && text.contains("got an older text"), "{text}");
+    let done = drill(&tempfile::tempdir().unwrap(), go_back, "", "--rounds 2").is(1, &["got an older text"]);
+    let round = &done.json()["rounds"][1];
+    assert_eq!(round["verification"]["older"], 4, "{round:#}");
+    assert!(round["older"].as_u64() >= Some(4) && round["wrong_events"] == 6 && round["not_found"] == 0, "{round:#}");
+    assert!(!done.printed().contains("Round 1:"), "{}", done.printed());
 }

@@ -2,12 +2,9 @@
 
 use std::process::{Command, Stdio};
 
-use serde_json::Value;
-
-use super::configurations::{run, start};
-use super::wait_for_instances;
-use crate::program::nacre;
-use crate::requests::Requests;
+use super::configurations::start;
+use super::{assert_nothing_left, run, wait_for_instances};
+use crate::program::{Done, nacre, succeed};
 
 /// 12 instances do not divide evenly among 5 connections.
 const SIZE: &str = "--services 4 --instances 3 --connections 5 --warm-up 0s";
@@ -16,24 +13,19 @@ const SIZE: &str = "--services 4 --instances 3 --connections 5 --warm-up 0s";
 fn scenarios_over_grpc_are_verified_in_lists_and_at_subscribers() {
     let (server, [load, _]) = start(&["--durability", "written"], "");
     for (scenario, types) in [("register", 1), ("list", 1), ("churn", 2)] {
-        let (code, report, text) = run(&format!("{load} {SIZE} --scenario {scenario} --count 60 --subscribers 6"), &[]);
-        assert_eq!(
-            (code, &report["total"]["good"], &report["protocol"]),
-            (Some(0), &60.into(), &"gRPC".into()),
-            "{text}"
-        );
-        assert_eq!(report["requests"].as_array().unwrap().len(), types, "{text}");
+        let flags = format!("{load} {SIZE} --scenario {scenario} --count 60 --subscribers 6");
+        let report = run(&flags, &[]).is(0, &[]).json();
+        assert!(report["total"]["good"] == 60 && report["protocol"] == "gRPC", "{report}");
+        assert_eq!(report["requests"].as_array().unwrap().len(), types, "{report}");
         let (found, subscribers) = (&report["verification"], &report["subscribers"]);
-        assert!(found["registered"].as_u64() > Some(0) && found["missing"] == 0 && found["undead"] == 0, "{text}");
-        assert!(subscribers["count"] == 6 && subscribers["wrong"] == 0, "{text}");
-        assert!(subscribers["pushes"].as_u64() > Some(0), "{text}");
-        let left = server.fetch("/v1/ns/instance/list?serviceName=nacre-load-1-00000");
-        assert!(left.text().contains(r#""hosts":[]"#), "instances are left: {}", left.text());
+        assert!(found["registered"].as_u64() > Some(0) && found["missing"] == 0 && found["undead"] == 0, "{report}");
+        assert!(subscribers["count"] == 6 && subscribers["wrong"] == 0, "{report}");
+        assert!(subscribers["pushes"].as_u64() > Some(0), "{report}");
+        assert_nothing_left(&server);
     }
     for (flags, said) in [("--connections 2", "--connections must be at least --instances"), ("--keep", "--keep can't")]
     {
-        let (code, _, text) = run(&format!("{load} --scenario churn {flags}"), &[]);
-        assert!(code == Some(2) && text.contains(said), "{text}");
+        run(&format!("{load} --scenario churn {flags}"), &[]).is(2, &[said]);
     }
 }
 
@@ -47,9 +39,8 @@ fn a_load_over_grpc_notices_what_a_restart_has_lost() {
     wait_for_instances(&server, 12);
     server.crash();
     wait_for_instances(&server, 12);
-    assert!(Command::new("sh").args(["-c", &format!("kill -INT {}", load.id())]).status().unwrap().success());
-    let output = load.wait_with_output().unwrap();
-    let report: Value = serde_json::from_slice(&output.stdout).unwrap();
+    succeed(Command::new("sh").args(["-c", &format!("kill -INT {}", load.id())]));
+    let report = Done::from(load.wait_with_output().unwrap()).is(1, &[]).json();
     // The last registration of each connection may have been unanswered when the node was killed.
-    assert!(output.status.code() == Some(1) && report["forgotten"].as_u64() >= Some(12 - 5), "{report:#}");
+    assert!(report["forgotten"].as_u64() >= Some(12 - 5), "{report:#}");
 }

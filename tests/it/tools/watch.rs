@@ -8,11 +8,11 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
 use std::time::Duration;
 
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::tool;
 use crate::client::Client;
-use crate::program::{nacre, printed};
+use crate::program::{Done, nacre};
 use crate::requests::Requests;
 use crate::server::{Server, free_port};
 use crate::wait::wait_until;
@@ -63,11 +63,11 @@ impl Target {
         flags.split_whitespace().chain(["--start", &start]).map(str::to_owned).collect()
     }
 
-    /// Runs a drill. Returns its exit code, its JSON report and all that it has printed.
-    fn drill(&self, durability: &str, more: &str) -> (Option<i32>, Value, String) {
-        let output = tool(&self.flags(durability, more).iter().map(String::as_str).collect::<Vec<_>>());
-        assert!(!printed(&output).contains(SECRET), "{}", printed(&output));
-        (output.status.code(), serde_json::from_slice(&output.stdout).unwrap_or_default(), printed(&output))
+    /// Runs a drill, which must not show the secret.
+    fn drill(&self, durability: &str, more: &str) -> Done {
+        let done = tool(&self.flags(durability, more).iter().map(String::as_str).collect::<Vec<_>>());
+        assert!(!done.printed().contains(SECRET), "{}", done.printed());
+        done
     }
 
     /// Returns the id of the process that a drill has started last.
@@ -107,11 +107,11 @@ fn a_watching_drill_finds_lost_instances_lost_changes_and_failed_calls() {
     target.insist("POST", &format!("serviceName=stock&ip=127.0.0.1&port=3&metadata={long_life}"));
 
     let steady = format!("--probe http://{}{READINESS}?token={SECRET}", other.address());
-    let (code, report, printed) = target.drill("synced", &format!("--pid {} --rounds 2 {steady}", target.0.pid()));
-    assert_eq!((code, &report["server_product"]), (Some(0), &json!("nacre")), "{printed}");
-    assert!(printed.contains("3 instances in 2 services") && printed.contains("/nacos (nacre)"), "{printed}");
-    assert!(printed.contains("DB_PASSWORD=*** ") && !printed.contains("(1.4.8)"), "{printed}");
-    let round = &report["rounds"][1];
+    let done = target.drill("synced", &format!("--pid {} --rounds 2 {steady}", target.0.pid()));
+    let done = done.is(0, &["3 instances in 2 services", "/nacos (nacre)", "DB_PASSWORD=*** "]);
+    let printed = done.printed();
+    assert!(done.json()["server_product"] == "nacre" && !printed.contains("(1.4.8)"), "{printed}");
+    let round = &done.json()["rounds"][1];
     assert!(round["max_missing"] == 0 && round["no_answer_ms"].as_u64() > Some(0), "{printed}");
     assert!(round["probes"][0]["calls"].as_u64() > Some(0) && round["probes"][0]["failed"] == 0, "{printed}");
     assert!(target.answers(), "a server that ran before the drill must be left running");
@@ -123,10 +123,11 @@ fn a_watching_drill_finds_lost_instances_lost_changes_and_failed_calls() {
         page.display(),
         target.0.address()
     );
-    let (code, report, printed) = target.drill("off", &flags);
-    let round = &report["rounds"][0];
+    let done = target.drill("off", &flags).is(1, &[]);
+    let printed = done.printed();
+    let round = &done.json()["rounds"][0];
     let (stock, orders) = (&round["services"][0], &round["services"][1]);
-    assert_eq!((code, &stock["never_back"]), (Some(1), &json!(["127.0.0.1:3"])), "{printed}");
+    assert_eq!(stock["never_back"], json!(["127.0.0.1:3"]), "{printed}");
     assert!(stock["short_ms"].as_u64() > Some(0) && stock["lost_changes"] == json!([]), "{printed}");
     let lost = orders["lost_changes"].as_array().unwrap().iter();
     let lost: Vec<_> = lost.map(|change| json!([change["field"], change["before"], change["after"]])).collect();
@@ -149,9 +150,9 @@ fn a_watching_drill_finds_lost_instances_lost_changes_and_failed_calls() {
 fn a_watching_drill_waits_for_applications_and_stops_the_server_that_it_has_started() {
     let target = Target(Server::stopped(&[], |_| {}));
     let _applications = [ORDERS, STOCK].map(|instance| Application::start(target.0.address(), instance));
-    let (code, report, printed) = target.drill("written", "--namespace shop --group EU");
-    let services = report["rounds"][0]["services"].as_array().unwrap_or_else(|| panic!("{printed}"));
-    assert_eq!((code, services.len(), &services[0]["service"]), (Some(0), 1, &json!("orders")), "{printed}");
+    let report = target.drill("written", "--namespace shop --group EU").is(0, &[]).json();
+    let services = report["rounds"][0]["services"].as_array().unwrap_or_else(|| panic!("{report:#}"));
+    assert_eq!((services.len(), &services[0]["service"]), (1, &json!("orders")), "{report:#}");
     assert!(!target.answers());
 }
 
@@ -159,10 +160,7 @@ fn a_watching_drill_waits_for_applications_and_stops_the_server_that_it_has_star
 fn a_watching_drill_restarts_nothing_if_it_cannot_judge_the_restart() {
     let mut target = Target(Server::start(&["--durability", "off"]));
     let pid = format!("--pid {}", target.0.pid());
-    let refuses = |flags: &str, code: i32, said: &str| {
-        let (found, _, printed) = target.drill("off", flags);
-        assert!(found == Some(code) && printed.contains(said) && printed.lines().count() == 1, "{flags}: {printed}");
-    };
+    let refuses = |flags: &str, code: i32, said: &str| target.drill("off", flags).refuses(code, said);
     refuses(&pid, 3, "nothing to watch, because no instance is registered in any namespace");
     target.insist("POST", STOCK);
     let (url, nobody) = (format!("http://{}", target.0.address()), format!("http://127.0.0.1:{}", free_port()));
@@ -195,8 +193,8 @@ fn a_registry_that_never_rests_is_restarted_all_the_same() {
         }
     });
     let flags = format!("--pid {} --patience 2s --probe http://{address}{READINESS}", target.0.pid());
-    let (_, report, printed) = target.drill("written", &flags);
-    assert_eq!(report["rounds"][0]["services"][0]["service"], "stock", "{printed}");
+    let report = target.drill("written", &flags).json();
+    assert_eq!(report["rounds"][0]["services"][0]["service"], "stock", "{report:#}");
 }
 
 #[test]
@@ -204,8 +202,7 @@ fn a_server_that_a_failing_command_has_stopped_is_started_again() {
     let target = Target(Server::start(&["--durability", "written"]));
     target.insist("POST", STOCK);
     let flags = format!("--pid {0} --stop kill${{IFS}}-9${{IFS}}{0};false", target.0.pid());
-    let (code, _, printed) = target.drill("written", &flags);
-    assert!(code == Some(3) && printed.contains("was started again"), "{printed}");
+    target.drill("written", &flags).is(3, &["was started again"]);
     target.insist("GET", STOCK);
 }
 
@@ -218,8 +215,7 @@ fn an_interrupted_drill_starts_the_server_of_the_user_again() {
     let drill = drill.env("TMPDIR", target.0.home()).stderr(Stdio::piped()).spawn().unwrap();
     target.0.wait_end(Duration::from_secs(20));
     Command::new("sh").args(["-c", &format!("kill -s TERM {}", drill.id())]).status().unwrap();
-    let output = drill.wait_with_output().unwrap();
-    assert!(output.status.code() == Some(3) && printed(&output).contains("interrupted"), "{}", printed(&output));
+    Done::from(drill.wait_with_output().unwrap()).is(3, &["interrupted"]);
     target.insist("GET", STOCK);
 }
 

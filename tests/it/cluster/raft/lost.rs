@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::PROPERTIES;
 use crate::cluster::trio::{Trio, serves};
-use crate::program::{nacre, printed};
+use crate::program::{execute, nacre};
 use crate::requests::{Requests, instance_target};
 use crate::server::Server;
 use crate::wait::{wait_for_part, wait_until};
@@ -40,8 +40,7 @@ fn lose_disk(trio: &Trio, number: usize) {
 
 /// Lets a node continue alone. Returns the output of the command.
 fn go_on_alone(trio: &Trio, number: usize) -> String {
-    let output = nacre().args(["store", "go-on-alone", "--home"]).arg(trio.servers[number].home()).output();
-    printed(&output.expect("the binary starts"))
+    execute(nacre().args(["store", "go-on-alone", "--home"]).arg(trio.servers[number].home())).printed()
 }
 
 #[test]
