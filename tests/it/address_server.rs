@@ -1,14 +1,13 @@
 //! Tests of a cluster whose nodes learn their members from an address server.
 
-use std::io::{BufRead, BufReader, Write};
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
-use std::thread;
 use std::time::Duration;
 
 use serde_json::json;
 
 use crate::cluster::trio::{self, Trio, states};
+use crate::receiver::{CLOSE, reply, serve};
 use crate::requests::Requests;
 use crate::server::Server;
 use crate::wait::{wait_for_count, wait_for_value};
@@ -17,7 +16,6 @@ use crate::wait::{wait_for_count, wait_for_value};
 const HEARD: Duration = Duration::from_secs(20);
 
 /// A simulated address server. It gives the same answer to every request until a test changes the answer.
-#[derive(Clone)]
 struct AddressServer {
     address: SocketAddr,
     answer: Arc<Mutex<(u16, String)>>,
@@ -26,25 +24,15 @@ struct AddressServer {
 
 impl AddressServer {
     fn start(list: &str) -> Self {
-        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a free port");
-        let address = listener.local_addr().expect("an address");
-        let server = Self { address, answer: Arc::new(Mutex::new((200, list.to_owned()))), asked: Arc::default() };
-        let serving = server.clone();
-        thread::spawn(move || {
-            for stream in listener.incoming() {
-                let mut stream = stream.expect("a connection");
-                let head = BufReader::new(&stream).lines().map_while(Result::ok).take_while(|line| !line.is_empty());
-                serving.asked.lock().expect("a lock").push(head.collect::<Vec<_>>().join("\n"));
-                let (status, text) = serving.answer.lock().expect("a lock").clone();
-                let length = text.len();
-                // The client may have closed the connection already.
-                let _ = write!(
-                    stream,
-                    "HTTP/1.1 {status} X\r\nContent-Length: {length}\r\nConnection: close\r\n\r\n{text}"
-                );
-            }
+        let answer = Arc::new(Mutex::new((200_u16, list.to_owned())));
+        let asked = Arc::new(Mutex::new(Vec::new()));
+        let (given, heads) = (Arc::clone(&answer), Arc::clone(&asked));
+        let address = serve(move |request| {
+            heads.lock().expect("a lock").push(request.head.clone());
+            let (status, text) = given.lock().expect("a lock").clone();
+            Some(reply(status, CLOSE, &text))
         });
-        server
+        Self { address, answer, asked }
     }
 
     fn set(&self, status: u16, text: &str) {
@@ -78,7 +66,7 @@ fn three_nodes_find_each_other_through_an_address_server() {
     source.set(200, &format!("# all of us\n{}", trio::conf(&addresses)));
     let mut trio = trio.started();
     let asked = source.asked.lock().expect("a lock").first().cloned().expect("it was asked");
-    assert!(asked.starts_with("GET /nacos/serverlist HTTP/1.1\n"), "{asked}");
+    assert!(asked.starts_with("GET /nacos/serverlist HTTP/1.1\r\n"), "{asked}");
     // Without the address server, a node starts with the last list that it has received.
     source.set(500, "");
     assert!(trio.servers[2].term().success());

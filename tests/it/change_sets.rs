@@ -17,6 +17,7 @@ use tempfile::TempDir;
 
 use crate::auth::{PROPERTIES, Site};
 use crate::client::{Client, form};
+use crate::population::seeded_noise;
 use crate::program::{Done, execute, nacre};
 use crate::requests::{FORM, Requests};
 use crate::server::Server;
@@ -171,10 +172,7 @@ fn no_beta_text_is_removed_unseen() {
 #[test]
 fn a_full_quota_allows_an_apply_that_frees_as_much_as_it_takes() {
     let server = Server::configured(&[], "nacre.configurations.quota-bytes=256KB\n");
-    let noise = |seed| {
-        let mut random = fastrand::Rng::with_seed(seed);
-        std::iter::repeat_with(|| random.alphanumeric()).take(200_000).collect::<String>()
-    };
+    let noise = |seed| seeded_noise(seed, 200_000);
     configs(&server, &["apply", Folder::of(&[("G/old", &noise(1))]).path(), "--yes"]).is(0, &[]);
     let folder = Folder::of(&[("G/new", &noise(2))]);
     configs(&server, &["apply", folder.path(), "--yes", "--no-texts"]).is(2, &["quota"]);

@@ -1,4 +1,4 @@
-//! Starts nodes whose system clock is wrong.
+//! Reads the system clock, and starts nodes for which it is wrong.
 
 use std::process::Command;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -8,6 +8,11 @@ use crate::population::skip;
 /// This library gives a process a wrong wall clock. It is part of the Debian package `libfaketime`. The dynamic loader
 /// replaces `$LIB`.
 const FAKETIME: &str = "/usr/$LIB/faketime/libfaketimeMT.so.1";
+
+/// Returns the Unix time in milliseconds.
+pub(crate) fn now_ms() -> u64 {
+    SystemTime::now().duration_since(UNIX_EPOCH).expect("a time after 1970").as_millis() as u64
+}
 
 /// Returns environment variables for a process whose wall clock has to be wrong by `offset_s` seconds. Returns `None`
 /// if this machine can't do that.
@@ -20,8 +25,7 @@ pub(crate) fn wrong_by(offset_s: i64) -> Option<[(&'static str, String); 4]> {
     ];
     let seconds = Command::new("date").arg("+%s").envs(variables.clone()).output().expect("the command date");
     let shown: i64 = String::from_utf8_lossy(&seconds.stdout).trim().parse().expect("seconds");
-    let real = SystemTime::now().duration_since(UNIX_EPOCH).expect("a time after 1970").as_secs();
-    if (shown - i64::try_from(real).expect("a time")).abs() < offset_s.abs() / 2 {
+    if (shown - i64::try_from(now_ms() / 1_000).expect("a time")).abs() < offset_s.abs() / 2 {
         skip("a test of wrong clocks", "libfaketime is missing");
         return None;
     }

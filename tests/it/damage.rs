@@ -14,6 +14,7 @@ use tempfile::TempDir;
 
 use fastrand::Rng;
 
+use crate::files::copy_folder;
 use crate::population::{
     self, Place, Population, Shape, deregister_slot, list_target, listed, place, register_slot, say, shape,
 };
@@ -43,25 +44,10 @@ struct Tally {
     slowest: Duration,
 }
 
-fn copy(from: &Path, to: &Path) {
-    fs::create_dir_all(to).expect("a folder");
-    for entry in fs::read_dir(from).expect("a folder to copy") {
-        let (from, to) = {
-            let entry = entry.expect("an entry");
-            (entry.path(), to.join(entry.file_name()))
-        };
-        if from.is_dir() {
-            copy(&from, &to);
-        } else {
-            fs::copy(&from, &to).expect("a copy");
-        }
-    }
-}
-
 /// Copies the data of a node that doesn't run.
 fn save(name: &'static str, server: &Server, wanted: &[BTreeMap<Place, Shape>]) -> SavedData {
     let folder = tempfile::tempdir().expect("a temporary folder");
-    copy(&server.home().join("data"), folder.path());
+    copy_folder(&server.home().join("data"), folder.path());
     SavedData { name, folder, wanted: wanted.to_vec() }
 }
 
@@ -186,7 +172,7 @@ fn round(title: &str, base: &SavedData, rng: &mut Rng, tally: &mut Tally) {
     let mut how = String::new();
     let mut server = Server::stopped(&[], |home| {
         let data = home.join("data");
-        copy(base.folder.path(), &data);
+        copy_folder(base.folder.path(), &data);
         how = damage(&data, rng);
     });
     let title = format!("{title}, {}, {how}", base.name);
@@ -291,7 +277,7 @@ fn damage_of_files_without_rows_loses_nothing() {
     ] {
         for change in changes {
             let mut server = Server::stopped(&[], |home| {
-                copy(base.folder.path(), &home.join("data"));
+                copy_folder(base.folder.path(), &home.join("data"));
                 spoil(&home.join("data"), name, *change, &mut rng);
             });
             server.spawn();

@@ -2,11 +2,12 @@
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
 use crate::cluster::trio::Trio;
+use crate::files::contents;
 use crate::program::{nacre, succeed};
 use crate::requests::Requests;
 use crate::server::Server;
@@ -45,12 +46,6 @@ fn an_import_creates_a_closed_folder() {
     assert_eq!(mode(&new_home.join("data")) & 0o007, 0);
 }
 
-/// Returns the content of each file below `folder`.
-fn files(folder: &Path) -> Vec<(PathBuf, Vec<u8>)> {
-    let paths = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
-    paths.flat_map(|path| fs::read(&path).map_or_else(|_| files(&path), |bytes| vec![(path.clone(), bytes)])).collect()
-}
-
 /// Returns what SQLite has written before it commits the first transaction of a database.
 fn rollback_log() -> Vec<u8> {
     // The magic number; no records, nonce or pages; the sizes of a sector and a page.
@@ -79,7 +74,7 @@ fn a_store_that_arrives_under_a_running_node_stays_whole() {
         // A mount takes no time, so the node must not see the moment without a folder.
         server.signal("STOP");
         succeed(Command::new("sh").args(["-c", arrival]).current_dir(server.home()));
-        let before = files(&data);
+        let before = contents(&data);
         server.signal("CONT");
         let readiness = "/v1/console/health/readiness";
         for answer in [server.ask("POST", INSTANCE), server.ask("POST", TEXT), server.fetch(readiness)] {
@@ -88,9 +83,9 @@ fn a_store_that_arrives_under_a_running_node_stays_whole() {
         server.wait_for_output("could not be replaced yet");
         let journal = server.fetch("/v1/journal");
         server.term();
-        let after = files(&data);
-        let changed = before.iter().chain(&after).find(|file| !before.contains(file) || !after.contains(file));
-        assert_eq!(changed.map(|(path, _)| path), None, "{arrival}");
+        let after = contents(&data);
+        let changed = before.keys().chain(after.keys()).find(|path| before.get(*path) != after.get(*path));
+        assert_eq!(changed, None, "{arrival}");
         assert!(journal.text().contains("started"), "{arrival}: {}", journal.text());
         server.restart();
         assert_eq!(server.fetch(TEXT).text(), "quince", "{arrival}");

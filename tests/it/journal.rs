@@ -7,14 +7,16 @@ mod outages;
 mod past;
 
 use std::fs;
-use std::io::{BufRead, BufReader, Write};
+use std::io::{BufRead, BufReader};
 use std::process::Stdio;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use serde_json::Value;
 
 use crate::auth::{PROPERTIES, Site};
+use crate::clock::now_ms;
 use crate::cluster::trio::{Trio, owned_by};
+use crate::files::pack;
 use crate::program::{Done, execute, nacre};
 use crate::requests::Requests;
 use crate::server::Server;
@@ -23,10 +25,6 @@ use crate::wait::{wait_for_value, wait_until};
 const PATIENCE: Duration = Duration::from_secs(30);
 /// An instance with these metadata needs no beats during a test.
 const KEEP: &str = "metadata=preserved.heart.beat.timeout=600000,preserved.ip.delete.timeout=900000";
-
-fn now_ms() -> u64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_millis() as u64
-}
 
 /// Returns the entries of a query, the oldest first.
 fn entries(server: &Server, query: &str) -> Vec<Value> {
@@ -116,15 +114,8 @@ fn publications_and_other_changes_keep_their_order_within_a_millisecond() {
 #[test]
 fn an_import_has_an_entry_and_a_log_line_for_each_text_even_after_a_kill() {
     let mut server = Server::start(&[]);
-    let mut archive = zip::ZipWriter::new(std::io::Cursor::new(Vec::new()));
-    for number in 0..200 {
-        archive.start_file(format!("G/text-{number}"), zip::write::SimpleFileOptions::default()).unwrap();
-        archive.write_all(b"a=1").unwrap();
-    }
-    let head = b"--b\r\nContent-Disposition: form-data; name=\"file\"; filename=\"a.zip\"\r\n\r\n";
-    let body = [head, &archive.finish().unwrap().into_inner()[..], b"\r\n--b--\r\n"].concat();
-    let answer = server.post("/v1/cs/configs?import=true", "multipart/form-data; boundary=b", &body);
-    assert_eq!(answer.json()["data"]["succCount"], 200);
+    let archive = pack(zip::CompressionMethod::Deflated, (0..200).map(|number| (format!("G/text-{number}"), "a=1")));
+    assert_eq!(server.upload("/v1/cs/configs?import=true", &archive).json()["data"]["succCount"], 200);
     let log = || fs::read_to_string(server.home().join("logs/naming-server.log")).unwrap_or_default();
     wait_for_value(PATIENCE, "a log line for each text", 200, || log().matches("was published").count());
     assert_eq!(entries(&server, "kind=configuration").len(), 200);

@@ -9,7 +9,7 @@ use serde_json::json;
 
 use crate::client::{Answer, form};
 use crate::population::{Population, is_beat_ok, list_target, listed};
-use crate::requests::{FORM, Requests};
+use crate::requests::{FORM, Requests, read_rest};
 use crate::server::Server;
 
 const HEAD_MS: u64 = 400;
@@ -117,10 +117,9 @@ fn slow_and_idle_connections_are_closed_without_disturbing_others() {
     let mut kept = connect(&server);
     kept.write_all(b"GET /nacos/v1/console/health/liveness HTTP/1.1\r\nHost: x\r\n\r\n").expect("a request");
     let started = Instant::now();
-    let mut answer = Vec::new();
-    kept.read_to_end(&mut answer).expect("the server closes");
+    let answer = read_rest(kept);
     let open_ms = started.elapsed().as_millis();
-    assert_eq!(status(&String::from_utf8_lossy(&answer)), 200);
+    assert_eq!(status(&answer), 200);
     let (least, most) = (u128::from(IDLE_MS), u128::from(IDLE_MS + SLACK_MS));
     assert!((least..most).contains(&open_ms), "idle for {open_ms} ms");
 }
@@ -238,8 +237,7 @@ fn http_1_0_and_persistent_connections_work() {
     let request = b"GET /nacos/v1/console/health/liveness HTTP/1.1\r\nHost: x\r\n\r\n";
     let last = b"GET /nacos/v1/console/health/liveness HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n";
     stream.write_all(&[&request.repeat(20)[..], last].concat()).expect("requests");
-    let mut answers = String::new();
-    stream.read_to_string(&mut answers).expect("the server closes after the last");
+    let answers = read_rest(stream);
     assert_eq!(answers.matches("HTTP/1.1 200 ").count(), 21, "on {near}: {answers}");
     // Old proxies use HTTP/1.0 with keep-alive.
     let kept = exchange(

@@ -13,12 +13,13 @@ use serde_json::{Value, json};
 use crate::client::Answer;
 use crate::cluster::trio::Trio;
 use crate::grpc::client::{Client, addresses};
+use crate::grpc::configurations::md5;
 use crate::program::{Done, execute, nacre};
 use crate::requests::{Pairs, Requests};
 use crate::server::{Server, free_port};
 use crate::store_tools::store;
 use crate::wait::{wait_for_value, wait_until};
-use data::{Configuration, Data, MANY, ODD_TEXT, PASSWORD, md5};
+use data::{Configuration, Data, MANY, ODD_TEXT, PASSWORD};
 use stand_in::{Mishap, StandIn, Version};
 
 const ROOT: [&str; 2] = ["--username", "root"];

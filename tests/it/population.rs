@@ -53,9 +53,15 @@ pub(crate) fn shape(number: u64, slot: u64, round: u64) -> Shape {
     Shape { metadata, weight: 1.0 + slot as f64 / 10.0, healthy: true, ephemeral: true }
 }
 
-/// Returns a text that can't be compressed.
+/// Returns a new text that can't be compressed.
 pub(crate) fn noise(bytes: usize) -> String {
-    std::iter::repeat_with(fastrand::alphanumeric).take(bytes).collect()
+    seeded_noise(fastrand::u64(..), bytes)
+}
+
+/// Like [`noise`], but the same seed gives the same text.
+pub(crate) fn seeded_noise(seed: u64, bytes: usize) -> String {
+    let mut random = fastrand::Rng::with_seed(seed);
+    std::iter::repeat_with(|| random.alphanumeric()).take(bytes).collect()
 }
 
 /// Registers one instance.

@@ -1,7 +1,6 @@
 //! Clients behind a proxy. The tests themselves play the proxy, at 127.0.0.1. `tests/proxies` has nginx and HAProxy.
 
-use std::io::{Read, Write};
-use std::net::{SocketAddr, TcpStream, UdpSocket};
+use std::net::{SocketAddr, UdpSocket};
 use std::time::Duration;
 
 use serde_json::json;
@@ -10,7 +9,7 @@ use tokio::io::AsyncWriteExt;
 use crate::client::Answer;
 use crate::cluster::trio::{Trio, owned_by};
 use crate::grpc::client::{Client, field};
-use crate::requests::Requests;
+use crate::requests::{Requests, read_rest, send_raw};
 use crate::server::Server;
 use crate::wait::wait_until;
 
@@ -26,11 +25,7 @@ fn pass_on(server: &Server, forwarded: &str, request: &str) -> Answer {
 
 /// Sends these bytes, and returns the whole answer.
 fn exchange(to: SocketAddr, sent: &str) -> String {
-    let (mut stream, mut answer) = (TcpStream::connect(to).unwrap(), String::new());
-    stream.set_read_timeout(Some(PATIENCE)).unwrap();
-    stream.write_all(sent.as_bytes()).unwrap();
-    stream.read_to_string(&mut answer).unwrap();
-    answer
+    read_rest(send_raw(to, Some(PATIENCE), sent))
 }
 
 /// Checks that the log speaks of an unnamed proxy once, or not at all.

@@ -338,46 +338,27 @@ fn replay_once(server: SocketAddr, case: &Case) -> (Result<(), String>, Duration
 
 #[cfg(test)]
 mod tests {
-    use std::io::{BufRead, BufReader, Read, Write};
-    use std::net::TcpListener;
     use std::sync::{Arc, Mutex};
 
     use serde_json::json;
 
     use super::*;
+    use crate::receiver::{reply, serve};
 
     /// An answer that the simulated node delays.
     const LATE: &str = "late";
 
     /// Starts a simulated node. It gives each answer once, and then repeats the last one. All requests are kept.
     fn scripted(answers: &[&str]) -> (SocketAddr, Arc<Mutex<Vec<String>>>) {
-        let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
-        let address = listener.local_addr().expect("an address");
         let answers: Vec<String> = answers.iter().map(|answer| (*answer).to_owned()).collect();
-        let seen = Arc::new(Mutex::new(Vec::new()));
+        let seen: Arc<Mutex<Vec<String>>> = Arc::default();
         let kept = Arc::clone(&seen);
-        thread::spawn(move || {
-            for (index, stream) in listener.incoming().enumerate() {
-                let mut stream = BufReader::new(stream.expect("a connection"));
-                let (mut head, mut length) = (String::new(), 0);
-                while !head.ends_with("\r\n\r\n") {
-                    let start = head.len();
-                    stream.read_line(&mut head).expect("a line");
-                    length = head[start..]
-                        .strip_prefix("Content-Length: ")
-                        .map_or(length, |n| n.trim().parse().expect("a number"));
-                }
-                let mut body = vec![0; length];
-                stream.read_exact(&mut body).expect("the body");
-                kept.lock().expect("a lock").push(head + &String::from_utf8_lossy(&body));
-                let body = &answers[index.min(answers.len() - 1)];
-                thread::sleep(if body == LATE { HELD_UP * 2 } else { Duration::ZERO });
-                let head = format!(
-                    "HTTP/1.1 200 OK\r\nContent-Type: text/plain;charset=UTF-8\r\nContent-Length: {}\r\n\r\n",
-                    body.len()
-                );
-                stream.get_mut().write_all((head + body).as_bytes()).expect("the answer goes out");
-            }
+        let address = serve(move |request| {
+            let mut kept = kept.lock().expect("a lock");
+            let body = &answers[kept.len().min(answers.len() - 1)];
+            kept.push(format!("{}{}", request.head, String::from_utf8_lossy(&request.body)));
+            thread::sleep(if body == LATE { HELD_UP * 2 } else { Duration::ZERO });
+            Some(reply(200, "Content-Type: text/plain;charset=UTF-8\r\n", body))
         });
         (address, seen)
     }

@@ -5,8 +5,8 @@
 //! requests uses one of those. A method that returns no `Result` fails the test if the node doesn't answer.
 
 use std::collections::BTreeMap;
-use std::io;
-use std::net::SocketAddr;
+use std::io::{self, Write};
+use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
 use serde_json::Value;
@@ -17,6 +17,9 @@ use crate::wait::{wait_for_part, wait_until};
 
 /// The content type of a form.
 pub(crate) const FORM: &str = "application/x-www-form-urlencoded";
+
+/// The content type of what [`multipart`] returns.
+pub(crate) const MULTIPART: &str = "multipart/form-data; boundary=X";
 
 /// The names and values of headers, or of parameters that are not encoded yet.
 pub(crate) type Pairs<'a> = [(&'a str, &'a str)];
@@ -89,6 +92,12 @@ pub(crate) trait Requests: Sized {
     #[track_caller]
     fn post(self, target: &str, content_type: &str, body: &[u8]) -> Answer {
         self.exchange("POST", target, &[("Content-Type", content_type)], Some(body)).expect("an answer")
+    }
+
+    /// Posts an archive as a browser does.
+    #[track_caller]
+    fn upload(self, target: &str, archive: &[u8]) -> Answer {
+        self.post(target, MULTIPART, &multipart(archive))
     }
 
     fn try_post_form(self, target: &str, fields: &Pairs<'_>, headers: &Pairs<'_>) -> io::Result<Answer> {
@@ -202,6 +211,12 @@ impl Answer {
         self
     }
 
+    /// Fails the test unless the answer has this status, and its text contains `reason`.
+    #[track_caller]
+    pub(crate) fn expect_refusal(&self, status: u16, reason: &str) {
+        assert!(self.status == status && self.text().contains(reason), "{} {:.1000}", self.status, self.text());
+    }
+
     /// Turns an answer whose status is not 200 into an error with its status and its text.
     pub(crate) fn require_ok(self) -> Result<Self, String> {
         if self.status == 200 { Ok(self) } else { Err(format!("{} {}", self.status, self.text())) }
@@ -219,6 +234,25 @@ impl Answer {
     pub(crate) fn token(&self) -> String {
         self.json()["accessToken"].as_str().expect("a token").to_owned()
     }
+}
+
+/// Returns a form whose only field is an archive.
+pub(crate) fn multipart(archive: &[u8]) -> Vec<u8> {
+    let head = "--X\r\nContent-Disposition: form-data; name=\"file\"; filename=\"a.zip\"\r\n\r\n";
+    [head.as_bytes(), archive, b"\r\n--X--\r\n"].concat()
+}
+
+/// Opens a connection and sends exactly this text, which need not be a whole request. A read gives up after `limit`.
+pub(crate) fn send_raw(to: SocketAddr, limit: Option<Duration>, text: &str) -> TcpStream {
+    let mut stream = TcpStream::connect(to).expect("a connection");
+    stream.set_read_timeout(limit).expect("a time limit");
+    stream.write_all(text.as_bytes()).expect("an open connection");
+    stream
+}
+
+/// Returns all that the node sends until it closes the connection.
+pub(crate) fn read_rest(stream: TcpStream) -> String {
+    io::read_to_string(stream).expect("an answer and the end of the connection")
 }
 
 /// Returns the target for one instance. `more` holds further parameters, which are already encoded.

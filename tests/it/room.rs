@@ -133,8 +133,7 @@ fn a_disk_that_others_fill_at_once_costs_no_history() {
     (0..10).for_each(|_| assert_eq!(offer_noise(&server, "a", 200_000).status, 200));
     disk.fill();
     wait_for_metric(&server, "nacre_disk_too_full", |flag| flag == 1.0);
-    let refusal = offer_noise(&server, "a", 100);
-    assert!(refusal.status == 500 && refusal.text().contains("--scratch"), "{}", refusal.text());
+    offer_noise(&server, "a", 100).expect_refusal(500, "--scratch");
     disk.empty();
     wait_until(LIMIT, "a publication", || expect(offer_noise(&server, "a", 100).status == 200, "refused"));
     assert_eq!(entries(&server, "a"), 11);
@@ -173,7 +172,7 @@ fn a_shortage_erases_only_what_new_entries_displace() {
     disk.leave(5 << 20);
     wait_for_metric(&server, "nacre_disk_too_full", |flag| flag == 1.0);
     for refusal in [offer_noise(&server, "b", 100), instance(&server, "POST", 2, 1)] {
-        assert!(refusal.status == 500 && refusal.text().contains("--scratch"), "{}", refusal.text());
+        refusal.expect_refusal(500, "--scratch");
     }
     update(&server, 400);
     wait_for_value(LIMIT, "an alarm", 1, || journal(&server, &[("kind", "trouble"), ("name", "disk")]).len());

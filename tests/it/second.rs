@@ -1,15 +1,15 @@
 //! Tests of starts that must fail, and of clean stops. A failed start prints one clear line, returns an exit code, and
 //! doesn't change any data. A stop is quick and loses nothing.
 
-use std::collections::BTreeMap;
 use std::fs;
 use std::net::{TcpListener, TcpStream};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use crate::files::contents;
 use crate::population::{Population, list_target, listed, place, register_slot, shape};
 use crate::program::{Done, execute};
 use crate::server::{Server, free_port};
@@ -39,23 +39,6 @@ pub(crate) fn failed_start(code: i32, arguments: &[&str], home: &Path) -> String
     // The node may log its normal work before it fails, but no further errors.
     assert!(!logged.iter().any(|line| line.contains("ERROR") || line.contains("panicked")), "{text}");
     plain[0].to_owned()
-}
-
-/// The contents of all files in a folder.
-fn contents(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
-    let mut found = BTreeMap::new();
-    let mut folders = vec![folder.to_owned()];
-    while let Some(folder) = folders.pop() {
-        for entry in fs::read_dir(&folder).expect("a folder") {
-            let path = entry.expect("an entry").path();
-            if path.is_dir() {
-                folders.push(path);
-            } else {
-                found.insert(path.clone(), fs::read(&path).expect("a file"));
-            }
-        }
-    }
-    found
 }
 
 #[test]

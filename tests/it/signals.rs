@@ -5,7 +5,7 @@ use std::net::TcpStream;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::requests::{FORM, Requests};
+use crate::requests::{FORM, Requests, read_rest, send_raw};
 use crate::server::Server;
 use crate::wait::wait_for_count;
 
@@ -30,19 +30,12 @@ fn wait_for_stop(server: &Server) {
 
 /// Sends a request whose body is not complete yet.
 fn half_a_request(server: &Server) -> TcpStream {
-    let mut stream = TcpStream::connect(server.address()).expect("a connection");
-    stream.set_read_timeout(Some(TIMEOUT)).expect("a time limit");
     let head = "POST /nacos/v1/ns/instance HTTP/1.1\r\nHost: a\r\nContent-Type: application/x-www-form-urlencoded\r\n";
-    write!(stream, "{head}Content-Length: 37\r\n\r\nserviceName=late&ip=").expect("half a request");
+    let half = format!("{head}Content-Length: 37\r\n\r\nserviceName=late&ip=");
+    let stream = send_raw(server.address(), Some(TIMEOUT), &half);
     // The node must have read this part before it gets the signal to stop.
     thread::sleep(Duration::from_millis(200));
     stream
-}
-
-fn read_to_end_of(stream: &mut TcpStream) -> String {
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).expect("an answer and the end");
-    answer
 }
 
 #[test]
@@ -79,7 +72,7 @@ fn a_stopping_node_finishes_requests_and_refuses_new_ones() {
     thread::sleep(Duration::from_millis(300));
     assert!(server.ended().is_none(), "the node must wait for the request");
     stream.write_all(b"10.0.0.1&port=808").expect("the rest");
-    let answer = read_to_end_of(&mut stream);
+    let answer = read_rest(stream);
     assert!(answer.starts_with("HTTP/1.1 200") && answer.ends_with("ok"), "{answer}");
     assert!(server.wait_end(Duration::from_secs(8)).success());
     server.restart();

@@ -17,6 +17,7 @@ use tempfile::TempDir;
 
 use crate::client::{Answer, form};
 use crate::cluster::trio::Trio;
+use crate::files::{contents, copy_folder};
 use crate::grpc::client::Client;
 use crate::program::{nacre, succeed};
 use crate::requests::Requests;
@@ -107,7 +108,7 @@ impl Archive {
     }
 
     fn copy_data(&self, number: usize, home: &Path) {
-        succeed(Command::new("cp").arg("-R").arg(self.data(number)).arg(home.join("data")));
+        copy_folder(&self.data(number), &home.join("data"));
     }
 
     /// Starts a single node whose home folder was prepared by `fill`.
@@ -155,9 +156,9 @@ impl Archive {
         if self.level > 1 {
             return;
         }
-        let now = files(&server.home().join("data/format-1"));
+        let now = contents(&server.home().join("data/format-1"));
         // A lock file only holds the ID of the process that uses the folder.
-        for (name, bytes) in files(&self.data(number)).iter().filter(|(name, _)| !name.ends_with("lock")) {
+        for (name, bytes) in contents(&self.data(number)).iter().filter(|(name, _)| !name.ends_with("lock")) {
             assert!(now.get(name) == Some(bytes), "{} was changed or removed", name.display());
         }
     }
@@ -178,20 +179,6 @@ fn store(tool: &str, data: &Path) -> Command {
     let mut command = nacre();
     command.args(["store", tool]).arg(data);
     command
-}
-
-/// Returns the content of all files below a folder, by their relative paths.
-fn files(root: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
-    let mut found = BTreeMap::new();
-    let mut pending = vec![root.to_owned()];
-    while let Some(path) = pending.pop() {
-        if path.is_dir() {
-            pending.extend(fs::read_dir(&path).unwrap().map(|entry| entry.unwrap().path()));
-        } else {
-            found.insert(path.strip_prefix(root).unwrap().to_owned(), fs::read(&path).unwrap());
-        }
-    }
-    found
 }
 
 /// Sends a request as the recorded client does, and returns the text of a success. `target` includes the context path.
@@ -423,12 +410,12 @@ fn assert_killed_clusters_open_whole(releases: impl Iterator<Item = &'static str
 fn the_store_tools_read_every_folder_without_changing_it() {
     for archive in ARCHIVES.into_iter().flat_map(archives) {
         for data in (0..3).map(|number| archive.data(number)).filter(|data| data.exists()) {
-            let before = files(&data);
+            let before = contents(&data);
             succeed(&mut store("verify", &data));
             let summary = succeed(&mut store("inspect", &data));
             assert!(summary.contains("instance"), "{summary}");
             succeed(store("export", &data).arg(data.with_extension("jsonl")));
-            assert!(files(&data) == before, "the tools have changed {}", data.display());
+            assert!(contents(&data) == before, "the tools have changed {}", data.display());
         }
         archive.assert_imports_whole(&archive.path("node0.jsonl"));
     }

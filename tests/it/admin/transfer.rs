@@ -1,8 +1,8 @@
 //! Tests of export, import, clone and the details of a text below `/v3/admin/cs/config`.
 
-use std::fs;
-
 use super::*;
+use crate::files::destroy_rows;
+use crate::requests::{MULTIPART, multipart};
 
 const EXPORT: &str = "/v3/admin/cs/config/export";
 const METADATA: &str = "/v3/admin/cs/config/metadata";
@@ -23,9 +23,7 @@ impl Tool {
     }
 
     fn import(&self, params: &str, archive: &[u8]) -> (u16, Value) {
-        let head = b"--X\r\nContent-Disposition: form-data; name=\"file\"; filename=\"a.zip\"\r\n\r\n";
-        let body = [head, archive, b"\r\n--X--\r\n"].concat();
-        self.upload(&format!("import?{params}"), "multipart/form-data; boundary=X", &body)
+        self.upload(&format!("import?{params}"), MULTIPART, &multipart(archive))
     }
 
     fn copy(&self, params: &str, originals: &Value) -> (u16, Value) {
@@ -162,13 +160,7 @@ fn a_change_of_details_does_not_end_the_doubt_after_damage() {
     let (tool, key) = (Tool::at(server.address()), "groupName=G&dataId=a&desc=x");
     tool.data("POST", CONFIG, &format!("{key}&content=one"));
     server.kill9();
-    let inside = |folder| fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
-    let stores = inside(server.home().join("data")).filter(|path| path.to_string_lossy().contains("/data/store-"));
-    for file in
-        stores.filter(|path| path.is_dir()).flat_map(inside).filter(|path| path.is_file() && !path.ends_with("conf"))
-    {
-        fs::write(&file, vec![0x55; fs::read(&file).unwrap().len()]).unwrap();
-    }
+    destroy_rows(&server.home());
     server.restart();
     assert_eq!(tool.codes("PUT", METADATA, key), (503, 30_000));
     tool.data("POST", CONFIG, &format!("{key}&content=two"));

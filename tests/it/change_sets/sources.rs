@@ -2,8 +2,11 @@
 
 use std::io::Cursor;
 use std::os::unix::fs::symlink;
+use std::time::Duration;
 
 use super::*;
+use crate::files::pack;
+use crate::requests::send_raw;
 use crate::store_tools::transfer;
 
 pub(super) const DUMP: &str = r"INSERT INTO `config_info` (`id`, `data_id`, `group_id`, `content`, `md5`, `tenant_id`, `type`) VALUES
@@ -89,12 +92,7 @@ fn chosen_keys_come_back_from_a_backup_and_a_merge_brings_no_change_sets() {
 fn a_packed_group_keeps_its_name_beside_a_subfolder_and_an_outer_folder_is_dropped() {
     let (server, folder) = (Server::start(&[]), Folder::of(&[]));
     for paths in [["G/a.yml", "G/bak/a.yml"], ["outer/G/a.yml", "outer/README.md"]] {
-        let mut zip = zip::ZipWriter::new(Cursor::new(Vec::new()));
-        for path in paths {
-            zip.start_file(path, zip::write::SimpleFileOptions::default()).unwrap();
-            zip.write_all(b"a: 1").unwrap();
-        }
-        folder.write("texts.zip", zip.finish().unwrap().into_inner());
+        folder.write("texts.zip", pack(zip::CompressionMethod::Deflated, paths.map(|path| (path, "a: 1"))));
         configs(&server, &["diff", &folder.file("texts.zip")])
             .is(1, &["+ public/G/a.yml", "Plan: 1 new", "is left out"]);
     }
@@ -146,13 +144,8 @@ fn bad_input_names_its_place_and_changes_nothing() {
 #[test]
 fn a_large_source_waits_in_its_socket_for_the_one_before_it() {
     let (server, size) = (Server::start(&[]), 3 << 20);
-    let begin = || {
-        let mut stream = std::net::TcpStream::connect(server.address()).unwrap();
-        let head = "POST /nacos/v1/cs/plan HTTP/1.1\r\nHost: nacre\r\nExpect: 100-continue\r\nContent-Length:";
-        write!(stream, "{head} {size}\r\n\r\n").unwrap();
-        stream.set_read_timeout(Some(std::time::Duration::from_secs(60))).unwrap();
-        stream
-    };
+    let head = "POST /nacos/v1/cs/plan HTTP/1.1\r\nHost: nacre\r\nExpect: 100-continue\r\nContent-Length:";
+    let begin = || send_raw(server.address(), Some(Duration::from_secs(60)), &format!("{head} {size}\r\n\r\n"));
     let first = begin();
     assert_eq!(first.peek(&mut [0]).unwrap(), 1, "the node asks for the body");
     let second = begin();

@@ -2,16 +2,18 @@
 //! keeps every request that it receives.
 
 use std::collections::BTreeMap;
-use std::io::{self, BufRead, BufReader, Read, Write};
+use std::io::{BufReader, Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use serde_json::{Value, json};
 
 use crate::client::Answer;
+use crate::clock::now_ms;
+use crate::receiver::ReceivedRequest;
 use crate::requests::Requests;
 use crate::server::free_port;
 use crate::wait::wait_until;
@@ -22,38 +24,6 @@ const MAX_REQUEST: u64 = 16 << 20;
 /// The key of a service in the default group.
 pub(crate) fn key(service: &str) -> String {
     format!("{KEY}{service}")
-}
-
-/// A received request.
-#[derive(Debug, Clone)]
-pub(crate) struct ReceivedRequest {
-    pub(crate) at: Instant,
-    pub(crate) method: String,
-    /// The path and the query.
-    pub(crate) target: String,
-    pub(crate) headers: Vec<(String, String)>,
-    pub(crate) body: Vec<u8>,
-}
-
-impl ReceivedRequest {
-    pub(crate) fn path(&self) -> &str {
-        self.target.split('?').next().unwrap_or_default()
-    }
-
-    pub(crate) fn header(&self, name: &str) -> Option<&str> {
-        self.headers.iter().find(|(key, _)| key.eq_ignore_ascii_case(name)).map(|(_, value)| value.as_str())
-    }
-
-    /// The decoded value of a parameter in the query.
-    pub(crate) fn parameter(&self, name: &str) -> Option<String> {
-        let query = self.target.split_once('?')?.1;
-        form_urlencoded::parse(query.as_bytes()).find(|(key, _)| key == name).map(|(_, value)| value.into_owned())
-    }
-
-    pub(crate) fn json(&self) -> Value {
-        let text = String::from_utf8_lossy(&self.body);
-        serde_json::from_str(&text).unwrap_or_else(|fault| panic!("{} {}: {fault}: {text}", self.method, self.target))
-    }
 }
 
 struct State {
@@ -228,11 +198,6 @@ pub(crate) fn instance(service: &str, ip: &str, port: u16) -> Value {
     })
 }
 
-pub(crate) fn now_ms() -> u64 {
-    let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).expect("after 1970");
-    u64::try_from(now.as_millis()).expect("a time")
-}
-
 pub(crate) fn datum(service: &str, instances: &[Value]) -> Value {
     json!({"key": key(service), "value": {"instanceList": instances}, "timestamp": 1})
 }
@@ -257,7 +222,7 @@ impl State {
     fn serve(&self, stream: TcpStream) {
         let mut out = stream.try_clone().expect("a handle");
         let mut stream = BufReader::new(stream.take(MAX_REQUEST));
-        while let Ok(Some(seen)) = read_request(&mut stream) {
+        while let Some(seen) = ReceivedRequest::read(&mut stream) {
             let answer = self.answer(&seen);
             self.seen.lock().expect("a lock").push(seen);
             if out.write_all(&answer).is_err() {
@@ -273,46 +238,42 @@ impl State {
         let empty = "caused: receive empty entity!;";
         match (seen.method.as_str(), seen.path()) {
             ("POST", "/nacos/v1/core/cluster/report") => {
-                let answer = json!({"code": 200, "message": null, "data": "true"});
-                chunked(200, Some("application/json"), &answer.to_string())
+                chunked("application/json", &json!({"code": 200, "message": null, "data": "true"}))
             }
             ("GET", "/nacos/v1/core/cluster/self") => {
-                let answer = json!({"code": 200, "message": null, "data": self.member()});
-                chunked(200, Some("application/json"), &answer.to_string())
+                chunked("application/json", &json!({"code": 200, "message": null, "data": self.member()}))
             }
             ("PUT", "/nacos/v1/ns/distro/datum") => match given().as_ref().and_then(Value::as_object) {
-                Some(map) if !map.is_empty() => whole(200, "text/plain;charset=UTF-8", "ok"),
-                Some(_) => whole(500, "text/plain;charset=UTF-8", empty),
-                None => whole(500, "text/plain;charset=UTF-8", "caused: JSON parse error: it is none;"),
+                Some(map) if !map.is_empty() => plain(200, "ok"),
+                Some(_) => plain(500, empty),
+                None => plain(500, "caused: JSON parse error: it is none;"),
             },
             ("PUT", "/nacos/v1/ns/distro/checksum") if seen.parameter("source").is_some() && given().is_some() => {
-                whole(200, "text/plain;charset=UTF-8", "ok")
+                plain(200, "ok")
             }
             ("GET", "/nacos/v1/ns/distro/datum") => {
                 let keys = given().and_then(|body| body["keys"].as_str().map(str::to_owned)).unwrap_or_default();
                 let lists = lists();
                 let wanted: BTreeMap<_, _> =
                     lists.iter().filter(|(key, _)| keys.split(',').any(|one| one == *key)).collect();
-                chunked(200, Some("application/octet-stream"), &json!(wanted).to_string())
+                chunked("application/octet-stream", &json!(wanted))
             }
-            ("GET", "/nacos/v1/ns/distro/datums") => {
-                chunked(200, Some("application/octet-stream"), &json!(lists()).to_string())
-            }
-            ("POST", "/nacos/v1/ns/service/status") => whole(200, "text/plain;charset=UTF-8", "ok"),
+            ("GET", "/nacos/v1/ns/distro/datums") => chunked("application/octet-stream", &json!(lists())),
+            ("POST", "/nacos/v1/ns/service/status") => plain(200, "ok"),
             ("GET", "/nacos/v1/ns/instance/statuses") => {
                 let known = self.statuses.lock().expect("a lock").clone();
                 let ips = seen.parameter("key").and_then(|key| known.get(&key).cloned());
                 match ips {
-                    Some(ips) => chunked(200, Some("application/json;charset=UTF-8"), &json!({"ips": ips}).to_string()),
-                    None => whole(500, "text/plain;charset=UTF-8", "caused: service: it not found.;"),
+                    Some(ips) => chunked("application/json;charset=UTF-8", &json!({"ips": ips})),
+                    None => plain(500, "caused: service: it not found.;"),
                 }
             }
             ("PUT", "/nacos/v1/ns/instance/beat") => {
                 let answer = json!({"clientBeatInterval": 5000, "code": 10200, "lightBeatEnabled": true});
-                chunked(200, Some("application/json;charset=UTF-8"), &answer.to_string())
+                chunked("application/json;charset=UTF-8", &answer)
             }
-            ("POST" | "PUT" | "DELETE", "/nacos/v1/ns/instance") => whole(200, "text/plain;charset=UTF-8", "ok"),
-            (method, path) => whole(501, "text/plain;charset=UTF-8", &format!("no such api:{method}:{path}")),
+            ("POST" | "PUT" | "DELETE", "/nacos/v1/ns/instance") => plain(200, "ok"),
+            (method, path) => plain(501, &format!("no such api:{method}:{path}")),
         }
     }
 }
@@ -330,45 +291,19 @@ pub(crate) const KNOWN_PATHS: [&str; 9] = [
     "/nacos/v1/ns/instance",
 ];
 
-fn whole(status: u16, kind: &str, body: &str) -> Vec<u8> {
+fn plain(status: u16, body: &str) -> Vec<u8> {
     let length = body.len();
-    format!("HTTP/1.1 {status} \r\nContent-Type: {kind}\r\nContent-Length: {length}\r\nDate: x\r\nKeep-Alive: timeout=60\r\nConnection: keep-alive\r\n\r\n{body}").into_bytes()
+    format!("HTTP/1.1 {status} \r\nContent-Type: text/plain;charset=UTF-8\r\nContent-Length: {length}\r\nDate: x\r\nKeep-Alive: timeout=60\r\nConnection: keep-alive\r\n\r\n{body}").into_bytes()
 }
 
-fn chunked(status: u16, kind: Option<&str>, body: &str) -> Vec<u8> {
-    let kind = kind.map(|kind| format!("Content-Type: {kind}\r\n")).unwrap_or_default();
-    let mut answer = format!("HTTP/1.1 {status} \r\n{kind}Transfer-Encoding: chunked\r\n\r\n").into_bytes();
-    for piece in body.as_bytes().chunks(4_096) {
+fn chunked(kind: &str, body: &Value) -> Vec<u8> {
+    let mut answer =
+        format!("HTTP/1.1 200 \r\nContent-Type: {kind}\r\nTransfer-Encoding: chunked\r\n\r\n").into_bytes();
+    for piece in body.to_string().as_bytes().chunks(4_096) {
         answer.extend_from_slice(format!("{:x}\r\n", piece.len()).as_bytes());
         answer.extend_from_slice(piece);
         answer.extend_from_slice(b"\r\n");
     }
     answer.extend_from_slice(b"0\r\n\r\n");
     answer
-}
-
-/// Reads the next request, or returns `None` at the end of the connection.
-fn read_request(from: &mut BufReader<io::Take<TcpStream>>) -> io::Result<Option<ReceivedRequest>> {
-    let mut line = String::new();
-    if from.read_line(&mut line)? == 0 {
-        return Ok(None);
-    }
-    let mut words = line.split(' ');
-    let (method, target) = (words.next().unwrap_or_default().to_owned(), words.next().unwrap_or_default().to_owned());
-    let mut headers = Vec::new();
-    loop {
-        let mut line = String::new();
-        from.read_line(&mut line)?;
-        let line = line.trim_end();
-        if line.is_empty() {
-            break;
-        }
-        let (name, value) = line.split_once(':').ok_or(io::ErrorKind::InvalidData)?;
-        headers.push((name.to_owned(), value.trim().to_owned()));
-    }
-    let mut seen = ReceivedRequest { at: Instant::now(), method, target, headers, body: Vec::new() };
-    let length: usize = seen.header("Content-Length").and_then(|length| length.parse().ok()).unwrap_or_default();
-    seen.body.resize(length, 0);
-    from.read_exact(&mut seen.body)?;
-    Ok(Some(seen))
 }

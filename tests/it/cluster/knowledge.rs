@@ -1,13 +1,11 @@
 //! Tests that a member which was paused, or whose peers are silent, acknowledges only what will stand.
 
-use std::io::{Read, Write};
-use std::net::TcpStream;
 use std::thread;
 use std::time::Duration;
 
 use super::raft::leader;
 use super::trio::{Trio, owned_by};
-use crate::requests::Requests;
+use crate::requests::{Requests, read_rest, send_raw};
 
 fn instance_of(owner: usize) -> String {
     format!("ns/instance?serviceName={}&ip=127.0.0.1&port=1", owned_by(owner, 3, "known"))
@@ -20,15 +18,13 @@ fn changes_that_have_waited_through_a_pause_are_refused_and_can_be_repeated() {
     paused.signal("STOP");
     thread::sleep(Duration::from_millis(200));
     let waiting = [instance_of(0), instance_of(1), text].map(|path| {
-        let mut stream = TcpStream::connect(paused.address()).unwrap();
-        write!(stream, "POST /nacos/v1/{path} HTTP/1.1\r\nHost: h\r\nConnection: close\r\n\r\n").unwrap();
-        (path, stream)
+        let request = format!("POST /nacos/v1/{path} HTTP/1.1\r\nHost: h\r\nConnection: close\r\n\r\n");
+        (path, send_raw(paused.address(), None, &request))
     });
     thread::sleep(Duration::from_secs(2));
     paused.signal("CONT");
-    for (path, mut stream) in waiting {
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).unwrap();
+    for (path, stream) in waiting {
+        let answer = read_rest(stream);
         assert!(answer.starts_with("HTTP/1.1 503") && answer.contains("paused"), "{path}: {answer}");
         assert_ne!(trio.servers[1].fetch(&format!("/v1/{path}")).status, 200, "{path}");
     }

@@ -8,12 +8,13 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use super::fake::{
-    CHECKSUM_HEADERS, FETCH_HEADERS, Fake, KNOWN_PATHS, PUSH_HEADERS, REPORT_HEADERS, ReceivedRequest, datum, instance,
-    key, now_ms,
+    CHECKSUM_HEADERS, FETCH_HEADERS, Fake, KNOWN_PATHS, PUSH_HEADERS, REPORT_HEADERS, datum, instance, key,
 };
 use super::trio::{healthy, owned_by, serves, states};
 use crate::client::{Answer, form};
+use crate::clock::now_ms;
 use crate::grpc::client::Client as GrpcClient;
+use crate::receiver::ReceivedRequest;
 use crate::requests::{Pairs, Requests};
 use crate::server::{Server, free_port, name_members};
 use crate::wait::{wait_for_count, wait_for_value, wait_until};

@@ -21,6 +21,8 @@ use serde_json::{Value, json};
 use super::Node;
 use super::client::Client;
 use crate::client::{self, Answer, form};
+use crate::files::{destroy_rows, files_in};
+use crate::population::seeded_noise;
 use crate::program::{nacre, succeed};
 use crate::requests::{Pairs, Requests};
 use crate::wait::{wait_for_count, wait_until};
@@ -30,12 +32,6 @@ const PATIENCE: Duration = Duration::from_secs(30);
 
 pub(crate) fn md5(text: &str) -> String {
     Md5::digest(text).iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
-/// Returns a text that can't be compressed.
-fn noise(seed: u64, bytes: usize) -> String {
-    let mut random = fastrand::Rng::with_seed(seed);
-    std::iter::repeat_with(|| random.alphanumeric()).take(bytes).collect()
 }
 
 /// Returns a client for posts, which may be long polls or wait for a leader.
@@ -149,7 +145,7 @@ async fn compare_and_set_beta_texts_and_rollback_work_over_both_transports() {
 #[test]
 fn texts_survive_a_kill_and_a_backup_and_appear_in_no_log() {
     let mut node = Node::start_with("server.tomcat.accesslog.enabled=true\n");
-    let texts = [("small", "\r\n geheim \t\n".to_owned()), ("large", format!("geheim{}", noise(1, 300_000)))];
+    let texts = [("small", "\r\n geheim \t\n".to_owned()), ("large", format!("geheim{}", seeded_noise(1, 300_000)))];
     for (name, text) in &texts {
         patient(node.server.address()).publish(name, "before");
         let target = format!("/v1/cs/configs?{}", form(&[("dataId", *name), ("group", "G"), ("content", text)]));
@@ -186,20 +182,6 @@ fn texts_survive_a_kill_and_a_backup_and_appear_in_no_log() {
 /// Runs `nacre store` on the folder of a node.
 fn store(node: &Node, command: &[&str], file: Option<&Path>) {
     succeed(nacre().arg("store").args(command).args(file).arg("--home").arg(node.server.home()));
-}
-
-fn files_in(folder: &Path) -> Vec<std::path::PathBuf> {
-    let entries = fs::read_dir(folder).into_iter().flatten().map(|entry| entry.unwrap().path());
-    entries.flat_map(|path| if path.is_dir() { files_in(&path) } else { vec![path] }).collect()
-}
-
-/// Overwrites the rows of a stopped node, and leaves its other files.
-pub(super) fn destroy_rows(home: &Path) {
-    for file in files_in(&home.join("data")) {
-        if file.to_string_lossy().contains("/data/store-") && !file.ends_with("conf") {
-            fs::write(&file, vec![0x55; fs::read(&file).unwrap().len()]).unwrap();
-        }
-    }
 }
 
 #[tokio::test]
@@ -250,17 +232,13 @@ fn the_doubt_outlasts_a_backup_and_a_lost_end_of_the_log() {
 fn an_export_is_imported_wholly_or_not_at_all() {
     let nodes = [Node::start(), Node::start()];
     let [from, to] = nodes.each_ref().map(|node| node.server.address());
-    let large = noise(2, 200_000);
+    let large = seeded_noise(2, 200_000);
     let html = [("dataId", "a"), ("group", "G"), ("content", "<b>\r\n"), ("type", "html")];
     patient(from).try_post_form(CONFIGS, &html, &[]).unwrap();
     patient(from).publish("b", &large);
     let archive = from.fetch("/v1/cs/configs?exportV2=true&ids=").body;
-    let import = |policy: &str| {
-        let start = "--X\r\nContent-Disposition: form-data; name=\"file\"; filename=\"a.zip\"\r\n\r\n";
-        let body = [start.as_bytes(), &archive, b"\r\n--X--\r\n"].concat();
-        let target = format!("{CONFIGS}?import=true&policy={policy}");
-        to.post(&target, "multipart/form-data; boundary=X", &body).json()["data"].take()
-    };
+    let import =
+        |policy: &str| to.upload(&format!("{CONFIGS}?import=true&policy={policy}"), &archive).json()["data"].take();
     patient(to).publish("a", "own");
     assert_eq!(import("ABORT")["failData"], json!([key("a")]));
     assert_eq!(to.configuration("b").status, 404);

@@ -103,6 +103,5 @@ async fn one_request_cannot_multiply_metadata_without_bounds() {
     let instances: Vec<_> = (0..1_200).map(|port| json!({"ip": "10.0.0.1", "port": port})).collect();
     client.register_batch("s", &instances).await;
     let query = format!("serviceName=G@@s&consistencyType=ephemeral&metadata=k={}", "x".repeat(60_000));
-    let answer = node.server.ask("PUT", &format!("/v1/ns/instance/metadata/batch?{query}"));
-    assert!(answer.status == 400 && answer.text().contains("bytes of metadata"), "{:.200}", answer.text());
+    node.server.ask("PUT", &format!("/v1/ns/instance/metadata/batch?{query}")).expect_refusal(400, "bytes of metadata");
 }

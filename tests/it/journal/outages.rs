@@ -1,8 +1,5 @@
 //! Tests incidents and their notifications, with a receiver on the loopback interface.
 
-use std::collections::HashMap;
-use std::io::{BufRead, BufReader, Read, Write};
-use std::net::TcpListener;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex};
@@ -16,6 +13,7 @@ use super::{KEEP, PATIENCE, entries, lines, run, wait_for_lines};
 use crate::auth::{PROPERTIES, Site};
 use crate::cluster::trio::Trio;
 use crate::metrics::OPENED;
+use crate::receiver::{CLOSE, ReceivedRequest, reply, serve};
 use crate::requests::Requests;
 use crate::server::Server;
 use crate::wait::{wait_for_count, wait_for_value, wait_until};
@@ -35,31 +33,21 @@ struct Receiver {
 
 impl Receiver {
     fn start() -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let receiver = Self { url: format!("http://{}/hook", listener.local_addr().unwrap()), ..Self::default() };
+        let receiver = Self::default();
         let shared = receiver.clone();
-        // A sender that is killed may leave a request unfinished.
-        std::thread::spawn(move || {
-            listener.incoming().flatten().for_each(|stream| _ = shared.answer(BufReader::new(stream)))
-        });
-        receiver
+        let address = serve(move |request| shared.answer(request));
+        Self { url: format!("http://{address}/hook"), ..receiver }
     }
 
-    fn answer(&self, mut stream: BufReader<std::net::TcpStream>) -> Option<()> {
-        let head = stream.by_ref().lines().map_while(Result::ok).take_while(|line| !line.is_empty());
-        let headers: HashMap<_, _> =
-            head.filter_map(|line| line.split_once(": ").map(|(a, b)| (a.to_lowercase(), b.to_owned()))).collect();
-        let mut body = vec![0; headers.get("content-length")?.parse().ok()?];
-        stream.read_exact(&mut body).ok()?;
-        let signed =
-            format!("{}.{}.{}", headers["webhook-id"], headers["webhook-timestamp"], String::from_utf8_lossy(&body));
+    fn answer(&self, request: &ReceivedRequest) -> Option<String> {
+        let [id, time, signature] =
+            ["id", "timestamp", "signature"].map(|name| request.header(&format!("webhook-{name}")).expect(name));
+        let signed = format!("{id}.{time}.{}", String::from_utf8_lossy(&request.body));
         let mac = Hmac::<sha2::Sha256>::new_from_slice(b"key").unwrap().chain_update(signed).finalize().into_bytes();
-        let is_signed =
-            headers["webhook-signature"] == format!("v1,{}", base64::engine::general_purpose::STANDARD.encode(mac));
+        let is_signed = signature == format!("v1,{}", base64::engine::general_purpose::STANDARD.encode(mac));
         let is_taken = is_signed && !self.refuses.load(Relaxed);
-        self.requests.lock().unwrap().push((serde_json::from_slice(&body).ok()?, is_taken));
-        write!(stream.get_mut(), "HTTP/1.1 200 OK\r\nContent-Length: 13\r\n\r\n{{\"errcode\":{}}}", u8::from(!is_taken))
-            .ok()
+        self.requests.lock().unwrap().push((serde_json::from_slice(&request.body).ok()?, is_taken));
+        Some(reply(200, CLOSE, &format!("{{\"errcode\":{}}}", u8::from(!is_taken))))
     }
 
     fn properties(&self, outage_ms: u64) -> String {

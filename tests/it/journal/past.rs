@@ -74,10 +74,9 @@ fn the_list_of_any_moment_is_the_one_that_was_served_or_a_gap() {
         }
     }
     assert!(known > 500, "only {known} lists were known");
-    let in_downtime = server.fetch(&format!("/v1/journal/instances?serviceName=s0&at={}", downtimes[0].0 + 1));
-    assert!(in_downtime.status == 404 && in_downtime.text().contains("has a gap"), "{}", in_downtime.text());
-    let future = server.fetch(&format!("/v1/journal/instances?serviceName=s0&at={}", now_ms() + 60_000));
-    assert!(future.status == 400 && future.text().contains("in the future"), "{}", future.text());
+    let list_at = |time_ms: u64| server.fetch(&format!("/v1/journal/instances?serviceName=s0&at={time_ms}"));
+    list_at(downtimes[0].0 + 1).expect_refusal(404, "has a gap");
+    list_at(now_ms() + 60_000).expect_refusal(400, "in the future");
 }
 
 #[test]

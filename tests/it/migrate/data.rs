@@ -1,6 +1,5 @@
 //! The data of a simulated Nacos server.
 
-use md5::{Digest, Md5};
 use serde_json::{Value, json};
 
 use super::stand_in::Version;
@@ -29,10 +28,6 @@ impl Configuration {
     pub(super) fn new(tenant: &'static str, data_id: &str, text: &str) -> Self {
         Self { tenant, data_id: data_id.into(), text: text.into(), decrypted: None, encrypted_key: "", beta: None }
     }
-}
-
-pub(super) fn md5(text: &str) -> String {
-    Md5::digest(text).iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 /// A service in the group `G`. Its cluster `east` has a health check of its own.

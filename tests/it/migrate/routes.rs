@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
-use super::data::{Configuration, Data, Service, md5};
+use super::data::{Configuration, Data, Service};
 use super::stand_in::{Answer, Params, Version, wrapped};
+use crate::grpc::configurations::md5;
 
 fn plain(value: &Value) -> Answer {
     (200, value.to_string())

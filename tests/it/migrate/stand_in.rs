@@ -2,14 +2,12 @@
 //! (`spec/config-service-2x.md` 8). A request for any other route gets status 404.
 
 use std::collections::HashMap;
-use std::io::{BufRead, BufReader, Read, Write};
-use std::net::{Ipv4Addr, TcpListener, TcpStream};
 use std::sync::{Arc, Mutex, MutexGuard};
-use std::thread;
 
 use serde_json::{Value, json};
 
 use super::data::{Data, PASSWORD};
+use crate::receiver::{ReceivedRequest, reply, serve};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Version {
@@ -86,18 +84,11 @@ pub(super) struct StandIn {
 
 impl StandIn {
     pub(super) fn start(data: Data) -> Self {
-        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a free port");
-        let url = format!("http://{}", listener.local_addr().expect("an address"));
         let state = State { data, context: "/nacos", hook: Box::new(|_, _| None), logins: 0, requests: Vec::new() };
         let state = Arc::new(Mutex::new(state));
         let shared = Arc::clone(&state);
-        thread::spawn(move || {
-            for stream in listener.incoming().flatten() {
-                let state = Arc::clone(&shared);
-                thread::spawn(move || serve(&stream, &state));
-            }
-        });
-        Self { url, state }
+        let address = serve(move |request| shared.lock().expect("a lock").respond(request));
+        Self { url: format!("http://{address}"), state }
     }
 
     pub(super) fn state(&self) -> MutexGuard<'_, State> {
@@ -105,36 +96,23 @@ impl StandIn {
     }
 }
 
-/// Answers requests until the connection ends.
-fn serve(mut stream: &TcpStream, state: &Mutex<State>) -> Option<()> {
-    let mut reader = BufReader::new(stream);
-    loop {
-        let head: Vec<_> = (&mut reader).lines().map_while(Result::ok).take_while(|line| !line.is_empty()).collect();
-        let header = |name: &str| head.iter().find_map(|line| line.strip_prefix(name));
-        let mut body = vec![0; header("Content-Length: ")?.parse().ok()?];
-        reader.read_exact(&mut body).ok()?;
-        let mut words = head[0].split(' ');
-        let (method, target) = (words.next()?, words.next()?);
-        let token = header("Authorization: Bearer ");
-        let mut state = state.lock().expect("a lock");
-        let State { hook, data, .. } = &mut *state;
-        let framed =
-            |(status, text): Answer| format!("HTTP/1.1 {status} X\r\nContent-Length: {}\r\n\r\n{text}", text.len());
-        let answer = match hook(target, data) {
-            Some(Mishap::Disconnect) => return None,
-            Some(Mishap::Oversize) => "HTTP/1.1 200 X\r\nContent-Length: 1000000000\r\n\r\n".to_owned(),
-            Some(Mishap::Answer(answer)) => framed(answer),
-            None => framed(state.answer(method, target, &body, token)),
-        };
-        drop(state);
-        stream.write_all(answer.as_bytes()).ok()?;
-    }
-}
-
 impl State {
-    fn answer(&mut self, method: &str, target: &str, body: &[u8], token: Option<&str>) -> Answer {
-        let (path, query) = target.split_once('?').unwrap_or((target, ""));
-        self.requests.push(format!("{method} {path}"));
+    /// Returns the answer as it is sent, or `None` if the connection is to end.
+    fn respond(&mut self, request: &ReceivedRequest) -> Option<String> {
+        let (status, text) = match (self.hook)(&request.target, &mut self.data) {
+            Some(Mishap::Disconnect) => return None,
+            Some(Mishap::Oversize) => return Some("HTTP/1.1 200 X\r\nContent-Length: 1000000000\r\n\r\n".to_owned()),
+            Some(Mishap::Answer(answer)) => answer,
+            None => self.answer(request),
+        };
+        Some(reply(status, "", &text))
+    }
+
+    fn answer(&mut self, request: &ReceivedRequest) -> Answer {
+        let (path, query) = request.target.split_once('?').unwrap_or((request.path(), ""));
+        let token = request.header("Authorization").and_then(|value| value.strip_prefix("Bearer "));
+        let body = request.body.as_slice();
+        self.requests.push(format!("{} {path}", request.method));
         let pairs = [query.as_bytes(), body].into_iter().flat_map(|form| form_urlencoded::parse(form).into_owned());
         let (params, version) = (Params(pairs.collect()), self.data.version);
         let missing = (404, "<html>Not Found</html>".to_owned());

@@ -1,7 +1,6 @@
 //! Tests of the backups that a node makes by itself, and of those that it hands out.
 
 use std::io::{Read, Write};
-use std::net::TcpStream;
 use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 
@@ -10,7 +9,7 @@ use super::*;
 use crate::disk_full::SmallDisk;
 use crate::metrics::{OPENED, Page};
 use crate::population::noise;
-use crate::requests::FORM;
+use crate::requests::{FORM, read_rest, send_raw};
 
 const LIMIT: Duration = Duration::from_secs(60);
 
@@ -150,8 +149,7 @@ fn a_download_restores_with_its_tokens_and_is_refused_once_logins_are_off() {
     server.kill9();
     server.configure("");
     server.restart();
-    let refusal = server.fetch("/v1/backup");
-    assert!(refusal.status == 403 && refusal.text().contains("logins are off"), "{}", refusal.text());
+    server.fetch("/v1/backup").expect_refusal(403, "logins are off");
 }
 
 #[test]
@@ -163,16 +161,15 @@ fn stalled_downloads_are_limited_and_keep_their_moment() {
         server.publish(name, &noise(2 << 20));
     }
     let begin = |_| {
-        let mut stream = TcpStream::connect(server.address()).unwrap();
-        stream.write_all(b"GET /nacos/v1/backup HTTP/1.0\r\n\r\n").unwrap();
+        let mut stream = send_raw(server.address(), None, "GET /nacos/v1/backup HTTP/1.0\r\n\r\n");
         stream.read_exact(&mut [0; 1]).unwrap();
         stream
     };
     let mut stalled: Vec<_> = (0..4).map(begin).collect();
     assert_eq!(server.fetch("/v1/backup").status, 503);
     server.publish("later.yaml", "text");
-    let (mut answer, file) = (String::new(), path(&server, "download"));
-    stalled[0].read_to_string(&mut answer).unwrap();
+    let file = path(&server, "download");
+    let answer = read_rest(stalled.remove(0));
     assert!(!answer.contains("later.yaml") && !answer.contains("\"tokenKey\""));
     fs::write(&file, answer.split_once("\r\n\r\n").unwrap().1).unwrap();
     said(&["verify", &file]);

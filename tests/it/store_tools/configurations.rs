@@ -1,11 +1,10 @@
 //! Configurations that were saved come back: from a backup that is merged, and from an archive.
 
-use std::io::{Cursor, Write};
-
-use zip::write::SimpleFileOptions;
+use zip::CompressionMethod::{Deflated, Stored};
 
 use super::*;
 use crate::client::Client;
+use crate::files::pack;
 
 /// Returns the operation and the text of each entry in the history, the newest first.
 pub(super) fn history(server: &Server, name: &str) -> Vec<String> {
@@ -61,23 +60,13 @@ pub(crate) fn import(server: &Server, archive: &[u8]) -> Value {
 }
 
 fn upload(server: &Server, target: &str, archive: &[u8]) -> Value {
-    let start = "--X\r\nContent-Disposition: form-data; name=\"file\"; filename=\"a.zip\"\r\n\r\n";
-    let body = [start.as_bytes(), archive, b"\r\n--X--\r\n"].concat();
-    let mut client = Client::with_timeout(server.address(), Duration::from_secs(60));
-    client.post(target, "multipart/form-data; boundary=X", &body).json()
+    Client::with_timeout(server.address(), Duration::from_secs(60)).upload(target, archive).json()
 }
 
 #[test]
 fn an_import_with_bad_metadata_has_the_code_of_nacos_and_names_the_line() {
     let server = Server::start(&[]);
-    let archive = |name: &str, manifest: &str| {
-        let mut zip = zip::ZipWriter::new(Cursor::new(Vec::new()));
-        for (name, text) in [("G/a", "1"), (name, manifest)] {
-            zip.start_file(name, SimpleFileOptions::default()).expect("a file");
-            zip.write_all(text.as_bytes()).expect("a text");
-        }
-        zip.finish().expect("an archive").into_inner()
-    };
+    let archive = |name: &str, manifest: &str| pack(Deflated, [("G/a", "1"), (name, manifest)]);
     let catalog = || server.fetch("/v1/cs/configs/catalog?group=G&dataId=a").json();
     for bytes in [archive(".metadata.yml", "metadata:\n- {group: G}"), archive(".meta.yml", "G.a.app=1\rG.b.app")] {
         for target in ["/v1/cs/configs?import=true", "/v3/admin/cs/config/import"] {
@@ -102,13 +91,8 @@ fn export(server: &Server, more: &str) -> Answer {
 fn an_export_of_6000_small_configurations_is_imported_again() {
     let server = Server::start(&[]);
     for part in [0..3_000, 3_000..6_000] {
-        let mut zip = zip::ZipWriter::new(Cursor::new(Vec::new()));
-        for number in part {
-            let options = SimpleFileOptions::default().compression_method(zip::CompressionMethod::Stored);
-            zip.start_file(format!("dubbo/shop.api.Service{number}:::provider:orders"), options).expect("a file");
-            zip.write_all(b"{}").expect("a text");
-        }
-        assert_eq!(import(&server, &zip.finish().expect("an archive").into_inner()), 3_000);
+        let files = part.map(|number| (format!("dubbo/shop.api.Service{number}:::provider:orders"), "{}"));
+        assert_eq!(import(&server, &pack(Stored, files)), 3_000);
     }
     assert_eq!(import(&server, &export(&server, "").body), 6_000);
 }
@@ -122,7 +106,6 @@ fn an_export_that_exceeds_a_request_is_refused_and_its_parts_are_imported() {
         let text: String = std::iter::repeat_with(|| random.alphanumeric()).take(bytes).collect();
         server.publish(name, &text);
     }
-    let refusal = export(&server, "");
-    assert!(refusal.status == 400 && refusal.text().contains("in parts"), "{}", refusal.status);
+    export(&server, "").expect_refusal(400, "in parts");
     assert_eq!(import(&server, &export(&server, "dataId=a*").body), 3);
 }

@@ -118,8 +118,7 @@ fn members_switch_to_tls_one_by_one_and_then_no_text_can_be_captured() {
         server.reconfigure(&format!("{FILES}{TRUST}{REQUIRED}"));
         wait_for_lines(server, "changed settings are now in effect", 2);
         for request in ["GET /v1/core/cluster/pulse", "POST /v1/core/cluster/server/leave"] {
-            let refusal = server.ask_line(request);
-            assert!(refusal.status == 403 && refusal.text().contains("cluster.tls.required"), "{}", refusal.text());
+            server.ask_line(request).expect_refusal(403, "cluster.tls.required");
         }
     }
     // A member that has lost its data gets all of them again.

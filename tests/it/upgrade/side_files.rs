@@ -7,8 +7,9 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
-use super::{ARCHIVES, Archive, LIMIT, YEAR_MS, archives, files, reread, write_new};
+use super::{ARCHIVES, Archive, LIMIT, YEAR_MS, archives, reread, write_new};
 use crate::cluster::trio::Trio;
+use crate::files::contents;
 use crate::server::Server;
 use crate::wait::wait_until;
 
@@ -111,7 +112,7 @@ fn the_series_of_timed_backups_goes_on() {
     for archive in with_side_files(&SINGLE_NODES) {
         let folder = archive.path("backups");
         let latest = latest_backup(&folder);
-        let before = files(&folder);
+        let before = contents(&folder);
         let mut server = Server::stopped(&[], |home| archive.copy_data(0, home));
         // An upgrade keeps the inode of this file. Unpacking changes it, which would make the folder a copy.
         let file = server.home().join("data/backup-series");

@@ -1,10 +1,9 @@
 //! An answer counts with the size that it has as JSON, where a control character takes six bytes.
 
-use std::io::{Read, Write};
-use std::net::TcpStream;
+use std::io::Read;
 
 use super::*;
-use crate::requests::FORM;
+use crate::requests::{FORM, send_raw};
 
 const TOO_LARGE: &str = "an answer may have 67108864 bytes";
 
@@ -14,18 +13,13 @@ fn publish_escaped(node: &Node, name: &str) {
     assert_eq!(node.server.post(CONFIGS, FORM, form.as_bytes()).text(), "true");
 }
 
-#[track_caller]
-fn assert_too_large(node: &Node, target: &str) {
-    let answer = node.server.fetch(target);
-    assert!(answer.status == 400 && answer.text().contains(TOO_LARGE), "{target}: {:.200}", answer.text());
-}
-
 #[test]
 fn a_page_that_is_too_large_as_json_is_refused() {
     let node = Node::start();
     ["a", "b", "c"].iter().for_each(|name| publish_escaped(&node, name));
     for path in ["/v1/cs/configs", "/v2/cs/config/searchDetail"] {
-        assert_too_large(&node, &format!("{path}?search=blur&dataId=&group=&pageNo=1&pageSize=3"));
+        let target = format!("{path}?search=blur&dataId=&group=&pageNo=1&pageSize=3");
+        node.server.fetch(&target).expect_refusal(400, TOO_LARGE);
     }
     let page = node.server.fetch("/v1/cs/configs?search=blur&dataId=&group=&pageNo=3&pageSize=1");
     assert!(page.status == 200 && page.body.len() > 24 << 20);
@@ -36,9 +30,8 @@ fn slow_readers_share_one_encoded_text() {
     let node = Node::start();
     publish_escaped(&node, "a");
     let begin = |target: &str| {
-        let mut stream = TcpStream::connect(node.server.address()).unwrap();
-        stream.set_read_timeout(Some(PATIENCE)).unwrap();
-        write!(stream, "GET /nacos{target}&dataId=a HTTP/1.1\r\nConnection: close\r\n\r\n").unwrap();
+        let request = format!("GET /nacos{target}&dataId=a HTTP/1.1\r\nConnection: close\r\n\r\n");
+        let mut stream = send_raw(node.server.address(), Some(PATIENCE), &request);
         stream.read_exact(&mut [0]).unwrap();
         stream
     };
@@ -71,10 +64,8 @@ async fn a_list_that_is_too_large_as_json_is_refused_on_every_route() {
         "/v3/admin/ns/instance/list?",
         "/v3/admin/ns/service/list?",
     ] {
-        assert_too_large(
-            &node,
-            &format!("{path}serviceName=G@@s&clusterName=DEFAULT&withInstances=true&pageNo=1&pageSize=999"),
-        );
+        let target = format!("{path}serviceName=G@@s&clusterName=DEFAULT&withInstances=true&pageNo=1&pageSize=999");
+        node.server.fetch(&target).expect_refusal(400, TOO_LARGE);
     }
     let page = "/v2/ns/catalog/instances?serviceName=G@@s&pageNo=190&pageSize=1";
     assert_eq!(node.server.fetch(page).json()["data"]["instances"][0]["metadata"]["a"], metadata);

@@ -29,7 +29,7 @@ fn leave_behind(disk: &SmallDisk, full: SocketAddr, other: SocketAddr, login: &s
     wait_until(PATIENCE, "a member that is behind", || {
         disk.fill();
         seed += 1;
-        patient(other).try_post_form(&target, &[("content", &noise(seed, 100_000))], &[]).unwrap();
+        patient(other).try_post_form(&target, &[("content", &seeded_noise(seed, 100_000))], &[]).unwrap();
         let answer = full.fetch(&target);
         (answer.status == 503).then_some(()).ok_or(answer.status.to_string())
     });

@@ -99,7 +99,7 @@ fn eight_writers_lose_no_increase_while_leaders_are_killed() {
 #[tokio::test]
 async fn no_member_says_not_found_unless_it_is_sure() {
     let mut cluster = Cluster::start_with(&[]);
-    let (addresses, large) = (cluster.trio.addresses(), noise(1, 400_000));
+    let (addresses, large) = (cluster.trio.addresses(), seeded_noise(1, 400_000));
     addresses[2].wait_for_status(PATIENCE, "GET", "/v1/cs/configs?group=G&dataId=a", 404);
     let mut client = Client::connect_lively(cluster.port(2)).await;
     client.succeed("ConfigBatchListenRequest", listening("", "a", "")).await;
@@ -202,7 +202,7 @@ fn a_member_with_a_full_disk_serves_no_old_text() {
     publish_first(other, "a", "old");
     disk.fill();
     for seed in 0..3 {
-        publish_first(other, "filler", &noise(seed, 100_000));
+        publish_first(other, "filler", &seeded_noise(seed, 100_000));
     }
     publish_first(other, "a", "new");
     for _ in 0..2 {

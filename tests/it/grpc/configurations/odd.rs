@@ -1,21 +1,17 @@
 //! Odd names, odd bytes, old clients and very many keys.
 
 use std::collections::BTreeSet;
-use std::io::{Cursor, Read, Write};
-use std::net::TcpStream;
+
+use zip::CompressionMethod::Stored;
 
 use super::*;
+use crate::files::pack;
+use crate::requests::{read_rest, send_raw};
 use crate::store_tools::configurations::import;
 
 /// Returns an archive with these names and texts in the group `G`.
 fn archive(files: impl IntoIterator<Item = (String, &'static str)>) -> Vec<u8> {
-    let mut zip = zip::ZipWriter::new(Cursor::new(Vec::new()));
-    for (name, text) in files {
-        let stored = zip::write::SimpleFileOptions::default().compression_method(zip::CompressionMethod::Stored);
-        zip.start_file(format!("G/{name}"), stored).unwrap();
-        zip.write_all(text.as_bytes()).unwrap();
-    }
-    zip.finish().unwrap().into_inner()
+    pack(Stored, files.into_iter().map(|(name, text)| (format!("G/{name}"), text)))
 }
 
 #[tokio::test]
@@ -85,9 +81,8 @@ fn an_import_cuts_off_the_blanks_that_an_earlier_release_has_exported() {
 fn the_type_has_the_header_that_old_java_clients_look_for() {
     let node = Node::start();
     patient(node.server.address()).publish("a", "1");
-    let (mut socket, mut answer) = (TcpStream::connect(node.server.address()).unwrap(), String::new());
-    write!(socket, "GET /nacos{CONFIGS}?dataId=a&group=G HTTP/1.0\r\n\r\n").unwrap();
-    socket.read_to_string(&mut answer).unwrap();
+    let request = format!("GET /nacos{CONFIGS}?dataId=a&group=G HTTP/1.0\r\n\r\n");
+    let answer = read_rest(send_raw(node.server.address(), None, &request));
     assert!(answer.contains("\r\nConfig-Type: text\r\n"), "{answer}");
 }
 

@@ -1,8 +1,8 @@
 //! Watchers that bring their names along to a restarted node or to another member.
 
 use super::super::cluster::Cluster;
-use super::super::configurations::destroy_rows;
 use super::*;
+use crate::files::destroy_rows;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn after_a_crash_a_watcher_hears_only_what_it_has_missed() {
