@@ -15,7 +15,7 @@ use crate::cluster::trio::Trio;
 use crate::newer_naming::column;
 use crate::requests::{FORM, Requests};
 use crate::server::Server;
-use crate::wait::{wait_for_value, wait_until};
+use crate::wait::{wait_for_condition, wait_for_value, wait_until};
 
 const PATIENCE: Duration = Duration::from_secs(60);
 const CONFIG: &str = "/v3/admin/cs/config";
@@ -265,10 +265,7 @@ fn the_root_leads_to_the_console() {
         let mut server = Server::prepared(&[], &format!("server.servlet.contextPath={context}\n"));
         server.spawn();
         let (mut client, console) = (server.client(), format!("{context}/"));
-        wait_until(PATIENCE, "the console", || {
-            let page = client.get(&console).map_err(|error| error.to_string())?;
-            if page.status == 200 { Ok(()) } else { Err(page.text()) }
-        });
+        wait_for_condition(PATIENCE, "the console", || client.get(&console).is_ok_and(|page| page.status == 200));
         let answer = client.get("/").unwrap();
         assert_eq!((answer.status, answer.header("Location")), (302, Some(&*format!(".{console}"))));
         assert_eq!(client.send("POST", "/", &[], None).unwrap().status, 404);

@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::metrics::{OPENED, Page};
 use crate::requests::Requests;
 use crate::server::Server;
-use crate::wait::wait_until;
+use crate::wait::{wait_for_count, wait_for_part};
 
 /// The first check comes within 7 s. The second and the third follow after at most the same time each.
 const LIMIT: Duration = Duration::from_secs(25);
@@ -17,14 +17,6 @@ fn statuses(server: &Server) -> String {
     let mut all: Vec<&str> = json["ips"].as_array().expect("a list").iter().filter_map(|ip| ip.as_str()).collect();
     all.sort_unstable();
     all.join(" ")
-}
-
-/// Waits until the health that the node reports contains `wanted`.
-fn wait_for(server: &Server, what: &str, wanted: &str) {
-    wait_until(LIMIT, what, || match statuses(server) {
-        statuses if statuses.contains(wanted) => Ok(()),
-        statuses => Err(statuses),
-    });
 }
 
 #[test]
@@ -40,14 +32,15 @@ fn results_of_health_checks_survive_a_restart() {
     let mut found = [format!("127.0.0.1:{open}_true"), format!("127.0.0.1:{closed}_false")];
     found.sort_unstable();
     let found = found.join(" ");
-    wait_for(&server, "both instances are checked", &found);
+    wait_for_part(LIMIT, &found, || statuses(&server));
     // The result of a check is stored in the background. This write is stored after it and is acknowledged, so then the
     // result is stored too.
     server.call_ok("POST", "/v1/ns/instance", &[("serviceName", "t"), ("ip", "127.0.0.1"), ("port", "1")]);
     drop(listener);
     server.crash();
     assert_eq!(statuses(&server), found, "the first answer after the restart");
-    wait_for(&server, "restored instances are checked", &format!("127.0.0.1:{open}_false"));
+    // Restored instances are checked too.
+    wait_for_part(LIMIT, &format!("127.0.0.1:{open}_false"), || statuses(&server));
 }
 
 #[test]
@@ -60,10 +53,8 @@ fn an_instance_outside_the_allowed_networks_is_reported_and_not_contacted() {
     let port = listener.local_addr().expect("an address").port().to_string();
     let instance = [("serviceName", "s"), ("ip", "127.0.0.1"), ("port", &port), ("ephemeral", "false")];
     server.call_ok("POST", "/v1/ns/instance", &instance);
-    wait_until(2 * LIMIT, "two checks are skipped", || match Page::of(&server).get("nacre_checks_skipped_total") {
-        2.0.. => Ok(()),
-        count => Err(count.to_string()),
-    });
+    let skipped = || Page::of(&server).get("nacre_checks_skipped_total") as usize;
+    wait_for_count(2 * LIMIT, "skipped checks", 2, skipped);
     assert_eq!(listener.accept().expect_err("no connection").kind(), ErrorKind::WouldBlock);
     assert_eq!(statuses(&server), format!("127.0.0.1:{port}_true"));
     assert!(server.term().success());

@@ -25,3 +25,4 @@ mod removed;
 mod spread;
 pub(crate) mod trio;
 mod watch;
+mod workers;

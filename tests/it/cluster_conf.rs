@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use crate::requests::Requests;
 use crate::server::Server;
-use crate::wait::wait_until;
+use crate::wait::{wait_for_count, wait_for_value};
 
 /// A change of the file must take effect within this time.
 const LIMIT: Duration = Duration::from_secs(2);
@@ -36,19 +36,13 @@ fn nodes(server: &Server) -> Vec<String> {
 
 /// Waits until this many lines of the log contain `text`.
 fn wait_for_log(server: &Server, text: &str, times: usize) {
-    wait_until(LIMIT, &format!("the log has {times} lines with {text:?}"), || {
-        let count = server.whole_log().lines().filter(|line| line.contains(text)).count();
-        if count >= times { Ok(()) } else { Err(format!("it has {count}")) }
-    });
+    let count = || server.whole_log().lines().filter(|line| line.contains(text)).count();
+    wait_for_count(LIMIT, text, times, count);
 }
 
 /// Waits until the node has these members.
 fn wait_for_members(server: &Server, wanted: &[&str]) {
-    let took = wait_until(LIMIT, &format!("the members are {wanted:?}"), || {
-        let nodes = nodes(server);
-        if nodes == wanted { Ok(()) } else { Err(format!("they are {nodes:?}")) }
-    });
-    println!("in effect after {took:?}");
+    wait_for_value(LIMIT, &format!("the members are {wanted:?}"), wanted, || nodes(server));
 }
 
 #[test]
@@ -75,13 +69,7 @@ fn a_changed_member_list_takes_effect_at_once_and_an_invalid_one_is_ignored() {
     wait_for_log(&server, stays, 2);
     assert_eq!(nodes(&server), ["127.0.0.1:4", "SELF"]);
     thread::sleep(Duration::from_millis(500));
-    assert_eq!(
-        server.whole_log().matches(stays).count(),
-        2,
-        "each wrong file must be logged once:
-    {}",
-        server.log()
-    );
+    assert_eq!(server.whole_log().matches(stays).count(), 2, "each wrong file is logged once: {}", server.log());
 
     // The file doesn't contain the node itself. The node then adds itself to the members and logs this.
     let missing = "is not among the members in conf/cluster.conf";

@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
-use std::thread;
 use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
@@ -297,18 +296,12 @@ fn a_data_folder_that_disappears_is_written_again() {
     let people = Population { services: 3, size: 100 };
     let mut server = Server::start(&[]);
     people.register(&server);
-    let readiness = |server: &Server| server.fetch("/v1/console/health/readiness").status;
     fs::remove_dir_all(server.home().join("data")).expect("the folder goes");
     // The node must not acknowledge a write that would be lost. The next write notices the missing folder.
     let mut client = server.client();
     let refused = register_slot(&mut client, 0, 0, 1).expect("an answer");
-    assert_eq!(refused.status, 500, "{}", refused.text());
-    assert!(refused.text().contains("vanished"), "{}", refused.text());
-    let since = Instant::now();
-    while readiness(&server) != 200 {
-        assert!(since.elapsed() < READY_WITHIN, "no writes {READY_WITHIN:?} after the folder has vanished");
-        thread::sleep(Duration::from_millis(5));
-    }
+    refused.expect_refusal(500, "vanished");
+    server.wait_for_status(READY_WITHIN, "GET", "/v1/console/health/readiness", 200);
     server.crash();
     server.assert_undamaged();
     people.assert_listed(&server);

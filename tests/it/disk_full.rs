@@ -16,6 +16,7 @@ use crate::metrics::{OPENED, Page};
 use crate::population::{Place, Shape, beat_slot, is_beat_ok, list_target, listed, place, register_slot, shape, skip};
 use crate::requests::Requests;
 use crate::server::Server;
+use crate::wait::wait_for_value;
 
 const SERVICES: u64 = 4;
 /// Number of instances that are registered before the disk is full.
@@ -143,11 +144,7 @@ pub(crate) fn write_until_refused(writer: &mut Writer, client: &mut Client) -> A
 }
 
 fn write_until_accepted(writer: &mut Writer, client: &mut Client) {
-    let since = Instant::now();
-    while writer.write(client).status != 200 {
-        assert!(since.elapsed() < BACK_WITHIN, "no write succeeded within {BACK_WITHIN:?} after space was freed");
-        thread::sleep(Duration::from_millis(20));
-    }
+    wait_for_value(BACK_WITHIN, "a write after space was freed", 200, || writer.write(client).status);
 }
 
 #[test]
@@ -164,9 +161,7 @@ fn a_full_disk_refuses_writes_until_there_is_space() {
         assert_eq!(refused.status, 500, "{}", refused.text());
         let text = refused.text().to_lowercase();
         assert!(text.contains("store") && text.contains("space"), "the reason is missing: {text}");
-        let probe = client.fetch("/v1/console/health/readiness");
-        assert_eq!(probe.status, 500, "{}", probe.text());
-        assert!(probe.text().contains("the store takes no writes"), "{}", probe.text());
+        client.fetch("/v1/console/health/readiness").expect_refusal(500, "the store takes no writes");
         assert!(text.contains("--scratch"), "the way out is missing: {text}");
         // Everything else keeps working, even after the store has tried several times to repair itself.
         let until = Instant::now() + Duration::from_millis(1_500);

@@ -11,7 +11,7 @@ use crate::files::contents;
 use crate::program::{nacre, succeed};
 use crate::requests::Requests;
 use crate::server::Server;
-use crate::wait::wait_until;
+use crate::wait::wait_for_condition;
 
 fn mode(folder: &Path) -> u32 {
     fs::metadata(folder).unwrap().mode() & 0o7777
@@ -140,9 +140,7 @@ fn a_folder_that_is_written_anew_gets_all_that_it_had() {
             "CURRENT",
             "protocol/raft/naming_persistent_service/CURRENT",
         ] {
-            wait_until(Duration::from_secs(30), name, || {
-                data.join(name).exists().then_some(()).ok_or_else(|| server.log())
-            });
+            wait_for_condition(Duration::from_secs(30), name, || data.join(name).exists());
         }
         fs::read(data.join("token.key")).unwrap()
     };

@@ -20,7 +20,7 @@ use crate::files::pack;
 use crate::program::{Done, execute, nacre};
 use crate::requests::Requests;
 use crate::server::Server;
-use crate::wait::{wait_for_value, wait_until};
+use crate::wait::{require, wait_for_value, wait_until};
 
 const PATIENCE: Duration = Duration::from_secs(30);
 /// An instance with these metadata needs no beats during a test.
@@ -158,11 +158,7 @@ fn all_members_have_the_same_entry_for_an_agreed_change_also_one_that_was_away()
     };
     wait_until(PATIENCE, "the same entries", || {
         let found: Vec<_> = trio.servers.iter().map(agreed).collect();
-        if found[0].len() >= 2 && found[0] == found[1] && found[0] == found[2] {
-            Ok(())
-        } else {
-            Err(format!("{found:#?}"))
-        }
+        require(found[0].len() >= 2 && found[0] == found[1] && found[0] == found[2], &found)
     });
 }
 
@@ -224,11 +220,7 @@ fn a_full_journal_keeps_its_size_and_what_operators_did() {
     wait_until(PATIENCE, "the journal is trimmed", || {
         let bytes = fs::metadata(server.home().join("data/journal.db")).unwrap().len();
         let answer = server.fetch(&format!("/v1/journal/instances?serviceName=s&at={first_ms}")).text();
-        if bytes <= 1 << 20 && answer.contains("before the retention") {
-            Ok(())
-        } else {
-            Err(format!("{bytes}: {answer:.200}"))
-        }
+        require(bytes <= 1 << 20 && answer.contains("before the retention"), format!("{bytes}: {answer:.200}"))
     });
     assert_eq!(lines(&entries(&server, "kind=namespace,trouble"), "action"), ["created"]);
     let told = lines(&entries(&server, "kind=node&name=journal"), "detail");

@@ -16,7 +16,7 @@ use fastrand::Rng;
 use serde_json::{Value, json};
 
 use crate::client::{Answer, Client, form};
-use crate::population::{say, setting};
+use crate::population::{is_beat_ok, say, setting};
 use crate::requests::Requests;
 use crate::server::Server;
 
@@ -172,8 +172,7 @@ impl Writer {
         }
         for place in self.wanted.keys().copied().collect::<Vec<_>>() {
             let answer = self.send_for("PUT", "instance/beat", place, &[]).expect("a beat is answered");
-            let code = serde_json::from_slice::<Value>(&answer.body).ok().and_then(|body| body["code"].as_i64());
-            if (answer.status, code) != (200, Some(10_200)) {
+            if !is_beat_ok(&answer) {
                 findings.refused_beats.push(format!("{} {place:?}: {}", self.service(place.0), answer.text()));
             }
         }

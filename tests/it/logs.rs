@@ -10,7 +10,7 @@ use crate::client::{Client, encode, form};
 use crate::push::{JAVA, Subscriber};
 use crate::requests::Requests;
 use crate::server::Server;
-use crate::wait::wait_until;
+use crate::wait::{wait_for_condition, wait_for_ok};
 
 /// Turns on the access log.
 pub(crate) const ACCESS: &str = "server.tomcat.accesslog.enabled=true\n";
@@ -36,20 +36,14 @@ fn access_log(server: &Server) -> String {
     log_files(server).into_iter().filter(|(name, _)| name.starts_with("access_log.")).map(|(_, text)| text).collect()
 }
 
-fn wait_for(what: &str, test: impl Fn() -> bool) {
-    wait_until(WAIT, what, || if test() { Ok(()) } else { Err("not yet".to_owned()) });
-}
-
 /// Waits for a line that contains all `parts` in a log whose name begins with `name`. Returns the number of such lines.
 pub(crate) fn wait_for_line(server: &Server, name: &str, parts: &[&str]) -> usize {
-    let mut count = 0;
-    wait_until(WAIT, &format!("{parts:?} in {name}"), || {
+    wait_for_ok(WAIT, &format!("{parts:?} in {name}"), || {
         let files = log_files(server).into_iter().filter(|(file, _)| file.starts_with(name));
         let text: String = files.map(|(_, text)| text).collect();
-        count = text.lines().filter(|line| parts.iter().all(|part| line.contains(part))).count();
-        if count > 0 { Ok(()) } else { Err(text) }
-    });
-    count
+        let count = text.lines().filter(|line| parts.iter().all(|part| line.contains(part))).count();
+        if count > 0 { Ok(count) } else { Err(text) }
+    })
 }
 
 #[test]
@@ -62,11 +56,11 @@ fn changes_are_logged_in_the_files_and_words_of_nacos() {
     let silent = "preserved.heart.beat.timeout=600,preserved.ip.delete.timeout=8000";
     client.register("orders", "10.0.0.1", 80, &form(&[("metadata", silent)]));
     let has = |name: &str, words: &str| log(&server, name).contains(words);
-    wait_for("an unhealthy instance", || has("naming-event", "{IP-DISABLED}"));
+    wait_for_condition(WAIT, "an unhealthy instance", || has("naming-event", "{IP-DISABLED}"));
     let beat = [("serviceName", "orders"), ("ip", "10.0.0.1"), ("port", "80")];
     assert_eq!(client.call("PUT", "/v1/ns/instance/beat", &beat).status, 200);
-    wait_for("a healthy instance", || has("naming-event", "{IP-ENABLED}"));
-    wait_for("the end of the service", || has("naming-server", "services are automatically cleaned"));
+    wait_for_condition(WAIT, "a healthy instance", || has("naming-event", "{IP-ENABLED}"));
+    wait_for_condition(WAIT, "the end of the service", || has("naming-server", "services are automatically cleaned"));
     assert_eq!(client.call("POST", "/v1/ns/instance", &[("serviceName", "orders")]).status, 400);
     assert!(server.term().success(), "{}", server.log());
 
@@ -175,7 +169,9 @@ fn levels_of_log_files_can_be_changed_live() {
     client.call_ok("PUT", "/v1/ns/operator/log", &[("logName", "naming-push"), ("logLevel", "DEBUG")]);
     assert_eq!(log(&server, "naming-push"), "");
     change(&mut client, "number=2");
-    wait_for("the push in its log", || log(&server, "naming-push").contains("DEBUG pushed to=127.0.0.1:"));
+    wait_for_condition(WAIT, "the push in its log", || {
+        log(&server, "naming-push").contains("DEBUG pushed to=127.0.0.1:")
+    });
     client.call_ok("PUT", "/v1/ns/operator/log", &[("logName", "naming-event"), ("logLevel", "OFF")]);
     let before = log(&server, "naming-event");
     change(&mut client, "number=3");

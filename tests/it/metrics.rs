@@ -3,8 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
-use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use openmetrics_parser::prometheus::parse_prometheus;
 use openmetrics_parser::{PrometheusType, PrometheusValue};
@@ -13,6 +12,7 @@ use crate::client::Client;
 use crate::requests::Requests;
 use crate::second::failed_start;
 use crate::server::{Server, free_port};
+use crate::wait::wait_for_ok;
 
 const PAGE: &str = "/nacos/actuator/prometheus";
 /// Properties that enable the page.
@@ -321,20 +321,15 @@ fn expired_instances_and_health_checks_are_counted() {
     let port = server.address().port().to_string();
     let checked = [("serviceName", "p"), ("ip", "127.0.0.1"), ("port", port.as_str()), ("ephemeral", "false")];
     assert_eq!(client.call("POST", "/v1/ns/instance", &checked).status, 200);
-    let deadline = Instant::now() + Duration::from_secs(20);
-    loop {
+    let page = wait_for_ok(Duration::from_secs(20), "an expiry and a check", || {
         let page = Page::read(&mut client, PAGE);
         let expired = page.get("nacre_expiry_instances_total{verdict=\"expired\"}");
         // A page reads its values one after the other, so a check that ends meanwhile is only in some of them.
         let checks = page.get("nacre_checks_total{kind=\"tcp\"}").min(page.monitor("naming", "tcpHealthCheck"));
         let healthy = page.get("nacre_instances{ephemeral=\"false\",healthy=\"true\"}");
-        if expired == 1.0 && checks >= 1.0 && healthy == 1.0 {
-            assert!(page.get("nacre_expiry_instances_total{verdict=\"unhealthy\"}") <= 1.0);
-            return;
-        }
-        assert!(Instant::now() < deadline, "{:#?}", page.figures);
-        thread::sleep(Duration::from_millis(100));
-    }
+        if expired == 1.0 && checks >= 1.0 && healthy == 1.0 { Ok(page) } else { Err(format!("{:#?}", page.figures)) }
+    });
+    assert!(page.get("nacre_expiry_instances_total{verdict=\"unhealthy\"}") <= 1.0);
 }
 
 #[test]

@@ -9,9 +9,10 @@ use tokio::io::AsyncWriteExt;
 use crate::client::Answer;
 use crate::cluster::trio::{Trio, owned_by};
 use crate::grpc::client::{Client, field};
+use crate::logs::log_files;
 use crate::requests::{Requests, read_rest, send_raw};
 use crate::server::Server;
-use crate::wait::wait_until;
+use crate::wait::{wait_for_condition, wait_for_part};
 
 const TRUSTED: &str = "nacre.trusted-proxies=127.0.0.1\n";
 const WARNING: &str = "seems to be a proxy";
@@ -109,11 +110,7 @@ fn wrong_passwords_lock_out_their_machine_alone_unless_the_proxy_is_unknown() {
         assert_eq!((guesses[10], log_in("127.0.0.21", "right-and-long")), (429, status), "{properties}");
         check_warnings(&server, status != 200);
         let logged = if status == 200 { "from 127.0.0.20 answered" } else { "from 127.0.0.1 answered" };
-        wait_until(PATIENCE, logged, || {
-            let files = std::fs::read_dir(server.home().join("logs")).unwrap();
-            let text: String = files.filter_map(|file| std::fs::read_to_string(file.ok()?.path()).ok()).collect();
-            if text.contains(logged) { Ok(()) } else { Err(text) }
-        });
+        wait_for_part(PATIENCE, logged, || log_files(&server).into_values().collect());
     }
 }
 
@@ -128,13 +125,13 @@ fn a_subscriber_gets_its_push_or_is_told_to_ask_sooner() {
         };
         assert_eq!(pause_ms(), 10_000);
         pass_on(&server, "127.0.0.8", "POST /v1/ns/instance?serviceName=s&ip=127.0.0.8&port=80");
-        wait_until(PATIENCE, "the pause is short", || (pause_ms() == 3_000).then_some(()).ok_or_else(String::new));
+        wait_for_condition(PATIENCE, "the pause is short", || pause_ms() == 3_000);
         socket.set_nonblocking(true).unwrap();
         let pushed = socket.recv_from(&mut [0; 4096]);
         assert_eq!(pushed.is_ok(), properties == TRUSTED);
         if let Ok((_, from)) = pushed {
             socket.send_to(br#"{"type":"push-ack","lastRefTime":"1"}"#, from).unwrap();
-            wait_until(PATIENCE, "the pause is long", || (pause_ms() == 10_000).then_some(()).ok_or_else(String::new));
+            wait_for_condition(PATIENCE, "the pause is long", || pause_ms() == 10_000);
         }
     }
 }
@@ -158,7 +155,7 @@ fn a_proxy_is_refused_until_it_is_named_and_the_log_says_so_once() {
     server.wait_for_output("127.0.0.1 seems to be a proxy, because it sends a PROXY header");
     check_warnings(&server, true);
     server.reconfigure(TRUSTED);
-    wait_until(PATIENCE, "the header is read", || probe().contains(" 200 ").then_some(()).ok_or_else(String::new));
+    wait_for_condition(PATIENCE, "the header is read", || probe().contains(" 200 "));
 }
 
 #[test]

@@ -61,8 +61,8 @@ impl ReceivedRequest {
     }
 }
 
-/// Starts a server on the loopback interface, which runs until the process ends. The function `answer` returns the whole
-/// answer to a request, or `None` to close the connection without one.
+/// Starts a server on the loopback interface, which runs until the process ends. The function `answer` returns the
+/// whole answer to a request, or `None` to close the connection without one.
 pub(crate) fn serve(answer: impl Fn(&ReceivedRequest) -> Option<String> + Send + Sync + 'static) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let address = listener.local_addr().expect("an address");

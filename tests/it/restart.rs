@@ -23,11 +23,11 @@ const OTHERS: &str = "/nacos/v1/ns/instance/list?serviceName=others";
 
 /// Waits for the first answer to a request. Before that, the node must refuse all connections. It must not accept a
 /// connection and then close it without an answer.
-fn first_answer(server: &Server, target: &str) -> (Answer, Duration) {
+fn first_answer(server: &Server, target: &str) -> Answer {
     let since = Instant::now();
     loop {
         match server.client().get(target) {
-            Ok(answer) => return (answer, since.elapsed()),
+            Ok(answer) => return answer,
             Err(error) => assert_eq!(error.kind(), ErrorKind::ConnectionRefused, "before the first answer: {error}"),
         }
         assert!(since.elapsed() < FIRST_ANSWER, "no answer after {FIRST_ANSWER:?}");
@@ -61,11 +61,11 @@ fn start_once(server: &mut Server, people: Population, sample: &[u64]) {
             .iter()
             .map(|number| scope.spawn(move || (*number, first_answer(server, &list_target(*number)))))
             .collect();
-        let (probe, _) = first_answer(server, "/nacos/v1/console/health/readiness");
+        let probe = first_answer(server, "/nacos/v1/console/health/readiness");
         let ready = spawned.elapsed();
         assert_eq!(probe.status, 200, "the first answer of readiness: {}", probe.text());
         for (poll, before) in polls.into_iter().zip(&before) {
-            let (number, (answer, _)) = poll.join().expect("a first answer");
+            let (number, answer) = poll.join().expect("a first answer");
             assert!(listed(&answer) == people.wanted(number), "the first list of {number} is not complete");
             assert!(ref_time(&answer) >= *before, "lastRefTime of {number} went back");
         }
@@ -107,11 +107,7 @@ fn the_first_list_after_a_kill_is_complete() {
         let answer = beat_slot(client, number, slot).expect("an answer");
         assert!(is_beat_ok(&answer), "{}", answer.text());
     });
-    let mut client = server.client();
-    for number in 0..services {
-        let answer = client.get(&list_target(number)).expect("an answer");
-        assert!(listed(&answer) == people.wanted(number), "the list of {number} is not complete");
-    }
+    people.assert_listed(&server);
 }
 
 fn parameters(port: u64, ephemeral: bool, healthy: bool) -> String {
@@ -130,15 +126,21 @@ fn health(client: &mut Client) -> Vec<(u64, bool)> {
     listed(&answer).into_iter().map(|((_, port), shape)| (port, shape.healthy)).collect()
 }
 
+/// Registers ephemeral instances at the ports 1 and 2, and persistent ones at 3 and 4. The last one is unhealthy.
+fn register_four(client: &mut Client, is_second_healthy: bool) {
+    let instances = [(1, true), (2, is_second_healthy), (3, true), (4, false)];
+    for (port, healthy) in instances {
+        let target = format!("/v1/ns/instance?{}", parameters(port, port <= 2, healthy));
+        assert_eq!(client.ask("POST", &target).text(), "ok");
+    }
+    assert_eq!(health(client), instances);
+}
+
 #[test]
 fn after_a_long_downtime_instances_are_left_out_until_their_clients_are_back() {
     let mut server = Server::configured(&[], "nacre.restore.max-downtime-ms=1\n");
     let mut client = server.client();
-    for (port, ephemeral, healthy) in [(1, true, true), (2, true, true), (3, false, true), (4, false, false)] {
-        let target = format!("/v1/ns/instance?{}", parameters(port, ephemeral, healthy));
-        assert_eq!(client.ask("POST", &target).text(), "ok");
-    }
-    assert_eq!(health(&mut client), [(1, true), (2, true), (3, true), (4, false)]);
+    register_four(&mut client, true);
     server.kill9();
     thread::sleep(Duration::from_millis(20));
     server.restart();
@@ -158,12 +160,7 @@ fn after_a_long_downtime_instances_are_left_out_until_their_clients_are_back() {
 #[test]
 fn after_a_short_downtime_clients_get_their_full_time_to_beat() {
     let mut server = Server::start(&[]);
-    let mut client = server.client();
-    for (port, ephemeral, healthy) in [(1, true, true), (2, true, false), (3, false, true), (4, false, false)] {
-        let target = format!("/v1/ns/instance?{}", parameters(port, ephemeral, healthy));
-        assert_eq!(client.ask("POST", &target).text(), "ok");
-    }
-    assert_eq!(health(&mut client), [(1, true), (2, false), (3, true), (4, false)]);
+    register_four(&mut server.client(), false);
     server.crash();
     assert_eq!(health(&mut server.client()), [(1, true), (2, true), (3, true), (4, false)]);
     assert_eq!(restored_lines(&server), 2, "one line a start\n{}", server.whole_log());

@@ -12,7 +12,7 @@ use crate::metrics::{OPENED, Page};
 use crate::population::noise;
 use crate::requests::{FORM, Requests};
 use crate::server::Server;
-use crate::wait::{wait_for_value, wait_until};
+use crate::wait::{require, wait_for_condition, wait_for_part, wait_for_value, wait_until};
 
 const LIMIT: Duration = Duration::from_secs(30);
 const MIB: f64 = 1_048_576.0;
@@ -48,14 +48,10 @@ fn instance(server: &Server, method: &str, port: usize, bytes: usize) -> Answer 
     submit(server, method, "/ns/instance", &[&place[..], &[("metadata", &*metadata)]].concat())
 }
 
-fn expect(is_right: bool, what: impl std::fmt::Debug) -> Result<(), String> {
-    if is_right { Ok(()) } else { Err(format!("{what:?}")) }
-}
-
 fn wait_for_metric(server: &Server, name: &str, is_right: impl Fn(f64) -> bool) {
     wait_until(LIMIT, name, || {
         let value = Page::of(server).get(name);
-        expect(is_right(value), value)
+        require(is_right(value), value)
     });
 }
 
@@ -70,10 +66,8 @@ fn wait_for_erased(server: &Server, count: u64) {
         let told = journal(server, &[("kind", "node"), ("name", "history")]);
         let details = told.iter().map(|entry| entry["detail"].as_str().unwrap());
         let of_disk = details.filter(|detail| detail.contains("no room for nacre.configurations.quota-bytes"));
-        expect(
-            of_disk.map(|detail| detail.split(' ').next().unwrap().parse::<u64>().unwrap()).sum::<u64>() == count,
-            &told,
-        )
+        let erased: u64 = of_disk.map(|detail| detail.split(' ').next().unwrap().parse::<u64>().unwrap()).sum();
+        require(erased == count, &told)
     });
 }
 
@@ -123,7 +117,7 @@ fn things_give_way_in_order_and_removals_make_room_again() {
 
     server.crash();
     (1..port).for_each(|port| assert_eq!(instance(&server, "DELETE", port, 1).text(), "ok"));
-    wait_until(LIMIT, "room for an instance", || expect(instance(&server, "POST", 1, 20_000).status == 200, "none"));
+    wait_for_condition(LIMIT, "room for an instance", || instance(&server, "POST", 1, 20_000).status == 200);
 }
 
 #[test]
@@ -135,7 +129,7 @@ fn a_disk_that_others_fill_at_once_costs_no_history() {
     wait_for_metric(&server, "nacre_disk_too_full", |flag| flag == 1.0);
     offer_noise(&server, "a", 100).expect_refusal(500, "--scratch");
     disk.empty();
-    wait_until(LIMIT, "a publication", || expect(offer_noise(&server, "a", 100).status == 200, "refused"));
+    wait_for_condition(LIMIT, "a publication", || offer_noise(&server, "a", 100).status == 200);
     assert_eq!(entries(&server, "a"), 11);
 }
 
@@ -165,7 +159,7 @@ fn a_shortage_erases_only_what_new_entries_displace() {
     wait_for_erased(&server, 43 - entries(&server, "a"));
     (300..400).for_each(|round| update(&server, round));
     wait_until(LIMIT, "a journal of the same size", || {
-        expect((280..320).contains(&count(&server, "instance")), count(&server, "instance"))
+        require((280..320).contains(&count(&server, "instance")), count(&server, "instance"))
     });
     assert_eq!(count(&server, "configuration"), 43);
 
@@ -188,15 +182,15 @@ fn a_member_with_a_small_disk_becomes_unfit_and_the_others_go_on() {
     let [first, _, small] = &trio.servers;
     for _ in 0..150 {
         // The small member may have to hand the lead over.
-        wait_until(LIMIT, "a publication", || expect(offer_noise(first, "busy", 200_000).status == 200, "refused"));
+        wait_for_condition(LIMIT, "a publication", || offer_noise(first, "busy", 200_000).status == 200);
     }
     let readiness = || submit(small, "GET", "/console/health/readiness", &[]);
-    wait_until(LIMIT, "an unfit member", || expect(readiness().text().contains("no space left"), readiness().text()));
+    wait_for_part(LIMIT, "no space left", || readiness().text());
     assert_eq!(instance(first, "POST", 1, 100).text(), "ok");
     assert!(entries(first, "busy") >= 150 && Page::of(first).get(QUOTA) == 256.0 * MIB);
     assert!(!small.whole_log().contains("No space left on device"), "{}", small.log());
     disk.empty();
-    wait_until(LIMIT, "the same history", || expect(entries(small, "busy") == entries(first, "busy"), small.log()));
+    wait_until(LIMIT, "the same history", || require(entries(small, "busy") == entries(first, "busy"), small.log()));
 }
 
 #[test]
@@ -224,7 +218,7 @@ fn a_snapshot_from_the_leader_only_needs_the_room_of_one_copy() {
     fill_quota(&trio.servers[2]);
     trio.kill9(&[2]);
     let first = &trio.servers[0];
-    wait_until(LIMIT, "a leader", || expect(offer_noise(first, "text0", 100).status == 200, "none"));
+    wait_for_condition(LIMIT, "a leader", || offer_noise(first, "text0", 100).status == 200);
     let snapshots = || trio.servers[..2].iter().map(|server| server.whole_log().matches("made a snapshot").count());
     let before: Vec<usize> = snapshots().collect();
     while snapshots().zip(&before).any(|(now, before)| now < before + 2) {
@@ -233,7 +227,7 @@ fn a_snapshot_from_the_leader_only_needs_the_room_of_one_copy() {
     disk.leave((Page::of(first).get("nacre_store_live_bytes") * 1.7) as u64);
     trio.start_again(&[2]);
     let text = |server| submit(server, "GET", "/cs/configs", &[("group", "G"), ("dataId", "text1")]).body;
-    wait_until(LIMIT, "the latest text", || expect(text(&trio.servers[2]) == text(&trio.servers[0]), "another"));
+    wait_for_condition(LIMIT, "the latest text", || text(&trio.servers[2]) == text(&trio.servers[0]));
     let log = trio.servers[2].whole_log();
     assert!(log.contains("installing a snapshot") && !log.contains("No space left"), "{log}");
 }
@@ -246,7 +240,7 @@ fn a_cluster_that_cannot_store_says_so_on_every_member() {
     other.hold_data_of(&mut trio.servers[2]);
     let trio = trio.started();
     let readiness = |number: usize, query| submit(&trio.servers[number], "GET", "/console/health/readiness", query);
-    wait_until(LIMIT, "a leader", || expect(offer_noise(&trio.servers[0], "a", 100).status == 200, "none"));
+    wait_for_condition(LIMIT, "a leader", || offer_noise(&trio.servers[0], "a", 100).status == 200);
     one.fill();
     other.fill();
     wait_until(LIMIT, "three members that say why", || {
@@ -254,12 +248,12 @@ fn a_cluster_that_cannot_store_says_so_on_every_member() {
         let texts = [0, 1, 2].map(|number| readiness(number, &[]).text());
         let is_said =
             texts[0].contains("can't store agreed data") && texts[1..].iter().all(|text| text.contains("space"));
-        expect(is_said, texts)
+        require(is_said, texts)
     });
     assert_eq!(readiness(0, &[("lastResort", "true")]).status, 200);
     one.empty();
     other.empty();
-    wait_until(LIMIT, "a working cluster", || {
-        expect(readiness(0, &[]).status == 200 && offer_noise(&trio.servers[0], "a", 100).status == 200, "not yet")
+    wait_for_condition(LIMIT, "a working cluster", || {
+        readiness(0, &[]).status == 200 && offer_noise(&trio.servers[0], "a", 100).status == 200
     });
 }

@@ -1,13 +1,14 @@
 //! Tests of the switches: each entry, its effect, and what remains after `kill -9`.
 
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use serde_json::json;
 
 use crate::client::Client;
 use crate::requests::Requests;
 use crate::server::Server;
+use crate::wait::wait_for_value;
 
 const SWITCHES: &str = "/v1/ns/operator/switches";
 
@@ -102,11 +103,7 @@ fn no_instance_expires_while_health_checks_are_off() {
     let there = hosts();
     assert_eq!((there.as_array().map(Vec::len), &there[0]["healthy"]), (Some(1), &json!(true)));
     set(&mut server.client(), "check", "true");
-    let deadline = Instant::now() + Duration::from_secs(5);
-    while hosts() != json!([]) {
-        assert!(Instant::now() < deadline, "it expires once checks are on again");
-        thread::sleep(Duration::from_millis(20));
-    }
+    wait_for_value(Duration::from_secs(5), "it expires once checks are on again", json!([]), hosts);
 }
 
 #[test]
@@ -180,11 +177,8 @@ fn log_levels_can_be_changed_live() {
         let answer = client.call("PUT", &format!("/v1/{path}"), &[("logName", logger), ("logLevel", level)]);
         assert_eq!(answer.status, 200);
         // The log line may appear after the answer.
-        let deadline = Instant::now() + Duration::from_secs(10);
-        while server.log().matches(changed).count() != lines {
-            assert!(Instant::now() < deadline, "{logger} {level}: not {lines} lines\n{}", server.log());
-            thread::sleep(Duration::from_millis(10));
-        }
+        let count = || server.log().matches(changed).count();
+        wait_for_value(Duration::from_secs(10), &format!("{logger} {level}"), lines, count);
     };
     level("ns/operator/log", "nosuch", "INFO", 0);
     level("ns/operator/log", "naming-server", "warn", 1);

@@ -21,7 +21,7 @@ use crate::cluster::trio::Trio;
 use crate::grpc::client::Client;
 use crate::program::{execute, nacre};
 use crate::server::Server;
-use crate::wait::wait_until;
+use crate::wait::wait_for_condition;
 
 const FILES: &str = "server.ssl.certificate=conf/node.pem\nserver.ssl.certificate-private-key=file:conf/node.key\n";
 const READINESS: &str = "/nacos/v1/console/health/readiness";
@@ -224,8 +224,7 @@ async fn a_renewed_certificate_needs_no_signal_and_a_bad_one_changes_nothing() {
     }
     let old = mount("first");
     server.restart();
-    let logged =
-        |text| wait_until(PATIENCE, text, || server.log().contains(text).then_some(()).ok_or_else(String::new));
+    let logged = |text| wait_for_condition(PATIENCE, text, || server.log().contains(text));
 
     let unusable = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
     fs::write(home.join("conf/node.pem"), unusable).expect("a certificate file");

@@ -3,15 +3,15 @@
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::thread::{self, JoinHandle};
+use std::thread;
 use std::time::{Duration, Instant};
 
 use fastrand::Rng;
 use serde_json::json;
 
 use super::trio::owned_by;
+use super::workers::Workers;
 use crate::client::{Client, form};
 use crate::requests::Requests;
 use crate::wait::wait_until;
@@ -28,11 +28,6 @@ type Place = (usize, u64);
 /// The state is `Err` if no node acknowledged the last change.
 type Known = BTreeMap<Place, Result<Option<u64>, ()>>;
 
-pub(crate) struct Churn {
-    stop: Arc<AtomicBool>,
-    threads: Vec<JoinHandle<Churner>>,
-}
-
 pub(crate) struct Churner {
     id: u64,
     clients: Vec<Client>,
@@ -46,7 +41,7 @@ pub(crate) struct Churner {
 }
 
 /// Starts `count` clients, which make a `pause` after each change.
-pub(crate) fn start(servers: &[SocketAddr], count: u64, pause: Duration, seed: u64) -> Churn {
+pub(crate) fn start(servers: &[SocketAddr], count: u64, pause: Duration, seed: u64) -> Workers<Churner> {
     let churners = (0..count).map(|id| {
         let clients = servers.iter().map(|server| Client::new(*server)).collect();
         let rng = Rng::with_seed(seed.wrapping_add(id));
@@ -57,33 +52,14 @@ pub(crate) fn start(servers: &[SocketAddr], count: u64, pause: Duration, seed: u
 }
 
 /// Lets stopped clients continue.
-pub(crate) fn resume(churners: Vec<Churner>, pause: Duration) -> Churn {
-    let stop = Arc::new(AtomicBool::new(false));
-    let threads = churners.into_iter().map(|mut one| {
-        let stop = stop.clone();
-        thread::spawn(move || {
-            while !stop.load(Ordering::Relaxed) {
-                one.write();
-                thread::sleep(pause);
-            }
-            one
-        })
-    });
-    Churn { threads: threads.collect(), stop: stop.clone() }
-}
-
-impl Churn {
-    pub(crate) fn stop(mut self) -> Vec<Churner> {
-        self.stop.store(true, Ordering::Relaxed);
-        let threads = std::mem::take(&mut self.threads);
-        threads.into_iter().map(|thread| thread.join().expect("a writer does not panic")).collect()
-    }
-}
-
-impl Drop for Churn {
-    fn drop(&mut self) {
-        self.stop.store(true, Ordering::Relaxed);
-    }
+pub(crate) fn resume(churners: Vec<Churner>, pause: Duration) -> Workers<Churner> {
+    Workers::start(churners, move |mut one: Churner, stop: &AtomicBool| {
+        while !stop.load(Ordering::Relaxed) {
+            one.write();
+            thread::sleep(pause);
+        }
+        one
+    })
 }
 
 fn place_of(id: u64, (service, slot): Place) -> (String, String) {

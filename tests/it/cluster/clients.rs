@@ -5,13 +5,14 @@ use std::net::SocketAddr;
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
-use std::thread::{self, JoinHandle};
+use std::thread;
 use std::time::{Duration, Instant};
 
 use fastrand::Rng;
 use serde_json::{Value, json};
 
 use super::trio::owned_by;
+use super::workers::Workers;
 use crate::client::{Answer, Client, form};
 use crate::requests::Requests;
 
@@ -179,44 +180,30 @@ impl Counts {
 /// Running clients. They stop when this value is dropped.
 pub(crate) struct Clients {
     pub(crate) counts: Arc<Counts>,
-    stop: Arc<AtomicBool>,
-    threads: Vec<JoinHandle<()>>,
+    /// This is `None` after the stop.
+    workers: Option<Workers<()>>,
 }
 
 /// Registers all instances, distributed over the nodes, and starts to send beats.
 pub(crate) fn start(servers: [SocketAddr; 3], instances: &[Instance]) -> Clients {
-    let (counts, stop) = (Arc::new(Counts::default()), Arc::new(AtomicBool::new(false)));
+    let counts = Arc::new(Counts::default());
     let began = Instant::now();
-    let threads = instances.iter().enumerate().map(|(number, instance)| {
-        let mut one = Caller::new(servers, instance.clone(), number as u64, counts.clone());
-        let (stop, all) = (stop.clone(), instances.len() as u64);
-        thread::spawn(move || {
-            one.call("a registration", |instance, client| instance.register(client)).expect("a server takes it");
-            let first = one.instance.period_ms() * (number as u64) / all.max(1);
-            one.beat_on(&stop, began, Instant::now() + Duration::from_millis(first));
-        })
+    let caller =
+        |(number, instance): (u64, &Instance)| (number, Caller::new(servers, instance.clone(), number, counts.clone()));
+    let callers = (0..).zip(instances).map(caller);
+    let all = instances.len() as u64;
+    let workers = Workers::start(callers, move |(number, mut one): (u64, Caller), stop: &AtomicBool| {
+        one.call("a registration", |instance, client| instance.register(client)).expect("a server takes it");
+        let first = one.instance.period_ms() * number / all.max(1);
+        one.beat_on(stop, began, Instant::now() + Duration::from_millis(first));
     });
-    let threads = threads.collect();
-    Clients { counts, stop, threads }
+    Clients { counts, workers: Some(workers) }
 }
 
 impl Clients {
     /// Stops all clients. If one of them has panicked, this panics too.
     pub(crate) fn stop(&mut self) {
-        self.stop.store(true, Ordering::Relaxed);
-        for thread in self.threads.drain(..) {
-            thread.join().expect("a client does not panic");
-        }
-    }
-}
-
-impl Drop for Clients {
-    fn drop(&mut self) {
-        self.stop.store(true, Ordering::Relaxed);
-        for thread in self.threads.drain(..) {
-            // The test has already failed, or it has called `stop`.
-            let _ = thread.join();
-        }
+        self.workers.take().expect("running clients").stop();
     }
 }
 

@@ -9,7 +9,7 @@ use super::trio::{Trio, serves};
 use super::watch;
 use crate::client::Client;
 use crate::population::say;
-use crate::wait::wait_until;
+use crate::wait::wait_for_condition;
 
 /// The answer of a node without data, as recorded from Nacos (section 11 of `spec/distro.md`).
 const REFUSAL: &str = "server is DOWNnow, detailed error message: Optional[Distro protocol is not initialized]";
@@ -58,7 +58,7 @@ fn a_node_without_data_refuses_clients_until_it_has_loaded_everything() {
         trio.servers[peer].signal("CONT");
     }
     let resumed = Instant::now();
-    wait_until(Duration::from_secs(10), "clients are served", || serves(address).then_some(()).ok_or_else(String::new));
+    wait_for_condition(Duration::from_secs(10), "clients are served", || serves(address));
     let took = resumed.elapsed();
     trio.settled();
     watch::wait_complete(&trio.addresses(), &wanted, Duration::from_secs(10));

@@ -16,7 +16,7 @@ use crate::clock::now_ms;
 use crate::receiver::ReceivedRequest;
 use crate::requests::Requests;
 use crate::server::free_port;
-use crate::wait::wait_until;
+use crate::wait::wait_for_ok;
 
 const KEY: &str = "com.alibaba.nacos.naming.iplist.ephemeral.public##DEFAULT_GROUP@@";
 const MAX_REQUEST: u64 = 16 << 20;
@@ -119,15 +119,12 @@ impl Fake {
         path: &str,
         wanted: impl Fn(&ReceivedRequest) -> bool,
     ) -> ReceivedRequest {
-        let mut found = None;
-        wait_until(limit, &format!("{method} {path}"), || {
-            found = self.seen_at(method, path).into_iter().find(|seen| wanted(seen));
-            found.as_ref().map(|_| ()).ok_or_else(|| {
+        wait_for_ok(limit, &format!("{method} {path}"), || {
+            self.seen_at(method, path).into_iter().find(|seen| wanted(seen)).ok_or_else(|| {
                 let all: Vec<_> = self.seen().iter().map(|seen| format!("{} {}", seen.method, seen.target)).collect();
                 format!("{all:#?}")
             })
-        });
-        found.expect("the loop above has found a request")
+        })
     }
 
     /// The node's description of itself.

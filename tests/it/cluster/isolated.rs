@@ -5,7 +5,7 @@ use std::thread;
 use std::time::Duration;
 
 use super::clients::{self, settled};
-use super::lan::{self, Lan, tell};
+use super::lan::{self, Lan, tell, ways_of};
 use super::watch;
 
 const TEST: &str = "cluster::isolated::a_node_that_restarts_after_a_long_partition_keeps_its_instances";
@@ -14,7 +14,6 @@ const SAME: Duration = Duration::from_secs(30);
 /// The age of the instances before the node is cut off. Younger ones would be protected by a tolerance for small
 /// differences between clocks.
 const OLD: Duration = Duration::from_secs(8);
-const LINKS: [(usize, usize); 4] = [(0, 1), (0, 2), (1, 0), (2, 0)];
 
 #[test]
 fn a_node_that_restarts_after_a_long_partition_keeps_its_instances() {
@@ -29,7 +28,7 @@ fn a_node_that_restarts_after_a_long_partition_keeps_its_instances() {
     let mut clients = clients::start(addresses, &all);
     watch::wait_complete(&addresses, &watch::wanted(&all), SAME);
     thread::sleep(OLD);
-    LINKS.iter().for_each(|(from, to)| lan.cut(*from, *to));
+    lan.cut(&ways_of(0));
     // Restarted nodes don't remember removed and expired instances. Without the restart, the node would have to be cut
     // off for minutes.
     lan.trio.kill9(&[1, 2]);
@@ -38,7 +37,7 @@ fn a_node_that_restarts_after_a_long_partition_keeps_its_instances() {
     }
     watch::wait_complete(&addresses[1..], &watch::wanted(&near), SAME);
     let watching = watch::start(&addresses[..1], &lonely);
-    LINKS.iter().for_each(|(from, to)| lan.reconnect(*from, *to));
+    lan.reconnect(&ways_of(0));
     lan.trio.kill9(&[0]);
     lan.trio.servers[0].spawn();
     let took = watch::wait_complete(&addresses, &watch::wanted(&all), SAME);

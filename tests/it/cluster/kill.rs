@@ -20,7 +20,7 @@ use super::raft::{PROPERTIES, leader_of};
 use super::trio::Trio;
 use super::watch::{self, Ledger};
 use crate::population::{say, setting};
-use crate::wait::wait_until;
+use crate::wait::wait_for_ok;
 
 /// One round for each way to choose the killed nodes.
 const ROUNDS: u64 = 4;
@@ -77,12 +77,7 @@ fn kill(trio: &mut Trio, victims: &[usize], rng: &mut Rng, writers: &mut [Writer
         }
         trio.kill9(victims);
         pause(rng, AWAY_MS);
-        for number in victims {
-            trio.servers[*number].spawn();
-        }
-        for number in victims {
-            trio.servers[*number].wait_ready().unwrap_or_else(|reason| panic!("{reason}"));
-        }
+        trio.restart(victims);
         pause(rng, BACK_MS);
         stop.store(true, Ordering::Relaxed);
     });
@@ -97,15 +92,12 @@ fn kill(trio: &mut Trio, victims: &[usize], rng: &mut Rng, writers: &mut [Writer
 
 /// Waits until all nodes have the same data, and checks that these can be the result of the writes in `history`.
 fn check_agreed(trio: &Trio, history: &mut History) {
-    let mut seen = Vec::new();
-    wait_until(SAME, "all nodes have the same data", || {
+    let seen = wait_for_ok(SAME, "all nodes have the same data", || {
         let all = trio.addresses().map(|address| everything(address, WRITERS));
         let [Some(first), Some(second), Some(third)] = all else { return Err("a node does not answer".to_owned()) };
-        let same = first == second && second == third;
-        seen = vec![first, second, third];
-        if same { Ok(()) } else { Err(format!("{seen:#?}")) }
+        if first == second && second == third { Ok(first) } else { Err(format!("{:#?}", [first, second, third])) }
     });
-    let faults = history.settle(&seen[0]);
+    let faults = history.settle(&seen);
     assert!(faults.is_empty(), "{}", faults.join("\n"));
 }
 

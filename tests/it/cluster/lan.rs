@@ -171,9 +171,11 @@ impl Lan {
         server.move_to(address, &["nsenter", &holder.namespace()]);
     }
 
-    /// Stops all packets from the node `from` to the node `to`.
-    pub(crate) fn cut(&self, from: usize, to: usize) {
-        self.holders[from].ip(&format!("neigh replace {} lladdr {NOBODY} dev eth0 nud permanent", address(to)));
+    /// Stops all packets on these ways. Each way leads from one node to another, in this direction only.
+    pub(crate) fn cut(&self, ways: &[(usize, usize)]) {
+        for &(from, to) in ways {
+            self.holders[from].ip(&format!("neigh replace {} lladdr {NOBODY} dev eth0 nud permanent", address(to)));
+        }
     }
 
     /// Limits the traffic to a node to this many kilobits per second. `None` removes the limit.
@@ -186,8 +188,10 @@ impl Lan {
     }
 
     /// Undoes [`cut`](Self::cut).
-    pub(crate) fn reconnect(&self, from: usize, to: usize) {
-        self.holders[from].ip(&format!("neigh del {} dev eth0", address(to)));
+    pub(crate) fn reconnect(&self, ways: &[(usize, usize)]) {
+        for &(from, to) in ways {
+            self.holders[from].ip(&format!("neigh del {} dev eth0", address(to)));
+        }
     }
 }
 
@@ -200,6 +204,11 @@ impl Holder {
             if its == own { Err("it is the same".to_owned()) } else { Ok(()) }
         });
     }
+}
+
+/// Returns all ways to and from one node.
+pub(crate) fn ways_of(node: usize) -> Vec<(usize, usize)> {
+    (0..3).filter(|other| *other != node).flat_map(|other| [(node, other), (other, node)]).collect()
 }
 
 /// Prints a line from a test in a namespace.

@@ -25,8 +25,7 @@ fn a_member_is_fit_as_long_as_one_of_its_links_works() {
             if said.contains(text) { Ok(()) } else { Err(said) }
         });
     };
-    lan.cut(0, 1);
-    lan.cut(1, 0);
+    lan.cut(&[(0, 1), (1, 0)]);
     let own = [lasting("link", 0..6), lasting("link", 6..12)];
     for (node, instances) in own.iter().enumerate() {
         let persistent = format!("ns/instance?serviceName=db&ip=127.0.0.{}&port=1&ephemeral=false", node + 2);
@@ -37,8 +36,7 @@ fn a_member_is_fit_as_long_as_one_of_its_links_works() {
     watch::wait_complete(&addresses, &watch::wanted(&own.concat()), SOON);
     (0..3).for_each(|node| expect(node, "GET", "console/health/readiness", "OK"));
 
-    lan.cut(0, 2);
-    lan.cut(2, 0);
+    lan.cut(&[(0, 2), (2, 0)]);
     // A client library that leaves is sent to another member, also before this one has noticed the cut.
     let leave = |node: usize| {
         let target = "/v1/ns/instance?serviceName=left&ip=127.0.0.2&port=1";

@@ -104,10 +104,15 @@ impl Mixed {
         self.server.exchange(method, target, headers, (!body.is_empty()).then_some(body)).expect("an answer")
     }
 
+    /// Like [`ask_as_peer`](Self::ask_as_peer), but the answer must be `ok`.
+    #[track_caller]
+    fn tell_as_peer(&self, method: &str, target: &str, headers: &Pairs<'_>, body: &[u8]) {
+        assert_eq!(self.ask_as_peer(method, target, headers, body).expect_ok(target).text(), "ok");
+    }
+
     fn push(&self, service: &str, instances: &[Value]) {
         let body = json!({key(service): datum(service, instances)}).to_string();
-        let answer = self.ask_as_peer("PUT", DATUM, &PUSH_HEADERS, body.as_bytes());
-        assert_eq!((answer.status, answer.text().as_str()), (200, "ok"));
+        self.tell_as_peer("PUT", DATUM, &PUSH_HEADERS, body.as_bytes());
     }
 
     /// Checks that Nacos understands all requests that it got. Every test calls this at its end.
@@ -254,8 +259,7 @@ fn point_3_all_routes_that_nacos_calls_exist() {
     let sums = json!({"namespaceId": "public", "serviceName2Checksum": {format!("DEFAULT_GROUP@@{theirs}"): "x"}});
     let body = json!({"clientIP": source, "statuses": sums.to_string()}).to_string();
     let headers = [("Content-Type", "application/json;charset=UTF-8"), ("User-Agent", "Nacos-Server:1.4.8")];
-    let answer = mixed.ask_as_peer("POST", "/nacos/v1/ns/service/status", &headers, body.as_bytes());
-    assert_eq!((answer.status, answer.text().as_str()), (200, "ok"));
+    mixed.tell_as_peer("POST", "/nacos/v1/ns/service/status", &headers, body.as_bytes());
     mixed.wait_listed(&theirs, &[("10.8.1.1", true), ("10.8.1.2", false)]);
     // Nacos forwards requests from clients.
     let full = format!("DEFAULT_GROUP@@{theirs}");
@@ -287,8 +291,7 @@ fn passed_on_to_this_server(mixed: &Mixed, own: &str) {
     let body = answer.json();
     assert_eq!(body["code"], 10_200);
     let query = [("serviceName", own), ("ip", "10.8.2.3"), ("port", "8080"), ("weight", "2.5")];
-    let answer = mixed.ask_as_peer("POST", &target("instance", &query), &headers, b"");
-    assert_eq!((answer.status, answer.text().as_str()), (200, "ok"));
+    mixed.tell_as_peer("POST", &target("instance", &query), &headers, b"");
     let here: Vec<String> = mixed.health_of(own).into_iter().map(|(ip, _)| ip).collect();
     assert_eq!(here, ["10.8.2.1", "10.8.2.2", "10.8.2.3"]);
 }
@@ -323,8 +326,7 @@ fn point_4_changes_and_checksums_are_sent_and_differences_are_loaded() {
     let source = mixed.fake.address();
     let body = json!({key(&theirs): "7f7db6b88ce58859712c6c5c2e9db2f2"}).to_string();
     let target = format!("{CHECKSUM}?source={source}");
-    let answer = mixed.ask_as_peer("PUT", &target, &CHECKSUM_HEADERS, body.as_bytes());
-    assert_eq!((answer.status, answer.text().as_str()), (200, "ok"));
+    mixed.tell_as_peer("PUT", &target, &CHECKSUM_HEADERS, body.as_bytes());
     let fetch = mixed.fake.wait_for(SOON, "GET", DATUM, |_| true);
     // The node may also request other lists that the sender owns but didn't mention, because a missing checksum doesn't
     // mean that a service is gone.
@@ -337,8 +339,7 @@ fn point_4_changes_and_checksums_are_sent_and_differences_are_loaded() {
     mixed.wait_listed(&theirs, &[("10.8.4.1", true)]);
     // Instances that the owner doesn't have any more are removed.
     mixed.fake.hold(&theirs, &[]);
-    let answer = mixed.ask_as_peer("PUT", &target, &CHECKSUM_HEADERS, br#"{}"#);
-    assert_eq!((answer.status, answer.text().as_str()), (200, "ok"));
+    mixed.tell_as_peer("PUT", &target, &CHECKSUM_HEADERS, br#"{}"#);
     mixed.wait_listed(&theirs, &[]);
     // When the last instance is removed, the node sends an empty list. It must never send an empty map.
     for (ip, port, cluster) in
@@ -402,16 +403,14 @@ fn point_6_oddities_of_nacos_cause_no_errors() {
     let answer = mixed.ask_as_peer("PUT", DATUM, &PUSH_HEADERS, b"{}");
     assert_eq!((answer.status, answer.text().as_str()), (200, "ok"), "otherwise Nacos repeats the request every 6 s");
     let target = format!("{CHECKSUM}?source={}", mixed.fake.address());
-    let answer = mixed.ask_as_peer("PUT", &target, &CHECKSUM_HEADERS, b"{}");
-    assert_eq!((answer.status, answer.text().as_str()), (200, "ok"));
+    mixed.tell_as_peer("PUT", &target, &CHECKSUM_HEADERS, b"{}");
     // The node ignores unknown keys and members, and accepts a list in which most members are missing.
     let theirs = mixed.others("six");
     let least = json!({
         "com.alibaba.nacos.naming.iplist.public##DEFAULT_GROUP@@other": {"key": "x", "value": {"instanceList": []}},
         key(&theirs): {"key": key(&theirs), "value": {"instanceList": [{"ip": "10.8.6.1", "port": 5, "new": [1]}]}, "odd": {}}
     });
-    let answer = mixed.ask_as_peer("PUT", DATUM, &PUSH_HEADERS, least.to_string().as_bytes());
-    assert_eq!((answer.status, answer.text().as_str()), (200, "ok"));
+    mixed.tell_as_peer("PUT", DATUM, &PUSH_HEADERS, least.to_string().as_bytes());
     mixed.wait_listed(&theirs, &[("10.8.6.1", true)]);
     // The node refuses data that would break a Nacos node.
     let poison =
@@ -428,8 +427,7 @@ fn point_6_oddities_of_nacos_cause_no_errors() {
     );
     let source = mixed.fake.address().to_string();
     let headers = [("User-Agent", "Nacos-Server:1.4.8"), ("Request-Source", source.as_str())];
-    let answer = mixed.ask_as_peer("DELETE", &target, &headers, b"");
-    assert_eq!((answer.status, answer.text().as_str()), (200, "ok"));
+    mixed.tell_as_peer("DELETE", &target, &headers, b"");
     mixed.wait_listed(&own, &[]);
     // A Nacos node that still uses the old Raft asks for votes. It gets the same answer as from a Nacos node that uses
     // the new one.

@@ -27,6 +27,15 @@ fn health_of(client: &mut Client, service: &str) -> Vec<(String, bool)> {
     hosts
 }
 
+/// Waits until the text at a target contains all `parts` on every node.
+fn wait_for_all(limit: Duration, trio: &Trio, target: &str, parts: &[&str]) {
+    wait_until(limit, target, || {
+        let mut texts =
+            trio.servers.iter().map(|server| format!("{}: {}", server.address(), server.fetch(target).text()));
+        texts.find(|text| !parts.iter().all(|part| text.contains(part))).map_or(Ok(()), Err)
+    });
+}
+
 /// Lets one client write to and read from `server`. Its services belong to the node with the number `owner`.
 fn write_and_read(server: SocketAddr, owner: usize, own: bool) {
     let mut client = Client::new(server);
@@ -77,15 +86,8 @@ fn an_empty_service_exists_on_all_nodes() {
         let place = format!("serviceName={service}&ip=10.0.0.1&port=80&clusterName=under_score");
         let answer = parts(&client.ask("POST", &format!("/v1/ns/instance?{place}")));
         assert_eq!((answer.0, &*answer.1), (400, "text/plain;charset=UTF-8"), "{}", answer.2);
-        wait_until(Duration::from_secs(2), "the service is on all", || {
-            for server in trio.addresses() {
-                let text = server.fetch(&format!("/v1/ns/instance/list?serviceName={service}")).text();
-                if !text.contains("\"checksum\"") {
-                    return Err(format!("{server}: {text}"));
-                }
-            }
-            Ok(())
-        });
+        let target = format!("/v1/ns/instance/list?serviceName={service}");
+        wait_for_all(Duration::from_secs(2), &trio, &target, &["\"checksum\""]);
     }
 }
 
@@ -101,15 +103,7 @@ fn the_health_of_a_persistent_instance_is_replicated_at_once() {
         let checks = format!("serviceName={service}&clusterName=DEFAULT&checkPort=80&useInstancePort4Check=true");
         client.change("PUT", &format!("/v1/ns/cluster?{checks}&healthChecker=%7B%22type%22%3A%22NONE%22%7D"));
         client.change("PUT", &format!("/v1/ns/health/instance?{place}&healthy=false"));
-        wait_until(Duration::from_secs(2), "all know that it is unhealthy", || {
-            for server in trio.addresses() {
-                let text = server.fetch(&format!("/v1/ns/instance?{place}")).text();
-                if !text.contains("\"healthy\":false") {
-                    return Err(format!("{server}: {text}"));
-                }
-            }
-            Ok(())
-        });
+        wait_for_all(Duration::from_secs(2), &trio, &format!("/v1/ns/instance?{place}"), &["\"healthy\":false"]);
     }
 }
 
@@ -121,20 +115,13 @@ fn keys_that_are_added_at_once_through_all_members_are_all_kept() {
         let at = format!("serviceName=keys-{round}&ip=127.9.0.1&port=80&ephemeral={}", round % 2 == 0);
         let target = format!("/v3/admin/ns/instance?{at}");
         addresses[0].change("POST", &format!("{target}&metadata=first=x"));
-        let seen = |address: SocketAddr| address.fetch(&target).text();
-        let all_show = |keys: &[&str]| {
-            wait_until(Duration::from_secs(20), "the keys", || {
-                let mut texts = addresses.into_iter().map(seen);
-                texts.find(|text| !keys.iter().all(|key| text.contains(key))).map_or(Ok(()), Err)
-            })
-        };
-        all_show(&["first"]);
+        wait_for_all(Duration::from_secs(20), &trio, &target, &["first"]);
         std::thread::scope(|scope| {
             for (number, address) in addresses.into_iter().enumerate() {
                 let add = format!("{target}&metadata=key{number}=x");
                 scope.spawn(move || assert_eq!(address.ask("PUT", &add).status, 200));
             }
         });
-        all_show(&["first", "key0", "key1", "key2"]);
+        wait_for_all(Duration::from_secs(20), &trio, &target, &["first", "key0", "key1", "key2"]);
     }
 }

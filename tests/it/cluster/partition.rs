@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use super::churn;
 use super::clients::{self, Clients, Instance, population, settled};
-use super::lan::{self, Lan, tell};
+use super::lan::{self, Lan, tell, ways_of};
 use super::watch::{self, Wanted};
+use super::workers::Workers;
 
 /// The nodes must have the same data within this time after the network works again.
 const RECOVERY_LIMIT: Duration = Duration::from_secs(10);
@@ -15,23 +16,28 @@ struct Partition {
     lan: Lan,
     clients: Clients,
     wanted: Wanted,
+    watching: Workers<watch::Ledger>,
 }
 
 impl Partition {
-    fn set(instances: &[Instance]) -> Self {
+    /// Starts a cluster and its clients, and begins to watch the lists. The `further` instances join the usual ones.
+    fn set(further: Vec<Instance>) -> Self {
+        let mut instances = population(1, 4);
+        instances.iter_mut().for_each(|instance| instance.beat_ms = None);
+        instances.extend(further);
         let lan = Lan::start("");
-        let wanted = watch::wanted(instances);
-        let clients = clients::start(lan.trio.addresses(), instances);
+        let wanted = watch::wanted(&instances);
+        let clients = clients::start(lan.trio.addresses(), &instances);
         watch::wait_complete(&lan.trio.addresses(), &wanted, RECOVERY_LIMIT);
-        Self { lan, clients, wanted }
+        let watching = watch::start(&lan.trio.addresses(), &wanted);
+        Self { lan, clients, wanted, watching }
     }
 
-    fn cut(&self, ways: &[(usize, usize)]) {
-        ways.iter().for_each(|(from, to)| self.lan.cut(*from, *to));
-    }
-
-    fn reconnect(&self, ways: &[(usize, usize)]) {
-        ways.iter().for_each(|(from, to)| self.lan.reconnect(*from, *to));
+    /// Cuts these ways for some time.
+    fn interrupt(&self, ways: &[(usize, usize)], time: Duration) {
+        self.lan.cut(ways);
+        thread::sleep(time);
+        self.lan.reconnect(ways);
     }
 
     /// Waits until all nodes see each other and list all instances as healthy.
@@ -41,12 +47,12 @@ impl Partition {
         tell(&format!("{what}: all lists complete {took:?} after healing, all up after {:?}", took + up));
     }
 
-    /// Checks that no living instance was ever missing from a list of these nodes.
-    fn conclude(mut self, what: &str, ledgers: &[watch::Ledger], of: &[usize]) {
+    /// Checks that no living instance was ever missing from a list of any node.
+    fn conclude(mut self, what: &str) {
+        let ledgers = self.watching.stop();
         self.clients.stop();
         tell(&format!("{what}: {}", self.clients.counts.text()));
-        for number in of {
-            let ledger = &ledgers[*number];
+        for (number, ledger) in ledgers.iter().enumerate() {
             tell(&format!("  server {number}: {} lists, {} unhealthy", ledger.answers, ledger.unhealthy));
             let lost = (ledger.missing, ledger.empty, ledger.unknown, ledger.refused);
             assert_eq!(lost, (0, 0, 0, 0), "{what}: server {number}: {ledger:#?}");
@@ -55,8 +61,6 @@ impl Partition {
         assert_eq!(self.clients.counts.again(), 0, "{what}: clients had to register again: {notes:#?}");
     }
 }
-
-const FULL: [(usize, usize); 4] = [(0, 1), (0, 2), (1, 0), (2, 0)];
 
 #[test]
 fn a_partition_loses_no_living_instance() {
@@ -71,60 +75,40 @@ fn a_partition_loses_no_living_instance() {
 
 /// One node is cut off from its peers for longer than the timeouts of some instances.
 fn full() {
-    // The clients of the second group can't reach the isolated node.
-    let mut instances = population(1, 4);
-    instances.iter_mut().for_each(|instance| instance.beat_ms = None);
-    let far = settled("far", 1..4, Some(1_000), &[1, 2]);
-    instances.extend(far.iter().cloned());
-    let scene = Partition::set(&instances);
+    // These clients can't reach the isolated node.
+    let scene = Partition::set(settled("far", 1..4, Some(1_000), &[1, 2]));
     let addresses = scene.lan.trio.addresses();
-    let watching = watch::start(&addresses, &scene.wanted);
     let churn = churn::start(&addresses[1..], 2, Duration::from_millis(100), 7);
-    scene.cut(&FULL);
-    thread::sleep(Duration::from_secs(14));
-    scene.reconnect(&FULL);
+    scene.interrupt(&ways_of(0), Duration::from_secs(14));
     scene.check_recovery("full partition");
     let (writes, acknowledged, took) = churn::compare(&churn.stop(), &addresses, RECOVERY_LIMIT);
     tell(&format!("{writes} other writes, {acknowledged} acknowledged, equal everywhere after {took:?}"));
-    scene.conclude("full partition", &watching.stop(), &[0, 1, 2]);
+    scene.conclude("full partition");
 }
 
 /// One node can hear its peers, but they can't hear it.
 fn one_way() {
-    let mut instances = population(1, 4);
-    instances.iter_mut().for_each(|instance| instance.beat_ms = None);
-    let scene = Partition::set(&instances);
-    let addresses = scene.lan.trio.addresses();
-    let watching = watch::start(&addresses, &scene.wanted);
+    let scene = Partition::set(Vec::new());
     for ways in [&[(1, 2)][..], &[(2, 0), (2, 1)]] {
-        scene.cut(ways);
-        thread::sleep(Duration::from_secs(8));
-        scene.reconnect(ways);
+        scene.interrupt(ways, Duration::from_secs(8));
         scene.check_recovery(&format!("one way, {ways:?}"));
     }
-    scene.conclude("one way", &watching.stop(), &[0, 1, 2]);
+    scene.conclude("one way");
 }
 
 /// Connections between nodes fail and come back several times, each time those of another node.
 fn flapping() {
-    let mut instances = population(1, 4);
-    instances.iter_mut().for_each(|instance| instance.beat_ms = None);
-    let scene = Partition::set(&instances);
+    let scene = Partition::set(Vec::new());
     let addresses = scene.lan.trio.addresses();
-    let watching = watch::start(&addresses, &scene.wanted);
     let churn = churn::start(&addresses, 2, Duration::from_millis(100), 9);
     for (number, (off_ms, on_ms)) in
         [(300, 200), (1_500, 500), (700, 1_500), (2_500, 300), (4_000, 0)].into_iter().enumerate()
     {
-        let one = number % 3;
-        let ways: Vec<(usize, usize)> = FULL.iter().map(|(from, to)| ((from + one) % 3, (to + one) % 3)).collect();
-        scene.cut(&ways);
-        thread::sleep(Duration::from_millis(off_ms));
-        scene.reconnect(&ways);
+        scene.interrupt(&ways_of(number % 3), Duration::from_millis(off_ms));
         thread::sleep(Duration::from_millis(on_ms));
     }
     scene.check_recovery("flapping");
     let (writes, acknowledged, took) = churn::compare(&churn.stop(), &addresses, RECOVERY_LIMIT);
     tell(&format!("{writes} other writes, {acknowledged} acknowledged, equal everywhere after {took:?}"));
-    scene.conclude("flapping", &watching.stop(), &[0, 1, 2]);
+    scene.conclude("flapping");
 }

@@ -13,7 +13,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use super::trio::{Trio, group_of};
-use crate::wait::wait_until;
+use crate::wait::wait_for_ok;
 
 /// Empty services must not be removed during these tests.
 pub(super) const PROPERTIES: &str = "nacos.naming.empty-service.auto-clean=false\n";
@@ -28,14 +28,12 @@ pub(super) fn leader_of(asked: SocketAddr) -> Option<SocketAddr> {
 /// Waits until the nodes `among` agree on a leader. Returns its number.
 pub(super) fn leader(trio: &Trio, among: &[usize]) -> usize {
     let addresses = trio.addresses();
-    let mut leader = None;
-    wait_until(LEADER_LIMIT, "one leader", || {
+    wait_for_ok(LEADER_LIMIT, "one leader", || {
         let known: Vec<_> = among.iter().map(|number| leader_of(addresses[*number])).collect();
-        leader = known[0].and_then(|first| addresses.iter().position(|address| *address == first));
+        let leader = known[0].and_then(|first| addresses.iter().position(|address| *address == first));
         let agreed = known.windows(2).all(|two| two[0] == two[1]);
-        if agreed && leader.is_some_and(|leader| among.contains(&leader)) { Ok(()) } else { Err(format!("{known:?}")) }
-    });
-    leader.expect("the nodes have agreed on a leader")
+        leader.filter(|leader| agreed && among.contains(leader)).ok_or_else(|| format!("{known:?}"))
+    })
 }
 
 /// The median and the 99th percentile.

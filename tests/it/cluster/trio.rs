@@ -2,7 +2,7 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use nacre::cluster::ownership::hash;
 use serde_json::Value;
@@ -24,28 +24,30 @@ pub(crate) fn conf(addresses: &[SocketAddr]) -> String {
     addresses.iter().map(|address| format!("{address}\n")).collect()
 }
 
+/// Returns the data in the answer at a path below `/v1/core/cluster`, or `None` if the node gives no such answer.
+fn cluster_data(server: SocketAddr, path: &str) -> Option<Value> {
+    let answer = Client::new(server).get(&format!("/nacos/v1/core/cluster/{path}")).ok()?;
+    serde_json::from_slice::<Value>(&answer.body).ok()?.get("data").cloned()
+}
+
 /// The addresses and states of all members as this node sees them.
 pub(crate) fn states(server: SocketAddr) -> Option<Vec<(String, String)>> {
-    let answer = Client::new(server).get("/nacos/v1/core/cluster/nodes").ok()?;
-    let body: Value = serde_json::from_slice(&answer.body).ok()?;
+    let nodes = cluster_data(server, "nodes")?;
     let word = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-    Some(body["data"].as_array()?.iter().map(|node| (word(&node["address"]), word(&node["state"]))).collect())
+    Some(nodes.as_array()?.iter().map(|node| (word(&node["address"]), word(&node["state"]))).collect())
 }
 
 /// The members that this node regards as healthy.
 pub(crate) fn healthy(server: SocketAddr) -> Option<Vec<String>> {
-    let answer = Client::new(server).get("/nacos/v1/core/cluster/simple/nodes").ok()?;
-    let body: Value = serde_json::from_slice(&answer.body).ok()?;
-    let mut healthy: Vec<String> = serde_json::from_value(body["data"].clone()).ok()?;
+    let mut healthy: Vec<String> = serde_json::from_value(cluster_data(server, "simple/nodes")?).ok()?;
     healthy.sort();
     Some(healthy)
 }
 
 /// The leader and the voters, sorted by address, as the node at `asked` knows them.
 pub(super) fn group_of(asked: SocketAddr) -> Option<(Option<SocketAddr>, Vec<SocketAddr>)> {
-    let answer = Client::new(asked).get("/nacos/v1/core/cluster/nodes").ok()?;
-    let body: Value = serde_json::from_slice(&answer.body).ok()?;
-    let own = body["data"].as_array()?.iter().find(|node| node["address"] == asked.to_string())?;
+    let nodes = cluster_data(asked, "nodes")?;
+    let own = nodes.as_array()?.iter().find(|node| node["address"] == asked.to_string())?;
     let group = &own["extendInfo"]["raftMetaData"]["metaDataMap"]["naming_persistent_service"];
     // These addresses contain the port that Nacos uses for Raft.
     let address = |node: &Value| {
@@ -134,15 +136,18 @@ impl Trio {
         });
     }
 
-    /// Starts these nodes and waits until the cluster is [`settled`]. Returns how long that took.
-    pub(crate) fn start_again(&mut self, numbers: &[usize]) -> Duration {
+    /// Starts these nodes together and waits until each of them is ready.
+    pub(crate) fn restart(&mut self, numbers: &[usize]) {
         numbers.iter().for_each(|number| self.servers[*number].spawn());
-        let began = Instant::now();
         for number in numbers {
             self.servers[*number].wait_ready().unwrap_or_else(|reason| panic!("{reason}"));
         }
+    }
+
+    /// Starts these nodes and waits until the cluster is [`settled`].
+    pub(crate) fn start_again(&mut self, numbers: &[usize]) {
+        self.restart(numbers);
         self.settled();
-        began.elapsed()
     }
 
     /// Waits until the cluster is [`settled`]. Returns how long that took.

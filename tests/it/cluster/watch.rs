@@ -3,12 +3,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::thread::{self, JoinHandle};
+use std::thread;
 use std::time::{Duration, Instant};
 
 use super::clients::Instance;
+use super::workers::Workers;
 use crate::client::Client;
 use crate::requests::{Requests, Seen};
 use crate::wait::wait_until;
@@ -65,45 +65,16 @@ impl Ledger {
     }
 }
 
-/// Threads that request lists until they are stopped.
-pub(crate) struct Watch {
-    stop: Arc<AtomicBool>,
-    threads: Vec<JoinHandle<Ledger>>,
-}
-
-/// Starts to watch all `servers`.
-pub(crate) fn start(servers: &[SocketAddr], wanted: &Wanted) -> Watch {
-    let stop = Arc::new(AtomicBool::new(false));
-    let threads = servers.iter().map(|server| {
-        let mut watcher = Watcher {
-            client: Client::new(*server),
-            wanted: wanted.clone(),
-            ledger: Ledger::default(),
-            began: Instant::now(),
-            gone: false,
-        };
-        let stop = stop.clone();
-        thread::spawn(move || {
-            watcher.watch(&stop);
-            watcher.ledger
-        })
+/// Starts to watch all `servers`. When the threads are stopped, they return what each node answered.
+pub(crate) fn start(servers: &[SocketAddr], wanted: &Wanted) -> Workers<Ledger> {
+    let watchers = servers.iter().map(|server| Watcher {
+        client: Client::new(*server),
+        wanted: wanted.clone(),
+        ledger: Ledger::default(),
+        began: Instant::now(),
+        gone: false,
     });
-    Watch { threads: threads.collect(), stop: stop.clone() }
-}
-
-impl Watch {
-    /// Stops watching. Returns what each node answered.
-    pub(crate) fn stop(mut self) -> Vec<Ledger> {
-        self.stop.store(true, Ordering::Relaxed);
-        let threads = std::mem::take(&mut self.threads);
-        threads.into_iter().map(|thread| thread.join().expect("a watcher does not panic")).collect()
-    }
-}
-
-impl Drop for Watch {
-    fn drop(&mut self) {
-        self.stop.store(true, Ordering::Relaxed);
-    }
+    Workers::start(watchers, Watcher::watch)
 }
 
 struct Watcher {
@@ -115,7 +86,7 @@ struct Watcher {
 }
 
 impl Watcher {
-    fn watch(&mut self, stop: &AtomicBool) {
+    fn watch(mut self, stop: &AtomicBool) -> Ledger {
         let wanted = self.wanted.clone();
         while !stop.load(Ordering::Relaxed) {
             // When a node has come back, the first answer for every service is requested as early as possible.
@@ -140,6 +111,7 @@ impl Watcher {
                 }
             }
         }
+        self.ledger
     }
 
     fn compare(&mut self, service: &str, expected: &BTreeSet<(String, u64)>, seen: Result<Seen, String>) {

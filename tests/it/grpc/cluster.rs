@@ -23,7 +23,7 @@ pub(super) struct Cluster {
 }
 
 impl Cluster {
-    fn start() -> Self {
+    pub(super) fn start() -> Self {
         Self::start_with(&[])
     }
 
@@ -75,6 +75,20 @@ impl Cluster {
             sleep(Duration::from_millis(250)).await;
         }
     }
+
+    /// Watches all nodes for the time [`WATCH`], while the client sends a sign of life every 3 s.
+    async fn watch_with(&self, client: &mut Client, when: &str) {
+        let beats = async {
+            loop {
+                sleep(Duration::from_secs(3)).await;
+                client.succeed("HealthCheckRequest", json!({})).await;
+            }
+        };
+        tokio::select! {
+            () = self.watch(&[0, 1, 2], WATCH, when) => {}
+            () = beats => {}
+        }
+    }
 }
 
 #[tokio::test]
@@ -84,32 +98,15 @@ async fn a_client_may_use_any_node_and_move_to_another() {
     cluster.register(&mut client).await;
     cluster.assert_complete(&[0], "right after the answer");
     sleep(Duration::from_secs(1)).await;
-    let beats = async {
-        loop {
-            sleep(Duration::from_secs(3)).await;
-            client.succeed("HealthCheckRequest", serde_json::json!({})).await;
-        }
-    };
-    tokio::select! {
-        () = cluster.watch(&[0, 1, 2], WATCH, "while the client is connected") => {}
-        () = beats => {}
-    }
+    cluster.watch_with(&mut client, "while the client is connected").await;
 
     cluster.trio.kill9(&[0]);
     cluster.watch(&[1, 2], Duration::from_secs(3), "after the node of the client has died").await;
     let mut client = cluster.connect(1).await;
     cluster.register(&mut client).await;
     cluster.trio.start_again(&[0]);
-    let beats = async {
-        loop {
-            client.succeed("HealthCheckRequest", serde_json::json!({})).await;
-            sleep(Duration::from_secs(3)).await;
-        }
-    };
-    tokio::select! {
-        () = cluster.watch(&[0, 1, 2], WATCH, "while the client uses another node") => {}
-        () = beats => {}
-    }
+    client.succeed("HealthCheckRequest", json!({})).await;
+    cluster.watch_with(&mut client, "while the client uses another node").await;
 }
 
 #[tokio::test]

@@ -12,7 +12,7 @@ use crate::wait::wait_until;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_member_shows_and_changes_the_clients_of_other_members() {
-    let mut cluster = Cluster::start_with(&[]);
+    let mut cluster = Cluster::start();
     let mut client = cluster.connect(0).await;
     client.register("orders", "127.0.0.2").await;
     client.subscribe("stock").await;

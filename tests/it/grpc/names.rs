@@ -78,7 +78,7 @@ async fn a_name_widens_no_right() {
 
 #[test]
 fn all_members_get_the_instances() {
-    let servers = &Cluster::start_with(&[]).trio.servers;
+    let servers = &Cluster::start().trio.servers;
     let instances = [format!("{INSTANCE}&ephemeral=false"), "ip=127.0.0.2&port=0".to_owned()];
     // The members may still have to report their levels and to elect a leader.
     let succeed = |server, method| {

@@ -156,7 +156,7 @@ async fn an_application_that_listens_late_goes_with_its_process() {
 
 #[tokio::test]
 async fn any_member_takes_overrides_and_deregistrations() {
-    let cluster = Cluster::start_with(&[]);
+    let cluster = Cluster::start();
     let servers = &cluster.trio.servers;
     let mut old = registered(cluster.port(0), instance("1")).await;
     soon(servers, "weight", json!([3.0])).await;
@@ -208,7 +208,7 @@ async fn a_script_may_drain_by_a_registration() {
 
 #[tokio::test]
 async fn an_update_through_another_member_may_follow_a_registration_at_once() {
-    let cluster = Cluster::start_with(&[]);
+    let cluster = Cluster::start();
     let servers = &cluster.trio.servers;
     for version in ["1", "2", "3"] {
         let mut client = registered(cluster.port(0), instance(version)).await;

@@ -64,7 +64,7 @@ async fn fall_silent(cluster: &Cluster) {
 /// The cases run at the same time, because each of them mostly waits.
 #[tokio::test]
 async fn a_slow_client_is_not_asked_early_and_keeps_its_instances() {
-    let cluster = Cluster::start_with(&[]);
+    let cluster = Cluster::start();
     tokio::join!(
         outlast_a_second_client(&cluster, 0, "same-member"),
         outlast_a_second_client(&cluster, 1, "other-member"),

@@ -8,7 +8,7 @@ use rusqlite::Connection;
 use super::{KEEP, PATIENCE, entries, lines, now_ms, run, wait_for_lines};
 use crate::requests::Requests;
 use crate::server::Server;
-use crate::wait::wait_until;
+use crate::wait::{wait_for_condition, wait_for_part};
 
 /// Starts a node, and keeps it from writing its journal until the connection is dropped.
 fn with_held_journal() -> (Server, Connection) {
@@ -17,7 +17,7 @@ fn with_held_journal() -> (Server, Connection) {
     let reader = Connection::open(server.home().join("data/journal.db")).unwrap();
     reader.execute_batch("BEGIN; SELECT count(*) FROM journal").unwrap();
     server.change("POST", "/v1/console/namespaces?customNamespaceId=dev&namespaceName=Dev");
-    wait_until(PATIENCE, "a trouble", || server.whole_log().find("kept in memory").map(drop).ok_or_else(String::new));
+    wait_for_part(PATIENCE, "kept in memory", || server.whole_log());
     (server, reader)
 }
 
@@ -75,10 +75,7 @@ fn entries_that_the_memory_has_dropped_make_a_gap() {
     for number in 0..500 {
         server.change("POST", &format!("/v1/ns/instance?serviceName=s&ip=10.0.0.1&port=1&{KEEP},a={number}{filler}"));
     }
-    wait_until(PATIENCE, "a full memory", || {
-        let count = entries(&server, "kind=instance").len();
-        if count < 500 { Ok(()) } else { Err(count.to_string()) }
-    });
+    wait_for_condition(PATIENCE, "a full memory", || entries(&server, "kind=instance").len() < 500);
     drop(reader);
     server.term_and_restart();
     assert!(has_gap(&server, "entries were dropped"), "{:#?}", entries(&server, "kind=node"));
@@ -89,9 +86,7 @@ fn entries_that_the_memory_has_dropped_make_a_gap() {
 #[test]
 fn entries_that_a_stop_has_found_in_memory_make_a_gap() {
     let ((mut server, reader), failed_ms) = (with_held_journal(), now_ms());
-    wait_until(PATIENCE, "some time in memory", || {
-        (now_ms() > failed_ms + 2_000).then_some(()).ok_or_else(String::new)
-    });
+    wait_for_condition(PATIENCE, "some time in memory", || now_ms() > failed_ms + 2_000);
     server.term();
     drop(reader);
     server.restart();

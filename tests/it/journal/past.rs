@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::{KEEP, PATIENCE, entries, lines, now_ms};
 use crate::requests::Requests;
 use crate::server::Server;
-use crate::wait::wait_until;
+use crate::wait::{wait_for_part, wait_until};
 
 const SERVICES: usize = 3;
 
@@ -96,10 +96,10 @@ fn a_flood_makes_a_gap_in_its_service_and_hides_no_change_of_an_operator() {
     };
     let during_ms = std::thread::scope(|scope| {
         (0..8).for_each(|thread| drop(scope.spawn(move || flood(thread))));
-        wait_until(4 * PATIENCE, "a gap", || {
+        wait_for_part(4 * PATIENCE, "\"flood\"", || {
             let answer = server.fetch("/v1/journal/instances?serviceName=flooded");
             sleep(Duration::from_millis(200));
-            if answer.text().contains("\"flood\"") { Ok(()) } else { Err(answer.text()) }
+            answer.text()
         });
         server.change("PATCH", "/v1/ns/instance?serviceName=flooded&ip=10.0.0.1&port=1&weight=3");
         server.register("calm", "10.0.0.2", 1, KEEP);

@@ -10,6 +10,7 @@ use crate::disk_full::SmallDisk;
 use crate::metrics::{OPENED, Page};
 use crate::population::noise;
 use crate::requests::{FORM, read_rest, send_raw};
+use crate::wait::wait_for_ok;
 
 const LIMIT: Duration = Duration::from_secs(60);
 
@@ -29,8 +30,7 @@ fn backup_after(server: &Server, dir: &Path, name: &str, text: &str) -> PathBuf 
     let before = files(dir, "jsonl");
     server.publish(name, text);
     let new = || files(dir, "jsonl").into_iter().find(|file| !before.contains(file));
-    wait_until(LIMIT, "a new backup", || new().map(drop).ok_or_else(|| server.log()));
-    new().expect("a backup")
+    wait_for_ok(LIMIT, "a new backup", || new().ok_or_else(|| server.log()))
 }
 
 fn restored(flags: &[&str], backup: &Path) -> Server {
@@ -38,10 +38,6 @@ fn restored(flags: &[&str], backup: &Path) -> Server {
     transfer(&server, &["import"], backup);
     server.restart();
     server
-}
-
-fn wait_for_metric(server: &Server, name: &str, value: f64) {
-    wait_until(LIMIT, name, || (Page::of(server).get(name) == value).then_some(()).ok_or_else(|| server.log()));
 }
 
 #[test]
@@ -104,7 +100,7 @@ fn a_full_disk_for_backups_is_a_trouble_and_harms_nothing_else() {
     let good = backup_after(&server, disk.path(), "orders", "one");
     disk.fill();
     server.publish("orders", "two");
-    wait_for_metric(&server, "nacre_backup_healthy", 0.0);
+    wait_for_value(LIMIT, "the health of backups", 0.0, || Page::of(&server).get("nacre_backup_healthy"));
     wait_until(LIMIT, "the trouble", || {
         let entries = server.fetch("/v1/journal?kind=trouble").text();
         (entries.contains("\"backup\"") && entries.contains("no space left")).then_some(()).ok_or(entries)
@@ -114,7 +110,7 @@ fn a_full_disk_for_backups_is_a_trouble_and_harms_nothing_else() {
     assert_eq!((files(disk.path(), "jsonl"), files(disk.path(), "unfinished")), (vec![good], vec![]));
     assert!(!server.whole_log().contains("same disk"));
     disk.empty();
-    wait_for_metric(&server, "nacre_backup_healthy", 1.0);
+    wait_for_value(LIMIT, "the health of backups", 1.0, || Page::of(&server).get("nacre_backup_healthy"));
 }
 
 #[test]

@@ -11,7 +11,7 @@ use super::{ARCHIVES, Archive, LIMIT, YEAR_MS, archives, reread, write_new};
 use crate::cluster::trio::Trio;
 use crate::files::contents;
 use crate::server::Server;
-use crate::wait::wait_until;
+use crate::wait::{wait_for_condition, wait_until};
 
 const SINGLE_NODES: [&str; 2] = ["stopped", "killed"];
 
@@ -124,9 +124,7 @@ fn the_series_of_timed_backups_goes_on() {
         server.configure(&(archive.properties(YEAR_MS) + &timer));
         server.restart();
         write_new(&server, &archive.expected.token, 1);
-        wait_until(LIMIT, "a backup with a higher number", || {
-            if latest_backup(&folder) == latest { Err(server.log()) } else { Ok(()) }
-        });
+        wait_for_condition(LIMIT, "a backup with a higher number", || latest_backup(&folder) != latest);
         assert_eq!(series_and_number(&latest_backup(&folder)).0, series_and_number(&latest).0);
         assert!(fs::read(folder.join(&latest)).unwrap() == before[&latest]);
     }

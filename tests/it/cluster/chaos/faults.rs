@@ -218,11 +218,8 @@ impl Machines {
             Fault::HangingDisk(a) => self.tracers[a] = Some(Tracer::attach(servers[a].pid())),
             Fault::OldDisk(_) => {}
             Fault::SlowLink { to, kbit } => self.lan.limit_rate(to, Some(kbit)),
-            Fault::OneWayCut(a, b) => self.lan.cut(a, b),
-            Fault::Cut(a, b) => {
-                self.lan.cut(a, b);
-                self.lan.cut(b, a);
-            }
+            Fault::OneWayCut(a, b) => self.lan.cut(&[(a, b)]),
+            Fault::Cut(a, b) => self.lan.cut(&[(a, b), (b, a)]),
         }
     }
 
@@ -235,11 +232,8 @@ impl Machines {
             Fault::HangingDisk(a) => self.tracers[a] = None,
             Fault::OldDisk(_) => {}
             Fault::SlowLink { to, .. } => self.lan.limit_rate(to, None),
-            Fault::OneWayCut(a, b) => self.lan.reconnect(a, b),
-            Fault::Cut(a, b) => {
-                self.lan.reconnect(a, b);
-                self.lan.reconnect(b, a);
-            }
+            Fault::OneWayCut(a, b) => self.lan.reconnect(&[(a, b)]),
+            Fault::Cut(a, b) => self.lan.reconnect(&[(a, b), (b, a)]),
         }
         record().faults.retain(|other| *other != fault);
     }

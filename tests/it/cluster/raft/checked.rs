@@ -2,17 +2,17 @@
 //! peers take over the results.
 
 use std::net::{SocketAddr, TcpListener};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
 
 use super::{PROPERTIES, leader};
-use crate::wait::wait_until;
+use crate::wait::{require, wait_for_value, wait_until};
 use nacre::cluster::ownership::hash;
 
 use crate::client::form;
 use crate::cluster::trio::Trio;
+use crate::cluster::workers::Workers;
 use crate::population::say;
 use crate::requests::Requests;
 
@@ -31,11 +31,7 @@ fn health(server: SocketAddr) -> String {
 fn wait(trio: &Trio, healthy: bool) -> Duration {
     wait_until(SEEN, &format!("healthy: {healthy}, everywhere"), || {
         let seen = trio.addresses().map(health);
-        if seen.iter().all(|one| one.ends_with(&format!("_{healthy}\"]}}"))) {
-            Ok(())
-        } else {
-            Err(format!("{seen:?}"))
-        }
+        require(seen.iter().all(|one| one.ends_with(&format!("_{healthy}\"]}}"))), &seen)
     })
 }
 
@@ -48,14 +44,13 @@ fn checks(server: SocketAddr) -> u64 {
     value.parse().expect("a number")
 }
 
-/// Accepts connections until `stop` is true.
-fn listen(listener: TcpListener, stop: Arc<AtomicBool>) -> thread::JoinHandle<()> {
+/// Accepts connections until it is stopped.
+fn listen(listener: TcpListener) -> Workers<()> {
     listener.set_nonblocking(true).expect("a setting of a socket");
-    thread::spawn(move || {
+    Workers::start([listener], |listener: TcpListener, stop: &AtomicBool| {
         while !stop.load(Ordering::Relaxed) {
-            match listener.accept() {
-                Ok(_) => {}
-                Err(_) => thread::sleep(Duration::from_millis(10)),
+            if listener.accept().is_err() {
+                thread::sleep(Duration::from_millis(10));
             }
         }
     })
@@ -65,21 +60,17 @@ fn listen(listener: TcpListener, stop: Arc<AtomicBool>) -> thread::JoinHandle<()
 fn only_the_owner_checks_instances_and_all_nodes_show_the_results() {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     let port = listener.local_addr().expect("an address").port().to_string();
-    let stop = Arc::new(AtomicBool::new(false));
-    let listening = listen(listener, stop.clone());
+    let listening = listen(listener);
     let trio = Trio::start(&[PROPERTIES, "management.endpoints.web.exposure.include=*\n"].concat());
     let pairs = [("serviceName", SERVICE), ("ip", "127.0.0.1"), ("port", &*port), ("ephemeral", "false")];
     trio.servers[0].call_ok("POST", "/v1/ns/instance", &pairs);
     wait(&trio, true);
-    stop.store(true, Ordering::Relaxed);
-    listening.join().expect("the listener does not panic");
+    listening.stop();
     let down = wait(&trio, false);
     let listener = TcpListener::bind(format!("127.0.0.1:{port}")).expect("the port again");
-    let stop = Arc::new(AtomicBool::new(false));
-    let listening = listen(listener, stop.clone());
+    let listening = listen(listener);
     let up = wait(&trio, true);
-    stop.store(true, Ordering::Relaxed);
-    listening.join().expect("the listener does not panic");
+    listening.stop();
     let counts = trio.addresses().map(checks);
     say(&format!("raft checks: {counts:?}; a dead instance is seen as such everywhere after {down:?}, back {up:?}"));
     let owner = hash(&format!("DEFAULT_GROUP@@{SERVICE}")) as usize % 3;
@@ -96,10 +87,7 @@ fn health_that_was_set_by_request_outlasts_the_return_of_the_owner() {
     let through = trio.addresses()[others[0]];
     let send = |method: &str, path: &str, more: &[(&str, &str)]| {
         let target = format!("/v1/ns/{path}?serviceName={SERVICE}&ip=127.0.0.1&port=1&{}", form(more));
-        wait_until(SEEN, path, || {
-            let text = through.ask(method, &target).text();
-            if text == "ok" { Ok(()) } else { Err(text) }
-        });
+        wait_for_value(SEEN, path, "ok", || through.ask(method, &target).text());
     };
     send("POST", "instance", &[("ephemeral", "false")]);
     let checker = ("healthChecker", r#"{"type":"NONE"}"#);

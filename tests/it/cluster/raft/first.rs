@@ -14,7 +14,7 @@ use crate::client::form;
 use crate::cluster::trio::Trio;
 use crate::requests::{Requests, instance_target};
 use crate::server::name_members;
-use crate::wait::wait_until;
+use crate::wait::{wait_for_value, wait_until};
 
 /// The requests that show all data which must be kept.
 const SHOWN: [&str; 9] = [
@@ -126,12 +126,6 @@ fn one_becomes_three(earlier: Duration) {
     addresses[0].change("DELETE", &instance_target("kept", "10.6.0.3", 80, "ephemeral=false"));
     trio.start_again(&[first]);
     // The node lists what it has restored until it has caught up.
-    wait_until(
-        JOINED,
-        "the instance that was removed meanwhile is gone",
-        || match shown(addresses[first])?[0]["hosts"].as_array().map(Vec::len) {
-            Some(2) => Ok(()),
-            count => Err(format!("{count:?} instances")),
-        },
-    );
+    let count = || shown(addresses[first]).map(|all| all[0]["hosts"].as_array().map(Vec::len));
+    wait_for_value(JOINED, "the instance that was removed meanwhile is gone", Ok::<_, String>(Some(2)), count);
 }

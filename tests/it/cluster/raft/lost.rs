@@ -2,14 +2,14 @@
 
 use std::fs;
 use std::net::SocketAddr;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use super::PROPERTIES;
 use crate::cluster::trio::{Trio, serves};
 use crate::program::{execute, nacre};
 use crate::requests::{Requests, instance_target};
 use crate::server::Server;
-use crate::wait::{wait_for_part, wait_until};
+use crate::wait::{require, wait_for_condition, wait_for_part, wait_until};
 
 const SERVICE: &str = "lost-majority";
 /// The answer to a write that finds no majority must come within this time. The node itself gives up after 5 s.
@@ -34,6 +34,13 @@ fn order_a_snapshot(server: SocketAddr) {
     });
 }
 
+fn wait_for_listed(server: SocketAddr, wanted: &[&str]) {
+    wait_until(LIMIT, &format!("all instances at {server}"), || {
+        let ips = server.listed(SERVICE)?;
+        require(ips == wanted, &ips)
+    });
+}
+
 fn lose_disk(trio: &Trio, number: usize) {
     fs::remove_dir_all(trio.servers[number].home().join("data")).expect("a folder of data");
 }
@@ -52,10 +59,7 @@ fn an_operator_can_let_the_last_of_three_nodes_continue_alone() {
     }
     let all = ["10.7.0.1", "10.7.0.2", "10.7.0.3"];
     let survivor = 1;
-    wait_until(LIMIT, "the survivor has all instances", || match addresses[survivor].listed(SERVICE)? {
-        ips if ips == all => Ok(()),
-        ips => Err(format!("{ips:?}")),
-    });
+    wait_for_listed(addresses[survivor], &all);
     // Part of the data is then only in the snapshot.
     order_a_snapshot(addresses[survivor]);
 
@@ -63,14 +67,11 @@ fn an_operator_can_let_the_last_of_three_nodes_continue_alone() {
     lose_disk(&trio, 0);
     fs::rename(trio.servers[2].home().join("data"), trio.servers[2].home().join("lost")).expect("a folder of data");
     trio.servers.iter_mut().for_each(Server::restart_without_peers);
-    wait_until(LIMIT, "the survivor serves", || serves(addresses[survivor]).then_some(()).ok_or_else(String::new));
+    wait_for_condition(LIMIT, "the survivor serves", || serves(addresses[survivor]));
     for server in addresses {
-        let mut answer = None;
-        let took = wait_until(LIMIT, "an answer", || {
-            answer = Some(server.ask("POST", &instance_target(SERVICE, "10.7.0.9", 80, "ephemeral=false")));
-            Ok(())
-        });
-        let status = answer.map_or(0, |answer| answer.status);
+        let began = Instant::now();
+        let status = server.ask("POST", &instance_target(SERVICE, "10.7.0.9", 80, "ephemeral=false")).status;
+        let took = began.elapsed();
         assert!((500..=503).contains(&status) && took < REFUSED, "{server} answered {status} after {took:?}");
     }
     assert_eq!(addresses[survivor].listed(SERVICE).expect("reading must still work"), all);
@@ -86,15 +87,12 @@ fn an_operator_can_let_the_last_of_three_nodes_continue_alone() {
     let fourth = instance_target(SERVICE, "10.7.0.4", 80, "ephemeral=false");
     addresses[survivor].wait_for_status(LIMIT, "POST", &fourth, 200);
     // The data of one of the lost nodes are found again. The other node starts without data.
-    fs::remove_dir_all(trio.servers[2].home().join("data")).expect("a folder of data");
+    lose_disk(&trio, 2);
     fs::rename(trio.servers[2].home().join("lost"), trio.servers[2].home().join("data")).expect("the old disk");
     lose_disk(&trio, 0);
     trio.start_again(&[0, 2]);
     for server in addresses {
-        wait_until(LIMIT, "the node has all instances", || match server.listed(SERVICE)? {
-            ips if ips == ["10.7.0.1", "10.7.0.2", "10.7.0.3", "10.7.0.4"] => Ok(()),
-            ips => Err(format!("{server} lists {ips:?}")),
-        });
+        wait_for_listed(server, &["10.7.0.1", "10.7.0.2", "10.7.0.3", "10.7.0.4"]);
     }
     trio.servers[2].wait_for_output("let another member go on alone while this node was away");
 }

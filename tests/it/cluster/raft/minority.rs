@@ -6,9 +6,9 @@ use std::time::{Duration, Instant};
 
 use super::{PROPERTIES, leader};
 use crate::client::Answer;
-use crate::cluster::lan::{self, Lan, tell};
+use crate::cluster::lan::{self, Lan, tell, ways_of};
 use crate::requests::Requests;
-use crate::wait::wait_until;
+use crate::wait::{require, wait_until};
 
 /// The refusal must come within this time. The node waits for a leader for 5 s.
 const REFUSED: Duration = Duration::from_secs(7);
@@ -34,8 +34,7 @@ fn timed_registration(server: SocketAddr, service: &str, ip: &str, ephemeral: bo
 fn cut_off(lan: &Lan, alone: usize, round: usize, agreed: &mut Vec<String>, spread: &mut Vec<String>) {
     let addresses = lan.trio.addresses();
     let others: Vec<usize> = (0..3).filter(|other| *other != alone).collect();
-    let ways: Vec<(usize, usize)> = others.iter().flat_map(|other| [(alone, *other), (*other, alone)]).collect();
-    ways.iter().for_each(|(from, to)| lan.cut(*from, *to));
+    lan.cut(&ways_of(alone));
     let mut outcomes = Vec::new();
     let mut refused = 0;
     for number in 0..3 {
@@ -66,7 +65,7 @@ fn cut_off(lan: &Lan, alone: usize, round: usize, agreed: &mut Vec<String>, spre
         agreed.push(ip);
     }
     tell(&format!("raft: server {alone} is cut off: persistent, ephemeral writes there in turn took {outcomes:?}"));
-    ways.iter().for_each(|(from, to)| lan.reconnect(*from, *to));
+    lan.reconnect(&ways_of(alone));
 }
 
 fn all_agree(lan: &Lan, agreed: &[String], spread: &[String]) -> Duration {
@@ -75,11 +74,8 @@ fn all_agree(lan: &Lan, agreed: &[String], spread: &[String]) -> Duration {
         let ephemeral = lan.trio.addresses().map(|address| address.listed(EPHEMERAL).unwrap());
         let same = |lists: &[Vec<String>; 3]| lists[0] == lists[1] && lists[1] == lists[2];
         let complete = agreed.iter().all(|ip| persistent[0].contains(ip)) && ephemeral[0].len() == spread.len();
-        if same(&persistent) && same(&ephemeral) && complete {
-            Ok(())
-        } else {
-            Err(format!("{persistent:?}, {ephemeral:?}, expected {agreed:?}, {spread:?}"))
-        }
+        let seen = format!("{persistent:?}, {ephemeral:?}, expected {agreed:?}, {spread:?}");
+        require(same(&persistent) && same(&ephemeral) && complete, seen)
     })
 }
 

@@ -7,7 +7,7 @@ use super::*;
 use crate::cluster::trio::{Trio, states};
 use crate::disk_full::SmallDisk;
 use crate::server::{free_port, name_members};
-use crate::wait::wait_for_value;
+use crate::wait::{wait_for_condition, wait_for_value};
 
 const METRICS: &str = "management.endpoints.web.exposure.include=*\n";
 const ADMIN: &str = "username=nacos&password=correct-horse";
@@ -94,10 +94,8 @@ fn a_full_member_serves_no_old_text_while_further_members_are_only_listed() {
     publish_first(addresses[full], "filler", "old");
     let listed = [addresses, [(); 3].map(|()| (Ipv4Addr::LOCALHOST, free_port()).into())].concat();
     trio.servers.iter().for_each(|server| name_members(server, &listed));
-    wait_until(PATIENCE, "six members", || {
-        let is_known = |address: &SocketAddr| states(*address).is_some_and(|all| all.len() == 6);
-        addresses.iter().all(is_known).then_some(()).ok_or_else(String::new)
-    });
+    let knows_all = |address: &SocketAddr| states(*address).is_some_and(|all| all.len() == 6);
+    wait_for_condition(PATIENCE, "six members", || addresses.iter().all(knows_all));
     leave_behind(&disks[full], addresses[full], addresses[leader], "");
     for _ in 0..10 {
         thread::sleep(Duration::from_millis(200));

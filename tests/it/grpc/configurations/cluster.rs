@@ -7,7 +7,7 @@ use super::*;
 use crate::cluster::trio::Trio;
 use crate::disk_full::SmallDisk;
 use crate::grpc::cluster::Cluster;
-use crate::wait::wait_for_value;
+use crate::wait::{wait_for_ok, wait_for_part, wait_for_value};
 
 /// The properties of a cluster with logins.
 pub(super) const LOGINS: &str = "nacos.core.auth.enabled=true
@@ -26,14 +26,8 @@ pub(super) fn publish_first(server: SocketAddr, name: &str, text: &str) {
 }
 
 pub(super) fn leader(trio: &Trio) -> usize {
-    let mut found = None;
-    wait_until(PATIENCE, "a leader", || {
-        let leads =
-            |server: SocketAddr| server.fetch("/actuator/prometheus").text().contains("\nnacre_raft_is_leader 1\n");
-        found = trio.addresses().into_iter().position(leads);
-        found.map(drop).ok_or_else(String::new)
-    });
-    found.unwrap()
+    let leads = |server: SocketAddr| server.fetch("/actuator/prometheus").text().contains("\nnacre_raft_is_leader 1\n");
+    wait_for_ok(PATIENCE, "a leader", || trio.addresses().into_iter().position(leads).ok_or_else(String::new))
 }
 
 /// The counter is a text with one line for each increase, so it shows which of them were lost or applied twice.
@@ -63,9 +57,7 @@ fn eight_writers_lose_no_increase_while_leaders_are_killed() {
     };
     let go_on = || {
         let goal = count.load(Ordering::Relaxed) + 15;
-        wait_until(2 * PATIENCE, "increases", || {
-            (count.load(Ordering::Relaxed) >= goal).then_some(()).ok_or_else(String::new)
-        });
+        wait_for_count(2 * PATIENCE, "increases", goal, || count.load(Ordering::Relaxed));
     };
     let acknowledged: Vec<String> = thread::scope(|scope| {
         let writers: Vec<_> = (0..8).map(|writer| scope.spawn(move || write(writer))).collect();
@@ -88,17 +80,15 @@ fn eight_writers_lose_no_increase_while_leaders_are_killed() {
             let text = address.configuration("counter").text();
             let lines: BTreeSet<&str> = text.lines().collect();
             assert_eq!(lines.len(), text.lines().count(), "an increase was applied twice");
-            acknowledged
-                .iter()
-                .find(|line| !lines.contains(&***line))
-                .map_or(Ok(()), |line| Err(format!("{line} is lost")))
+            let lost = acknowledged.iter().find(|line| !lines.contains(line.as_str()));
+            lost.map_or(Ok(()), |line| Err(format!("{line} is lost")))
         });
     }
 }
 
 #[tokio::test]
 async fn no_member_says_not_found_unless_it_is_sure() {
-    let mut cluster = Cluster::start_with(&[]);
+    let mut cluster = Cluster::start();
     let (addresses, large) = (cluster.trio.addresses(), seeded_noise(1, 400_000));
     addresses[2].wait_for_status(PATIENCE, "GET", "/v1/cs/configs?group=G&dataId=a", 404);
     let mut client = Client::connect_lively(cluster.port(2)).await;
@@ -157,7 +147,7 @@ fn a_member_that_has_missed_a_rollback_causes_no_event() {
 /// The member has followed the group up to the bad text, and has seen the good one before.
 #[tokio::test]
 async fn a_member_without_a_majority_marks_its_answers_and_leads_nobody_back() {
-    let mut cluster = Cluster::start_with(&[]);
+    let mut cluster = Cluster::start();
     let address = cluster.trio.addresses()[0];
     publish_first(address, "a", "good");
     patient(address).publish("a", "bad");
@@ -217,21 +207,16 @@ fn a_member_with_a_full_disk_serves_no_old_text() {
 fn the_next_request_sees_the_last_one_on_any_member() {
     let servers = Trio::start(LOGINS).servers;
     let mut members = servers.iter().map(|server| server.address()).cycle();
-    let mut next = |method: &str, target: String| {
-        let answer = members.next().unwrap().ask(method, &target);
-        assert_eq!(answer.status, 200, "{target}: {}", answer.text());
-        answer.text()
-    };
-    let token_in =
-        |text: String| serde_json::from_str::<Value>(&text).unwrap()["accessToken"].as_str().unwrap().to_owned();
-    let token = token_in(next("POST", "/v1/auth/login?username=nacos&password=correct-horse".into()));
+    let mut next = |method: &str, target: String| members.next().unwrap().change(method, &target);
+    let token = next("POST", "/v1/auth/login?username=nacos&password=correct-horse".into()).token();
     for round in 0..10 {
         next("POST", format!("/v1/console/namespaces?customNamespaceId=n{round}&namespaceName=n&accessToken={token}"));
-        assert!(next("GET", format!("/v1/console/namespaces?accessToken={token}")).contains(&format!("\"n{round}\"")));
+        let namespaces = next("GET", format!("/v1/console/namespaces?accessToken={token}")).text();
+        assert!(namespaces.contains(&format!("\"n{round}\"")));
         next("POST", format!("/v1/ns/service?serviceName=s{round}&accessToken={token}"));
         next("GET", format!("/v1/ns/service?serviceName=s{round}&accessToken={token}"));
         next("POST", format!("/v1/auth/users?username=u{round}&password=correct-horse&accessToken={token}"));
-        let own = token_in(next("POST", format!("/v1/auth/login?username=u{round}&password=correct-horse")));
+        let own = next("POST", format!("/v1/auth/login?username=u{round}&password=correct-horse")).token();
         next("POST", format!("/v1/auth/roles?username=u{round}&role=r{round}&accessToken={token}"));
         next("POST", format!("/v1/auth/permissions?role=r{round}&resource=n{round}:*:*&action=r&accessToken={token}"));
         next("GET", format!("/v1/ns/instance/list?serviceName=s&namespaceId=n{round}&accessToken={own}"));
@@ -242,10 +227,9 @@ fn the_next_request_sees_the_last_one_on_any_member() {
 fn the_level_of_a_member_counts_while_it_is_down() {
     let mut trio = Trio::start("");
     for server in &trio.servers {
-        wait_until(PATIENCE, "both levels on disk", || {
-            let levels = fs::read_to_string(server.home().join("data/member-levels.json")).unwrap_or_default();
-            if levels.contains(',') { Ok(()) } else { Err(levels) }
-        });
+        let levels = || fs::read_to_string(server.home().join("data/member-levels.json")).unwrap_or_default();
+        // A comma shows that the levels of both peers are on the disk.
+        wait_for_part(PATIENCE, ",", levels);
     }
     trio.kill9(&[0, 1, 2]);
     trio.servers[..2].iter_mut().for_each(|server| server.spawn());

@@ -221,17 +221,16 @@ fn variants_survive_a_kill_and_a_backup_and_come_back_from_the_history() {
 
 #[tokio::test]
 async fn every_member_serves_a_variant_and_knows_the_labels_of_all_listeners() {
-    let cluster = Cluster::start_with(&[]);
+    let cluster = Cluster::start();
     let [first, second, third] = cluster.trio.addresses();
     publish_first(first, "a", "old");
     wait_for_value(PATIENCE, "the format levels", 200, || try_gray(second, "canary", "stage=canary", "", "new").status);
     let mut canary = labelled(cluster.port(2), json!({"app_stage": "canary"})).await;
     assert_eq!(text_of(&mut canary).await, "new");
     canary.succeed("ConfigBatchListenRequest", listening("", "a", &md5("new"))).await;
-    wait_until(PATIENCE, "the listener of another member", || {
-        let answer = first.fetch("/v1/cs/variants/reach?dataId=a&group=G&grayName=a&grayRuleExp=stage%3Dcanary").json();
-        (answer["listeners"][0]["reached"] == true).then_some(()).ok_or(answer.to_string())
-    });
+    let reach = "/v1/cs/variants/reach?dataId=a&group=G&grayName=a&grayRuleExp=stage%3Dcanary";
+    let is_reached = || first.fetch(reach).json()["listeners"][0]["reached"].take();
+    wait_for_value(PATIENCE, "the listener of another member", true, is_reached);
     assert_eq!(promote(second, "grayName=canary").text(), "true");
     for member in [first, second, third] {
         assert_eq!(

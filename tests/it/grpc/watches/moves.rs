@@ -75,7 +75,7 @@ impl Watcher {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_member_that_has_missed_changes_causes_no_wrong_event() {
-    let mut cluster = Cluster::start_with(&[]);
+    let mut cluster = Cluster::start();
     let [first, _, late] = cluster.trio.addresses();
     let persistent = Kind::Services.target("agreed") + "&ephemeral=false";
     Kind::Configurations.create(late, "old");
