@@ -96,8 +96,8 @@ impl Node {
         log_doubts(&config);
         let mut running = Running(Parts::new()?, config.data_dir.clone());
         let parts = &mut running.0;
-        match parts.open(config, &start, |_| ()).and_then(|opened| parts.serve(opened)).map(|serving| serving.addresses)
-        {
+        let serving = parts.open(config, &start, |_| ()).and_then(|opened| parts.serve(opened));
+        match serving.map(|serving| serving.addresses) {
             Ok(addresses) => Ok(Self { options, addresses, running: Some(running) }),
             Err(error) => {
                 // The reason for the failed start says more than an error of the stop would.
@@ -161,7 +161,7 @@ impl Running {
     }
 }
 
-/// Does blocking `work` on a new thread. tokio's own pool would do, but its threads count as being within a runtime.
+/// Does blocking `work` on a new thread, which owes nothing to the caller's runtime.
 async fn on_thread<T: Send + 'static>(work: impl FnOnce() -> Result<T> + Send + 'static) -> Result<T> {
     let (done, result) = oneshot::channel();
     let thread = thread::Builder::new().name("node".into()).spawn(move || drop(done.send(work())));

@@ -16,7 +16,7 @@ use std::{fmt, iter};
 
 use parking_lot::Mutex;
 use reqwest::blocking::RequestBuilder;
-use reqwest::header::{CONTENT_TYPE, LOCATION};
+use reqwest::header::{CONTENT_LENGTH, CONTENT_TYPE, LOCATION};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
@@ -313,7 +313,13 @@ impl Connections {
 fn send(request: RequestBuilder) -> Result<Reply, Fault> {
     // Nacos gives its answers the form that the version of the client knows.
     let request = request.header("User-Agent", "Nacos-Java-Client:v1.4.2").header("Client-Version", "1.4.2");
-    let response = request.send().map_err(|error| fault_of(&error))?;
+    let (http, request) = request.build_split();
+    let mut request = request.map_err(|_| Fault::Malformed("the URL can't be sent"))?;
+    // Every request says its length, because simple servers rely on that.
+    if request.body().is_none() {
+        request.headers_mut().insert(CONTENT_LENGTH, 0.into());
+    }
+    let response = http.execute(request).map_err(|error| fault_of(&error))?;
     if response.content_length().is_some_and(|length| length > MAX_BODY_BYTES) {
         return Err(Fault::TooLarge);
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, select};
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, oneshot};
 
@@ -49,7 +49,7 @@ pub(crate) struct Serving {
     pub(crate) reloader: Reloader,
     /// Returns how long a stop would now wait for the requests in progress.
     pub(crate) drain: Box<dyn Fn() -> Duration>,
-    /// Ends if a member can't be filled by `--preload`.
+    /// Ends if a member can't be filled by `--preload`, or if the thread that accepts clients has panicked.
     pub(crate) failure: BoxFuture<'static, Error>,
     /// Ends when the node has to start again to become the member that its list names.
     pub(crate) listed: BoxFuture<'static, ()>,
@@ -110,7 +110,14 @@ impl Parts {
         let accepting = accept(server.clone(), http, router, leave);
         // Connections are accepted on a thread of their own, so that they don't wait behind the requests of others.
         let handle = runtime.clone();
-        self.ports = Some((close, runtime.spawn_blocking(move || handle.block_on(accepting))));
+        let (is_accepting, ended) = oneshot::channel::<()>();
+        let thread = runtime.spawn_blocking(move || {
+            let _is_accepting = is_accepting;
+            handle.block_on(accepting);
+        });
+        self.ports = Some((close, thread));
+        let deaf = ended.map(|_| Error::Setup("the node no longer accepts clients".into()));
+        let failure = select(failure, deaf).map(|first| first.factor_first().0).boxed();
         let drain = Box::new(move || server.drain());
         Ok(Serving { app, addresses, reloader: Reloader(reloads), drain, failure, listed: listed.boxed() })
     }
