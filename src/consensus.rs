@@ -475,7 +475,7 @@ impl Consensus {
         }
     }
 
-    /// Returns a way to reach the group that doesn't keep it in memory, for a part that the group itself holds.
+    /// Returns a weak reference to the group. The group holds the committer, so a strong one there would be a cycle.
     pub(crate) fn weak(&self) -> impl Fn() -> Option<Self> + use<> {
         let inner = Arc::downgrade(&self.inner);
         move || inner.upgrade().map(|inner| Self { inner })

@@ -170,13 +170,18 @@ impl Client {
             let (address, limit) = attempt;
             client.greeting = client.greet(&client.context, limit);
             let Err(fault) = client.greeting else { break };
-            // If no other address answers, this one may only be slow.
-            queue.extend((fault == Fault::Timeout && limit < timeout).then_some((address, timeout)));
-            // The fault of an address at which something listens says most.
-            let fault = *reason.insert(reason.filter(|_| matches!(fault, Fault::Unreachable(_))).unwrap_or(fault));
+            // An address that is only slow gets the whole time, after all others have had their turn.
+            if fault == Fault::Timeout && limit < timeout {
+                queue.push_back((address, timeout));
+            }
+            // An address that can't be reached explains least, so its fault replaces no earlier one.
+            if !matches!(fault, Fault::Unreachable(_)) {
+                reason = None;
+            }
+            let fault = *reason.get_or_insert(fault);
             attempt = match queue.pop_front() {
                 Some(next) => next,
-                // A gateway may cut off the routes that it doesn't pass on.
+                // A gateway may close the connection for the routes of the state, and still pass the command's on.
                 None if client.greeting.as_ref().err() == Some(&Fault::Closed) => return Ok(client),
                 None => return Err(Error::Unavailable(format!("{} can't be reached: {fault}", client.place()))),
             };

@@ -1,4 +1,4 @@
-//! Has what the two HTTP clients of the commands share: the URL of a server, and the ways in which a request fails.
+//! Parses the URL of a server, and names the ways in which a request fails. Both HTTP clients of the commands use this.
 
 pub(super) mod tls;
 

@@ -142,7 +142,7 @@ impl<'a> Reader<'a> {
     ) -> Result<Self> {
         let has_context = endpoint.context.is_some();
         let mut client = Client::find(endpoint, login, manner.timeout)?;
-        // Nothing is changed, so it does no harm to doubt the path too.
+        // A reader changes nothing, so it may also try the server at the root if the URL's path leads nowhere.
         if has_context {
             client.try_without_context();
         }

@@ -1,5 +1,5 @@
-//! Remembers which connections have registered which instances. The server uses [`keeper`](crate::api::instances::keeper) instead; this
-//! module stays for programs that call it.
+//! Remembers which connections have registered which instances. The server uses
+//! [`keeper`](crate::api::instances::keeper) instead; this module stays for programs that call it.
 //!
 //! An instance stays registered as long as **any** connection that has registered it is open. This one rule decides all
 //! cases in which events overtake each other. For example, a client may connect again before the node notices that its

@@ -1,4 +1,4 @@
-//! Keeps the released items of `http` that handlers don't need. For commands and the registry, they ask `api`.
+//! Keeps the released items of `http` that its handlers don't use, because they call the use cases in `api`.
 
 use std::sync::Arc;
 

@@ -119,7 +119,7 @@ impl Takeovers {
                 }
                 left -= 1;
                 tracing::warn!(
-                    // Log filters of users know this name.
+                    // This target is released, so log filters may name it.
                     target: "nacre::health::tenants",
                     service = &*service.key().name,
                     ip = slot.ip(),
