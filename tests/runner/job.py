@@ -1,8 +1,8 @@
 """Runs one job: a Rust test, a script with tests, or a linter.
 
-A job is a process with a time limit, whose output goes to a file. With root, it gets its own network, mounts and
-process ids. So its ports can't collide with those of another job, no packet leaves the machine, and nothing that it has
-started or mounted outlives it.
+A job is a process with a time limit, whose output goes to a file. With root on Linux, it gets its own network,
+mounts and process ids. So its ports can't collide with those of another job, no packet leaves the machine, and nothing
+that it has started or mounted outlives it.
 """
 
 from __future__ import annotations
@@ -154,7 +154,8 @@ class Running:
 
     def end(self) -> None:
         """Ends all that is left of the job."""
-        with contextlib.suppress(ProcessLookupError):
+        # macOS denies the signal if all that is left of the group has ended and is not yet collected.
+        with contextlib.suppress(ProcessLookupError, PermissionError):
             os.killpg(self.process.pid, signal.SIGKILL)
         self.process.wait()
         shutil.rmtree(self.scratch, ignore_errors=True)

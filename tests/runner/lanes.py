@@ -44,9 +44,10 @@ class WhileIdle:
         return len(running) < CORES or (has_room and young < CORES)
 
     def idle_cores(self) -> float:
-        """Returns how many cores were idle lately. Work of low priority counts as idle, and so does no known figure."""
+        """Returns how many cores were idle lately. Work of low priority counts as idle."""
+        # Without the figures of Linux an overload would go unnoticed, so each core only gets one test.
         if not STAT.exists():
-            return CORES
+            return 0
         allowed = {f"cpu{number}" for number in os.sched_getaffinity(0)}
         rows = [row for row in map(str.split, STAT.read_text().splitlines()) if row and row[0] in allowed]
         # The columns are the name, and the times for user, nice, system and idle.

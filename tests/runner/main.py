@@ -68,7 +68,7 @@ def run(names: list[str], is_short: bool, report: Report) -> None:
         for line in unused:
             report.fail(f"no test matches this line of tests/runner/slow.txt: {line}")
     if not can_isolate():
-        say("without root, the tests share the network of this machine")
+        say("without root on Linux, the tests share the network of this machine")
     quiet = parts.read_list("quiet.txt")
     tests = lanes.Lane((job for job in jobs if not parts.is_quiet(job, quiet)), lanes.WhileIdle())
     with report.step("run the tests side by side, and the linters"):
