@@ -3,6 +3,7 @@
 import json
 import os
 import socket
+import sys
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from urllib.parse import urlencode
@@ -13,6 +14,7 @@ from pytest_nacre import NacreError, Node
 
 # This also finds files, sockets and processes that nobody has closed.
 pytestmark = pytest.mark.filterwarnings("error")
+NEEDS_FALSE = pytest.mark.skipif(sys.platform == "win32", reason="Windows has no program `false`")
 
 
 def ask(node, method, route, **query):
@@ -50,8 +52,9 @@ def test_the_ports_of_a_killed_node_refuse_and_stay_reserved(nacre):
     for port in (nacre.port, nacre.grpc_port):
         with pytest.raises(ConnectionRefusedError):
             socket.create_connection(("127.0.0.1", port))
-        with socket.socket() as other, pytest.raises(OSError, match="in use"):
-            other.bind(("127.0.0.1", port))
+        if sys.platform == "linux":
+            with socket.socket() as other, pytest.raises(OSError, match="in use"):
+                other.bind(("127.0.0.1", port))
     nacre.start()
     with pytest.raises(NacreError, match="is running"):
         nacre.start()
@@ -88,7 +91,7 @@ def test_properties_reach_the_node_and_variables_do_not(monkeypatch):
         ({"properties": {"nacre.grcp.port": 1}}, None, "nacre: .*did you mean nacre.grpc.port"),
         ({"flags": ["--colour"]}, None, "nacre: unexpected argument '--colour'"),
         ({}, "absent", "NACRE_PROGRAM=absent is no program"),
-        ({}, "false", ".*false has ended without a word"),
+        pytest.param({}, "false", ".*false has ended without a word", marks=NEEDS_FALSE),
     ],
 )
 def test_a_failed_start_says_why_and_leaves_nothing(options, program, message, monkeypatch, tmp_path):
@@ -98,8 +101,9 @@ def test_a_failed_start_says_why_and_leaves_nothing(options, program, message, m
     with pytest.raises(NacreError, match=f"^{message}"):
         Node(**options)
     assert list(tmp_path.iterdir()) == []
-    with pytest.raises(ChildProcessError):
-        os.waitpid(-1, os.WNOHANG)
+    if sys.platform != "win32":
+        with pytest.raises(ChildProcessError):
+            os.waitpid(-1, os.WNOHANG)
 
 
 def test_twenty_nodes_start_and_restart_at_once():

@@ -1,6 +1,7 @@
 """What a whole run of pytest shows and leaves."""
 
 import socket
+import sys
 import time
 from pathlib import Path
 
@@ -50,7 +51,7 @@ def test_a_run_that_is_killed_leaves_nothing(pytester):
             pathlib.Path("found").write_text(f"{nacre.port}\\n{nacre.home}\\n{down.home}")
             os.kill(os.getpid(), 9)
     """)
-    assert pytester.runpytest_subprocess().ret == -9
+    assert pytester.runpytest_subprocess().ret == (9 if sys.platform == "win32" else -9)
     port, *homes = Path("found").read_text().splitlines()
     end = time.monotonic() + 20
     while any(Path(home).exists() for home in homes):

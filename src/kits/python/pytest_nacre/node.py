@@ -6,26 +6,29 @@ import http.client
 import json
 import os
 import re
-import selectors
 import shutil
 import socket
 import sys
-import tempfile
 import time
 from collections.abc import Mapping, Sequence
 from contextlib import ExitStack, closing, suppress
 from pathlib import Path
-from subprocess import DEVNULL, PIPE, Popen, run
+from subprocess import PIPE, Popen, run
+from threading import Thread
 from urllib.parse import urlsplit
+
+from ._folder import APART, Folder
 
 START_LIMIT_S = 60
 # A node writes its journal five times a second, and whenever somebody reads it.
 JOURNAL_DELAY_S = 0.3
 JOURNAL_LINES = 200
 # A node gets no other variables, because it would take those of the application, such as SERVER_PORT, for its settings.
-VARIABLES = ("PATH", "HOME", "TMPDIR", "TZ", "LD_LIBRARY_PATH")
-# This script outlives a process that is killed. It gives the node time to end, and then removes its folder.
-SWEEPER = 'trap "" HUP INT TERM; read -r _; sleep 1; rm -rf "$0"'
+VARIABLES = ("PATH", "HOME", "TMPDIR", "TZ", "LD_LIBRARY_PATH", "DYLD_LIBRARY_PATH")
+# Without SYSTEMROOT, a process on Windows can't open a socket.
+WINDOWS_VARIABLES = (
+    "SYSTEMROOT", "SYSTEMDRIVE", "WINDIR", "COMSPEC", "PATHEXT", "TEMP", "TMP", "USERPROFILE", "COMPUTERNAME"
+)
 
 # These nodes have started and are not closed. Some may be down.
 OPEN_NODES: list[Node] = []
@@ -61,19 +64,18 @@ class Node:
         __tracebackhide__ = True
         if isinstance(flags, str):
             raise TypeError(f"flags must be a list, such as {flags.split()}")
-        self._program = _find_program()
+        self._program = _find_program(sys.platform)
         self._flags = [*flags] if preload is None else [*flags, "--preload", os.path.abspath(preload)]
-        self._environment = {name: os.environ[name] for name in VARIABLES if name in os.environ}
+        self._environment = _environment(sys.platform)
         self._process: Popen[bytes] | None = None
         self._holders: list[socket.socket] = []
-        self.home = Path(tempfile.mkdtemp(prefix="nacre-kit-"))
-        script = ["/bin/sh", "-c", SWEEPER, str(self.home)]
-        self._sweeper = Popen(script, stdin=PIPE, stdout=DEVNULL, stderr=DEVNULL, start_new_session=True)
+        self._folder = Folder()
+        self.home = self._folder.path
         with ExitStack() as on_failure:
             on_failure.callback(self.close)
             (self.home / "conf").mkdir()
             lines = [f"{_escaped(name)}={_escaped(value)}\n" for name, value in (properties or {}).items()]
-            (self.home / "conf/application.properties").write_text("".join(lines), encoding="utf-8")
+            (self.home / "conf/application.properties").write_bytes("".join(lines).encode())
             self._launch([])
             on_failure.pop_all()
         self._environment["SERVER_PORT"] = str(self.port)
@@ -85,7 +87,7 @@ class Node:
         return self._process.pid if self._process and self._process.poll() is None else None
 
     def kill(self) -> None:
-        """Ends the node as `kill -9` does, if it runs. Its ports then refuse connections, and stay reserved."""
+        """Ends the node as `kill -9` does, if it runs. Its ports then refuse, and Linux keeps them reserved."""
         if self.pid is not None:
             self._await_journal()
             self._end_process()
@@ -129,10 +131,7 @@ class Node:
         self._end_process()
         for holder in self._holders:
             holder.close()
-        with suppress(FileNotFoundError):
-            shutil.rmtree(self.home)
-        with self._sweeper:
-            self._sweeper.kill()
+        self._folder.remove()
 
     def __enter__(self) -> Node:
         return self
@@ -152,10 +151,8 @@ class Node:
             on_failure.callback(self._end_process)
             try:
                 with (self.home / "stderr.log").open("wb") as log:
-                    # In a session of its own, the node survives a Ctrl-C in a debugger.
-                    self._process = Popen(
-                        command, env=self._environment, stdin=PIPE, stdout=PIPE, stderr=log, start_new_session=True
-                    )
+                    # Apart from the terminal, the node survives a Ctrl-C in a debugger.
+                    self._process = Popen(command, env=self._environment, stdin=PIPE, stdout=PIPE, stderr=log, **APART)
             except OSError as error:
                 raise NacreError(f"{self._program} can't be run: {error}") from None
             line = _first_line(self._process)
@@ -197,23 +194,40 @@ class Node:
                     holder.bind(("127.0.0.1", port))
 
 
-def _find_program() -> str:
+def _environment(platform: str) -> dict[str, str]:
+    """Returns the variables that a node gets. On Windows, `os.environ` ignores the case of their names."""
+    names = [*VARIABLES, *WINDOWS_VARIABLES] if platform == "win32" else VARIABLES
+    return {name: os.environ[name] for name in names if name in os.environ}
+
+
+def _find_program(platform: str) -> str:
     __tracebackhide__ = True
-    given, packed = os.environ.get("NACRE_PROGRAM"), Path(__file__).with_name("nacre")
-    found = shutil.which(given) if given else packed if packed.exists() else shutil.which("nacre")
-    if found:
-        return os.path.abspath(found)
-    if given:
+    suffix = ".exe" if platform == "win32" else ""
+    if given := os.environ.get("NACRE_PROGRAM"):
+        if found := shutil.which(given + suffix) or shutil.which(given):
+            return os.path.abspath(found)
         raise NacreError(f"NACRE_PROGRAM={given} is no program that can be run")
-    raise NacreError("neither this package nor the PATH has the program nacre; set NACRE_PROGRAM to its path")
+    packed = Path(__file__).with_name(f"nacre{suffix}")
+    if found := str(packed) if packed.exists() else shutil.which(packed.name):
+        return os.path.abspath(found)
+    raise NacreError(f"neither this package nor the PATH has the program {packed.name}; set NACRE_PROGRAM to its path")
 
 
 def _first_line(process: Popen[bytes]) -> str | None:
     """Returns the first line of the output, which is empty if the process ends, or `None` if that takes too long."""
-    assert process.stdout
-    with selectors.DefaultSelector() as selector:
-        selector.register(process.stdout, selectors.EVENT_READ)
-        return process.stdout.readline().decode(errors="replace") if selector.select(START_LIMIT_S) else None
+    lines: list[bytes] = []
+
+    def read() -> None:
+        assert process.stdout
+        # When the caller gives up, it ends the process and closes the pipe.
+        with suppress(OSError, ValueError):
+            lines.append(process.stdout.readline())
+
+    # Windows can't wait for a pipe with a time limit, so a thread reads it.
+    reader = Thread(target=read, name="nacre-start", daemon=True)
+    reader.start()
+    reader.join(START_LIMIT_S)
+    return lines[0].decode(errors="replace") if lines else None
 
 
 def _escaped(value: str | float | bool) -> str:
