@@ -9,6 +9,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import com.alibaba.nacos.api.NacosFactory;
 import com.alibaba.nacos.api.config.ConfigService;
 import com.alibaba.nacos.api.naming.NamingService;
+import java.io.File;
 import java.net.BindException;
 import java.net.ConnectException;
 import java.net.InetSocketAddress;
@@ -21,7 +22,10 @@ import nacre.junit.NacreException;
 import nacre.junit.NacreTest;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** What a test can do with its node, without Spring. */
 @NacreTest(preload = "../data/configs")
@@ -56,8 +60,10 @@ class NodeTest {
         nacre.kill();
         for (int port : new int[] {nacre.port(), nacre.grpcPort()}) {
             assertThrows(ConnectException.class, () -> new Socket("127.0.0.1", port));
-            try (Socket other = new Socket()) {
-                assertThrows(BindException.class, () -> other.bind(new InetSocketAddress("127.0.0.1", port)));
+            if (OS.LINUX.isCurrentOs()) {
+                try (Socket other = new Socket()) {
+                    assertThrows(BindException.class, () -> other.bind(new InetSocketAddress("127.0.0.1", port)));
+                }
             }
         }
         nacre.start();
@@ -80,15 +86,24 @@ class NodeTest {
         assertTrue(message.startsWith("nacre: --preload: ") && message.contains("no.sql"), message);
     }
 
-    @Test
-    void aKilledProcessLeavesNothing(@TempDir Path folder) throws Exception {
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
+    void aProcessThatClosesNoNodeLeavesNothing(boolean isKilled, @TempDir Path parent) throws Exception {
+        Path folder = Files.createDirectory(parent.resolve("a b" + File.pathSeparator + "c"));
         ProcessBuilder command = new ProcessBuilder(System.getProperty("java.home") + "/bin/java",
             "-Djava.io.tmpdir=" + folder, "-cp", System.getProperty("java.class.path"), Victim.class.getName());
         command.environment().put("SERVER_PORT", "meant for the application");
+        // With a second collector, the JVM that removes the folder would not start.
+        command.environment().put("JAVA_TOOL_OPTIONS", "-XX:+UseParallelGC");
         Process victim = command.start();
         int port = Integer.parseInt(victim.inputReader().readLine());
-        assertTrue(folder.toFile().list().length >= 2);
-        victim.destroyForcibly().waitFor();
+        assertEquals(1, folder.toFile().list().length);
+        if (isKilled) {
+            victim.destroyForcibly();
+        } else {
+            victim.getOutputStream().close();
+        }
+        victim.waitFor();
         while (folder.toFile().list().length > 0) {
             Thread.sleep(50);
         }

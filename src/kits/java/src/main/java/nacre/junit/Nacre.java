@@ -39,7 +39,7 @@ public final class Nacre implements AutoCloseable {
     private static final int JOURNAL_DELAY_MS = 300;
     private static final String JOURNAL_LINES = "200";
 
-    private final Folder folder;
+    private final Path home;
     private final List<String> flags;
     private final List<Socket> holders = new ArrayList<>();
     /** The line of JSON in which the node has named its ports. */
@@ -88,7 +88,7 @@ public final class Nacre implements AutoCloseable {
 
     private Nacre(List<String> flags) {
         this.flags = new ArrayList<>(flags);
-        folder = new Folder();
+        home = Folder.shared().newHome();
     }
 
     /** Begins the settings of a node. */
@@ -118,7 +118,7 @@ public final class Nacre implements AutoCloseable {
 
     /** Returns the temporary folder with {@code conf}, {@code data} and {@code logs}. */
     public Path home() {
-        return folder.path;
+        return home;
     }
 
     /** Returns whether the process of the node is alive. */
@@ -126,7 +126,7 @@ public final class Nacre implements AutoCloseable {
         return process != null && process.isAlive();
     }
 
-    /** Ends the node as {@code kill -9} does, if it runs. Its ports then refuse connections, and stay reserved. */
+    /** Ends the node as {@code kill -9} does, if it runs. Its ports then refuse, and Linux keeps them reserved. */
     public synchronized void kill() {
         if (isRunning()) {
             awaitJournal();
@@ -202,7 +202,8 @@ public final class Nacre implements AutoCloseable {
     public synchronized void close() {
         isClosed = true;
         endProcess();
-        folder.remove();
+        // If a file is still open on Windows, it stays until this process ends.
+        Sweeper.remove(home.toFile());
         try {
             for (Socket holder : holders) {
                 holder.close();
