@@ -7,6 +7,7 @@
 
 import argparse
 import contextlib
+import fcntl
 import os
 import shutil
 import subprocess
@@ -20,6 +21,7 @@ HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
 TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
 BUILD = TARGET / "kits"
+PACK_KITS = ROOT / "conf/pack-kits"
 PACKAGES = {"source": ["pytest==8.4.2", "flit_core==3.12.0"], "wheel": ["pytest==8.4.2", "nacos-sdk-python==3.2.0"]}
 PROJECTS = [HERE / "junit", HERE / "spring", ROOT / "src/kits/example"]
 # The JAR under test stays out of the repository that the user's own builds read.
@@ -44,7 +46,9 @@ def prepare(item, work):
     """Downloads what an item needs. With all of that at hand, this needs no network."""
     if item != "source":
         (TARGET / "interop").mkdir(parents=True, exist_ok=True)
-        run("flock", TARGET / "interop/maven.lock", ROOT / "conf/pack-kits", work)
+        with (TARGET / "interop/maven.lock").open("a") as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            run(PACK_KITS, work)
     wanted = " ".join([sys.version, *(PACKAGES.get(item) or [(one / "pom.xml").read_text() for one in PROJECTS])])
     mark = BUILD / f"{item}.of"
     if mark.exists() and mark.read_text() == wanted:
@@ -73,11 +77,12 @@ def test(item, work, program):
         codes = [run(*MAVEN, "test", options, cwd=copy(one, work), env=env, check=False) for one in PROJECTS]
     else:
         python = work / "venv/bin/python"
-        kit, skipped = (ROOT / "src/kits/python", ["--ignore=test_client.py"])
+        kit, skipped = (ROOT / "src/kits/python", ["--ignore=test_client.py", "-m", "not maven"])
         if item == "wheel":
             kit, skipped = next(work.glob("*.whl")), []
         run(sys.executable, "-m", "venv", work / "venv")
         run(python, *PIP, "install", "--no-compile", "--no-index", "--find-links", BUILD / item, kit, *PACKAGES[item])
+        env["PACK_KITS"] = str(PACK_KITS)
         command = [python, "-m", "pytest", "--quiet", "--junit-xml=TEST-all.xml", *skipped]
         codes = [run(*command, cwd=copy(HERE / "python", work), env=env, check=False)]
     count = Counter()
@@ -92,14 +97,20 @@ def test(item, work, program):
     return count
 
 
-def leftovers(temporary):
-    found = [str(folder) for folder in temporary.glob("nacre*")]
+def command_lines():
+    """Returns the command line of each process. macOS has no /proc, and a small Linux may have no ps."""
+    if sys.platform != "linux":
+        return subprocess.check_output(["ps", "-A", "-ww", "-o", "command="], errors="replace").splitlines()
+    found = []
     for file in Path("/proc").glob("[0-9]*/cmdline"):
         with contextlib.suppress(OSError):
-            command = file.read_text(errors="replace").replace("\0", " ")
-            if str(temporary) in command:
-                found.append(command)
+            found.append(file.read_text(errors="replace").replace("\0", " "))
     return found
+
+
+def leftovers(temporary):
+    folders = [str(folder) for folder in temporary.glob("nacre*")]
+    return folders + [command for command in command_lines() if str(temporary) in command]
 
 
 def main():
