@@ -1,1 +1,0 @@
-../dubbo-3.3.5/pom.xml

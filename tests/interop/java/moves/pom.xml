@@ -1,1 +1,0 @@
-../client/pom.xml
