@@ -1,8 +1,11 @@
 # The common part of the stories in Python, which source this file. Each has a list of packages, requirements.txt.
 
+# python_needs [MINOR]: prints what is missing. MINOR names the oldest Python 3 that can run the client.
 python_needs() {
     if ! command -v python3 >/dev/null; then
         echo python3
+    elif ! python3 -c "import sys; sys.exit(sys.version_info < (3, ${1:-9}))"; then
+        echo "Python-3.${1:-9}"
     elif ! python3 -c 'import ensurepip, venv' 2>/dev/null; then
         echo python3-venv
     fi

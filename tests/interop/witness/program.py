@@ -31,11 +31,13 @@ class Program:
     def __init__(self):
         self.process = None
         self.may_end = False
-        self.answers = asyncio.Queue()
+        self.answers = None
         # The lists that subscribers got, each with its time.
         self.notified = []
 
     async def start(self, command):
+        # In Python 3.9, a queue belongs to the event loop that runs when it is made.
+        self.answers = asyncio.Queue()
         self.process = await asyncio.create_subprocess_exec(
             *command, stdin=asyncio.subprocess.PIPE, stdout=asyncio.subprocess.PIPE, limit=MAX_LINE_BYTES)
         self.reader = asyncio.ensure_future(self.read())
