@@ -12,10 +12,12 @@ from pathlib import Path
 
 import lanes
 import parts
+import stock_mac
 from job import JVM_FOLDER, Count, Job, can_isolate, count_one, count_rust, count_script
 from report import Report
 
 WITNESS = Path(__file__).parent.parent / "interop/witness/grpc.py"
+PORTABLE = shlex.join([sys.executable, "-B", str(Path(__file__).with_name("portable.py"))])
 RUST = "echo 'test result: ok. {} passed; 0 failed; 0 ignored'"
 
 
@@ -84,10 +86,37 @@ class Runner(unittest.TestCase):
         status, output = run(f"sleep {seconds} & sleep {seconds}", limit_s=1)
         self.assertEqual(status, 1)
         self.assertIn("FAIL sample: it hung, and was ended after 1 s", output)
+        self.await_end_of(seconds)
+
+    def await_end_of(self, seconds: str) -> None:
+        """Waits until no process sleeps for this unique time."""
         deadline = time.monotonic() + 30
         while subprocess.run(["pgrep", "-f", seconds], capture_output=True, check=False).returncode == 0:
             self.assertLess(time.monotonic(), deadline, "a child has outlived its job")
             time.sleep(0.05)
+
+    def test_a_limit_keeps_the_status_of_a_command_or_ends_it_with_its_children(self) -> None:
+        seconds = f"300.{time.time_ns()}"
+        cases = [(60, "exit 3", 3), (60, "kill -9 $$", 137), (1, f"sleep {seconds} & sleep {seconds}", 124)]
+        for limit_s, script, status in cases:
+            done = subprocess.run(f"{PORTABLE} limit {limit_s} sh -c {shlex.quote(script)}", shell=True, check=False)
+            self.assertEqual(done.returncode, status, script)
+        self.await_end_of(seconds)
+
+    def test_a_lock_lasts_until_the_shell_closes_its_file(self) -> None:
+        attempt = "import fcntl; fcntl.flock(0, fcntl.LOCK_EX | fcntl.LOCK_NB)"
+        is_free = f'{shlex.join([sys.executable, "-c", attempt])} <"$TMPDIR/lock"'
+        script = f'exec 9>"$TMPDIR/lock" && {PORTABLE} lock 9 && ! {is_free} && exec 9>&- && {is_free}'
+        status, output = run(script)
+        self.assertEqual(status, 0, output)
+
+    def test_the_scripts_need_nothing_that_a_mac_lacks(self) -> None:
+        self.assertEqual(stock_mac.faults(), [])
+        wrong = ["mapfile -t a", "declare -A a", "echo ${a,,}", "wait -n", "exec {a}>b", "exec timeout 1 a", "sed -i a"]
+        for script in [*wrong, 'a=()\nb "${a[@]}"']:
+            self.assertTrue(list(stock_mac.faults_of(script)), script)
+        for script in ["# mapfile", "a --test-timeout 1", 'a=()\nb ${a[@]+"${a[@]}"}', 'a=(1)\nb "${a[@]}"']:
+            self.assertFalse(list(stock_mac.faults_of(script)), script)
 
 
 if __name__ == "__main__":
