@@ -29,7 +29,7 @@ mod writes;
 use std::time::Duration;
 
 use clap::{Parser, value_parser};
-use harness::{client, loads, server, servers, wait};
+use harness::{abilities, client, loads, server, servers, wait};
 use run::{Shape, measure};
 
 /// Use the same memory allocator as nacre.
@@ -74,6 +74,9 @@ fn main() -> Result<()> {
     let options = &if has("--bench") { Options::parse() } else { Options { writes: small.writes / 20, ..small } };
     if options.only_agreed {
         return agreed::measure(options);
+    }
+    if options.smoke && abilities::lacks_proc() {
+        return Ok(());
     }
     let sizes: &[u64] = if options.smoke { &[10, 200] } else { &[10, 10_000] };
     for size in sizes {

@@ -11,7 +11,7 @@ mod harness;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use harness::{client, server, wait};
+use harness::{abilities, client, server, wait};
 use server::Server;
 
 const NAMES: usize = 100;
@@ -35,6 +35,9 @@ fn main() -> ExitCode {
         return ExitCode::SUCCESS;
     }
     let is_full = std::env::args().any(|arg| arg == "--bench");
+    if abilities::lacks_proc() {
+        return if is_full { ExitCode::FAILURE } else { ExitCode::SUCCESS };
+    }
     let mut sides = [false, true].map(|is_flood| {
         let node = Server::start(&[]);
         (0..NAMES).for_each(|name| ask(&mut node.client(), "POST", 0, name));

@@ -2,6 +2,9 @@
 
 #![allow(clippy::unwrap_used, reason = "a test may fail")]
 
+#[allow(dead_code, clippy::expect_used, reason = "it is the code of tests/it, of which these tests use a part")]
+#[path = "it/abilities.rs"]
+mod abilities;
 #[path = "cli/bench.rs"]
 mod bench;
 #[path = "cli/settings.rs"]

@@ -2,6 +2,8 @@
 
 #![allow(dead_code, clippy::expect_used, clippy::indexing_slicing, clippy::print_stderr, reason = "it is for tests")]
 
+#[path = "../../tests/it/abilities.rs"]
+pub(crate) mod abilities;
 #[path = "../../tests/it/client.rs"]
 pub(crate) mod client;
 pub(crate) mod loads;

@@ -6,6 +6,7 @@ use serde_json::Value;
 use tempfile::tempdir;
 
 use super::{nacre, refusal, stdout};
+use crate::abilities::lacks_proc;
 
 fn number(value: &Value) -> f64 {
     value.as_f64().unwrap_or_else(|| panic!("{value} is no number"))
@@ -76,7 +77,9 @@ fn a_quick_bench_measures_every_mode_and_cleans_up() {
     {
         assert!(page.contains(text), "the page does not contain {text}");
     }
-    assert!(!page.contains("<script") && !page.contains("http://") && !page.contains("NaN"), "{page}");
+    assert!(!page.contains("<script") && !page.contains("http://"), "{page}");
+    // The memory and the processor time are unknown without /proc.
+    assert!(lacks_proc() || !page.contains("NaN"), "{page}");
 }
 
 #[test]
@@ -99,6 +102,9 @@ fn the_part_persistence_ends_with_its_time_and_is_bad_if_a_storing_node_forgets(
 
 #[test]
 fn the_part_lightness_puts_each_figure_beside_its_baseline() {
+    if lacks_proc() {
+        return;
+    }
     let home = tempdir().unwrap();
     let mut arguments: Vec<_> =
         "bench --quick --only lightness --clients 10 --services 2 --json -".split(' ').collect();

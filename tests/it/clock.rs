@@ -3,7 +3,7 @@
 use std::process::Command;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use crate::population::skip;
+use crate::abilities::skip;
 
 /// This library gives a process a wrong wall clock. It is part of the Debian package `libfaketime`. The dynamic loader
 /// replaces `$LIB`.

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
+use crate::abilities::lacks_proc;
 use crate::auth::PROPERTIES;
 use crate::replay::{Case, replay};
 use crate::server::Server;
@@ -40,6 +41,8 @@ fn cases(root: &Path, folder: &str) -> Vec<(String, Case)> {
             (name, case)
         })
         .collect();
+    // This answer contains the use of the processors, which a node only finds in /proc.
+    cases.retain(|(name, _)| name != "operator/metrics" || !lacks_proc());
     cases.sort_by(|a, b| a.0.cmp(&b.0));
     cases
 }

@@ -11,9 +11,10 @@ use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
 
+use crate::abilities::skip;
 use crate::client::{Answer, Client};
 use crate::metrics::{OPENED, Page};
-use crate::population::{Place, Shape, beat_slot, is_beat_ok, list_target, listed, place, register_slot, shape, skip};
+use crate::population::{Place, Shape, beat_slot, is_beat_ok, list_target, listed, place, register_slot, shape};
 use crate::requests::Requests;
 use crate::server::Server;
 use crate::wait::wait_for_value;

@@ -8,6 +8,7 @@ use std::time::Duration;
 use nacre::{Durability, Error, Node, Options};
 use tokio::sync::Mutex;
 
+use crate::abilities::lacks_proc;
 use crate::client::Client;
 use crate::server::{free_port, settled};
 use crate::wait::wait_until;
@@ -28,6 +29,9 @@ fn has_instance(node: &Node) -> bool {
 
 /// Checks that no file below `home` is open, and that the threads of all nodes end.
 fn assert_nothing_is_left(home: &Path) {
+    if lacks_proc() {
+        return;
+    }
     let entries = |folder| fs::read_dir(folder).unwrap().flatten().map(|entry| entry.path());
     let open = entries("/proc/self/fd").flat_map(fs::read_link).filter(|file| file.starts_with(home));
     assert_eq!(open.collect::<Vec<_>>(), [] as [&Path; 0]);

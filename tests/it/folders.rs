@@ -6,6 +6,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
+use crate::abilities::skip;
 use crate::cluster::trio::Trio;
 use crate::files::contents;
 use crate::program::{nacre, succeed};
@@ -100,7 +101,7 @@ fn a_folder_of_another_user_names_the_command_that_helps() {
         let mut server = Server::start(&[]);
         let home = server.home();
         if fs::metadata(&home).unwrap().uid() != 0 {
-            return crate::population::skip("the test of another user's folder", "not root");
+            return skip("the test of another user's folder", "not root");
         }
         assert!(server.term().success());
         let shell = |line: &str| succeed(Command::new("sh").args(["-c", line]).current_dir(&home));

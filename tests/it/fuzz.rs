@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use fastrand::Rng;
 
+use crate::abilities::lacks_proc;
 use crate::client::{encode, form};
 use crate::population::{Population, say, setting};
 use crate::requests::Requests;
@@ -343,6 +344,9 @@ fn mutate(bytes: &mut Vec<u8>, rng: &mut Rng) {
 
 #[test]
 fn random_malformed_requests_do_no_harm() {
+    if lacks_proc() {
+        return;
+    }
     let requests = setting("NACRE_FUZZ_REQUESTS").unwrap_or(REQUESTS);
     let seed = setting("NACRE_FUZZ_SEED").unwrap_or_else(|| fastrand::u64(..1 << 40));
     let mut rng = Rng::with_seed(seed);

@@ -8,6 +8,7 @@ use std::time::Duration;
 use openmetrics_parser::prometheus::parse_prometheus;
 use openmetrics_parser::{PrometheusType, PrometheusValue};
 
+use crate::abilities::lacks_proc;
 use crate::client::Client;
 use crate::requests::Requests;
 use crate::second::failed_start;
@@ -101,6 +102,9 @@ fn instance(port: &str) -> [(&str, &str); 3] {
 
 #[test]
 fn all_metrics_of_the_nacos_dashboards_have_plausible_values() {
+    if lacks_proc() {
+        return;
+    }
     let server = Server::configured(&[], OPENED);
     let mut client = server.client();
     for port in ["1", "2"] {
@@ -372,6 +376,9 @@ fn prometheus_finds_all_instances() {
 
 #[test]
 fn the_dashboard_and_the_alerts_use_metrics_that_exist() {
+    if lacks_proc() {
+        return;
+    }
     let server = Server::configured(&[], &format!("{OPENED}\nnacre.backup.dir=backups\n"));
     server.ask("POST", "/v1/ns/service?serviceName=s");
     // A metric without any value is not on the page, so one request must have been counted before.

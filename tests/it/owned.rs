@@ -12,6 +12,7 @@ use nacre::tools::bench::server::command;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
+use crate::abilities::lacks_loopback_network;
 use crate::client::Client;
 use crate::requests::Requests;
 use crate::server::{Server, free_port};
@@ -74,6 +75,8 @@ fn is_ready(address: SocketAddr) -> bool {
 fn twenty_start_at_once_and_are_ready_when_they_say_so() {
     let mut shells: Vec<_> = (0..20).map(|_| Shell::run(DIRECTLY)).collect();
     let mut ports = HashSet::new();
+    // A connection to an address that the machine doesn't have can hang for over a minute.
+    let has_other_address = !lacks_loopback_network();
     for shell in &mut shells {
         let (address, report) = shell.report();
         let (port, grpc_port) = (address.port(), address.port() + 1000);
@@ -83,13 +86,18 @@ fn twenty_start_at_once_and_are_ready_when_they_say_so() {
         });
         assert_eq!(report, expected);
         assert!(is_ready(address) && TcpStream::connect((address.ip(), grpc_port)).is_ok());
-        assert!(TcpStream::connect(("127.0.0.2", port)).is_err(), "it listens on one address");
+        if has_other_address {
+            assert!(TcpStream::connect(("127.0.0.2", port)).is_err(), "it listens on one address");
+        }
         assert!(ports.insert(port) && ports.insert(grpc_port));
     }
 }
 
 #[test]
 fn settings_win_over_the_choice_of_the_node() {
+    if lacks_loopback_network() {
+        return;
+    }
     let port = free_port();
     let settings = format!("export SERVER_PORT={port} SERVER_ADDRESS=127.0.0.2 NACRE_GRPC_PORT=off");
     let (_, report) = Shell::run(&format!("{settings} SERVER_SERVLET_CONTEXT_PATH=/n; {DIRECTLY}")).report();

@@ -176,20 +176,3 @@ pub(crate) fn setting(name: &str) -> Option<u64> {
     let text = std::env::var(name).ok()?;
     Some(text.parse().unwrap_or_else(|_| panic!("{name} is not a number: {text}")))
 }
-
-/// Writes the line by which `tests/run` counts the current test as skipped. The test harness names each thread after
-/// its test.
-pub(crate) fn report_skipped(why: &str) {
-    let thread = std::thread::current();
-    // The harness may have begun a line. A single write keeps the output of other tests out of this one.
-    let line = format!("\nSKIPPED: {}: {}\n", thread.name().unwrap_or("a test"), why.trim().replace('\n', " "));
-    io::stderr().write_all(line.as_bytes()).expect("standard error takes text");
-}
-
-/// Reports that this machine can't run a test. In CI, root can run all tests, so there this is a failure.
-pub(crate) fn skip(what: &str, why: &str) {
-    let root = std::fs::metadata("/proc/self").is_ok_and(|own| std::os::unix::fs::MetadataExt::uid(&own) == 0);
-    let ci = std::env::var("CI").is_ok_and(|value| value == "true");
-    assert!(!(ci && root), "{what} can't be skipped here: {why}");
-    report_skipped(why);
-}

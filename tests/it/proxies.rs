@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde_json::json;
 use tokio::io::AsyncWriteExt;
 
+use crate::abilities::lacks_loopback_network;
 use crate::client::Answer;
 use crate::cluster::trio::{Trio, owned_by};
 use crate::grpc::client::{Client, field};
@@ -62,6 +63,9 @@ async fn connect(port: u16, header: &str, reported: &str) -> Client {
 
 #[tokio::test]
 async fn the_port_of_a_dead_client_is_tried_if_its_proxy_is_trusted_and_its_network_allowed() {
+    if lacks_loopback_network() {
+        return;
+    }
     for (properties, allowed, header, reported, is_tried) in [
         (TRUSTED, "127.0.0.0/8", header_for("127.0.0.9"), "127.0.0.8", true),
         (TRUSTED, "127.0.0.0/8", String::new(), "127.0.0.9", true),
@@ -116,6 +120,9 @@ fn wrong_passwords_lock_out_their_machine_alone_unless_the_proxy_is_unknown() {
 
 #[test]
 fn a_subscriber_gets_its_push_or_is_told_to_ask_sooner() {
+    if lacks_loopback_network() {
+        return;
+    }
     for properties in [TRUSTED, ""] {
         let (server, socket) = (Server::configured(&[], properties), UdpSocket::bind("127.0.0.9:0").unwrap());
         let list = format!("GET /v1/ns/instance/list?serviceName=s&udpPort={}", socket.local_addr().unwrap().port());

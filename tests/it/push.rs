@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 use flate2::read::GzDecoder;
 use serde_json::{Value, json};
 
+use crate::abilities::{lacks_loopback_network, lacks_proc, report_skipped};
 use crate::client::{Client, form};
-use crate::population::report_skipped;
 use crate::requests::Requests;
 use crate::server::Server;
 
@@ -162,6 +162,9 @@ fn some_requests_cause_a_push_without_a_change() {
 
 #[test]
 fn pushes_go_to_the_address_that_sent_the_query() {
+    if lacks_loopback_network() {
+        return;
+    }
     let (ours, other) = (Subscriber::at("127.0.0.1", JAVA), UdpSocket::bind("127.0.0.2:0").expect("a socket"));
     let port = other.local_addr().expect("an address").port();
     let elsewhere = Subscriber { socket: other, agent: JAVA };
@@ -299,6 +302,9 @@ const MAX_GROWN_KIB: (u64, u64) = (80 << 10, 16 << 10);
 
 #[test]
 fn thousands_of_subscribers_get_a_push_although_many_are_dead() {
+    if lacks_proc() {
+        return;
+    }
     let wanted = (LIVING + DEAD + 512) as u64;
     if rlimit::increase_nofile_limit(wanted).expect("a limit") < wanted {
         return report_skipped(&format!("this process may not open {wanted} files"));

@@ -10,9 +10,9 @@ use std::time::Duration;
 use nacre::config::{Config, DataFlags, Flags, LogFileSettings};
 use nacre::http::routes::ROUTES;
 
+use crate::abilities::lacks_proc;
 use crate::cluster::trio::{Trio, owned_by};
 use crate::metrics::{OPENED, Page};
-use crate::population::report_skipped;
 use crate::program::{Done, execute, nacre};
 use crate::requests::{Requests, instance_target};
 use crate::server::Server;
@@ -77,8 +77,8 @@ fn is_series_of(series: &str, entry: &str) -> bool {
 
 #[test]
 fn released_metrics_exist() {
-    if !cfg!(target_os = "linux") {
-        return report_skipped("some metrics of the process only exist on Linux");
+    if lacks_proc() {
+        return;
     }
     // Some metrics only exist in a cluster, with backups, after a restart or after a change.
     let mut trio = Trio::start(&format!("{OPENED}\nnacre.backup.dir=backups"));

@@ -9,6 +9,7 @@ use std::io::ErrorKind;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use crate::abilities::has_proc;
 use crate::client::{Answer, Client, form};
 use crate::population::{Population, beat_slot, is_beat_ok, list_target, listed, say, setting};
 use crate::requests::Requests;
@@ -71,16 +72,22 @@ fn start_once(server: &mut Server, people: Population, sample: &[u64]) {
         }
         ready
     });
-    let memory = server.memory_kib("VmRSS");
     say(&format!(
-        "restart test: {} instances in {} services: ready {} ms after the start of the process, VmRSS {} MiB, VmHWM {} MiB",
+        "restart test: {} instances in {} services: ready {} ms after the start of the process, {}",
         people.services * people.size,
         people.services,
         ready.as_millis(),
-        memory / 1_024,
-        server.memory_kib("VmHWM") / 1_024
+        memory(server)
     ));
     assert_eq!(restored_lines(server), lines + 1, "one line about the restore");
+}
+
+/// Describes the memory of the node, now and at its peak.
+fn memory(server: &Server) -> String {
+    if !has_proc() {
+        return "memory unknown".to_owned();
+    }
+    format!("VmRSS {} MiB, VmHWM {} MiB", server.memory_kib("VmRSS") / 1_024, server.memory_kib("VmHWM") / 1_024)
 }
 
 #[test]
@@ -96,8 +103,7 @@ fn the_first_list_after_a_kill_is_complete() {
     }
     if let Some(seconds) = setting("NACRE_RESTART_SETTLE_S") {
         thread::sleep(Duration::from_secs(seconds));
-        let (now, most) = (server.memory_kib("VmRSS") / 1_024, server.memory_kib("VmHWM") / 1_024);
-        say(&format!("restart test: {seconds} s later VmRSS {now} MiB, VmHWM {most} MiB"));
+        say(&format!("restart test: {seconds} s later {}", memory(&server)));
     }
     let report = server.restore_report();
     assert!(report["damage"].is_null() && report["skipped_rows"] == 0, "{report}");

@@ -4,14 +4,15 @@
 use std::fs;
 use std::net::{TcpListener, TcpStream};
 use std::path::Path;
-use std::process::Command;
+use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use crate::abilities::skip;
 use crate::files::contents;
 use crate::population::{Population, list_target, listed, place, register_slot, shape};
-use crate::program::{Done, execute};
+use crate::program::{Done, nacre};
 use crate::server::{Server, free_port};
 
 const PEOPLE: Population = Population { services: 5, size: 10 };
@@ -22,17 +23,32 @@ const STOPPED_WITHIN: Duration = Duration::from_secs(4);
 const WRITERS: u64 = 8;
 /// Every writer must get its first answer within this time.
 const FIRST_ANSWERS: Duration = Duration::from_secs(20);
-/// Seconds after which a start that should have failed is ended.
-const TIME_TO_FAIL_S: &str = "20";
+/// A start that should have failed is ended after this time.
+const TIME_TO_FAIL: Duration = Duration::from_secs(20);
+
+/// Runs a node that must end by itself. It prints too little to fill a pipe, so its output is only read at the end.
+fn run_to_its_end(command: &mut Command) -> Done {
+    command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    let mut child = command.spawn().expect("the binary starts");
+    let deadline = Instant::now() + TIME_TO_FAIL;
+    while child.try_wait().expect("a child to ask").is_none() && Instant::now() < deadline {
+        thread::sleep(Duration::from_millis(5));
+    }
+    // The process has usually ended already.
+    let _ = child.kill();
+    let output = child.wait_with_output().expect("the child ends");
+    assert!(output.status.code().is_some(), "the node has not ended by itself: {output:?}");
+    Done::from(output)
+}
 
 /// Starts a node that must not start. Returns the one line that gives the reason.
 pub(crate) fn failed_start(code: i32, arguments: &[&str], home: &Path) -> String {
     let port = free_port().to_string();
     let port: &[&str] = if arguments.contains(&"--port") { &[] } else { &["--port", &port] };
-    let mut command = Command::new("timeout");
-    command.args(["-s", "KILL", TIME_TO_FAIL_S, env!("CARGO_BIN_EXE_nacre"), "--bind", "127.0.0.1"]);
+    let mut command = nacre();
+    command.args(["--bind", "127.0.0.1"]);
     command.arg("--home").arg(home).args(port).args(arguments).env_clear().env("NACRE_GRPC_PORT", "off");
-    let Done { out, err: text, .. } = execute(&mut command).is(code, &[]);
+    let Done { out, err: text, .. } = run_to_its_end(&mut command).is(code, &[]);
     assert!(out.is_empty());
     let (plain, logged): (Vec<&str>, Vec<&str>) = text.lines().partition(|line| line.starts_with("nacre: "));
     assert_eq!(plain.len(), 1, "{text}");
@@ -93,7 +109,7 @@ fn a_read_only_data_folder_is_reported_in_one_line() {
     let name = data.to_str().expect("a plain path");
     let mount = |arguments: &[&str]| Command::new("mount").args(arguments).output().is_ok_and(|o| o.status.success());
     if !mount(&["--bind", name, name]) {
-        return crate::population::skip("the test of the read-only folder", "no bind mounts");
+        return skip("the test of the read-only folder", "no bind mounts");
     }
     let read_only = mount(&["-o", "remount,ro,bind", name]);
     let before = contents(&data);

@@ -9,8 +9,9 @@ use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
 
+use crate::abilities::skip;
 use crate::client::form;
-use crate::population::{register_slot, say, skip};
+use crate::population::{register_slot, say};
 use crate::requests::Requests;
 use crate::server::Server;
 

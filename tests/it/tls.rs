@@ -17,6 +17,7 @@ use tokio_rustls::client::TlsStream;
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName};
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
+use crate::abilities::lacks_loopback_network;
 use crate::cluster::trio::Trio;
 use crate::grpc::client::Client;
 use crate::program::{execute, nacre};
@@ -157,6 +158,9 @@ async fn renewed_files_and_the_requirement_of_tls_take_effect_after_sighup() {
 
 #[tokio::test]
 async fn members_need_no_tls_even_if_clients_do() {
+    if lacks_loopback_network() {
+        return;
+    }
     let mut trio = Trio::stopped(&format!("{FILES}nacre.tls.required=true\n"));
     for server in &trio.servers {
         certify(&server.home());

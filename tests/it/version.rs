@@ -6,9 +6,9 @@ use std::process::Command;
 
 use regex::Regex;
 
+use crate::abilities::report_skipped;
 use crate::logs::wait_for_line;
 use crate::metrics::{OPENED, Page};
-use crate::population::report_skipped;
 use crate::program::{nacre, succeed};
 use crate::requests::Requests;
 use crate::server::Server;

@@ -8,6 +8,7 @@ use tokio::net::TcpSocket;
 use tokio::task::JoinSet;
 
 use super::Site;
+use crate::abilities::lacks_loopback_network;
 use crate::requests::Requests;
 
 /// This is several times what the queue of logins holds.
@@ -43,6 +44,9 @@ async fn all_at_once(node: SocketAddr, request: &str) -> BTreeMap<String, u16> {
 
 #[tokio::test]
 async fn equal_logins_share_one_check_and_leave_one_line_each() {
+    if lacks_loopback_network() {
+        return;
+    }
     let mut site = Site::start();
     site.user("shop", "river-lamp-seven", &[("*", "rw")]);
     for (request, status) in [

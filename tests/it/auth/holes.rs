@@ -8,6 +8,7 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 
 use super::{PROPERTIES, Site, refusal};
+use crate::abilities::lacks_proc;
 use crate::logs::{ACCESS, log_files};
 use crate::requests::Requests;
 use crate::server::Server;
@@ -109,7 +110,6 @@ fn only_the_exact_configured_identity_is_accepted() {
 }
 
 /// The local ports on which the process accepts connections.
-#[cfg(target_os = "linux")]
 fn listening(pid: u32) -> Vec<u16> {
     let links = fs::read_dir(format!("/proc/{pid}/fd")).expect("the files of the server");
     let own: Vec<String> = links
@@ -125,9 +125,11 @@ fn listening(pid: u32) -> Vec<u16> {
         .collect()
 }
 
-#[cfg(target_os = "linux")]
 #[test]
 fn cnvd_2023_45001_there_is_no_second_port_for_raft() {
+    if lacks_proc() {
+        return;
+    }
     let site = Site::start();
     assert_eq!(listening(site.server.pid()), [site.server.address().port()]);
     for path in ["/v1/ns/raft/state", "/v1/ns/raft/datum", "/v1/ns/raft/leader"] {

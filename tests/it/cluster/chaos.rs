@@ -31,7 +31,8 @@ use self::faults::{Episode, Machines};
 use self::history::Kind;
 use self::record::{Record, record};
 use super::lan;
-use crate::population::{say, setting, skip};
+use crate::abilities::skip;
+use crate::population::{say, setting};
 
 const TEST: &str = "cluster::chaos::mixed_faults_lose_nothing_and_leave_no_wrong_list";
 const MAX_WRONG: Duration = Duration::from_secs(30);

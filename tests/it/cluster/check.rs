@@ -12,7 +12,8 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use super::trio::Trio;
-use crate::population::{say, setting, skip};
+use crate::abilities::skip;
+use crate::population::{say, setting};
 
 /// Checks that are expected to fail, with the reason. If one of them passes, it must be removed from this list.
 const LATER: &[(&str, &str)] = &[];

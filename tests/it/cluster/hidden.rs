@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use super::clients::{self, Instance, each, lasting, settled};
 use super::trio::{Trio, states};
 use super::watch::{self, Wanted};
+use crate::abilities::lacks_loopback_network;
 use crate::client::Client;
 use crate::requests::Requests;
 use crate::server::name_members;
@@ -41,6 +42,9 @@ fn none_left(servers: &[SocketAddr], instances: &Wanted, healthy: bool) -> Resul
 
 #[test]
 fn dead_instances_expire_while_a_hidden_node_comes_and_goes() {
+    if lacks_loopback_network() {
+        return;
+    }
     let mut trio = Trio::start("");
     // If no instance of a service is healthy, a list shows all of them as healthy. Therefore some instances of each
     // service stay alive.
@@ -86,6 +90,9 @@ fn register_accepted(server: SocketAddr, instances: &[Instance]) -> Vec<Instance
 
 #[test]
 fn an_old_node_keeps_its_instances_when_it_joins_new_ones() {
+    if lacks_loopback_network() {
+        return;
+    }
     let mut trio = Trio::stopped("");
     let members = trio.addresses();
     name_members(&trio.servers[0], &members[..1]);

@@ -11,7 +11,8 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use super::trio::Trio;
-use crate::population::{say, skip};
+use crate::abilities::skip;
+use crate::population::say;
 use crate::server::Server;
 use crate::wait::wait_until;
 

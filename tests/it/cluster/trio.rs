@@ -115,7 +115,7 @@ impl Trio {
     }
 
     /// From its next start on, this node listens at another address than its peers know. They can't connect to it, but
-    /// it can still send to them.
+    /// it can still send to them. A test must first ask `lacks_loopback_network`.
     pub(crate) fn hide(&mut self, number: usize) {
         self.servers[number].move_to(HIDDEN, &[]);
     }

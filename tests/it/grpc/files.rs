@@ -10,10 +10,14 @@ use tokio::time::sleep;
 
 use super::client::Client;
 use super::{Node, query};
+use crate::abilities::{lacks_loopback_network, lacks_prlimit};
 use crate::program::succeed;
 
 #[tokio::test]
 async fn leaked_connections_on_either_port_shut_nobody_out() {
+    if lacks_prlimit() || lacks_loopback_network() {
+        return;
+    }
     let mut node = Node::stopped("nacre.http.head-timeout-ms=60000\n");
     node.server.move_to(Ipv4Addr::LOCALHOST, &["prlimit", "--nofile=256"]);
     node.server.restart();
@@ -34,6 +38,9 @@ async fn leaked_connections_on_either_port_shut_nobody_out() {
 
 #[tokio::test]
 async fn a_node_without_any_free_file_blames_no_instance() {
+    if lacks_prlimit() {
+        return;
+    }
     let node = Node::start();
     let database = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = database.local_addr().unwrap().port();

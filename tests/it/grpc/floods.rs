@@ -10,6 +10,7 @@ use tokio::time::sleep;
 
 use super::client::{Client, addresses};
 use super::{Node, query};
+use crate::abilities::{lacks_loopback_network, lacks_proc};
 
 /// The largest number of connections in these tests.
 const PLACES: usize = 100;
@@ -31,6 +32,9 @@ async fn introduced_from(ip: Ipv4Addr, node: &Node) -> Client {
 /// Clients of two addresses are connected. Then one address opens far more connections than the node can have.
 #[tokio::test]
 async fn too_many_connections_disturb_no_connected_client() {
+    if lacks_loopback_network() {
+        return;
+    }
     let node = Node::start_with(&format!("server.tomcat.max-connections={PLACES}\n"));
     let (mut same, mut other) = (introduced_from(ONE, &node).await, introduced_from(OTHER, &node).await);
     same.register("s", "10.0.0.1").await;
@@ -83,6 +87,9 @@ async fn only_the_latest_of_many_streams_counts() {
 #[tokio::test]
 async fn a_client_that_reads_no_lists_costs_little_memory_and_delays_nobody() {
     const TOPICS: usize = 200;
+    if lacks_proc() {
+        return;
+    }
     let node = Node::start();
     let (mut deaf, mut other) = (Client::connect(node.port).await, Client::connect(node.port).await);
     // The list has about 120 KB. Each subscription names other clusters, so each gets a list of its own.

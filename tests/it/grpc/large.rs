@@ -7,6 +7,7 @@ use tokio::task::JoinSet;
 
 use super::client::{Client, addresses, batch_request};
 use super::{Node, heavy_instances, query};
+use crate::abilities::lacks_proc;
 use crate::requests::Requests;
 use crate::wait::wait_for_part;
 
@@ -66,6 +67,9 @@ async fn a_request_is_admitted_before_its_instances_are_decoded() {
 
 #[tokio::test]
 async fn the_readers_of_a_list_share_its_memory() {
+    if lacks_proc() {
+        return;
+    }
     let node = Node::start();
     let mut provider = Client::connect_lively(node.port).await;
     provider.register_batch("s", &heavy_instances(0..50)).await;

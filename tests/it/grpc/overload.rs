@@ -16,6 +16,7 @@ use tokio::task::{JoinSet, spawn_blocking};
 
 use super::client::{Client, field, message};
 use super::{Node, heavy_instances};
+use crate::abilities::{lacks_prlimit, lacks_proc};
 use crate::requests::Requests;
 use crate::wait::wait_for_count;
 
@@ -172,6 +173,9 @@ async fn leave_requests_unfinished(node: &Node, bytes: usize) {
 
 #[test]
 fn every_limit_holds_under_a_memory_cap() {
+    if lacks_prlimit() || lacks_proc() {
+        return;
+    }
     let program = std::env::var("OVERLOAD_PROGRAM").ok();
     let (bytes, lists_each, begun_bytes) = if program.is_some() { (8_000_000, 31, 2 << 20) } else { (400_000, 1, 100) };
     let mut node = Node::stopped("");

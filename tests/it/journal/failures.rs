@@ -6,6 +6,7 @@ use std::path::Path;
 use rusqlite::Connection;
 
 use super::{KEEP, PATIENCE, entries, lines, now_ms, run, wait_for_lines};
+use crate::abilities::lacks_proc;
 use crate::requests::Requests;
 use crate::server::Server;
 use crate::wait::{wait_for_condition, wait_for_part};
@@ -65,6 +66,9 @@ fn a_journal_with_a_write_ahead_log_opens_whole_and_no_file_is_mapped() {
     server.restart();
     wait_for_lines(&server, "kind=node,trouble", "action", &["started", "stopped", "started"]);
     assert!(printed().contains("only in the log"), "{}", printed());
+    if lacks_proc() {
+        return;
+    }
     assert!(!fs::read_to_string(format!("/proc/{}/maps", server.pid())).unwrap().contains("journal.db"));
 }
 

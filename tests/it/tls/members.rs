@@ -8,6 +8,7 @@ use std::thread;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, ExtendedKeyUsagePurpose, IsCa, KeyPair};
 
 use super::*;
+use crate::abilities::lacks_loopback_network;
 use crate::cluster::trio::owned_by;
 use crate::requests::Requests;
 use crate::wait::{wait_for_count, wait_for_part};
@@ -89,6 +90,9 @@ fn wait_for_lines(server: &Server, text: &str, count: usize) {
 
 #[test]
 fn members_switch_to_tls_one_by_one_and_then_no_text_can_be_captured() {
+    if lacks_loopback_network() {
+        return;
+    }
     let (mut trio, capture) = (certified("", &authority()), Arc::<Capture>::default());
     // This member begins without a certificate.
     trio.servers[2].configure("");

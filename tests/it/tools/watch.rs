@@ -11,6 +11,7 @@ use std::time::Duration;
 use serde_json::json;
 
 use super::tool;
+use crate::abilities::lacks_proc;
 use crate::client::Client;
 use crate::program::{Done, nacre};
 use crate::requests::Requests;
@@ -221,6 +222,10 @@ fn an_interrupted_drill_starts_the_server_of_the_user_again() {
 
 #[test]
 fn the_server_of_the_user_comes_back_however_the_drill_ends() {
+    // The drill's guard looks into /proc to learn when the old server has ended.
+    if lacks_proc() {
+        return;
+    }
     // The last stop command ends the drill itself, while the server still runs.
     let slow_stop = "--running --stop kill${IFS}-9${IFS}$PPID;sleep${IFS}1;kill${IFS}PID";
     for (signals, stop) in [("HUP", "--pid PID"), ("KILL", "--pid PID"), ("INT TERM", "--pid PID"), ("", slow_stop)] {
