@@ -4,9 +4,11 @@ use std::process::{Command, Output};
 
 use serde_json::Value;
 
-/// Returns a command for the program that was built with the tests.
+use crate::server::tested_program;
+
+/// Returns a command for the program under test.
 pub(crate) fn nacre() -> Command {
-    Command::new(env!("CARGO_BIN_EXE_nacre"))
+    Command::new(tested_program())
 }
 
 /// Runs a command and waits for its end.

@@ -22,6 +22,13 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(20);
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(30);
 /// A failed test shows this many bytes from the end of the node's output.
 const SHOWN: usize = 8_000;
+/// This variable can name another program to test. tests/systems names a script that runs the program for Windows.
+const OTHER_PROGRAM: &str = "TEST_PROGRAM";
+
+/// Returns the program under test. By default, it is the one that was built with the tests.
+pub(crate) fn tested_program() -> PathBuf {
+    std::env::var_os(OTHER_PROGRAM).map_or_else(|| PathBuf::from(env!("CARGO_BIN_EXE_nacre")), PathBuf::from)
+}
 
 /// A node that runs or was stopped. Dropping this value kills the process. If the test has failed, it also prints the
 /// output of the node.
@@ -83,7 +90,7 @@ impl Server {
         let flags = flags.iter().map(|flag| (*flag).to_owned()).collect();
         let (environment, through) = (Vec::new(), Vec::new());
         let host = Ipv4Addr::LOCALHOST;
-        let program = env!("CARGO_BIN_EXE_nacre").into();
+        let program = tested_program();
         let server = Self { child: None, folder, port: Port::reserve(), flags, environment, host, through, program };
         fs::create_dir(server.home()).expect("a home folder");
         fill(&server.home());
@@ -228,7 +235,8 @@ impl Server {
 
     /// Stops the process with SIGTERM and returns its exit status.
     pub(crate) fn term(&mut self) -> ExitStatus {
-        self.signal("TERM");
+        // Wine ends a program at once on SIGTERM, and hands it SIGINT as Ctrl-C.
+        self.signal(if std::env::var_os(OTHER_PROGRAM).is_some() { "INT" } else { "TERM" });
         self.wait_end(STOP_TIMEOUT)
     }
 
