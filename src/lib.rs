@@ -111,6 +111,7 @@
 /// |---|---|
 /// | [`model`] | data types that all modules share: keys, instances, configurations, settings, commands, rows |
 /// | [`error`] | the error type; its variants say what the caller can do |
+/// | [`os`] | all that differs between Linux, macOS and Windows: files, locks, rights, processes, signals |
 /// | [`registry`] | the state in memory: applies rows and answers queries, without I/O and without a clock |
 /// | [`store`] | the state on disk: a log of rows that is replayed at the start |
 /// | [`commit`] | the write path: every change of the store and the registry goes through it |
@@ -196,6 +197,7 @@ pub mod model;
 pub mod net;
 #[cfg_attr(not(internals), doc(hidden))]
 pub mod node;
+mod os;
 #[cfg_attr(not(internals), doc(hidden))]
 pub mod push;
 #[cfg_attr(not(internals), doc(hidden))]

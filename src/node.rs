@@ -61,7 +61,7 @@ use crate::settings::Config;
 use crate::store;
 
 /// A stop waits this long for work that can't be interrupted. A notification has 10 s for each of its two ways.
-const STOP_PATIENCE: Duration = Duration::from_secs(25);
+pub(crate) const STOP_PATIENCE: Duration = Duration::from_secs(25);
 
 /// A nacre server within your program or test. The [first page](crate) has an example.
 ///

@@ -33,7 +33,7 @@ mod tests;
 mod writer;
 
 use std::fmt;
-use std::io::{self, IsTerminal as _, Write};
+use std::io::{self, Write};
 use std::sync::Arc;
 use std::sync::mpsc::{self, Sender};
 use std::thread::JoinHandle;
@@ -100,7 +100,7 @@ pub fn start(settings: &LogSettings) -> Result<Logging> {
         losses.push(Losses::new("the log files", lost));
         (files, file_queue) = (Some(thread), Some(queue));
     }
-    let style = Style { format: settings.format, colours: io::stderr().is_terminal() };
+    let style = Style { format: settings.format, colours: crate::os::process::shows_colours(&io::stderr()) };
     let (subscriber, levels) = subscriber(&settings.filter, style, console, file_queue.clone(), &limiter)?;
     tracing::subscriber::set_global_default(subscriber)
         .map_err(|_| Error::Setup("logging has already been started".to_owned()))?;

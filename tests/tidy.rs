@@ -19,6 +19,8 @@ mod commands;
 mod permissions;
 #[path = "tidy/source.rs"]
 mod source;
+#[path = "tidy/systems.rs"]
+mod systems;
 #[path = "tidy/timing.rs"]
 mod timing;
 
@@ -27,13 +29,14 @@ use std::collections::BTreeSet;
 use regex::Regex;
 use source::{Source, files, sources, starts_with, text};
 
-/// The modules that each module may import. The longest name that fits a file counts. `model`, `error` and the file's
-/// own top-level module are always allowed.
+/// The modules that each module may import. The longest name that fits a file counts. `model`, `error`, `os` and the
+/// file's own top-level module are always allowed.
 /// An entry like `a::b` only allows this part of a module. Test code may also import everything that the
 /// allowed modules may import themselves. A hidden `pub use`, which keeps a released path alive, is no import.
 const MAY_IMPORT: &[(&str, &[&str])] = &[
     ("model", &[]),
     ("error", &[]),
+    ("os", &[]),
     ("wire", &[]),
     ("settings", &[]),
     ("telemetry", &["settings"]),
@@ -142,14 +145,15 @@ const CRATE_USERS: &[(&str, &[&str])] = &[
     ("reqwest", &["webhook", "cli::client"]),
     ("hdrhistogram", &["cli::loadgen"]),
     ("httparse", &["cli::loadgen::client"]),
-    (
-        "rustix",
-        &["error::rights", "store::log", "store::mount", "store::tools::owner", "backup::round", "node", "cli::serve"],
-    ),
+    ("rustix", &["os"]),
+    ("rlimit", &["os::process"]),
+    ("winapi_util", &["os"]),
+    ("fs4", &["os::files"]),
+    ("filedescriptor", &["os::locks"]),
     ("clap", &["cli", "settings::flags"]),
     ("clap_complete", &["cli"]),
     ("clap_mangen", &["cli::man"]),
-    ("sd_notify", &["cli::serve::systemd"]),
+    ("sd_notify", &["os::systemd"]),
     ("java_properties", &["settings"]),
     ("notify", &["node::watch"]),
     ("indicatif", &["telemetry::progress", "cli::loadgen"]),
@@ -197,7 +201,7 @@ fn row_of(source: &Source) -> &str {
 }
 
 fn may_import(module: &str, path: &[String], test: bool) -> bool {
-    let mut allowed: BTreeSet<&str> = ["model", "error", module.split("::").next().unwrap_or(module)].into();
+    let mut allowed: BTreeSet<&str> = ["model", "error", "os", module.split("::").next().unwrap_or(module)].into();
     let mut queue: Vec<&str> = allowed_imports(module).unwrap_or_default().to_vec();
     while let Some(next) = queue.pop() {
         if allowed.insert(next) && test {
@@ -206,9 +210,12 @@ fn may_import(module: &str, path: &[String], test: bool) -> bool {
             queue.extend(allowed_imports(module).unwrap_or_default());
         }
     }
-    // These modules may import nothing else, not even each other.
-    if matches!(module, "model" | "error" | "lib") {
-        allowed = [module].into();
+    // These modules are at the bottom.
+    match module {
+        "model" | "os" | "lib" => allowed = [module].into(),
+        "error" => allowed = [module, "os"].into(),
+        "registry" | "wire" => _ = allowed.remove("os"),
+        _ => {}
     }
     allowed.iter().any(|prefix| starts_with(path, prefix))
 }

@@ -9,12 +9,14 @@
 use std::collections::HashMap;
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, Write};
-use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use super::series::{Backup, Files, OtherSeries, Series, outdated};
 use super::{Export, Options};
+use crate::os::files::{Identity, Space, sync_folder, uncache};
+use crate::os::names;
+use crate::os::rights::{WithMode, check_writable};
 use crate::store::SERIES_FILE;
 use crate::store::mount::{self, Mount};
 use crate::store::room::Room;
@@ -155,8 +157,8 @@ impl<'a> Rounds<'a> {
             return Err(mount::away(dir));
         }
         self.mount = Some(mount);
-        DirBuilder::new().recursive(true).mode(0o700).create(dir).map_err(unusable)?;
-        rustix::fs::access(dir, rustix::fs::Access::WRITE_OK).map_err(|error| unusable(error.into()))?;
+        DirBuilder::new().recursive(true).with_mode(0o700).create(dir).map_err(unusable)?;
+        check_writable(dir).map_err(unusable)?;
         for name in files.keys() {
             let inner = name.strip_prefix(UNFINISHED.0).and_then(|name| name.strip_suffix(UNFINISHED.1));
             if inner.is_some_and(|inner| self.series.parse(inner).is_some()) {
@@ -215,7 +217,7 @@ impl<'a> Rounds<'a> {
     fn check(&mut self, backup: Backup) -> bool {
         let path = self.path(backup);
         let Err(why) = verify(&path) else { return true };
-        let is_renamed = fs::rename(&path, path.with_extension("damaged")).is_ok();
+        let is_renamed = names::rename(&path, &path.with_extension("damaged")).is_ok();
         tracing::warn!(file = %path.display(), is_renamed, "a backup is damaged, and no longer counts: {why}");
         self.backups.retain(|kept| *kept != backup);
         false
@@ -230,10 +232,10 @@ impl<'a> Rounds<'a> {
         let backup = Backup { number: self.series.number, date_ms, bytes };
         let draft = self.options.dir.join([UNFINISHED.0, &self.series.name(backup), UNFINISHED.1].concat());
         let (file, path) = (self.create(&draft)?, self.path(backup));
-        let written = self.fill(file, export).and_then(|()| verify(&draft)).and_then(|()| fs::rename(&draft, &path));
+        let written = self.fill(file, export).and_then(|()| verify(&draft)).and_then(|()| names::rename(&draft, &path));
         // If the draft can't be removed now, the next round does that.
         written.inspect_err(|_| drop(fs::remove_file(&draft)))?;
-        sync(&File::open(&self.options.dir)?)?;
+        if_supported(sync_folder(&self.options.dir))?;
         self.backups.push(backup);
         let time_ms = began.elapsed().as_millis() as u64;
         tracing::info!(file = %path.display(), bytes, time_ms, "a backup has been written and verified");
@@ -245,7 +247,7 @@ impl<'a> Rounds<'a> {
         if self.mount != Some(Mount::of(&self.options.dir)) {
             return Err(io::Error::other(mount::away(&self.options.dir)));
         }
-        File::options().write(true).create_new(true).mode(0o600).open(draft)
+        File::options().write(true).create_new(true).with_mode(0o600).open(draft)
     }
 
     /// Writes and closes a backup.
@@ -253,16 +255,16 @@ impl<'a> Rounds<'a> {
         // On object storage, each sync may upload the whole file again, or end it.
         let sync_bytes = if self.is_on_data_disk() { SYNC_BYTES } else { usize::MAX };
         export.write(&mut Paced { file: &file, unsynced: 0, sync_bytes })?;
-        sync(&file)
+        if_supported(file.sync_all())
     }
 
     /// Fails if a backup of this size would fill its disk, or take room that the store needs.
     fn check_room(&self, bytes: u64) -> io::Result<()> {
         // Some file systems don't know their size. The write then shows whether it fits.
-        let Some(disk) = rustix::fs::statvfs(&self.options.dir).ok().filter(|disk| disk.f_blocks > 0) else {
+        let Some(disk) = Space::of(&self.options.dir).ok().filter(|disk| disk.total_bytes > 0) else {
             return Ok(());
         };
-        let free = disk.f_bavail.saturating_mul(disk.f_frsize);
+        let free = disk.free_bytes;
         while self.room.awaits_first_survey() {
             std::thread::sleep(Duration::from_millis(10));
         }
@@ -287,10 +289,7 @@ impl<'a> Rounds<'a> {
     }
 
     fn is_on_data_disk(&self) -> bool {
-        let facts = |dir: &Path| {
-            let disk = rustix::fs::statvfs(dir).ok()?;
-            Some((fs::metadata(dir).ok()?.dev(), (disk.f_blocks, disk.f_bavail, disk.f_ffree)))
-        };
+        let facts = |dir: &Path| Some((Identity::at(dir)?.device, Space::of(dir).ok()?));
         // Subvolumes and the layers of a container count as devices of their own, but share their space.
         let both = self.options.data_dir.as_deref().and_then(facts).zip(facts(&self.options.dir));
         both.is_some_and(|(data, own)| data.0 == own.0 || data.1 == own.1)
@@ -308,7 +307,7 @@ impl Write for Paced<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         if self.unsynced >= self.sync_bytes {
             self.unsynced = 0;
-            sync(self.file)?;
+            if_supported(self.file.sync_all())?;
         }
         self.file.write(bytes).inspect(|written| self.unsynced += written)
     }
@@ -318,8 +317,8 @@ impl Write for Paced<'_> {
     }
 }
 
-fn sync(file: &File) -> io::Result<()> {
-    match file.sync_all() {
+fn if_supported(synced: io::Result<()>) -> io::Result<()> {
+    match synced {
         // Some network file systems can't sync, or can't sync a folder.
         Err(error) if matches!(error.kind(), io::ErrorKind::InvalidInput | io::ErrorKind::Unsupported) => Ok(()),
         synced => synced,
@@ -343,9 +342,7 @@ fn list(dir: &Path) -> io::Result<Files> {
 
 /// Reads a backup from its disk as an import would.
 fn verify(path: &Path) -> io::Result<()> {
-    // Without this advice, the system would answer from its cache.
-    #[cfg(target_os = "linux")]
-    let _ = rustix::fs::fadvise(File::open(path)?, 0, None, rustix::fs::Advice::DontNeed);
+    uncache(path)?;
     check_importable(path).map_err(|error| io::Error::other(format!("the file would not import: {}", error.message())))
 }
 

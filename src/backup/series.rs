@@ -18,15 +18,15 @@
 //! that a clone has written to the real folder. It goes on where it was when its files are back.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, Write};
-use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 use serde::{Deserialize, Serialize};
 
+use crate::os::files::{Identity, change_time};
 use crate::store::{SERIES_FILE, replace_file, utc};
 
 /// The last backup of a day is kept until this many other days have followed it. Only days with a backup count, so
@@ -97,7 +97,7 @@ fn parse(file_name: &str) -> Option<(u64, Backup)> {
 }
 
 fn mark_changed(data_dir: &Path) -> Option<(i64, i64)> {
-    fs::metadata(data_dir.join(MARK_FILE)).ok().map(|found| (found.ctime(), found.ctime_nsec()))
+    change_time(&data_dir.join(MARK_FILE))
 }
 
 impl Series {
@@ -108,7 +108,7 @@ impl Series {
 
     pub(super) fn load(data_dir: &Path) -> Option<Self> {
         let file = File::open(data_dir.join(SERIES_FILE)).ok()?;
-        let inode = file.metadata().ok()?.ino();
+        let inode = Identity::of(&file).ok()?.number;
         let series: Self = serde_json::from_reader(io::BufReader::new(file)).ok()?;
         let has_same_mark = series.mark_changed.is_some() && series.mark_changed == mark_changed(data_dir);
         (series.inode == inode || has_same_mark).then_some(series)
@@ -119,7 +119,8 @@ impl Series {
             replace_file(&data_dir.join(MARK_FILE), |_| Ok(()))?;
         }
         replace_file(&data_dir.join(SERIES_FILE), |file| {
-            let bound = Self { inode: file.metadata()?.ino(), mark_changed: mark_changed(data_dir), ..self.clone() };
+            let bound =
+                Self { inode: Identity::of(file)?.number, mark_changed: mark_changed(data_dir), ..self.clone() };
             file.write_all(&serde_json::to_vec(&bound)?)
         })
     }

@@ -1,7 +1,6 @@
 //! Tests of rounds on real files, with dates that the tests choose.
 
 use std::fs;
-use std::os::unix::fs::MetadataExt;
 
 use super::series::{Backup, MARK_FILE, outdated};
 use super::*;
@@ -114,7 +113,7 @@ fn a_folder_that_may_lack_the_data_leaves_the_earlier_backups_alone() {
         store.start_generation(&mut std::iter::empty()).unwrap();
     }
     fn copy_in_place(file: &Path) {
-        let changed = |file: &Path| fs::metadata(file).map(|found| (found.ctime(), found.ctime_nsec())).unwrap();
+        let changed = |file: &Path| crate::os::files::change_time(file).unwrap();
         let (before, copy) = (changed(file), file.with_extension("copy"));
         // The times of files advance in steps of several ms.
         while fs::copy(file, &copy).map(|_| changed(&copy)).unwrap() == before {}

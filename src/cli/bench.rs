@@ -44,8 +44,9 @@ use crate::cli::loadgen::lists::{Verification, verify};
 use crate::cli::loadgen::report::{Progress, Report, Section};
 use crate::cli::loadgen::stats::{LatencySummary, LoadStats};
 use crate::cli::loadgen::workload::Workload;
-use crate::cli::loadgen::{allow_connections, cores, stop_on_signal};
+use crate::cli::loadgen::{allow_connections, check_system, cores, stop_on_signal};
 use crate::error::{Error, Result};
+use crate::os::{names, process};
 
 /// Longest time to wait for one answer.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -63,6 +64,7 @@ pub fn run(flags: &BenchFlags) -> Result<Verdict> {
 
 /// Does the same as [`run`], and also takes the flags of the part `lightness`.
 pub fn run_with(flags: &BenchFlags, lightness: &LightnessFlags) -> Result<Verdict> {
+    check_system("bench")?;
     if flags.bare_server {
         match bare::run(lightness)? {}
     }
@@ -108,8 +110,8 @@ fn client_counts(flags: &BenchFlags, given: &[u32]) -> Result<Vec<u32>> {
     counts.dedup();
     let most = counts.last().copied().unwrap_or_default();
     allow_connections(most);
-    match rlimit::Resource::NOFILE.get_soft() {
-        Ok(limit) if limit < u64::from(most) + 100 => {
+    match process::file_limit() {
+        Some(limit) if limit < u64::from(most) + 100 => {
             Err(Error::Setup(format!("{most} clients need more than {limit} open files; use --clients or ulimit -n")))
         }
         _ => Ok(counts),
@@ -237,7 +239,7 @@ impl Bench {
     fn discard(&self, server: Server, name: &str) {
         drop(server);
         // After an error, the folder is removed with all others at the end.
-        let _ = std::fs::remove_dir_all(self.folder.path().join(name));
+        let _ = names::remove_folder(&self.folder.path().join(name));
     }
 
     /// Creates a load generator for instances that never send heartbeats.

@@ -395,7 +395,12 @@ mod tests {
         let (living, requests) = server();
         // Nothing listens at the first address, and the second one accepts connections but never answers.
         let at = |last: u8| SocketAddr::from(([127, 0, 0, last], living.port));
-        let _silent = TcpListener::bind(at(3)).unwrap();
+        let silent = TcpListener::bind(at(3));
+        let is_missing = silent.as_ref().is_err_and(|error| error.kind() == std::io::ErrorKind::AddrNotAvailable);
+        if crate::os::skips_without("a second loopback address", is_missing) {
+            return;
+        }
+        let _silent = silent.unwrap();
         let endpoint =
             Endpoint { host: "registry.test".into(), address: at(2), other_addresses: vec![at(3), at(1)], ..living };
         let login = Login::named("--username", Some("ann"), Some("secret")).unwrap();

@@ -10,7 +10,7 @@ mod screen;
 mod server;
 mod wait;
 
-use std::io::{self, IsTerminal};
+use std::io;
 
 use serde_json::json;
 
@@ -34,7 +34,7 @@ const NAMESPACE_PREFIX: &str = "namespace:";
 /// # Errors
 /// The flags or the source are wrong, a key is refused, or the server can't be used.
 pub fn run(flags: &ConfigsFlags) -> Result<Verdict> {
-    let mut screen = Screen::new(flags.json, flags.has_colours(io::stdout().is_terminal()));
+    let mut screen = Screen::new(flags.json, flags.has_colours(crate::os::process::shows_colours(&io::stdout())));
     let options = Options { diffs: !flags.no_texts, ..Options::default() };
     match &flags.command {
         ConfigsCommand::Check(source) => {

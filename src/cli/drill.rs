@@ -45,7 +45,7 @@ use crate::cli::drill::flags::{ConfigDrillFlags, DrillFlags, WatchFlags};
 use crate::cli::exit::Verdict;
 use crate::cli::loadgen::client::Session;
 use crate::cli::loadgen::report::Progress;
-use crate::cli::loadgen::{RunInfo, allow_connections, signal};
+use crate::cli::loadgen::{RunInfo, allow_connections, check_system, signal};
 use crate::error::{Error, Result};
 
 /// Runs `nacre drill`, which restarts a server and measures what its clients notice.
@@ -58,6 +58,7 @@ pub fn run(flags: &DrillFlags) -> Result<Verdict> {
 
 /// Does the same as [`run`], and also takes the flags of the drill for configurations.
 pub fn run_with(flags: &DrillFlags, configurations: &ConfigDrillFlags) -> Result<Verdict> {
+    check_system("drill")?;
     check_spans(flags)?;
     if configurations.configurations.is_none() && flags.services > flags.clients {
         return Err(Error::Input("--services must not be more than --clients".into()));
@@ -83,6 +84,7 @@ pub fn run_with(flags: &DrillFlags, configurations: &ConfigDrillFlags) -> Result
 /// # Errors
 /// The same as [`run`]. It is also an error if there is nothing to watch, or if a probe fails before the restart.
 pub fn watch(flags: &DrillFlags, watch: &WatchFlags) -> Result<Verdict> {
+    check_system("drill")?;
     check_spans(flags)?;
     watch::run(flags, watch)
 }

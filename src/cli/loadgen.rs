@@ -39,6 +39,8 @@ use serde::Serialize;
 
 use self::client::{Connection, Request, Session};
 use crate::error::{Error, Result};
+use crate::os::process::raise_file_limit;
+use crate::os::signals::Stops;
 
 /// Facts about one run of `nacre load` or `nacre drill`. They are part of the JSON report.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -119,7 +121,17 @@ pub(super) fn cores() -> u32 {
 /// some connections will fail later, and the report will show that.
 pub(super) fn allow_connections(connections: u32) {
     const OTHER_FILES: u64 = 512;
-    let _ = rlimit::increase_nofile_limit(u64::from(connections) + OTHER_FILES);
+    let _ = raise_file_limit(u64::from(connections) + OTHER_FILES);
+}
+
+/// Fails on a system where the `command` can't start and stop servers.
+pub(super) fn check_system(command: &str) -> Result<()> {
+    if crate::os::process::CONTROLS_PROCESSES {
+        return Ok(());
+    }
+    Err(Error::Setup(format!(
+        "nacre {command} doesn't run on Windows, because it needs signals and a shell; use Linux, WSL or macOS"
+    )))
 }
 
 /// Creates a runtime whose tasks run on this number of threads.
@@ -146,9 +158,7 @@ pub(super) fn stop_on_signal(runtime: &tokio::runtime::Runtime) -> Arc<AtomicBoo
 
 /// Waits for SIGINT or SIGTERM.
 pub(super) async fn signal() {
-    use tokio::signal::unix::{SignalKind, signal};
-    let (interrupt, terminate) = (signal(SignalKind::interrupt()), signal(SignalKind::terminate()));
     // If the signal handlers can't be installed, wait forever. A signal then simply ends the process.
-    let (Ok(mut interrupt), Ok(mut terminate)) = (interrupt, terminate) else { return std::future::pending().await };
-    tokio::select! { _ = interrupt.recv() => {}, _ = terminate.recv() => {} }
+    let Ok(mut stops) = Stops::listen() else { return std::future::pending().await };
+    stops.next().await;
 }

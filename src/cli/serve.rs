@@ -8,13 +8,13 @@ mod signals;
 mod systemd;
 
 use std::io::{self, Write as _};
-use std::os::unix::process::CommandExt as _;
 use std::process::ExitCode;
 use std::time::Duration;
 
 use super::exit::{FAILED, MISCONFIGURED, fail};
 use crate::error::Result;
 use crate::node::{self, Parts, Serving};
+use crate::os::process::{self, CAN_START_AGAIN};
 use crate::settings::flags::StartFlags;
 use crate::settings::{self, Config, Flags, Source};
 use crate::store::Progress;
@@ -43,7 +43,7 @@ Files:
 
 Signals:
   SIGTERM, Ctrl-C    finish the requests in progress and stop; a second signal stops at once
-  SIGHUP             read the configuration again
+  SIGHUP             read the configuration again; on Windows, restart the node instead
 
 Exit codes:
   0  the node was stopped by a signal or with its parent, or --check-config found no error
@@ -68,15 +68,17 @@ pub(super) fn command(flags: Flags, start: &StartFlags) -> ExitCode {
         return if show(&config).is_ok() { ExitCode::SUCCESS } else { ExitCode::from(FAILED) };
     }
     node::log_doubts(&config);
-    let served = run(config, flags, start, true);
+    let mut served = run(config, flags.clone(), start, true);
+    // Where the process can't be replaced, the next node runs in this one, and goes on with its log.
+    while served == Ok(Ending::Join) && !CAN_START_AGAIN {
+        let config = Config::load(&flags, settings::environment());
+        served = config.and_then(|config| run(config, flags.clone(), start, true));
+    }
     // Write the waiting log lines first, so that the error is the last line on standard error.
     logging.stop();
     match served {
         Ok(Ending::Signal) => ExitCode::SUCCESS,
-        Ok(Ending::Join) => {
-            let exec = |program| std::process::Command::new(program).args(std::env::args_os().skip(1)).exec();
-            fail(FAILED, &format!("the node can't start again: {}", std::env::current_exe().map_or_else(|e| e, exec)))
-        }
+        Ok(Ending::Join) => fail(FAILED, &format!("the node can't start again: {}", process::start_again())),
         Err(error) => fail(FAILED, error.message()),
     }
 }
@@ -87,15 +89,13 @@ pub(crate) fn run(config: Config, flags: Flags, start: &StartFlags, can_restart:
     if start.owned {
         parent::follow()?;
     }
-    // With transparent huge pages, the small heap of every thread takes 2 MiB, which adds 20 MiB to an idle node. The
-    // node also works when this call fails.
-    #[cfg(target_os = "linux")]
-    let _ = rustix::thread::disable_transparent_huge_pages(true);
+    process::use_small_pages();
     let mut parts = Parts::new()?;
     let may_join = can_restart && !start.owned && !start.forget_instances;
     let served = serve(&mut parts, config, flags, start, may_join);
-    // The process ends now, so it waits for no work that is left, such as a notification.
-    let stopped = parts.stop(Duration::ZERO);
+    // A process that ends now waits for no work that is left, such as a notification.
+    let goes_on = served == Ok(Ending::Join) && !CAN_START_AGAIN;
+    let stopped = parts.stop(if goes_on { node::STOP_PATIENCE } else { Duration::ZERO });
     served.and_then(|ending| stopped.map(|()| ending)).inspect(|_| tracing::info!(target: "nacre::node", "stopped"))
 }
 

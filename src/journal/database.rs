@@ -5,7 +5,6 @@
 //! converted under an exclusive lock, which needs no mapping. The [`Marks`] say how far the database reaches.
 
 use std::fs::{self, OpenOptions};
-use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -15,11 +14,13 @@ use serde::{Deserialize, Serialize};
 
 use super::Memo;
 use super::describe::SUMMARIES;
-use super::files::{self, Identity};
+use super::files;
 use super::laps::Laps;
 use crate::commit::claim;
 use crate::commit::room::JOURNAL_FILES;
 use crate::model::journal::Entry;
+use crate::os::files::{AtOffset, Identity};
+use crate::os::rights::WithMode;
 
 pub(super) const FILE: &str = JOURNAL_FILES[0];
 const ALIVE_FILE: &str = JOURNAL_FILES[1];
@@ -160,7 +161,7 @@ impl Database {
             Some(dir) => {
                 claim::check(dir).map_err(|error| failure(rusqlite::ffi::SQLITE_AUTH, error.to_string()))?;
                 // SQLite gives its other files the rights of this one.
-                let created = OpenOptions::new().append(true).create(true).mode(0o640).open(dir.join(FILE));
+                let created = OpenOptions::new().append(true).create(true).with_mode(0o640).open(dir.join(FILE));
                 drop(created.map_err(|error| failure(rusqlite::ffi::SQLITE_CANTOPEN, error.to_string()))?);
                 Connection::open_with_flags(
                     dir.join(FILE),
@@ -217,7 +218,7 @@ impl Database {
         // SQLite would create a write-ahead log that is missing, and fail if the folder takes no file.
         // Byte 18 of the header is 2 if the database uses such a log.
         let mut version = [0];
-        let has_wal_form = fs::File::open(dir.join(FILE)).and_then(|file| file.read_exact_at(&mut version, 18)).is_ok()
+        let has_wal_form = fs::File::open(dir.join(FILE)).and_then(|file| file.read_all_at(&mut version, 18)).is_ok()
             && version == [2];
         let is_closed = has_wal_form && !has_wal(dir);
         let open = |access| {
@@ -268,8 +269,8 @@ impl Database {
     pub(super) fn note_alive(&self, dir: &Path) -> std::io::Result<()> {
         claim::check(dir)?;
         let file =
-            OpenOptions::new().write(true).create(true).truncate(false).mode(0o640).open(dir.join(ALIVE_FILE))?;
-        file.write_all_at(format!("{} {:020}\n", self.state_name(), self.marks.until_ms).as_bytes(), 0)
+            OpenOptions::new().write(true).create(true).truncate(false).with_mode(0o640).open(dir.join(ALIVE_FILE))?;
+        file.write_whole_at(format!("{} {:020}\n", self.state_name(), self.marks.until_ms).as_bytes(), 0)
     }
 
     /// Runs `work` wholly or not at all.

@@ -2,22 +2,20 @@
 
 use std::fs::{self, File};
 use std::io::{self, Write};
-use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use super::database::{DAMAGED_FILE, Database, FILE, is_passing};
 use crate::commit::claim;
 use crate::commit::room::JOURNAL_FILES;
+use crate::os::files::Identity;
+use crate::os::names;
 
 const PROBE_FILE: &str = "journal.db-probe";
 /// This is more than opening a journal writes.
 const PROBE_BYTES: usize = 256 << 10;
 
-/// The device and the inode of a file.
-pub(super) type Identity = (u64, u64);
-
 pub(super) fn identity(dir: &Path) -> Option<Identity> {
-    fs::metadata(dir.join(FILE)).ok().map(|found| (found.dev(), found.ino()))
+    Identity::at(&dir.join(FILE))
 }
 
 /// Whether the journal in `dir` can't be written although a new file beside it can. The error doesn't matter then.
@@ -44,7 +42,7 @@ fn probe(dir: &Path) -> io::Result<()> {
 pub(super) fn set_aside(dir: &Path) -> bool {
     let is_there = |name: &str| fs::symlink_metadata(dir.join(name)).is_ok();
     let remove = |name: &str| fs::remove_file(dir.join(name)).or_else(|_| fs::remove_dir(dir.join(name))).is_ok();
-    let rename = || fs::rename(dir.join(FILE), dir.join(DAMAGED_FILE)).is_ok();
+    let rename = || names::rename(&dir.join(FILE), &dir.join(DAMAGED_FILE)).is_ok();
     // A folder and a file don't replace each other.
     claim::check(dir).is_ok()
         && (!is_there(FILE) || rename() || (remove(DAMAGED_FILE) && rename()))

@@ -2,7 +2,6 @@
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write};
-use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -18,6 +17,7 @@ use crate::error::{Error, Result, with_remedy};
 use crate::model::account::{ADMIN_ROLE, ADMIN_USER, AccountChange, DEFAULT_PASSWORD};
 use crate::model::command::Command;
 use crate::model::encoding;
+use crate::os::rights;
 use crate::settings::Parsed;
 use crate::settings::{Config, Secret};
 use crate::store::{KEY_FILE, claim, replace_file};
@@ -109,8 +109,8 @@ pub(super) fn stored_key(data_dir: &Path) -> Option<Vec<u8>> {
 }
 
 fn read_key(file: File, path: &Path) -> Result<Vec<u8>, String> {
-    let mode = file.metadata().map_err(|error| error.to_string())?.permissions().mode();
-    if mode & 0o077 != 0 {
+    let mode = rights::mode(&file.metadata().map_err(|error| error.to_string())?);
+    if mode.is_some_and(|mode| mode & 0o077 != 0) {
         let path = path.display();
         tracing::warn!(%path, "other users can read or change the token key; run chmod 600 on the file");
     }
@@ -250,7 +250,7 @@ mod tests {
         let key = load_or_create_key(&data).unwrap();
         assert_eq!((key.len(), load_or_create_key(&data).unwrap()), (KEY_BYTES, key.clone()));
         let path = data.join(KEY_FILE);
-        assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
+        assert!(rights::mode(&fs::metadata(&path).unwrap()).is_none_or(|mode| mode & 0o777 == 0o600));
         fs::remove_file(&path).unwrap();
         fs::write(path.with_extension("key.new"), "left behind").unwrap();
         assert_ne!(load_or_create_key(&data).unwrap(), key);

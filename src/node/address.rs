@@ -25,6 +25,7 @@ use tokio::time::timeout;
 
 use super::lookup::member;
 use crate::model::member::{ALIASES, Member};
+use crate::os::network::host_name;
 use crate::settings::{self, Config};
 
 /// Longest time that a starting node waits until DNS has resolved the host names in the member list.
@@ -53,7 +54,7 @@ pub(super) async fn find(config: &Config, port: u16) -> Found {
     let listed: Vec<&str> = config.members.iter().filter(|m| m.port == port).map(|m| m.host.as_str()).collect();
     let bind = config.bind.filter(|address| !address.is_unspecified());
     // `own` follows `nacos.server.ip` and `machine` ignores it. `here` has the listed addresses of this machine.
-    let [own, machine] = [config.ip.as_deref(), None].map(|ip| LocalIdentity::new(ip, bind, interfaces, machine_name));
+    let [own, machine] = [config.ip.as_deref(), None].map(|ip| LocalIdentity::new(ip, bind, interfaces, host_name));
     let (here, others): (Vec<&str>, Vec<&str>) = listed.iter().partition(|host| machine.is_here(host));
     let needs_dns = own.find_in(&listed).is_none() || !here.is_empty();
     let names = others.iter().filter(|host| needs_dns && host.parse::<IpAddr>().is_err());
@@ -213,12 +214,6 @@ fn interfaces() -> Vec<InterfaceAddress> {
         Vec::new()
     });
     interfaces.iter().map(|interface| (interface.index.unwrap_or(u32::MAX), interface.ip())).collect()
-}
-
-/// Returns the host name from the operating system. In Kubernetes this is the name of the pod.
-fn machine_name() -> Option<String> {
-    let name = std::fs::read_to_string("/proc/sys/kernel/hostname").ok()?;
-    Some(name.trim().to_owned()).filter(|name| !name.is_empty())
 }
 
 /// Asks DNS for the addresses of all `names` in parallel. A name that isn't resolved in time gets no addresses.

@@ -1,6 +1,7 @@
 //! Divides the files that this process may open, so that connections never take those of the store or the peers.
 
 use crate::health::checks::IN_FLIGHT;
+use crate::os::process::{file_limit, raise_file_limit};
 use crate::settings::Config;
 
 /// The node keeps this many files for itself, or a quarter of all if that is less.
@@ -22,9 +23,9 @@ impl Files {
     pub(super) fn obtain(config: &Config, ports: usize) -> Self {
         let configured = ports * config.http.max_connections;
         let wanted = (configured + RESERVE).max(4 * RESERVE) as u64;
-        let allowed = rlimit::increase_nofile_limit(wanted).unwrap_or_else(|error| {
+        let allowed = raise_file_limit(wanted).unwrap_or_else(|error| {
             tracing::warn!(%error, wanted, "the limit of file descriptors can't be raised");
-            rlimit::Resource::NOFILE.get_soft().unwrap_or(wanted)
+            file_limit().unwrap_or(wanted)
         });
         let files = Self::divide(allowed.min(wanted) as usize);
         if files.connections < configured {

@@ -7,6 +7,7 @@
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -17,6 +18,7 @@ use super::files::Files;
 use crate::api::App;
 use crate::error::{Error, Result};
 use crate::net::server::{Limits, Server};
+use crate::os::network::share_with_closing;
 use crate::registry::EXPIRY_GRACE_MS;
 use crate::settings::{Config, GrpcPort};
 
@@ -29,6 +31,9 @@ const GRPC_OFFSET: u16 = 1000;
 
 /// How many times the node tries to find a free port whose port for gRPC is free too.
 const MAX_ATTEMPTS: u32 = 100;
+
+/// The ports for temporary use that leave room for the port for gRPC.
+const DRAWN_PORTS: RangeInclusive<u16> = 49_152..=u16::MAX - GRPC_OFFSET;
 
 /// How long a start waits for something that another process holds.
 const RELEASE_WAIT: Duration = Duration::from_secs(5);
@@ -138,7 +143,10 @@ pub(super) fn bind_pair(config: &Config) -> Result<(Socket, Option<Socket>)> {
     let mut attempts = 0;
     loop {
         attempts += 1;
-        let http = bind(config.bind, config.port)?;
+        let mut http = bind(config.bind, config.port)?;
+        if config.port == 0 && config.grpc_port == GrpcPort::Usual {
+            http = with_room_for_grpc(http, config.bind);
+        }
         let grpc_port = match config.grpc_port {
             GrpcPort::Off => return Ok((http, None)),
             GrpcPort::Other(port) => Ok(port),
@@ -154,6 +162,15 @@ pub(super) fn bind_pair(config: &Config) -> Result<(Socket, Option<Socket>)> {
     }
 }
 
+/// Replaces a free port that is too high by a random one, unless that is taken. Asking the system again wouldn't help,
+/// because macOS and Windows give out their ports in order.
+fn with_room_for_grpc(free: Socket, address: Option<IpAddr>) -> Socket {
+    if port(&free).is_some_and(|port| port <= *DRAWN_PORTS.end()) {
+        return free;
+    }
+    try_bind(address, fastrand::u16(DRAWN_PORTS), Choice::Free).unwrap_or(free)
+}
+
 fn usual_grpc_port(port: u16) -> Result<u16> {
     let too_high = || Error::Setup(format!("the port for gRPC would be {port} + {GRPC_OFFSET}, which is too high"));
     port.checked_add(GRPC_OFFSET).ok_or_else(too_high)
@@ -166,9 +183,11 @@ fn bind_to(address: SocketAddr, choice: Choice) -> io::Result<Socket> {
     }
     // Sockets that all have this option can share a port until one of them listens. Connections inherit it, and need it
     // so that the next process can bind the port while they are closing.
-    socket.set_reuse_address(choice == Choice::Given)?;
+    if choice == Choice::Given {
+        share_with_closing(&socket)?;
+    }
     socket.bind(&address.into())?;
-    socket.set_reuse_address(true)?;
+    share_with_closing(&socket)?;
     Ok(socket)
 }
 
@@ -200,6 +219,16 @@ mod tests {
 
     use super::*;
     use crate::settings::Flags;
+
+    #[test]
+    fn a_free_port_without_room_for_grpc_is_replaced() {
+        let address = Some(Ipv4Addr::LOCALHOST.into());
+        let free = |ports: RangeInclusive<u16>| ports.filter_map(|at| try_bind(address, at, Choice::Free).ok());
+        let mut replaced = free(64_536..=65_535).map(|high| port(&with_room_for_grpc(high, address)).unwrap());
+        assert!(replaced.any(|port| usual_grpc_port(port).is_ok()));
+        let low = free(64_000..=64_535).next().unwrap();
+        assert_eq!(port(&low), port(&with_room_for_grpc(low, address)));
+    }
 
     /// Linux picks from about 7,000 ports, so several of so many nodes find their second port taken.
     #[test]

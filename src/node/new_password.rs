@@ -7,7 +7,6 @@
 
 use std::fs;
 use std::io::{self, Write};
-use std::os::unix::fs::{MetadataExt, fchown};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -17,6 +16,7 @@ use crate::auth::password;
 use crate::error::{Error, Result};
 use crate::model::account::{ADMIN_USER, AccountChange, PasswordHash};
 use crate::model::command::Command;
+use crate::os::rights::{Account, runs_as_root};
 use crate::settings::Parsed;
 use crate::settings::{Config, Durability};
 use crate::store::{claim, replace_file, tools};
@@ -50,12 +50,12 @@ pub fn set_password(data_dir: &Path, user: &str, password: &str) -> Result<Strin
     let PasswordHash(hash) = password::hash(&password)?;
     let now_ns = UNIX_EPOCH.elapsed().unwrap_or_default().as_nanos();
     let path = data_dir.join(format!("{FILE}-{now_ns:020}-{}", std::process::id()));
-    let written = fs::metadata(data_dir).and_then(|owner| {
+    let written = fs::metadata(data_dir).and_then(|folder| {
         replace_file(&path, |file| {
             // This command may run as root, and the node as another user. So give the new file to the owner of the data
             // folder. Otherwise the node couldn't read the new password.
-            if rustix::process::geteuid().is_root() {
-                fchown(&*file, Some(owner.uid()), Some(owner.gid()))?;
+            if let Some(owner) = Account::of_file(&folder).filter(|_| runs_as_root()) {
+                owner.take_file(file)?;
             }
             write!(file, "{hash} {user}")
         })

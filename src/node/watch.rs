@@ -4,8 +4,6 @@
 //! when a system limit is exhausted, or when the folder itself is replaced. The file is therefore also read every few
 //! seconds. The other modules of the node get a new member list only when the members in the file have changed.
 
-use std::fs;
-use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -16,6 +14,7 @@ use tokio::sync::{Notify, mpsc};
 use tokio::time::timeout;
 
 use super::lookup::MemberList;
+use crate::os::files::Identity;
 use crate::settings::{self, Member};
 
 /// The file cluster.conf is read at this interval even if no change is reported.
@@ -41,9 +40,9 @@ fn follow_every(conf: PathBuf, known: Vec<Member>, poll: Duration) -> mpsc::Rece
 
 struct FileWatcher {
     conf: PathBuf,
-    /// The folder of cluster.conf, and the watcher that reports changes in it. The folder is identified by device and
-    /// inode, because another folder may replace it under the same name.
-    watching: Option<((u64, u64), RecommendedWatcher)>,
+    /// The folder of cluster.conf, and the watcher that reports changes in it. The folder has its identity here,
+    /// because another folder may replace it under the same name.
+    watching: Option<(Identity, RecommendedWatcher)>,
     /// Is notified when the operating system has reported a change in the folder of cluster.conf.
     changed: Arc<Notify>,
     has_warned: bool,
@@ -75,7 +74,7 @@ impl FileWatcher {
     /// Makes the operating system report changes in the folder of cluster.conf, as soon as this folder exists. If
     /// another folder has replaced it under the same name, the new folder is watched instead.
     fn keep_watching(&mut self) {
-        let Ok(folder) = fs::metadata(&self.conf).map(|folder| (folder.dev(), folder.ino())) else {
+        let Some(folder) = Identity::at(&self.conf) else {
             self.watching = None;
             return;
         };
@@ -118,6 +117,8 @@ fn is_change(kind: EventKind) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     const NEVER: Duration = Duration::from_secs(3_600);
@@ -155,18 +156,21 @@ mod tests {
         fs::write(&file, "c:3 # the same").unwrap();
         fs::write(conf.join("other"), "d:4").unwrap();
         assert_eq!(next(&mut lists).await, None, "nothing that matters");
-        // Kubernetes mounts the file as a link into a folder that is replaced as a whole.
-        fs::create_dir(conf.join("..1")).unwrap();
-        fs::write(conf.join("..1/cluster.conf"), "d:4").unwrap();
-        std::os::unix::fs::symlink("..1", conf.join("..data")).unwrap();
-        std::os::unix::fs::symlink("..data/cluster.conf", conf.join("link")).unwrap();
-        fs::rename(conf.join("link"), &file).unwrap();
-        assert_eq!(next(&mut lists).await.as_deref(), Some("d:4"), "a link");
-        fs::create_dir(conf.join("..2")).unwrap();
-        fs::write(conf.join("..2/cluster.conf"), "e:5").unwrap();
-        std::os::unix::fs::symlink("..2", conf.join("..next")).unwrap();
-        fs::rename(conf.join("..next"), conf.join("..data")).unwrap();
-        assert_eq!(next(&mut lists).await.as_deref(), Some("e:5"), "what it links to is replaced");
+        #[cfg(unix)]
+        {
+            // Kubernetes mounts the file as a link into a folder that is replaced as a whole.
+            fs::create_dir(conf.join("..1")).unwrap();
+            fs::write(conf.join("..1/cluster.conf"), "d:4").unwrap();
+            std::os::unix::fs::symlink("..1", conf.join("..data")).unwrap();
+            std::os::unix::fs::symlink("..data/cluster.conf", conf.join("link")).unwrap();
+            fs::rename(conf.join("link"), &file).unwrap();
+            assert_eq!(next(&mut lists).await.as_deref(), Some("d:4"), "a link");
+            fs::create_dir(conf.join("..2")).unwrap();
+            fs::write(conf.join("..2/cluster.conf"), "e:5").unwrap();
+            std::os::unix::fs::symlink("..2", conf.join("..next")).unwrap();
+            fs::rename(conf.join("..next"), conf.join("..data")).unwrap();
+            assert_eq!(next(&mut lists).await.as_deref(), Some("e:5"), "what it links to is replaced");
+        }
         fs::remove_file(&file).unwrap();
         assert_eq!(next(&mut lists).await.as_deref(), Some(""), "removed");
     }

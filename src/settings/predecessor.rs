@@ -1,8 +1,8 @@
 //! Names the data and settings of a Nacos server in whose place this node starts, because nacre doesn't read them.
 
-use std::fs;
-use std::os::unix::fs::MetadataExt;
 use std::path::Path;
+
+use crate::os::files::Identity;
 
 /// The home folder in the container image of Nacos. Compose files mount their volumes below it.
 pub(super) const IMAGE_HOME: &str = "/home/nacos";
@@ -11,8 +11,7 @@ const DATA_OF_NACOS: [&str; 3] = ["derby-data", "config-data", "tenant-config-da
 
 /// Whether `used` is the folder `volume` or lies in it, perhaps by a link or a second mount.
 fn is_within(used: &Path, volume: &Path) -> bool {
-    let identity = |path: &Path| fs::metadata(path).ok().map(|found| (found.dev(), found.ino()));
-    used.ancestors().any(|folder| identity(folder) == identity(volume))
+    used.ancestors().any(|folder| Identity::at(folder) == Identity::at(volume))
 }
 
 /// Returns the warnings for a node with these folders.
@@ -49,6 +48,8 @@ pub(super) fn warnings(home: &Path, data_dir: &Path, image_home: &Path) -> Vec<S
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     #[test]

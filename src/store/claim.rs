@@ -20,17 +20,17 @@ mod companions;
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io;
-use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
 
 use super::LEDGER_FOLDER;
-use super::folder::{CURRENT, Folder, KEY_FILE, is_same_file};
+use super::folder::{CURRENT, Folder, KEY_FILE};
 use super::mount::{self, Mount};
 use super::room::JOURNAL_FILES;
 use super::tail::{Checkpoint, Tail};
+use crate::os::files::{self, is_same_file, open_folder};
 use companions::Companions;
 pub(crate) use companions::{note_file, read_own};
 
@@ -74,12 +74,12 @@ impl Generation {
 
 /// Returns when the settings of sled in a generation were changed. sled writes them once, so a later time shows a copy.
 fn conf_changed(folder: &Folder, first: u64) -> Option<(i64, i64)> {
-    folder.generation(first).join("conf").metadata().ok().map(|found| (found.ctime(), found.ctime_nsec()))
+    files::change_time(&folder.generation(first).join("conf"))
 }
 
 impl Own {
     fn open(folder: &Folder) -> io::Result<Self> {
-        let dir = File::open(folder.path())?;
+        let dir = open_folder(folder.path())?;
         let newest_first = folder.generations().map_err(io::Error::other)?.into_iter().rev().enumerate();
         let generations = newest_first
             .map(|(age, first)| (first, Generation::open(folder, first).filter(|_| age < MAX_OPEN)))
@@ -130,9 +130,8 @@ impl Claim {
             return false;
         }
         // A removed folder can't return with a mount. So it is written anew if the path still leads to its device.
-        let is_removed = own.dir.metadata().is_ok_and(|found| found.nlink() == 0);
         let now = Mount::of(dir);
-        if is_removed { !now.has_same_device(&own.mount) } else { now != own.mount }
+        if files::is_removed(&own.dir) { !now.has_same_device(&own.mount) } else { now != own.mount }
     }
 
     /// Whether the folder is on another device now, and has a tail that this run has signed. That is so after a remount,
@@ -207,7 +206,7 @@ impl Claim {
         self.folder.path().parent().map_or(Ok(()), check)?;
         self.check_usable()?;
         self.folder.create().map_err(|error| io::Error::other(error.message()))?;
-        let dir = File::open(self.folder.path())?;
+        let dir = open_folder(self.folder.path())?;
         self.check_usable()?;
         let mut own = self.own.lock();
         own.dir = dir;
@@ -219,6 +218,11 @@ impl Claim {
     /// Runs `change`, which creates, renames or removes the generation `first`, and claims what it leaves.
     pub(super) fn change<T>(&self, first: u64, change: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
         check(self.folder.path())?;
+        self.change_among_others(first, change)
+    }
+
+    /// Does the same as [`change`](Self::change) for one of the [`leftovers`](Self::leftovers).
+    pub(super) fn change_among_others<T>(&self, first: u64, change: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
         let before = self.own.lock().generations.insert(first, None);
         drop(before);
         let changed = change();

@@ -18,13 +18,13 @@
 //!   each key with an empty value [`KEYS_AHEAD`] records early. Pages are then split while they are small.
 //! - Any call into sled may panic, and dropping the database may also block for ever. Panics are caught, and the drop
 //!   runs on a thread of its own.
+//! - sled locks its file, and on Windows that keeps everybody from reading it. The engine releases that lock.
 
 mod naps;
 
 use std::any::Any;
 use std::cell::Cell;
 use std::fs::{DirBuilder, File};
-use std::os::unix::fs::DirBuilderExt;
 use std::panic::{self, AssertUnwindSafe};
 use std::path::{Path, PathBuf};
 use std::sync::Once;
@@ -36,8 +36,11 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 
 use self::naps::Naps;
-use super::folder::{DB_FILE, explained, is_same_file, sync_dir};
+use super::folder::{DB_FILE, explained};
 use super::runway::Runway;
+use crate::os::files::{self, is_same_file, sync_folder};
+use crate::os::rights::WithMode;
+use crate::os::{locks, names};
 
 /// Size of sled's page cache in bytes. nacre never reads a page twice, so the cache only has to hold the pages that are
 /// being written.
@@ -93,13 +96,14 @@ impl Engine {
             return Err(why);
         }
         // The data folder itself may have to stay open to other users.
-        DirBuilder::new().mode(0o770).create(dir).map_err(unable)?;
+        DirBuilder::new().with_mode(0o770).create(dir).map_err(unable)?;
         let db = open_for_writing(dir).map_err(unable)??;
         flatten(catch_panic(|| (0..KEYS_AHEAD).try_for_each(|key| db.insert(key.to_be_bytes(), &[]).map(drop))))?;
         let path = dir.join(DB_FILE);
-        let file = File::open(&path).map_err(unable)?;
-        file.sync_all().and_then(|()| sync_dir(dir)).map_err(unable)?;
-        dir.parent().map_or(Ok(()), sync_dir).map_err(unable)?;
+        locks::share_with_readers(&*db.context, &path).map_err(unable)?;
+        let file = files::open_to_sync(&path).map_err(unable)?;
+        file.sync_all().and_then(|()| sync_folder(dir)).map_err(unable)?;
+        dir.parent().map_or(Ok(()), sync_folder).map_err(unable)?;
         Ok(Self {
             db: Some(db),
             file,
@@ -232,6 +236,9 @@ pub(crate) fn wait_until_closed(dir: &Path, patience: Duration) {
 ///
 /// When sled closes such a database, it removes the folder at the path that it was given. So it gets a path that leads
 /// to `dir` through a subfolder, which only exists during this call. After opening, sled only uses its open file.
+///
+/// Where such a path still leads to `dir` afterwards, as on Windows, the settings of the database are never dropped,
+/// because that is when sled removes the folder. This costs some hundred bytes for each generation.
 fn open_for_writing(dir: &Path) -> std::io::Result<Result<sled::Db, String>> {
     // A later database can have the same folder while this one is still being closed.
     static OPENED: AtomicU64 = AtomicU64::new(0);
@@ -240,8 +247,11 @@ fn open_for_writing(dir: &Path) -> std::io::Result<Result<sled::Db, String>> {
     // Leave the interval of sled's periodic flush at its default. It also syncs the file and frees outdated pages.
     let config = sled::Config::new().path(passage.join("..")).temporary(true).cache_capacity(CACHE_BYTES);
     let db = flatten(catch_panic(|| config.open()));
-    std::fs::remove_dir(&passage)?;
-    Ok(db)
+    let removed = std::fs::remove_dir(&passage);
+    if names::RESOLVES_DOTS_AS_TEXT || removed.is_err() {
+        std::mem::forget(config);
+    }
+    removed.map(|()| db)
 }
 
 /// Passes all keys and values of the sled database in `dir` to `on_pair`, ordered by key, until it returns an error.
@@ -337,7 +347,27 @@ mod tests {
         assert!(engine.has_failed_sync.get() && length < MAX_UNSYNCED_BYTES * 5 / 4, "{length} bytes");
     }
 
+    /// Windows refuses to read a locked file, and compactions, imports and backups read that of an open engine.
     #[test]
+    fn an_open_engine_leaves_its_file_unlocked() {
+        let dir = tempfile::tempdir().unwrap();
+        let engine = Engine::create(&dir.path().join("store")).unwrap();
+        File::open(&engine.path).unwrap().try_lock().unwrap();
+    }
+
+    #[test]
+    fn a_closed_engine_leaves_its_records() {
+        let dir = tempfile::tempdir().unwrap();
+        let engine = Engine::create(&dir.path().join("store")).unwrap();
+        engine.insert(vec![b"some value".to_vec()]).and_then(|()| engine.flush()).unwrap();
+        let path = engine.path.clone();
+        drop(engine);
+        wait_until_closed(dir.path(), READ_PATIENCE);
+        assert!(memchr::memmem::find(&std::fs::read(path).unwrap(), b"some value").is_some());
+    }
+
+    #[test]
+    #[cfg(unix)]
     fn closing_a_database_removes_neither_its_files_nor_a_later_database_in_its_place() {
         let dir = tempfile::tempdir().unwrap();
         let at = dir.path().join("store");

@@ -17,9 +17,8 @@
 //! The files hold the texts of configurations and the hashes of passwords, so the folder is closed to other users.
 
 use std::ffi::OsString;
-use std::fs::{self, File, Permissions};
+use std::fs::{self, File};
 use std::io::{self, Write};
-use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
@@ -29,6 +28,9 @@ use super::reader::Source;
 use super::{LEDGER_FOLDER, claim};
 use crate::error::{Error, Result, with_remedy};
 pub(crate) use crate::model::account::KEY_FILE;
+use crate::os::files::{open_folder, sync_folder};
+use crate::os::names;
+use crate::os::rights::{self, WithMode};
 
 pub(super) const CURRENT: &str = "CURRENT";
 /// The file that says which backups are those of this store, so that the node may remove them.
@@ -79,7 +81,7 @@ impl Folder {
         if is_new {
             // Sync the parent folders too, so that the new folder still exists after a power cut. Errors are ignored,
             // because this process may not be allowed to open all of them.
-            self.dir.ancestors().skip(1).take(4).for_each(|dir| drop(sync_dir(dir)));
+            self.dir.ancestors().skip(1).take(4).for_each(|dir| drop(sync_folder(dir)));
         }
         Ok(())
     }
@@ -160,9 +162,10 @@ impl Folder {
         let mut file = File::create(&new)?;
         writeln!(file, "{}", Self::name(first))?;
         file.sync_all()?;
-        let dir = File::open(&self.dir)?;
+        drop(file);
+        let dir = open_folder(&self.dir)?;
         claim::check(&self.dir)?;
-        fs::rename(&new, self.dir.join(CURRENT))?;
+        names::rename(&new, &self.dir.join(CURRENT))?;
         if let Err(error) = dir.sync_all() {
             tracing::warn!("{} can't be synced: {error}", self.dir.display());
         }
@@ -171,7 +174,7 @@ impl Folder {
 
     /// Removes the log folder that begins with batch number `first`, for example `data/store-000058`, if it exists.
     pub(super) fn remove(&self, first: u64) -> io::Result<()> {
-        match fs::remove_dir_all(self.generation(first)) {
+        match names::remove_folder(&self.generation(first)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
             other => other,
         }
@@ -190,8 +193,8 @@ impl Folder {
     /// Renames a damaged folder of the log, so that people can examine it later. Returns the new path.
     pub(super) fn move_aside(&self, first: u64, wall_now_ms: u64) -> io::Result<PathBuf> {
         let aside = free_name(&self.dir, &format!("{ASIDE}{}-{}", utc(wall_now_ms), Self::name(first)));
-        fs::rename(self.generation(first), &aside)?;
-        sync_dir(&self.dir)?;
+        names::rename(&self.generation(first), &aside)?;
+        sync_folder(&self.dir)?;
         Ok(aside)
     }
 
@@ -213,21 +216,19 @@ pub(super) fn unusable(dir: &Path, error: &io::Error) -> Error {
 /// Describes an `error` in the folder of a log. The remedy covers the whole data folder, unless others share that.
 pub(super) fn explained(error: &io::Error, dir: &Path) -> String {
     let data = dir.ancestors().find(|above| above.join(LEDGER_FOLDER) == dir).unwrap_or(dir);
-    let is_shared = fs::metadata(data).is_ok_and(|found| found.mode() & STICKY != 0);
+    let is_shared =
+        fs::metadata(data).ok().and_then(|found| rights::mode(&found)).is_some_and(|mode| mode & STICKY != 0);
     if is_shared { error.to_string() } else { with_remedy(error, data) }
 }
 
 /// Takes all rights to `dir` from other users, who then can't reach any file in it. The group keeps its rights, because
 /// backups may depend on them.
 fn close_to_others(dir: &Path) -> io::Result<()> {
-    let mode = fs::metadata(dir)?.mode();
-    if mode & OTHERS == 0 {
-        return Ok(());
-    }
+    let Some(mode) = rights::mode(&fs::metadata(dir)?).filter(|mode| mode & OTHERS != 0) else { return Ok(()) };
     if mode & STICKY != 0 {
         return Err(io::Error::other("other programs share it; give the data a folder of their own"));
     }
-    fs::set_permissions(dir, Permissions::from_mode(mode & !OTHERS))
+    rights::set_mode(dir, mode & !OTHERS)
 }
 
 fn parse(name: &str) -> Option<u64> {
@@ -242,11 +243,6 @@ pub(super) fn free_name(dir: &Path, name: &str) -> PathBuf {
     names.find(|path| !path.exists()).unwrap_or_else(|| dir.join(name))
 }
 
-/// Syncs the folder `dir`, so that new and renamed files in it still have their names after a power cut.
-pub(super) fn sync_dir(dir: &Path) -> io::Result<()> {
-    File::open(dir)?.sync_all()
-}
-
 /// Writes a file in such a way that a crash leaves either the old or the new content, but never a mixture. `write`
 /// fills a temporary file, which is synced and then renamed to `path`. Only the current user can read the new file.
 /// This fails in the folder of an open store if another store has taken its place.
@@ -258,13 +254,13 @@ pub fn replace_file<T>(path: &Path, write: impl FnOnce(&mut File) -> io::Result<
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
         _ => {}
     }
-    let mut file = File::options().write(true).create_new(true).mode(0o600).open(&new)?;
+    let mut file = File::options().write(true).create_new(true).with_mode(0o600).open(&new)?;
     let written = write(&mut file).and_then(|value| {
         file.sync_all()?;
-        fs::rename(&new, path)?;
+        names::rename(new.as_ref(), path)?;
         claim::note_file(path);
         let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty());
-        sync_dir(parent.unwrap_or(Path::new(".")))?;
+        sync_folder(parent.unwrap_or(Path::new(".")))?;
         Ok(value)
     });
     if written.is_err() {
@@ -272,14 +268,6 @@ pub fn replace_file<T>(path: &Path, write: impl FnOnce(&mut File) -> io::Result<
         let _ = fs::remove_file(&new);
     }
     written
-}
-
-/// Whether `path` still leads to the open `file`. It doesn't when the file was removed or replaced, or when another
-/// disk was mounted over its folder.
-pub(super) fn is_same_file(file: &File, path: &Path) -> bool {
-    let identity = |found: fs::Metadata| (found.dev(), found.ino());
-    let at_path = fs::metadata(path).map(identity);
-    at_path.is_ok_and(|at_path| file.metadata().is_ok_and(|open| identity(open) == at_path))
 }
 
 /// Formats a Unix time in milliseconds for use in a file name, such as `20260921T141320Z`.

@@ -13,7 +13,6 @@
 pub(crate) mod snapshot;
 
 use std::collections::{BTreeMap, VecDeque};
-use std::fs;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -25,6 +24,7 @@ use super::options::Durability;
 use super::{claim, codec};
 use crate::error::{Error, Result};
 use crate::model::format::Level;
+use crate::os::names;
 use snapshot::{SNAPSHOT, SnapshotStore};
 
 /// The ledger continues in a new file when the newest one has this many bytes, and a quarter of what the others have.
@@ -253,7 +253,7 @@ pub fn name_beside(dir: &Path, why: &str, wall_now_ms: u64) -> PathBuf {
 /// [`Error::Setup`] when the folder can't be renamed.
 pub fn move_aside(dir: &Path, why: &str, wall_now_ms: u64) -> Result<Option<PathBuf>> {
     let aside = name_beside(dir, why, wall_now_ms);
-    match claim::check(dir).and_then(|()| fs::rename(dir, &aside)) {
+    match claim::check(dir).and_then(|()| names::rename(dir, &aside)) {
         Ok(()) => Ok(Some(aside)),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
         Err(error) => Err(Error::Setup(format!("{} can't be moved aside: {error}", dir.display()))),
@@ -396,6 +396,8 @@ impl Disk {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     fn ledger(dir: &Path) -> Ledger {

@@ -39,6 +39,8 @@ use super::tail::{Checkpoint, Tail};
 use super::{format1, record};
 use crate::error::Result;
 use crate::model::format::{self, Level};
+use crate::os::files::{Space, open_to_sync};
+use crate::os::names;
 pub(crate) use reading::of_later_level;
 pub(super) use reading::{Generations, LogReport, last_checkpoint, read};
 
@@ -100,7 +102,9 @@ impl Log {
         let folder = Folder::at(dir);
         folder.create()?;
         let lock = Lock::take(dir)?;
-        let claim = Claim::take(&folder).map_err(|error| unusable(dir, &error))?;
+        let claim = names::finish_interrupted(dir)
+            .and_then(|()| Claim::take(&folder))
+            .map_err(|error| unusable(dir, &error))?;
         let found = read_all(&folder)?;
         draft::remove_abandoned(&folder);
         if found.created || !found.damage.is_empty() {
@@ -214,8 +218,10 @@ impl Log {
         let mut other = Generations { last: end.batch, ..self.generations_from(first) };
         other.sources.retain(|source| !leftovers.contains(&source.first));
         if other.verify().is_ok() {
+            self.engine = None;
             for own in leftovers {
-                let moved_aside = self.folder.move_aside(own, self.checkpoint.alive_ms);
+                let move_aside = || self.folder.move_aside(own, self.checkpoint.alive_ms);
+                let moved_aside = self.claim.change_among_others(own, move_aside);
                 tracing::warn!(?moved_aside, "this node's own {} makes way for the other store", Folder::name(own));
             }
         }
@@ -249,7 +255,7 @@ impl Log {
         sources
             .iter()
             .filter(|source| source.path.exists())
-            .try_for_each(|source| std::fs::File::open(&source.path)?.sync_data())
+            .try_for_each(|source| open_to_sync(&source.path)?.sync_data())
     }
 
     /// Whether the log accepts batches. After a failed write it doesn't, until
@@ -528,6 +534,6 @@ impl Log {
 
 /// Returns the free space on the disk of `dir` in bytes.
 pub(super) fn free_bytes(dir: &Path) -> Result<u64, String> {
-    let found = rustix::fs::statvfs(dir).map_err(|error| format!("the free space can't be determined: {error}"))?;
-    Ok(found.f_bavail.saturating_mul(found.f_frsize))
+    let found = Space::of(dir).map_err(|error| format!("the free space can't be determined: {error}"))?;
+    Ok(found.free_bytes)
 }

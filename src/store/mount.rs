@@ -7,8 +7,9 @@
 //! stored.
 
 use std::fs;
-use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
+
+use crate::os::files::{Identity, mount_id};
 
 /// The file system that a path has led to at one moment.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -31,7 +32,7 @@ impl Mount {
     }
 
     fn at(path: &Path) -> Option<Self> {
-        Some(Self { device: fs::metadata(path).ok()?.dev(), id: mount_id(path), root: path.to_owned() })
+        Some(Self { device: Identity::at(path)?.device, id: mount_id(path), root: path.to_owned() })
     }
 
     pub(super) fn has_same_device(&self, other: &Self) -> bool {
@@ -42,18 +43,6 @@ impl Mount {
     pub(crate) fn is_within(&self, earlier: &Self) -> bool {
         self.root.starts_with(&earlier.root)
     }
-}
-
-#[cfg(target_os = "linux")]
-fn mount_id(path: &Path) -> Option<u64> {
-    use rustix::fs::{AtFlags, CWD, StatxFlags, statx};
-    let found = statx(CWD, path, AtFlags::empty(), StatxFlags::MNT_ID).ok()?;
-    (found.stx_mask & StatxFlags::MNT_ID.bits() != 0).then_some(found.stx_mnt_id)
-}
-
-#[cfg(not(target_os = "linux"))]
-fn mount_id(_: &Path) -> Option<u64> {
-    None
 }
 
 /// Describes a folder whose disk is away.

@@ -14,13 +14,13 @@
 use std::fmt;
 use std::fs::File;
 use std::io::{self, ErrorKind};
-use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
 
 use memchr::memmem;
 
 use super::record::{self, HEAD_BYTES, Header, MAGIC, MAX_BYTES};
 use crate::model::format::{self, Level};
+use crate::os::files::{AtOffset, is_bad_block};
 
 /// A file is first searched for records, which are the stored pieces of data. The search reads this many bytes at once.
 const CHUNK_BYTES: usize = 1 << 20;
@@ -254,13 +254,12 @@ fn read_at(file: &File, buffer: &mut [u8], at: u64) -> io::Result<usize> {
     const BLOCK_BYTES: usize = 4_096;
     let mut filled = 0;
     while let Some(rest) = buffer.get_mut(filled..).filter(|rest| !rest.is_empty()) {
-        match file.read_at(rest, at + filled as u64) {
+        match file.read_some_at(rest, at + filled as u64) {
             Ok(0) => break,
             Ok(bytes) => filled += bytes,
             Err(error) if error.kind() == ErrorKind::Interrupted => {}
-            // Error 5 (EIO) means that the disk can't read this block. Fill the block with zeros and continue, because
-            // the other blocks may still be readable.
-            Err(error) if error.raw_os_error() == Some(5) => {
+            // The other blocks may still be readable.
+            Err(error) if is_bad_block(&error) => {
                 let length = BLOCK_BYTES.min(rest.len());
                 rest.iter_mut().take(length).for_each(|byte| *byte = 0);
                 filled += length;

@@ -5,11 +5,13 @@
 //! system still has to note that they are written.
 //!
 //! The zeros are appended with `O_APPEND`, so they never replace anything, whatever sled's threads write meanwhile. The
-//! reader skips them like all bytes that are no record.
+//! reader skips them like all bytes that are no record. A system without that guarantee gets no runway.
 
 use std::fs::File;
 use std::io::{self, Write};
 use std::path::Path;
+
+use crate::os::files::APPENDS_ATOMICALLY;
 
 /// The largest size of a runway in bytes.
 const LONGEST_BYTES: u64 = 256 << 10;
@@ -36,7 +38,7 @@ impl Runway {
     /// written past the end of the previous one.
     pub(super) fn extend(&mut self, file: &File, path: &Path, rows: u64) -> io::Result<()> {
         self.credit = self.credit.saturating_add(rows * BYTES_PER_ROW);
-        if self.credit < SHORTEST_BYTES {
+        if self.credit < SHORTEST_BYTES || !APPENDS_ATOMICALLY {
             return Ok(());
         }
         let length = file.metadata()?.len();
@@ -52,6 +54,7 @@ impl Runway {
 }
 
 #[cfg(test)]
+#[cfg(unix)]
 mod tests {
     use std::os::unix::fs::FileExt;
 

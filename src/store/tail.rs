@@ -10,12 +10,11 @@
 
 use std::fs::{File, OpenOptions};
 use std::io;
-use std::os::unix::fs::FileExt;
 use std::path::Path;
 
 use parking_lot::Mutex;
 
-use super::folder::{is_same_file, sync_dir};
+use crate::os::files::{AtOffset, is_same_file, sync_folder};
 
 const MAGIC: &[u8; 8] = b"NACRETL2";
 const SLOT_BYTES: usize = 80;
@@ -96,18 +95,18 @@ impl Tail {
         tail.write(checkpoint)?;
         tail.write(checkpoint)?;
         tail.file.sync_all()?;
-        path.parent().map_or(Ok(()), sync_dir)?;
+        path.parent().map_or(Ok(()), sync_folder)?;
         Ok(tail)
     }
 
     pub(super) fn sign(&self, signature: u128) -> io::Result<()> {
-        self.file.write_all_at(&signature.to_le_bytes(), SIGNATURE_AT)
+        self.file.write_whole_at(&signature.to_le_bytes(), SIGNATURE_AT)
     }
 
     /// Returns the signature in the file at `path`.
     pub(super) fn signature(path: &Path) -> Option<u128> {
         let mut bytes = [0; 16];
-        File::open(path).ok()?.read_exact_at(&mut bytes, SIGNATURE_AT).ok()?;
+        File::open(path).ok()?.read_all_at(&mut bytes, SIGNATURE_AT).ok()?;
         Some(u128::from_le_bytes(bytes))
     }
 
@@ -121,7 +120,7 @@ impl Tail {
         written.count += 1;
         let Written { slots: [even, odd], count } = &mut *written;
         let (slot, at) = if count.is_multiple_of(2) { (even, 0) } else { (odd, SLOT_DISTANCE) };
-        let result = self.file.write_all_at(&encode(*count, checkpoint), at);
+        let result = self.file.write_whole_at(&encode(*count, checkpoint), at);
         *slot = result.is_ok().then_some((*count, *checkpoint));
         result
     }
@@ -149,12 +148,12 @@ impl Tail {
 /// Reads both slots with one system call, because every batch does this.
 fn slots(file: &File) -> [Option<(u64, Checkpoint)>; 2] {
     let mut both = [0; SLOT_DISTANCE as usize + SLOT_BYTES];
-    let is_whole = file.read_exact_at(&mut both, 0).is_ok();
+    let is_whole = file.read_all_at(&mut both, 0).is_ok();
     [0, SLOT_DISTANCE].map(|at| {
         let slot = both.get_mut(at as usize..)?.first_chunk_mut()?;
         if !is_whole {
             // The file is cut off or has a bad sector, which may have spared this slot.
-            file.read_exact_at(slot, at).ok()?;
+            file.read_all_at(slot, at).ok()?;
         }
         decode(slot)
     })

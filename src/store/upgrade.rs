@@ -18,7 +18,7 @@ use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
-use super::folder::{Folder, KEY_FILE, free_name, replace_file, sync_dir};
+use super::folder::{Folder, KEY_FILE, free_name, replace_file};
 use super::format1::raft::{self, OldLedger};
 use super::format1::{self, SIDECAR};
 use super::ledger::Ledger;
@@ -28,6 +28,8 @@ use super::{COPY_BATCH_BYTES, Durability, Progress, codec};
 use crate::error::{Error, Result};
 use crate::model::Row;
 use crate::model::settings::{Setting, SettingKey};
+use crate::os::files::sync_folder;
+use crate::os::names;
 
 const WORK: &str = "upgrade";
 const NEW: &str = "upgrade/new";
@@ -110,11 +112,11 @@ fn failed(dir: &Path, why: impl std::fmt::Display) -> Error {
 /// Removes what an unfinished attempt has written.
 fn clear(dir: &Path) -> io::Result<()> {
     for name in [READY, NEW, COPY] {
-        unless_missing(fs::remove_dir_all(dir.join(name)))?;
+        unless_missing(names::remove_folder(&dir.join(name)))?;
     }
     // If this folder isn't empty, it holds old files, which are never removed.
     if unless_missing(fs::remove_dir(dir.join(OLD))).is_err() {
-        fs::rename(dir.join(OLD), free_name(dir, KEPT))?;
+        names::rename(&dir.join(OLD), &free_name(dir, KEPT))?;
     }
     unless_missing(fs::remove_dir(dir.join(WORK)))
 }
@@ -132,7 +134,7 @@ fn prepare(dir: &Path, progress: &dyn Fn(Progress)) -> Result<Vec<String>> {
         write_ledger(&dir.join(NEW).join(raft::FOLDER), ledger).map_err(|why| failed(dir, why))?;
     }
     let finish = || {
-        fs::remove_dir_all(dir.join(COPY))?;
+        names::remove_folder(&dir.join(COPY))?;
         // The data folder has its own lock, which this process holds.
         fs::remove_file(dir.join(NEW).join("lock"))?;
         fs::create_dir(dir.join(OLD))?;
@@ -205,7 +207,7 @@ fn swap(dir: &Path) -> io::Result<PathBuf> {
     for entry in fs::read_dir(dir.join(READY))?.collect::<io::Result<Vec<_>>>()? {
         move_durably(&entry.path(), &dir.join(entry.file_name()))?;
     }
-    clear(dir).and_then(|()| sync_dir(dir))?;
+    clear(dir).and_then(|()| sync_folder(dir))?;
     Ok(kept)
 }
 
@@ -213,8 +215,8 @@ fn swap(dir: &Path) -> io::Result<PathBuf> {
 fn move_durably(from: &Path, to: &Path) -> io::Result<()> {
     #[cfg(test)]
     tests::count_move()?;
-    fs::rename(from, to)?;
-    [to, from].into_iter().filter_map(Path::parent).try_for_each(sync_dir)
+    names::rename(from, to)?;
+    [to, from].into_iter().filter_map(Path::parent).try_for_each(sync_folder)
 }
 
 #[cfg(test)]

@@ -1,9 +1,8 @@
 //! Reads from the files below `/proc` how busy the machine is. The operator API and the metrics show these figures
 //! (`spec/operator-api.md` 1.1).
 
-use std::fs;
-
 use super::process::{CpuMeter, first_number, number_after};
+use crate::os::process::proc_text;
 
 /// The load of the machine at one moment.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -21,7 +20,7 @@ static CPU: CpuMeter = CpuMeter::new();
 
 /// Reads the current load of the machine.
 pub fn read() -> HostLoad {
-    let memory = used_memory(&fs::read_to_string("/proc/meminfo").unwrap_or_default());
+    let memory = used_memory(&proc_text("meminfo"));
     HostLoad {
         cpu: CPU.shares().map(|shares| shares.machine as f32),
         load: load_average() as f32,
@@ -31,8 +30,7 @@ pub fn read() -> HostLoad {
 
 /// Returns the load average over 1 minute; -1 if unknown.
 pub fn load_average() -> f64 {
-    let text = fs::read_to_string("/proc/loadavg").unwrap_or_default();
-    first_number(&text).unwrap_or(-1.0)
+    first_number(&proc_text("loadavg")).unwrap_or(-1.0)
 }
 
 fn used_memory(meminfo: &str) -> Option<f32> {

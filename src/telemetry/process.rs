@@ -2,11 +2,12 @@
 //!
 //! The library procfs refuses a whole file if one line is missing. Here only that figure is lost.
 
-use std::fs;
 use std::str::FromStr;
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
 use parking_lot::Mutex;
+
+use crate::os::process::{memory_limit_text, proc_entries, proc_text};
 
 /// Minimum time between two measurements of processor use, in clock ticks. Each processor has 100 ticks per second.
 /// After a shorter time, the result would mostly depend on chance.
@@ -59,17 +60,17 @@ impl ProcessMeter {
     /// answers requests.
     pub fn read(&self) -> ProcessUsage {
         let cpu = self.cpu.shares();
-        let (status, limits) = (read("/proc/self/status"), read("/proc/self/limits"));
+        let (status, limits) = (proc_text("self/status"), proc_text("self/limits"));
         let memory_bytes = bytes_after(&status, "VmRSS:");
         ProcessUsage {
             system_cpu: cpu.map(|shares| shares.machine),
             process_cpu: cpu.map(|shares| shares.process),
             memory_bytes,
             committed_bytes: memory_bytes.map(|bytes| bytes + bytes_after(&status, "VmSwap:").unwrap_or(0)),
-            max_memory_bytes: max_memory(&read("/proc/meminfo"), &read("/sys/fs/cgroup/memory.max")),
+            max_memory_bytes: max_memory(&proc_text("meminfo"), &memory_limit_text()),
             threads: number_after(&status, "Threads:"),
             // Listing the folder opens one more file descriptor, which isn't counted.
-            open_files: fs::read_dir("/proc/self/fd").ok().map(|files| (files.count() as u64).saturating_sub(1)),
+            open_files: (proc_entries("self/fd").count() as u64).checked_sub(1),
             max_files: number_after(&limits, "Max open files"),
             uptime_s: self.started.elapsed().as_secs_f64(),
             started_s: self.started_s,
@@ -114,7 +115,7 @@ impl CpuMeter {
     /// Returns how busy the processors were since the last call; `None` at the first call. When hardly any time has
     /// passed, returns the last result again.
     pub(super) fn shares(&self) -> Option<CpuShares> {
-        self.shares_at(ticks(&read("/proc/stat"), &read("/proc/self/stat"))?)
+        self.shares_at(ticks(&proc_text("stat"), &proc_text("self/stat"))?)
     }
 
     fn shares_at(&self, now: Ticks) -> Option<CpuShares> {
@@ -129,10 +130,6 @@ impl CpuMeter {
         }
         last.shares
     }
-}
-
-fn read(path: &str) -> String {
-    fs::read_to_string(path).unwrap_or_default()
 }
 
 /// Parses the contents of `/proc/stat` (`machine`) and `/proc/self/stat` (`process`).
@@ -202,6 +199,9 @@ mod tests {
 
     #[test]
     fn this_process_has_a_usage() {
+        if crate::os::skips_without_linux() {
+            return;
+        }
         let usage = ProcessMeter::start().read();
         let max_bytes = usage.max_memory_bytes.unwrap();
         assert!((1 << 20..max_bytes).contains(&usage.memory_bytes.unwrap()), "{usage:?}");

@@ -25,6 +25,7 @@ use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use jiff::{Span, Timestamp};
 
+use crate::os::{files, names};
 use crate::settings::LogLimits;
 
 /// Length in bytes of the day in a file name, such as `2026-11-22`.
@@ -89,7 +90,7 @@ impl RollingLog {
         }
         // When the disk is full, perhaps only half a line was written. Remove that half, so that the next line doesn't
         // continue it.
-        file.write_all(lines).inspect_err(|_| _ = file.set_len(length))
+        file.write_all(lines).inspect_err(|_| _ = files::truncate(&path, length))
     }
 
     fn current_name(&self, today: Date) -> String {
@@ -100,7 +101,7 @@ impl RollingLog {
     fn roll(&self, path: &Path, day: Date) -> io::Result<()> {
         let numbers = self.rolled_files()?.into_iter().filter(|file| file.day == day && file.number < u32::MAX);
         let number = numbers.map(|file| file.number + 1).max().unwrap_or(0);
-        fs::rename(path, self.dir.join(format!("{}{day}{}.{number}", self.before_day, self.after_day)))
+        names::rename(path, &self.dir.join(format!("{}{day}{}.{number}", self.before_day, self.after_day)))
     }
 
     /// Deletes old files of the log. A file is deleted if it is older than allowed. If the log takes more disk space

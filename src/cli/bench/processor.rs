@@ -6,11 +6,12 @@
 
 use std::collections::HashMap;
 use std::ffi::OsString;
-use std::fs;
+use std::path::PathBuf;
 
 use super::server::{Server, cpu_us, written_bytes};
 use crate::cli::loadgen::stats::{LatencySummary, LoadStats};
 use crate::error::Result;
+use crate::os::process::{proc_entries, proc_text};
 
 /// The difference of two readings in ticks can be too high by this much, because the times in user mode and in the
 /// kernel are rounded separately.
@@ -44,11 +45,11 @@ pub(super) struct Stopwatch {
 
 impl Stopwatch {
     pub(super) fn start(process: u32) -> Self {
-        let read = |thread: fs::DirEntry| {
-            let counts = fs::read_to_string(thread.path().join("schedstat")).ok()?;
-            Some((thread.file_name(), counts.split(' ').next()?.parse().ok()?))
+        let read = |thread: PathBuf| {
+            let counts = proc_text(thread.join("schedstat"));
+            Some((thread.file_name()?.to_owned(), counts.split(' ').next()?.parse().ok()?))
         };
-        let threads = fs::read_dir(format!("/proc/{process}/task")).into_iter().flatten().flatten();
+        let threads = proc_entries(&format!("{process}/task"));
         let ticks_us = cpu_us(process).map_or(f64::NAN, |us| us as f64);
         Self { process, threads_ns: threads.filter_map(read).collect(), ticks_us }
     }

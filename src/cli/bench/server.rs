@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 use crate::cli::bench::flags::Mode;
 use crate::cli::loadgen::client::{self, Connection, Session};
 use crate::error::{Error, Result};
+use crate::os::process::proc_text;
 
 const START_TIMEOUT: Duration = Duration::from_secs(120);
 /// A server logs this text as soon as it accepts requests. The server's address follows on the same line.
@@ -156,7 +157,7 @@ fn started_address(log: &str) -> Option<SocketAddr> {
 pub fn cpu_us(id: u32) -> Option<u64> {
     /// Linux counts processor time in units of 10 ms.
     const TICK_US: u64 = 10_000;
-    let stat = fs::read_to_string(format!("/proc/{id}/stat")).ok()?;
+    let stat = proc_text(format!("{id}/stat"));
     // The file `/proc/PID/stat` has the format `PID (NAME) STATE ...`. The name may contain any character, so search
     // for the last parenthesis.
     let mut fields = stat.rsplit_once(") ")?.1.split(' ').skip(11);
@@ -167,12 +168,12 @@ pub fn cpu_us(id: u32) -> Option<u64> {
 /// Returns the number of bytes that a process has written to the disk, or `NaN` when the operating system doesn't
 /// provide it.
 pub(super) fn written_bytes(id: u32) -> f64 {
-    number_after(&fs::read_to_string(format!("/proc/{id}/io")).unwrap_or_default(), "write_bytes:")
+    number_after(&proc_text(format!("{id}/io")), "write_bytes:")
 }
 
 /// Returns the resident memory of a process in MiB, or `NaN` when the operating system doesn't provide it.
 pub(super) fn memory_mib(id: u32) -> f64 {
-    number_after(&fs::read_to_string(format!("/proc/{id}/status")).unwrap_or_default(), "VmRSS:") / 1_024.0
+    number_after(&proc_text(format!("{id}/status")), "VmRSS:") / 1_024.0
 }
 
 /// Returns the number on the line that begins with `name`, or `NaN` when there is none.
@@ -198,6 +199,9 @@ mod tests {
         let text = "a: 1\nwrite_bytes: 4096\ncancelled_write_bytes: 7\n";
         assert_eq!(number_after(text, "write_bytes:").to_string(), "4096");
         assert!(number_after(text, "b:").is_nan());
+        if crate::os::skips_without_linux() {
+            return;
+        }
         assert!(cpu_us(std::process::id()).is_some() && memory_mib(std::process::id()) > 0.1);
     }
 }

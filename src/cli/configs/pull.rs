@@ -11,6 +11,7 @@ use super::screen::Screen;
 use crate::cli::exit::Verdict;
 use crate::error::{Error, Result};
 use crate::import::folder;
+use crate::os::names;
 use crate::wire::archive::layout::{self, MANIFEST_FILE};
 use crate::wire::archive::pulled::Earlier;
 use crate::wire::source::{Choice, Source, Wanted, plain};
@@ -67,10 +68,11 @@ pub(super) fn run(
     source.texts.iter().try_for_each(check_name)?;
     let failed = |name: &str, error: io::Error| Error::Input(format!("{}: {error}", root.join(name).display()));
     let real = fs::create_dir_all(root).and_then(|()| fs::canonicalize(root)).map_err(|error| failed("", error))?;
-    let (pulled, mut work): (BTreeSet<String>, _) =
-        (source.texts.iter().map(Wanted::path).collect(), compare(source, &real)?);
-    work.seen.push((MANIFEST_FILE.to_owned(), manifest_bytes.clone()));
+    let pulled: BTreeSet<String> = source.texts.iter().map(Wanted::path).collect();
     let present: BTreeSet<String> = folder::list(&real)?.into_iter().map(|(path, _)| path).collect();
+    check_apart(&pulled, &present, |one, other| names::are_one(&real, one, other))?;
+    let mut work = compare(source, &real)?;
+    work.seen.push((MANIFEST_FILE.to_owned(), manifest_bytes.clone()));
     work.strays = earlier.chosen(&present, &source.texts.iter().map(|one| &*one.group).collect(), choice)?;
     work.strays.retain(|path| !pulled.contains(path));
     let removed: BTreeSet<String> = work.strays.iter().filter(|_| prune).cloned().collect();
@@ -129,7 +131,7 @@ fn replace(file: &Path, text: &str) -> io::Result<()> {
         Err(_) => Ok(()),
     });
     drop(writer);
-    written.and_then(|()| fs::rename(&draft, &file)).inspect_err(|_| _ = fs::remove_file(&draft))
+    written.and_then(|()| names::rename(&draft, &file)).inspect_err(|_| _ = fs::remove_file(&draft))
 }
 
 /// Finds the texts that the folder lacks, or has in another version.
@@ -156,7 +158,7 @@ fn compare<'s>(source: &'s Source, root: &Path) -> Result<Work<'s>> {
 /// Fails unless a file with the name of a configuration would be read as that configuration.
 fn check_name(one: &Wanted) -> Result<()> {
     let path = one.path();
-    let is_plain = |name: &String| name.len() <= MAX_NAME_BYTES && !name.contains('/') && name != "..";
+    let is_plain = |name: &String| name.len() <= MAX_NAME_BYTES && names::is_possible(name);
     if [&one.group, &one.data_id].into_iter().all(is_plain)
         && one.group != MANIFEST_FILE
         && layout::path_of(path.as_bytes()).as_ref() == Some(&path)
@@ -164,6 +166,38 @@ fn check_name(one: &Wanted) -> Result<()> {
         return Ok(());
     }
     Err(Error::Input(format!("{path} can't be the name of a file; choose the others with --only")))
+}
+
+/// Fails if a `pulled` path would share its file or its folder with one of another spelling, as on the usual disks of
+/// macOS and Windows. `are_one` says that of two names that only differ in the case of their letters.
+fn check_apart(
+    pulled: &BTreeSet<String>,
+    present: &BTreeSet<String>,
+    are_one: impl Fn(&str, &str) -> io::Result<bool>,
+) -> Result<()> {
+    fn with_groups(paths: &BTreeSet<String>) -> BTreeSet<(&str, &str)> {
+        let parts = paths.iter().map(|path| path.split_once('/').unwrap_or((path, "")));
+        parts.flat_map(|(group, name)| [("", group), (group, name.trim_end_matches('/'))]).collect()
+    }
+    let (pulled, mut spellings) = (with_groups(pulled), HashMap::<_, Vec<&str>>::new());
+    let folded = |name: &str| name.to_uppercase().to_lowercase();
+    for (group, name) in with_groups(present).into_iter().chain([("", MANIFEST_FILE)]).chain(pulled.iter().copied()) {
+        spellings.entry((group, folded(name))).or_default().push(name);
+    }
+    for (group, name) in pulled {
+        for other in spellings.get(&(group, folded(name))).into_iter().flatten().filter(|other| **other != name) {
+            let path = |name: &str| if group.is_empty() { name.to_owned() } else { format!("{group}/{name}") };
+            if are_one(name, other).map_err(|error| Error::Input(format!("{}: {error}", path(name))))? {
+                return Err(Error::Input(format!(
+                    "nothing was written, because {} and {} are the same name on this disk; choose one with --only, and \
+                     pull it into a folder that lacks the other",
+                    path(name),
+                    path(other)
+                )));
+            }
+        }
+    }
+    Ok(())
 }
 
 /// Returns the bytes of a file, if it exists. Fails if writing it would follow a link out of the folder.
@@ -186,6 +220,32 @@ fn show(work: &Work<'_>, prune: bool, source: &Source, screen: &mut Screen) {
             screen.marked('-', path)
         } else {
             screen.remark(&format!("the server has no {path}; --prune removes the file"))
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn two_spellings_are_only_refused_where_they_are_one_file() {
+        let cases: [(&[&str], &[&str], Option<&str>); 7] = [
+            (&["G/App.yaml", "G/app.yaml"], &[], Some("G/App.yaml and G/app.yaml")),
+            (&["G/Ä", "G/ä"], &[], Some("G/Ä and G/ä")),
+            (&["DEV/a", "dev/b"], &[], Some("DEV and dev")),
+            (&["G/App.yaml"], &["G/app.yaml"], Some("G/App.yaml and G/app.yaml")),
+            (&["DEV/a"], &["dev/b"], Some("DEV and dev")),
+            (&[".METADATA.yml/a"], &[], Some(".METADATA.yml and .metadata.yml")),
+            (&["G/a", "H/A"], &["G/a", "G/B", "G/b"], None),
+        ];
+        let set = |paths: &[&str]| paths.iter().map(ToString::to_string).collect();
+        for (pulled, present, clash) in cases {
+            assert_eq!(check_apart(&set(pulled), &set(present), |_, _| Ok(false)), Ok(()));
+            match (check_apart(&set(pulled), &set(present), |_, _| Ok(true)), clash) {
+                (Err(error), Some(clash)) => assert!(error.message().contains(clash), "{error}"),
+                (checked, clash) => assert_eq!((checked, clash), (Ok(()), None)),
+            }
         }
     }
 }

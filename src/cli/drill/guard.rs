@@ -7,9 +7,10 @@
 
 use std::fs::File;
 use std::io::{self, Write};
-use std::os::unix::process::CommandExt as _;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 use std::time::Duration;
+
+use crate::os::process::{SHELL_PROBES, shell};
 
 /// The arguments are the id of the server (negative for a group, 0 if unknown), its port in hex, and the number of checks.
 /// A line from the drill is `start`, `gone` or the process group of the stop command. The start command comes in a variable,
@@ -18,16 +19,6 @@ use std::time::Duration;
 const SCRIPT: &str = r#"
 command=$GUARDED_START stop=0 port=$2 left=$3 grace=15 gone=
 unset GUARDED_START
-runs() {
-    case $1 in
-    0) false ;;
-    -*) grep -qs ") [^ZX] [0-9]* ${1#-} " /proc/[0-9]*/stat ;;
-    *) grep -qs ') [^ZX] ' "/proc/$1/stat" ;;
-    esac
-}
-listens() {
-    grep -qs ":$port [0-9A-F:]* 0A " /proc/net/tcp /proc/net/tcp6
-}
 while read -r line; do
     case $line in
     start) exec sh -c "$command" </dev/null ;;
@@ -53,9 +44,11 @@ impl Guard {
     /// the guard gives up. The output of `start` goes to `log`.
     pub(super) fn post(start: &str, id: Option<i32>, port: u16, patience: Duration, log: &File) -> io::Result<Self> {
         let checks = (patience.as_millis() / CHECK_MS).min(i32::MAX as u128);
-        let mut shell = Command::new("sh");
-        shell.args(["-c", SCRIPT, "guard", &id.unwrap_or(0).to_string(), &format!("{port:04X}"), &checks.to_string()]);
-        shell.env("GUARDED_START", start).env_remove("NACRE_PASSWORD").process_group(0);
+        let probes =
+            SHELL_PROBES.ok_or_else(|| io::Error::other("that needs Linux; let the drill start the server itself"))?;
+        let mut shell = shell(&format!("{probes}{SCRIPT}"));
+        shell.args(["guard", &id.unwrap_or(0).to_string(), &format!("{port:04X}"), &checks.to_string()]);
+        shell.env("GUARDED_START", start).env_remove("NACRE_PASSWORD");
         shell.stdin(Stdio::piped()).stdout(log.try_clone()?).stderr(log.try_clone()?).spawn().map(Self)
     }
 

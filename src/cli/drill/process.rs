@@ -6,9 +6,8 @@
 
 use std::fs::File;
 use std::net::{SocketAddr, TcpStream};
-use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::{Child, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
 use tempfile::TempPath;
@@ -18,6 +17,7 @@ use crate::cli::drill::flags::DrillFlags;
 use crate::cli::loadgen::report::Progress;
 use crate::cli::loadgen::report::secrets::without_secrets;
 use crate::error::{Error, Result};
+use crate::os::process::{is_running, shell};
 
 /// Time between two checks whether a process has ended.
 const CHECK_INTERVAL: Duration = Duration::from_millis(2);
@@ -123,7 +123,7 @@ impl ServerProcess {
     /// Makes sure that a start follows the next stop, even if the drill is killed in between.
     pub(super) fn guard(&mut self, patience: Duration) -> Result<()> {
         let guard = Guard::post(&self.start, self.id()?, self.address.port(), patience, &self.log);
-        self.guard = Some(guard.map_err(|error| Error::Setup(format!("no shell can be started: {error}")))?);
+        self.guard = Some(guard.map_err(|error| Error::Setup(format!("the restart can't be guarded: {error}")))?);
         self.is_guarded = true;
         Ok(())
     }
@@ -152,8 +152,8 @@ impl ServerProcess {
         let fault =
             |error: std::io::Error| Error::Setup(format!("`{}` can't be run: {error}", without_secrets(command)));
         let (stdout, stderr) = (self.log.try_clone().map_err(fault)?, self.log.try_clone().map_err(fault)?);
-        let mut shell = Command::new("sh");
-        shell.arg("-c").arg(command).stdin(Stdio::null()).stdout(stdout).stderr(stderr).process_group(0);
+        let mut shell = shell(command);
+        shell.stdin(Stdio::null()).stdout(stdout).stderr(stderr);
         // `NACRE_PASSWORD` contains the password with which `nacre drill` logs in. Don't pass it on to the started
         // command.
         shell.env_remove("NACRE_PASSWORD").spawn().map_err(fault)
@@ -247,25 +247,8 @@ impl Drop for ServerProcess {
     }
 }
 
-/// Returns whether a process with this id is running. When `id` is negative, returns whether any process of the group
-/// `-id` is running.
-///
-/// A test by `kill -0` would not be enough. It also succeeds for zombies, which are processes that have ended, but
-/// whose parent hasn't asked for their exit status yet. In a container, the parent may never do that.
-fn is_running(id: i32) -> bool {
-    let processes = std::fs::read_dir("/proc").into_iter().flatten().flatten();
-    processes.filter_map(|entry| std::fs::read_to_string(entry.path().join("stat")).ok()).any(|stat| {
-        // The file `/proc/PID/stat` has the format `PID (NAME) STATE PARENT GROUP ...`. The name may contain any
-        // character.
-        let (Some((pid, _)), Some((_, rest))) = (stat.split_once(' '), stat.rsplit_once(") ")) else { return false };
-        let fields: Vec<&str> = rest.split(' ').take(3).collect();
-        let [state, _, group] = fields[..] else { return false };
-        let wanted = id.unsigned_abs().to_string();
-        (if id < 0 { group } else { pid }) == wanted && !matches!(state, "Z" | "X")
-    })
-}
-
 #[cfg(test)]
+#[cfg(unix)]
 mod tests {
     use std::path::Path;
 

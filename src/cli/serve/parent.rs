@@ -4,13 +4,12 @@
 //! a case. A pipe on standard input ends even if the parent dies before the node has looked, or if a script stands
 //! between them. The id of the parent process changes even if a fork of the parent keeps that pipe open. Linux's own
 //! signal for the death of a parent is of no use, because it also comes when the starting *thread* ends.
+//! Windows has only the pipe.
 
 use std::io::{self, Write as _};
-use std::os::unix::process::parent_id;
 use std::sync::Arc;
 use std::time::Duration;
 
-use rustix::fs::{FileType, fstat};
 use serde_json::json;
 
 use super::signals;
@@ -18,6 +17,7 @@ use crate::api::App;
 use crate::error::{Error, Result};
 use crate::model::release;
 use crate::node::Addresses;
+use crate::os::process::{has_piped_input, parent_id};
 
 const LOG: &str = "nacre::node::parent";
 const PARENT_POLL: Duration = Duration::from_millis(100);
@@ -26,15 +26,16 @@ const READY_POLL: Duration = Duration::from_millis(5);
 /// From now on, the process ends with its parent. It then waits for no request and no disk, because nobody would be left
 /// to kill a node that hangs.
 pub(super) fn follow() -> Result<()> {
-    let parent = parent_id();
-    end_after("the parent process has ended", move || {
-        while parent_id() == parent {
-            std::thread::sleep(PARENT_POLL);
-        }
-    })?;
-    // Node.js gives its children sockets in place of pipes.
-    let input = fstat(io::stdin()).map(|status| FileType::from_raw_mode(status.st_mode));
-    if matches!(input, Ok(FileType::Fifo | FileType::Socket)) {
+    if let Some(parent) = parent_id() {
+        end_after("the parent process has ended", move || {
+            while parent_id() == Some(parent) {
+                std::thread::sleep(PARENT_POLL);
+            }
+        })?;
+    } else if !has_piped_input() {
+        tracing::warn!(target: LOG, "--owned: this node outlives its parent, because its standard input is no pipe");
+    }
+    if has_piped_input() {
         end_after("standard input has ended", || {
             while io::copy(&mut io::stdin(), &mut io::sink()).is_err_and(|e| e.kind() == io::ErrorKind::WouldBlock) {
                 std::thread::sleep(PARENT_POLL);

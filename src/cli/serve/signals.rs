@@ -1,16 +1,16 @@
-//! Handles Unix signals. SIGTERM and SIGINT stop the node, and a second one of them ends the process at once. SIGHUP
-//! reloads the configuration.
+//! Handles signals. A request to stop, such as SIGTERM, stops the node, and a second one ends the process at once.
+//! SIGHUP reloads the configuration.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::runtime::Handle;
-use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use super::systemd;
 use crate::api::App;
 use crate::error::{Error, Result};
 use crate::node::Reloader;
+use crate::os::signals::{Hangups, Stops};
 use crate::settings::{self, Config, Diff, Flags};
 
 const LOG: &str = "nacre::node::signals";
@@ -21,8 +21,8 @@ const EXIT_CODE_FORCED: i32 = 1;
 /// Time that the logging threads get to write the last lines before the process ends.
 const LOG_FLUSH_TIME: Duration = Duration::from_millis(150);
 
-fn listen(kind: SignalKind) -> Result<Signal> {
-    signal(kind).map_err(|e| Error::Setup(format!("the signal handler can't be installed: {e}")))
+fn refused(error: std::io::Error) -> Error {
+    Error::Setup(format!("the signal handler can't be installed: {error}"))
 }
 
 /// Starts to listen for SIGHUP, which would otherwise end the process. The caller can wait for signals later: a signal
@@ -30,23 +30,23 @@ fn listen(kind: SignalKind) -> Result<Signal> {
 ///
 /// # Errors
 /// [`Error::Setup`] when the operating system refuses the signal handler.
-pub(super) fn hangups(runtime: &Handle) -> Result<Signal> {
+pub(super) fn hangups(runtime: &Handle) -> Result<Hangups> {
     let _inside = runtime.enter();
-    listen(SignalKind::hangup())
+    Hangups::listen().map_err(refused)
 }
 
-/// Returns a future that completes at the first SIGTERM or SIGINT. A second signal then ends the process immediately.
+/// Returns a future that completes at the first request to stop. A second one then ends the process immediately.
 ///
 /// # Errors
 /// [`Error::Setup`] when the operating system refuses the signal handler.
 pub(super) fn stop_requested(runtime: &Handle) -> Result<impl Future<Output = ()> + use<>> {
     let _inside = runtime.enter();
-    let (mut terminate, mut interrupt) = (listen(SignalKind::terminate())?, listen(SignalKind::interrupt())?);
+    let mut stops = Stops::listen().map_err(refused)?;
     Ok(async move {
-        let name = next_stop_signal(&mut terminate, &mut interrupt).await;
+        let name = stops.next().await;
         tracing::info!(target: LOG, "{name}: stopping");
         tokio::spawn(async move {
-            let name = next_stop_signal(&mut terminate, &mut interrupt).await;
+            let name = stops.next().await;
             end_at_once(&format!("{name} again"), EXIT_CODE_FORCED);
         });
     })
@@ -59,16 +59,9 @@ pub(super) fn end_at_once(reason: &str, exit_code: i32) {
     std::process::exit(exit_code);
 }
 
-async fn next_stop_signal(terminate: &mut Signal, interrupt: &mut Signal) -> &'static str {
-    tokio::select! {
-        _ = terminate.recv() => "SIGTERM",
-        _ = interrupt.recv() => "SIGINT",
-    }
-}
-
 /// Lets the node read its configuration again at each SIGHUP.
-pub(super) async fn reload(mut hangups: Signal, flags: Flags, node: Reloader, app: Arc<App>) {
-    while hangups.recv().await.is_some() {
+pub(super) async fn reload(mut hangups: Hangups, flags: Flags, node: Reloader, app: Arc<App>) {
+    while hangups.next().await {
         systemd::reloading();
         let flags = flags.clone();
         match node.reload(move || Config::load(&flags, settings::environment())).await {

@@ -7,9 +7,9 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use sd_notify::NotifyState;
 
 use crate::api::App;
+use crate::os::systemd::{self, Notice};
 use crate::store::Progress;
 
 const LOG: &str = "nacre::node::systemd";
@@ -26,8 +26,8 @@ const MESSAGES_PER_INTERVAL: u32 = 4;
 /// A thread counts as stuck when it has made no progress for one watchdog interval, and for at least this time.
 const MIN_PATIENCE: Duration = Duration::from_secs(1);
 
-fn notify(states: &[NotifyState<'_>]) {
-    if let Err(error) = sd_notify::notify(states) {
+fn notify(notices: &[Notice<'_>]) {
+    if let Err(error) = systemd::notify(notices) {
         tracing::debug!(target: LOG, %error, "the service manager can't be notified");
     }
 }
@@ -38,27 +38,19 @@ fn notify(states: &[NotifyState<'_>]) {
 /// not wait for that. It may start the members one after the other, and then the first one would wait forever for
 /// members that are not started yet.
 pub(super) fn ready(status: &str) {
-    notify(&[NotifyState::Ready, NotifyState::Status(status)]);
+    notify(&[Notice::Ready, Notice::Status(status)]);
 }
 
 /// Tells systemd that the configuration is being reloaded. Call [`ready`] when that is finished.
 pub(super) fn reloading() {
-    match NotifyState::monotonic_usec_now() {
-        Ok(now) => notify(&[NotifyState::Reloading, now]),
-        Err(_) => notify(&[NotifyState::Reloading]),
-    }
+    notify(&[Notice::Reloading]);
 }
 
 /// Tells systemd that the node is stopping. Running requests may take up to `drain` to finish. After that, the node
 /// needs some more time to close the store.
 pub(super) fn stopping(drain: Duration) {
-    let status = NotifyState::Status("finishing requests, closing the store");
-    notify(&[NotifyState::Stopping, extend(drain.saturating_add(EXTEND_FOR)), status]);
-}
-
-/// Builds the message that asks systemd to extend its current timeout by `time`.
-fn extend(time: Duration) -> NotifyState<'static> {
-    NotifyState::ExtendTimeoutUsec(u32::try_from(time.as_micros()).unwrap_or(u32::MAX))
+    let status = Notice::Status("finishing requests, closing the store");
+    notify(&[Notice::Stopping, Notice::Extend(drain.saturating_add(EXTEND_FOR)), status]);
 }
 
 /// Returns one line for the status in systemd: how many services and instances there are, and why the node isn't ready.
@@ -86,7 +78,7 @@ impl RestoreNotifier {
         let run = move || {
             loop {
                 let status = seen.lock().map_or_else(|| "starting".to_owned(), |progress| progress_text(&progress));
-                notify(&[extend(EXTEND_FOR), NotifyState::Status(&status)]);
+                notify(&[Notice::Extend(EXTEND_FOR), Notice::Status(&status)]);
                 if stopped.recv_timeout(EXTEND_EVERY) != Err(RecvTimeoutError::Timeout) {
                     return;
                 }
@@ -130,7 +122,7 @@ fn progress_text(progress: &Progress) -> String {
 ///
 /// If no watchdog is configured, this function only updates the status when the node has become ready.
 pub(super) async fn watch(app: Arc<App>) {
-    let Some(limit) = sd_notify::watchdog_enabled().filter(|limit| !limit.is_zero()) else {
+    let Some(limit) = systemd::watchdog_interval() else {
         return wait_ready(&app).await;
     };
     let (commit, clock) = (&app.commit, &app.clock);
@@ -144,10 +136,10 @@ pub(super) async fn watch(app: Arc<App>) {
             ("health thread", health.is_alive(clock.now_ms(), now, patience)),
         ];
         match parts.iter().find(|(_, alive)| !alive) {
-            None => notify(&[NotifyState::Watchdog, NotifyState::Status(&status(&app))]),
+            None => notify(&[Notice::Watchdog, Notice::Status(&status(&app))]),
             Some((part, _)) => {
                 tracing::error!(target: LOG, part, "this part of the node is stuck, so the watchdog messages stop");
-                notify(&[NotifyState::Status(&format!("the {part} is stuck"))]);
+                notify(&[Notice::Status(&format!("the {part} is stuck"))]);
             }
         }
         tokio::time::sleep(every).await;
@@ -162,7 +154,7 @@ async fn wait_ready(app: &App) {
     while app.unready().is_some() {
         tokio::time::sleep(READY_CHECK_INTERVAL).await;
     }
-    notify(&[NotifyState::Status(&status(app))]);
+    notify(&[Notice::Status(&status(app))]);
 }
 
 /// Returns how often to send a watchdog message, and how long a thread may make no progress before it counts as stuck.

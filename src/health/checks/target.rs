@@ -3,7 +3,6 @@
 
 use std::io;
 use std::net::SocketAddr;
-use std::os::unix::net::UnixDatagram;
 use std::time::Duration;
 
 use tokio::net::TcpStream;
@@ -12,17 +11,13 @@ use tokio::time::timeout;
 use super::reach::Reach;
 use super::result::CheckResult;
 use crate::model::address::{bare, ip_of, needs_zone};
+use crate::os::network::{has_shortage, is_shortage};
 
 /// Time limit for opening a connection (`spec/health.md` 2.4 to 2.6).
 pub(super) const CONNECT_LIMIT: Duration = Duration::from_millis(500);
 /// Time limit for resolving a host name. It is long because only a few threads resolve names, and a name may have to
 /// wait until one of them is free.
 const LOOKUP_LIMIT: Duration = Duration::from_secs(3);
-/// The error numbers `ENFILE` and `EMFILE`: this machine has no free file descriptors.
-const NO_DESCRIPTOR: [i32; 2] = [23, 24];
-/// The error number `ENOBUFS`: this machine has no memory for a socket.
-/// macOS and the BSDs use another number than Linux.
-const NO_BUFFER: i32 = if cfg!(target_os = "linux") { 105 } else { 55 };
 
 /// Returns the socket address of an instance. `host` is a host name or an IP address in any spelling. If the
 /// port is invalid or the host name can't be resolved, the health check ends with the returned error as its result.
@@ -51,12 +46,7 @@ pub(super) async fn address(host: &str, port: i32, reach: &Reach) -> Result<Opti
 /// Converts the error of a look-up. A resolver that can't open its files may just say that it doesn't know the name, so
 /// this function finds out for itself whether the machine has any left.
 fn result_of_lookup(error: &io::Error) -> CheckResult {
-    let is_own_lack = |error: &io::Error| matches!(result_of(error, false), CheckResult::Unknown);
-    if is_own_lack(error) || UnixDatagram::pair().is_err_and(|error| is_own_lack(&error)) {
-        CheckResult::Unknown
-    } else {
-        CheckResult::Fail
-    }
+    if is_shortage(error) || has_shortage() { CheckResult::Unknown } else { CheckResult::Fail }
 }
 
 /// Connects to an instance within the time limit. If that fails, the error is the result of the health check.
@@ -74,13 +64,11 @@ pub(super) async fn connect(address: SocketAddr) -> Result<TcpStream, CheckResul
 /// The error "address not available" is an exception. For an IPv6 address it usually means that this machine has no
 /// IPv6 at all. Waiting doesn't help then, so the check has failed.
 pub(super) fn result_of(error: &io::Error, ipv4: bool) -> CheckResult {
-    let number = error.raw_os_error().unwrap_or_default();
     match error.kind() {
         io::ErrorKind::ConnectionRefused => CheckResult::FailNow,
         io::ErrorKind::TimedOut => CheckResult::Busy,
-        io::ErrorKind::OutOfMemory => CheckResult::Unknown,
         io::ErrorKind::AddrNotAvailable if ipv4 => CheckResult::Unknown,
-        _ if NO_DESCRIPTOR.contains(&number) || number == NO_BUFFER => CheckResult::Unknown,
+        _ if is_shortage(error) => CheckResult::Unknown,
         _ => CheckResult::Fail,
     }
 }

@@ -1,4 +1,3 @@
-#[cfg(target_os = "linux")]
 use std::io;
 use std::net::SocketAddr;
 use std::time::Instant;
@@ -119,8 +118,10 @@ async fn only_allowed_hosts_have_an_address() {
 }
 
 #[test]
-#[cfg(target_os = "linux")]
 fn missing_resources_do_not_make_an_instance_unhealthy() {
+    if crate::os::skips_without_linux() {
+        return;
+    }
     let of = |number| target::result_of(&io::Error::from_raw_os_error(number), true);
     // The numbers stand for EMFILE, ENFILE, ENOBUFS, ENOMEM and EADDRNOTAVAIL.
     assert_eq!([24, 23, 105, 12, 99].map(of), [CheckResult::Unknown; 5]);

@@ -6,13 +6,13 @@
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, Write};
-use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 
 use super::covering;
+use crate::os::files::AtOffset;
 use crate::store::folder::{KEY_FILE, replace_file};
 use crate::store::ledger::snapshot::SNAPSHOT;
 use crate::store::log::CONFIGURATIONS_MARK;
@@ -61,7 +61,7 @@ impl Companions {
 fn copy(file: &File, to: &mut impl Write) -> io::Result<()> {
     let (mut piece, mut at) = (vec![0; PIECE_BYTES], 0);
     loop {
-        let count = file.read_at(&mut piece, at)?;
+        let count = file.read_some_at(&mut piece, at)?;
         let Some(read) = piece.get(..count).filter(|read| !read.is_empty()) else { return Ok(()) };
         to.write_all(read)?;
         at += count as u64;

@@ -10,9 +10,8 @@
 
 mod draft;
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, ErrorKind};
-use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,7 +20,8 @@ use parking_lot::Mutex;
 
 use crate::model::format::{self, Level};
 use crate::model::{MAX_ROW_BYTES, Row};
-use crate::store::folder::sync_dir;
+use crate::os::files::{AtOffset, sync_folder};
+use crate::os::names;
 use crate::store::room::Room;
 use crate::store::{claim, codec};
 pub(crate) use draft::Draft;
@@ -47,7 +47,7 @@ pub(crate) fn rest_after(took: Duration) -> Duration {
 /// Removes the part of a snapshot that a killed node has left in `dir`.
 pub(in crate::store) fn remove_unfinished(dir: &Path) {
     // The file is usually missing, and the next snapshot replaces it in any case.
-    let _ = claim::check(dir).and_then(|()| fs::remove_file(dir.join(UNFINISHED)));
+    let _ = claim::check(dir).and_then(|()| names::remove_file(&dir.join(UNFINISHED)));
 }
 
 /// Takes the next bytes of a body that is being stored.
@@ -89,9 +89,11 @@ impl SnapshotStore {
     pub(crate) fn remove(&self) -> io::Result<()> {
         match self {
             Self::Memory(kept) => *kept.lock() = None,
-            Self::Folder(dir) => match claim::check(dir).and_then(|()| fs::remove_file(dir.join(SNAPSHOT))) {
+            Self::Folder(dir) => match claim::check(dir).and_then(|()| names::remove_file(&dir.join(SNAPSHOT))) {
                 Err(error) if error.kind() == ErrorKind::NotFound => {}
-                removed => removed.inspect(|()| claim::note_file(&dir.join(SNAPSHOT))).and_then(|()| sync_dir(dir))?,
+                removed => {
+                    removed.inspect(|()| claim::note_file(&dir.join(SNAPSHOT))).and_then(|()| sync_folder(dir))?
+                }
             },
         }
         Ok(())
@@ -161,7 +163,7 @@ impl Body {
     pub(crate) fn read(&self, offset: u64, limit: usize) -> io::Result<Vec<u8>> {
         let mut bytes = vec![0; self.size.saturating_sub(offset).min(limit as u64) as usize];
         match &self.medium {
-            Medium::File(file) => file.read_exact_at(&mut bytes, self.start + offset)?,
+            Medium::File(file) => file.read_all_at(&mut bytes, self.start + offset)?,
             Medium::Memory(memory) => {
                 io::Read::read_exact(&mut memory.lock().get(offset as usize..).unwrap_or_default(), &mut bytes)?;
             }

@@ -4,14 +4,16 @@
 //! been read back, one rename makes it the next generation. Its batches count from that moment, because batches after
 //! the tail are used up to the first gap.
 
+use std::io;
 use std::path::PathBuf;
-use std::{fs, io};
 
 use super::{Generations, Log};
 use crate::model::Row;
 use crate::model::format::Level;
+use crate::os::files::sync_folder;
+use crate::os::names;
 use crate::store::engine::Engine;
-use crate::store::folder::{DB_FILE, Folder, sync_dir};
+use crate::store::folder::{DB_FILE, Folder};
 use crate::store::reader::Source;
 use crate::store::{COPY_BATCH_BYTES, codec, format1, record};
 
@@ -35,13 +37,13 @@ struct Place(PathBuf);
 impl Drop for Place {
     fn drop(&mut self) {
         // If the folder stays, the next process that opens the log removes it.
-        let _ = fs::remove_dir_all(&self.0);
+        let _ = names::remove_folder(&self.0);
     }
 }
 
 /// Removes the draft of a process that was killed. The caller holds the lock of `folder`.
 pub(super) fn remove_abandoned(folder: &Folder) {
-    match fs::remove_dir_all(folder.path().join(FOLDER)) {
+    match names::remove_folder(&folder.path().join(FOLDER)) {
         Ok(()) => tracing::warn!("an import into the data folder was interrupted, so none of its rows is there"),
         Err(error) if error.kind() == io::ErrorKind::NotFound => {}
         Err(error) => tracing::warn!(%error, "an import was interrupted, and its folder {FOLDER} can't be removed"),
@@ -93,6 +95,8 @@ impl Log {
         prepare: impl FnOnce() -> Result<(), String>,
     ) -> Result<(), String> {
         draft.settle()?;
+        // Windows renames no folder with an open file in it.
+        drop(draft.engine);
         // A start right after the rename must know how old the instances are.
         (self.checkpoint.alive_ms, self.checkpoint.complete_ms) = (alive_ms, alive_ms);
         // This writes CURRENT and the tail of a new log, and frees the name of the next generation.
@@ -102,8 +106,8 @@ impl Log {
         prepare()?;
         let (from, to) = (&draft.place.0, self.folder.generation(draft.first));
         let rename = || {
-            fs::rename(from, &to)?;
-            sync_dir(self.folder.path()).inspect_err(|_| drop(fs::rename(&to, from)))
+            names::rename(from, &to)?;
+            sync_folder(self.folder.path()).inspect_err(|_| drop(names::rename(&to, from)))
         };
         self.claim.change(draft.first, rename).map_err(|error| format!("{FOLDER} can't be renamed: {error}"))?;
         (self.next, self.last) = (draft.next, draft.next - 1);

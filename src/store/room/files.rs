@@ -3,17 +3,15 @@
 //! Files in the folder that the node has not written just leave less free space.
 
 use std::fs::{self, File};
-use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::{JOURNAL_FILES, Survey, UNLIMITED};
+use crate::os::files::{is_removed, taken_bytes};
 use crate::store::folder::{Folder, sum_of_files};
 use crate::store::ledger::snapshot::SNAPSHOT;
 use crate::store::{LEDGER_FOLDER, log};
 
-/// The unit in which the system reports the space of a file.
-const BLOCK_BYTES: u64 = 512;
 /// A Raft log that was given up has one of these texts in its name, see `ledger::move_aside`.
 const KEPT_LEDGERS: [&str; 2] = [".damaged-", ".without-rows-"];
 
@@ -21,8 +19,8 @@ const KEPT_LEDGERS: [&str; 2] = [".damaged-", ".without-rows-"];
 pub(super) fn measure(dir: &Path, open: &[Arc<File>], survey: &mut Survey) {
     let (folder, ledger) = (Folder::at(dir), dir.join(LEDGER_FOLDER));
     let store: u64 = folder.generations().unwrap_or_default().iter().map(|at| taken(&folder.generation(*at))).sum();
-    let unnamed = open.iter().filter_map(|file| file.metadata().ok()).filter(|file| file.nlink() == 0);
-    survey.unnamed = unnamed.map(|file| file.blocks() * BLOCK_BYTES).sum();
+    let unnamed = open.iter().filter(|file| is_removed(file)).filter_map(|file| file.metadata().ok());
+    survey.unnamed = unnamed.map(|file| taken_bytes(&file)).sum();
     survey.used = store + taken(&ledger) + survey.unnamed;
     // If the free space is unknown, nothing has to give way. Writes then show whether they fit.
     survey.free = log::free_bytes(dir).unwrap_or(u64::MAX).min(UNLIMITED);
@@ -34,7 +32,7 @@ pub(super) fn measure(dir: &Path, open: &[Arc<File>], survey: &mut Survey) {
 
 /// Returns the bytes that a file or a folder takes on the disk.
 fn taken(path: &Path) -> u64 {
-    sum_of_files(path, |file| file.blocks() * BLOCK_BYTES)
+    sum_of_files(path, taken_bytes)
 }
 
 fn entries(dir: &Path) -> impl Iterator<Item = PathBuf> + use<> {

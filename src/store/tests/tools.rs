@@ -1,7 +1,5 @@
 //! Tests of the tools behind `nacre store`.
 
-use std::os::unix::fs::PermissionsExt;
-
 use super::damage::{build, harm};
 use super::*;
 use crate::model::fixtures::{role_row, user_row};
@@ -150,7 +148,7 @@ fn inspect_counts_what_is_there_and_changes_nothing() {
 
 fn exported(dir: &Path, to: &Path) -> String {
     tools::export(&job(dir), Some(to), false).unwrap();
-    assert_eq!(fs::metadata(to).unwrap().permissions().mode() & 0o777, 0o600);
+    assert!(crate::os::rights::mode(&fs::metadata(to).unwrap()).is_none_or(|mode| mode & 0o777 == 0o600));
     fs::read_to_string(to).unwrap()
 }
 

@@ -15,9 +15,8 @@
 //! The marker is made by a rename, because that needs no free block. It has the name of a generation but is a file.
 //! Releases that know no rescue fail to read that generation, so they don't start on the folder either.
 
-use std::fs::{self, DirBuilder, File, Permissions, TryLockError};
+use std::fs::{self, DirBuilder, File};
 use std::io;
-use std::os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -26,7 +25,10 @@ use super::inspect::bytes_of;
 use super::reading::{self, check_sound};
 use super::{Bytes, Job, Owner};
 use crate::error::{Error, Result};
-use crate::store::folder::{CURRENT, Current, Folder, sync_dir};
+use crate::os::files::{open_to_sync, sync_folder};
+use crate::os::rights::{self, WithMode};
+use crate::os::{locks, names};
+use crate::store::folder::{CURRENT, Current, Folder};
 use crate::store::ledger::{self, Ledger};
 use crate::store::lock::Lock;
 use crate::store::reader::Reader;
@@ -77,7 +79,7 @@ pub(super) fn run(job: &Job<'_>, scratch: &Path) -> Result<Compacted> {
         ))
     })?;
     // The data folder is whole again, so a copy that stays does no harm.
-    let _ = fs::rename(&copy, copy.with_extension(UNUSED));
+    let _ = names::rename(&copy, &copy.with_extension(UNUSED));
     (job.progress)("removing the copy", 0, None);
     remove_unused(scratch);
     Ok(Compacted { rows, before_bytes, after_bytes: log_bytes(&job.dir, &job.dir) })
@@ -108,8 +110,10 @@ pub(super) fn remove_unused(scratch: &Path) {
     for entry in fs::read_dir(scratch).into_iter().flatten().flatten() {
         let (path, is_copy) = (entry.path(), entry.file_name().to_string_lossy().starts_with(COPY));
         if is_copy && path.extension().is_some_and(|extension| extension == UNUSED) && !Lock::is_held(&path) {
-            // The copy may belong to another user.
-            let _ = fs::remove_dir_all(path);
+            // Its writer may be about to rename it, and only one of two renames succeeds. The copy may also belong to
+            // another user.
+            let taken = scratch.join(format!("{COPY}{}.{UNUSED}", fastrand::u64(FIRST_ID..)));
+            let _ = names::rename(&path, &taken).and_then(|()| names::remove_folder(&taken));
         }
     }
 }
@@ -120,17 +124,19 @@ fn begin(job: &Job<'_>, scratch: &Path) -> Result<u64> {
     let copy = scratch.join(format!("{COPY}{id}"));
     let (unused, marker) = (copy.with_extension(UNUSED), Folder::at(&job.dir).generation(id));
     let prepare = || -> io::Result<()> {
-        DirBuilder::new().mode(0o700).create(&unused)?;
-        let _lock = Lock::take(&unused).map_err(io::Error::other)?;
+        DirBuilder::new().with_mode(0o700).create(&unused)?;
+        let lock = Lock::take(&unused).map_err(io::Error::other)?;
         write_copy(job, &unused.join(DATA))?;
         check_fit(&job.dir, &unused.join(DATA))?;
-        fs::rename(&unused, &copy)?;
-        sync_dir(scratch)?;
-        fs::rename(job.dir.join(CURRENT), &marker)
+        // Windows renames no folder with an open file in it.
+        drop(lock);
+        names::rename(&unused, &copy)?;
+        sync_folder(scratch)?;
+        names::rename(&job.dir.join(CURRENT), &marker)
     };
     prepare().map(|()| id).map_err(|why| {
         // No marker points at the copy, so nothing depends on it.
-        let _ = (fs::remove_dir_all(&unused), fs::remove_dir_all(&copy));
+        let _ = (names::remove_folder(&unused), names::remove_folder(&copy));
         let (dir, scratch) = (job.dir.display(), scratch.display());
         Error::Storage(format!("{dir} can't be compacted by way of {scratch}, and is unchanged: {why}"))
     })
@@ -164,18 +170,18 @@ fn write_ledger(job: &Job<'_>, from: &Path, to: &Path) -> io::Result<()> {
     if *ledger.content() == content { Ok(()) } else { Err(io::Error::other("the copy of the Raft log differs")) }
 }
 
-/// The engine closes its file on a thread of its own. Until then it locks the file, and may move pages in it.
+/// The engine closes its file on a thread of its own. Until then it may move pages in it.
 fn wait_until_closed(folder: &Folder) -> io::Result<()> {
     let since = Instant::now();
+    crate::store::wait_until_closed(folder.path(), CLOSE_PATIENCE);
     for source in folder.sources().map_err(io::Error::other)? {
-        let file = File::open(&source.path)?;
-        while matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock)) {
+        while locks::is_locked(&source.path) {
             if since.elapsed() > CLOSE_PATIENCE {
                 return Err(io::Error::other(format!("the engine doesn't close {}", source.path.display())));
             }
             std::thread::sleep(Duration::from_millis(10));
         }
-        file.sync_all()?;
+        open_to_sync(&source.path)?.sync_all()?;
     }
     Ok(())
 }
@@ -198,7 +204,7 @@ fn check_fit(dir: &Path, copy: &Path) -> io::Result<()> {
 fn finish(job: &Job<'_>, copy: &Path, id: u64) -> io::Result<u64> {
     let (dir, marker) = (&job.dir, Folder::at(&job.dir).generation(id));
     // The marker must be on disk before anything is removed.
-    sync_dir(dir)?;
+    sync_folder(dir)?;
     logs(copy).try_for_each(|log| read_back(&Folder::at(&copy.join(log)), &Folder::at(&copy.join(log))))?;
     let owner = Owner::of(dir);
     for folder in logs(copy).map(|log| Folder::at(&dir.join(log))) {
@@ -215,8 +221,8 @@ fn finish(job: &Job<'_>, copy: &Path, id: u64) -> io::Result<u64> {
     }
     owner.map_or(Ok(()), |owner| owner.take_files()).map_err(io::Error::other)?;
     (job.progress)("finishing", 0, None);
-    fs::rename(marker, dir.join(CURRENT))?;
-    sync_dir(dir)?;
+    names::rename(&marker, &dir.join(CURRENT))?;
+    sync_folder(dir)?;
     Ok(log::last_checkpoint(dir).unwrap_or_default().rows)
 }
 
@@ -227,26 +233,29 @@ fn copy_log(job: &Job<'_>, from: &Folder, to: &Folder, current: &Path) -> io::Re
         let mut file = File::create(to)?;
         (job.progress)("copying files", 0, None);
         io::copy(&mut File::open(from)?, &mut file)?;
-        file.sync_all().map(|()| file)
+        file.sync_all()
     };
-    let mode = copy_file(&from.tail(), &to.tail())?.metadata()?.mode() & 0o666;
+    let mode_of = |path: &Path| fs::metadata(path).map(|found| rights::mode(&found).unwrap_or_default());
+    copy_file(&from.tail(), &to.tail())?;
+    let mode = mode_of(&to.tail())? & 0o666;
     copy_file(&from.path().join(CURRENT), current)?;
     for first in generations(from)? {
         let generation = to.generation(first);
-        DirBuilder::new().mode(0o700).create(&generation)?;
+        DirBuilder::new().with_mode(0o700).create(&generation)?;
         for entry in fs::read_dir(from.generation(first))? {
             let entry = entry?;
             // The engine also makes a folder for large values, which a log doesn't have.
             if entry.file_type()?.is_file() {
-                let file = copy_file(&entry.path(), &generation.join(entry.file_name()))?;
-                file.set_permissions(Permissions::from_mode(mode))?;
+                let file = generation.join(entry.file_name());
+                copy_file(&entry.path(), &file)?;
+                rights::set_mode(&file, mode)?;
             }
         }
-        let inherited = fs::metadata(&generation)?.mode() & 0o7000;
-        fs::set_permissions(&generation, Permissions::from_mode(inherited | mode | (mode & 0o444) >> 2))?;
-        sync_dir(&generation)?;
+        let inherited = mode_of(&generation)? & 0o7000;
+        rights::set_mode(&generation, inherited | mode | (mode & 0o444) >> 2)?;
+        sync_folder(&generation)?;
     }
-    sync_dir(to.path())
+    sync_folder(to.path())
 }
 
 /// Fails unless `folder` has all batches that the log in `copy` should have.

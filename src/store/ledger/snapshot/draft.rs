@@ -1,14 +1,14 @@
 //! Writes the file of a snapshot piece by piece, whether this node makes the snapshot or receives it.
 
-use std::fs::{self, File};
-use std::io::{self, Write};
-use std::os::unix::fs::OpenOptionsExt;
-use std::sync::Arc;
+use std::fs::File;
+use std::io;
 use std::time::Instant;
 
 use super::{Body, Medium, SNAPSHOT, SnapshotStore, UNFINISHED, VERSION, remove_unfinished, rest_after};
+use crate::os::files::{AtOffset, sync_folder};
+use crate::os::names;
+use crate::os::rights::WithMode;
 use crate::store::claim;
-use crate::store::folder::sync_dir;
 use crate::store::log::free_bytes;
 
 /// The file is synced after this many bytes, because one large sync would hold up the syncs of registrations.
@@ -35,7 +35,7 @@ impl SnapshotStore {
             claim::check(dir)?;
             remove_unfinished(dir);
             let file =
-                File::options().read(true).write(true).create_new(true).mode(0o600).open(dir.join(UNFINISHED))?;
+                File::options().read(true).write(true).create_new(true).with_mode(0o600).open(dir.join(UNFINISHED))?;
             draft.body = Body::of(file)?;
             draft.append(&[&[VERSION][..], &(head.len() as u64).to_be_bytes(), head].concat())?;
             draft.body.start = std::mem::take(&mut draft.body.size);
@@ -63,7 +63,7 @@ impl Draft {
         match &self.body.medium {
             Medium::Memory(memory) => memory.lock().extend_from_slice(bytes),
             Medium::File(file) => {
-                Arc::as_ref(file).write_all(bytes)?;
+                file.write_whole_at(bytes, self.body.start + self.body.size)?;
                 self.checksum.update(bytes);
                 self.unsynced.0 += bytes.len();
                 if self.unsynced.0 >= SYNC_BYTES {
@@ -84,16 +84,17 @@ impl Draft {
         }
         let body = self.body.clone();
         if let Medium::File(file) = &body.medium {
-            Arc::as_ref(file).write_all(&std::mem::take(&mut self.checksum).finalize().to_be_bytes())?;
+            let checksum = std::mem::take(&mut self.checksum).finalize();
+            file.write_whole_at(&checksum.to_be_bytes(), body.start + body.size)?;
             file.sync_all()?;
         }
         match &self.store {
             SnapshotStore::Memory(kept) => *kept.lock() = Some((std::mem::take(&mut self.head), body.clone())),
             SnapshotStore::Folder(dir) => {
                 claim::check(dir)?;
-                fs::rename(dir.join(UNFINISHED), dir.join(SNAPSHOT))?;
+                names::rename(&dir.join(UNFINISHED), &dir.join(SNAPSHOT))?;
                 claim::note_file(&dir.join(SNAPSHOT));
-                sync_dir(dir)?;
+                sync_folder(dir)?;
             }
         }
         Ok(body)

@@ -1,7 +1,5 @@
 //! Interrupts and disturbs the rescue of a member's folder.
 
-use std::os::unix::fs::chown;
-
 use parking_lot::Mutex;
 use tempfile::TempDir;
 
@@ -110,10 +108,13 @@ fn nothing_is_removed_for_a_copy_that_is_foreign_or_damaged() {
 }
 
 #[test]
+#[cfg(unix)]
 fn the_new_files_have_the_owner_and_the_mode_of_the_old_ones() {
+    use std::os::unix::fs::{MetadataExt, chown};
+
     let home = member();
     let data = home.path().join("data");
-    fs::set_permissions(data.join("tail"), Permissions::from_mode(0o640)).unwrap();
+    rights::set_mode(&data.join("tail"), 0o640).unwrap();
     // Only root can give a file away. The folder stays with root, like a mounted volume.
     let _ = chown(data.join("lock"), Some(4711), Some(4712));
     let owner = |path: &Path| fs::metadata(path).map(|found| (found.uid(), found.gid())).unwrap();

@@ -1,0 +1,43 @@
+//! Binds ports, names the host, and tells which errors of a socket are this machine's own.
+
+use std::io;
+
+use socket2::Socket;
+
+/// Lets `socket` and its connections share their port with connections that are still closing. Windows always allows
+/// that, and with this option it would let two nodes listen on one port.
+pub(crate) fn share_with_closing(socket: &Socket) -> io::Result<()> {
+    if cfg!(windows) { Ok(()) } else { socket.set_reuse_address(true) }
+}
+
+/// Returns the name of this machine. In Kubernetes this is the name of the pod.
+pub(crate) fn host_name() -> Option<String> {
+    #[cfg(windows)]
+    use winapi_util::sysinfo::{ComputerNameKind, get_computer_name};
+    let name = cfg_select! {
+        unix => rustix::system::uname().nodename().to_str().ok()?.to_owned(),
+        windows => get_computer_name(ComputerNameKind::PhysicalDnsHostname).ok()?.into_string().ok()?,
+    };
+    Some(name.trim().to_owned()).filter(|name| !name.is_empty())
+}
+
+/// Whether `error` says that this machine has no handle or no memory for a socket.
+pub(crate) fn is_shortage(error: &io::Error) -> bool {
+    const NUMBERS: &[i32] = cfg_select! {
+        // These are ENFILE, EMFILE and ENOBUFS.
+        target_os = "linux" => &[23, 24, 105],
+        unix => &[23, 24, 55],
+        // These are ERROR_TOO_MANY_OPEN_FILES, ERROR_NO_SYSTEM_RESOURCES, WSAEMFILE and WSAENOBUFS.
+        windows => &[4, 1450, 10024, 10055],
+    };
+    error.kind() == io::ErrorKind::OutOfMemory || error.raw_os_error().is_some_and(|number| NUMBERS.contains(&number))
+}
+
+/// Whether this machine can't open the sockets for a look-up now.
+pub(crate) fn has_shortage() -> bool {
+    let opened = cfg_select! {
+        unix => std::os::unix::net::UnixDatagram::pair(),
+        windows => Socket::new(socket2::Domain::IPV4, socket2::Type::DGRAM, None),
+    };
+    opened.is_err_and(|error| is_shortage(&error))
+}
