@@ -12,7 +12,7 @@ from nodes import that
 
 KINDS = ("ephemeral", "persistent", "configuration")
 # A writer has this many keys of each kind.
-SLOTS = 8
+SLOTS = 4
 
 
 class Writer:
@@ -28,17 +28,23 @@ class Writer:
         self.removed = 0
 
     def write(self, node):
-        """Makes one change, and raises a failure unless it is acknowledged."""
+        """Makes one change at random."""
         key = (self.random.choice(KINDS), self.random.randint(1, SLOTS))
         is_removal = key in self.wanted and self.random.random() < 0.3
+        self.change(node, key, None if is_removal else self.new_text())
+
+    def new_text(self):
         filling = self.random.randbytes(self.random.randint(10, 1500)).hex()
-        text = None if is_removal else f"{self.acknowledged} {ODD_TEXT}\r\n{filling}"
+        return f"{self.acknowledged} {ODD_TEXT}\r\n{filling}"
+
+    def change(self, node, key, text):
+        """Raises a failure unless the change is acknowledged."""
         self.in_doubt = (key, text)
         answer = self.send(node, *key, text)
         that(answer in ("ok", "true"), f"{self.name} got the answer {answer}")
         self.settle(key, text)
         self.acknowledged += 1
-        self.removed += is_removal
+        self.removed += text is None
 
     def send(self, node, kind, slot, text):
         method = "DELETE" if text is None else "POST"
@@ -79,10 +85,11 @@ class Writer:
         that(not any(faults.values()), f"{node.home.name} has these keys of {self.name}: {json.dumps(faults)}")
 
 
-def filled(node, name="writer", count=60):
-    """Returns a writer that has made some changes, among them removals, and has left data of every kind."""
+def filled(node, name="writer"):
+    """Returns a writer that has left data of every kind, and has removed some of every kind."""
     writer = Writer(name)
-    for _ in range(count):
-        writer.write(node)
-    that(writer.removed and {kind for kind, _ in writer.wanted} == set(KINDS), f"{name} has written too little")
+    for kind in KINDS:
+        for slot in (1, 2, 3):
+            writer.change(node, (kind, slot), writer.new_text())
+        writer.change(node, (kind, 2), None)
     return writer

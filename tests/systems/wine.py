@@ -32,6 +32,8 @@ __declspec(dllexport) BOOL WINAPI ProcessPrng(BYTE *buffer, SIZE_T length) {
 BOOT_LIMIT_S = 300
 # The server of a prefix outlasts its last program by this time, also if the run is killed.
 LINGER_S = 120
+# In /proc/net/tcp, this is the state of a connection that only the other side has closed.
+CLOSE_WAIT = "08"
 # Health checks stay on this machine, and the metrics need no further port.
 PROPERTIES = "nacre.health.allow-networks=127.0.0.0/8\nmanagement.endpoints.web.exposure.include=*\n"
 
@@ -83,6 +85,23 @@ class Wine:
             command = [COMPILER, "-shared", "-x", "c", "-", "-ladvapi32", "-o", library]
             subprocess.run(command, input=RANDOM_LIBRARY, text=True, check=True)
 
+    def shut_down(self):
+        """Ends the server and all programs."""
+        self.manage("wineserver", "-k", check=False)
+        self.manage("wineserver", "-w", check=False)
+
+    def drop_orphans(self, port):
+        """Starts the server anew if it still has a connection of an ended node at this port. No program may run.
+
+        Wine 8 sometimes keeps a connection of a killed program. When the client closes it, the server polls it without
+        a pause, and all programs become many times slower.
+        """
+        connections = [line.split() for line in Path("/proc/net/tcp").read_text().splitlines()[1:]]
+        if any(local.endswith(f":{port:04X}") and state == CLOSE_WAIT for _, local, _, state, *_ in connections):
+            self.shut_down()
+            self.manage("wineserver", f"-p{LINGER_S}")
+            self.manage("wineboot")
+
     def wrapper(self, program):
         """Returns a script that runs `program` with its arguments, and adds a line to `starts(script)` each time."""
         script = Path(tempfile.mkdtemp(dir=self.folder), program.stem)
@@ -108,8 +127,7 @@ def booted():
             wine.boot()
             yield wine
         finally:
-            wine.manage("wineserver", "-k", check=False)
-            wine.manage("wineserver", "-w", check=False)
+            wine.shut_down()
 
 
 class Node(nodes.Node):
@@ -190,3 +208,5 @@ class Place:
     def close(self):
         for node in self.nodes:
             node.kill()
+        for node in self.nodes:
+            self.wine.drop_orphans(node.port)

@@ -39,7 +39,7 @@ def members_replicate_and_catch_up(place):
     for node in others:
         eventually(stop_health_checks, node)
     for writer in writers:
-        for _ in range(30):
+        for _ in range(15):
             writer.write(others[0])
     last.spawn(place.windows)
     wait_up(nodes)

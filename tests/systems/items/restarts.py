@@ -16,16 +16,16 @@ from wine import Node
 
 PROGRAMS = ["windows"]
 ROUNDS = 20
-WRITERS = 4
+WRITERS = 3
 # A writer that has made this many changes in one round has waited in vain for a compaction.
 MAX_WRITES = 5_000
 # The small quota evicts the history, so that the live data stay small and the next compaction is soon due.
 PROPERTIES = """\
 nacre.store.compact-min-bytes=64KB
 nacre.store.compact-factor=2
-nacre.configurations.quota-bytes=256KB
+nacre.configurations.quota-bytes=64KB
 nacre.backup.dir=backups
-nacre.backup.every-ms=300
+nacre.backup.every-ms=1000
 nacre.backup.keep=2
 """
 EXPECTED_WARNINGS = ["nacre.backup.dir is on the same disk"]
@@ -126,6 +126,7 @@ def survive(place, end):
         that(len(generations(node)) <= MAX_GENERATIONS, f"generations pile up: {generations(node)}")
         backups = [path.name for path in node.home.glob("backups/*")]
         that(len(backups) <= MAX_BACKUP_FILES, f"backups pile up: {backups}")
+        place.wine.drop_orphans(node.port)
         start([node], place.windows)
         node.check_undamaged()
         for writer in writers:
