@@ -12,6 +12,12 @@
 #[doc = include_str!("guide/installing.md")]
 pub mod installing {}
 
+/// What ran on Linux, macOS and Windows, and how they differ.
+///
+#[doc = include_str!("guide/links.md")]
+#[doc = include_str!("guide/systems.md")]
+pub mod systems {}
+
 /// Upgrading from each release, going back, and the format levels.
 ///
 #[doc = include_str!("guide/links.md")]
