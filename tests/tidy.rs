@@ -148,7 +148,7 @@ const CRATE_USERS: &[(&str, &[&str])] = &[
     ("rustix", &["os"]),
     ("rlimit", &["os::process"]),
     ("winapi_util", &["os"]),
-    ("fs4", &["os::files"]),
+    ("fs4", &["os"]),
     ("filedescriptor", &["os::locks"]),
     ("clap", &["cli", "settings::flags"]),
     ("clap_complete", &["cli"]),

@@ -232,10 +232,10 @@ mod tests {
     fn a_file_keeps_its_identity_under_another_name_and_a_copy_has_its_own() {
         let dir = tempfile::tempdir().unwrap();
         let [first, renamed, copy] = ["first", "renamed", "copy"].map(|name| dir.path().join(name));
-        let file = File::create(&first).unwrap();
+        let identity = Identity::of(&File::create(&first).unwrap()).unwrap();
         fs::rename(&first, &renamed).unwrap();
         fs::write(&copy, "").unwrap();
-        assert_eq!([first, renamed, copy].map(|path| is_same_file(&file, &path)), [false, true, false]);
+        assert_eq!([first, renamed, copy].map(|path| Identity::at(&path) == Some(identity)), [false, true, false]);
         assert!(is_same_file(&open_folder(dir.path()).unwrap(), dir.path()));
     }
 

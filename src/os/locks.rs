@@ -94,7 +94,14 @@ pub(crate) fn share_with_readers(holder: &dyn std::fmt::Debug, path: &Path) -> i
     let unknown = || io::Error::other(format!("the handle that locks {} can't be found", path.display()));
     let handle = Handle(handle_in(&format!("{holder:?}")).ok_or_else(unknown)?);
     let file = FileDescriptor::dup(&handle).and_then(|copy| copy.as_file()).map_err(io::Error::other)?;
-    if super::files::is_same_file(&file, path) { file.unlock() } else { Err(unknown()) }
+    if !super::files::is_same_file(&file, path) {
+        return Err(unknown());
+    }
+    cfg_select! {
+        unix => file.unlock(),
+        // The standard library unlocks twice, and Wine fails the second time with an error that it doesn't expect.
+        windows => fs4::FileExt::unlock(&file),
+    }
 }
 
 /// Does nothing, because a lock of Unix stops no reader.

@@ -8,6 +8,7 @@ use crate::os::process::proc_text;
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct HostLoad {
     /// Share of the processor time that was used since the last call of [`read`], 0 to 1; `None` at the first call.
+    /// The value is 0 on a system without these figures.
     pub cpu: Option<f32>,
     /// Load average of the machine over 1 minute; -1 if unknown.
     pub load: f32,
@@ -22,7 +23,7 @@ static CPU: CpuMeter = CpuMeter::new();
 pub fn read() -> HostLoad {
     let memory = used_memory(&proc_text("meminfo"));
     HostLoad {
-        cpu: CPU.shares().map(|shares| shares.machine as f32),
+        cpu: CPU.shares().map(|shares| shares.machine as f32).or(memory.is_none().then_some(0.0)),
         load: load_average() as f32,
         memory: memory.unwrap_or(0.0),
     }

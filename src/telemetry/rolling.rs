@@ -261,7 +261,8 @@ mod tests {
             "nacos2.log.2026-01-01.0",
             "naming-event.log.2026-01-01.0",
         ];
-        for name in others {
+        let others: Vec<_> = others.into_iter().filter(|name| crate::os::names::is_possible(name)).collect();
+        for name in &others {
             fs::write(home.path().join(name), "other\n").unwrap();
         }
         for log in
