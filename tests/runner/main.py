@@ -19,6 +19,8 @@ from job import Job, can_isolate
 from report import Report, excerpt, say
 
 LOGS = builds.TARGET / "test-logs"
+# These parts are prepared after the others, because they use the dependencies and clients that were just built.
+LATE_PARTS = ("upgrade", "systems")
 
 
 def prepare(part: str, chosen: list[str]) -> str | None:
@@ -33,7 +35,7 @@ def build(names: list[str], scripts: dict[str, list[str]], is_short: bool, repor
     programs: dict[str, str] = {}
     with ThreadPoolExecutor() as pool:
         # The downloads go on during the build.
-        prepared = {part: pool.submit(prepare, part, chosen) for part, chosen in scripts.items() if part != "upgrade"}
+        prepared = {part: pool.submit(prepare, part, scripts[part]) for part in scripts if part not in LATE_PARTS}
         with report.step("copy the shared build of the dependencies"):
             builds.take_dependencies()
         with report.step("build the program and the tests"):
@@ -43,11 +45,9 @@ def build(names: list[str], scripts: dict[str, list[str]], is_short: bool, repor
                 programs = builds.unit_tests() | builds.other_tests()
             elif scripts:
                 builds.server()
-        with report.step("download and build clients and earlier releases"):
+        with report.step("download and build clients, earlier releases and programs for other systems"):
             faults = {part: future.result() for part, future in prepared.items()}
-            # The earlier releases use the dependencies and clients that were just built.
-            if "upgrade" in scripts:
-                faults["upgrade"] = prepare("upgrade", [])
+            faults |= {part: prepare(part, []) for part in LATE_PARTS if part in scripts}
     for part, output in faults.items():
         if output is not None:
             report.fail(f"{part} could not be prepared")

@@ -30,6 +30,8 @@ def items(part: str) -> list[str]:
     if part == "guides":
         guides = sorted(Path("src/guide").glob("*.md"))
         return ["README.md", *(str(guide) for guide in guides if has_commands(guide.read_text()))]
+    if part == "systems":
+        return sorted(file.stem for file in Path("tests/systems/items").glob("*.py"))
     if part == "upgrade":
         return ["cluster", "single", "scripts"]
     return {"proxies": ["nginx", "haproxy"], "kits": ["jar", "wheel", "source"]}[part]

@@ -11,8 +11,6 @@ from pathlib import Path
 
 TESTS = Path(__file__).resolve().parent.parent
 SCRIPTS = ("run", "*/run", "runner/tools", "lint/scripts", "interop/stack", "interop/**/story", "*/**/*.bash")
-# These scripts need Linux anyway, as do those that source linux_only.bash.
-LINUX_ONLY = ("systems/run",)
 RULES = {
     "needs bash 4 or later": (
         r"\b(mapfile|readarray|coproc)\b|\b(declare|local|readonly|typeset) +-\w*[Aglnu]|\bwait +-[nfp]"
@@ -43,6 +41,6 @@ def faults() -> list[str]:
     paths = {path for pattern in SCRIPTS for path in TESTS.glob(pattern) if path.is_file()}
     for path in sorted(paths):
         name, script = path.relative_to(TESTS).as_posix(), path.read_text()
-        if name not in LINUX_ONLY and "/linux_only.bash" not in script:
+        if "/linux_only.bash" not in script:
             found += [f"tests/{name}:{number}: {reason}" for number, reason in faults_of(script)]
     return found
