@@ -90,14 +90,13 @@ class Wine:
         self.manage("wineserver", "-k", check=False)
         self.manage("wineserver", "-w", check=False)
 
-    def drop_orphans(self, port):
-        """Starts the server anew if it still has a connection of an ended node at this port. No program may run.
+    def drop_orphans(self):
+        """Starts the server anew if it may still have a connection of an ended node. No program may run.
 
         Wine 8 sometimes keeps a connection of a killed program. When the client closes it, the server polls it without
         a pause, and all programs become many times slower.
         """
-        connections = [line.split() for line in Path("/proc/net/tcp").read_text().splitlines()[1:]]
-        if any(local.endswith(f":{port:04X}") and state == CLOSE_WAIT for _, local, _, state, *_ in connections):
+        if any(line.split()[3] == CLOSE_WAIT for line in Path("/proc/net/tcp").read_text().splitlines()):
             self.shut_down()
             self.manage("wineserver", f"-p{LINGER_S}")
             self.manage("wineboot")
@@ -208,5 +207,5 @@ class Place:
     def close(self):
         for node in self.nodes:
             node.kill()
-        for node in self.nodes:
-            self.wine.drop_orphans(node.port)
+        if self.wine:
+            self.wine.drop_orphans()

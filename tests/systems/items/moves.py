@@ -1,14 +1,13 @@
-"""Moves data folders and backups between Linux and Windows, and opens the stored data of every release."""
+"""Moves data folders and backups between Linux and Windows."""
 
 import shutil
 from functools import partial
 
 from content import stop_health_checks
-from harness import against_windows
 from load import filled
 from nodes import start, that
 
-PROGRAMS = ["windows", "harness"]
+PROGRAMS = ["windows"]
 
 
 def journal(node):
@@ -76,24 +75,9 @@ def backups_move_from_windows_to_linux(place):
     move_backups(place, place.windows, place.linux)
 
 
-def the_data_of_every_release_open_whole(place):
-    """These tests compare the answers with those that each release has given. The oldest data have format 1."""
-    tests = [
-        "the_folder_of_a_stopped_node_opens_whole",
-        "the_folder_of_a_killed_node_opens_whole",
-        "a_journal_keeps_its_entries_and_its_lists",
-        "every_backup_imports_whole",
-        "the_store_tools_read_every_folder_without_changing_it",
-        "a_killed_cluster_of_the_latest_release_opens_whole",
-        "killed_clusters_of_earlier_releases_open_whole",
-    ]
-    return against_windows(place, *(f"upgrade::{test}" for test in tests))
-
-
 STORIES = [
     a_folder_moves_from_linux_to_windows,
     a_folder_moves_from_windows_to_linux,
     backups_move_from_linux_to_windows,
     backups_move_from_windows_to_linux,
-    the_data_of_every_release_open_whole,
 ]

@@ -126,7 +126,7 @@ def survive(place, end):
         that(len(generations(node)) <= MAX_GENERATIONS, f"generations pile up: {generations(node)}")
         backups = [path.name for path in node.home.glob("backups/*")]
         that(len(backups) <= MAX_BACKUP_FILES, f"backups pile up: {backups}")
-        place.wine.drop_orphans(node.port)
+        place.wine.drop_orphans()
         start([node], place.windows)
         node.check_undamaged()
         for writer in writers:
