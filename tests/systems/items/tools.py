@@ -5,6 +5,7 @@ import html
 import json
 import re
 import subprocess
+import time
 
 from content import ODD_TEXT, stop_health_checks
 from load import filled
@@ -205,7 +206,9 @@ def the_journal_is_read_from_the_node_and_from_its_file(place):
     home = f"--home={windows_path(node.home)}"
     eventually(lambda: place.run("journal", server(node), words=words))
     eventually(lambda: place.run("journal", home, words=words))
-    place.run("journal", home, "--service=orders", "--at=now", words=["127.0.0.1:1"])
+    # The file follows the node with a delay, so it may not reach up to this moment yet.
+    at = f"--at={time.time_ns() // 1_000_000}"
+    eventually(lambda: place.run("journal", home, "--service=orders", at, words=["127.0.0.1:1"]))
     node.stop()
     place.run("journal", home, words=[*words, "node stopped"])
     node.check_log()
