@@ -84,7 +84,8 @@ def run_tests(place: Place, project: Path, program: str, arguments: list[str], v
             has_failed = bool(tags & {"failure", "error"})
             count += Count(failed=1) if has_failed else Count(skipped=1) if "skipped" in tags else Count(passed=1)
     that(count.failed or (status == 0 and count.passed), f"the tests have ended with status {status} and {count}")
-    left = list(place.wine.drive_c.glob("users/**/Temp/nacre-kit-*"))
+    # Python follows the variable TMPDIR of Linux, and Java uses the folder of Windows.
+    left = [*place.wine.folder.glob("nacre-kit-*"), *place.wine.drive_c.glob("users/**/Temp/nacre-kit-*")]
     that(not left, f"the tests have left behind: {left}")
     return count
 
