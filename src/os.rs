@@ -48,3 +48,9 @@ pub(crate) fn skips_without(what: &str, is_missing: bool) -> bool {
 pub(crate) fn skips_without_linux() -> bool {
     skips_without("the files and the error numbers of Linux", !cfg!(target_os = "linux"))
 }
+
+/// Skips a test that removes or renames a folder while a store has it open. Windows may refuse that.
+#[cfg(test)]
+pub(crate) fn skips_without_movable_folders() -> bool {
+    skips_without("a way to move or remove a folder that is in use", cfg!(windows))
+}

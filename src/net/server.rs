@@ -401,8 +401,8 @@ async fn open(mut stream: TcpStream, conn: &Conn, tls: &Tls) -> Option<Stream> {
 
 /// Whether an error of `accept` concerns only one connection. In that case the next connection can be accepted at once.
 pub(crate) fn is_of_one_connection(fault: &io::Error) -> bool {
-    use io::ErrorKind::{ConnectionAborted, ConnectionRefused, ConnectionReset, Interrupted};
-    matches!(fault.kind(), ConnectionAborted | ConnectionRefused | ConnectionReset | Interrupted)
+    use io::ErrorKind::{ConnectionAborted, ConnectionRefused, ConnectionReset, Interrupted, NotConnected};
+    matches!(fault.kind(), ConnectionAborted | ConnectionRefused | ConnectionReset | Interrupted | NotConnected)
 }
 
 /// Closes a connection in such a way that the client can still read the answer. The server first closes its own side.

@@ -92,9 +92,10 @@ pub(crate) fn open_folder(path: &Path) -> io::Result<File> {
 
 /// Syncs a folder, so that new and renamed files in it still have their names after a power cut.
 pub(crate) fn sync_folder(path: &Path) -> io::Result<()> {
-    match open_folder(path)?.sync_all() {
-        // Network drives of Windows answer ERROR_INVALID_FUNCTION, _NOT_SUPPORTED or _INVALID_PARAMETER.
-        Err(error) if cfg!(windows) && matches!(error.raw_os_error(), Some(1 | 50 | 87)) => Ok(()),
+    match open_folder(path).and_then(|folder| folder.sync_all()) {
+        // Network drives of Windows answer ERROR_INVALID_FUNCTION, _NOT_SUPPORTED or _INVALID_PARAMETER. A shared folder
+        // may also take new files, and yet deny the access that this needs.
+        Err(error) if cfg!(windows) && matches!(error.raw_os_error(), Some(1 | 5 | 50 | 87)) => Ok(()),
         synced => synced,
     }
 }

@@ -80,6 +80,12 @@ pub(super) fn parse(bytes: &[u8], path: &Path, warnings: &mut Vec<String>) -> Re
     Ok(properties)
 }
 
+/// Whether the value in `line` begins like `C:\data`.
+fn has_plain_windows_path(line: &str) -> bool {
+    let value = line.split_once('=').map_or("", |(_, value)| value.trim_start());
+    matches!(value.as_bytes(), [drive, b':', b'\\', next, ..] if drive.is_ascii_alphabetic() && *next != b'\\')
+}
+
 /// Removes the text of all comments, and adds a line break at the end of the file. This avoids two bugs of the library
 /// `java_properties`:
 ///
@@ -102,6 +108,8 @@ fn without_comments(text: &str, warn: &mut impl FnMut(usize, &str)) -> String {
             }
             kept.push('\n');
             continue;
+        } else if has_plain_windows_path(line) {
+            warn(number, "a single \\ begins an escape and is dropped from this path; write / or \\\\ instead");
         }
         is_continued = line.bytes().rev().take_while(|byte| *byte == b'\\').count() % 2 == 1;
         kept.push_str(line);

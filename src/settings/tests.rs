@@ -377,6 +377,15 @@ fn bytes_that_are_not_utf_8_matter_only_in_properties() {
 }
 
 #[test]
+fn a_path_of_windows_that_loses_its_backslashes_is_named() {
+    for (value, warns) in [(r"C:\srv\data", true), (r"C:\\srv\\data", false), ("C:/srv/data", false)] {
+        let home = home_with(&format!("nacre.data-dir = {value}"));
+        let warnings = Config::load(&flags(&home), []).unwrap().warnings;
+        assert_eq!(warnings.iter().any(|text| text.contains("line 1: a single \\")), warns, "{warnings:?}");
+    }
+}
+
+#[test]
 fn folders_that_are_none_are_refused() {
     let home = home_with("nacre.data-dir=conf/application.properties");
     let error = Config::load(&flags(&home), []).unwrap_err();

@@ -494,16 +494,13 @@ async fn a_server_dropped_midway_closes_its_connections() {
 
 #[test]
 fn which_accept_failures_pause() {
-    for (code, passing) in [(libc_code::ECONNABORTED, true), (libc_code::EMFILE, false), (libc_code::ENFILE, false)] {
-        assert_eq!(is_of_one_connection(&io::Error::from_raw_os_error(code)), passing, "{code}");
+    for kind in [io::ErrorKind::ConnectionAborted, io::ErrorKind::NotConnected] {
+        assert!(is_of_one_connection(&kind.into()), "{kind}");
     }
-}
-
-/// Linux' numbers.
-mod libc_code {
-    pub(super) const ENFILE: i32 = 23;
-    pub(super) const EMFILE: i32 = 24;
-    pub(super) const ECONNABORTED: i32 = 103;
+    // On Unix, these numbers stand for ENFILE and EMFILE.
+    for number in [23, 24] {
+        assert!(!is_of_one_connection(&io::Error::from_raw_os_error(number)), "{number}");
+    }
 }
 
 #[tokio::test]

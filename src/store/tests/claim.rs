@@ -46,6 +46,9 @@ fn member(dir: &Path, rows: &[Row]) -> (Store, Ledger) {
 
 #[test]
 fn nothing_changes_a_file_of_another_store() {
+    if crate::os::skips_without_movable_folders() {
+        return;
+    }
     let theirs = instances("theirs", 0..3, 1.0);
     let (ours, other) = ([instance("ours", 1, 1.0)], tempfile::tempdir().unwrap());
     drop(member(other.path(), &theirs));
@@ -78,6 +81,9 @@ fn nothing_changes_a_file_of_another_store() {
 
 #[test]
 fn own_generations_make_way_for_a_copy_once_it_is_whole() {
+    if crate::os::skips_without_movable_folders() {
+        return;
+    }
     let (dir, other, ours) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap(), [instance("ours", 1, 1.0)]);
     let (data, theirs) = (dir.path().join("data"), instances("theirs", 0..9, 1.0));
     drop(member(other.path(), &theirs));
@@ -97,6 +103,9 @@ fn own_generations_make_way_for_a_copy_once_it_is_whole() {
 
 #[test]
 fn an_idle_store_notices_the_other_one_and_recovers_when_it_goes() {
+    if crate::os::skips_without_movable_folders() {
+        return;
+    }
     let (dir, ours) = (tempfile::tempdir().unwrap(), [instance("ours", 1, 1.0)]);
     let (data, covered) = (dir.path().join("data"), dir.path().join("covered"));
     let (mut store, mut ledger) = member(&data, &ours);
@@ -116,6 +125,9 @@ fn an_idle_store_notices_the_other_one_and_recovers_when_it_goes() {
 
 #[test]
 fn lost_and_unrelated_files_are_no_other_store() {
+    if crate::os::skips_without_movable_folders() {
+        return;
+    }
     let changes: [fn(&Path) -> std::io::Result<()>; 6] = [
         |data| fs::remove_file(data.join("lock")),
         |data| fs::remove_file(data.join("tail")),

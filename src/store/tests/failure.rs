@@ -133,6 +133,9 @@ fn a_power_cut_may_take_pending_rows_but_nothing_else_unseen() {
 /// must notice this by itself.
 #[test]
 fn a_folder_that_vanishes_is_a_failed_store_until_everything_is_written_anew() {
+    if crate::os::skips_without_movable_folders() {
+        return;
+    }
     let dir = tempfile::tempdir().unwrap();
     let data = dir.path().join("data");
     let live = instances("a", 0..300, 1.0);

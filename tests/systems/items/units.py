@@ -8,7 +8,7 @@ from nodes import that
 PROGRAMS = ["units"]
 FILTERS = ["os::", "store::", "journal::", "backup::", "telemetry::", "node::"]
 # Random cases vary the logic, which is the same on all systems. So these are the numbers of the short tier.
-FEWER_CASES = {"SIM_SEEDS": "10", "PROPTEST_CASES": "16"}
+FEWER_CASES = {"SIM_SEEDS": "10", "PROPTEST_CASES": "16", "STORE_DAMAGE_ROUNDS": "25"}
 
 
 def the_unit_tests_pass(place):
