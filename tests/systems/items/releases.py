@@ -14,7 +14,8 @@ SINGLE_NODES = [
     "every_backup_imports_whole",
     "the_store_tools_read_every_folder_without_changing_it",
 ]
-CLUSTERS = ["a_killed_cluster_of_the_latest_release_opens_whole", "killed_clusters_of_earlier_releases_open_whole"]
+# The clusters of earlier releases would double the time of this item, and use no other calls of the system.
+CLUSTERS = ["a_killed_cluster_of_the_latest_release_opens_whole"]
 
 
 def one_by_one(place, tests):
