@@ -389,6 +389,8 @@ impl Log {
             if engine.sync().is_err() || !engine.is_in_place() {
                 self.mark_doubtful();
             }
+            // Windows may not remove a generation that is open.
+            drop(engine);
             self.discard_uncertain();
         }
         result

@@ -155,6 +155,9 @@ fn later_batches_behind_a_damaged_one_are_kept_even_if_the_tail_does_not_know_th
 /// only the newer folder were deleted, this row would come back.
 #[test]
 fn when_an_older_file_can_not_be_removed_the_later_ones_stay_too() {
+    if crate::os::skips_without_movable_folders() {
+        return;
+    }
     let (dir, mut log) = log_with(&[]);
     for batch in ["put", "remove", "copy"] {
         settle(&mut log, batch);

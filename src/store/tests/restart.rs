@@ -218,6 +218,9 @@ proptest! {
 
 #[test]
 fn zeros_ahead_of_the_records_are_no_damage_and_lose_nothing() {
+    if crate::os::skips_without("a runway", !crate::os::files::APPENDS_ATOMICALLY) {
+        return;
+    }
     let (dir, mut store) = store_with(Durability::Synced, &[]);
     let mut rows = Vec::new();
     let ends_in_zeros = || fs::read(dir.path().join("store-000001/db")).unwrap().ends_with(&[0; 16 << 10]);

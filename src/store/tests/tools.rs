@@ -517,7 +517,7 @@ fn a_wrong_record_of_a_real_server_is_named_and_nothing_comes_in() {
         let (home, dir) = (nacos_home(), tempfile::tempdir().unwrap());
         fs::write(home.path().join("data/naming/data").join(file), text).unwrap();
         let error = tools::import(&job(dir.path()), Some(home.path()), false).unwrap_err();
-        assert!(error.message().contains(file) && error.message().contains(said), "{error}");
+        assert!(error.message().replace('\\', "/").contains(file) && error.message().contains(said), "{error}");
         assert!(open(dir.path()).content.is_empty());
     }
     let dir = tempfile::tempdir().unwrap();
