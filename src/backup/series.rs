@@ -13,6 +13,7 @@
 //! | a clone or an earlier state of its volume | the series has backups that this folder has not written |
 //!
 //! Either sign alone would mislead: some file systems number their files anew at each mount, and `chown` changes the time.
+//! Windows has no such time, so there a folder whose files were numbered anew counts as a copy.
 //!
 //! A series also pauses while the folder for backups has none of its files, as before a late mount. Counting on would hide
 //! that a clone has written to the real folder. It goes on where it was when its files are back.

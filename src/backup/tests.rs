@@ -7,6 +7,7 @@ use super::*;
 use crate::model::Row;
 use crate::model::fixtures::{role_row, setting_row};
 use crate::model::settings::{Setting, SettingKey};
+use crate::os::files::change_time;
 use crate::store::room::Room;
 use crate::store::{self, SERIES_FILE, Store};
 
@@ -113,20 +114,20 @@ fn a_folder_that_may_lack_the_data_leaves_the_earlier_backups_alone() {
         store.start_generation(&mut std::iter::empty()).unwrap();
     }
     fn copy_in_place(file: &Path) {
-        let changed = |file: &Path| crate::os::files::change_time(file).unwrap();
-        let (before, copy) = (changed(file), file.with_extension("copy"));
+        let (before, copy) = (change_time(file), file.with_extension("copy"));
         // The times of files advance in steps of several ms.
-        while fs::copy(file, &copy).map(|_| changed(&copy)).unwrap() == before {}
+        while fs::copy(file, &copy).map(|_| change_time(&copy)).unwrap() == before && before.is_some() {}
         fs::rename(copy, file).unwrap();
     }
     type Fate = fn(&Path);
+    let renumbered: &[u64] = if cfg!(windows) { &[1, 2, 4, 5] } else { &[4, 5] };
     let fates: [(&str, Fate, &[u64]); 8] = [
         ("restarted", |_| {}, &[4, 5]),
         ("empty", |data| fs::rename(data, data.with_extension("old")).unwrap(), &[1, 2, 4, 5]),
         ("without a store", |data| fs::remove_file(data.join("CURRENT")).unwrap(), &[1, 2, 4, 5]),
         ("damaged", |data| fs::write(data.join("tail"), "x").unwrap(), &[1, 2, 4, 5]),
         ("set back", |data| fs::rename(data.join("earlier"), data.join(SERIES_FILE)).unwrap(), &[1, 2, 4, 5]),
-        ("with new inodes", |data| copy_in_place(&data.join(SERIES_FILE)), &[4, 5]),
+        ("with new inodes", |data| copy_in_place(&data.join(SERIES_FILE)), renumbered),
         ("with new times", |data| copy_in_place(&data.join(MARK_FILE)), &[4, 5]),
         (
             "copied",

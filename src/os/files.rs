@@ -5,7 +5,7 @@ use std::io::{self, ErrorKind};
 #[cfg(unix)]
 use std::os::unix::fs::{FileExt, MetadataExt};
 #[cfg(windows)]
-use std::os::windows::fs::{FileExt, MetadataExt, OpenOptionsExt};
+use std::os::windows::fs::{FileExt, OpenOptionsExt};
 use std::path::Path;
 
 /// Whether an append is sure to replace nothing that another handle writes at the same time.
@@ -154,13 +154,12 @@ pub(crate) fn is_removed(file: &File) -> bool {
     }
 }
 
-/// Returns two numbers that a copy of the file doesn't keep: the time of its last change. Windows doesn't show that
-/// time, so there they are the times of its creation and its last write.
-pub(crate) fn change_time(path: &Path) -> Option<(i64, i64)> {
-    let found = fs::metadata(path).ok()?;
+/// Returns when a file or its attributes were last changed, in seconds and ns. No copy can keep this time. A copy on
+/// Windows can keep all its times, so there is none.
+pub(crate) fn change_time(_path: &Path) -> Option<(i64, i64)> {
     cfg_select! {
-        unix => Some((found.ctime(), found.ctime_nsec())),
-        windows => Some((found.creation_time().cast_signed(), found.last_write_time().cast_signed())),
+        unix => fs::metadata(_path).ok().map(|found| (found.ctime(), found.ctime_nsec())),
+        windows => None,
     }
 }
 

@@ -62,7 +62,7 @@ pub fn import(job: &Job<'_>, from: Option<&Path>, merge: bool) -> Result<Importe
         })?;
         Target::open(job)?.add(job, |on_row| rows.into_iter().try_for_each(on_row).map(|()| header))?
     } else {
-        let mut target = Target::open(job)?;
+        let target = Target::open(job)?;
         check_mergeable(job, target.stored.count(), merge)?;
         target.add(job, |on_row| incoming::read(job, from, on_row))?
     };
@@ -104,14 +104,16 @@ impl Target {
 
     /// Stores the rows that `read` passes on, all or none. The result doesn't say where they came from.
     fn add(
-        &mut self,
+        mut self,
         job: &Job<'_>,
         read: impl FnOnce(&mut OnRow<'_>) -> Result<Option<HeaderRead>>,
     ) -> Result<Imported> {
         let added = self.write(job, read);
         if added.is_err() && self.is_new_folder {
-            // A folder without rows does no harm if it stays.
-            let _ = fs::remove_file(job.dir.join("lock")).and_then(|()| fs::remove_dir(&job.dir));
+            // A folder without rows does no harm if it stays. Windows may not remove it while the lock is open.
+            let unlocked = fs::remove_file(job.dir.join("lock"));
+            drop(self);
+            let _ = unlocked.and_then(|()| fs::remove_dir(&job.dir));
         }
         added
     }

@@ -18,6 +18,10 @@ pub(super) fn count_move() -> io::Result<()> {
     Ok(())
 }
 
+fn skips_without_tar() -> bool {
+    crate::os::skips_without("tar", Command::new("tar").arg("--version").output().is_err())
+}
+
 fn old_member() -> tempfile::TempDir {
     let dir = tempfile::tempdir().unwrap();
     let archive = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/upgrade/data/e449886/cluster.tar.gz");
@@ -39,6 +43,9 @@ fn raft_log(dir: &Path) -> Content {
 
 #[test]
 fn an_interruption_at_any_step_loses_nothing() {
+    if skips_without_tar() {
+        return;
+    }
     let whole = old_member();
     let expected = rows(whole.path());
     run(whole.path(), &|_| {}).unwrap();
@@ -62,6 +69,9 @@ fn an_interruption_at_any_step_loses_nothing() {
 
 #[test]
 fn a_store_without_its_sidecar_is_converted_and_reported() {
+    if skips_without_tar() {
+        return;
+    }
     let dir = old_member();
     let mut expected = rows(dir.path());
     expected.retain(|row| !row.contains("\"kind\":\"agreed\""));
@@ -72,6 +82,9 @@ fn a_store_without_its_sidecar_is_converted_and_reported() {
 
 #[test]
 fn a_folder_in_use_is_not_converted() {
+    if skips_without_tar() {
+        return;
+    }
     let dir = old_member();
     let _lock = Lock::take(dir.path()).unwrap();
     assert!(run(dir.path(), &|_| {}).unwrap_err().message().contains("in use"));
@@ -80,6 +93,9 @@ fn a_folder_in_use_is_not_converted() {
 
 #[test]
 fn a_store_that_the_old_program_began_during_the_upgrade_is_not_taken_for_the_data() {
+    if skips_without_tar() {
+        return;
+    }
     for moves in 2..8 {
         let dir = old_member();
         MOVES_LEFT.set(moves);

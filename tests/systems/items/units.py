@@ -7,8 +7,8 @@ from nodes import that
 
 PROGRAMS = ["units"]
 FILTERS = ["os::", "store::", "journal::", "backup::", "telemetry::", "node::"]
-# Random cases vary the logic, which is the same on all systems. So these are the numbers of the short tier.
-FEWER_CASES = {"SIM_SEEDS": "10", "PROPTEST_CASES": "16", "STORE_DAMAGE_ROUNDS": "25"}
+# Random cases vary the logic, which is the same on all systems. So a few are enough, and Wine makes each one slow.
+FEWER_CASES = {"SIM_SEEDS": "2", "PROPTEST_CASES": "4", "STORE_DAMAGE_ROUNDS": "10"}
 
 
 def the_unit_tests_pass(place):

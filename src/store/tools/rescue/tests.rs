@@ -76,8 +76,9 @@ fn after_a_kill_at_any_step_no_node_starts_on_a_part_and_the_same_command_finish
             for refusal in [open(&data).unwrap_err(), compact(&job(&data)).unwrap_err()] {
                 assert!(refusal.message().contains("Run `nacre store compact "), "step {step}: {refusal}");
             }
-            // This is all that a release without rescues does.
-            assert!(matches!(log::read(&Folder::at(&data), &mut |_, _| Ok(())), Err(Error::Setup(_))), "step {step}");
+            // This is all that a release without rescues does. None of those runs on Windows.
+            let read = log::read(&Folder::at(&data), &mut |_, _| Ok(()));
+            assert!(cfg!(windows) || matches!(read, Err(Error::Setup(_))), "step {step}");
         } else {
             assert!(content(&data) == expected, "step {step}");
         }
