@@ -180,7 +180,7 @@ fn occupied(job: &Job<'_>) -> Error {
 /// Writes `rows` into the vacant folder of `job`, all or none. They must have passed [`incoming::check_row`].
 pub(crate) fn fill(job: &Job<'_>, rows: Vec<Row>) -> Result<()> {
     check_vacant(job)?;
-    let mut target = Target::open(job)?;
+    let target = Target::open(job)?;
     if target.stored.count() > 0 {
         return Err(occupied(job));
     }
