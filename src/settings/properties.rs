@@ -80,9 +80,10 @@ pub(super) fn parse(bytes: &[u8], path: &Path, warnings: &mut Vec<String>) -> Re
     Ok(properties)
 }
 
-/// Whether the value in `line` begins like `C:\data`.
+/// Whether `line` gives a property of nacre or Nacos a value that begins like `C:\data`.
 fn has_plain_windows_path(line: &str) -> bool {
-    let value = line.split_once('=').map_or("", |(_, value)| value.trim_start());
+    let property = line.split_once('=').filter(|(name, _)| name.starts_with("nacre.") || name.starts_with("nacos."));
+    let value = property.map_or("", |(_, value)| value.trim_start());
     matches!(value.as_bytes(), [drive, b':', b'\\', next, ..] if drive.is_ascii_alphabetic() && *next != b'\\')
 }
 

@@ -74,6 +74,8 @@ async fn a_node_that_has_lost_its_data_joins_as_a_new_node() {
     let mut bytes = std::fs::read(&snapshot).unwrap();
     let at = bytes.len() / 2;
     bytes[at] ^= 1;
+    // Unlike those of an ended process, the tasks of the closed node may still have the old file open.
+    std::fs::remove_file(&snapshot).unwrap();
     std::fs::write(&snapshot, bytes).unwrap();
     world.tune = |options| Options { rows_may_be_missing: true, ..options };
     world.start(3, &ALL).await;
