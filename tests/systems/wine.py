@@ -138,7 +138,12 @@ class Node(nodes.Node):
         self.wait_stopped()
 
     def wait_stopped(self):
-        that(self.process.wait(LIMIT_S) == 0, f"{self.home.name} has ended with status {self.process.returncode}")
+        status = self.process.wait(LIMIT_S)
+        # Wine 8 itself sometimes crashes if threads end together with their process, also for ten lines of C. A crash
+        # of the program would be an exception of Windows, and give another status.
+        is_wines = status == -signal.SIGSEGV and self.log.read_bytes().rstrip().endswith(b"nacre::node: stopped")
+        is_under_wine = starts(Path(self.program)).exists()
+        that(status == 0 or (is_wines and is_under_wine), f"{self.home.name} has ended with status {status}")
 
     def metric(self, name):
         found = re.search(rf"^{name} (\S+)$", self.send("GET", "/nacos/actuator/prometheus"), re.MULTILINE)
