@@ -46,7 +46,7 @@ pub fn create(call: &Call<'_>) -> Result<Step> {
     )
 }
 
-/// Handles `POST /v3/auth/user/admin`, by which anybody can become the first admin of a new Nacos. A node creates its
+/// Handles `POST users/admin`, by which anybody can become the first admin of a new Nacos since 2.4. A node creates its
 /// admin itself when logins are switched on, so this never changes anything. Scripts that call it at every start get
 /// the answer of a Nacos that has an admin, with the status 200.
 pub(in crate::http) fn first_admin(call: &Call<'_>) -> Result<Step> {

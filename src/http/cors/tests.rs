@@ -104,7 +104,7 @@ async fn a_foreign_page_changes_nothing_with_logins_or_without() {
             // The test has its own rule for which routes change something. Logging in or out counts as harmless. A page
             // of another website can't read the token in the answer, and console sessions need the header
             // `Nacre-Console`. The route for the first admin never creates one.
-            let is_harmless = path.ends_with("/login") || *path == "/logout" || *path == "/v3/auth/user/admin";
+            let is_harmless = path.ends_with("/login") || *path == "/logout" || path.ends_with("/admin");
             let changes = (*method != Method::GET && !is_harmless) || path.ends_with("/clientBeat");
             let head = format!("{method} /nacos{path}\nOrigin: https://evil.example\nContent-Type: text/plain");
             let heard = browser.send_body(&head, b"x").await;

@@ -18,6 +18,7 @@ pub(super) fn accounts() -> Vec<Route> {
         get("/v1/auth/users", users::list, READ_ACCOUNTS),
         get("/v1/auth/users/search", users::search, READ_ACCOUNTS),
         post("/v1/auth/users", users::create, WRITE_ACCOUNTS),
+        post("/v1/auth/users/admin", users::first_admin, OPEN).wrapped(),
         put("/v1/auth/users", users::change_password, OWN),
         delete("/v1/auth/users", users::delete, WRITE_ACCOUNTS),
         get("/v1/auth/roles", roles::list, READ_ACCOUNTS),

@@ -5,7 +5,7 @@ use std::net::TcpListener;
 
 use super::*;
 
-const FIRST_ADMIN: &str = "/v3/auth/user/admin";
+const FIRST_ADMIN: [&str; 2] = ["/v1/auth/users/admin", "/v3/auth/user/admin"];
 
 #[test]
 fn an_operator_sets_the_health_of_an_instance_without_checks() {
@@ -83,12 +83,12 @@ fn members_carry_out_what_only_a_cluster_can() {
 fn nobody_becomes_an_admin_by_asking_first() {
     let open = Server::start(&[]);
     let tool = Tool::at(open.address());
-    assert_eq!(tool.codes("POST", FIRST_ADMIN, "password=mine"), (403, 10_001));
+    assert_eq!(FIRST_ADMIN.map(|path| tool.codes("POST", path, "password=mine")), [(403, 10_001); 2]);
     assert_eq!(tool.column("/v3/auth/user/list", "", "username"), json!([]));
 
     let site = Site::start();
     let tool = Tool::at(site.server.address());
-    assert_eq!(tool.codes("POST", FIRST_ADMIN, "password=mine"), (200, 409));
+    assert_eq!(FIRST_ADMIN.map(|path| tool.codes("POST", path, "password=mine")), [(200, 409); 2]);
     assert_eq!(tool.reply("POST", "/v3/auth/user/login", "username=nacos&password=mine").0, 403);
     site.log_in("nacos", "nacos");
 }
