@@ -5,10 +5,11 @@ import shutil
 import sys
 import time
 from pathlib import Path
-from subprocess import PIPE, Popen
+from subprocess import DEVNULL
 
 import pytest
-from pytest_nacre import NacreError, Node, node
+from pytest_nacre import NacreError, Node, _program
+from pytest_nacre._process import Process
 
 
 @pytest.mark.parametrize(
@@ -21,34 +22,48 @@ def test_a_node_gets_only_the_variables_of_its_system(
     variables = dict.fromkeys(["TZ", "SYSTEMROOT", "TEMP", "TMP", "SERVER_PORT"], "1")
     with monkeypatch.context() as patch:
         patch.setattr(os, "environ", variables)
-        found = node._environment(platform)
+        found = _program.environment(platform)
     assert set(found) == passed
 
 
 def test_the_program_for_windows_ends_in_exe(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     package, on_path = tmp_path / "package", tmp_path / "path"
-    monkeypatch.setattr(node, "__file__", str(package / "node.py"))
+    monkeypatch.setattr(_program, "__file__", str(package / "_program.py"))
     monkeypatch.setenv("PATH", str(on_path))
     monkeypatch.setenv("NACRE_PROGRAM", "")
     for folder in (package, on_path):
         folder.mkdir()
         (folder / "nacre").touch(0o755)
     with pytest.raises(NacreError, match="has the program nacre.exe; set NACRE_PROGRAM"):
-        node._find_program("win32")
+        _program.find_program("win32")
     for folder in (on_path, package):
         (folder / "nacre.exe").touch(0o755)
-        assert node._find_program("win32") == str(folder / "nacre.exe")
+        assert _program.find_program("win32") == str(folder / "nacre.exe")
     for given in ("nacre", "nacre.exe", on_path / "nacre", on_path / "nacre.exe"):
         monkeypatch.setenv("NACRE_PROGRAM", str(given))
-        assert node._find_program("win32") == str(on_path / "nacre.exe")
+        assert _program.find_program("win32") == str(on_path / "nacre.exe")
 
 
-def test_the_wait_for_a_silent_program_ends(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(node, "START_LIMIT_S", 0.1)
-    with Popen([sys.executable, "-c", "import sys; sys.stdin.read()"], stdin=PIPE, stdout=PIPE) as silent:
-        assert node._first_line(silent) is None
-        silent.kill()
-        silent.communicate()
+def test_a_late_answer_is_not_taken_for_the_next(tmp_path: Path) -> None:
+    got, gate = tmp_path / "got", tmp_path / "gate"
+    echo = """if True:
+        import os, sys, time
+        for line in sys.stdin:
+            with open(sys.argv[1], "a") as got:
+                got.write(line)
+            while not os.path.exists(sys.argv[2]):
+                time.sleep(0.01)
+            print(line.strip(), flush=True)
+    """
+    process = Process([sys.executable, "-c", echo, str(got), str(gate)], os.environ, DEVNULL)
+    while not got.exists():
+        assert process.ask("late", 0.1) is None
+    assert process.ask("given up before its turn", 0.1) is None
+    gate.touch()
+    assert process.ask("next", 60).strip() == "next"
+    assert got.read_text().split() == ["late", "next"]
+    process.end()
+    assert process.ask("after the end", 60) == ""
 
 
 def test_a_folder_with_an_open_file_goes_when_the_run_ends(pytester: pytest.Pytester) -> None:

@@ -8,16 +8,18 @@ from __future__ import annotations
 
 import os
 import shutil
-import subprocess
 import sys
 import tempfile
 from pathlib import Path
+from subprocess import DEVNULL, PIPE, Popen
 from typing import Any
 
 # With these options, a process gets no Ctrl-C from the terminal of the tests, and doesn't end when that is closed.
 APART: dict[str, Any] = {"start_new_session": True}
 if sys.platform == "win32":
-    APART = {"creationflags": subprocess.CREATE_NO_WINDOW}
+    from subprocess import CREATE_NO_WINDOW
+
+    APART = {"creationflags": CREATE_NO_WINDOW}
 
 # The script gives the node time to end. It tries again, because Windows doesn't remove a file that is still open.
 # Most sweepers are killed while they wait, so they import the slow modules only afterwards.
@@ -46,11 +48,11 @@ class Folder:
     def __init__(self) -> None:
         self.path = Path(tempfile.mkdtemp(prefix="nacre-kit-")).absolute()
         try:
-            self._sweeper = subprocess.Popen(
+            self._sweeper = Popen(
                 [sys.executable, "-I", "-S", "-c", SWEEPER, str(self.path)],
-                stdin=subprocess.PIPE,
-                stdout=subprocess.DEVNULL,
-                stderr=subprocess.DEVNULL,
+                stdin=PIPE,
+                stdout=DEVNULL,
+                stderr=DEVNULL,
                 # Windows doesn't remove the working folder of a process, and that of the test may be temporary.
                 cwd=self.path.parent,
                 **APART,

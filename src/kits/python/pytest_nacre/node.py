@@ -2,51 +2,41 @@
 
 from __future__ import annotations
 
-import http.client
-import json
 import os
-import re
-import shutil
-import socket
 import sys
-import time
 from collections.abc import Mapping, Sequence
-from contextlib import ExitStack, closing, suppress
+from contextlib import ExitStack, suppress
+from json import loads
 from pathlib import Path
-from subprocess import PIPE, Popen, run
-from threading import Thread
-from urllib.parse import urlsplit
+from subprocess import STDOUT
 
-from ._folder import APART, Folder
+from ._folder import Folder
+from ._ports import Holders
+from ._process import Process
+from ._program import configure, environment, find_program
+from ._waiting import NotYet, pause, poll
+from .errors import NacreError
+from .registry import LIMIT_S, Answer, Registry
 
-START_LIMIT_S = 60
-# A node writes its journal five times a second, and whenever somebody reads it.
+__tracebackhide__ = True
+
+# A kill and the report of a failed test don't wait longer for a node that is stuck.
+FLUSH_LIMIT_S = 10
+# The program 0.3.0 has no verb `flush`, but writes its journal five times a second.
 JOURNAL_DELAY_S = 0.3
 JOURNAL_LINES = 200
-# A node gets no other variables, because it would take those of the application, such as SERVER_PORT, for its settings.
-VARIABLES = ("PATH", "HOME", "TMPDIR", "TZ", "LD_LIBRARY_PATH", "DYLD_LIBRARY_PATH")
-# Without SYSTEMROOT, a process on Windows can't open a socket.
-WINDOWS_VARIABLES = (
-    "SYSTEMROOT", "SYSTEMDRIVE", "WINDIR", "COMSPEC", "PATHEXT", "TEMP", "TMP", "USERPROFILE", "COMPUTERNAME"
-)
 
 # These nodes have started and are not closed. Some may be down.
 OPEN_NODES: list[Node] = []
 
 
-class NacreError(RuntimeError):
-    """A node can't be started."""
-
-
-class Node:
+class Node(Registry):
     """A nacre node with its own ports and data. It is ready when it is created, and `with` or `close()` removes it.
 
     `preload` is a folder, a ZIP file or an SQL dump with the first configurations. `properties` become the node's
     application.properties, and `flags` are added to its command line.
     """
 
-    address: str
-    """What a Nacos client connects to, such as `127.0.0.1:41235`. A restart doesn't change it."""
     url: str
     """The base of the HTTP routes and the console, such as `http://127.0.0.1:41235/nacos`."""
     port: int
@@ -61,176 +51,182 @@ class Node:
         properties: Mapping[str, str | float | bool] | None = None,
         flags: Sequence[str] = (),
     ) -> None:
-        __tracebackhide__ = True
-        if isinstance(flags, str):
-            raise TypeError(f"flags must be a list, such as {flags.split()}")
-        self._program = _find_program(sys.platform)
-        self._flags = [*flags] if preload is None else [*flags, "--preload", os.path.abspath(preload)]
-        self._environment = _environment(sys.platform)
-        self._process: Popen[bytes] | None = None
-        self._holders: list[socket.socket] = []
+        super().__init__()
+        self._flags = command_line(flags, preload)
+        self._program = find_program(sys.platform)
+        self._environment = environment(sys.platform)
+        self._process: Process | None = None
+        self._verbs: list[str] = []
+        self._holders = Holders()
         self._folder = Folder()
         self.home = self._folder.path
         with ExitStack() as on_failure:
             on_failure.callback(self.close)
-            (self.home / "conf").mkdir()
-            lines = [f"{_escaped(name)}={_escaped(value)}\n" for name, value in (properties or {}).items()]
-            (self.home / "conf/application.properties").write_bytes("".join(lines).encode())
-            self._launch([])
+            configure(self.home, properties or {})
+            self._first_start()
             on_failure.pop_all()
-        self._environment["SERVER_PORT"] = str(self.port)
-        OPEN_NODES.append(self)
 
     @property
     def pid(self) -> int | None:
         """The id of the process, or `None` while the node is down."""
-        return self._process.pid if self._process and self._process.poll() is None else None
+        process = self._process
+        return process.pid if process else None
 
     def kill(self) -> None:
-        """Ends the node as `kill -9` does, if it runs. Its ports then refuse, and Linux keeps them reserved."""
-        if self.pid is not None:
-            self._await_journal()
-            self._end_process()
-            self._hold_ports()
+        with self._lock:
+            if self._process:
+                self._flush()
+                self._go_down()
 
-    def start(self, forget: bool = False) -> None:
-        """Starts a node that is down, and waits until it is ready. `forget` erases its ephemeral instances."""
-        __tracebackhide__ = True
-        if self not in OPEN_NODES:
-            raise NacreError("this node is closed")
-        if self.pid is not None:
-            raise NacreError("this node is running; call kill() first, or restart()")
-        self._end_process()
-        self._launch(["--forget-instances"] if forget else [])
+    def stop(self) -> None:
+        with self._lock:
+            if process := self._process:
+                self._tell_one("stop")
+                code = process.await_exit(LIMIT_S)
+                self._go_down()
+                if code != 0:
+                    outcome = f"has not ended after {LIMIT_S} s" if code is None else f"has ended with the code {code}"
+                    raise NacreError(f"the node {outcome}:\n{self.log()}")
 
-    def restart(self, forget: bool = False) -> None:
-        """Kills the node and starts it again. With `forget`, it loses its ephemeral instances, as Nacos does."""
-        __tracebackhide__ = True
-        self.kill()
-        self.start(forget)
+    def start(self, forget: bool = False, hold: bool = False) -> None:
+        with self._lock:
+            self._check_start(forget, hold)
+            if self.pid is not None:
+                raise NacreError("this node is running; call kill() first, or restart()")
+            start_together([self], ["--forget-instances"] if forget else [], hold)
 
     def journal(self) -> str:
-        """Returns the latest changes and starts, one in each line, or why they can't be read. The node may be down."""
-        if self.pid is not None:
-            self._await_journal()
+        self._flush()
         command = [self._program, "journal", "--home", str(self.home), "--limit", str(JOURNAL_LINES)]
         try:
-            done = run(command, env=self._environment, capture_output=True, check=False)
-        except OSError as error:
+            reader = Process(command, self._environment, STDOUT)
+        except NacreError as error:
             return str(error)
-        return (done.stdout + done.stderr).decode(errors="replace")
+        try:
+            text = reader.read_rest(LIMIT_S)
+        finally:
+            reader.end()
+        return f"the journal is not read after {LIMIT_S} s" if text is None else text
 
     def log(self) -> str:
-        """Returns what the node has logged since its last start."""
         return (self.home / "stderr.log").read_text(encoding="utf-8", errors="replace")
 
     def close(self) -> None:
-        """Ends the node for good, and removes its folder."""
-        with suppress(ValueError):
-            OPEN_NODES.remove(self)
-        self._end_process()
-        for holder in self._holders:
-            holder.close()
-        self._folder.remove()
-
-    def __enter__(self) -> Node:
-        return self
-
-    def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
-        with closing(self):
-            if kind is not None and self in OPEN_NODES:
-                print(f"journal of nacre at {self.address}\n{self.journal()}", file=sys.stderr)
+        with self._lock:
+            self._is_closed = True
+            with suppress(ValueError):
+                OPEN_NODES.remove(self)
+            self._end_process()
+            self._holders.release()
+            self._folder.remove()
 
     def __repr__(self) -> str:
-        return f"<nacre at {self.address}>" if self.pid and hasattr(self, "address") else "<nacre, down>"
+        return f"<nacre at {self.address}>" if hasattr(self, "address") and self.pid else "<nacre, down>"
 
-    def _launch(self, flags: list[str]) -> None:
-        __tracebackhide__ = True
+    def _running(self) -> Sequence[Registry]:
+        return [self]
+
+    def _is_down(self) -> bool:
+        return self._process is None
+
+    def _ask(self, line: str) -> Answer:
+        verb = line.partition(" ")[0]
+        with self._lock:
+            self._require(verb)
+            if not self._process:
+                raise NacreError("this node is down; call start() first")
+            text = self._process.ask(line, LIMIT_S)
+            if text is None:
+                raise NacreError(f"the node has not answered `{verb}` after {LIMIT_S} s:\n{self.log()}")
+            if not text.endswith("\n"):
+                self._process.await_exit(LIMIT_S)
+                raise NacreError(f"the node has died:\n{self.log()}")
+        answer: Answer = loads(text)
+        return answer
+
+    def _check_start(self, forget: bool, hold: bool) -> None:
+        self._require("hold" if hold else None)
+
+    def _require(self, verb: str | None) -> None:
+        if self._is_closed:
+            raise NacreError("this node is closed")
+        # The program would not answer a verb that it doesn't know.
+        if verb and verb not in self._verbs:
+            raise NacreError(f"{self._program} is too old for `{verb}`; use the program of this kit's version")
+
+    def _first_start(self) -> None:
+        self.start()
+
+    def _launch(self, flags: Sequence[str], hold: bool) -> None:
+        self._end_process()
         command = [self._program, "--owned", "--home", str(self.home), *self._flags, *flags]
-        with ExitStack() as on_failure:
-            on_failure.callback(self._end_process)
-            try:
-                with (self.home / "stderr.log").open("wb") as log:
-                    # Apart from the terminal, the node survives a Ctrl-C in a debugger.
-                    self._process = Popen(command, env=self._environment, stdin=PIPE, stdout=PIPE, stderr=log, **APART)
-            except OSError as error:
-                raise NacreError(f"{self._program} can't be run: {error}") from None
-            line = _first_line(self._process)
-            if line is None:
-                raise NacreError(f"the node is not ready after {START_LIMIT_S} s:\n{self.log()}")
-            if not line.startswith("{"):
-                # The last line of the log has the reason, and a summary shows the first line of an error.
-                *log_lines, reason = (self.log() + line).splitlines() or [f"{self._program} has ended without a word"]
-                raise NacreError("\n".join([reason, *log_lines]))
-            report = json.loads(line)
-            self.address, self.url = report["address"], report["url"]
-            self.port, self.grpc_port = report["port"], report["grpcPort"]
-            on_failure.pop_all()
+        if hold:
+            command.append("--hold-registrations")
+        with (self.home / "stderr.log").open("wb") as log:
+            self._process = Process(command, self._environment, log)
+        self._process.expect_first_line()
+
+    def _check_ready(self) -> None:
+        """Takes the report of a node that was launched, or raises `NotYet`."""
+        assert self._process
+        line = self._process.first_line
+        if line is None:
+            raise NotYet(f"the node is not ready:\n{self.log()}")
+        if not line.startswith("{"):
+            # The last line of the log has the reason, and a summary shows the first line of an error.
+            *log_lines, reason = (self.log() + line).splitlines() or [f"{self._program} has ended without a word"]
+            raise NacreError("\n".join([reason, *log_lines]))
+        report = loads(line)
+        self.address, self.url = report["address"], report["url"]
+        self.port, self.grpc_port = report["port"], report["grpcPort"]
+        self._verbs = report.get("verbs", [])
+        self._environment["SERVER_PORT"] = str(self.port)
+        if self not in OPEN_NODES:
+            OPEN_NODES.append(self)
+
+    def _flush(self) -> None:
+        """Has the journal written to disk, if the node runs and answers."""
+        with self._lock:
+            if not self._process or self.pid is None:
+                return
+            if "flush" in self._verbs:
+                self._process.ask("flush", FLUSH_LIMIT_S)
+            else:
+                pause(JOURNAL_DELAY_S)
+
+    def _go_down(self) -> None:
+        self._end_process()
+        self._holders.hold(filter(None, (self.port, self.grpc_port)))
 
     def _end_process(self) -> None:
         process, self._process = self._process, None
         if process:
-            process.kill()
-            # If a script has started the node, that ends with its input, and its output tells when.
-            process.communicate()
-
-    def _await_journal(self) -> None:
-        connection = http.client.HTTPConnection(self.address, timeout=2)
-        with closing(connection), suppress(OSError, http.client.HTTPException):
-            connection.request("GET", f"{urlsplit(self.url).path}/v1/journal?pageSize=1")
-            if connection.getresponse().status == http.client.OK:
-                return
-        time.sleep(JOURNAL_DELAY_S)
-
-    def _hold_ports(self) -> None:
-        """Keeps other nodes and outgoing connections from the ports. Only on Linux can the node still listen there."""
-        if sys.platform == "linux" and not self._holders:
-            for port in filter(None, (self.port, self.grpc_port)):
-                holder = socket.socket()
-                self._holders.append(holder)
-                holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-                # If another process has been quicker, the next start says so.
-                with suppress(OSError):
-                    holder.bind(("127.0.0.1", port))
+            process.end()
 
 
-def _environment(platform: str) -> dict[str, str]:
-    """Returns the variables that a node gets. On Windows, `os.environ` ignores the case of their names."""
-    names = [*VARIABLES, *WINDOWS_VARIABLES] if platform == "win32" else VARIABLES
-    return {name: os.environ[name] for name in names if name in os.environ}
+def start_together(nodes: Sequence[Node], flags: Sequence[str], hold: bool) -> None:
+    """Launches all nodes, and then waits until all are ready. If one fails, all are down afterwards."""
+
+    def check_all() -> None:
+        # The others may wait in vain for a member that has failed, so each round looks at all.
+        reasons = []
+        for node in nodes:
+            try:
+                node._check_ready()
+            except NotYet as reason:
+                reasons.append(reason)
+        if reasons:
+            raise reasons[0]
+
+    with ExitStack() as on_failure:
+        for node in nodes:
+            on_failure.callback(node._end_process)
+            node._launch(flags, hold)
+        poll(check_all, LIMIT_S)
+        on_failure.pop_all()
 
 
-def _find_program(platform: str) -> str:
-    __tracebackhide__ = True
-    suffix = ".exe" if platform == "win32" else ""
-    if given := os.environ.get("NACRE_PROGRAM"):
-        if found := shutil.which(given + suffix) or shutil.which(given):
-            return os.path.abspath(found)
-        raise NacreError(f"NACRE_PROGRAM={given} is no program that can be run")
-    packed = Path(__file__).with_name(f"nacre{suffix}")
-    if found := str(packed) if packed.exists() else shutil.which(packed.name):
-        return os.path.abspath(found)
-    raise NacreError(f"neither this package nor the PATH has the program {packed.name}; set NACRE_PROGRAM to its path")
-
-
-def _first_line(process: Popen[bytes]) -> str | None:
-    """Returns the first line of the output, which is empty if the process ends, or `None` if that takes too long."""
-    lines: list[bytes] = []
-
-    def read() -> None:
-        assert process.stdout
-        # When the caller gives up, it ends the process and closes the pipe.
-        with suppress(OSError, ValueError):
-            lines.append(process.stdout.readline())
-
-    # Windows can't wait for a pipe with a time limit, so a thread reads it.
-    reader = Thread(target=read, name="nacre-start", daemon=True)
-    reader.start()
-    reader.join(START_LIMIT_S)
-    return lines[0].decode(errors="replace") if lines else None
-
-
-def _escaped(value: str | float | bool) -> str:
-    """Returns a name or a value as a file of properties has it."""
-    text = str(value).lower() if isinstance(value, bool) else str(value)
-    return re.sub(r"[\\\s=:#!]", lambda found: f"\\u{ord(found[0]):04x}", text)
+def command_line(flags: Sequence[str], preload: str | os.PathLike[str] | None) -> list[str]:
+    if isinstance(flags, str):
+        raise TypeError(f"flags must be a list, such as {flags.split()}")
+    return [*flags] if preload is None else [*flags, "--preload", os.path.abspath(preload)]

@@ -1,4 +1,4 @@
-"""Adds the fixture and the mark `nacre` to pytest, and the journal to the report of a failed test."""
+"""Adds the fixtures and the mark `nacre` to pytest, and the journal to the report of a failed test."""
 
 from __future__ import annotations
 
@@ -7,21 +7,54 @@ from typing import Any
 
 import pytest
 
+from .cluster import Cluster
 from .node import OPEN_NODES, Node
+
+__tracebackhide__ = True
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    config.addinivalue_line("markers", "nacre(preload, properties, flags): set up the node of the fixture `nacre`")
+    config.addinivalue_line("markers", "nacre(preload, properties, flags): set up `nacre` or `nacre_cluster`")
 
 
 @pytest.fixture
 def nacre(request: pytest.FixtureRequest) -> Iterator[Node]:
-    """A running nacre node for this test alone, with `address`, `kill()`, `start()` and `restart(forget=False)`.
+    """A running nacre node for this test alone, with `address` and verbs such as `restart`, `hang` and `wait_for`.
 
     `@pytest.mark.nacre(...)` takes the arguments of `Node`. For each, the mark that is closest to the test counts.
     A relative `preload` begins at pytest's root folder.
     """
-    __tracebackhide__ = True
+    with Node(**_options(request)) as node:
+        yield node
+
+
+@pytest.fixture
+def nacre_cluster(request: pytest.FixtureRequest) -> Iterator[Cluster]:
+    """A settled cluster for this test alone, with three `nodes`. It has the verbs and the mark of `nacre`."""
+    with Cluster(**_options(request)) as cluster:
+        yield cluster
+
+
+@pytest.hookimpl(hookwrapper=True, tryfirst=True)
+def pytest_runtest_makereport() -> Generator[None, Any, None]:
+    outcome = yield
+    if outcome.excinfo is None and outcome.get_result().failed:
+        report: pytest.TestReport = outcome.get_result()
+        report.sections += [(f"journal of nacre at {node.address}", _journal(node)) for node in list(OPEN_NODES)]
+
+
+def _journal(node: Node) -> str:
+    """The mocks of the failed test are still in place, and an exception in a hook would end the whole run."""
+    try:
+        return str(node.journal())
+    except KeyboardInterrupt:
+        raise
+    # A mock may call `pytest.fail` or `sys.exit`, which raise no `Exception`.
+    except BaseException as error:
+        return f"the journal can't be read: {error!r}"
+
+
+def _options(request: pytest.FixtureRequest) -> dict[str, Any]:
     options: dict[str, Any] = {}
     # Unlike `iter_markers`, this order lets the mark of a parameter win over that of its function.
     marks = [mark for level in request.node.listchain() for mark in level.own_markers if mark.name == "nacre"]
@@ -31,12 +64,4 @@ def nacre(request: pytest.FixtureRequest) -> Iterator[Node]:
         options.update(mark.kwargs)
     if options.get("preload") is not None:
         options["preload"] = request.config.rootpath / options["preload"]
-    with Node(**options) as node:
-        yield node
-
-
-@pytest.hookimpl(hookwrapper=True, tryfirst=True)
-def pytest_runtest_makereport() -> Generator[None, Any, None]:
-    report: pytest.TestReport = (yield).get_result()
-    if report.failed:
-        report.sections += [(f"journal of nacre at {node.address}", node.journal()) for node in list(OPEN_NODES)]
+    return options
