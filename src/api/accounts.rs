@@ -135,24 +135,25 @@ async fn verdict_on(app: &Arc<App>, attempt: &Attempt) -> Result<Verdict> {
     }
 }
 
-/// Issues a token for an `attempt` whose password is right.
+/// Issues a token for an `attempt` whose password is right, or which [needs no check](gets_stand_in).
 pub(crate) fn token(app: &App, attempt: &Attempt) -> Result<Issued> {
     let tokens = &app.auth.policy().tokens;
-    let is_default = attempt.user == ADMIN_USER && has_default_user(app);
-    // Without logins, the key is a random one, so the token won't count when they are switched on. Only the default
-    // user gets the usual lifetime then, as in Nacos.
-    let is_lasting = attempt.stored_hash.is_some() && app.auth.has_logins() || is_default;
-    let ttl_s = if is_lasting { tokens.ttl_s() } else { STAND_IN_TTL_S };
-    // The token names the password that was checked, which may have changed since. No password has an empty digest.
-    let password = attempt.stored_hash.as_deref().map(digest).unwrap_or_default();
+    let checked = attempt.stored_hash.as_deref().filter(|_| app.auth.has_logins());
+    // Without logins, only the default login gets the usual lifetime, as in Nacos.
+    let is_default = attempt.user == ADMIN_USER && attempt.password == DEFAULT_PASSWORD && has_default_user(app);
+    let ttl_s = if checked.is_some() || is_default { tokens.ttl_s() } else { STAND_IN_TTL_S };
+    // The token names the password that was checked, which may have changed since. No password has an empty digest, so
+    // any other token grants nothing, also after logins have been switched on.
+    let password = checked.map(digest).unwrap_or_default();
     let token = tokens.issue_bound(&attempt.user, password, now_s().saturating_add(ttl_s))?;
     Ok(Issued { token, ttl_s, is_admin: is_default || is_admin(app.registry.settings(), &attempt.user) })
 }
 
-/// Whether `attempt` gets a token without a check of its password. While clients need no login, an unknown user gets one
-/// that grants nothing, because some clients don't start after a failed login.
+/// Whether `attempt` gets a token without a check of its password, because some clients don't start after a failed login.
+/// That holds for everybody on a node without logins, and for unknown users while clients need no login.
 pub(crate) fn gets_stand_in(app: &App, attempt: &Attempt) -> bool {
-    attempt.stored_hash.is_none() && !app.auth.is_enabled() && check_text("", &attempt.user, MAX_NAME_CHARS).is_ok()
+    let is_unchecked = !app.auth.has_logins() || attempt.stored_hash.is_none() && !app.auth.is_enabled();
+    is_unchecked && check_text("", &attempt.user, MAX_NAME_CHARS).is_ok()
 }
 
 /// Whether the user `nacos` can log in with the password `nacos`, although no user was ever created.

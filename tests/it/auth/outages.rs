@@ -60,6 +60,24 @@ fn logins_are_switched_on_under_a_running_client() {
 }
 
 #[test]
+fn without_logins_any_password_will_do_and_gains_no_right() {
+    // With a key of its own, a node signs alike before and after the switch.
+    const KEY: &str = "nacos.core.auth.default.token.secret.key=b25lIGtleSBmb3IgYWxsIHRva2VucyBvZiB0aGlzIHRlc3Q=\n";
+    let mut site = Site::without_login(KEY);
+    // The second round is on a node whose admin has a password.
+    for _ in 0..2 {
+        let logins = ["river-lamp-seven", "nacos"].map(|password| site.ask_for_token("nacos", password));
+        assert_eq!(logins[0].json()["tokenTtl"], 10);
+        site.close(&[KEY, PASSWORD, "nacos.core.auth.enabled=true"], "POST", REGISTER);
+        site.log_in("nacos", "nacos");
+        assert_eq!(logins.map(|login| site.by(&login.token(), "POST", REGISTER).status), [403; 2]);
+        assert_eq!(site.ask_for_token("nacos", "river-lamp-seven").status, 403);
+        site.server.configure(KEY);
+        site.server.term_and_restart();
+    }
+}
+
+#[test]
 fn the_console_and_the_administration_need_logins_on_their_own() {
     for (console, admin) in [(CONSOLE, ""), ("", ADMIN), (CONSOLE, ADMIN)] {
         let site = Site::start_with(&[PASSWORD, console, admin].concat(), &[]);
