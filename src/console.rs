@@ -53,7 +53,6 @@ pub use crate::api::records::{Console, events};
 use crate::api::survey::{self, Question, Replies};
 use crate::auth::access::{READ_ACCOUNTS, READ_NAMESPACE};
 use crate::error::{Error, Result};
-use crate::http::actuator::origin;
 use crate::http::auth::session;
 use crate::http::call::{Call, Step};
 use crate::http::reply::Reply;
@@ -195,10 +194,11 @@ fn question(view: &View) -> Option<Question> {
 }
 
 /// Redirects `/nacos` to `/nacos/`, and `/nacos/services/` to `/nacos/services`. The router accepts all of these
-/// addresses, but the relative links of a page only work at `/nacos/` and `/nacos/services`.
+/// addresses, but the relative links of a page only work at `/nacos/` and `/nacos/services`. The new address is
+/// relative too, so it keeps the port and the prefix of a proxy.
 fn redirect(call: &Call<'_>) -> Option<Reply> {
     match (&*call.route.path, call.path.ends_with('/')) {
-        ("/", false) => Some(Reply::redirect(format!("{}{}/", origin(call), call.path))),
+        ("/", false) => Some(Reply::redirect(format!("./{}/", call.path.rsplit('/').next().unwrap_or_default()))),
         ("/", true) | (_, false) => None,
         (page, true) => Some(Reply::redirect(format!("..{page}"))),
     }

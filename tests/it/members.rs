@@ -61,8 +61,7 @@ fn the_root_of_the_context_path_shows_the_console() {
     let server = Server::start(&[]);
     let mut client = server.client();
     let answer = client.get("/nacos").expect("an answer");
-    let place = format!("http://{}/nacos/", server.address());
-    assert_eq!((answer.status, answer.header("Location"), answer.body.len()), (302, Some(place.as_str()), 0));
+    assert_eq!((answer.status, answer.header("Location"), answer.body.len()), (302, Some("./nacos/"), 0));
     let page = client.fetch("/");
     assert_eq!((page.status, page.header("Content-Type")), (200, Some("text/html;charset=UTF-8")));
     let policy = page.header("Content-Security-Policy").expect("a policy");

@@ -114,8 +114,7 @@ async fn namespaces_and_subscribers_need_the_same_permissions_as_in_the_api() {
 async fn a_slash_too_many_or_too_few_leads_to_the_page_before_a_login_is_asked_for() {
     let browser = World::alone().serve(BROWSER).await;
     for (path, place) in [
-        ("/nacos", "http://x/nacos/"),
-        ("/nacos\nX-Forwarded-Proto: https", "https://x/nacos/"),
+        ("/nacos", "./nacos/"),
         ("/nacos/services/", "../services"),
         ("/nacos/login", "./"),
         ("/nacos/logout", "./"),
