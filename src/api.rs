@@ -14,7 +14,7 @@
 //! pause, and `unrepeated` waits for the peers.
 //!
 //! `answered` counts and logs every request after its answer. `incidents`, `misses` and `notifications` are tasks that work with the
-//! journal.
+//! journal. `owner` has the use cases of the test that owns a node.
 //!
 //! This module imports neither `http` nor `grpc`.
 
@@ -39,6 +39,7 @@ pub(crate) mod misses;
 mod names;
 pub(crate) mod namespaces;
 pub(crate) mod notifications;
+pub(crate) mod owner;
 pub mod records;
 pub(crate) mod room;
 pub(crate) mod selection;

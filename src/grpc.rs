@@ -54,6 +54,7 @@ use crate::api::instances::connected::{Connected, Waits};
 #[doc(hidden)]
 pub use crate::api::instances::{holders, keeper};
 use crate::net::conn::Conn;
+use crate::net::faulty::Faulty;
 use crate::net::tls::Stream;
 use crate::net::work_queue::WorkQueue;
 use calls::Calls;
@@ -118,6 +119,7 @@ impl Grpc {
             answered::answer(Arc::clone(&self), Arc::clone(&client), stream::begin(request, &client))
         });
         let calls = Calls::default();
+        let stream = Faulty::new(stream, &conn);
         let mut serving = Box::pin(protocol(calls.clone()).serve_connection(TokioIo::new(stream), service));
         let mut is_listening = false;
         let mut connection = poll_fn(|cx| {

@@ -19,6 +19,7 @@ pub mod command;
 pub mod configuration;
 pub(crate) mod encoding;
 pub mod fact;
+pub(crate) mod fault;
 #[cfg(test)]
 pub(crate) mod fixtures;
 pub(crate) mod format;

@@ -30,6 +30,7 @@ mod listener;
 mod lookup;
 mod new_password;
 mod options;
+mod owner;
 mod parts;
 mod preload;
 mod reload;
@@ -48,6 +49,7 @@ use std::time::Duration;
 
 pub use new_password::{check_user, set_password};
 pub use options::Options;
+pub(crate) use owner::{Controls, VERBS, Verb};
 pub(crate) use parts::Parts;
 pub(crate) use reload::Reloader;
 pub(crate) use serve::{Addresses, Serving};

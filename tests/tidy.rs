@@ -128,6 +128,7 @@ const CRATE_USERS: &[(&str, &[&str])] = &[
         &[
             "settings::tls",
             "net::tls",
+            "net::greeting",
             "cluster::tls",
             "health::checks::mysql",
             "cli::endpoint::tls",

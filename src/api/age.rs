@@ -44,6 +44,13 @@ pub(crate) fn start(app: &App) -> Result<()> {
     thread.map(drop).map_err(|error| Error::Setup(format!("can't start the thread that notices pauses: {error}")))
 }
 
+/// Treats a hang like a pause that ends now. Returns how long it takes until new requests count as fresh.
+pub(crate) fn resume(app: &App) -> Duration {
+    let Some(lookout) = app.state().lookout.get() else { return Duration::ZERO };
+    lookout.vigil.resume(lookout.ms(Instant::now()));
+    Duration::from_millis(BACKLOG_MS + 1)
+}
+
 /// Whether the request may have waited through a pause.
 pub(crate) fn is_old(app: &App, admitted: &Admitted) -> bool {
     let (Some(lookout), Some(read)) = (app.state().lookout.get(), admitted.read_at()) else { return false };

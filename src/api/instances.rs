@@ -163,6 +163,7 @@ fn ambiguous(keys: &[InstanceKey]) -> Error {
 
 /// Registers an instance that belongs to no connection.
 pub(crate) async fn register(app: &App, admitted: &Admitted, request: Request) -> Result<()> {
+    api::owner::check_hold(app)?;
     let is_of_connection = request.dialect == Dialect::Connection;
     let quorum = if request.is_of_library { Quorum::Half } else { Quorum::Most };
     let mut command = request.registration(&app.registry, app.commit.time().node())?;

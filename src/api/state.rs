@@ -20,6 +20,7 @@ use super::room::{Disks, GivenWay};
 use super::survey::MAX_SURVEYS;
 use super::survey::clients::Connections;
 use crate::journal::Journal;
+use crate::model::fault::Faults;
 use crate::net::work_queue::{WorkQueue, spare_threads};
 use crate::settings::{AddedSettings, Config, JournalSettings, NamedBy, Parsed, StoreSettings, V1Like};
 
@@ -61,6 +62,7 @@ pub(crate) struct NodeState {
     pub(super) misses: Misses,
     pub(crate) notifications: Notifications,
     pub(crate) backups: Backups,
+    pub(crate) faults: Arc<Faults>,
 }
 
 impl NodeState {
@@ -101,6 +103,7 @@ impl NodeState {
             misses: Misses::default(),
             notifications,
             backups: Backups::new(config.data_dir.clone()),
+            faults: Arc::default(),
         })
     }
 }

@@ -11,9 +11,11 @@ use std::io::{self, Write as _};
 use std::process::ExitCode;
 use std::time::Duration;
 
+use futures_util::future::OptionFuture;
+
 use super::exit::{FAILED, MISCONFIGURED, fail};
 use crate::error::Result;
-use crate::node::{self, Parts, Serving};
+use crate::node::{self, Controls, Parts, Serving};
 use crate::os::process::{self, CAN_START_AGAIN};
 use crate::settings::flags::StartFlags;
 use crate::settings::{self, Config, Flags, Source};
@@ -46,7 +48,7 @@ Signals:
   SIGHUP             read the configuration again; on Windows, restart the node instead
 
 Exit codes:
-  0  the node was stopped by a signal or with its parent, or --check-config found no error
+  0  the node was stopped by a signal, or by or with its parent, or --check-config found no error
   1  the node could not start or failed; one line on standard error says why
   2  the flags or the configuration are wrong; one line on standard error says where";
 
@@ -55,6 +57,8 @@ Exit codes:
 pub(crate) enum Ending {
     /// A signal has asked for it.
     Signal,
+    /// The parent has written `stop`.
+    Parent,
     /// The list of members has come to name the node, which has to start again to join them.
     Join,
 }
@@ -77,7 +81,7 @@ pub(super) fn command(flags: Flags, start: &StartFlags) -> ExitCode {
     // Write the waiting log lines first, so that the error is the last line on standard error.
     logging.stop();
     match served {
-        Ok(Ending::Signal) => ExitCode::SUCCESS,
+        Ok(Ending::Signal | Ending::Parent) => ExitCode::SUCCESS,
         Ok(Ending::Join) => fail(FAILED, &format!("the node can't start again: {}", process::start_again())),
         Err(error) => fail(FAILED, error.message()),
     }
@@ -86,35 +90,44 @@ pub(super) fn command(flags: Flags, start: &StartFlags) -> ExitCode {
 /// Runs a node until it has to stop. After a SIGHUP, it reads its configuration again with the same `flags`. The
 /// result is only [`Ending::Join`] if the caller `can_restart` the process.
 pub(crate) fn run(config: Config, flags: Flags, start: &StartFlags, can_restart: bool) -> Result<Ending> {
-    if start.owned {
-        parent::follow()?;
-    }
+    let lines = start.owned.then(parent::follow).transpose()?;
     process::use_small_pages();
     let mut parts = Parts::new()?;
     let may_join = can_restart && !start.owned && !start.forget_instances;
-    let served = serve(&mut parts, config, flags, start, may_join);
+    let served = serve(&mut parts, config, flags, start, lines, may_join);
     // A process that ends now waits for no work that is left, such as a notification.
     let goes_on = served == Ok(Ending::Join) && !CAN_START_AGAIN;
     let stopped = parts.stop(if goes_on { node::STOP_PATIENCE } else { Duration::ZERO });
+    if served == Ok(Ending::Parent) {
+        parent::confirm_stop(stopped.clone());
+    }
     served.and_then(|ending| stopped.map(|()| ending)).inspect(|_| tracing::info!(target: "nacre::node", "stopped"))
 }
 
-fn serve(parts: &mut Parts, config: Config, flags: Flags, start: &StartFlags, may_join: bool) -> Result<Ending> {
+fn serve(
+    parts: &mut Parts,
+    config: Config,
+    flags: Flags,
+    start: &StartFlags,
+    lines: Option<parent::Lines>,
+    may_join: bool,
+) -> Result<Ending> {
     let runtime = parts.runtime().clone();
     let hangups = signals::hangups(&runtime)?;
     let opened = parts.open(config, start, show_progress())?;
     // Until here, a signal simply ends the process. Once a client can get an answer, the stop has to be orderly.
     let signal = signals::stop_requested(&runtime)?;
+    let controls = start.owned.then(|| opened.controls()).inspect(|controls| controls.hold(start.hold_registrations));
     let Serving { app, addresses, reloader, drain, failure, listed } = parts.serve(opened)?;
     systemd::ready(&systemd::status(&app));
-    if start.owned {
-        runtime.spawn(parent::report(app.clone(), addresses));
-    }
+    let obey = |(controls, lines)| runtime.spawn(parent::obey(app.clone(), addresses, controls, lines));
+    let obeying = OptionFuture::from(controls.clone().zip(lines).map(obey));
     let watching = runtime.spawn(systemd::watch(app.clone()));
     let reloading = runtime.spawn(signals::reload(hangups, flags, reloader, app));
     let ending = runtime.block_on(async {
         tokio::select! {
             () = signal => Ok(Ending::Signal),
+            Some(Ok(())) = obeying => Ok(Ending::Parent),
             error = failure => Err(error),
             () = listed, if may_join => Ok(Ending::Join),
         }
@@ -125,6 +138,7 @@ fn serve(parts: &mut Parts, config: Config, flags: Flags, start: &StartFlags, ma
     } else {
         systemd::stopping(drain())
     }
+    controls.iter().for_each(Controls::prepare_stop);
     parts.close_ports();
     watching.abort();
     ending

@@ -13,7 +13,8 @@ use tokio::time::{sleep, timeout};
 use super::Grpc;
 use super::client::Client;
 use super::payload::Payload;
-use crate::model::return_time::Rhythm;
+use crate::model::fault::Fault;
+use crate::model::return_time::{self, Rhythm};
 use crate::wire::grpc::server_request;
 
 /// How often the times of the latest messages are reported.
@@ -38,13 +39,14 @@ impl Grpc {
         let (mut reading_since_ms, mut referral) = (sweep_ms, None);
         loop {
             let now_ms = self.app.clock.now_ms();
-            if now_ms >= sweep_ms + STALL_MS {
+            if now_ms >= sweep_ms + STALL_MS || self.app.state().faults.now() == Fault::Hang {
                 reading_since_ms = now_ms;
             }
             if now_ms >= sweep_ms {
                 sweep_ms = now_ms + SWEEP_MS;
                 self.close_silent_connections(now_ms, reading_since_ms);
                 self.close_anonymous_subscribers();
+                self.close_held_clients();
                 self.repeat_changes(now_ms);
                 referral = self.refer_clients(referral, now_ms);
             }
@@ -85,6 +87,19 @@ impl Grpc {
             } else if silent_ms >= allowed_ms {
                 question(&client);
             }
+        }
+    }
+
+    /// Some libraries only repeat a refused registration on a new connection, so they get one after a hold.
+    fn close_held_clients(&self) {
+        if self.app.state().faults.holds() {
+            return;
+        }
+        for connection in self.instances.take_held() {
+            let client = self.clients.lock().get(&connection).cloned();
+            let is_stuck =
+                |client: &Arc<Client>| !client.outbox.client().is_some_and(|it| return_time::retries(&it.agent));
+            client.into_iter().filter(is_stuck).for_each(|client| client.conn.close());
         }
     }
 

@@ -35,6 +35,8 @@ const MAX_STREAM_MESSAGE_BYTES: usize = 32 << 10;
 pub(super) enum Method {
     Request,
     Stream,
+    /// No call of gRPC, but the request of a browser or of a tool such as curl.
+    Page,
 }
 
 /// Returns the method that a call names, and its body. The headers are dropped, because they keep the buffers of the
@@ -47,6 +49,7 @@ pub(super) fn begin(request: Request<Incoming>, client: &Client) -> (Option<Meth
     let method = match request.uri().path() {
         "/Request/request" => Some(Method::Request),
         "/BiRequestStream/requestBiStream" => Some(Method::Stream),
+        _ if request.method() != hyper::Method::POST => Some(Method::Page),
         _ => None,
     };
     (method, request.into_body())
@@ -62,6 +65,7 @@ pub(super) async fn answer(
         // Without the box, the stream of each client would keep the memory for a request for as long as it lives.
         Some(Method::Request) => Box::pin(answer_request(&grpc, &client, body)).await,
         Some(Method::Stream) => Ok(open_stream(grpc, client, body)),
+        Some(Method::Page) => return Ok(no_page()),
         None => Err(Status::unimplemented("")),
     };
     Ok(body.map_or_else(Status::into_http, |body| {
@@ -69,6 +73,15 @@ pub(super) async fn answer(
         response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
         response
     }))
+}
+
+fn no_page() -> Response<Body> {
+    let text = "nacre only speaks gRPC over HTTP/2. Use HTTP/1.1 at its port for HTTP, which is usually lower by 1000 than \
+                the one for gRPC.\n";
+    let mut response = Response::new(Body::new(text.to_owned()));
+    *response.status_mut() = hyper::StatusCode::BAD_REQUEST;
+    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("text/plain"));
+    response
 }
 
 async fn answer_request(grpc: &Arc<Grpc>, client: &Arc<Client>, body: Incoming) -> Result<Body, Status> {

@@ -24,6 +24,7 @@ use super::proxied;
 use super::spelling::Spelled;
 use crate::api::instances::lists::DatedList;
 use crate::net::conn::{Conn, Order, Watched};
+use crate::net::faulty::Faulty;
 use crate::net::server::linger;
 use crate::net::tls::Stream;
 #[doc(hidden)]
@@ -101,7 +102,7 @@ where
             Ok::<_, Infallible>(response)
         }
     });
-    let stream = Spelled::new(Watched::new(stream, Arc::clone(&conn)), Arc::clone(&conn));
+    let stream = Spelled::new(Watched::new(Faulty::new(stream, &conn), Arc::clone(&conn)), Arc::clone(&conn));
     let stream = LongLines::new(stream, Arc::clone(&conn));
     let mut http = protocol.serve_connection(TokioIo::new(stream), handler);
     let mut begun = false;
@@ -129,6 +130,6 @@ where
         Some(Err(fault)) => fault.is_parse(),
     };
     if unread {
-        linger(http.into_parts().io.into_inner().into_inner().into_inner().into_inner(), &conn).await;
+        linger(http.into_parts().io.into_inner().into_inner().into_inner().into_inner().into_inner(), &conn).await;
     }
 }

@@ -22,8 +22,13 @@ pub struct Vigil {
 impl Vigil {
     /// Notes that the process runs. One thread calls this many times a second.
     pub fn look(&self, now_ms: u64) {
-        self.fresh_from_ms.store(self.fresh_from_ms(now_ms), SeqCst);
+        self.fresh_from_ms.fetch_max(self.fresh_from_ms(now_ms), SeqCst);
         self.looked_ms.store(now_ms, SeqCst);
+    }
+
+    /// Notes the end of a time in which the process has run, but has read nothing from its clients.
+    pub(crate) fn resume(&self, now_ms: u64) {
+        self.fresh_from_ms.fetch_max(now_ms + BACKLOG_MS, SeqCst);
     }
 
     /// Returns the time before which a request must not have been read if its change is to take effect now.

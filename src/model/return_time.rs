@@ -22,6 +22,11 @@ pub(crate) fn return_ms(version: &str) -> u32 {
     known_return_ms(version).unwrap_or(LONGEST_RETURN_MS)
 }
 
+/// Whether a client with this version repeats a refused registration by itself, without a new connection.
+pub(crate) fn retries(version: &str) -> bool {
+    known_return_ms(version).is_some() && !version.starts_with("Nacos-Go-Client")
+}
+
 /// How soon a client gives a sign of life.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) enum Rhythm {

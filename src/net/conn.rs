@@ -22,6 +22,7 @@ use super::budget::{Budget, Charge};
 use super::connections::Connections;
 use super::proxy::Origin;
 use super::server::Limits;
+use crate::model::fault::Faults;
 
 /// What a connection is doing at the moment. In most phases the server waits for the client, so these phases have a
 /// time limit.
@@ -69,6 +70,8 @@ pub struct Conn {
     origin: Origin,
     /// Whether the other end has shown the certificate of a member.
     is_certified: AtomicBool,
+    /// Whether faults leave the connection alone, because it is that of a member.
+    is_spared: AtomicBool,
     connections: Arc<Connections>,
     /// The lowest three bits say what the connection is doing (its [`Phase`]). The other bits contain the time at which
     /// this phase began, in ms since the server started. Only the tasks that serve the connection change this value.
@@ -98,11 +101,17 @@ impl fmt::Debug for Conn {
 }
 
 impl Conn {
+    #[cfg(test)]
     pub(crate) fn new(peer: SocketAddr, connections: Arc<Connections>) -> Arc<Self> {
+        Self::coming_from(Origin::new(peer, &connections.proxies), connections)
+    }
+
+    pub(super) fn coming_from(origin: Origin, connections: Arc<Connections>) -> Arc<Self> {
         let conn = Arc::new_cyclic(|itself| Self {
             itself: itself.clone(),
-            origin: Origin::new(peer, &connections.proxies),
+            origin,
             is_certified: AtomicBool::new(false),
+            is_spared: AtomicBool::new(false),
             connections,
             state: AtomicU64::new(0),
             body: Mutex::new(None),
@@ -135,6 +144,16 @@ impl Conn {
     /// Whether the other end has shown the certificate of a member.
     pub(crate) fn is_certified(&self) -> bool {
         self.is_certified.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn spare(&self) {
+        self.is_spared.store(true, Ordering::Relaxed);
+    }
+
+    /// Returns the faults that this connection obeys.
+    pub(super) fn faults(&self) -> Option<&Arc<Faults>> {
+        let exposure = self.connections.exposure.get()?;
+        (!self.is_spared.load(Ordering::Relaxed) && !self.is_certified()).then_some(&exposure.faults)
     }
 
     pub(crate) fn enter(&self, phase: Phase) {

@@ -9,13 +9,14 @@
 use std::cmp::Reverse;
 use std::collections::HashMap;
 use std::net::{IpAddr, Ipv6Addr};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
 
 use super::budget::Budget;
 use super::conn::{Conn, Order, Phase};
+use super::faulty::Exposure;
 use super::proxy::Proxies;
 use super::server::Limits;
 
@@ -34,12 +35,14 @@ pub(crate) struct Connections {
     accepted: AtomicU64,
     pub(super) budget: Arc<Budget>,
     pub(super) proxies: Arc<Proxies>,
+    /// This stays empty unless a test owns the node.
+    pub(super) exposure: OnceLock<Exposure>,
 }
 
 impl Connections {
     pub(crate) fn new(budget: Arc<Budget>) -> Self {
-        let (clock_ms, open, accepted, proxies) = Default::default();
-        Self { clock_ms, open, accepted, budget, proxies }
+        let (clock_ms, open, accepted, proxies, exposure) = Default::default();
+        Self { clock_ms, open, accepted, budget, proxies, exposure }
     }
 
     /// Creates the connections of another port of the same node.

@@ -6,14 +6,12 @@
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
 
 use ipnet::IpNet;
 use parking_lot::{Mutex, RwLock};
 use proxy_header::{ParseConfig, ProxyHeader};
-use tokio::io::{self, AsyncReadExt, Interest};
+use tokio::io::{self, AsyncReadExt};
 use tokio::net::TcpStream;
-use tokio::time::sleep;
 
 use crate::model::address::{ip_of, is_within};
 
@@ -22,10 +20,6 @@ mod tests;
 
 /// The name of the HTTP header to which each proxy adds the address that it has got the request from.
 pub(crate) const FORWARDED_FOR: &str = "x-forwarded-for";
-/// The first bytes of a PROXY header of version 1 and of version 2. No request begins with them.
-const SIGNATURES: [&[u8]; 2] = [b"PROXY ", b"\r\n\r\n\0"];
-/// The pause between two looks at a connection that has only sent a part of a signature.
-const PEEK_PAUSE: Duration = Duration::from_millis(20);
 
 /// The proxies that a node trusts.
 #[derive(Debug, Default)]
@@ -79,6 +73,13 @@ impl Origin {
         Self { socket, proxies: Arc::clone(proxies), trust, has_request: AtomicBool::new(false) }
     }
 
+    /// Returns a copy for the server that takes the connection over, before its first request.
+    pub(super) fn handed_over(&self) -> Self {
+        let copy = |trust: &Trust| Trust { networks: trust.networks.clone(), claims: Mutex::new(*trust.claims.lock()) };
+        let (trust, proxies) = (self.trust.as_deref().map(copy).map(Box::new), Arc::clone(&self.proxies));
+        Self { socket: self.socket, proxies, trust, has_request: AtomicBool::new(false) }
+    }
+
     /// Returns the address of the client.
     #[inline]
     pub(crate) fn client(&self) -> SocketAddr {
@@ -118,7 +119,7 @@ impl Origin {
     }
 
     /// Takes the PROXY header from the beginning of a new connection, if a trusted proxy sends one. Call this after
-    /// [`has_header`].
+    /// its greeting.
     pub(super) async fn take_header(&self, stream: &mut TcpStream) -> io::Result<()> {
         let Some(trust) = &self.trust else {
             self.warn("it sends a PROXY header, so its connections fail");
@@ -140,24 +141,6 @@ impl Origin {
                  its clients count as one"
             );
         }
-    }
-}
-
-/// Waits for the first bytes of a connection, and returns whether they begin a PROXY header.
-pub(super) async fn has_header(stream: &TcpStream) -> bool {
-    let mut space = [0; 8];
-    loop {
-        let Ok(length @ 1..) = stream.peek(&mut space).await else { return false };
-        let first = space.get(..length).unwrap_or_default();
-        if SIGNATURES.iter().any(|signature| first.starts_with(signature)) {
-            return true;
-        }
-        let has_ended =
-            || async { stream.ready(Interest::READABLE).await.map_or(true, |ready| ready.is_read_closed()) };
-        if !SIGNATURES.iter().any(|signature| signature.starts_with(first)) || has_ended().await {
-            return false;
-        }
-        sleep(PEEK_PAUSE).await;
     }
 }
 

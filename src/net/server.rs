@@ -9,23 +9,27 @@ use std::future::{Future, poll_fn};
 use std::io;
 use std::net::IpAddr;
 use std::pin::{Pin, pin};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::task::Poll;
 use std::time::Duration;
 
 use ipnet::IpNet;
 use parking_lot::RwLock;
 use tokio::io::{AsyncRead, AsyncWriteExt, ReadBuf};
-use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::net::TcpListener;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout};
 
 use super::budget::Budget;
 use super::conn::{Conn, Order, Phase};
 use super::connections::{Connections, free_shared_places};
-use super::proxy;
+use super::entrances::{Arrival, Entrances, Handover};
+use super::faulty::{self, Exposure};
+use super::greeting::Greeting;
+use super::proxy::Origin;
 use super::tls::{Stream, Tls};
+use crate::model::fault::{Fault, Faults};
 
 /// How long the server pauses after it could not accept a connection. The usual reason is a lack of file descriptors or
 /// memory, which takes a while to end.
@@ -130,6 +134,8 @@ struct Shared {
     tls: RwLock<Arc<Tls>>,
     pool: Option<Pool>,
     is_deaf: AtomicBool,
+    /// Takes the connections that speak HTTP/2 to the server for gRPC.
+    handover: OnceLock<mpsc::Sender<(Stream, Origin)>>,
 }
 
 /// The places that two ports share, because the process may not open enough files to fill both.
@@ -193,6 +199,7 @@ impl Server {
             connections,
             pool,
             is_deaf: AtomicBool::new(false),
+            handover: OnceLock::new(),
             places: Arc::new(Semaphore::new(all_places as usize)),
             all_places,
             reaped: AtomicU64::new(0),
@@ -225,14 +232,32 @@ impl Server {
         self.shared.connections.proxies.set(networks);
     }
 
+    /// From now on, this server gives up the connections that speak HTTP/2. Only the first call has an effect.
+    pub(crate) fn hand_over_grpc(&self) -> Handover {
+        let (sender, receiver) = mpsc::channel(1);
+        self.shared.handover.get_or_init(|| sender);
+        Handover(receiver)
+    }
+
+    /// Lets `faults` act on the connections that are accepted from now on, except on those of other members.
+    pub(crate) fn expose_to(&self, faults: Arc<Faults>, has_members: bool) {
+        self.shared.connections.exposure.get_or_init(|| Exposure { faults, has_members });
+    }
+
+    /// Tells all connections that the fault has changed.
+    pub(crate) fn note_fault(&self) {
+        let order = if self.shared.fault() == Fault::Cut { Order::Cut } else { Order::Serve };
+        self.shared.connections.order(order, |conn| conn.faults().is_some());
+    }
+
     /// Returns the limits that are in force.
     pub(crate) fn limits(&self) -> Limits {
         self.shared.limits.read().clone()
     }
 
-    /// Whether the server accepts no connections, because it is stopping or lacks files or memory.
+    /// Whether the server accepts no connections, because it is stopping, hangs, or lacks files or memory.
     pub(crate) fn is_deaf(&self) -> bool {
-        self.shared.is_deaf.load(Ordering::Relaxed)
+        self.shared.is_deaf.load(Ordering::Relaxed) || self.shared.fault() == Fault::Hang
     }
 
     /// Returns the current statistics of the server.
@@ -261,15 +286,23 @@ impl Server {
         S: Fn(Stream, Arc<Conn>) -> F + Clone + Send + 'static,
         F: Future<Output = ()> + Send + 'static,
     {
+        self.run_behind(Entrances { listener: Some(listener), handover: None }, serve, stop).await
+    }
+
+    /// Like [`run_connections`](Self::run_connections), for the connections of all `entrances`.
+    pub(crate) async fn run_behind<S, F>(&self, entrances: Entrances, serve: S, stop: impl Future<Output = ()>) -> usize
+    where
+        S: Fn(Stream, Arc<Conn>) -> F + Clone + Send + 'static,
+        F: Future<Output = ()> + Send + 'static,
+    {
         let shared = &self.shared;
         let _cut = CutOnDrop(shared);
         let mut reaping = pin!(shared.reap());
         tokio::select! {
-            never = shared.accept(&listener, &serve) => match never {},
+            never = shared.accept(entrances, &serve) => match never {},
             never = &mut reaping => match never {},
             () = stop => {}
         }
-        drop(listener);
         shared.is_deaf.store(true, Ordering::Relaxed);
         shared.connections.order(Order::Drain, |_| true);
         let drain_ms = shared.limits.read().drain_ms;
@@ -294,31 +327,32 @@ impl Server {
 }
 
 impl Shared {
+    fn fault(&self) -> Fault {
+        self.connections.exposure.get().map(|exposure| exposure.faults.now()).unwrap_or_default()
+    }
+
     /// Accepts connections in an endless loop. When the server is full, one new connection waits here for room. All
     /// others wait in the queue of the operating system, where they cost nothing.
-    async fn accept<S, F>(self: &Arc<Self>, listener: &TcpListener, serve: &S) -> Infallible
+    async fn accept<S, F>(self: &Arc<Self>, mut entrances: Entrances, serve: &S) -> Infallible
     where
         S: Fn(Stream, Arc<Conn>) -> F + Clone + Send + 'static,
         F: Future<Output = ()> + Send + 'static,
     {
         let mut failing = false;
         loop {
-            match listener.accept().await {
-                Ok((stream, peer)) => {
+            match entrances.next(&self.connections).await {
+                Ok((arrival, origin)) => {
                     if std::mem::take(&mut failing) {
                         tracing::info!("connections are accepted again");
                     }
-                    // If this option can't be set, answers are sent a little later, but nothing else goes wrong.
-                    let _ = stream.set_nodelay(true);
-                    let place = self.find_place(peer.ip()).await;
+                    let place = self.find_place(origin.client().ip()).await;
                     let connections = Arc::clone(&self.connections);
-                    let conn = Conn::new(peer, Arc::clone(&connections));
+                    let conn = Conn::coming_from(origin, Arc::clone(&connections));
                     let entry = Entry { number: connections.add(Arc::clone(&conn)), connections, _place: place };
-                    let (tls, serve) = (Arc::clone(&self.tls.read()), serve.clone());
+                    let (shared, serve) = (Arc::clone(self), serve.clone());
                     tokio::spawn(async move {
                         let _entry = entry;
-                        if let Some(stream) = Box::pin(open(stream, &conn, &tls)).await {
-                            drop(tls);
+                        if let Some(stream) = Box::pin(shared.open(arrival, &conn)).await {
                             serve(stream, conn).await;
                         }
                     });
@@ -336,6 +370,39 @@ impl Shared {
                     self.is_deaf.store(false, Ordering::Relaxed);
                 }
             }
+        }
+    }
+
+    /// Deals with what comes before the first request: a PROXY header, and then a TLS handshake. Returns `None` if the
+    /// connection has to be closed, or has gone to another server.
+    async fn open(&self, arrival: Arrival, conn: &Conn) -> Option<Stream> {
+        let mut stream = match arrival {
+            Arrival::Accepted(stream) => stream,
+            Arrival::HandedOver(stream) => return Some(stream),
+        };
+        let (tls, exposure) = (Arc::clone(&self.tls.read()), self.connections.exposure.get());
+        if let Some(exposure) = exposure
+            && !exposure.lets_in(conn).await
+        {
+            return None;
+        }
+        let mut greeting = Greeting::of_plain(&stream, conn).await;
+        if greeting == Greeting::Proxy {
+            tokio::select! {
+                taken = conn.origin().take_header(&mut stream) => taken.ok()?,
+                () = conn.ordered(Order::Cut) => return None,
+            }
+            greeting = Greeting::of_plain(&stream, conn).await;
+        }
+        let may_be_member = greeting == Greeting::Other && exposure.is_some_and(|exposure| exposure.has_members);
+        if may_be_member && faulty::is_of_member(&stream).await {
+            conn.spare();
+        }
+        let (stream, greeting) = tls.open(stream, greeting, conn).await?;
+        let Some(handover) = self.handover.get().filter(|_| greeting == Greeting::Http2) else { return Some(stream) };
+        tokio::select! {
+            _ = handover.send((stream, conn.origin().handed_over())) => None,
+            () = conn.ordered_to_end() => None,
         }
     }
 
@@ -361,6 +428,10 @@ impl Shared {
             // doesn't count against them.
             let passed = now.duration_since(before).min(every * 2);
             before = now;
+            // Neither does a time that the owner of the node lets them wait.
+            if matches!(self.fault(), Fault::Hang | Fault::Slow(_)) {
+                continue;
+            }
             let now_ms = self.connections.now_ms() + u64::try_from(passed.as_millis()).unwrap_or(u64::MAX);
             self.connections.advance(now_ms);
             let cut = self.connections.cut_overdue(now_ms, &self.limits.read());
@@ -380,23 +451,6 @@ async fn take_place(places: &Arc<Semaphore>, free: impl Fn()) -> OwnedSemaphoreP
             return place;
         }
     }
-}
-
-/// Deals with what comes before the first request: a PROXY header, and then a TLS handshake. Returns `None` if the
-/// connection has to be closed.
-async fn open(mut stream: TcpStream, conn: &Conn, tls: &Tls) -> Option<Stream> {
-    let has_header = tokio::select! {
-        biased;
-        has_header = proxy::has_header(&stream) => has_header,
-        () = conn.ordered_to_end() => false,
-    };
-    if has_header {
-        tokio::select! {
-            taken = conn.origin().take_header(&mut stream) => taken.ok()?,
-            () = conn.ordered(Order::Cut) => return None,
-        }
-    }
-    tls.open(stream, conn).await
 }
 
 /// Whether an error of `accept` concerns only one connection. In that case the next connection can be accepted at once.

@@ -8,6 +8,8 @@
 //! the connection is in the phase `Head`. So the handshake and the head of the first request together have to arrive
 //! within the time limit for a head.
 //!
+//! The port for HTTP offers HTTP/2 only to clients that can't speak HTTP/1, which are those of gRPC. Browsers offer both.
+//!
 //! Health probes need no TLS even if clients do, so that the same Kubernetes manifest works with and without a
 //! certificate. Such a connection is recognized by its first line, and it ends after that one request.
 
@@ -24,6 +26,7 @@ use tokio_rustls::rustls::server::Acceptor;
 use tokio_rustls::rustls::sign::{CertifiedKey, SingleCertAndKey};
 use tokio_rustls::server::TlsStream;
 
+use super::greeting::{ALPN_HTTP2, Greeting};
 use super::server::linger;
 use crate::cluster::members::Members;
 use crate::cluster::tls::MemberTls;
@@ -40,6 +43,11 @@ const JOINED_BYTES: usize = 1024;
 /// The answer to an HTTP request without TLS, if TLS is required.
 const HTTP_REFUSAL: &str = "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\n\
     This port only accepts https (nacre.tls.required).\n";
+
+/// The answer to an HTTP/1 request at the port for gRPC. It names no number, because a proxy may have others.
+const WRONG_PORT: &str = "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\n\
+    This is nacre's port for gRPC. Use its port for HTTP, which is usually lower by 1000. That one also belongs into the \
+    server address of a Nacos client, which adds 1000 by itself.\n";
 
 /// The protocol that clients speak inside of an encrypted connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -97,39 +105,50 @@ impl Tls {
         Self { probes, ..self }
     }
 
-    /// Performs the handshake of a new connection if its client begins one. Returns `None` if the connection has to be
-    /// closed.
-    pub(crate) async fn open(&self, stream: TcpStream, conn: &Conn) -> Option<Stream> {
-        let Some(acceptor) = &self.acceptor else { return Some(Stream::Plain(stream)) };
-        // The state of a handshake is large. It is in a box, so that it takes no memory after the handshake.
-        let opening = Box::pin(self.negotiate(acceptor, stream, conn));
-        tokio::select! {
-            opened = opening => opened,
-            () = conn.ordered(Order::Cut) => None,
+    /// Performs the handshake of a new connection if its client begins one, and refuses what this port doesn't serve.
+    /// Returns the stream and the `greeting` within it, or `None` if the connection has to be closed.
+    pub(super) async fn open(&self, stream: TcpStream, greeting: Greeting, conn: &Conn) -> Option<(Stream, Greeting)> {
+        let (stream, greeting) = match &self.acceptor {
+            None => (Stream::Plain(stream), greeting),
+            // The state of a handshake is large. It is in a box, so that it takes no memory after the handshake.
+            Some(acceptor) => tokio::select! {
+                opened = Box::pin(self.negotiate(acceptor, stream, greeting, conn)) => opened?,
+                () = conn.ordered(Order::Cut) => return None,
+            },
+        };
+        if self.protocol == Protocol::Grpc && greeting == Greeting::Other {
+            Box::pin(refuse(stream, WRONG_PORT, conn)).await;
+            return None;
         }
+        Some((stream, greeting))
     }
 
-    async fn negotiate(&self, acceptor: &Arc<ServerConfig>, mut stream: TcpStream, conn: &Conn) -> Option<Stream> {
+    async fn negotiate(
+        &self,
+        acceptor: &Arc<ServerConfig>,
+        stream: TcpStream,
+        greeting: Greeting,
+        conn: &Conn,
+    ) -> Option<(Stream, Greeting)> {
         let mut first = [0; MAX_PROBE_BYTES];
         stream.peek(&mut first).await.ok()?;
         if first.starts_with(&[HANDSHAKE]) {
-            return match self.shake_hands(acceptor, stream, conn).await {
-                Ok(stream) => Some(Stream::Encrypted(Box::new(stream))),
-                Err(error) => {
-                    tracing::debug!(peer = %conn.peer(), %error, "a TLS handshake failed");
-                    None
-                }
-            };
+            let log = |error: &io::Error| tracing::debug!(peer = %conn.peer(), %error, "a TLS handshake failed");
+            let mut stream = Box::new(self.shake_hands(acceptor, stream, conn).await.inspect_err(log).ok()?);
+            let greeting = Greeting::of_encrypted(&mut stream, conn).await;
+            return Some((Stream::Encrypted(stream), greeting));
         }
-        if self.accepts_plain(conn) {
-            return Some(Stream::Plain(stream));
+        // Members don't use gRPC, so their addresses are no excuse there.
+        if !self.is_required || greeting != Greeting::Http2 && self.is_member_without_tls(conn) {
+            return Some((Stream::Plain(stream), greeting));
         }
         if self.is_probe(&first) {
-            return Some(Stream::Probe(stream));
+            return Some((Stream::Probe(stream), greeting));
         }
         tracing::debug!(peer = %conn.peer(), "a connection without TLS was refused");
-        if self.protocol == Protocol::Http && stream.write_all(HTTP_REFUSAL.as_bytes()).await.is_ok() {
-            linger(Stream::Plain(stream), conn).await;
+        if greeting != Greeting::Http2 {
+            let answer = if self.protocol == Protocol::Http { HTTP_REFUSAL } else { WRONG_PORT };
+            refuse(Stream::Plain(stream), answer, conn).await;
         }
         None
     }
@@ -153,11 +172,21 @@ impl Tls {
         self.probes.iter().any(|path| matches!(target.strip_prefix(path.as_bytes()), Some([b' ' | b'?', ..])))
     }
 
-    fn accepts_plain(&self, conn: &Conn) -> bool {
+    fn is_member_without_tls(&self, conn: &Conn) -> bool {
         let members = self.members.as_ref().filter(|_| self.member_tls.as_ref().is_none_or(|tls| !tls.is_required));
         let is_member =
             |members: &Arc<Members>| conn.origin().named().is_none() && members.is_from_member(conn.peer().ip());
-        !self.is_required || members.is_some_and(is_member)
+        members.is_some_and(is_member)
+    }
+}
+
+async fn refuse(mut stream: Stream, answer: &str, conn: &Conn) {
+    let written = tokio::select! {
+        written = stream.write_all(answer.as_bytes()) => written,
+        () = conn.ordered(Order::Cut) => return,
+    };
+    if written.is_ok() {
+        linger(stream, conn).await;
     }
 }
 
@@ -166,9 +195,10 @@ fn acceptor(certificate: Arc<CertifiedKey>, protocol: Protocol) -> Result<Arc<Se
         .with_safe_default_protocol_versions()
         .map_err(|error| Error::Setup(format!("TLS can't be used: {error}")))?;
     let mut config = config.with_no_client_auth().with_cert_resolver(Arc::new(SingleCertAndKey::from(certificate)));
+    // The first of these that the client offers is chosen.
     config.alpn_protocols = match protocol {
-        Protocol::Http => vec![b"http/1.1".to_vec()],
-        Protocol::Grpc => vec![b"h2".to_vec()],
+        Protocol::Http => vec![b"http/1.1".to_vec(), ALPN_HTTP2.to_vec()],
+        Protocol::Grpc => vec![ALPN_HTTP2.to_vec(), b"http/1.1".to_vec()],
     };
     Ok(Arc::new(config))
 }

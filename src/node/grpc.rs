@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
 use crate::api::App;
 use crate::api::instances::connected::Waits;
 use crate::grpc::Grpc;
+use crate::net::entrances::Entrances;
 use crate::net::server::{Limits, Server};
 use crate::settings::{Config, Parsed};
 
@@ -37,10 +37,8 @@ pub(super) struct GrpcServer {
 }
 
 impl GrpcServer {
-    /// Starts to serve connections on `listener`.
-    pub(super) fn start(server: Server, app: &Arc<App>, waits: Waits, listener: TcpListener) -> Self {
-        let address = listener.local_addr().map(|address| address.to_string()).unwrap_or_default();
-        tracing::info!(address, "clients of Nacos 2.x and 3.x can connect by gRPC");
+    /// Starts to serve the connections of `entrances`.
+    pub(super) fn start(server: Server, app: &Arc<App>, waits: Waits, entrances: Entrances) -> Self {
         let grpc = Arc::new(Grpc::waiting(Arc::clone(app), waits));
         app.state().connections.get_or_init(|| Arc::<Grpc>::downgrade(&grpc));
         let background = [tokio::spawn(Arc::clone(&grpc).watch()), tokio::spawn(Arc::clone(&grpc).notify())];
@@ -48,7 +46,7 @@ impl GrpcServer {
         let serving = tokio::spawn(async move {
             let serve = move |stream, conn| Arc::clone(&grpc).serve(stream, conn);
             let stopped = async { drop(stopped.await) };
-            server.run_connections(listener, serve, stopped).await
+            server.run_behind(entrances, serve, stopped).await
         });
         Self { stop, serving, background }
     }

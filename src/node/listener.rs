@@ -47,7 +47,7 @@ const DEAFNESS_POLL: Duration = Duration::from_millis(EXPIRY_GRACE_MS / 2);
 pub(super) struct Sockets {
     /// For clients that use HTTP.
     pub(super) http: Socket,
-    /// For clients that use gRPC. `None` if this is switched off.
+    /// For clients that use gRPC. `None` if that is switched off, or only uses the port for HTTP.
     pub(super) grpc: Option<Socket>,
     /// For metrics. `None` if they are only served on the port for clients.
     pub(super) metrics: Option<Socket>,
@@ -58,7 +58,7 @@ impl Sockets {
     pub(super) fn bind(config: &Config) -> Result<Self> {
         let (http, grpc) = bind_pair(config)?;
         let metrics = config.metrics.bind.map(|(address, port)| bind(address, port)).transpose()?;
-        let files = Files::obtain(config, 1 + usize::from(grpc.is_some()));
+        let files = Files::obtain(config, 1 + usize::from(config.grpc_port != GrpcPort::Off));
         Ok(Self { http, grpc, metrics, files })
     }
 }
@@ -149,6 +149,7 @@ pub(super) fn bind_pair(config: &Config) -> Result<(Socket, Option<Socket>)> {
         }
         let grpc_port = match config.grpc_port {
             GrpcPort::Off => return Ok((http, None)),
+            GrpcPort::Other(same) if Some(same) == port(&http) => return Ok((http, None)),
             GrpcPort::Other(port) => Ok(port),
             GrpcPort::Usual => usual_grpc_port(port(&http).unwrap_or(config.port)),
         };

@@ -32,11 +32,13 @@ pub(super) fn check_folder(config: &Config) -> Result<()> {
 
 /// Returns what this start does with the stored ephemeral instances.
 pub(super) fn ephemeral(config: &Config, start: &StartFlags) -> Result<Ephemeral> {
-    match (start.forget_instances, config.standalone) {
+    match (start.forget_instances, config.standalone || start.peers_forget_too) {
         (false, _) => Ok(Ephemeral::Restore),
         (true, true) => Ok(Ephemeral::Forget),
         (true, false) => Err(Error::Setup(
-            "--forget-instances is only for a single node, because the other members keep the instances".into(),
+            "--forget-instances is only for a single node, because the other members keep the instances; if all members \
+             start with it together, add --peers-forget-too"
+                .into(),
         )),
     }
 }

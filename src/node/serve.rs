@@ -12,17 +12,18 @@ use tokio::sync::{mpsc, oneshot};
 use super::grpc::{self, GrpcServer};
 use super::lookup::{self, MemberLookup};
 use super::reload::{Reload, Reloader};
-use super::{Parts, accounts, backups, consensus, downtime, late_list, listener, restore, token_keys};
+use super::{Controls, Parts, accounts, backups, consensus, downtime, late_list, listener, restore, token_keys};
 use crate::api::{App, SwitchLookup, age, configurations, fitness, incidents, misses, notifications, room};
 use crate::error::{Error, Result};
 use crate::http::actuator::MetricsServer;
 use crate::http::router::Router;
 use crate::model::release;
 use crate::net::conn::Conn;
+use crate::net::entrances::Entrances;
 use crate::net::server::{Limits, Server};
 use crate::push::Push;
 use crate::registry::Registry;
-use crate::settings::{self, Config, Parsed};
+use crate::settings::{self, Config, GrpcPort, Parsed};
 use crate::telemetry::performance::{self, Numbers};
 
 /// Maximum number of open connections to the separate port for metrics.
@@ -65,12 +66,18 @@ pub(crate) struct Addresses {
 }
 
 impl Opened {
+    /// Lets the owner of the node make it fail. Without this call, nobody can.
+    pub(crate) fn controls(&self) -> Controls {
+        Controls::new(&self.app, &self.server, &self.grpc_server)
+    }
+
     fn addresses(&self) -> Addresses {
         let port_of = |listener: &Option<TcpListener>| Some(listener.as_ref()?.local_addr().ok()?.port());
         let ip = self.config.bind.filter(|ip| !ip.is_unspecified()).unwrap_or(Ipv4Addr::LOCALHOST.into());
         let http = SocketAddr::new(ip, self.app.port);
         let url = format!("{}://{http}{}", scheme(&self.config), self.app.context);
-        Addresses { http, url, grpc_port: port_of(&self.grpc), metrics_port: port_of(&self.metrics) }
+        let grpc_port = (self.config.grpc_port != GrpcPort::Off).then(|| port_of(&self.grpc).unwrap_or(http.port()));
+        Addresses { http, url, grpc_port, metrics_port: port_of(&self.metrics) }
     }
 }
 
@@ -90,7 +97,12 @@ impl Parts {
         }
         let member_lookup = MemberLookup::start(&config, app.members.clone(), self.group.clone());
         let listed = late_list::names_this_node(Config::clone(&config), app.clone(), member_lookup.latest.subscribe());
-        let grpc = grpc.map(|listener| GrpcServer::start(grpc_server.clone(), &app, grpc::waits(&config), listener));
+        let grpc = addresses.grpc_port.map(|_| {
+            let address = grpc.as_ref().unwrap_or(&http).local_addr().map(|own| own.to_string()).unwrap_or_default();
+            tracing::info!(target: "nacre::node::grpc", address, "clients of Nacos 2.x and 3.x can connect by gRPC");
+            let entrances = Entrances { listener: grpc, handover: Some(server.hand_over_grpc()) };
+            GrpcServer::start(grpc_server.clone(), &app, grpc::waits(&config), entrances)
+        });
         let router = Arc::new(Router::new(app.clone(), server.limits().max_connections));
         let (reloads, requests) = mpsc::channel(1);
         let reload = Reload { config, app: app.clone(), server: server.clone(), grpc_server, member_lookup, switches };

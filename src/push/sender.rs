@@ -25,6 +25,7 @@ use crate::commit::wall_now_ms;
 use crate::error::{Error, Result};
 use crate::model::ServiceKey;
 use crate::model::command::Command;
+use crate::model::fault::{Delayed, Fault, Faults};
 use crate::registry::{ListForm, ListKey, Registry};
 use crate::wire::list::unknown_service;
 use crate::wire::push as shape;
@@ -45,6 +46,8 @@ const MAX_CHANGES: usize = 512;
 const MAX_COMMANDS: usize = 4;
 /// Maximum size of an acknowledgement, in bytes.
 const MAX_ACK_BYTES: usize = 64 << 10;
+/// A fault keeps back at most this number of datagrams. Older ones are lost.
+const MAX_DELAYED: usize = 1024;
 
 /// A handle for the running thread that sends datagrams to subscribers.
 pub struct Sender {
@@ -57,16 +60,18 @@ impl Sender {
     /// subscriptions to `commit`, which writes them to disk. The datagrams are sent from the local address `bind`. With
     /// `None`, the operating system chooses the address.
     pub fn start(push: Push, registry: Arc<Registry>, commit: Commit, bind: Option<IpAddr>) -> Result<Self> {
-        Self::start_with(push, registry, commit, bind, Box::new(|_, _| true))
+        Self::start_with(push, registry, commit, bind, Box::new(|_, _| true), Arc::default())
     }
 
-    /// Like [`start`](Self::start), but a subscription ends when `gate` refuses a datagram for it.
+    /// Like [`start`](Self::start), but a subscription ends when `gate` refuses a datagram for it, and
+    /// the datagrams obey `faults`.
     pub(crate) fn start_with(
         push: Push,
         registry: Arc<Registry>,
         commit: Commit,
         bind: Option<IpAddr>,
         gate: Gate,
+        faults: Arc<Faults>,
     ) -> Result<Self> {
         let failed = |what: &str, error: &dyn std::fmt::Display| {
             Error::Setup(format!("can't create the {what} for push: {error}"))
@@ -79,7 +84,8 @@ impl Sender {
         let stop = Arc::new(Notify::new());
         let stopping = stop.clone();
         let (queue, buffer, begun) = (VecDeque::new(), vec![0; MAX_ACK_BYTES], Instant::now());
-        let mut worker = Worker { push, registry, commit, gate, socket, queue, buffer, begun };
+        let mut worker =
+            Worker { push, registry, commit, gate, socket, queue, buffer, begun, faults, delayed: Delayed::default() };
         let run = move || runtime.block_on(worker.run(&stopping));
         let thread = std::thread::Builder::new().name("push".into()).spawn(run);
         Ok(Self { stop, thread: thread.map_err(|e| failed("thread", &e))? })
@@ -108,6 +114,9 @@ struct Worker {
     /// The time at which the thread was started. [`elapsed_ms`](Self::elapsed_ms) counts from here, to measure how long
     /// subscribers take to acknowledge datagrams. The `AwakeClock` is too coarse for this, and the wall clock may jump.
     begun: Instant,
+    faults: Arc<Faults>,
+    /// The datagrams that a fault keeps back, with their destinations.
+    delayed: Delayed<(SocketAddr, Bytes)>,
 }
 
 impl Worker {
@@ -223,6 +232,7 @@ impl Worker {
 
     /// Sends queued datagrams until the queue is empty or the socket accepts no more.
     fn flush(&mut self) {
+        self.obey_fault();
         while !self.queue.is_empty() {
             let burst = self.queue.len().min(BURST);
             {
@@ -244,6 +254,24 @@ impl Worker {
                 self.queue.pop_front();
             }
             self.receive();
+        }
+    }
+
+    /// Takes the queued datagrams away while there is a fault, and sends those whose time has come.
+    fn obey_fault(&mut self) {
+        let fault = self.faults.now();
+        if fault != Fault::None {
+            self.queue.drain(..).for_each(|(to, _, bytes)| self.delayed.push((to, bytes), Instant::now()));
+        }
+        while self.delayed.len() > if fault == Fault::Cut { 0 } else { MAX_DELAYED } {
+            self.delayed.pop();
+        }
+        while self.delayed.due(fault).is_some_and(|due| due <= Instant::now())
+            && let Some((to, bytes)) = self.delayed.pop()
+        {
+            if let Err(error) = self.socket.try_send(&bytes, to) {
+                tracing::debug!(%to, %error, "a delayed push could not be sent");
+            }
         }
     }
 

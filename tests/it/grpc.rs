@@ -12,6 +12,7 @@ mod large;
 mod listed_clients;
 mod lists;
 mod names;
+mod one_port;
 mod overload;
 mod overrides;
 mod records;

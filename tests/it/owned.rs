@@ -1,5 +1,9 @@
 //! A node that another program owns: `--owned` and `--forget-instances`.
 
+mod calls;
+mod faults;
+mod node;
+
 use std::collections::HashSet;
 use std::fs;
 use std::io::{BufRead, BufReader, Read};
@@ -78,7 +82,8 @@ fn twenty_start_at_once_and_are_ready_when_they_say_so() {
     // A connection to an address that the machine doesn't have can hang for over a minute.
     let has_other_address = !lacks_loopback_network();
     for shell in &mut shells {
-        let (address, report) = shell.report();
+        let (address, mut report) = shell.report();
+        assert!(report.as_object_mut().unwrap().remove("verbs").unwrap().as_array().unwrap().contains(&json!("hang")));
         let (port, grpc_port) = (address.port(), address.port() + 1000);
         let expected = json!({
             "address": format!("127.0.0.1:{port}"), "url": format!("http://127.0.0.1:{port}/nacos"), "port": port,

@@ -66,17 +66,25 @@ async fn connect(
     trusted: &CertificateDer<'static>,
     protocol: &str,
 ) -> std::io::Result<TlsStream<TcpStream>> {
+    let stream = connect_offering(port, trusted, &[protocol]).await?;
+    assert_eq!(stream.get_ref().1.alpn_protocol(), Some(protocol.as_bytes()));
+    Ok(stream)
+}
+
+async fn connect_offering(
+    port: u16,
+    trusted: &CertificateDer<'static>,
+    protocols: &[&str],
+) -> std::io::Result<TlsStream<TcpStream>> {
     let mut roots = RootCertStore::empty();
     roots.add(trusted.clone()).expect("a certificate");
     let provider = Arc::new(nacre::config::TlsSettings::provider());
     let config = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
     let mut config = config.expect("versions of TLS").with_root_certificates(roots).with_no_client_auth();
-    config.alpn_protocols = vec![protocol.into()];
+    config.alpn_protocols = protocols.iter().map(|&protocol| protocol.into()).collect();
     let stream = TcpStream::connect(("127.0.0.1", port)).await?;
     let name = ServerName::try_from("localhost").expect("a name");
-    let stream = TlsConnector::from(Arc::new(config)).connect(name, stream).await?;
-    assert_eq!(stream.get_ref().1.alpn_protocol(), Some(protocol.as_bytes()));
-    Ok(stream)
+    TlsConnector::from(Arc::new(config)).connect(name, stream).await
 }
 
 /// Sends a GET request with TLS, and returns the whole answer.
@@ -105,6 +113,33 @@ async fn clients_with_and_without_tls_use_the_same_ports() {
     assert_eq!(plain.subscribe("s").await, ["10.0.0.1"]);
     plain.register("s", "10.0.0.2").await;
     assert_eq!(encrypted.list("s").await, ["10.0.0.1", "10.0.0.2"]);
+}
+
+#[tokio::test]
+async fn the_port_for_http_gives_browsers_the_console_and_clients_grpc() {
+    let (server, second, trusted) = start("nacre.tls.required=true\n");
+    let port = server.address().port();
+    for (port, offers, expected) in [(port, &["h2", "http/1.1"][..], "<html"), (second, &["http/1.1"], "port for gRPC")]
+    {
+        let mut stream = connect_offering(port, &trusted, offers).await.unwrap();
+        assert_eq!(stream.get_ref().1.alpn_protocol(), Some(&b"http/1.1"[..]));
+        stream.write_all(b"GET /nacos/ HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n").await.unwrap();
+        let mut answer = String::new();
+        stream.read_to_string(&mut answer).await.unwrap();
+        assert!(answer.contains(expected), "{answer}");
+    }
+    for (port, offers) in [(port, &["grpc-exp", "h2"][..]), (port, &[]), (second, &["http/1.1", "h2"]), (second, &[])] {
+        let mut client = Client::over(connect_offering(port, &trusted, offers).await.unwrap(), port).await;
+        client.introduce("Nacos-Java-Client:v2.5.1").await;
+    }
+    assert!(refuses_plain_grpc(port).await);
+}
+
+async fn refuses_plain_grpc(port: u16) -> bool {
+    let mut plain = TcpStream::connect(("127.0.0.1", port)).await.expect("a connection");
+    plain.write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n").await.expect("an open connection");
+    let ended = timeout(PATIENCE, plain.read(&mut [0; 64])).await.expect("the node closes the connection");
+    matches!(ended, Ok(0) | Err(_))
 }
 
 #[tokio::test]
@@ -149,10 +184,7 @@ async fn renewed_files_and_the_requirement_of_tls_take_effect_after_sighup() {
     let refusal = server.client().get(LIST).expect("an answer").text();
     assert!(refusal.contains("https"), "{refusal}");
     assert!(get_over_tls(&server, &new, READINESS).await.expect("an answer").starts_with("HTTP/1.1 200 OK\r\n"));
-    let mut plain = TcpStream::connect(("127.0.0.1", port)).await.expect("a connection");
-    plain.write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n").await.expect("an open connection");
-    let ended = timeout(PATIENCE, plain.read(&mut [0; 64])).await.expect("the node closes the connection");
-    assert!(matches!(ended, Ok(0) | Err(_)), "{ended:?}");
+    assert!(refuses_plain_grpc(port).await);
     connect(port, &new, "h2").await.expect("a connection");
 }
 
@@ -162,11 +194,13 @@ async fn members_need_no_tls_even_if_clients_do() {
         return;
     }
     let mut trio = Trio::stopped(&format!("{FILES}nacre.tls.required=true\n"));
-    for server in &trio.servers {
+    for server in &mut trio.servers {
         certify(&server.home());
+        server.enable_grpc();
     }
     // This waits until the nodes see each other.
     trio.start_again(&[0, 1, 2]);
+    assert!(refuses_plain_grpc(trio.addresses()[0].port()).await, "the address of a member is no excuse for gRPC");
     // Another machine has another address than the members.
     let socket = TcpSocket::new_v4().expect("a socket");
     socket.bind(([127, 0, 0, 2], 0).into()).expect("a free port");

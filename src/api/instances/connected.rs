@@ -20,7 +20,7 @@ use tokio::time::{Instant, timeout_at};
 use super::keeper::{self, Contacts, Intent, Keeper, Pending, Port, Probe, Task};
 use super::meant::{Choice, in_other_clusters, meant};
 use super::{Request, check_key};
-use crate::api::{self, Admitted, App, age, unrepeated};
+use crate::api::{self, Admitted, App, age, owner, unrepeated};
 use crate::cluster::Quorum;
 use crate::error::Result;
 use crate::model::address::is_within;
@@ -72,6 +72,8 @@ pub(crate) struct Connected {
     app: Arc<App>,
     /// Keep this locked while you queue one of its commands, so that they take effect in the order of its decisions.
     keeper: Mutex<Keeper>,
+    /// The open connections whose registrations a hold has refused.
+    held: Mutex<HashSet<u64>>,
     waits: Waits,
     /// The permits to try the port of an orphan, and those for a new instance.
     attempts: (Semaphore, Semaphore),
@@ -81,7 +83,8 @@ impl Connected {
     /// Call this after the registry was restored, because the restored instances wait for their clients.
     pub(crate) fn new(app: Arc<App>, waits: Waits) -> Arc<Self> {
         let keeper = Mutex::new(Keeper::new(Arc::clone(&app.registry), waits.override_ms, app.clock.now_ms()));
-        Arc::new(Self { app, keeper, waits, attempts: (Semaphore::new(MAX_ATTEMPTS), Semaphore::new(MAX_ATTEMPTS)) })
+        let attempts = (Semaphore::new(MAX_ATTEMPTS), Semaphore::new(MAX_ATTEMPTS));
+        Arc::new(Self { app, keeper, held: Mutex::default(), waits, attempts })
     }
 
     /// Begins to learn of deregistrations through other members.
@@ -104,6 +107,12 @@ impl Connected {
 
     pub(crate) fn close(&self, connection: u64) {
         self.keeper.lock().close(connection, self.app.clock.now_ms());
+        self.held.lock().remove(&connection);
+    }
+
+    /// Returns the connections whose registrations a hold has refused since the last call.
+    pub(crate) fn take_held(&self) -> HashSet<u64> {
+        std::mem::take(&mut self.held.lock())
     }
 
     /// Returns the instances that a connection holds.
@@ -120,6 +129,7 @@ impl Connected {
         (service, requests): (ServiceKey, impl ExactSizeIterator<Item = Request>),
         memory: Option<Charge>,
     ) -> Result<Done> {
+        owner::check_hold(&self.app).inspect_err(|_| _ = self.held.lock().insert(link.number))?;
         let (mut instances, deadline) = (Vec::with_capacity(requests.len()), Instant::now() + FIRST_CONNECT_WAIT);
         let (node, return_ms) = (self.app.commit.time().node(), self.waits.return_ms.unwrap_or(link.return_ms));
         for request in requests {

@@ -1,7 +1,12 @@
+use std::time::Duration;
+
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpListener;
+use tokio::time::sleep;
 
 use super::*;
+use crate::net::conn::Conn;
+use crate::net::greeting::Greeting;
 
 fn origin(from: &str) -> Origin {
     let proxies = Arc::<Proxies>::default();
@@ -55,7 +60,7 @@ async fn opened(pieces: Vec<Vec<u8>>) -> io::Result<(String, Vec<u8>)> {
         }
     });
     let (mut stream, origin, mut rest) = (listener.accept().await?.0, origin("10.0.0.1"), Vec::new());
-    if has_header(&stream).await {
+    if Greeting::of_plain(&stream, &Conn::for_test()).await == Greeting::Proxy {
         origin.take_header(&mut stream).await?;
     }
     stream.read_to_end(&mut rest).await?;

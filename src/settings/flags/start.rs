@@ -15,13 +15,19 @@ pub struct StartFlags {
     #[command(flatten)]
     pub(crate) preload: PreloadFlags,
     /// Run for another program, such as a test. The node takes free ports on 127.0.0.1 unless others are set, prints
-    /// them as a line of JSON when it is ready, and ends when its parent process or a pipe on its standard input does
+    /// them as a line of JSON when it is ready, and ends when its parent process or a pipe on its standard input does.
+    /// Lines on that pipe, such as `hang` and `heal`, make it fail on purpose
     #[arg(long)]
     pub(crate) owned: bool,
-    /// Erase the ephemeral instances and the subscriptions, as a restart of Nacos does. All other data stay. Not for a
-    /// member of a cluster
+    /// Erase the ephemeral instances and the subscriptions, as a restart of Nacos does. All other data stay
     #[arg(long)]
     pub(crate) forget_instances: bool,
+    /// Allow --forget-instances for a member. All members must have been down together, and start with both flags
+    #[arg(long, requires = "forget_instances")]
+    pub(crate) peers_forget_too: bool,
+    /// Refuse registrations until the owner writes `heal` to the standard input
+    #[arg(long, requires = "owned")]
+    pub(crate) hold_registrations: bool,
 }
 
 impl StartFlags {

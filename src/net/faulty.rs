@@ -1,0 +1,207 @@
+//! Lets the connections of clients suffer from the [`Fault`] of an owned node.
+//!
+//! This acts on the bytes of a connection, so it treats HTTP and gRPC alike, with their answers, pushes and pings. A
+//! connection that waits for the end of a fault is woken through its [`Conn`]. On other nodes, all calls pass through.
+
+use std::future::poll_fn;
+use std::io;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, ready};
+
+use bytes::{Buf as _, Bytes};
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::net::TcpStream;
+use tokio::time::{Instant, Sleep, sleep_until};
+
+use super::conn::{Conn, Order};
+use crate::model::fault::{Delayed, Fault, Faults};
+
+/// A connection takes no further writes while this many bytes are delayed.
+const MAX_DELAYED_BYTES: usize = 1 << 20;
+/// Each request of a member has this line, within the first [`MAX_HEAD_BYTES`] of a connection.
+const MEMBER_LINE: &[u8] = b"\r\nuser-agent: Nacos-Server";
+const MAX_HEAD_BYTES: usize = 64 << 10;
+
+/// The faults that the connections of a server obey.
+#[derive(Debug)]
+pub(super) struct Exposure {
+    pub(super) faults: Arc<Faults>,
+    /// Whether other members connect to this server.
+    pub(super) has_members: bool,
+}
+
+impl Exposure {
+    /// Waits until the node would accept a new connection, and returns whether it does. Among members, this only shows
+    /// with the first bytes, because only these tell a member from a client.
+    pub(super) async fn lets_in(&self, conn: &Conn) -> bool {
+        poll_fn(|cx| {
+            conn.listen(cx.waker());
+            match self.faults.now() {
+                _ if self.has_members => Poll::Ready(true),
+                Fault::Hang if conn.order() == Order::Serve => Poll::Pending,
+                Fault::Hang | Fault::Cut => Poll::Ready(false),
+                Fault::None | Fault::Slow(_) => Poll::Ready(true),
+            }
+        })
+        .await
+    }
+}
+
+/// Whether the request that has arrived on `stream` is that of a member. All may have the same address on loopback, so
+/// this believes the request. A client gains nothing by lying but that it misses the faults of its own test.
+pub(super) async fn is_of_member(stream: &TcpStream) -> bool {
+    let mut head = vec![0; MAX_HEAD_BYTES];
+    let length = stream.peek(&mut head).await.unwrap_or_default();
+    head.truncate(length);
+    head.windows(MEMBER_LINE.len()).any(|line| line == MEMBER_LINE)
+}
+
+/// A stream that obeys the faults of its connection.
+pub(crate) struct Faulty<S> {
+    stream: S,
+    /// `None` if no fault can touch the connection.
+    exposed: Option<Box<Exposed>>,
+}
+
+struct Exposed {
+    conn: Arc<Conn>,
+    faults: Arc<Faults>,
+    delayed: Delayed<Bytes>,
+    delayed_bytes: usize,
+    timer: Option<Pin<Box<Sleep>>>,
+}
+
+impl<S> Faulty<S> {
+    pub(crate) fn new(stream: S, conn: &Arc<Conn>) -> Self {
+        let exposed = conn.faults().map(|faults| Exposed {
+            conn: Arc::clone(conn),
+            faults: Arc::clone(faults),
+            delayed: Delayed::default(),
+            delayed_bytes: 0,
+            timer: None,
+        });
+        Self { stream, exposed: exposed.map(Box::new) }
+    }
+
+    pub(crate) fn into_inner(self) -> S {
+        self.stream
+    }
+}
+
+impl Exposed {
+    /// Waits for the end of a hang, and fails in a cut.
+    fn poll_fault(&self, cx: &Context<'_>) -> Poll<io::Result<Fault>> {
+        self.conn.listen(cx.waker());
+        match self.faults.now() {
+            Fault::Hang => Poll::Pending,
+            Fault::Cut => Poll::Ready(Err(io::ErrorKind::ConnectionReset.into())),
+            fault @ (Fault::None | Fault::Slow(_)) => Poll::Ready(Ok(fault)),
+        }
+    }
+
+    /// Writes the delayed bytes as they become due, until none are left.
+    fn poll_release(&mut self, stream: &mut (impl AsyncWrite + Unpin), cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        while !self.delayed.is_empty() {
+            let due = self.delayed.due(ready!(self.poll_fault(cx))?).map(Instant::from_std);
+            if let Some(due) = due.filter(|due| *due > Instant::now()) {
+                // TLS may still hold a part of what was due earlier.
+                ready!(Pin::new(&mut *stream).poll_flush(cx))?;
+                ready!(self.timer.insert(Box::pin(sleep_until(due))).as_mut().poll(cx));
+            }
+            let Some(oldest) = self.delayed.oldest() else { break };
+            let written = ready!(Pin::new(&mut *stream).poll_write(cx, oldest))?;
+            if written == 0 {
+                return Poll::Ready(Err(io::ErrorKind::WriteZero.into()));
+            }
+            oldest.advance(written);
+            self.delayed_bytes -= written;
+            if oldest.is_empty() {
+                self.delayed.pop();
+            }
+        }
+        Poll::Ready(Ok(()))
+    }
+
+    /// Takes `bufs` if they have to wait, and returns their length. With `None`, the caller writes them at once.
+    fn poll_delay(
+        &mut self,
+        stream: &mut (impl AsyncWrite + Unpin),
+        cx: &mut Context<'_>,
+        bufs: &[io::IoSlice<'_>],
+    ) -> Poll<io::Result<Option<usize>>> {
+        let fault = ready!(self.poll_fault(cx))?;
+        if self.poll_release(stream, cx)?.is_ready() && fault == Fault::None {
+            return Poll::Ready(Ok(None));
+        }
+        if self.delayed_bytes >= MAX_DELAYED_BYTES {
+            return Poll::Pending;
+        }
+        let bytes: Bytes = bufs.iter().flat_map(|buf| buf.iter().copied()).collect();
+        let length = bytes.len();
+        if length > 0 {
+            self.delayed_bytes += length;
+            self.delayed.push(bytes, Instant::now().into_std());
+        }
+        Poll::Ready(Ok(Some(length)))
+    }
+}
+
+impl<S: AsyncRead + Unpin> AsyncRead for Faulty<S> {
+    #[inline]
+    fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+        if let Some(exposed) = &self.exposed {
+            ready!(exposed.poll_fault(cx))?;
+        }
+        Pin::new(&mut self.stream).poll_read(cx, buf)
+    }
+}
+
+impl<S: AsyncWrite + Unpin> AsyncWrite for Faulty<S> {
+    fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
+        let Self { stream, exposed } = self.get_mut();
+        if let Some(exposed) = exposed
+            && let Some(taken) = ready!(exposed.poll_delay(stream, cx, &[io::IoSlice::new(buf)]))?
+        {
+            return Poll::Ready(Ok(taken));
+        }
+        Pin::new(stream).poll_write(cx, buf)
+    }
+
+    #[inline]
+    fn poll_write_vectored(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        bufs: &[io::IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        let Self { stream, exposed } = self.get_mut();
+        if let Some(exposed) = exposed
+            && let Some(taken) = ready!(exposed.poll_delay(stream, cx, bufs))?
+        {
+            return Poll::Ready(Ok(taken));
+        }
+        Pin::new(stream).poll_write_vectored(cx, bufs)
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        self.stream.is_write_vectored()
+    }
+
+    #[inline]
+    fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        let Self { stream, exposed } = self.get_mut();
+        if let Some(exposed) = exposed {
+            ready!(exposed.poll_release(stream, cx))?;
+        }
+        Pin::new(stream).poll_flush(cx)
+    }
+
+    fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        let Self { stream, exposed } = self.get_mut();
+        if let Some(exposed) = exposed {
+            ready!(exposed.poll_fault(cx))?;
+            ready!(exposed.poll_release(stream, cx))?;
+        }
+        Pin::new(stream).poll_shutdown(cx)
+    }
+}
