@@ -163,7 +163,8 @@ const CRATE_USERS: &[(&str, &[&str])] = &[
 ];
 
 /// The only modules that choose an HTTP status. The second list has modules that read the statuses of other servers.
-const STATUS_CHOOSERS: &[&str] = &["http::reply", "http::server", "net::tls", "api::traffic", "http::body"];
+const STATUS_CHOOSERS: &[&str] =
+    &["http::reply", "http::server", "net::tls", "api::traffic", "http::body", "grpc::stream"];
 const STATUS_READERS: &[&str] = &["cli::loadgen", "cluster::peer", "health"];
 
 /// The modules that translate requests. They reach the state of the node only through `api`.

@@ -5,7 +5,7 @@
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::RwLock;
 
@@ -49,9 +49,10 @@ impl Faults {
     }
 }
 
-/// What a fault keeps from being sent, the oldest first. Each item has its own delay, so delays don't add up.
+/// What a fault keeps from being sent, the oldest first. Each item has its own delay, so delays don't add up. All times
+/// count from one moment, which the caller chooses.
 #[derive(Debug)]
-pub(crate) struct Delayed<T>(VecDeque<(Instant, T)>);
+pub(crate) struct Delayed<T>(VecDeque<(Duration, T)>);
 
 impl<T> Default for Delayed<T> {
     fn default() -> Self {
@@ -69,12 +70,12 @@ impl<T> Delayed<T> {
     }
 
     /// Adds what would have been sent at `now`.
-    pub(crate) fn push(&mut self, item: T, now: Instant) {
+    pub(crate) fn push(&mut self, item: T, now: Duration) {
         self.0.push_back((now, item));
     }
 
     /// Returns when the oldest item may be sent, or `None` if there is none, or if it has to wait for the end of `fault`.
-    pub(crate) fn due(&self, fault: Fault) -> Option<Instant> {
+    pub(crate) fn due(&self, fault: Fault) -> Option<Duration> {
         let (since, _) = self.0.front()?;
         match fault {
             Fault::None => Some(*since),

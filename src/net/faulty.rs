@@ -67,6 +67,8 @@ pub(crate) struct Faulty<S> {
 struct Exposed {
     conn: Arc<Conn>,
     faults: Arc<Faults>,
+    /// The times of `delayed` count from here.
+    begun: Instant,
     delayed: Delayed<Bytes>,
     delayed_bytes: usize,
     timer: Option<Pin<Box<Sleep>>>,
@@ -77,6 +79,7 @@ impl<S> Faulty<S> {
         let exposed = conn.faults().map(|faults| Exposed {
             conn: Arc::clone(conn),
             faults: Arc::clone(faults),
+            begun: Instant::now(),
             delayed: Delayed::default(),
             delayed_bytes: 0,
             timer: None,
@@ -103,7 +106,7 @@ impl Exposed {
     /// Writes the delayed bytes as they become due, until none are left.
     fn poll_release(&mut self, stream: &mut (impl AsyncWrite + Unpin), cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         while !self.delayed.is_empty() {
-            let due = self.delayed.due(ready!(self.poll_fault(cx))?).map(Instant::from_std);
+            let due = self.delayed.due(ready!(self.poll_fault(cx))?).map(|due| self.begun + due);
             if let Some(due) = due.filter(|due| *due > Instant::now()) {
                 // TLS may still hold a part of what was due earlier.
                 ready!(Pin::new(&mut *stream).poll_flush(cx))?;
@@ -141,7 +144,7 @@ impl Exposed {
         let length = bytes.len();
         if length > 0 {
             self.delayed_bytes += length;
-            self.delayed.push(bytes, Instant::now().into_std());
+            self.delayed.push(bytes, self.begun.elapsed());
         }
         Poll::Ready(Ok(Some(length)))
     }

@@ -259,14 +259,14 @@ impl Worker {
 
     /// Takes the queued datagrams away while there is a fault, and sends those whose time has come.
     fn obey_fault(&mut self) {
-        let fault = self.faults.now();
+        let (fault, now) = (self.faults.now(), self.begun.elapsed());
         if fault != Fault::None {
-            self.queue.drain(..).for_each(|(to, _, bytes)| self.delayed.push((to, bytes), Instant::now()));
+            self.queue.drain(..).for_each(|(to, _, bytes)| self.delayed.push((to, bytes), now));
         }
         while self.delayed.len() > if fault == Fault::Cut { 0 } else { MAX_DELAYED } {
             self.delayed.pop();
         }
-        while self.delayed.due(fault).is_some_and(|due| due <= Instant::now())
+        while self.delayed.due(fault).is_some_and(|due| due <= now)
             && let Some((to, bytes)) = self.delayed.pop()
         {
             if let Err(error) = self.socket.try_send(&bytes, to) {

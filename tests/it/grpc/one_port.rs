@@ -20,7 +20,7 @@ const PREFACE: &str = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
 #[tokio::test]
 async fn clients_of_both_ports_are_alike() {
-    let (mut server, second) = Server::with_grpc(&[], "");
+    let (mut server, second) = Server::with_grpc(&[], "management.endpoints.web.exposure.include=*");
     let (mut one, mut other) = (Client::connect(server.address().port()).await, Client::connect(second).await);
     assert_eq!(one.subscribe("s").await, [""; 0]);
     other.register("s", "10.0.0.1").await;

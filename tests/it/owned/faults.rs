@@ -59,6 +59,7 @@ async fn in_a_hang_nothing_comes_back_and_nothing_ends() {
         client.subscribe("s").await;
         client.next_of("NotifySubscriberRequest").await;
     }
+    clients[0].register("connected", "10.0.0.1").await;
     let subscriber = Subscriber::at(&node);
     node.tell("hang");
     node.register("10.0.0.1");
@@ -69,6 +70,7 @@ async fn in_a_hang_nothing_comes_back_and_nothing_ends() {
     assert_eq!(clients[1].next_within(WHILE).await, None);
     assert_eq!(node.count(), 1);
     node.tell(r#"expect {"service":"brief","count":1}"#);
+    node.tell(r#"expect {"service":"G@@connected","count":1}"#);
 
     node.tell("heal");
     assert!(read_rest(request).ends_with("ok") && subscriber.gets_push_within(PATIENCE));
