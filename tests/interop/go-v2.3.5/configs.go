@@ -79,14 +79,10 @@ func (c *configClients) client(namespace string) (config_client.IConfigClient, e
 		return client, nil
 	}
 	home := filepath.Join(os.Getenv("HOME"), "configs")
-	client, err := clients.NewConfigClient(vo.NacosClientParam{
-		ClientConfig: &constant.ClientConfig{
-			NamespaceId: namespace, TimeoutMs: 10000,
-			CacheDir: filepath.Join(home, "cache"), LogDir: filepath.Join(home, "log"), LogLevel: "warn",
-			Username: "nacos", Password: os.Getenv("NACRE_AUTH_ADMIN_PASSWORD"),
-		},
-		ServerConfigs: []constant.ServerConfig{{IpAddr: "127.0.0.1", Port: c.port}},
-	})
+	client, err := clients.NewConfigClient(settings(&constant.ClientConfig{
+		NamespaceId: namespace, TimeoutMs: 10000,
+		CacheDir: filepath.Join(home, "cache"), LogDir: filepath.Join(home, "log"), LogLevel: "warn",
+	}, c.port))
 	if err == nil {
 		c.byNamespace[namespace] = client
 	}

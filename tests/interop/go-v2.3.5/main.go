@@ -97,13 +97,7 @@ func (p *program) client(name string) (naming_client.INamingClient, error) {
 	if name == "accepts-empty" {
 		config.UpdateCacheWhenEmpty = true
 	}
-	if password := os.Getenv("NACRE_AUTH_ADMIN_PASSWORD"); password != "" {
-		config.Username, config.Password = "nacos", password
-	}
-	client, err := clients.NewNamingClient(vo.NacosClientParam{
-		ClientConfig:  config,
-		ServerConfigs: []constant.ServerConfig{{IpAddr: "127.0.0.1", Port: p.port}},
-	})
+	client, err := clients.NewNamingClient(settings(config, p.port))
 	if err == nil {
 		p.clients[name] = client
 	}

@@ -6,8 +6,9 @@ import os
 import random
 import sys
 
-from v2.nacos import (ClientConfigBuilder, DeregisterInstanceParam, ListInstanceParam, NacosNamingService,
-                      RegisterInstanceParam, SubscribeServiceParam)
+from settings import settings_for
+from v2.nacos import (DeregisterInstanceParam, ListInstanceParam, NacosNamingService, RegisterInstanceParam,
+                      SubscribeServiceParam)
 
 
 class Clients:
@@ -48,8 +49,7 @@ class Clients:
         """Returns the client with this name. Creates it at the first call."""
         if name not in self.clients:
             home = os.path.expanduser(f"~/{name}")
-            config = (ClientConfigBuilder().server_address(f"127.0.0.1:{self.port}").namespace_id(self.namespace)
-                      .cache_dir(home).log_dir(home).build())
+            config = settings_for(self.port, home).namespace_id(self.namespace).build()
             if name == "accepts-empty":
                 config.set_update_cache_when_empty(True)
             self.clients[name] = await NacosNamingService.create_naming_service(config)

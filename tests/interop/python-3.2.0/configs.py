@@ -5,7 +5,8 @@ import json
 import os
 import sys
 
-from v2.nacos import ClientConfigBuilder, ConfigParam, NacosConfigService, NacosException
+from settings import settings_for
+from v2.nacos import ConfigParam, NacosConfigService, NacosException
 from v2.nacos.common.constants import Constants
 
 # A health check that falls into the downtime makes the client connect a second time, and then it can forget a key
@@ -53,7 +54,7 @@ class Clients:
         """Returns the client of this namespace. Creates it at the first call."""
         if namespace not in self.clients:
             home = os.path.expanduser(f"~/configs-{namespace}")
-            settings = ClientConfigBuilder().server_address(f"127.0.0.1:{self.port}").cache_dir(home).log_dir(home)
+            settings = settings_for(self.port, home)
             if namespace:
                 settings.namespace_id(namespace)
             self.clients[namespace] = await NacosConfigService.create_config_service(settings.build())

@@ -7,8 +7,10 @@ from nodes import GRPC_OFFSET, free_ports
 
 
 class Relay:
-    def __init__(self, node_port):
+    def __init__(self, node_port, offset=GRPC_OFFSET):
+        """With the offset 0, the relay forwards the node's port for HTTP, and no other."""
         self.node_port = node_port
+        self.offset = offset
         # The client gets this as the port of the node, and adds the offset for gRPC.
         (self.port,) = free_ports(1)
         self.listener = None
@@ -17,7 +19,7 @@ class Relay:
 
     async def open(self):
         self.streams = []
-        self.listener = await asyncio.start_server(self.connect, "127.0.0.1", self.port + GRPC_OFFSET)
+        self.listener = await asyncio.start_server(self.connect, "127.0.0.1", self.port + self.offset)
 
     def shut(self):
         """Refuses new connections, as a stopped node does."""
@@ -29,7 +31,7 @@ class Relay:
 
     async def connect(self, from_client, to_client):
         with contextlib.closing(to_client), contextlib.suppress(OSError):
-            from_node, to_node = await asyncio.open_connection("127.0.0.1", self.node_port + GRPC_OFFSET)
+            from_node, to_node = await asyncio.open_connection("127.0.0.1", self.node_port + self.offset)
             await asyncio.gather(self.forward(from_client, to_node), self.forward(from_node, to_client))
 
     async def forward(self, reader, writer):

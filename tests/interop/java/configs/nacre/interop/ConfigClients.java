@@ -20,7 +20,10 @@ import java.util.HashMap;
 import java.util.Map;
 import java.util.Properties;
 
-/** Real configuration clients that carry out commands from standard input. See {@code witness/configs.py}. */
+/**
+ * Real configuration clients that carry out commands from standard input. See {@code witness/configs.py}. The variable
+ * INTEROP_SERVER_HOST names the server's host, if that is not 127.0.0.1.
+ */
 final class ConfigClients {
     private static final ObjectMapper JSON = new ObjectMapper();
     private static final long TIMEOUT_MS = 10_000;
@@ -90,7 +93,8 @@ final class ConfigClients {
     private ConfigService client(String namespace) throws NacosException {
         if (!clients.containsKey(namespace)) {
             Properties properties = new Properties();
-            properties.setProperty(PropertyKeyConst.SERVER_ADDR, "127.0.0.1:" + port);
+            String host = System.getenv().getOrDefault("INTEROP_SERVER_HOST", "127.0.0.1");
+            properties.setProperty(PropertyKeyConst.SERVER_ADDR, host + ":" + port);
             if (!namespace.isEmpty()) {
                 properties.setProperty(PropertyKeyConst.NAMESPACE, namespace);
             }
