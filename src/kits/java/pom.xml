@@ -4,7 +4,7 @@
   <groupId>nacre</groupId>
   <artifactId>nacre-junit</artifactId>
   <version>0.4.0</version>
-  <description>Gives each test a real server for Nacos clients, which it can kill and restart</description>
+  <description>Gives each test a real server for Nacos clients, which it can make fail</description>
   <licenses>
     <license>
       <name>Apache-2.0</name>

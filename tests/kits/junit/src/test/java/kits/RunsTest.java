@@ -14,6 +14,7 @@ import java.nio.file.Files;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import nacre.junit.Nacre;
+import nacre.junit.NacreCluster;
 import nacre.junit.NacreTest;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
@@ -46,6 +47,111 @@ class RunsTest {
     void aFailedTestShowsTheJournalUpToItsLastChange() {
         String printed = run(Failing.class, 0, 1);
         assertTrue(printed.startsWith("journal of nacre at ") && printed.contains("/orders registered"), printed);
+    }
+
+    @Test
+    void aSharedNodeOrClusterRecoversFromEachTest() {
+        String printed = run(Rough.class, 2, 2);
+        assertTrue(printed.contains("/orders registered") && !printed.contains("can't"), printed);
+        run(RoughCluster.class, 2, 1);
+    }
+
+    @Test
+    void aRecoveryThatFailsOnlyFailsTheTestThatNeedsIt() {
+        assertTrue(run(Closing.class, 1, 1).contains("nacre can't heal and start"));
+    }
+
+    @Test
+    void anInheritedNestedClassHasTheSettingsAndTheNodeOfItsHeir() {
+        run(Heir.class, 1, 0);
+        run(SharingHeir.class, 1, 0);
+        assertEquals(1, SEEN.size());
+    }
+
+    @NacreTest
+    static class Rough {
+        @BeforeAll
+        static void share(Nacre nacre) {
+            SEEN.add(nacre);
+        }
+
+        @BeforeEach
+        void findsItWell(Nacre nacre) throws Exception {
+            assertEquals(200, Calls.register(nacre, "1"));
+        }
+
+        @RepeatedTest(2)
+        void leavesFaults(Nacre nacre) {
+            nacre.restart(Nacre.HOLD);
+            nacre.cut();
+        }
+
+        @RepeatedTest(2)
+        void failsWithAnInterrupt(Nacre nacre) {
+            Thread.currentThread().interrupt();
+            nacre.kill();
+            fail();
+        }
+    }
+
+    @NacreTest
+    static class RoughCluster {
+        @BeforeAll
+        static void share(NacreCluster cluster) {
+            SEEN.addAll(cluster.nodes());
+        }
+
+        @RepeatedTest(2)
+        void leavesFaults(NacreCluster cluster) throws Exception {
+            for (Nacre node : cluster.nodes()) {
+                assertEquals(200, Calls.register(node, "1"));
+            }
+            cluster.nodes().get(0).kill();
+            cluster.cut();
+        }
+
+        @Test
+        void getsNoSingleNode(Nacre nacre) {
+            SEEN.add(nacre);
+        }
+    }
+
+    @NacreTest
+    static class Closing {
+        private final Nacre nacre;
+
+        Closing(Nacre nacre) {
+            this.nacre = nacre;
+        }
+
+        @RepeatedTest(2)
+        void closesIt() {
+            nacre.close();
+        }
+    }
+
+    abstract static class Base {
+        @Nested
+        class Inner {
+            @Nested
+            class Innermost {
+                @Test
+                void hasThePreload(Nacre nacre) throws Exception {
+                    SEEN.add(nacre);
+                    assertEquals("200 currency: EUR\n", Calls.text(nacre, ""));
+                }
+            }
+        }
+    }
+
+    @NacreTest(preload = "../data/configs")
+    static class Heir extends Base {
+    }
+
+    static class SharingHeir extends Heir {
+        SharingHeir(Nacre nacre) {
+            SEEN.add(nacre);
+        }
     }
 
     @NacreTest

@@ -3,15 +3,18 @@ package kits;
 import static java.time.Duration.ofSeconds;
 import static org.awaitility.Awaitility.await;
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertSame;
 import static org.springframework.boot.test.context.SpringBootTest.WebEnvironment.RANDOM_PORT;
 
 import nacre.junit.Nacre;
+import nacre.junit.NacreRegistry;
+import org.junit.jupiter.api.Nested;
 import org.junit.jupiter.api.Test;
 import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
 import org.springframework.boot.test.context.SpringBootTest;
 import org.springframework.core.env.Environment;
-import org.springframework.web.client.RestTemplate;
+import org.springframework.test.context.TestPropertySource;
 
 /** Several classes run this in one process. They look the same to Spring, but each must get its own node's text. */
 @SpringBootTest(classes = Story.Orders.class, webEnvironment = RANDOM_PORT)
@@ -26,16 +29,32 @@ abstract class Story {
     abstract String currency();
 
     @Test
-    void theApplicationReadsRegistersAndListens(Nacre nacre) {
+    void theApplicationReadsRegistersAndListens(NacreRegistry nacre) {
         assertEquals(currency(), settings.getProperty("currency"));
         assertEquals("nacos://" + nacre.address(), settings.getProperty("registry"));
         nacre.restart(Nacre.FORGET);
-        RestTemplate http = new RestTemplate();
-        String key = nacre.url() + "/v1/cs/configs?dataId=orders.yaml&group=DEFAULT_GROUP";
-        http.postForObject(key + "&content={text}", null, String.class, "currency: USD");
-        await().atMost(ofSeconds(60)).until(() -> "USD".equals(settings.getProperty("currency")));
-        String list = nacre.url() + "/v1/ns/instance/list?serviceName=orders";
-        String port = "\"port\":" + settings.getProperty("local.server.port");
-        await().atMost(ofSeconds(60)).until(() -> http.getForObject(list, String.class).contains(port));
+        nacre.publish("orders.yaml", "currency: USD");
+        await().atMost(ofSeconds(120)).until(() -> "USD".equals(settings.getProperty("currency")));
+        assertEquals(settings.getProperty("local.server.port", Integer.class), nacre.waitFor("orders").get(0).port());
+    }
+
+    /** The subclasses inherit this class, and it must get their node. */
+    @Nested
+    class Inner {
+        @Test
+        void sharesTheApplication(NacreRegistry nacre, @Autowired Environment own) {
+            assertSame(settings, own);
+            assertEquals(nacre.address(), own.getProperty("nacre.address"));
+        }
+    }
+
+    @Nested
+    @TestPropertySource(properties = "spring.cloud.nacos.discovery.enabled=false")
+    class InnerWithItsOwnApplication {
+        @Test
+        void sharesTheNode(NacreRegistry nacre, @Autowired Environment own) {
+            assertEquals(nacre.address(), settings.getProperty("nacre.address"));
+            assertEquals(nacre.address(), own.getProperty("nacre.address"));
+        }
     }
 }

@@ -9,11 +9,12 @@ import java.lang.annotation.Target;
 import org.junit.jupiter.api.extension.ExtendWith;
 
 /**
- * Passes a running node to each parameter of the type {@link Nacre}, and prints its journal if a test fails.
+ * Passes a running node to each parameter of the type {@link Nacre}, or a cluster to each of the type
+ * {@link NacreCluster}, and prints the journal if a test fails.
  *
  * <p>Each test gets a new node, unless its class has asked for one first: in a constructor, in a {@code BeforeAll}
- * method, or for the application of a {@code SpringBootTest}. Then all tests of the class share that one. The
- * annotation that is closest to a test counts.
+ * method, or for the application of a {@code SpringBootTest}. Then all tests of the class share that one, which
+ * is healed and started after each. The annotation that is closest to a test counts.
  */
 @Documented
 @Inherited
@@ -29,4 +30,7 @@ public @interface NacreTest {
 
     /** Further words for the node's command line. */
     String[] flags() default {};
+
+    /** Whether the application of a {@code SpringBootTest} gets a cluster of three in place of a single node. */
+    boolean cluster() default false;
 }

@@ -32,6 +32,10 @@ final class Platform {
         }
     }
 
+    boolean isLinux() {
+        return name.endsWith("-linux");
+    }
+
     boolean isWindows() {
         return name.endsWith("-windows");
     }

@@ -30,19 +30,8 @@ final class Program {
         } catch (IOException ignored) {
             // The pipe is already closed.
         }
-        boolean wasInterrupted = false;
-        while (true) {
-            try {
-                // On Windows, isAlive() can be false while the process still has its files and ports.
-                process.waitFor();
-                break;
-            } catch (InterruptedException interrupted) {
-                wasInterrupted = true;
-            }
-        }
-        if (wasInterrupted) {
-            Thread.currentThread().interrupt();
-        }
+        // On Windows, isAlive() can be false while the process still has its files and ports.
+        Waiting.despiteInterrupts(process::waitFor);
     }
 
     /** Finds the program for a platform. The other arguments are the values of NACRE_PROGRAM and PATH. */

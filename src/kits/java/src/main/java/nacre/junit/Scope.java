@@ -1,59 +1,63 @@
 package nacre.junit;
 
 import java.lang.reflect.AnnotatedElement;
-import java.lang.reflect.Modifier;
 import java.nio.file.Paths;
 import java.util.List;
-import java.util.Map;
 import java.util.Optional;
-import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import org.junit.jupiter.api.extension.ExtensionContext.Store.CloseableResource;
 import org.junit.platform.commons.support.AnnotationSupport;
 
-/** The time for which a node lives: one test, or one class. The node starts when somebody first asks for it. */
+/** The time for which a node or a cluster lives: one test, or one class. It starts when somebody first asks for it. */
 final class Scope implements CloseableResource, AutoCloseable {
-    /** Spring knows the class of a test but not JUnit's context, so it finds the node here. */
-    private static final Map<Class<?>, Scope> OF_CLASSES = new ConcurrentHashMap<>();
-
     /** The class or the method whose annotation has the settings. */
     final AnnotatedElement owner;
     private final List<Runnable> clients = new CopyOnWriteArrayList<>();
-    private Nacre node;
+    private NacreRegistry registry;
+    /** Whether the faults of the last test could not be undone. */
+    private volatile boolean isBroken;
 
     Scope(AnnotatedElement owner) {
         this.owner = owner;
-    }
-
-    /** Returns the scope of a class. A nested class without an annotation has that of the class around it. */
-    static Scope of(Class<?> test) {
-        return OF_CLASSES.computeIfAbsent(ownerOf(test), Scope::new);
-    }
-
-    static boolean isWantedBy(Class<?> test) {
-        return test != null && isAnnotated(ownerOf(test));
     }
 
     static boolean isAnnotated(AnnotatedElement element) {
         return AnnotationSupport.isAnnotated(element, NacreTest.class);
     }
 
-    private static Class<?> ownerOf(Class<?> test) {
-        boolean isNested = test.isMemberClass() && !Modifier.isStatic(test.getModifiers());
-        return isNested && !isAnnotated(test) ? ownerOf(test.getEnclosingClass()) : test;
-    }
-
-    synchronized Nacre node() {
-        if (node == null) {
+    /** Returns the node or the cluster for a parameter of this type. */
+    synchronized NacreRegistry registry(Class<?> type) {
+        if (registry == null) {
+            Optional<NacreTest> settings = AnnotationSupport.findAnnotation(owner, NacreTest.class);
             Nacre.Builder builder = Nacre.builder();
-            AnnotationSupport.findAnnotation(owner, NacreTest.class).ifPresent(settings -> apply(settings, builder));
-            node = builder.start();
+            settings.ifPresent(found -> apply(found, builder));
+            boolean isCluster = type == NacreCluster.class || settings.filter(NacreTest::cluster).isPresent();
+            registry = isCluster ? builder.startCluster() : builder.start();
         }
-        return node;
+        // A second registry would be one that the application doesn't use, so its faults would prove nothing.
+        if (!type.isInstance(registry)) {
+            throw new NacreException(registry instanceof Nacre
+                ? "this test already has a single node; use @NacreTest(cluster = true) and only NacreCluster"
+                : "this test has a cluster; take a NacreCluster, and a member from its nodes()");
+        }
+        return registry;
     }
 
-    synchronized Optional<Nacre> started() {
-        return Optional.ofNullable(node);
+    synchronized Optional<NacreRegistry> started() {
+        return Optional.ofNullable(registry);
+    }
+
+    /** Tries again what has failed after the last test. If that fails too, this test fails with the reason. */
+    void beforeTest() {
+        if (isBroken) {
+            started().ifPresent(NacreRegistry::recover);
+            isBroken = false;
+        }
+    }
+
+    /** A test that leaves a shared node down or with a fault must not fail the next ones. */
+    void afterTest() {
+        started().ifPresent(shared -> isBroken = !Chores.attempt("heal and start " + shared, shared::recover));
     }
 
     /** Has a client closed while the node still answers. */
@@ -63,13 +67,10 @@ final class Scope implements CloseableResource, AutoCloseable {
 
     @Override
     public void close() {
-        OF_CLASSES.values().remove(this);
-        try {
-            clients.forEach(Runnable::run);
-        } finally {
-            clients.clear();
-            started().ifPresent(Nacre::close);
-        }
+        ClassScopes.remove(this);
+        clients.forEach(client -> Chores.attempt("close the application", client));
+        clients.clear();
+        started().ifPresent(last -> Chores.attempt("remove " + last, last::close));
     }
 
     private static void apply(NacreTest settings, Nacre.Builder builder) {

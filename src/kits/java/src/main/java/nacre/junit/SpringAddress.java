@@ -9,8 +9,8 @@ import org.springframework.core.env.MapPropertySource;
 import org.springframework.core.env.MutablePropertySources;
 
 /**
- * Gives the application of a Spring Boot test the address of its node. Spring's own dynamic properties would come too
- * late for {@code spring.config.import} and {@code bootstrap.yml}.
+ * Gives the application of a Spring Boot test the address of its node or cluster. Spring's own dynamic properties
+ * would come too late for {@code spring.config.import} and {@code bootstrap.yml}.
  */
 final class SpringAddress implements ApplicationListener<ApplicationEnvironmentPreparedEvent>, Ordered {
     private static final String SOURCE = "nacre";
@@ -31,14 +31,14 @@ final class SpringAddress implements ApplicationListener<ApplicationEnvironmentP
         // Spring Boot makes the class of a test the main class of its application.
         Class<?> test = event.getSpringApplication().getMainApplicationClass();
         MutablePropertySources sources = event.getEnvironment().getPropertySources();
+        Scope scope = test == null ? null : ClassScopes.wantedBy(test);
         // The application that Spring Cloud starts for bootstrap.yml has a copy of the sources.
-        if (!Scope.isWantedBy(test) || sources.contains(SOURCE)) {
+        if (scope == null || sources.contains(SOURCE)) {
             return;
         }
-        Scope scope = Scope.of(test);
         Map<String, Object> values = new HashMap<>();
         for (String name : PROPERTIES) {
-            values.put(name, scope.node().address());
+            values.put(name, scope.registry(NacreRegistry.class).address());
         }
         sources.addFirst(new MapPropertySource(SOURCE, values));
         scope.closeFirst(SharedConfigClient.setAside(test.getClassLoader())::putBack);

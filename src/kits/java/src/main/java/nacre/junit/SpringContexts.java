@@ -11,7 +11,8 @@ import org.springframework.test.context.MergedContextConfiguration;
 final class SpringContexts implements ContextCustomizerFactory {
     @Override
     public ContextCustomizer createContextCustomizer(Class<?> test, List<ContextConfigurationAttributes> attributes) {
-        return Scope.isWantedBy(test) ? new Tie(Scope.of(test)) : null;
+        Scope scope = ClassScopes.wantedBy(test);
+        return scope == null ? null : new Tie(scope);
     }
 
     /** Spring only reuses an application for tests whose customizers are equal. */
