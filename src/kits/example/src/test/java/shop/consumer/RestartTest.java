@@ -2,6 +2,7 @@ package shop.consumer;
 
 import static java.time.Duration.ofSeconds;
 import static nacre.junit.Nacre.FORGET;
+import static nacre.junit.Nacre.HOLD;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
@@ -22,7 +23,7 @@ import shop.provider.Prices;
  *
  * <p>After a restart, each client connects again and repeats its subscriptions and registrations, on a timer of 3 s. So
  * it is a race whether the consumer gets its new list before the provider is back in it. Among many applications, some
- * lose that race. Here the provider always loses, because its timer is set to ten minutes.
+ * lose that race. With {@code HOLD}, the provider always loses, because it can't register until {@code heal()}.
  */
 @SpringBootTest
 @NacreTest
@@ -39,21 +40,28 @@ class RestartTest {
 
     @Test
     void theShopFailsIfTheRegistryForgets(Nacre nacre) {
-        nacre.restart(FORGET);
+        nacre.restart(FORGET, HOLD);
+        // The shop has subscribed again, and the list of prices is empty.
+        nacre.waitFor("prices", 0, 1);
         assertThatThrownBy(() -> buyFor(ofSeconds(10))).hasMessage("No instances available for prices");
+        nacre.heal();
+        nacre.waitFor("prices");
+        awaitAnOffer();
     }
 
     @BeforeEach
     void startTheProvider(Nacre nacre) {
-        provider = Prices.start(
-            "--spring.cloud.nacos.server-addr=" + nacre.address(),
-            "--spring.cloud.nacos.discovery.redo-delay-time=600000");
-        await().atMost(ofSeconds(30)).ignoreExceptions().untilAsserted(shop::offer);
+        provider = Prices.start("--spring.cloud.nacos.server-addr=" + nacre.address());
+        awaitAnOffer();
     }
 
     @AfterEach
     void stopTheProvider() {
         provider.close();
+    }
+
+    private void awaitAnOffer() {
+        await().atMost(ofSeconds(60)).ignoreExceptions().untilAsserted(shop::offer);
     }
 
     /** Calls the consumer ten times a second, and fails at the first wrong answer. */
