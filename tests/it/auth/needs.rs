@@ -188,6 +188,7 @@ const STATED: &[(&str, &str, Access)] = &[
     ("POST", "/v1/auth/users/login", OPEN),
     ("POST", "/v3/auth/user/login", OPEN),
     // This route only explains why it creates no admin.
+    ("POST", "/v1/auth/admin", OPEN),
     ("POST", "/v1/auth/users/admin", OPEN),
     ("POST", "/v3/auth/user/admin", OPEN),
     ("PUT", "/v1/auth/users", OWN),
