@@ -20,6 +20,8 @@ use crate::model::{
     DEFAULT_CLUSTER, DEFAULT_GROUP, DEFAULT_NAMESPACE, GROUP_SEPARATOR, InstanceKey, Metadata, ServiceKey,
 };
 
+/// The reason for which a hold refuses a registration.
+pub(crate) const HELD: &str = "the test that owns this node holds registrations back until `heal`";
 /// The journal and the history show this user for the owner's changes.
 const AUTHOR: &str = "nacre --owned";
 const ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
@@ -80,10 +82,7 @@ pub(crate) struct Found {
 
 /// Fails while the owner has registrations refused.
 pub(super) fn check_hold(app: &App) -> Result<()> {
-    if app.state().faults.holds() {
-        return Err(Error::Unavailable("the test that owns this node holds registrations back until `heal`".into()));
-    }
-    Ok(())
+    if app.state().faults.holds() { Err(Error::Unavailable(HELD.into())) } else { Ok(()) }
 }
 
 fn admitted() -> Admitted {

@@ -153,7 +153,8 @@ async fn a_hold_lets_the_empty_list_come_first() {
     let mut go = Client::connect_as(node.grpc_port, "Nacos-Go-Client:v2.3.5").await;
     for client in [&mut java, &mut go] {
         let request = instance_request("registerInstance", "s", json!({"ip": "10.0.0.2", "port": 80}));
-        assert_eq!(client.fail("InstanceRequest", request).await, 500);
+        let (kind, answer) = client.request("InstanceRequest", request).await;
+        assert_eq!((&*kind, &answer["resultCode"]), ("InstanceResponse", &json!(500)));
     }
     node.address.ask("POST", REGISTER).expect_refusal(503, "until `heal`");
     let beat = [("serviceName", "G@@s"), ("beat", r#"{"ip":"10.0.0.3","port":80}"#)];
