@@ -1,14 +1,15 @@
 """Installs the kits as their users do, runs tests with them, and checks that no process and no folder is left.
 
-  source   the kit for pytest, installed from its folder, with NACRE_PROGRAM
-  wheel    the wheel of conf/release, also with a real client for gRPC
-  jar      the JAR of conf/release: with JUnit alone, with Spring Boot, and in the example
+  source   the kit for pytest, installed from a git repository, with NACRE_PROGRAM
+  wheel    the wheel of conf/release, also with a real client for gRPC and the examples of the guide
+  jar      the JAR of conf/release: with JUnit alone and the example of the guide, with Spring Boot, and in the example
 """
 
 import argparse
 import contextlib
 import fcntl
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -40,6 +41,25 @@ def install_jar(folder):
 
 def copy(project, work):
     return shutil.copytree(project, work / project.name, ignore=shutil.ignore_patterns("target"))
+
+
+def add_examples(project: Path) -> None:
+    """Makes a test of each block of Java in the guide."""
+    for source in re.findall(r"^```java\n(.*?)^```", (ROOT / "src/guide/kits.md").read_text(), re.M | re.S):
+        name = re.search(r"^class (\w+)", source, re.M)[1]
+        (project / f"src/test/java/{name}.java").write_text(source)
+
+
+def in_git(work: Path) -> str:
+    """Commits the kit for pytest, as it is now, to a new repository. Returns what the guide gives to pip."""
+    repository = work / "repository"
+    copy(ROOT / "src/kits/python", repository / "src/kits")
+    # Within a hook of git, its variables would lead to the real repository.
+    env = {"PATH": os.environ["PATH"]}
+    git = ["git", "-C", repository, "-c", "user.name=test", "-c", "user.email=", "-c", "init.defaultBranch=main"]
+    for words in (["init", "--quiet"], ["add", "."], ["commit", "--quiet", "--message=kit"]):
+        run(*git, *words, env=env)
+    return f"git+{repository.as_uri()}#subdirectory=src/kits/python"
 
 
 def prepare(item, work):
@@ -74,15 +94,16 @@ def test(item, work, program):
     if item == "jar":
         install_jar(work)
         options = f"-DargLine=-Djava.io.tmpdir={temporary} -Duser.home={work} -XX:TieredStopAtLevel=1"
-        codes = [run(*MAVEN, "test", options, cwd=copy(one, work), env=env, check=False) for one in PROJECTS]
+        projects = [copy(one, work) for one in PROJECTS]
+        add_examples(projects[0])
+        codes = [run(*MAVEN, "test", options, cwd=one, env=env, check=False) for one in projects]
     else:
         python = work / "venv/bin/python"
-        kit, skipped = (ROOT / "src/kits/python", ["--ignore=test_client.py", "-m", "not maven"])
-        if item == "wheel":
-            kit, skipped = next(work.glob("*.whl")), []
+        kit = next(work.glob("*.whl")) if item == "wheel" else in_git(work)
+        skipped = [] if item == "wheel" else ["--ignore=test_client.py", "-m", "not maven"]
         run(sys.executable, "-m", "venv", work / "venv")
         run(python, *PIP, "install", "--no-compile", "--no-index", "--find-links", BUILD / item, kit, *PACKAGES[item])
-        env["PACK_KITS"] = str(PACK_KITS)
+        env.update(PACK_KITS=str(PACK_KITS), REPOSITORY=str(ROOT))
         command = [python, "-m", "pytest", "--quiet", "--junit-xml=TEST-all.xml", *skipped]
         codes = [run(*command, cwd=copy(HERE / "python", work), env=env, check=False)]
     count = Counter()

@@ -2,9 +2,13 @@
 
 import asyncio
 import json
+import os
+import re
 import time
 from http.client import HTTPConnection
+from pathlib import Path
 
+import pytest
 from v2.nacos import ClientConfigBuilder, NacosNamingService, RegisterInstanceParam
 
 
@@ -31,3 +35,12 @@ def test_a_real_client_is_kept_or_forgotten_and_returns(nacre, tmp_path):
         await client.shutdown()
 
     asyncio.run(story())
+
+
+def test_the_examples_of_the_guide_pass(pytester: pytest.Pytester) -> None:
+    guide = Path(os.environ["REPOSITORY"], "src/guide/kits.md").read_text()
+    examples = "\n".join(re.findall(r"^```python\n(.*?)^```", guide, re.MULTILINE | re.DOTALL))
+    pytester.makepyfile(f"{examples}\ndef test_the_fixture(registry):\n    assert registry.pid")
+    (pytester.path / "tests/configs").mkdir(parents=True)
+    (pytester.path / "tests/configs/orders.yaml").write_text("currency: EUR")
+    pytester.runpytest_subprocess().assert_outcomes(passed=examples.count("def test_") + 1)
