@@ -59,3 +59,46 @@ def test_a_run_that_is_killed_leaves_nothing(pytester):
         time.sleep(0.05)
     with socket.socket() as client:
         assert client.connect_ex(("127.0.0.1", int(port))) != 0
+
+
+def test_the_kit_works_among_mocks_and_in_frozen_time(pytester):
+    pytester.makepyfile("""
+        import sys, time
+        from unittest.mock import Mock
+        import pytest
+        from pytest_nacre import Cluster, NacreError
+
+        @pytest.fixture(autouse=True)
+        def mocks(monkeypatch):
+            for name in ("subprocess.Popen", "socket.socket", "time.sleep", "threading.Thread"):
+                monkeypatch.setattr(name, Mock(side_effect=RuntimeError(name)))
+            # As freezegun does, this also replaces the clocks that modules have imported.
+            clocks = (time.time, time.monotonic)
+            for module in [time, *(one for name, one in sys.modules.items() if name.startswith("pytest_nacre"))]:
+                for name, value in list(vars(module).items()):
+                    if any(value is clock for clock in clocks):
+                        monkeypatch.setattr(module, name, lambda: 1.0)
+
+        def test_works(nacre):
+            nacre.register("orders", "127.0.0.1", 1)
+            nacre.restart()
+            with pytest.raises(NacreError, match="after 0.1 s"):
+                nacre.wait_for("orders", 2, timeout=0.1)
+            nacre.stop()
+            Cluster().close()
+
+        def test_fails(nacre):
+            nacre.register("mocked", "127.0.0.1", 1)
+            assert False
+
+        @pytest.mark.parametrize("error", [RuntimeError, SystemExit, pytest.fail.Exception])
+        def test_breaks_the_journal(nacre, monkeypatch, error):
+            monkeypatch.setattr(nacre, "journal", Mock(side_effect=error))
+            assert False
+
+        def test_last():
+            pass
+    """)
+    result = pytester.runpytest_subprocess(timeout=600)
+    result.assert_outcomes(passed=2, failed=4)
+    result.stdout.fnmatch_lines(["*/mocked registered*", "the journal can't be read: RuntimeError*"])

@@ -12,7 +12,6 @@ import java.net.DatagramSocket;
 import java.net.InetAddress;
 import java.net.Socket;
 import java.net.SocketException;
-import java.nio.file.Files;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -148,17 +147,16 @@ class VerbsTest {
     }
 
     @Test
-    void aNodeThatHasDiedShowsItsLog(Nacre nacre) throws Exception {
-        ProcessHandle process = ProcessHandle.of(Long.parseLong(pidOf(nacre))).orElseThrow();
+    void aNodeThatHasDiedShowsItsLog(Nacre nacre) {
+        List<ProcessHandle> before = ProcessHandle.current().children().toList();
+        nacre.restart();
+        ProcessHandle process =
+            ProcessHandle.current().children().filter(child -> !before.contains(child)).findFirst().orElseThrow();
         process.destroyForcibly();
         process.onExit().join();
         assertFails("has died:\n" + nacre.log(), () -> nacre.waitFor("orders"));
         nacre.restart();
         assertEquals(List.of(), nacre.instances("orders"));
-    }
-
-    private static String pidOf(Nacre nacre) throws Exception {
-        return Files.readString(nacre.home().resolve("data/lock")).trim();
     }
 
     static void assertFails(String part, Executable call) {
