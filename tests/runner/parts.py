@@ -17,6 +17,8 @@ SCRIPT_LIMIT_S = float(os.environ.get("TEST_LIMIT_S", 1200))
 # The short tier has only these items of the parts that are scripts. The first client uses HTTP and the second gRPC.
 # Neither has to be compiled.
 SHORT_ITEMS = {"interop": ["python-0.1.17", "python-3.2.0"], "kits": ["source"]}
+# These jobs run in the quiet lane too. The stack `faults` measures times, and has 36 clients running at once.
+QUIET_SCRIPTS = {"interop faults"}
 # Clippy comes last, because it is the one that can use several cores when the tests have ended.
 LINTERS = ["rustfmt", "promtool", "shellcheck", "ruff", "eslint", "mypy", "checkstyle", "rustdoc", "clippy"]
 
@@ -61,7 +63,7 @@ def rust_jobs(programs: dict[str, str]) -> list[Job]:
 
 
 def is_quiet(job: Job, quiet: set[str]) -> bool:
-    return job.name.replace(" ", ":").rpartition(":")[2] in quiet
+    return job.name in QUIET_SCRIPTS or job.name.replace(" ", ":").rpartition(":")[2] in quiet
 
 
 def without_slow(jobs: list[Job], slow: set[str]) -> tuple[list[Job], list[str]]:

@@ -30,6 +30,10 @@ func main() {
 		runConfigClients(os.Args[2], os.Args[3])
 		return
 	}
+	if os.Args[1] == "probe" {
+		runProbe(os.Args[2], os.Args[3], os.Args[4])
+		return
+	}
 	port, err := strconv.ParseUint(os.Args[1], 10, 16)
 	if err != nil {
 		panic(err)
