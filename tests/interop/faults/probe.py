@@ -36,7 +36,8 @@ async def on_text(_namespace, _group, _data_id, text):
 async def answer(name, call):
     try:
         show(name, await call())
-    except Exception as error:
+    # If the library closes a connection under a call, that call raises CancelledError.
+    except (Exception, asyncio.CancelledError) as error:
         print(f"{name}: {error!r}", file=sys.stderr)
         show(name, "")
 

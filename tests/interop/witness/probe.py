@@ -47,9 +47,11 @@ class Probe:
         home.mkdir()
         self.log = open(f"{home}.log", "a", buffering=1)  # noqa: SIM115
         variables = {key: value for key, value in os.environ.items() if not key.startswith(("NACRE_", "NACOS_"))}
+        # Linux shares the processors among sessions, so in a common one the probes would hold each other up.
         self.process = subprocess.Popen(
             [*command, addresses, name, str(self.port)], cwd=home, env={**variables, "HOME": str(home)},
-            stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=self.log, errors="replace", bufsize=1)
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=self.log, errors="replace", bufsize=1,
+            start_new_session=True)
         self.reader = threading.Thread(target=self.read, daemon=True)
         self.reader.start()
         threading.Thread(target=self.accept, daemon=True).start()
