@@ -54,13 +54,13 @@ async fn in_a_hang_nothing_comes_back_and_nothing_ends() {
     let mut node = Owned::start(&[]);
     let short = "%7B%22preserved.heart.beat.timeout%22:%224000%22,%22preserved.ip.delete.timeout%22:%224000%22%7D";
     let mut clients = [Client::connect(node.address.port()).await, Client::connect(node.grpc_port).await];
-    node.address.change("POST", &format!("/v1/ns/instance?serviceName=brief&ip=10.0.0.1&port=80&metadata={short}"));
     for client in &mut clients {
         client.subscribe("s").await;
         client.next_of("NotifySubscriberRequest").await;
     }
     clients[0].register("connected", "10.0.0.1").await;
     let subscriber = Subscriber::at(&node);
+    node.address.change("POST", &format!("/v1/ns/instance?serviceName=brief&ip=10.0.0.1&port=80&metadata={short}"));
     node.tell("hang");
     node.register("10.0.0.1");
     let request = send(&node, "POST", REGISTER);
@@ -84,7 +84,6 @@ async fn a_slow_node_is_late_with_each_answer_and_push() {
     let mut node = Owned::start(&[]);
     let mut client = Client::connect(node.grpc_port).await;
     client.subscribe("s").await;
-    let subscriber = Subscriber::at(&node);
     let text = "0123456789".repeat(300_000);
     node.tell(&format!(r#"publish {{"dataId":"a","content":"{text}"}}"#));
     node.tell(&format!("slow {}", WHILE.as_millis()));
@@ -94,6 +93,7 @@ async fn a_slow_node_is_late_with_each_answer_and_push() {
     assert!(begun.elapsed() >= WHILE);
     client.list("s").await;
     assert!(begun.elapsed() >= 2 * WHILE);
+    let subscriber = Subscriber::at(&node);
     let begun = Instant::now();
     node.register("10.0.0.1");
     assert!(subscriber.gets_push_within(PATIENCE) && begun.elapsed() >= WHILE);
@@ -184,13 +184,6 @@ async fn the_members_of_a_cluster_reach_each_other_in_every_fault() {
         nodes[0].register(&format!("10.0.0.{round}"));
         nodes.iter_mut().for_each(|node| node.await_count(round));
     }
-    // Its client may have repeated this request elsewhere, and taken it back there.
-    nodes[0].tell("hang");
-    let stale = send(&nodes[0], "POST", "/v1/cs/configs?dataId=a&group=DEFAULT_GROUP&content=stale");
-    assert!(stays_silent(&stale));
-    nodes.iter_mut().for_each(|node| drop(node.tell("heal")));
-    assert!(read_rest(stale).starts_with("HTTP/1.1 503"));
-    nodes[0].address.change("POST", "/v1/cs/configs?dataId=a&group=DEFAULT_GROUP&content=fresh");
 
     Owned::restart(&mut nodes, &[]);
     nodes.iter_mut().for_each(|node| node.await_count(3));
@@ -199,5 +192,17 @@ async fn the_members_of_a_cluster_reach_each_other_in_every_fault() {
     assert_eq!(client.subscribe("s").await, [""; 0]);
     client.register("s", "10.0.0.1").await;
     nodes.iter_mut().for_each(|node| node.until(&format!(r#"expect {{{S},"count":1,"subscribers":1}}"#)));
-    assert_eq!(nodes[2].address.fetch("/v1/cs/configs?dataId=a&group=DEFAULT_GROUP").text(), "fresh");
+    assert_eq!(nodes[2].address.fetch("/v1/cs/configs?dataId=a&group=DEFAULT_GROUP").text(), "slow 3600000");
+}
+
+/// Its client may have repeated such a request elsewhere, and taken it back there.
+#[test]
+fn a_member_refuses_a_change_that_has_waited_through_its_hang() {
+    let [node, ..] = &mut Owned::several::<3>();
+    node.tell("hang");
+    let stale = send(node, "POST", "/v1/cs/configs?dataId=a&group=G&content=stale");
+    assert!(stays_silent(&stale));
+    node.tell("heal");
+    node.address.change("POST", "/v1/cs/configs?dataId=a&group=G&content=fresh");
+    assert!(read_rest(stale).starts_with("HTTP/1.1 503"));
 }
