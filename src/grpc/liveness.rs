@@ -90,16 +90,16 @@ impl Grpc {
         }
     }
 
-    /// Some libraries only repeat a refused registration on a new connection, so they get one after a hold.
+    /// Some libraries only repeat a refused registration on a new connection, so this closes theirs after a hold.
     fn close_held_clients(&self) {
         if self.app.state().faults.holds() {
             return;
         }
         for connection in self.instances.take_held() {
-            let client = self.clients.lock().get(&connection).cloned();
-            let is_stuck =
-                |client: &Arc<Client>| !client.outbox.client().is_some_and(|it| return_time::retries(&it.agent));
-            client.into_iter().filter(is_stuck).for_each(|client| client.conn.close());
+            let Some(client) = self.clients.lock().get(&connection).cloned() else { continue };
+            if !client.outbox.client().is_some_and(|info| return_time::retries(&info.agent)) {
+                client.conn.close();
+            }
         }
     }
 

@@ -111,7 +111,8 @@ impl Refusal {
             PUBLISH | REMOVE => matches!(self.code, 400 | DENIED | FAILED | 503),
             // After the general type, a Java client would give up its connection with everything else that it carries.
             WATCH_SERVICES | WATCH_CONFIGURATIONS => self.code != 301,
-            // After the general type, a client doubts its connection, and doesn't repeat its subscriptions.
+            // A hold must let subscribers in. After an `ErrorResponse`, the Python client takes its connection for
+            // broken, and doesn't repeat its subscriptions.
             _ if self.message == api::owner::HELD => true,
             // A Java client logs in again after a denial, but only if the answer has the type that it expects.
             _ => self.code == DENIED,

@@ -3,18 +3,18 @@
 //! Both times depend on the client's library (`spec/grpc.md` 4.1, 11 and 12).
 
 /// The libraries that send a health check after 5 s of silence and answer a question for a sign of life. Each has the
-/// beginning of its version, and the time in ms that it takes to connect and register again.
-const KNOWN: [(&str, u32); 4] = [
-    ("Nacos-Java-Client", 15_000),
-    ("Nacos-Go-Client", 15_000),
-    ("Nacos-Python-Client", 40_000),
-    ("Nacos-Rust-Client", LONGEST_RETURN_MS),
+/// beginning of its version, the time in ms that it takes to connect and register again, and whether it [`retries`].
+const KNOWN: [(&str, u32, bool); 4] = [
+    ("Nacos-Java-Client", 15_000, true),
+    ("Nacos-Go-Client", 15_000, false),
+    ("Nacos-Python-Client", 40_000, true),
+    ("Nacos-Rust-Client", LONGEST_RETURN_MS, true),
 ];
 /// The time to return for all clients that `KNOWN` doesn't name.
 const LONGEST_RETURN_MS: u32 = 75_000;
 
 fn known_return_ms(version: &str) -> Option<u32> {
-    KNOWN.iter().find(|(name, _)| version.starts_with(name)).map(|(_, ms)| *ms)
+    KNOWN.iter().find(|(name, ..)| version.starts_with(name)).map(|(_, ms, _)| *ms)
 }
 
 /// Returns the time to return in ms for a client with this version, such as `Nacos-Java-Client:v2.5.1`.
@@ -24,7 +24,7 @@ pub(crate) fn return_ms(version: &str) -> u32 {
 
 /// Whether a client with this version repeats a refused registration by itself, without a new connection.
 pub(crate) fn retries(version: &str) -> bool {
-    known_return_ms(version).is_some() && !version.starts_with("Nacos-Go-Client")
+    KNOWN.iter().any(|(name, _, retries)| version.starts_with(name) && *retries)
 }
 
 /// How soon a client gives a sign of life.

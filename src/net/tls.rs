@@ -46,8 +46,8 @@ const HTTP_REFUSAL: &str = "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain
 
 /// The answer to an HTTP/1 request at the port for gRPC. It names no number, because a proxy may have others.
 const WRONG_PORT: &str = "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\n\
-    This is nacre's port for gRPC. Use its port for HTTP, which is usually lower by 1000. That one also belongs into the \
-    server address of a Nacos client, which adds 1000 by itself.\n";
+    This is nacre's port for gRPC. Use its port for HTTP, which is usually lower by 1000. Give that port to Nacos \
+    clients too, because they add 1000 by themselves.\n";
 
 /// The protocol that clients speak inside of an encrypted connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -138,7 +138,7 @@ impl Tls {
             let greeting = Greeting::of_encrypted(&mut stream, conn).await;
             return Some((Stream::Encrypted(stream), greeting));
         }
-        // Members don't use gRPC, so their addresses are no excuse there.
+        // Members never use gRPC. Such a connection is that of a client, even if it comes from a member's address.
         if !self.is_required || greeting != Greeting::Http2 && self.is_member_without_tls(conn) {
             return Some((Stream::Plain(stream), greeting));
         }

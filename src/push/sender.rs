@@ -263,7 +263,8 @@ impl Worker {
         if fault != Fault::None {
             self.queue.drain(..).for_each(|(to, _, bytes)| self.delayed.push((to, bytes), now));
         }
-        while self.delayed.len() > if fault == Fault::Cut { 0 } else { MAX_DELAYED } {
+        let max_delayed = if fault == Fault::Cut { 0 } else { MAX_DELAYED };
+        while self.delayed.len() > max_delayed {
             self.delayed.pop();
         }
         while self.delayed.due(fault).is_some_and(|due| due <= now)

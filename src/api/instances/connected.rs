@@ -129,7 +129,10 @@ impl Connected {
         (service, requests): (ServiceKey, impl ExactSizeIterator<Item = Request>),
         memory: Option<Charge>,
     ) -> Result<Done> {
-        owner::check_hold(&self.app).inspect_err(|_| _ = self.held.lock().insert(link.number))?;
+        if let Err(refusal) = owner::check_hold(&self.app) {
+            self.held.lock().insert(link.number);
+            return Err(refusal);
+        }
         let (mut instances, deadline) = (Vec::with_capacity(requests.len()), Instant::now() + FIRST_CONNECT_WAIT);
         let (node, return_ms) = (self.app.commit.time().node(), self.waits.return_ms.unwrap_or(link.return_ms));
         for request in requests {

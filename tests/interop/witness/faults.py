@@ -79,10 +79,11 @@ class Figures(NamedTuple):
     lost_only_listener: bool
 
     def __str__(self):
-        parts = [f"**never** ({LIMIT_S} s)" if self.recovery_s == NEVER else f"**{max(round(self.recovery_s), 1)} s**"]
+        parts = [f"**over {LIMIT_S} s**" if self.recovery_s == NEVER else f"**{max(round(self.recovery_s), 1)} s**"]
         failed = [f"{self.failed_lookups} L"] * bool(self.failed_lookups)
         failed += [f"{self.failed_reads} R"] * bool(self.failed_reads)
-        parts.append(" + ".join(failed) or "0")
+        if failed:
+            parts.append(" + ".join(failed))
         if self.longest_call_s >= 1:
             parts.append("hangs" if self.longest_call_s == NEVER else f"waits {self.longest_call_s:.0f} s")
         if self.saw_empty_list:
