@@ -7,6 +7,7 @@
 //!   own.
 //! - Nevertheless `flush()` waits until the device has taken the pages, unless the database is *temporary*. So the
 //!   engine calls it that, and keeps sled from removing it (see [`open_for_writing`]).
+//! - sled's periodic flush syncs the file even if nothing was written. It is off, and a [`Syncer`] takes its place.
 //! - After one failed write, sled refuses all further writes. An engine that has failed is dropped, and the log
 //!   continues in a new one.
 //! - sled moves pages to the end of its file and then reuses the old places, without a sync in between. A power cut
@@ -21,6 +22,7 @@
 //! - sled locks its file, and on Windows that keeps everybody from reading it. The engine releases that lock.
 
 mod naps;
+mod syncer;
 
 use std::any::Any;
 use std::cell::Cell;
@@ -36,6 +38,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 
 use self::naps::Naps;
+use self::syncer::Syncer;
 use super::folder::{DB_FILE, explained};
 use super::runway::Runway;
 use crate::os::files::{self, is_same_file, sync_folder};
@@ -49,19 +52,21 @@ const CACHE_BYTES: u64 = 1 << 20;
 /// and overwrites its old place after at least 1 MiB of further writes. By then, a sync has brought the moved page to
 /// the disk. So a power cut can't destroy both copies.
 const MAX_UNSYNCED_BYTES: usize = 512 << 10;
+/// What has been flushed is synced within about this time.
+const SYNC_PAUSE: Duration = Duration::from_millis(500);
 /// sled splits a page with 17 keys and leaves 9 in it. It only writes that page anew after a tenth change.
 const KEYS_AHEAD: u64 = 32;
 /// Longest time that sled may take to open a database of format 1, or to read its next value.
 const READ_PATIENCE: Duration = Duration::from_secs(120);
-/// The names of sled's own threads begin with one of these texts. If such a thread panics, nacre logs that as an error.
-const BACKGROUND_THREADS: [&str; 2] = ["log flusher", "sled-io-"];
+/// The names of sled's own threads begin with this text. If such a thread panics, nacre logs that as an error.
+const BACKGROUND_THREADS: &str = "sled-io-";
 
 /// An open sled database. Its errors are plain texts, because the caller reacts to all of them in the same way: it
 /// continues in a new database.
 #[derive(Debug)]
 pub(super) struct Engine {
     /// The open database. The field is `None` only while the `Engine` is being dropped.
-    db: Option<sled::Db>,
+    db: Option<(sled::Db, Syncer)>,
     file: File,
     path: PathBuf,
     /// The key of the next record. Keys only count, because a record itself says where it belongs.
@@ -104,8 +109,15 @@ impl Engine {
         let file = files::open_to_sync(&path).map_err(unable)?;
         file.sync_all().and_then(|()| sync_folder(dir)).map_err(unable)?;
         dir.parent().map_or(Ok(()), sync_folder).map_err(unable)?;
+        // The system reports lost data once to each handle. With a handle of its own, the syncer hides none from `sync`.
+        let second = files::open_to_sync(&path).map_err(unable)?;
+        let syncer = Syncer::start(SYNC_PAUSE, move || {
+            if let Err(error) = second.sync_data() {
+                tracing::error!(%error, "a sync in the background has failed");
+            }
+        });
         Ok(Self {
-            db: Some(db),
+            db: Some((db, syncer.map_err(unable)?)),
             file,
             path,
             next_key: Cell::new(0),
@@ -120,7 +132,12 @@ impl Engine {
     }
 
     fn db(&self) -> Result<&sled::Db, String> {
-        self.db.as_ref().ok_or_else(|| "the database is closed".to_owned())
+        self.db.as_ref().map(|(db, _)| db).ok_or_else(|| "the database is closed".to_owned())
+    }
+
+    fn set_unsynced(&self, bytes: usize) {
+        self.unsynced_bytes.set(bytes);
+        self.db.iter().for_each(|(_, syncer)| syncer.set_needed(bytes > 0));
     }
 
     /// Adds `records` to sled's buffer one by one. sled could also add them as an atomic batch, but that needs an
@@ -159,7 +176,7 @@ impl Engine {
         let db = self.db()?;
         // sled only reports what it hasn't written earlier by itself.
         let written = flatten(catch_panic(|| db.flush()))?.max(self.buffered_bytes.take());
-        self.unsynced_bytes.update(|bytes| bytes + written);
+        self.set_unsynced(self.unsynced_bytes.get() + written);
         catch_panic(|| self.naps.after_flush(Instant::now(), db.flush_async()))
     }
 
@@ -174,7 +191,7 @@ impl Engine {
             self.has_failed_sync.set(true);
             return Err("sync failed as asked".to_owned());
         }
-        self.unsynced_bytes.set(0);
+        self.set_unsynced(0);
         self.file.sync_data().map_err(|error| {
             self.has_failed_sync.set(true);
             format!("sync failed: {error}")
@@ -203,9 +220,10 @@ impl Engine {
 
 impl Drop for Engine {
     fn drop(&mut self) {
-        let Some(db) = self.db.take() else { return };
+        let Some((db, syncer)) = self.db.take() else { return };
         let name = self.path.display().to_string();
         let close = move || {
+            syncer.stop();
             if let Err(panic) = catch_panic(|| drop(db)) {
                 tracing::warn!("closing {name} panicked: {panic}");
             }
@@ -244,8 +262,8 @@ fn open_for_writing(dir: &Path) -> std::io::Result<Result<sled::Db, String>> {
     static OPENED: AtomicU64 = AtomicU64::new(0);
     let passage = dir.join(format!("opening-{}", OPENED.fetch_add(1, Ordering::Relaxed)));
     DirBuilder::new().create(&passage)?;
-    // Leave the interval of sled's periodic flush at its default. It also syncs the file and frees outdated pages.
-    let config = sled::Config::new().path(passage.join("..")).temporary(true).cache_capacity(CACHE_BYTES);
+    let config =
+        sled::Config::new().path(passage.join("..")).temporary(true).cache_capacity(CACHE_BYTES).flush_every_ms(None);
     let db = flatten(catch_panic(|| config.open()));
     let removed = std::fs::remove_dir(&passage);
     if names::RESOLVES_DOTS_AS_TEXT || removed.is_err() {
@@ -324,7 +342,7 @@ fn install_panic_hook() {
             }
             let thread = thread::current();
             let name = thread.name().unwrap_or_default();
-            if BACKGROUND_THREADS.iter().any(|prefix| name.starts_with(prefix)) {
+            if name.starts_with(BACKGROUND_THREADS) {
                 tracing::error!(thread = name, "a thread of the store's engine panicked: {}", message(info.payload()));
                 return;
             }
