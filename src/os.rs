@@ -10,6 +10,7 @@
 //! | [`locks`] | the lock of a folder, and that of sled |
 //! | [`rights`] | modes and owners |
 //! | [`process`] | this process, its parent and children, and the figures of Linux about them |
+//! | [`pulse`] | a time that survives a kill without a write to the disk |
 //! | [`signals`] | requests to stop and to reload |
 //! | [`network`] | ports, the name of the host, and the errors of sockets |
 //! | [`systemd`] | messages to the service manager |
@@ -28,6 +29,7 @@ pub(crate) mod locks;
 pub(crate) mod names;
 pub(crate) mod network;
 pub(crate) mod process;
+pub(crate) mod pulse;
 pub(crate) mod rights;
 pub(crate) mod signals;
 pub(crate) mod systemd;

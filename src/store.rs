@@ -86,9 +86,11 @@ const REPLACED_ROWS_FACTOR: u64 = 2;
 /// With [`Durability::Interval`], rows are collected in memory until the next sync. When this many rows have been
 /// collected, they are written without waiting for the sync.
 const MAX_WAITING_ROWS: usize = 1_000;
-/// Once in this many milliseconds, the store checks that its files still exist. It also writes the current time to
-/// disk, so that the next start knows how long the node was down.
+/// Once in this many milliseconds, the store checks that its files still exist. It also notes the current time,
+/// so that the next start knows how long the node was down.
 const CHECK_INTERVAL_MS: u64 = 1_000;
+/// A store at rest writes that time to the disk at least once in this many milliseconds.
+pub(crate) const MAX_REST_MS: u64 = 60_000;
 /// A compaction copies all valid rows to a new file, in batches of about this many bytes. If a part of that file is
 /// damaged later, whole batches are lost. So small batches keep the loss small.
 const COPY_BATCH_BYTES: usize = 6_000;
@@ -113,6 +115,8 @@ struct Disk {
     compactor: Compactor,
     last_sync_ms: u64,
     last_check_ms: u64,
+    /// See [`Store::rest_for`].
+    rest_ms: u64,
     wall_now_ms: u64,
 }
 
@@ -229,6 +233,7 @@ impl Store {
             compactor: Compactor::default(),
             last_sync_ms: wall_now_ms,
             last_check_ms: 0,
+            rest_ms: 0,
             wall_now_ms,
         };
         Ok((Self { options, stats, room: Arc::new(Room::unmeasured()), disk: Some(disk) }, report))
@@ -327,8 +332,19 @@ impl Store {
         }
     }
 
+    /// Lets a store without changes leave its disk alone for up to `rest_ms`. If the machine goes down, the next start
+    /// takes the downtime for up to that much longer than it was.
+    pub(crate) fn rest_for(&mut self, rest_ms: u64) {
+        self.disk.iter_mut().for_each(|disk| disk.rest_ms = rest_ms.min(MAX_REST_MS));
+    }
+
+    /// Returns when the store has last noted on its disk that the node is alive, in Unix ms.
+    pub(crate) fn noted_ms(&self) -> u64 {
+        self.disk.as_ref().map_or(0, |disk| disk.log.noted_ms())
+    }
+
     /// Does the periodic work: writes the rows that wait in memory, completes a compaction, and checks that the files
-    /// still exist. It also notes on disk that the node is alive and how many `rows` it holds. The committer, the one
+    /// still exist. It also notes that the node is alive and how many `rows` it holds. The committer, the one
     /// thread that writes to the store, calls this at least every 100 ms.
     ///
     /// # Errors
@@ -339,8 +355,12 @@ impl Store {
         let done = if disk.log.is_writable() { disk.write_due(&self.options, &self.stats) } else { Ok(()) };
         if has_passed(disk.last_check_ms, CHECK_INTERVAL_MS, wall_now_ms) {
             disk.last_check_ms = wall_now_ms;
-            disk.log.note_alive(rows(), disk.totals.rows, wall_now_ms, disk.log.is_writable());
-            if self.options.durability != Durability::Written {
+            let rows = rows();
+            if has_passed(disk.log.noted_ms(), disk.rest_ms, wall_now_ms) || !disk.log.note_rest(rows, wall_now_ms) {
+                disk.log.note_alive(rows, disk.totals.rows, wall_now_ms, disk.log.is_writable());
+            }
+            // The other modes may lose their last batches in a power cut anyway. A start also uses those after the tail.
+            if self.options.durability == Durability::Synced {
                 disk.log.sync_tail();
             }
             self.stats.file_bytes.store(disk.log.size().0, Relaxed);
@@ -420,8 +440,11 @@ impl Disk {
         if options.durability == Durability::Interval {
             if has_passed(self.last_sync_ms, options.interval_ms, self.wall_now_ms) {
                 self.last_sync_ms = self.wall_now_ms;
-                if self.pending.rows() > 0 || self.log.has_unrecorded_batches() {
+                let rows = self.pending.rows() as u64;
+                if rows > 0 || self.log.has_unrecorded_batches() {
                     self.write(WriteLevel::Synced, stats)?;
+                    // Nobody waits for this sync, so zeros only pay where they save bytes, which is for small batches.
+                    self.log.prepare_for_more(rows.min(1));
                 }
             }
         } else if self.pending.rows() > 0 {

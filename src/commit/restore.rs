@@ -45,6 +45,8 @@ pub(super) fn restore(
         rows.into_iter().for_each(|row| last_us = last_us.max(apply(registry, row, now_ms)));
     };
     let (mut store, mut report) = Store::open(options.store.clone(), wall_now_ms(), &mut apply, progress)?;
+    // A downtime that is only known from the disk is then too long by a fifth of its limit at most.
+    store.rest_for(options.max_downtime_ms / 5);
     let time = ClusterTime::ahead_by(options.node, lead_ms(registry, &report));
     time.see(last_us);
     // Lists have carried the times of the last run, and the system clock may have been set back since.
@@ -85,7 +87,7 @@ pub(super) fn restore(
 /// only has to pass its own last stamp, so a downtime uses its lead up.
 fn lead_ms(registry: &Registry, report: &RestoreReport) -> u64 {
     /// A node that was killed may have run for this many ms after its last sign of life.
-    const UNNOTED_MS: u64 = 60_000;
+    const UNNOTED_MS: u64 = crate::store::MAX_REST_MS + 60_000;
     let downtime_ms = report.downtime_ms.filter(|_| !registry.unlisted().is_kept()).unwrap_or_default();
     report.ahead_ms.saturating_sub(downtime_ms.saturating_sub(UNNOTED_MS))
 }

@@ -47,6 +47,8 @@ pub(super) use reading::{Generations, LogReport, last_checkpoint, read};
 /// A new file of the log is only begun when the disk has at least this many free bytes. With less space, one of the
 /// next writes would fail anyway.
 const MIN_FREE_BYTES: u64 = 1 << 20;
+/// Two readings of the same lead of the cluster's clock differ by up to this many ms.
+const LEAD_JITTER_MS: u64 = 10;
 /// This empty file shows that the log has held configurations, even if damage has taken every record that says so.
 pub(super) const CONFIGURATIONS_MARK: &str = "has-configurations";
 
@@ -84,6 +86,8 @@ pub(super) struct Log {
     older: OlderGenerations,
     tail: Option<Arc<Tail>>,
     checkpoint: Checkpoint,
+    /// The checkpoint that [`note_alive`](Self::note_alive) has written last.
+    noted: Checkpoint,
     synced_tail: u64,
     claim: Arc<Claim>,
     /// The size of all generations when [`make_way`](Self::make_way) last read them.
@@ -123,6 +127,7 @@ impl Log {
             older,
             tail: None,
             checkpoint: Checkpoint { batch: last, cut: last + 1, ..checkpoint },
+            noted: Checkpoint::default(),
             synced_tail: last,
             claim,
             examined_bytes: 0,
@@ -424,7 +429,27 @@ impl Log {
         if is_complete {
             self.checkpoint.complete_ms = wall_now_ms;
         }
+        self.noted = self.checkpoint;
         self.write_checkpoint();
+    }
+
+    /// Returns the time that [`note_alive`](Self::note_alive) has written last.
+    pub(super) fn noted_ms(&self) -> u64 {
+        self.noted.alive_ms
+    }
+
+    /// Does the job of [`note_alive`](Self::note_alive) without the disk, if only the time has changed since that.
+    /// Returns whether it has.
+    pub(super) fn note_rest(&mut self, rows: u64, wall_now_ms: u64) -> bool {
+        let (now, noted) = (self.checkpoint, self.noted);
+        let is_at_rest = self.is_writable()
+            && (now.batch, rows, noted.alive_ms) == (noted.batch, noted.rows, noted.complete_ms)
+            && now.ahead_ms.abs_diff(noted.ahead_ms) <= LEAD_JITTER_MS
+            && self.tail.as_ref().is_some_and(|tail| tail.prolong(&self.folder.tail(), wall_now_ms));
+        if is_at_rest {
+            self.checkpoint = Checkpoint { alive_ms: wall_now_ms, complete_ms: wall_now_ms, ..now };
+        }
+        is_at_rest
     }
 
     /// All nodes of a cluster share a clock. `ahead_ms` says by how many milliseconds the shared clock is ahead of this

@@ -1,8 +1,8 @@
 //! Lets the file of a log grow ahead of its records, by a *runway* of zeros that sled overwrites later.
 //!
 //! If a write makes a file longer, its sync has to store the new length and the new blocks too. That takes about twice
-//! as long as the sync of a write into existing blocks. Reserving blocks with `fallocate` doesn't help, because the file
-//! system still has to note that they are written.
+//! as long as the sync of a write into existing blocks, and on ext4 four times the bytes. Reserving blocks with
+//! `fallocate` doesn't help, because the file system still has to note that they are written.
 //!
 //! The zeros are appended with `O_APPEND`, so they never replace anything, whatever sled's threads write meanwhile. The
 //! reader skips them like all bytes that are no record. A system without that guarantee gets no runway.
@@ -15,10 +15,11 @@ use crate::os::files::APPENDS_ATOMICALLY;
 
 /// The largest size of a runway in bytes.
 const LONGEST_BYTES: u64 = 256 << 10;
-/// A runway is at most as long as the file divided by this number, so a small store gets none.
+/// A runway is at most as long as the file divided by this number, or as [`SMALL_BYTES`] if that is more.
 const FILE_DIVISOR: u64 = 16;
+const SMALL_BYTES: u64 = 32 << 10;
 /// No runway is shorter than this, because writing it would cost more than it saves.
-const SHORTEST_BYTES: u64 = 32 << 10;
+const SHORTEST_BYTES: u64 = 8 << 10;
 /// Each stored row allows this many bytes of zeros, whatever its size. Without this limit, the zeros would double the
 /// bytes that are written for large rows.
 const BYTES_PER_ROW: u64 = 512;
@@ -42,9 +43,9 @@ impl Runway {
             return Ok(());
         }
         let length = file.metadata()?.len();
-        let pages = self.credit.min(LONGEST_BYTES).min(length / FILE_DIVISOR) / PAGE.len() as u64;
+        let pages = self.credit.min((length / FILE_DIVISOR).clamp(SMALL_BYTES, LONGEST_BYTES)) / PAGE.len() as u64;
         let bytes = pages * PAGE.len() as u64;
-        if length <= self.end || bytes < SHORTEST_BYTES {
+        if length <= self.end {
             return Ok(());
         }
         (self.end, self.credit) = (length + bytes, 0);
@@ -72,7 +73,11 @@ mod tests {
             let before = length();
             runway.extend(file.as_file(), file.path(), 1).unwrap();
             zeros += length() - before;
-            assert!(length() - end <= (end / FILE_DIVISOR).min(LONGEST_BYTES), "{} bytes for {end}", length());
+            assert!(
+                length() - end <= (end / FILE_DIVISOR).clamp(SMALL_BYTES, LONGEST_BYTES),
+                "{} bytes for {end}",
+                length()
+            );
         }
         let content = std::fs::read(file.path()).unwrap();
         assert_eq!(content.iter().take_while(|byte| **byte == 7).count() as u64, rows * row_bytes);
@@ -80,10 +85,10 @@ mod tests {
     }
 
     #[test]
-    fn small_rows_seldom_make_a_large_file_longer() {
-        let before_first_runway = SHORTEST_BYTES * FILE_DIVISOR / 256;
+    fn small_rows_seldom_make_a_file_longer() {
+        let before_first_runway = SHORTEST_BYTES / BYTES_PER_ROW;
         let (growing, _) = write_rows(256);
-        assert!(growing < before_first_runway + 50, "{growing} rows");
+        assert!(growing < before_first_runway + 60, "{growing} rows");
     }
 
     #[test]

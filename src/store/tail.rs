@@ -7,6 +7,8 @@
 //! The file has two slots of 80 bytes, which are written alternately. If a crash interrupts a write, the other slot is
 //! still valid. The file never grows, so it can be written even when the disk is full. Between the slots lies the
 //! *signature* of the run that has opened the file. It only serves that run to recognize its files after a remount.
+//!
+//! A node at rest seldom writes the file. In between, a [`Pulse`] says for how long the newer slot has stayed true.
 
 use std::fs::{File, OpenOptions};
 use std::io;
@@ -15,6 +17,7 @@ use std::path::Path;
 use parking_lot::Mutex;
 
 use crate::os::files::{AtOffset, is_same_file, sync_folder};
+use crate::os::pulse::Pulse;
 
 const MAGIC: &[u8; 8] = b"NACRETL2";
 const SLOT_BYTES: usize = 80;
@@ -71,6 +74,7 @@ struct Written {
     /// Number of times that the file was written. The file has two slots, which are written alternately, and each write
     /// also stores this number in its slot. So the slot with the higher number is the newer one.
     count: u64,
+    pulse: Pulse,
 }
 
 impl Tail {
@@ -80,7 +84,14 @@ impl Tail {
         match File::open(path) {
             // An empty file is left behind when the very first start is interrupted.
             Ok(file) if file.metadata().is_ok_and(|file| file.len() == 0) => TailState::Missing,
-            Ok(file) => newest(&file).map_or(TailState::Unreadable, |(_, checkpoint)| TailState::Valid(checkpoint)),
+            Ok(file) => newest(&file).map_or(TailState::Unreadable, |(count, checkpoint)| {
+                let later = Pulse::read(path, &slot_body(count, &checkpoint));
+                TailState::Valid(later.map_or(checkpoint, |ms| Checkpoint {
+                    alive_ms: ms,
+                    complete_ms: ms,
+                    ..checkpoint
+                }))
+            }),
             Err(error) if error.kind() == io::ErrorKind::NotFound => TailState::Missing,
             Err(_) => TailState::Unreadable,
         }
@@ -90,7 +101,8 @@ impl Tail {
     /// of them remains valid when a write is interrupted. Returns when both copies are on disk.
     pub(super) fn open(path: &Path, checkpoint: &Checkpoint) -> io::Result<Self> {
         let file = OpenOptions::new().read(true).write(true).create(true).truncate(false).open(path)?;
-        let written = Written { slots: [None; 2], count: newest(&file).map_or(0, |(count, _)| count) };
+        let written =
+            Written { slots: [None; 2], count: newest(&file).map_or(0, |(count, _)| count), pulse: Pulse::default() };
         let tail = Self { file, written: Mutex::new(written) };
         tail.write(checkpoint)?;
         tail.write(checkpoint)?;
@@ -118,11 +130,19 @@ impl Tail {
         }
         let mut written = self.written.lock();
         written.count += 1;
-        let Written { slots: [even, odd], count } = &mut *written;
+        let Written { slots: [even, odd], count, .. } = &mut *written;
         let (slot, at) = if count.is_multiple_of(2) { (even, 0) } else { (odd, SLOT_DISTANCE) };
         let result = self.file.write_whole_at(&encode(*count, checkpoint), at);
         *slot = result.is_ok().then_some((*count, *checkpoint));
         result
+    }
+
+    /// Notes that the last checkpoint is still true and complete at `now_ms`, without writing to the file, whose path is
+    /// `path`. Returns `false` if that is not possible.
+    pub(super) fn prolong(&self, path: &Path, now_ms: u64) -> bool {
+        let mut written = self.written.lock();
+        let last = written.slots.into_iter().flatten().find(|(count, _)| *count == written.count);
+        last.is_some_and(|(count, checkpoint)| written.pulse.write(path, &slot_body(count, &checkpoint), now_ms))
     }
 
     /// Waits until everything that was written to the file is on disk.
@@ -163,12 +183,17 @@ fn newest(file: &File) -> Option<(u64, Checkpoint)> {
     slots(file).into_iter().flatten().max_by_key(|(count, _)| *count)
 }
 
-fn encode(count: u64, checkpoint: &Checkpoint) -> Vec<u8> {
+fn slot_body(count: u64, checkpoint: &Checkpoint) -> Vec<u8> {
     let mut slot = MAGIC.to_vec();
     let Checkpoint { batch, cut, rows, logged_rows, alive_ms, complete_ms, ahead_ms } = *checkpoint;
     for number in [count, batch, cut, rows, logged_rows, alive_ms, complete_ms, ahead_ms] {
         slot.extend(number.to_be_bytes());
     }
+    slot
+}
+
+fn encode(count: u64, checkpoint: &Checkpoint) -> Vec<u8> {
+    let mut slot = slot_body(count, checkpoint);
     slot.extend(crc32fast::hash(&slot).to_be_bytes());
     slot.resize(SLOT_BYTES, 0);
     slot

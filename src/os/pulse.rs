@@ -1,0 +1,131 @@
+//! Keeps the time at which a process was last alive where a kill doesn't take it, and where it wears no disk.
+//!
+//! Even one overwritten byte makes ext4 commit its own journal five seconds later. So a process at rest leaves its file
+//! alone, and writes a *pulse* to a file system in memory: "this file, in this state, was still current at this time".
+//!
+//! A pulse is only a refinement. It is lost with the machine or the container, and only Linux has a place for it. So the
+//! file itself still has to get the time now and then.
+
+use std::fs::{self, File, Metadata};
+use std::path::{Path, PathBuf};
+use std::sync::Once;
+use std::time::Duration;
+
+use super::files::{AtOffset, Identity, is_same_file};
+use super::rights::WithMode;
+
+const FOLDER: &str = "/dev/shm";
+const PREFIX: &str = "nacre-alive-";
+/// The pulses of killed processes are removed at this age, at which a minute more or less no longer matters.
+const MAX_AGE: Duration = Duration::from_secs(3_600);
+
+/// The pulse of one file. Dropping it removes it.
+#[derive(Debug, Default)]
+pub(crate) struct Pulse(Option<(File, PathBuf)>);
+
+impl Pulse {
+    /// Notes that the `state` of the file at `path` is current at `at_ms`. Returns `false` if that can't be noted.
+    pub(crate) fn write(&mut self, path: &Path, state: &[u8], at_ms: u64) -> bool {
+        let Some(place) = place_of(path) else { return false };
+        if !self.0.as_ref().is_some_and(|(file, _)| is_same_file(file, &place)) {
+            *self = Self(create(&place).map(|file| (file, place)));
+        }
+        self.0.as_ref().is_some_and(|(file, _)| file.write_whole_at(&encode(state, at_ms), 0).is_ok())
+    }
+
+    /// Returns the last time that was noted for exactly this `state` of the file at `path`.
+    pub(crate) fn read(path: &Path, state: &[u8]) -> Option<u64> {
+        let place = place_of(path)?;
+        let found = fs::symlink_metadata(&place).ok()?;
+        if !found.is_file() || !is_trusted(&found, &fs::metadata(path).ok()?) {
+            return None;
+        }
+        let bytes = fs::read(place).ok()?;
+        let at_ms = u64::from_be_bytes(*bytes.first_chunk()?);
+        (bytes == encode(state, at_ms)).then_some(at_ms)
+    }
+}
+
+impl Drop for Pulse {
+    fn drop(&mut self) {
+        if let Some((_, place)) = self.0.take().filter(|(file, place)| is_same_file(file, place)) {
+            // A pulse that stays is still true.
+            let _ = fs::remove_file(place);
+        }
+    }
+}
+
+fn place_of(path: &Path) -> Option<PathBuf> {
+    let Identity { device, number } = cfg!(target_os = "linux").then(|| Identity::at(path))??;
+    Some(Path::new(FOLDER).join(format!("{PREFIX}{device}-{number}")))
+}
+
+fn encode(state: &[u8], at_ms: u64) -> Vec<u8> {
+    let time = at_ms.to_be_bytes();
+    [&time[..], &crc32fast::hash(&[state, &time].concat()).to_be_bytes()].concat()
+}
+
+/// All users can write to the folder, so a pulse only counts if it is from this user or from the owner of its file.
+fn is_trusted(_pulse: &Metadata, _file: &Metadata) -> bool {
+    cfg_select! {
+        unix => {
+            use std::os::unix::fs::MetadataExt;
+            [_file.uid(), rustix::process::geteuid().as_raw()].contains(&_pulse.uid())
+        }
+        windows => false,
+    }
+}
+
+/// Always makes a new file, so that it follows no link that another user has put there.
+fn create(place: &Path) -> Option<File> {
+    static SWEEP: Once = Once::new();
+    let _ = fs::remove_file(place);
+    let file = File::options().write(true).create_new(true).with_mode(0o640).open(place).ok()?;
+    SWEEP.call_once(|| _ = remove_old(Path::new(FOLDER), &file));
+    Some(file)
+}
+
+/// Removes the pulses in `folder` that are much older than the `new` one. A living process writes its own again.
+fn remove_old(folder: &Path, new: &File) -> std::io::Result<()> {
+    let now = new.metadata()?.modified()?;
+    for entry in fs::read_dir(folder)?.flatten() {
+        let age = || now.duration_since(entry.metadata().ok()?.modified().ok()?).ok();
+        if entry.file_name().to_string_lossy().starts_with(PREFIX) && age() > Some(MAX_AGE) {
+            // Those of other users can't be removed.
+            let _ = fs::remove_file(entry.path());
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_pulse_belongs_to_one_state_of_one_file_and_leaves_nothing_behind() {
+        let [file, other] = [(); 2].map(|()| tempfile::NamedTempFile::new().unwrap());
+        let (path, mut pulse) = (file.path(), Pulse::default());
+        if crate::os::skips_without("a file system in memory", !pulse.write(path, b"a", 7)) {
+            return;
+        }
+        assert_eq!(Pulse::read(path, b"a"), Some(7));
+        assert_eq!([Pulse::read(path, b"b"), Pulse::read(other.path(), b"a")], [None, None]);
+        let place = place_of(path).unwrap();
+        fs::remove_file(&place).unwrap();
+        assert!(pulse.write(path, b"a", 8));
+        assert_eq!(Pulse::read(path, b"a"), Some(8));
+        drop(pulse);
+        assert!(!place.exists());
+    }
+
+    #[test]
+    fn only_old_pulses_are_swept() {
+        let folder = tempfile::tempdir().unwrap();
+        let paths = ["nacre-alive-1-1", "nacre-alive-1-2", "other"].map(|name| folder.path().join(name));
+        let [new, old @ ..] = paths.each_ref().map(|path| File::create(path).unwrap());
+        old.into_iter().for_each(|file| file.set_modified(std::time::SystemTime::now() - 2 * MAX_AGE).unwrap());
+        remove_old(folder.path(), &new).unwrap();
+        assert_eq!(paths.map(|path| path.exists()), [true, false, true]);
+    }
+}
