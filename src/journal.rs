@@ -2,7 +2,7 @@
 //!
 //! The journal is one SQLite database, which one thread writes in batches and reads on request. It has two parts.
 //! `entries` are the lines that people read. `lists` record the instances of each service, so that the list of any
-//! moment can be rebuilt.
+//! moment can be rebuilt. Many batches share a commit, and until then they survive a kill in the `backlog`.
 //!
 //! ```text
 //!  commit -> feed -> writer -> notes -> entries <- pages, notifications
@@ -18,6 +18,8 @@
 //!
 //! Other modules can keep *memos* in the journal. They are written together with the entries that belong to them.
 
+mod alive;
+mod backlog;
 mod database;
 mod describe;
 mod entries;

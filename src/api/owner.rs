@@ -237,7 +237,7 @@ fn listed(names: impl ExactSizeIterator<Item = String>) -> String {
     names.take(MAX_NAMED).chain(more).collect::<Vec<_>>().join(", ")
 }
 
-/// Returns when the journal's file has all changes up to now.
+/// Returns when the journal's files have all changes up to now.
 pub(crate) async fn flush_journal(app: &App) -> Result<()> {
     app.journal()?.ask(|_| Ok(())).await
 }

@@ -100,6 +100,7 @@ struct State {
     gap: Option<(u64, Why, i64)>,
     looked_ms: u64,
     setbacks: Setbacks,
+    alive_ms: u64,
 }
 
 impl Deed {
@@ -153,6 +154,15 @@ impl Feed {
     /// Begins a gap of all services at `from_ms`. No routine change is noted until [`take`](Self::take) ends the gap.
     pub(crate) fn interrupt(&self, from_ms: u64, cause: Why) {
         self.0.lock().interrupt(from_ms, cause);
+    }
+
+    pub(super) fn note_alive(&self, alive_ms: u64) {
+        self.0.lock().alive_ms = alive_ms;
+    }
+
+    /// Returns when the store has last noted on its disk that the node is alive, in Unix ms.
+    pub(crate) fn alive_ms(&self) -> u64 {
+        self.0.lock().alive_ms
     }
 
     pub(crate) fn may_have_setbacks(&self) -> bool {

@@ -61,6 +61,7 @@ impl Committer {
         self.time.keep_up();
         self.store.note_ahead(self.time.ahead_ms());
         let ticked = self.store.tick(wall_now_ms(), rows);
+        self.feed.iter().for_each(|feed| feed.note_alive(self.store.noted_ms()));
         let is_compaction_due = self.measure();
         let done = match self.retry {
             Some((at, pause)) if now >= at => return self.mend(pause),

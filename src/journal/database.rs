@@ -4,6 +4,8 @@
 //! process that changes such a page on a full disk that copies on write. Release 0.2.0 has written that form, so it is
 //! converted under an exclusive lock, which needs no mapping. The [`Marks`] say how far the database reaches.
 
+mod transactions;
+
 use std::fs::{self, OpenOptions};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -12,23 +14,24 @@ use foldhash::HashMap;
 use rusqlite::{Connection, ErrorCode, OpenFlags, OptionalExtension, Params, Result, Row, params};
 use serde::{Deserialize, Serialize};
 
-use super::Memo;
+use super::backlog::{Backlog, Step};
 use super::describe::SUMMARIES;
 use super::files;
 use super::laps::Laps;
+use super::{Memo, alive};
 use crate::commit::claim;
 use crate::commit::room::JOURNAL_FILES;
 use crate::model::journal::Entry;
 use crate::os::files::{AtOffset, Identity};
 use crate::os::rights::WithMode;
+pub(super) use transactions::is_held;
 
 pub(super) const FILE: &str = JOURNAL_FILES[0];
-const ALIVE_FILE: &str = JOURNAL_FILES[1];
 pub(super) const DAMAGED_FILE: &str = JOURNAL_FILES[2];
 const WAL_FILE: &str = JOURNAL_FILES[3];
 const WAL_INDEX_FILE: &str = JOURNAL_FILES[4];
-/// A transaction waits this long for other programs that read the file.
-const READER_WAIT: Duration = Duration::from_secs(1);
+/// What can't be put off waits this long for other programs that use the file.
+pub(super) const READER_WAIT: Duration = Duration::from_secs(1);
 /// The version of new tables. A file with an unknown one stays untouched.
 const VERSION: i64 = 1;
 /// The same tables, once they have an incident or a miss. Release 0.2.0 would take these kinds for damage.
@@ -80,6 +83,13 @@ pub(super) struct Marks {
     pub(super) last_reference: u64,
 }
 
+impl Marks {
+    /// Identifies this journal and its last transaction, so that what was noted for another one is not believed.
+    pub(super) fn state_name(&self) -> String {
+        format!("{:020} {:020}", self.lists_from_ms, self.transactions)
+    }
+}
+
 fn unknown_reference() -> u64 {
     u64::MAX
 }
@@ -90,6 +100,7 @@ pub(crate) struct Database {
     /// The file that this node writes.
     place: Option<Place>,
     pub(super) marks: Marks,
+    pub(super) backlog: Backlog,
     pub(super) laps: Laps,
     /// About how many bytes of entries about the node itself were added. The writer resets it while there is room.
     pub(super) own_bytes: u64,
@@ -104,6 +115,8 @@ pub(crate) struct Database {
 struct Place {
     dir: PathBuf,
     identity: Option<Identity>,
+    /// The file's time of change when SQLite's transaction began.
+    changed: Option<(i64, i64)>,
     /// Reads the same file, and never looks for a log. It notices no change, so it is only used after the last one.
     last_reader: Connection,
 }
@@ -112,6 +125,8 @@ struct Place {
 #[derive(Default)]
 pub(super) struct Baggage {
     pub(super) last_id: i64,
+    /// The files of the packed database have the entries up to this id.
+    pub(super) stored_id: i64,
     /// The next database can't have the entries after this id, even if it has others with the same ids.
     pub(super) new_after: Option<i64>,
     pub(super) entries: Vec<(Entry, bool)>,
@@ -179,7 +194,7 @@ impl Database {
         }
         connection.execute_batch(
             "PRAGMA journal_mode = PERSIST; PRAGMA locking_mode = NORMAL; PRAGMA synchronous = NORMAL;
-             PRAGMA cache_size = -512; PRAGMA cache_spill = 1000; PRAGMA journal_size_limit = 200000;
+             PRAGMA cache_size = -512; PRAGMA cache_spill = 2000; PRAGMA journal_size_limit = 200000;
              PRAGMA temp_store = MEMORY;",
         )?;
         // Only a kill leaves this file, and it does no harm if it stays.
@@ -190,7 +205,8 @@ impl Database {
         let mut database = Self::with_marks(connection, dir)?;
         if let Some(dir) = dir {
             let last_reader = connect(dir, true, OpenFlags::SQLITE_OPEN_READ_ONLY)?;
-            database.place = Some(Place { dir: dir.to_owned(), identity: files::identity(dir), last_reader });
+            database.place =
+                Some(Place { dir: dir.to_owned(), identity: files::identity(dir), changed: None, last_reader });
         }
         Ok(database)
     }
@@ -242,58 +258,20 @@ impl Database {
     }
 
     fn with_marks(connection: Connection, dir: Option<&Path>) -> Result<Self> {
-        let (marks, laps, subjects) = Default::default();
-        let mut database = Self { connection, marks, laps, place: None, own_bytes: 0, subjects };
+        let (marks, backlog, laps, subjects) = Default::default();
+        let mut database = Self { connection, marks, backlog, laps, place: None, own_bytes: 0, subjects };
         if let Some(json) = database.memo("journal", "laps")? {
             database.laps = serde_json::from_str(&json).map_err(|_| damage("the laps of the journal"))?;
         }
         if let Some(json) = database.memo("journal", "marks")? {
             database.marks = serde_json::from_str(&json).map_err(|_| damage("the head of the journal"))?;
         }
-        let alive = dir.and_then(|dir| fs::read_to_string(dir.join(ALIVE_FILE)).ok()).unwrap_or_default();
-        if let Some((state, until_ms)) = alive.trim_end().rsplit_once(' ')
-            && state == database.state_name()
-        {
-            database.marks.until_ms = until_ms.parse().unwrap_or(database.marks.until_ms);
+        database.backlog = dir.map(|dir| Backlog::read(dir, database.marks)).unwrap_or_default();
+        database.marks = database.backlog.stored;
+        if let Some(until_ms) = dir.and_then(|dir| alive::read(dir, &database.marks)) {
+            database.marks.until_ms = database.marks.until_ms.max(until_ms);
         }
         Ok(database)
-    }
-
-    /// Identifies this journal and its last transaction, so that a time that was noted for another one is not believed.
-    fn state_name(&self) -> String {
-        format!("{:020} {:020}", self.marks.lists_from_ms, self.marks.transactions)
-    }
-
-    /// Writes the time up to which the journal is complete to a small file beside the database. After a kill, the gap
-    /// begins at that time. A transaction could store it too, but several in each second would wear the disk of an idle node.
-    pub(super) fn note_alive(&self, dir: &Path) -> std::io::Result<()> {
-        claim::check(dir)?;
-        let file =
-            OpenOptions::new().write(true).create(true).truncate(false).with_mode(0o640).open(dir.join(ALIVE_FILE))?;
-        file.write_whole_at(format!("{} {:020}\n", self.state_name(), self.marks.until_ms).as_bytes(), 0)
-    }
-
-    /// Runs `work` wholly or not at all.
-    pub(super) fn transaction<T>(&mut self, work: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
-        let before = self.marks;
-        let done = self.run("BEGIN IMMEDIATE", []).and_then(|_| work(self)).and_then(|value| {
-            self.marks.transactions += 1;
-            self.keep("journal", "marks", serde_json::to_string(&self.marks).ok().as_deref())?;
-            self.run("COMMIT", []).map(|_| value)
-        });
-        self.subjects = HashMap::default();
-        if done.is_err() {
-            self.marks = before;
-            // After some errors, SQLite has ended the transaction by itself.
-            let _ = self.run("ROLLBACK", []);
-        }
-        done
-    }
-
-    /// Runs `query` in one transaction, so that the file is only checked and locked once.
-    pub(super) fn reading<T>(&self, query: impl FnOnce(&Self) -> Result<T>) -> Result<T> {
-        let _transaction = self.connection()?.unchecked_transaction()?;
-        query(self)
     }
 
     /// Runs a statement, and returns the number of rows that it has changed.
@@ -333,8 +311,9 @@ impl Database {
         self.all("SELECT key, value FROM memos WHERE topic = ?", [topic], |row| Ok((row.get(0)?, row.get(1)?)))
     }
 
-    pub(super) fn keep_memo(&self, Memo { topic, key, value }: &Memo) -> Result<()> {
-        self.keep(topic, key, value.as_deref())
+    pub(super) fn keep_memo(&mut self, Memo { topic, key, value }: &Memo) -> Result<()> {
+        let step = Step::Memo { topic: (*topic).to_owned(), key: key.clone(), value: value.clone() };
+        self.take_step(step, key.len() + value.as_ref().map_or(0, String::len))
     }
 
     pub(super) fn keep(&self, topic: &str, key: &str, value: Option<&str>) -> Result<()> {
@@ -361,9 +340,23 @@ impl Database {
             self.connection = place.last_reader;
         }
         let memo = |row: &Row<'_>| Ok([row.get(0)?, row.get(1)?, row.get(2)?]);
-        let memos = self.all("SELECT topic, key, value FROM memos WHERE topic != 'journal'", [], memo).ok();
-        let entries = self.entries_after(after_id.max(self.marks.last_id - MOVED_ENTRIES), MOVED_ENTRIES);
-        Baggage { last_id: self.marks.last_id, new_after: None, entries: entries.unwrap_or_default(), memos }
+        let mut memos: Option<Vec<[String; 3]>> =
+            self.all("SELECT topic, key, value FROM memos WHERE topic != 'journal'", [], memo).ok();
+        let after_id = after_id.max(self.marks.last_id - MOVED_ENTRIES);
+        let mut entries = self.entries_after(after_id, MOVED_ENTRIES).unwrap_or_default();
+        // An error may have rolled the backlog back.
+        let read_id = entries.last().map_or(after_id, |(entry, _)| entry.id);
+        for step in &self.backlog.steps {
+            match (step, &mut memos) {
+                (Step::Entry(entry, is_routine), _) if entry.id > read_id => entries.push((entry.clone(), *is_routine)),
+                (Step::Memo { topic, key, value }, Some(memos)) => {
+                    memos.retain(|[of_topic, of_key, _]| (of_topic, of_key) != (topic, key));
+                    memos.extend(value.clone().map(|value| [topic.clone(), key.clone(), value]));
+                }
+                (Step::Entry(..) | Step::Memo { .. } | Step::Instance { .. }, _) => {}
+            }
+        }
+        Baggage { last_id: self.marks.last_id, stored_id: self.backlog.stored.last_id, new_after: None, entries, memos }
     }
 
     /// Takes over what another database has packed.

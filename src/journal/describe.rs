@@ -284,7 +284,7 @@ impl Database {
     ) -> Result<()> {
         let json = item.summary.as_ref().and_then(|summary| serde_json::to_string(summary).ok());
         if json.as_deref() != known {
-            self.keep(SUMMARIES, &item.key(), json.as_deref())?;
+            self.keep_memo(&super::Memo { topic: SUMMARIES, key: item.key(), value: json })?;
         }
         let Some((at_ms, deed)) = deed else { return Ok(()) };
         let known = known.map(|json| serde_json::from_str(json).map_err(|_| damage("a summary"))).transpose()?;

@@ -9,6 +9,7 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use rusqlite::{Result, Row, params};
 use serde::{Deserialize, Serialize};
 
+use super::backlog::Step;
 use super::database::{Database, VERSION_WITH_MORE_KINDS, damage, signed, unsigned};
 use crate::model::journal::{Action, Entry, Hints, Kind, Subject, Why};
 
@@ -174,17 +175,21 @@ impl Database {
 
     /// Adds an entry with the next id. A routine entry gives way first when the journal is full.
     pub(super) fn add(&mut self, entry: &Entry, is_routine: bool) -> Result<()> {
-        let subject = self.subject_id(entry)?;
         self.marks.last_reference = self.marks.last_reference.max(entry.reference.unwrap_or_default());
         self.marks.last_id += 1;
         if matches!(entry.subject.kind, Kind::Node | Kind::Trouble) {
             self.own_bytes += ENTRY_BYTES + entry.detail.len() as u64;
         }
-        let Entry { time_ms, action, instance, detail, cause, address, reference, hints, .. } = entry;
+        self.take_step(Step::Entry(Entry { id: self.marks.last_id, ..entry.clone() }, is_routine), entry.detail.len())
+    }
+
+    /// Writes the row of an entry that has its id.
+    pub(super) fn insert(&mut self, entry: &Entry, is_routine: bool) -> Result<()> {
+        let subject = self.subject_id(entry)?;
+        let Entry { id, time_ms, action, instance, detail, cause, address, reference, hints, .. } = entry;
         let with_hints = (*hints != Hints::default()).then(|| format!("{detail}\n{}", serde_json::json!(hints)));
         let detail = with_hints.as_ref().unwrap_or(detail);
-        let (id, time_ms, cause, reference) =
-            (self.marks.last_id, signed(*time_ms), cause.map(Why::word), reference.map(signed));
+        let (time_ms, cause, reference) = (signed(*time_ms), cause.map(Why::word), reference.map(signed));
         let values =
             params![id, time_ms, subject, action.word(), instance, detail, cause, address, reference, is_routine];
         self.run("INSERT INTO entries VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)", values).map(drop)
@@ -242,6 +247,31 @@ impl Database {
 
     /// Finds the entries that pass `filter` and are `visible`.
     pub(crate) fn page(&self, filter: &Filter, visible: &Visible) -> Result<Page> {
+        let to_ms = filter.to_ms.map_or(i64::MAX, signed);
+        let mut start = self.start(filter.before, to_ms)?;
+        let Some(backlog) = self.unapplied() else { return self.page_from(start, filter, visible) };
+        let mut recent = Self::open(None)?;
+        recent.marks = self.marks;
+        backlog.entries().try_for_each(|(entry, is_routine)| recent.insert(entry, is_routine))?;
+        if backlog.entries().any(|(entry, _)| Some(entry.id) == filter.before) {
+            start = recent.start(filter.before, to_ms)?;
+        }
+        let mut page = self.page_from(start, filter, visible)?;
+        let Page { entries, next, last, .. } = recent.page_from(start, filter, visible)?;
+        if let Some(after) = filter.after {
+            // A follower gets the backlog once it has seen all that is committed.
+            return Ok(if self.entries_after(after, 1)?.is_empty() { Page { entries, last, ..page } } else { page });
+        }
+        page.entries.extend(entries);
+        page.entries.sort_by_key(|entry| std::cmp::Reverse((entry.time_ms, entry.id)));
+        let has_more = page.next.or(next).is_some() || page.entries.len() > filter.size;
+        page.entries.truncate(filter.size);
+        page.next = page.entries.last().filter(|_| has_more).map(|entry| entry.id);
+        Ok(page)
+    }
+
+    /// Finds a page among the rows of the tables. Unless it is for a follower, it lies before `start`.
+    fn page_from(&self, start: Position, filter: &Filter, visible: &Visible) -> Result<Page> {
         let part = filter.name.as_deref().map(str::to_lowercase);
         let mut search = Search { filter, part, visible, known: HashMap::new(), misses: HashSet::new() };
         let kept_from_ms = self.marks.entries_from_ms.max(self.marks.begun_ms);
@@ -251,7 +281,7 @@ impl Database {
         let to_ms = filter.to_ms.map_or(i64::MAX, signed);
         let mut ids = match filter.after {
             Some(after) => self.following(&mut search, after, (from_ms, to_ms), &mut page.last)?,
-            None => self.newest(&mut search, from_ms, self.start(filter.before, to_ms)?)?,
+            None => self.newest(&mut search, from_ms, start)?,
         };
         if ids.len() > filter.size {
             ids.truncate(filter.size);

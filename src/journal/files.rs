@@ -21,7 +21,7 @@ pub(super) fn identity(dir: &Path) -> Option<Identity> {
 /// Whether the journal in `dir` can't be written although a new file beside it can. The error doesn't matter then.
 pub(super) fn is_at_fault(dir: &Path) -> bool {
     let fails = || {
-        let written = Database::open(Some(dir)).and_then(|mut database| database.transaction(|_| Ok(())));
+        let written = Database::open(Some(dir)).and_then(|mut database| database.commit_with(|_| Ok(())));
         written.is_err_and(|error| !is_passing(&error))
     };
     // The disk may have recovered just before the probe.

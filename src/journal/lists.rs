@@ -14,6 +14,7 @@ use std::collections::BTreeMap;
 use rusqlite::{Result, Row, params};
 use serde::{Deserialize, Serialize};
 
+use super::backlog::Step;
 use super::database::{Database, damage, signed, unsigned};
 use crate::model::journal::Why;
 use crate::model::{Instance, ServiceKey};
@@ -263,6 +264,7 @@ impl Database {
         let (cluster, ip) = place.map(|place| (&place.cluster, &place.ip)).unzip();
         let (port, ephemeral) = place.map(|place| (place.port, place.ephemeral)).unzip();
         let look = look.and_then(|look| serde_json::to_string(look).ok());
+        self.backlog.bytes += look.as_ref().map_or(0, String::len) as u64;
         let values = params![service.id, service.last_ms, self.marks.last_state, cluster, ip, port, ephemeral, look];
         self.run("INSERT INTO states VALUES (?, ?, ?, ?, ?, ?, ?, ?)", values).map(drop)
     }
@@ -388,19 +390,37 @@ impl Database {
         if at_ms > self.marks.until_ms {
             return Ok(Past::Unknown { gap: Gap { from_ms: self.marks.until_ms, to_ms: None, cause: Why::Downtime } });
         }
-        let service = self.find_service(key)?.map(|service| service.id);
+        let (service, last_ms) = self.find_service(key)?.map(|service| (service.id, service.last_ms)).unzip();
         for id in [ALL].into_iter().chain(service) {
             if let Some(gap) = self.gap_at(id, at)? {
                 return Ok(Past::Unknown { gap: gap.dated(|ms| self.laps.ordered_date(ms, at as u64)) });
             }
         }
-        let (list, _) = service.map(|service| self.replay(service, at)).transpose()?.unwrap_or_default();
+        let (mut list, _) = service.map(|service| self.replay(service, at)).transpose()?.unwrap_or_default();
+        if last_ms <= Some(at) {
+            self.add_unapplied(key, at, &mut list);
+        }
         let hosts = list.into_iter().flat_map(|(place, mut look)| {
             let further = std::mem::take(&mut look.further);
             [look].into_iter().chain(further).map(move |look| look.into_host(&place, &key.name))
         });
         let (hosts, disabled) = hosts.partition(|host| host.enabled);
         Ok(Past::Known { hosts, disabled })
+    }
+
+    /// Brings the last committed `list` of a service up to the list time `at`.
+    fn add_unapplied(&self, key: &ServiceKey, at: i64, list: &mut List) {
+        for step in self.unapplied().iter().flat_map(|backlog| &backlog.steps) {
+            if let Step::Instance { namespace, service, at_ms, place, look } = step
+                && (namespace.as_str(), service.as_str()) == (&*key.namespace, &*key.name)
+            {
+                match look {
+                    _ if signed(self.laps.list_time(*at_ms)) > at => return,
+                    Some(look) => list.insert(place.clone(), look.clone()),
+                    None => list.remove(place),
+                };
+            }
+        }
     }
 
     /// Returns the changes of a service between two times. The timeline begins later if the earlier lists are gone, or

@@ -6,6 +6,7 @@ use std::time::Instant;
 
 use rusqlite::Result;
 
+use super::backlog::Step;
 use super::database::Database;
 use super::describe;
 use super::lists::{List, Look, Place};
@@ -76,11 +77,13 @@ impl Database {
                     return Ok(());
                 }
                 let (key, place) = (service.key(), Place::of(slot));
-                if has_lists {
-                    self.change_list(key, *at_ms, [(&place, after.as_ref())])?;
-                }
                 let entry = describe::entry(*at_ms, deed, Subject::of_service(Kind::Instance, key), Action::Updated);
                 let entry = describe::instance(entry, &place, before.as_ref(), after.as_ref());
+                if has_lists {
+                    let (namespace, service) = (key.namespace.to_string(), key.name.to_string());
+                    let step = Step::Instance { namespace, service, at_ms: *at_ms, place, look: after };
+                    self.take_step(step, key.name.len())?;
+                }
                 // After a crash, Raft may apply an entry of its log once more.
                 if deed.is_agreed && entry.time_ms < started_ms {
                     self.add_once(&entry)

@@ -177,7 +177,9 @@ impl Database {
     }
 
     /// Gives some unused pages of the file back to the disk.
-    pub(super) fn shrink(&self) -> Result<()> {
+    pub(super) fn shrink(&mut self) -> Result<()> {
+        // No row changes, but only a commit shortens the file.
+        self.backlog.is_partial = true;
         self.all("PRAGMA incremental_vacuum(1000)", [], |_| Ok(())).map(drop)
     }
 }

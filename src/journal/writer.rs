@@ -1,5 +1,6 @@
 //! Runs the journal's thread, which writes the notes of the feed and answers readers.
 
+mod commits;
 mod stand_in;
 mod upkeep;
 
@@ -10,6 +11,7 @@ use std::time::{Duration, Instant};
 
 use rusqlite::Result;
 
+use super::alive::Alive;
 use super::database::{Database, FILE};
 use super::notes::{self, Present};
 use super::{Memo, Options, Shared, describe};
@@ -18,6 +20,7 @@ use crate::commit::room::Room;
 use crate::commit::{claim, clock_error_s, date_ms, wall_now_ms};
 use crate::model::journal::{Action, Entry, Kind, Subject, Why};
 use crate::registry::Registry;
+use commits::{Haste, Pace};
 use stand_in::Fault;
 use upkeep::Upkeep;
 
@@ -31,6 +34,8 @@ const INSTANCE_BYTES: u64 = 64;
 const CLOCK_STEP_MS: u64 = 1_000;
 /// Entries were dropped if the node has run for this many ms after the end of its journal.
 const OUTLIVED_MS: u64 = 2_000;
+/// So many ids are left out after such a loss, because readers may know them as those of the lost entries.
+const LOST_IDS: i64 = 1_000;
 
 /// A query. It returns the damage that it has found.
 pub(super) type Query = Box<dyn FnOnce(&Database) -> Option<String> + Send>;
@@ -64,6 +69,8 @@ pub(super) struct Writer {
     /// The beginning of the gap in all lists, if that is written already.
     gap_ms: Option<u64>,
     upkeep: Upkeep,
+    pace: Pace,
+    alive: Alive,
     /// The lists are not read before this time.
     lists_from: Instant,
     started_ms: u64,
@@ -105,6 +112,8 @@ impl Writer {
             shared,
             upkeep: Upkeep::new(&database),
             database,
+            pace: Pace::new(now),
+            alive: Alive::default(),
             retry: None,
             gap_ms: None,
             lists_from: now,
@@ -132,13 +141,14 @@ impl Writer {
                 self.return_to_file();
             }
             self.write_notes(must_stop);
-            if let Ok(Job::Read(query)) = job
-                && let Some(damage) = query(&self.database)
-            {
-                self.fail(&damage, Fault::Damage);
+            if let Ok(Job::Read(query)) = job {
+                self.apply_backlog();
+                if let Some(damage) = query(&self.database) {
+                    self.fail(&damage, Fault::Damage);
+                }
             }
             if must_stop {
-                return;
+                return self.save(Haste::Last);
             }
             has_work = self.take_care();
         }
@@ -146,10 +156,25 @@ impl Writer {
 
     /// Does the next piece of upkeep. Returns whether more is waiting.
     fn take_care(&mut self) -> bool {
-        self.look_after().unwrap_or_else(|error| {
+        // Upkeep can't wait in the backlog.
+        if self.pace.is_held() {
+            return false;
+        }
+        let has_more = self.look_after().unwrap_or_else(|error| {
             self.fail(&error.to_string(), Fault::of(&error));
             false
-        })
+        });
+        self.save(Haste::None);
+        has_more
+    }
+
+    /// Lets the next statements see what is not committed yet.
+    fn apply_backlog(&mut self) {
+        if self.database.has_backlog()
+            && let Err(error) = self.database.begin()
+        {
+            self.fail(&error.to_string(), Fault::of(&error));
+        }
     }
 
     fn tell(&self, entry: Entry) {
@@ -163,6 +188,7 @@ impl Writer {
         while self.room.awaits_first_survey() {
             std::thread::sleep(Duration::from_millis(1));
         }
+        self.apply_backlog();
         let ended_ms = self.database.marks.until_ms;
         // An import also makes the store newer than the journal, so a journal that ends with a stop counts as whole.
         let last = self.database.entries_after(self.database.marks.last_id - 1, 1).unwrap_or_default();
@@ -171,6 +197,7 @@ impl Writer {
             let detail =
                 format!("{FILE} ends {} s before the store, so entries may be missing", (alive_ms - ended_ms) / 1_000);
             entries.insert(0, describe::dropped(ended_ms, detail));
+            self.database.marks.last_id += LOST_IDS;
             self.change(|database| database.skip_to(alive_ms, Why::Room));
         }
         self.start_id = Some(self.database.marks.last_id);
@@ -271,8 +298,10 @@ impl Writer {
             }
             batch.present = None;
         }
-        if let Some(dir) = self.file_dir()
-            && let Err(error) = self.database.note_alive(dir)
+        let is_alarm = |entry: &Entry| entry.subject.kind.is_incident() || entry.subject.kind == Kind::Trouble;
+        self.save(if batch.entries.iter().any(is_alarm) { Haste::Soon } else { Haste::None });
+        if let (Some(dir), None) = (&self.options.dir, self.retry)
+            && let Err(error) = self.alive.note(dir, &self.database.marks, self.shared.feed.alive_ms())
         {
             tracing::debug!(%error, "after a kill, the gap in the journal will begin with its last entry");
         }

@@ -99,8 +99,8 @@ pub(super) fn start_journal(
     feed: Arc<Feed>,
 ) -> Result<Journal> {
     let (parts, restored) = ((registry.clone(), started.commit.room().clone(), feed), &started.restored);
-    let dir = data_dir(config);
-    let JournalSettings { retention_days, max_bytes, max_version, .. } = config.added.journal;
+    let JournalSettings { on_disk, retention_days, max_bytes, max_version, .. } = config.added.journal;
+    let dir = data_dir(config).filter(|_| on_disk);
     Journal::start(
         journal::Options { dir, retention_ms: retention_days * 86_400_000, max_bytes, max_version },
         parts,

@@ -1,13 +1,14 @@
 //! Declares the settings of the journal and of notifications.
 
 use super::keys::{key, live, secret, settings};
-use super::value::{self, one_of, size, whole};
+use super::value::{self, boolean, one_of, size, whole};
 use crate::model::journal::Kind;
 use crate::model::mutes::Mutes;
 
 settings! {
     /// How much the journal keeps, and what the node derives from it.
     pub(crate) struct JournalSettings {
+        pub(crate) on_disk: bool = key("nacre.journal.on-disk", "true"), boolean;
         pub(crate) retention_days: u64 = key("nacre.journal.retention-days", "30"), whole(1, 36_500);
         pub(crate) max_bytes: u64 = key("nacre.journal.max-bytes", "256MB"), size("1MB", "64GB");
         pub(crate) max_version: i64 = key("nacre.journal.max-version", "2"), whole(1, 2);
@@ -25,6 +26,7 @@ settings! {
 impl Default for JournalSettings {
     fn default() -> Self {
         Self {
+            on_disk: true,
             retention_days: 30,
             max_bytes: 256 << 20,
             max_version: 2,

@@ -31,9 +31,16 @@ pub(crate) use survey::{Bound, DiskLimits, Fullness, Live, Survey, strain};
 const UNLIMITED: u64 = 1 << 50;
 
 /// The files of the journal in the data folder: its database, the time up to which it is complete, a damaged database,
-/// and the companions that SQLite makes.
-pub(crate) const JOURNAL_FILES: [&str; 6] =
-    ["journal.db", "journal.db-alive", "journal.db-damaged", "journal.db-wal", "journal.db-shm", "journal.db-journal"];
+/// the companions that SQLite makes, and its backlog.
+pub(crate) const JOURNAL_FILES: [&str; 7] = [
+    "journal.db",
+    "journal.db-alive",
+    "journal.db-damaged",
+    "journal.db-wal",
+    "journal.db-shm",
+    "journal.db-journal",
+    "journal.db-backlog",
+];
 
 pub(crate) const NO_COMPACTION: &str = "there is no space left for a compaction";
 

@@ -1,10 +1,12 @@
 //! Tests the journal of a real node: its entries, the lists of the past, and what happens to its file.
 
+mod backlog;
 mod clocks;
 mod failures;
 mod misses;
 mod outages;
 mod past;
+mod rest;
 
 use std::fs;
 use std::io::{BufRead, BufReader};

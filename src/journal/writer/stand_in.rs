@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use rusqlite::Result;
 
-use super::Writer;
+use super::{Pace, Writer};
 use crate::commit::{claim, date_ms};
 use crate::journal::database::{Baggage, Database, FILE, is_damage};
 use crate::journal::{describe, files};
@@ -55,10 +55,11 @@ impl Writer {
     /// Leaves the database. Any statement may be the first to notice that its file has lost its place.
     pub(super) fn fail(&mut self, reason: &str, fault: Fault) {
         let is_removed = |dir: &Path| claim::check(dir).is_ok() && dir.join(FILE).try_exists().is_ok_and(|is| !is);
-        let moved_after = self.database.marks.last_id - MOVED_ENTRIES;
+        let stored_id = self.database.backlog.stored.last_id;
+        let moved_after = stored_id - MOVED_ENTRIES;
         let (reason, fault, after_id) = match self.database.check_place() {
             Ok(()) => (reason, fault, moved_after),
-            Err(_) if self.file_dir().is_some_and(is_removed) => ("the file was removed", Fault::Damage, i64::MAX),
+            Err(_) if self.file_dir().is_some_and(is_removed) => ("the file was removed", Fault::Damage, stored_id),
             Err(_) => (reason, Fault::Foreign, moved_after),
         };
         let baggage = self.database.pack(after_id);
@@ -73,7 +74,7 @@ impl Writer {
         if fault.clear(&dir) && self.switch_to(Some(&dir), &baggage).is_ok() {
             return self.tell_of_new_file(reason);
         }
-        (self.retry, self.file_last_id) = (Some(Instant::now() + RETRY), baggage.last_id);
+        (self.retry, self.file_last_id) = (Some(Instant::now() + RETRY), baggage.stored_id);
         self.shared.condition.lock().failure = Some(reason.to_owned());
         self.tell_trouble(format!("the journal is kept in memory, because {FILE} can't be written: {reason}"));
     }
@@ -93,7 +94,8 @@ impl Writer {
             // Otherwise the history of configurations would be filled in again, and go to the file a second time.
             database.marks.entries_from_ms = date_ms();
         }
-        database.transaction(|database| database.unpack(baggage))?;
+        database.commit_with(|database| database.unpack(baggage))?;
+        self.pace = Pace::new(Instant::now());
         self.upkeep.begin_with(&database);
         self.database = database;
         Ok(())

@@ -171,7 +171,7 @@ impl Writer {
         if is_by_setting || surplus > (used / SHORTAGE_STEP.0).max(SHORTAGE_STEP.1) {
             self.give_way(if is_by_setting { used / SETTING_PART } else { surplus }, is_by_setting, damaged)?;
         } else if file > goal(of_setting) {
-            self.database.shrink()?;
+            self.database.transaction(Database::shrink)?;
             self.upkeep.next_size_check = Instant::now();
             return Ok(self.database.size()?.1 < file);
         }

@@ -15,11 +15,11 @@ use crate::wait::{wait_for_condition, wait_for_part};
 fn with_held_journal() -> (Server, Connection) {
     let server = Server::start(&["--durability", "written"]);
     wait_for_lines(&server, "kind=node", "action", &["started"]);
-    let reader = Connection::open(server.home().join("data/journal.db")).unwrap();
-    reader.execute_batch("BEGIN; SELECT count(*) FROM journal").unwrap();
+    let writer = Connection::open(server.home().join("data/journal.db")).unwrap();
+    writer.execute_batch("BEGIN IMMEDIATE").unwrap();
     server.change("POST", "/v1/console/namespaces?customNamespaceId=dev&namespaceName=Dev");
     wait_for_part(PATIENCE, "kept in memory", || server.whole_log());
-    (server, reader)
+    (server, writer)
 }
 
 fn has_gap(server: &Server, text: &str) -> bool {
@@ -74,13 +74,13 @@ fn a_journal_with_a_write_ahead_log_opens_whole_and_no_file_is_mapped() {
 
 #[test]
 fn entries_that_the_memory_has_dropped_make_a_gap() {
-    let ((mut server, reader), filler) = (with_held_journal(), "x".repeat(10_000));
+    let ((mut server, writer), filler) = (with_held_journal(), "x".repeat(10_000));
     server.wait_for_status(PATIENCE, "GET", "/v1/journal/instances?serviceName=s", 200);
     for number in 0..500 {
         server.change("POST", &format!("/v1/ns/instance?serviceName=s&ip=10.0.0.1&port=1&{KEEP},a={number}{filler}"));
     }
     wait_for_condition(PATIENCE, "a full memory", || entries(&server, "kind=instance").len() < 500);
-    drop(reader);
+    drop(writer);
     server.term_and_restart();
     assert!(has_gap(&server, "entries were dropped"), "{:#?}", entries(&server, "kind=node"));
     let all = ["namespace created", "trouble began", "trouble ended"];
@@ -89,10 +89,10 @@ fn entries_that_the_memory_has_dropped_make_a_gap() {
 
 #[test]
 fn entries_that_a_stop_has_found_in_memory_make_a_gap() {
-    let ((mut server, reader), failed_ms) = (with_held_journal(), now_ms());
+    let ((mut server, writer), failed_ms) = (with_held_journal(), now_ms());
     wait_for_condition(PATIENCE, "some time in memory", || now_ms() > failed_ms + 2_000);
     server.term();
-    drop(reader);
+    drop(writer);
     server.restart();
     assert!(has_gap(&server, "entries may be missing"), "{:#?}", entries(&server, "kind=node"));
 }

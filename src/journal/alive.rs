@@ -1,0 +1,49 @@
+//! Notes the time up to which a journal is complete, while it has nothing else to write.
+//!
+//! After a kill, the gap begins at that time. It goes to a [`Pulse`], and to a small file beside the database whenever
+//! the store has noted its own time on the disk. So both files share one commit of the file system, and a start that has
+//! no pulses can still compare them.
+
+use std::fs::{self, OpenOptions};
+use std::io;
+use std::path::Path;
+
+use super::database::{FILE, Marks};
+use crate::commit::claim;
+use crate::commit::room::JOURNAL_FILES;
+use crate::os::files::AtOffset;
+use crate::os::pulse::Pulse;
+use crate::os::rights::WithMode;
+
+const ALIVE_FILE: &str = JOURNAL_FILES[1];
+
+/// Writes the notes.
+#[derive(Default)]
+pub(super) struct Alive {
+    pulse: Pulse,
+    /// The store's time when the file was last written.
+    store_ms: Option<u64>,
+}
+
+impl Alive {
+    /// Notes the time of `marks` for the journal in `dir`. `store_ms` is the time that the store has on the disk.
+    pub(super) fn note(&mut self, dir: &Path, marks: &Marks, store_ms: u64) -> io::Result<()> {
+        claim::check(dir)?;
+        let state = marks.state_name();
+        let has_pulse = self.pulse.write(&dir.join(FILE), state.as_bytes(), marks.until_ms);
+        if self.store_ms.replace(store_ms) == Some(store_ms) && has_pulse {
+            return Ok(());
+        }
+        let file =
+            OpenOptions::new().write(true).create(true).truncate(false).with_mode(0o640).open(dir.join(ALIVE_FILE))?;
+        file.write_whole_at(format!("{state} {:020}\n", marks.until_ms).as_bytes(), 0)
+    }
+}
+
+/// Returns the latest time that was noted for the journal in `dir` while it had these `marks`.
+pub(super) fn read(dir: &Path, marks: &Marks) -> Option<u64> {
+    let state = marks.state_name();
+    let text = fs::read_to_string(dir.join(ALIVE_FILE)).unwrap_or_default();
+    let on_disk = text.strip_prefix(&state).and_then(|time| time.trim().parse().ok());
+    on_disk.max(Pulse::read(&dir.join(FILE), state.as_bytes()))
+}

@@ -1,0 +1,133 @@
+//! Remembers the changes that the database has not committed yet, in memory and in a file beside it.
+//!
+//! A commit of SQLite writes about 100 kB and syncs three times, even for one entry. So a transaction stays open for many
+//! batches, and each batch only appends a line to the *backlog*, without a sync. After a kill, the next start repeats these
+//! lines, and `nacre journal` reads them together with the database. A commit removes the file.
+//!
+//! A line is the CRC-32 of its JSON in hex, a space, and that JSON. It names the state of the journal that it follows. So
+//! reading ends at the first line that is damaged, outdated or from another journal, and what comes before it is whole.
+//!
+//! Only the frequent changes have a [`Step`]. After any other, the backlog is *partial*, and has to be committed.
+
+#[cfg(test)]
+mod tests;
+
+use std::borrow::Cow;
+use std::fs::{self, OpenOptions};
+use std::io::{self, Write};
+use std::path::Path;
+
+use serde::{Deserialize, Serialize};
+
+use super::database::Marks;
+use super::lists::{Look, Place};
+use crate::commit::room::JOURNAL_FILES;
+use crate::model::journal::Entry;
+use crate::os::rights::WithMode;
+
+pub(super) const FILE: &str = JOURNAL_FILES[6];
+/// A step or a line takes about this many bytes besides its texts.
+pub(super) const STEP_BYTES: u64 = 220;
+
+/// A change of the database that can be repeated.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Step {
+    /// An entry with its id, and whether it is routine.
+    Entry(Entry, bool),
+    Instance {
+        namespace: String,
+        service: String,
+        at_ms: u64,
+        place: Place,
+        look: Option<Look>,
+    },
+    Memo {
+        topic: String,
+        key: String,
+        value: Option<String>,
+    },
+}
+
+#[derive(Serialize, Deserialize)]
+struct Line<'s> {
+    after: String,
+    marks: Marks,
+    steps: Cow<'s, [Step]>,
+}
+
+/// The changes since the last commit.
+#[derive(Default)]
+pub(super) struct Backlog {
+    pub(super) steps: Vec<Step>,
+    /// About how much the changes take.
+    pub(super) bytes: u64,
+    /// How many rows the steps have changed. Any further row shows a change without a step.
+    pub(super) rows: u64,
+    pub(super) is_partial: bool,
+    /// Whether the file may end with a line that no reader gets past.
+    is_closed: bool,
+    /// The number of steps in the file.
+    written: usize,
+    /// How far the database and the file reach together.
+    pub(super) stored: Marks,
+    /// The number of transactions that the database has committed.
+    pub(super) committed: u64,
+}
+
+impl Backlog {
+    /// Returns the empty backlog of a database that has committed `marks`.
+    pub(super) fn after(marks: Marks) -> Self {
+        Self { stored: marks, committed: marks.transactions, ..Self::default() }
+    }
+
+    /// Reads what follows `marks` from the data folder `dir`.
+    pub(super) fn read(dir: &Path, marks: Marks) -> Self {
+        let mut backlog = Self::after(marks);
+        let text = fs::read(dir.join(FILE)).unwrap_or_default();
+        for line in text.split(|byte| *byte == b'\n') {
+            let Some(line) = decode(line).filter(|line| line.after == backlog.stored.state_name()) else { break };
+            backlog.steps.extend(line.steps.into_owned());
+            backlog.stored = line.marks;
+        }
+        Self { written: backlog.steps.len(), is_closed: !text.is_empty(), ..backlog }
+    }
+
+    /// Appends the new steps, which have led to `marks`. Returns whether the file has all changes then.
+    pub(super) fn append(&mut self, dir: &Path, marks: Marks) -> bool {
+        if marks.transactions != self.stored.transactions
+            && !self.is_partial
+            && !self.is_closed
+            && let Err(error) = self.write_line(dir, marks)
+        {
+            tracing::debug!(%error, "{FILE} can't be written, so the journal commits at once");
+            self.is_closed = true;
+        }
+        marks.transactions == self.stored.transactions
+    }
+
+    fn write_line(&mut self, dir: &Path, marks: Marks) -> io::Result<()> {
+        let steps = self.steps.get(self.written..).unwrap_or_default().into();
+        let json = serde_json::to_string(&Line { after: self.stored.state_name(), marks, steps })?;
+        let is_first = self.stored.transactions == self.committed;
+        let mut file = OpenOptions::new().append(true).create_new(is_first).with_mode(0o640).open(dir.join(FILE))?;
+        file.write_all(format!("{:08x} {json}\n", crc32fast::hash(json.as_bytes())).as_bytes())?;
+        self.written = self.steps.len();
+        self.stored = marks;
+        self.bytes += STEP_BYTES;
+        Ok(())
+    }
+
+    /// Returns the entries, each with whether it is routine.
+    pub(super) fn entries(&self) -> impl Iterator<Item = (&Entry, bool)> {
+        self.steps.iter().filter_map(|step| match step {
+            Step::Entry(entry, is_routine) => Some((entry, *is_routine)),
+            Step::Instance { .. } | Step::Memo { .. } => None,
+        })
+    }
+}
+
+fn decode(line: &[u8]) -> Option<Line<'static>> {
+    let (sum, json) = str::from_utf8(line).ok()?.split_once(' ')?;
+    (u32::from_str_radix(sum, 16) == Ok(crc32fast::hash(json.as_bytes()))).then(|| serde_json::from_str(json).ok())?
+}

@@ -1,0 +1,150 @@
+//! Gathers the transactions of a journal in one transaction of SQLite, until the writer commits it.
+//!
+//! The node's own readers use the same connection, so they see everything at once. Other programs go on reading the last
+//! commit. Whenever SQLite's transaction has been rolled back, the next one begins by repeating the [`Backlog`].
+
+use std::time::Duration;
+
+use rusqlite::{ErrorCode, Result};
+
+use super::{Database, FILE, READER_WAIT, failure};
+use crate::journal::backlog::{self, Backlog, STEP_BYTES, Step};
+use crate::model::ServiceKey;
+use crate::os::files::change_time;
+
+/// Whether `error` says that another program has locked the file.
+pub(in crate::journal) fn is_held(error: &rusqlite::Error) -> bool {
+    error.sqlite_error_code() == Some(ErrorCode::DatabaseBusy)
+}
+
+impl Database {
+    /// Runs `work` wholly or not at all. The result only lasts after a [`commit`](Self::commit), or once it is
+    /// [in the backlog's file](Self::append_backlog).
+    pub(in crate::journal) fn transaction<T>(&mut self, work: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
+        self.begin()?;
+        let (marks, steps, other_rows) = (self.marks, self.backlog.steps.len(), self.other_rows());
+        let done = work(self);
+        self.subjects = Default::default();
+        if done.is_err() {
+            self.marks = marks;
+            self.backlog.steps.truncate(steps);
+            self.roll_back();
+            return done;
+        }
+        self.marks.transactions += 1;
+        self.backlog.is_partial |= self.other_rows() != other_rows;
+        if self.place.is_none() {
+            self.commit(Duration::ZERO)?;
+        }
+        done
+    }
+
+    /// Returns a number that grows when a row changes without a step.
+    fn other_rows(&self) -> u64 {
+        self.connection.total_changes().wrapping_sub(self.backlog.rows)
+    }
+
+    /// Makes the change that `step` describes, whose texts have so many `bytes`.
+    pub(in crate::journal) fn take_step(&mut self, step: Step, bytes: usize) -> Result<()> {
+        let before = self.connection.total_changes();
+        self.apply(&step)?;
+        if self.place.is_some() {
+            self.backlog.rows += self.connection.total_changes() - before;
+            self.backlog.bytes += STEP_BYTES + bytes as u64;
+            self.backlog.steps.push(step);
+        }
+        Ok(())
+    }
+
+    fn apply(&mut self, step: &Step) -> Result<()> {
+        match step {
+            Step::Entry(entry, is_routine) => self.insert(entry, *is_routine),
+            Step::Instance { namespace, service, at_ms, place, look } => {
+                self.change_list(&ServiceKey::new(namespace, service), *at_ms, [(place, look.as_ref())])
+            }
+            Step::Memo { topic, key, value } => self.keep(topic, key, value.as_deref()),
+        }
+    }
+
+    /// Whether anything waits for a commit.
+    pub(in crate::journal) fn has_backlog(&self) -> bool {
+        self.marks.transactions != self.backlog.committed
+    }
+
+    /// Begins SQLite's transaction unless it is open. Afterwards, statements see the backlog.
+    pub(in crate::journal) fn begin(&mut self) -> Result<()> {
+        if !self.connection.is_autocommit() {
+            return Ok(());
+        }
+        if self.backlog.is_partial {
+            return Err(failure(rusqlite::ffi::SQLITE_IOERR, "an earlier error has undone the last changes".into()));
+        }
+        self.run("BEGIN IMMEDIATE", [])?;
+        self.place.iter_mut().for_each(|place| place.changed = change_time(&place.dir.join(FILE)));
+        // While another program reads, SQLite keeps the changed pages in memory. It would wait before each of them.
+        let patience = self.connection.busy_timeout(Duration::ZERO);
+        let backlog = std::mem::take(&mut self.backlog);
+        let repeated = patience.and_then(|()| backlog.steps.iter().try_for_each(|step| self.apply(step)));
+        self.backlog = backlog;
+        repeated.inspect_err(|_| self.roll_back())
+    }
+
+    fn roll_back(&mut self) {
+        self.subjects = Default::default();
+        // After some errors, SQLite has ended the transaction by itself.
+        let _ = self.run("ROLLBACK", []);
+        let _ = self.connection.busy_timeout(READER_WAIT);
+    }
+
+    /// Unlocks the file, if the backlog can repeat what that undoes.
+    pub(in crate::journal) fn release(&mut self) {
+        if !self.backlog.is_partial {
+            self.roll_back();
+        }
+    }
+
+    /// Writes all transactions to the database. If other programs read it for longer than `patience`, the error
+    /// [`is_held`]. Nothing is lost then, but new readers have to wait for the next commit or [`release`](Self::release).
+    pub(in crate::journal) fn commit(&mut self, patience: Duration) -> Result<()> {
+        self.check_place()?;
+        // The changed pages don't fit a file that somebody has overwritten since they were read.
+        if self.place.as_ref().is_some_and(|place| place.changed != change_time(&place.dir.join(FILE))) {
+            self.release();
+        }
+        self.begin()?;
+        self.keep("journal", "marks", serde_json::to_string(&self.marks).ok().as_deref())?;
+        self.connection.busy_timeout(patience)?;
+        let committed = self.run("COMMIT", []);
+        self.connection.busy_timeout(if committed.is_ok() { READER_WAIT } else { Duration::ZERO })?;
+        committed?;
+        self.backlog = Backlog::after(self.marks);
+        // A file that stays does no harm, because it follows an earlier state.
+        self.place.iter().for_each(|place| _ = std::fs::remove_file(place.dir.join(backlog::FILE)));
+        Ok(())
+    }
+
+    /// Runs `work` and commits it at once.
+    pub(in crate::journal) fn commit_with(&mut self, work: impl FnOnce(&mut Self) -> Result<()>) -> Result<()> {
+        self.transaction(work)?;
+        self.commit(READER_WAIT)
+    }
+
+    /// Brings the backlog's file up to date. Returns whether a kill would lose nothing now.
+    pub(in crate::journal) fn append_backlog(&mut self) -> bool {
+        let Some(place) = &self.place else { return false };
+        self.marks.transactions == self.backlog.stored.transactions
+            || (self.check_place().is_ok() && self.backlog.append(&place.dir, self.marks))
+    }
+
+    /// Returns the backlog of a journal that is only open for reading, and so can't repeat it.
+    pub(in crate::journal) fn unapplied(&self) -> Option<&Backlog> {
+        (self.place.is_none() && !self.backlog.steps.is_empty()).then_some(&self.backlog)
+    }
+
+    /// Runs `query` in one transaction, so that the file is only checked and locked once.
+    pub(in crate::journal) fn reading<T>(&self, query: impl FnOnce(&Self) -> Result<T>) -> Result<T> {
+        let connection = self.connection()?;
+        let _transaction = connection.is_autocommit().then(|| connection.unchecked_transaction()).transpose()?;
+        query(self)
+    }
+}
