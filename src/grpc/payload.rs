@@ -2,7 +2,7 @@
 //!
 //! All messages have the same form, a [`Payload`]. It contains the name of its type, such as `InstanceRequest`, and a
 //! JSON text. The library `prost` translates a payload to bytes and back. A node sends and receives these
-//! bytes with the module `frames`, and a client with the library `tonic`.
+//! bytes with the module `frames`, and a client can use the library `tonic`.
 
 use std::collections::HashMap;
 

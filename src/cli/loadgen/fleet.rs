@@ -12,6 +12,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::client::{Request, encoded};
+use crate::grpc::payload::Payload;
 
 /// The port of every instance. Instances only differ in their IP addresses.
 const PORT: u16 = 8080;
@@ -62,6 +63,8 @@ pub struct Fleet {
     pub instances: u32,
     /// Service names are `PREFIX-00000`, `PREFIX-00001` and so on.
     prefix: String,
+    /// The JSON text of a gRPC request up to the end of the prefix in the service name.
+    grpc_start: String,
     /// The namespace and the group of all services, as gRPC requests contain them. The fields below are for HTTP.
     scope: (String, String),
     /// The group of all services, encoded for a URL query.
@@ -98,10 +101,18 @@ impl Fleet {
             "scheduled": false, "serviceName": format!("{group}@@{prefix}-\u{2}"), "stopped": false, "weight": 1.0,
         });
         let service = encoded(&format!("{group}@@{prefix}-"));
+        let mut grpc_start = format!(
+            r#"{{"headers":{{}},"module":"naming","namespace":{},"groupName":{},"serviceName":{}"#,
+            json!(namespace),
+            json!(group),
+            json!(prefix)
+        );
+        grpc_start.pop();
         Self {
             services,
             instances,
             prefix: prefix.to_owned(),
+            grpc_start,
             scope: (namespace.to_owned(), group.to_owned()),
             group: encoded(group),
             service_query: format!("app=unknown&namespaceId={}&serviceName={service}", encoded(namespace)),
@@ -187,22 +198,35 @@ impl Fleet {
     /// Returns the type and the content of a gRPC request, as the Java client 2.5 sends it. The parameters are those of
     /// [`Fleet::write_request`]. Instead of heartbeats, clients send requests that only test the connection.
     pub fn grpc_request(&self, kind: RequestKind, number: u32) -> (&'static str, Value) {
+        let (name, json) = self.grpc_text(kind, number);
+        (name, serde_json::from_str(&json).unwrap_or_default())
+    }
+
+    /// Returns a [`grpc_request`](Self::grpc_request) as it is sent.
+    pub(crate) fn grpc_payload(&self, kind: RequestKind, number: u32) -> Payload {
+        let (name, json) = self.grpc_text(kind, number);
+        Payload::new(name, json.into_bytes())
+    }
+
+    fn grpc_text(&self, kind: RequestKind, number: u32) -> (&'static str, String) {
+        /// All instances have these fields.
+        const FIELDS: &str = concat!(
+            r#""weight":1.0,"healthy":true,"enabled":true,"ephemeral":true,"clusterName":"DEFAULT","metadata":{},"#,
+            r#""instanceHeartBeatInterval":5000,"instanceHeartBeatTimeOut":15000,"ipDeleteTimeout":30000"#,
+        );
         let change = match kind {
             RequestKind::Register => "registerInstance",
             RequestKind::Deregister => "deregisterInstance",
-            RequestKind::BeatFull | RequestKind::BeatLight => return ("HealthCheckRequest", json!({})),
+            RequestKind::BeatFull | RequestKind::BeatLight => return ("HealthCheckRequest", "{}".into()),
             RequestKind::List => {
                 let fields = json!({"cluster": "", "healthyOnly": false, "udpPort": 0});
-                return ("ServiceQueryRequest", self.grpc_service_request(number, fields));
+                return ("ServiceQueryRequest", self.grpc_service_request(number, fields).to_string());
             }
         };
-        let record = json!({
-            "ip": address(number).to_string(), "port": PORT, "weight": 1.0, "healthy": true, "enabled": true,
-            "ephemeral": true, "clusterName": "DEFAULT", "metadata": {}, "instanceHeartBeatInterval": 5_000,
-            "instanceHeartBeatTimeOut": 15_000, "ipDeleteTimeout": 30_000,
-        });
-        let fields = json!({"type": change, "instance": record});
-        ("InstanceRequest", self.grpc_service_request(number % self.services.max(1), fields))
+        let (start, service, ip) = (&self.grpc_start, number % self.services.max(1), address(number));
+        let json =
+            format!(r#"{start}-{service:05}","type":"{change}","instance":{{"ip":"{ip}","port":{PORT},{FIELDS}}}}}"#);
+        ("InstanceRequest", json)
     }
 }
 
@@ -219,6 +243,8 @@ mod tests {
     #[test]
     fn instances_are_found_by_service_and_address() {
         let fleet = Fleet::new(3, 7, "a b\"", ("public", "G:1"), None);
+        let (_, request) = fleet.grpc_request(RequestKind::Register, 4);
+        assert_eq!([&request["serviceName"], &request["instance"]["ip"]], ["a b\"-00001", "10.0.0.4"]);
         assert_eq!(fleet.instances_of(1).collect::<Vec<_>>(), [1, 4]);
         assert_eq!(fleet.instance_at(1, "10.0.0.4", 8080), Some(4));
         for (service, ip, port) in [

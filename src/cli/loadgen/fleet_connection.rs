@@ -45,8 +45,7 @@ impl FleetConnection {
             Some(connection) => connection,
             None => connect(&self.session, TIMEOUT).await?,
         };
-        let (name, content) = self.fleet.grpc_request(kind, number);
-        let answer = connection.send(name, &content).await;
+        let answer = connection.send_payload(self.fleet.grpc_payload(kind, number)).await;
         if !answer.as_ref().is_err_and(GrpcFault::loses_connection) {
             self.open = Some(connection);
         }

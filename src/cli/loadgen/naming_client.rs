@@ -24,6 +24,7 @@ use super::client::{GrpcConnection, GrpcFault, GrpcStream, Session};
 use super::fleet::{Fleet, RequestKind};
 use super::lists::{InstanceList, ListedInstances};
 use crate::error::{Error, Result};
+use crate::grpc::payload::Payload;
 
 /// Time between two runs of the task that repeats lost registrations and subscriptions, in milliseconds.
 const REPEAT_INTERVAL_MS: u64 = 3_000;
@@ -183,14 +184,14 @@ impl<O: Fn(Notice<'_>) + Send + Sync> NamingClient<O> {
         match &self.duty {
             Duty::Register(instance) => {
                 let was_forgotten = progress == Progress::Undone && !self.is_listed(connection, *instance).await?;
-                let (name, content) = self.fleet.grpc_request(RequestKind::Register, *instance);
-                self.send(connection, name, &content).await?;
+                self.send(connection, self.fleet.grpc_payload(RequestKind::Register, *instance)).await?;
                 Ok(was_forgotten)
             }
             Duty::Subscribe(services) => {
                 for service in services.clone() {
                     let request = self.fleet.grpc_service_request(service, json!({"subscribe": true, "clusters": ""}));
-                    self.send(connection, "SubscribeServiceRequest", &request).await?;
+                    self.send(connection, Payload::new("SubscribeServiceRequest", request.to_string().into_bytes()))
+                        .await?;
                 }
                 Ok(false)
             }
@@ -200,24 +201,19 @@ impl<O: Fn(Notice<'_>) + Send + Sync> NamingClient<O> {
     /// Returns whether the server lists an instance.
     async fn is_listed(&self, connection: &GrpcConnection, instance: u32) -> std::result::Result<bool, GrpcFault> {
         let service = instance % self.fleet.services.max(1);
-        let (name, content) = self.fleet.grpc_request(RequestKind::List, service);
-        let list = InstanceList::from_grpc(&self.send(connection, name, &content).await?);
+        let query = self.fleet.grpc_payload(RequestKind::List, service);
+        let list = InstanceList::from_grpc(&self.send(connection, query).await?);
         let list = list.ok_or_else(|| GrpcFault::NoAnswer("the answer is not a list".into()))?;
         Ok(ListedInstances::new(&self.fleet, service, &list).numbers.binary_search(&instance).is_ok())
     }
 
     /// Sends a request until it succeeds, at most [`ATTEMPTS`] times. Returns the content of the answer, or the last
     /// error.
-    async fn send(
-        &self,
-        connection: &GrpcConnection,
-        kind: &str,
-        content: &serde_json::Value,
-    ) -> std::result::Result<Vec<u8>, GrpcFault> {
+    async fn send(&self, connection: &GrpcConnection, request: Payload) -> std::result::Result<Vec<u8>, GrpcFault> {
         let mut attempt = 1;
         loop {
             let sent = Instant::now();
-            let answer = connection.send(kind, content).await;
+            let answer = connection.send_payload(request.clone()).await;
             (self.observe)(Notice::Answered(sent.elapsed()));
             match answer {
                 Ok(answer) => return Ok(answer.json().to_vec()),

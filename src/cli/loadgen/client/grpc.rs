@@ -9,31 +9,25 @@
 //!
 //! Both parts use the same TCP connection, which is closed when the [`GrpcConnection`] is dropped.
 
+mod call;
+
 use std::fmt;
-use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
 use std::time::Duration;
 
-use hyper::body::Incoming;
-use hyper::client::conn::http2;
-use hyper_util::rt::{TokioExecutor, TokioIo};
+use bytes::Bytes;
+use h2::client::SendRequest;
+use hyper::Uri;
 use serde::Deserialize;
 use serde_json::{Value, json};
-use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
-use tonic::body::Body;
-use tonic::client::Grpc;
-use tonic::codegen::http::uri::PathAndQuery;
-use tonic::codegen::http::{self, Uri};
-use tonic::codegen::tokio_stream::Stream;
-use tonic::codegen::{BoxFuture, Service};
-use tonic::{Status, Streaming};
+use tonic::Status;
 
 use super::Session;
 use super::transport::HTTP_2;
-use crate::grpc::payload::{Payload, PayloadCodec};
+use crate::grpc::payload::Payload;
+use call::{Call, no_answer};
 
 /// The usual limit for the time until an answer. The Java client has the same limit.
 const TIMEOUT: Duration = Duration::from_secs(3);
@@ -42,8 +36,8 @@ const TIMEOUT: Duration = Duration::from_secs(3);
 const ABILITIES_TIMEOUT: Duration = Duration::from_secs(5);
 /// The Java client waits for this time before it uses a connection to a server that doesn't send its abilities.
 const SETUP_PAUSE: Duration = Duration::from_millis(100);
-/// The size of the largest message in bytes.
-const MAX_MESSAGE_BYTES: usize = 10 << 20;
+/// How many bytes the server may send before they are read: in one call, and on the whole connection.
+const WINDOW_BYTES: (u32, u32) = (2 << 20, 5 << 20);
 /// The error code for a request on a connection without a stream. The client has to connect again.
 const CODE_UNREGISTERED: i64 = 301;
 
@@ -113,28 +107,11 @@ impl Default for Outcome {
     }
 }
 
-/// Connects tonic, which implements gRPC, with an HTTP/2 connection of hyper.
-#[derive(Clone)]
-struct Channel(http2::SendRequest<Body>);
-
-impl Service<http::Request<Body>> for Channel {
-    type Response = http::Response<Incoming>;
-    type Error = hyper::Error;
-    type Future = BoxFuture<Self::Response, hyper::Error>;
-
-    fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), hyper::Error>> {
-        self.0.poll_ready(cx)
-    }
-
-    fn call(&mut self, request: http::Request<Body>) -> Self::Future {
-        Box::pin(self.0.send_request(request))
-    }
-}
-
 /// An open connection. It sends requests and receives the answers.
 pub struct GrpcConnection {
     session: Arc<Session>,
-    grpc: Grpc<Channel>,
+    calls: SendRequest<Bytes>,
+    request_method: Uri,
     /// Longest time to wait for an answer.
     patience: Duration,
     /// The task that reads from the TCP connection and writes to it.
@@ -161,49 +138,51 @@ impl GrpcConnection {
     ) -> Result<(Self, GrpcStream), GrpcFault> {
         let opened = timeout(patience, Self::open_transport(session, patience)).await;
         let connection = opened.map_err(|_| GrpcFault::NoAnswer("timeout".into()))??;
-        let (_, outcome) = connection.exchange("ServerCheckRequest", &json!({})).await?;
+        let (_, outcome) = connection.exchange(payload("ServerCheckRequest", &json!({}))).await?;
         let introduction = json!({
             "headers": {}, "module": "internal", "clientVersion": "Nacos-Java-Client:v2.5.1", "abilityTable": {},
             "labels": {"source": "sdk", "module": module, "AppName": "unknown"},
         });
-        let mut stream = GrpcStream::open(connection.grpc.clone(), &introduction);
+        let mut call = Call::begin(&connection.calls, method(session, "/BiRequestStream/requestBiStream")?).await?;
+        call.send(&payload("ConnectionSetupRequest", &introduction), false);
+        let mut stream = GrpcStream(call);
         if outcome.support_ability_negotiation {
             let received = timeout(ABILITIES_TIMEOUT, stream.receive()).await;
             received.map_err(|_| GrpcFault::NoAnswer("the server doesn't send its abilities".into()))??;
-        } else if let Ok(received) = timeout(SETUP_PAUSE, stream.wait_until_open()).await {
+        } else if let Ok(received) = timeout(SETUP_PAUSE, stream.0.body()).await {
             received?;
         }
         Ok((connection, stream))
     }
 
     async fn open_transport(session: &Arc<Session>, patience: Duration) -> Result<Self, GrpcFault> {
-        let fault = |error: &dyn fmt::Display| GrpcFault::NoAnswer(error.to_string());
-        let port = session.server.grpc_port;
-        let stream = session.connect(port, HTTP_2).await.map_err(|error| fault(&error))?;
-        let origin = format!("{}://{}:{port}", session.scheme(), session.server.name());
-        let origin: Uri = origin.parse().map_err(|error| fault(&error))?;
-        let opened = http2::handshake(TokioExecutor::new(), TokioIo::new(stream)).await;
-        let (sender, transport) = opened.map_err(|error| fault(&error))?;
+        let stream = session.connect(session.server.grpc_port, HTTP_2).await.map_err(no_answer)?;
+        let request_method = method(session, "/Request/request")?;
+        let mut protocol = h2::client::Builder::new();
+        protocol.enable_push(false).initial_window_size(WINDOW_BYTES.0).initial_connection_window_size(WINDOW_BYTES.1);
+        let (calls, transport) = protocol.handshake(stream).await.map_err(no_answer)?;
         let transport = tokio::spawn(async { drop(transport.await) });
-        let grpc = Grpc::with_origin(Channel(sender), origin).max_decoding_message_size(MAX_MESSAGE_BYTES);
-        Ok(Self { session: Arc::clone(session), grpc, patience, transport })
+        Ok(Self { session: Arc::clone(session), calls, request_method, patience, transport })
     }
 
     /// Sends a request of the type `kind` and returns the content of the answer.
     pub async fn send(&self, kind: &str, content: &Value) -> Result<Payload, GrpcFault> {
-        self.exchange(kind, content).await.map(|(answer, _)| answer)
+        self.send_payload(payload(kind, content)).await
     }
 
-    async fn exchange(&self, kind: &str, content: &Value) -> Result<(Payload, Outcome), GrpcFault> {
-        let mut payload = payload(kind, content);
+    pub(crate) async fn send_payload(&self, request: Payload) -> Result<Payload, GrpcFault> {
+        self.exchange(request).await.map(|(answer, _)| answer)
+    }
+
+    async fn exchange(&self, mut request: Payload) -> Result<(Payload, Outcome), GrpcFault> {
         if let Some(token) = self.session.token() {
-            payload.set_header("accessToken", &token);
+            request.set_header("accessToken", &token);
         }
-        let mut grpc = self.grpc.clone();
         let exchange = async {
-            grpc.ready().await.map_err(|error| GrpcFault::NoAnswer(error.to_string()))?;
-            let answer = grpc.unary(tonic::Request::new(payload), method("/Request/request"), PayloadCodec).await?;
-            Ok::<Payload, GrpcFault>(answer.into_inner())
+            let mut call = Call::begin(&self.calls, self.request_method.clone()).await?;
+            call.send(&request, true);
+            let answer = call.receive().await?.ok_or_else(|| no_answer("the answer has no message"))?;
+            call.receive().await?.map_or(Ok(answer), |_| Err(no_answer("the answer has several messages")))
         };
         let answer = timeout(self.patience, exchange).await.map_err(|_| GrpcFault::NoAnswer("timeout".into()))??;
         let outcome = serde_json::from_slice::<Outcome>(answer.json());
@@ -216,73 +195,31 @@ impl GrpcConnection {
     }
 }
 
-/// The messages that a client sends on its stream.
-struct Sent(mpsc::UnboundedReceiver<Payload>);
-
-impl Stream for Sent {
-    type Item = Payload;
-
-    fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Payload>> {
-        self.0.poll_recv(cx)
-    }
-}
-
-/// The messages that the server sends on a stream.
-enum Received {
-    /// The server has not answered yet. Some servers only do so when they have something to send.
-    Opening(BoxFuture<Streaming<Payload>, Status>),
-    Open(Box<Streaming<Payload>>),
-}
-
 /// The stream on which the server sends requests to the client.
-pub struct GrpcStream {
-    received: Received,
-    to_server: mpsc::UnboundedSender<Payload>,
-}
+pub struct GrpcStream(Call);
 
 impl GrpcStream {
-    fn open(mut grpc: Grpc<Channel>, introduction: &Value) -> Self {
-        let (to_server, sent) = mpsc::unbounded_channel();
-        // Sending only fails when the receiver is gone, and `sent` still exists.
-        let _ = to_server.send(payload("ConnectionSetupRequest", introduction));
-        let opening = async move {
-            grpc.ready().await.map_err(|error| Status::unavailable(error.to_string()))?;
-            let method = method("/BiRequestStream/requestBiStream");
-            Ok(grpc.streaming(tonic::Request::new(Sent(sent)), method, PayloadCodec).await?.into_inner())
-        };
-        Self { received: Received::Opening(Box::pin(opening)), to_server }
-    }
-
-    async fn wait_until_open(&mut self) -> Result<&mut Streaming<Payload>, Status> {
-        if let Received::Opening(opening) = &mut self.received {
-            self.received = Received::Open(Box::new(opening.await?));
-        }
-        match &mut self.received {
-            Received::Open(stream) => Ok(stream),
-            Received::Opening(_) => Err(Status::internal("the stream is not open")),
-        }
-    }
-
     /// Waits for the next request of the server, and answers it.
     ///
     /// # Errors
     /// [`GrpcFault::NoAnswer`] when the connection has ended.
     pub async fn receive(&mut self) -> Result<Payload, GrpcFault> {
-        let message = self.wait_until_open().await?.message().await?;
+        let message = self.0.receive().await?;
         let message = message.ok_or_else(|| GrpcFault::NoAnswer("the server has ended the stream".into()))?;
         // The server doesn't expect an answer when it sends its abilities.
         if let Some(name) = message.kind().strip_suffix("Request").filter(|name| *name != "SetupAck") {
             let numbered = serde_json::from_slice::<Numbered>(message.json()).unwrap_or_default();
             let answer = json!({"resultCode": 200, "errorCode": 0, "requestId": numbered.request_id});
-            // If the connection has ended, the next call returns the error.
-            let _ = self.to_server.send(payload(&format!("{name}Response"), &answer));
+            self.0.send(&payload(&format!("{name}Response"), &answer), false);
         }
         Ok(message)
     }
 }
 
-fn method(path: &'static str) -> PathAndQuery {
-    PathAndQuery::from_static(path)
+fn method(session: &Session, path: &str) -> Result<Uri, GrpcFault> {
+    format!("{}://{}:{}{path}", session.scheme(), session.server.name(), session.server.grpc_port)
+        .parse()
+        .map_err(no_answer)
 }
 
 pub(super) fn payload(kind: &str, content: &Value) -> Payload {

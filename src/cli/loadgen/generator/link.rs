@@ -101,6 +101,5 @@ impl GrpcLink {
 }
 
 async fn exchange(over: &GrpcConnection, fleet: &Fleet, kind: RequestKind, number: u32) -> Result<Payload, GrpcFault> {
-    let (name, content) = fleet.grpc_request(kind, number);
-    over.send(name, &content).await
+    over.send_payload(fleet.grpc_payload(kind, number)).await
 }
