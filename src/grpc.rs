@@ -115,10 +115,11 @@ impl Grpc {
         self.instances.open(client.number, conn.peer().ip());
         self.clients.lock().insert(client.number, Arc::clone(&client));
         let _end = EndOnDrop { grpc: Arc::clone(&self), client: Arc::clone(&client) };
-        let service = service_fn(move |request| {
-            answered::answer(Arc::clone(&self), Arc::clone(&client), stream::begin(request, &client))
-        });
         let calls = Calls::default();
+        let own_calls = calls.clone();
+        let service = service_fn(move |request| {
+            answered::answer(Arc::clone(&self), Arc::clone(&client), stream::begin(request, &client, &own_calls))
+        });
         let stream = Faulty::new(stream, &conn);
         let mut serving = Box::pin(protocol(calls.clone()).serve_connection(TokioIo::new(stream), service));
         let mut is_listening = false;

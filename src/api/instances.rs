@@ -14,6 +14,7 @@ pub(crate) mod connected;
 pub mod keeper;
 pub(crate) mod lists;
 mod meant;
+mod to_the_end;
 pub(crate) mod updates;
 
 #[doc(hidden)]

@@ -18,6 +18,8 @@ use parking_lot::Mutex;
 
 /// After this many rounds of one connection, other tasks get their turn.
 const MAX_ROUNDS: usize = 8;
+/// Calls that start or wake each other get this many turns in a round, so that one packet takes all their messages.
+const CALL_ROUNDS: usize = 3;
 /// The bit of [`Alarm::state`] that is set while the task runs.
 const RUNNING: u8 = 1;
 /// The bit that says that the connection can go on.
@@ -94,9 +96,15 @@ impl Calls {
                 let due = alarm.state.swap(RUNNING, Ordering::AcqRel);
                 // Calls come first, because a client that never stops sending uses up the task's budget in Tokio. Its
                 // calls would then stand still, and keep their turns in queues that all clients share.
-                if due & CALL != 0 {
+                let mut are_due = due & CALL != 0;
+                for _ in 0..CALL_ROUNDS {
+                    if !are_due {
+                        break;
+                    }
+                    alarm.state.fetch_and(!CALL, Ordering::AcqRel);
                     running.extend(alarm.new.lock().drain(..));
                     while let Poll::Ready(Some(())) = running.poll_next_unpin(&mut Context::from_waker(&of_calls)) {}
+                    are_due = alarm.state.load(Ordering::Acquire) & CALL != 0;
                 }
                 if (due | alarm.state.fetch_and(!CONNECTION, Ordering::AcqRel)) & CONNECTION != 0
                     && connection.as_mut().poll(&mut Context::from_waker(&of_connection)).is_ready()

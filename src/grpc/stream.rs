@@ -10,6 +10,7 @@ use std::task::{Context, Poll, ready};
 
 use hyper::body::Incoming;
 use hyper::header::{CONTENT_TYPE, HeaderValue};
+use hyper::rt::Executor;
 use hyper::{Request, Response};
 use tokio::sync::mpsc;
 use tonic::Status;
@@ -17,6 +18,7 @@ use tonic::body::Body;
 use tonic::codegen::tokio_stream::{Stream, once};
 
 use super::Grpc;
+use super::calls::Calls;
 use super::client::{Client, Introduction};
 use super::frames::{MAX_MESSAGE_BYTES, Message, Reader, Writer};
 use super::payload::Payload;
@@ -31,24 +33,24 @@ use crate::wire::grpc::{self as messages, server_request};
 const MAX_STREAM_MESSAGE_BYTES: usize = 32 << 10;
 
 /// A method of the protocol.
-#[derive(Clone, Copy)]
 pub(super) enum Method {
     Request,
-    Stream,
+    /// The stream is read in the task of these calls, so its first message shares a packet with its headers.
+    Stream(Calls),
     /// No call of gRPC, but the request of a browser or of a tool such as curl.
     Page,
 }
 
 /// Returns the method that a call names, and its body. The headers are dropped, because they keep the buffers of the
 /// connection from being used again.
-pub(super) fn begin(request: Request<Incoming>, client: &Client) -> (Option<Method>, Incoming) {
+pub(super) fn begin(request: Request<Incoming>, client: &Client, calls: &Calls) -> (Option<Method>, Incoming) {
     client
         .conn
         .origin()
         .note_request(|| request.headers().get_all(FORWARDED_FOR).into_iter().map(HeaderValue::as_bytes));
     let method = match request.uri().path() {
         "/Request/request" => Some(Method::Request),
-        "/BiRequestStream/requestBiStream" => Some(Method::Stream),
+        "/BiRequestStream/requestBiStream" => Some(Method::Stream(calls.clone())),
         _ if request.method() != hyper::Method::POST => Some(Method::Page),
         _ => None,
     };
@@ -64,7 +66,7 @@ pub(super) async fn answer(
     let body = match method {
         // Without the box, the stream of each client would keep the memory for a request for as long as it lives.
         Some(Method::Request) => Box::pin(answer_request(&grpc, &client, body)).await,
-        Some(Method::Stream) => Ok(open_stream(grpc, client, body)),
+        Some(Method::Stream(calls)) => Ok(open_stream(grpc, client, body, &calls)),
         Some(Method::Page) => return Ok(no_page()),
         None => Err(Status::unimplemented("")),
     };
@@ -95,11 +97,11 @@ async fn answer_request(grpc: &Arc<Grpc>, client: &Arc<Client>, body: Incoming) 
     Ok(Body::new(Writer::new(once(answer), &client.conn)))
 }
 
-fn open_stream(grpc: Arc<Grpc>, client: Arc<Client>, body: Incoming) -> Body {
+fn open_stream(grpc: Arc<Grpc>, client: Arc<Client>, body: Incoming, calls: &Calls) -> Body {
     let (requests, stream) = client.open_stream();
     let outgoing = Outgoing { grpc: Arc::clone(&grpc), client: Arc::clone(&client), requests };
     let writer = Writer::new(outgoing, &client.conn);
-    tokio::spawn(async move {
+    calls.execute(async move {
         read(grpc, &client, Reader::new(body, &client.conn, MAX_STREAM_MESSAGE_BYTES)).await;
         // The client has ended its half of the stream, so this node ends the other half. Java clients wait for that
         // before they close the connection.

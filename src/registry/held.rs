@@ -3,8 +3,7 @@
 //! An instance is *held* while an open connection has registered it. It can't expire then, even if the threads that
 //! serve the connections stand still. The module `grpc` knows the same, but the modules below it can't ask there.
 
-use std::collections::{HashMap, HashSet};
-
+use foldhash::{HashMap, HashSet};
 use parking_lot::{Mutex, RwLock};
 
 use super::fitting_capacity;

@@ -10,10 +10,11 @@
 //!
 //! The records have limits in memory and on the disk. Beyond them, those with the least [`Need`] go first, and among them the oldest.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use foldhash::HashMap;
 use parking_lot::RwLock;
 
 use super::fitting_capacity;

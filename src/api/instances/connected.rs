@@ -19,6 +19,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::keeper::{self, Contacts, Intent, Keeper, Pending, Port, Probe, Task};
 use super::meant::{Choice, in_other_clusters, meant};
+use super::to_the_end::to_the_end;
 use super::{Request, check_key};
 use crate::api::{self, Admitted, App, age, owner, unrepeated};
 use crate::cluster::Quorum;
@@ -146,25 +147,26 @@ impl Connected {
         }
         let instances = keeper::by_address(instances)?;
         age::check(&self.app, admitted).await?;
-        self.keeper.lock().locate(link.number, link.ip);
         let mut replaced = Vec::new();
         let enqueue = |command| {
             replaced = unrepeated::of(&self.app, &command);
             api::enqueue(&self.app, admitted, command, self.app.commit.time().stamp())
         };
-        let Some((pending, outcome)) = self.keeper.lock().register(link.number, service, instances, enqueue)? else {
+        let Some((pending, outcome)) =
+            self.keeper.lock().locate(link.number, link.ip).register(link.number, service, instances, enqueue)?
+        else {
             return Ok(Done::TooLate);
         };
         let (connected, admitted) = (Arc::clone(self), admitted.clone());
-        // The command stays in the queue if the client cancels its request. So a task of its own sees it through.
-        let settled = tokio::spawn(async move {
+        // The command stays in the queue if the client cancels its request, so it has to be settled even then.
+        let settled = to_the_end(async move {
             let outcome = outcome.await;
             connected.settle(&admitted, &pending, outcome.is_ok());
             drop(memory);
             outcome?;
             unrepeated::spread(&connected.app, replaced, None, Quorum::Most).await.map(|()| Done::Yes)
         });
-        settled.await.unwrap_or(Ok(Done::TooLate))
+        settled.await
     }
 
     /// Tells the keeper the outcome of a registration.
@@ -199,7 +201,7 @@ impl Connected {
         // The stamp is taken first, so that a registration during the question wins.
         let (connected, admitted, stamp) = (Arc::clone(self), admitted.clone(), self.app.commit.time().stamp());
         // A process that is ending may not wait for the answer.
-        let removed = tokio::spawn(async move {
+        let removed = to_the_end(async move {
             let (app, held) = (&connected.app, connected.held_elsewhere(&keys, true).await);
             keys.retain(|key| !held.contains(key));
             let removal =
@@ -210,7 +212,7 @@ impl Connected {
             }
             Ok(Done::Yes)
         });
-        removed.await.unwrap_or(Ok(Done::TooLate))
+        removed.await
     }
 
     /// Finds out whether an instance accepts connections. If it does now and refuses them later, its process has ended.
@@ -226,7 +228,7 @@ impl Connected {
         let Some(address) = keeper::address(key).filter(|address| address.ip() == own_ip.to_canonical()) else {
             return false;
         };
-        Instant::now() < deadline && self.try_port(address, deadline).await == Port::Open
+        Instant::now() < deadline && Box::pin(self.try_port(address, deadline)).await == Port::Open
     }
 
     /// Connects to a port, if the operator allows its address.
@@ -311,7 +313,7 @@ impl Connected {
     /// Returns those of `keys` that a connection to another member holds.
     async fn held_elsewhere(&self, keys: &[InstanceKey], is_leaving: bool) -> HashSet<InstanceKey> {
         match &self.app.cluster {
-            Some(cluster) if !keys.is_empty() => cluster.held_elsewhere(keys, is_leaving).await,
+            Some(cluster) if !keys.is_empty() => Box::pin(cluster.held_elsewhere(keys, is_leaving)).await,
             Some(_) | None => HashSet::new(),
         }
     }

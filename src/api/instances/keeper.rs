@@ -15,9 +15,11 @@
 mod orphans;
 mod standing;
 
-use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
+
+use foldhash::{HashMap, HashSet};
 
 use crate::error::{Error, Result};
 use crate::model::address::{canonical, ip_of};
@@ -163,7 +165,7 @@ pub struct Keeper {
     override_ms: u64,
     connections: HashMap<u64, Connection>,
     /// The registrations of each held instance, the latest one last.
-    holds: BTreeMap<InstanceKey, Vec<Hold>>,
+    holds: HashMap<InstanceKey, Vec<Hold>>,
     /// The number of the latest registration.
     registrations: u64,
     /// The connection, service and number of each [`Pending`] registration. The holds can't tell this, because an empty
@@ -172,7 +174,7 @@ pub struct Keeper {
     doubts: BTreeMap<InstanceKey, Doubt>,
     /// Held instances whose ports have not accepted a connection yet.
     unopened: BTreeMap<InstanceKey, Retry>,
-    orphans: BTreeMap<InstanceKey, Orphan>,
+    orphans: HashMap<InstanceKey, Orphan>,
     contacts: Contacts,
     /// When a member was last out of reach, in ms.
     apart_ms: u64,
@@ -210,8 +212,9 @@ impl Keeper {
     }
 
     /// Records the address of the client of a connection, which a proxy may name after the connection has opened.
-    pub(crate) fn locate(&mut self, connection: u64, ip: IpAddr) {
+    pub(crate) fn locate(&mut self, connection: u64, ip: IpAddr) -> &mut Self {
         self.connections.entry(connection).and_modify(|open| open.ip = ip.to_canonical());
+        self
     }
 
     /// Removes a connection that has ended. Its instances begin to wait for the return of their client.
@@ -323,6 +326,8 @@ impl Keeper {
             self.round_ms = now_ms + ROUND_MS;
             self.beat(now_ms, heard_ms);
             self.forget_old(now_ms);
+            self.holds.shrink_to(2 * self.holds.len());
+            self.orphans.shrink_to(2 * self.orphans.len());
         }
         self.resolve_doubts(now_ms, heard_ms);
         self.probe_unopened(now_ms);
@@ -393,7 +398,7 @@ impl Keeper {
 
 /// Makes one instance of all entries of a batch that have the same address. Each entry must have a connected client.
 pub fn by_address(entries: Vec<(InstanceKey, Instance)>) -> Result<Vec<(InstanceKey, Instance)>> {
-    let (mut places, mut all) = (HashMap::new(), Vec::<(InstanceKey, Parts)>::new());
+    let (mut places, mut all) = (HashMap::default(), Vec::<(InstanceKey, Parts)>::with_capacity(entries.len()));
     for (key, instance) in entries {
         let client = instance.connected_client().ok_or_else(|| Error::Input("an entry has no client".into()))?;
         let address = InstanceKey { ip: canonical(&key.ip).into(), ..key.clone() };

@@ -25,7 +25,7 @@ pub(super) fn exchange(
     old: &[InstanceKey],
     stamp: Stamp,
 ) -> Result<Resolved> {
-    let (mut seen, mut numbers, mut steps) = (HashSet::new(), FreeNumbers::default(), Vec::new());
+    let (mut seen, mut numbers, mut steps) = (foldhash::HashSet::default(), FreeNumbers::default(), Vec::new());
     let last_of_each: Vec<_> = new.iter().rev().filter(|(key, _)| seen.insert(key)).collect();
     for (key, instance) in last_of_each.into_iter().rev() {
         let part = register_numbered(visible, key, instance.clone(), &mut numbers)?;

@@ -103,6 +103,7 @@ impl Keeper {
     pub(super) fn watch_orphans(&mut self, now_ms: u64) {
         let Self { orphans, registry, contacts, tasks, .. } = self;
         let is_united = now_ms >= self.apart_ms + self.override_ms.max(REUNION_MS);
+        let mut due = Vec::new();
         orphans.retain(|key, orphan| {
             if now_ms < orphan.retry.due_ms {
                 return true;
@@ -117,7 +118,7 @@ impl Keeper {
             // An instance that an operator has removed can't expire, but its client has the same time to return.
             let wait_ms = self.override_ms + if known.removed { client.return_ms.into() } else { 0 };
             if is_united && orphan.unlisted.is_some_and(|(_, since_ms)| now_ms >= since_ms + wait_ms) {
-                tasks.push(Task::Ask(key.clone(), Intent::Bury(seen)));
+                due.push((key.clone(), Task::Ask(key.clone(), Intent::Bury(seen))));
                 return true;
             }
             let address = address(key).filter(|address| match contacts.reaches(client.node) {
@@ -128,10 +129,13 @@ impl Keeper {
                 address.filter(|_| client.is_reachable || (known.removed && orphan.open_at == Some(seen)))
             {
                 orphan.retry.due_ms = u64::MAX;
-                tasks.push(Task::Probe(Probe { key: key.clone(), address, orphan: Some(seen) }));
+                due.push((key.clone(), Task::Probe(Probe { key: key.clone(), address, orphan: Some(seen) })));
             }
             true
         });
+        // A seed of the simulation has to give the same tasks in each run.
+        due.sort_unstable_by(|(one, _), (other, _)| one.cmp(other));
+        tasks.extend(due.into_iter().map(|(_, task)| task));
     }
 
     /// Gives the override of an orphan its full time again, because its client is connected to another member.

@@ -5,8 +5,9 @@
 //! when it has given one. A client with a [slow rhythm](Rhythm::Slow) is not asked, so the doubt lasts until its next
 //! message or the end of its connection.
 
-use std::collections::HashMap;
 use std::sync::Arc;
+
+use foldhash::HashMap;
 
 use super::{Connection, Hold, Intent, Keeper, Port, Probe, Retry, Task, address};
 use crate::model::command::Command;
@@ -84,7 +85,10 @@ impl Keeper {
         }
         let is_alive = |hold: &Hold| now_ms < heard_ms(hold.connection) + hold.rhythm(&self.connections).silent_ms();
         let alive = self.holds.iter().filter(|(_, holds)| holds.iter().any(is_alive));
-        for key in alive.map(|(key, _)| key.clone()).collect::<Vec<_>>() {
+        let mut alive: Vec<_> = alive.map(|(key, _)| key.clone()).collect();
+        // A seed of the simulation has to give the same tasks in each run.
+        alive.sort_unstable();
+        for key in alive {
             self.review(&key, now_ms);
             let slot = self.registry.find(&key).filter(|slot| slot.with(|known| node_of(known).is_some()));
             let Some(slot) = slot else { continue };
