@@ -440,11 +440,10 @@ impl Disk {
         if options.durability == Durability::Interval {
             if has_passed(self.last_sync_ms, options.interval_ms, self.wall_now_ms) {
                 self.last_sync_ms = self.wall_now_ms;
-                let rows = self.pending.rows() as u64;
-                if rows > 0 || self.log.has_unrecorded_batches() {
+                if self.pending.rows() > 0 || self.log.has_unrecorded_batches() {
                     self.write(WriteLevel::Synced, stats)?;
                     // Nobody waits for this sync, so zeros only pay where they save bytes, which is for small batches.
-                    self.log.prepare_for_more(rows.min(1));
+                    self.log.prepare_for_more(1);
                 }
             }
         } else if self.pending.rows() > 0 {
@@ -455,6 +454,7 @@ impl Disk {
             if options.durability == Durability::Written && self.log.has_unsynced() {
                 // A write succeeds even if the disk fails to store it later. Only a sync reports that failure.
                 self.log.record(true)?;
+                self.log.prepare_for_more(1);
             }
             self.log.check_in_place()?;
         }

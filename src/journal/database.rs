@@ -194,7 +194,7 @@ impl Database {
         }
         connection.execute_batch(
             "PRAGMA journal_mode = PERSIST; PRAGMA locking_mode = NORMAL; PRAGMA synchronous = NORMAL;
-             PRAGMA cache_size = -512; PRAGMA cache_spill = 2000; PRAGMA journal_size_limit = 200000;
+             PRAGMA cache_size = -512; PRAGMA cache_spill = 2500; PRAGMA journal_size_limit = 200000;
              PRAGMA temp_store = MEMORY;",
         )?;
         // Only a kill leaves this file, and it does no harm if it stays.

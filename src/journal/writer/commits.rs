@@ -1,6 +1,7 @@
 //! Decides when the journal commits, and when a line in its backlog is enough.
 //!
-//! A few changes after a quiet time are committed at once, and further ones share a commit each minute. While another
+//! A few changes after a quiet time are committed at once, and further ones when they have ceased. Steady changes
+//! share a commit for minutes, because it writes about 30 kB for each service that they have touched. While another
 //! program reads the database, the backlog just grows.
 
 use std::time::{Duration, Instant};
@@ -9,12 +10,14 @@ use super::{Fault, Writer};
 use crate::journal::database::{READER_WAIT, is_held};
 
 /// While changes keep coming, they are committed this often.
-const PAUSE: Duration = Duration::from_secs(60);
+const PAUSE: Duration = Duration::from_secs(300);
+/// Changes have ceased if none has come for this time.
+const QUIET: Duration = Duration::from_secs(10);
 /// After a quiet time, this many commits need no pause.
 const BURST: u32 = 3;
 /// A backlog of this many bytes is worth a commit. Its changed pages have to fit into SQLite's `cache_spill`, because
 /// a transaction that spills locks other programs out.
-const WORTH_BYTES: u64 = 128 << 10;
+const WORTH_BYTES: u64 = 256 << 10;
 /// The journal gives up its file if a reader holds up more bytes than this, or than this part of its size limit.
 const MAX_HELD: (u64, u64) = (32 << 20, 8);
 /// A commit waits this long for other programs, and after that it is tried again at this interval.
@@ -32,7 +35,9 @@ pub(super) enum Haste {
 
 /// Says when the next commit is due.
 pub(super) struct Pace {
-    /// Each commit that wasn't necessary moves this time on by a [`PAUSE`].
+    /// The number of the latest transaction, and when it was first seen.
+    latest: (u64, Instant),
+    /// Each commit that only the time has called for moves this on by a [`PAUSE`].
     paid_until: Instant,
     /// When a commit is tried again that a reader has held up.
     retry: Option<Instant>,
@@ -40,19 +45,22 @@ pub(super) struct Pace {
 
 impl Pace {
     pub(super) fn new(now: Instant) -> Self {
-        Self { paid_until: now, retry: None }
+        Self { latest: (0, now), paid_until: now, retry: None }
     }
 
     pub(super) fn is_held(&self) -> bool {
         self.retry.is_some()
     }
 
-    fn take_turn(&mut self, now: Instant) -> bool {
+    fn take_turn(&mut self, transaction: u64, now: Instant) -> bool {
+        if transaction != self.latest.0 {
+            self.latest = (transaction, now);
+        }
         let is_due = self.paid_until <= now + PAUSE * (BURST - 1);
         if is_due {
             self.paid_until = self.paid_until.max(now) + PAUSE;
         }
-        is_due
+        is_due || now >= self.latest.1 + QUIET
     }
 }
 
@@ -68,14 +76,24 @@ impl Writer {
         let is_small = bytes < WORTH_BYTES.min(most_bytes / 2);
         let is_due = match self.pace.retry {
             Some(retry) => now >= retry || haste == Haste::Last || bytes > most_bytes,
-            None => haste != Haste::None || !is_small || self.database.backlog.is_partial || self.pace.take_turn(now),
+            None => {
+                haste != Haste::None
+                    || !is_small
+                    || self.database.backlog.is_partial
+                    || self.pace.take_turn(self.database.marks.transactions, now)
+            }
         };
         if !is_due && (self.database.append_backlog() || self.pace.is_held()) {
             return;
         }
         let is_last_try = haste == Haste::Last || bytes > most_bytes;
         match self.database.commit(if is_last_try { READER_WAIT } else { HELD_WAITS.0 }) {
-            Ok(()) => self.pace.retry = None,
+            Ok(()) => {
+                self.pace.retry = None;
+                if !is_small {
+                    self.pace.paid_until = now + PAUSE * BURST;
+                }
+            }
             Err(error) if is_held(&error) && bytes <= most_bytes => {
                 self.pace.retry = Some(now + HELD_WAITS.1);
                 self.database.append_backlog();
@@ -94,11 +112,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn steady_changes_share_a_commit_each_minute_and_a_rest_earns_a_few() {
+    fn steady_changes_share_a_commit_until_they_cease() {
         let start = Instant::now();
         let mut pace = Pace::new(start);
-        let seconds = (0..200).chain(1_000..1_070);
-        let commits: Vec<_> = seconds.filter(|s| pace.take_turn(start + Duration::from_secs(*s))).collect();
-        assert_eq!(commits, [0, 1, 2, 60, 120, 180, 1_000, 1_001, 1_002, 1_060]);
+        let seconds = (0..700).chain(3_000..3_018);
+        let commits: Vec<_> =
+            seconds.filter(|s| pace.take_turn(3_007.min(*s), start + Duration::from_secs(*s))).collect();
+        assert_eq!(commits, [0, 1, 2, 300, 600, 3_000, 3_001, 3_002, 3_017]);
     }
 }

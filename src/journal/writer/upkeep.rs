@@ -43,6 +43,8 @@ pub(super) struct Upkeep {
     pub(super) next_size_check: Instant,
     /// About how many bytes were written since the size was checked.
     pub(super) unchecked_bytes: u64,
+    /// The number of the transaction after which the database was last measured, its sizes, and whether it had lists.
+    measured: Option<(u64, (u64, u64), bool)>,
     /// The largest size of the data in bytes for which the disk has had room.
     held_bytes: u64,
     /// What the disk has allowed at the previous check, and so for the entries since.
@@ -62,6 +64,7 @@ impl Upkeep {
             sweep: None,
             next_size_check: now,
             unchecked_bytes: 0,
+            measured: None,
             held_bytes: database.size().map_or(0, |(used, _)| used),
             allowed_bytes: 0,
             next_age_check: now,
@@ -146,18 +149,31 @@ impl Writer {
         Ok(self.upkeep.sweep.is_some())
     }
 
+    /// Returns the sizes of the database, and whether it has lists. An unchanged one isn't read, because each read by
+    /// root makes SQLite set the owner of its log, and that is a write to the disk.
+    fn measure(&mut self) -> Result<((u64, u64), bool)> {
+        let transaction = self.database.marks.transactions;
+        let (sizes, has_lists) = match self.upkeep.measured {
+            Some((after, sizes, has_lists)) if after == transaction => (sizes, has_lists),
+            Some(_) | None => self.database.reading(|database| Ok((database.size()?, database.has_lists()?)))?,
+        };
+        self.upkeep.measured = Some((transaction, sizes, has_lists));
+        Ok((sizes, has_lists))
+    }
+
     fn check_size(&mut self) -> Result<bool> {
+        let ((used, file), has_lists) = self.measure()?;
         let size_of = |name| {
             let found = self.file_dir().and_then(|dir| fs::metadata(dir.join(name)).ok());
             found.filter(fs::Metadata::is_file).map_or(0, |file| file.len())
         };
-        let ((used, file), (of_setting, of_disk), damaged) =
-            (self.database.size()?, self.limits(), size_of(DAMAGED_FILE));
+        let (of_setting, of_disk) = self.limits();
+        let damaged = size_of(DAMAGED_FILE);
         let mut condition = self.shared.condition.lock();
         condition.bytes = JOURNAL_FILES.into_iter().map(size_of).sum::<u64>().max(file);
         condition.limit_bytes = self.limit_bytes();
         drop(condition);
-        if self.must_give_up_lists() && self.database.has_lists()? {
+        if self.must_give_up_lists() && has_lists {
             self.interrupt();
         }
         let (upkeep, allowed) = (&mut self.upkeep, goal(of_disk).saturating_sub(damaged));

@@ -1,10 +1,11 @@
 //! Tests that a node at rest leaves its disk alone, and what the next start still knows of that time.
 
+use std::os::unix::fs::MetadataExt;
 use std::time::{Duration, Instant};
 
 use super::{KEEP, PATIENCE, entries, lines, now_ms};
 use crate::abilities::lacks_proc;
-use crate::files::{contents, copy_folder};
+use crate::files::{copy_folder, files_in};
 use crate::requests::Requests;
 use crate::server::Server;
 use crate::wait::wait_for_condition;
@@ -18,11 +19,15 @@ fn a_node_at_rest_writes_no_file_and_still_knows_when_it_was_killed() {
     server.register("s", "127.0.0.9", 1, KEEP);
     let data = server.home().join("data");
     entries(&server, "");
-    let mut unchanged = (contents(&data), Instant::now());
+    let changes = || {
+        let files = files_in(&data).into_iter().filter_map(|file| file.metadata().ok());
+        files.map(|file| (file.ctime(), file.ctime_nsec())).max().unwrap()
+    };
+    let mut unchanged = (changes(), Instant::now());
     wait_for_condition(PATIENCE, "six seconds without a write", || {
         server.change("PUT", "/v1/ns/instance/beat?serviceName=s&ip=127.0.0.9&port=1");
-        if contents(&data) != unchanged.0 {
-            unchanged = (contents(&data), Instant::now());
+        if changes() != unchanged.0 {
+            unchanged = (changes(), Instant::now());
         }
         unchanged.1.elapsed() > Duration::from_secs(6)
     });
