@@ -22,6 +22,8 @@ use crate::registry::{Arrival, Lookup};
 const DOUBT_MS: u64 = 6_000;
 /// The longest pause between two attempts to connect to a port that has never been open, in ms.
 const LONGEST_PAUSE_MS: u64 = 30_000;
+/// A tick begins at most this many of those attempts. Thousands of closed ports would otherwise take a whole core.
+const MAX_PROBES: usize = 64;
 /// A connection takes an instance back from a silent HTTP client this many ms before that client's timeout.
 const MARGIN_MS: u64 = 1_000;
 
@@ -208,7 +210,9 @@ impl Keeper {
     }
 
     pub(super) fn probe_unopened(&mut self, now_ms: u64) {
-        for (key, retry) in self.unopened.iter_mut().filter(|(_, retry)| retry.due_ms <= now_ms) {
+        let mut due: Vec<_> = self.unopened.iter_mut().filter(|(_, retry)| retry.due_ms <= now_ms).collect();
+        due.sort_by_key(|(_, retry)| retry.due_ms);
+        for (key, retry) in due.into_iter().take(MAX_PROBES) {
             retry.due_ms = u64::MAX;
             let probe = address(key).map(|address| Probe { key: key.clone(), address, orphan: None });
             self.tasks.extend(probe.map(Task::Probe));
@@ -352,6 +356,26 @@ mod tests {
             assert!(holders.keeper.settle(&pending, true, holders.now_ms).is_none());
             assert_eq!(holders.pass(6), None, "{ports:?}");
         }
+    }
+
+    #[test]
+    fn many_closed_ports_take_turns() {
+        let mut holders = Holders::new(&[Rhythm::Quick]);
+        holders.keeper.locate(1, [10, 0, 0, 1].into());
+        let ports: Vec<u16> = (1..).take(5 * MAX_PROBES).collect();
+        let (pending, command) = holders.begin_batch(1, &ports);
+        holders.run(command);
+        holders.keeper.settle(&pending, true, holders.now_ms);
+        let mut tried = Vec::new();
+        for now_ms in (1..=10).map(|tick| holders.now_ms + 100 * tick) {
+            for task in holders.keeper.tick(now_ms, &Contacts::default(), &|_| now_ms) {
+                if let Task::Probe(probe) = task {
+                    tried.push(probe.address.port());
+                    holders.keeper.probed(probe, Port::Refused, now_ms);
+                }
+            }
+        }
+        assert_eq!(tried, ports.repeat(2));
     }
 
     #[test]
