@@ -349,7 +349,7 @@ impl Database {
         for step in &self.backlog.steps {
             match (step, &mut memos) {
                 (Step::Entry(entry, is_routine), _) if entry.id > read_id => entries.push((entry.clone(), *is_routine)),
-                (Step::Memo { topic, key, value }, Some(memos)) => {
+                (Step::Memo { topic, key, value }, Some(memos)) if topic != "journal" => {
                     memos.retain(|[of_topic, of_key, _]| (of_topic, of_key) != (topic, key));
                     memos.extend(value.clone().map(|value| [topic.clone(), key.clone(), value]));
                 }

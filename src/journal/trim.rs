@@ -8,6 +8,7 @@
 use rusqlite::{Result, params};
 use serde::{Deserialize, Serialize};
 
+use super::Memo;
 use super::database::{Database, signed, unsigned};
 use super::entries::ENTRY_BYTES;
 use crate::model::journal::Kind;
@@ -65,7 +66,11 @@ impl Database {
         }
         let passed = milestones.partition_point(|milestone| run_ms - milestone.run_ms >= retention_ms);
         let last = milestones.drain(..passed).next_back();
-        self.keep("journal", "milestones", serde_json::to_string(&milestones).ok().as_deref())?;
+        self.keep_memo(&Memo {
+            topic: "journal",
+            key: "milestones".into(),
+            value: serde_json::to_string(&milestones).ok(),
+        })?;
         Ok(last.map(|last| self.give_up(Choice::All, last.last_id, last.list_ms)))
     }
 

@@ -6,7 +6,7 @@
 
 use std::time::{Duration, Instant};
 
-use super::{Fault, Writer};
+use super::{Fault, TICK, Writer};
 use crate::journal::database::{READER_WAIT, is_held};
 
 /// While changes keep coming, they are committed this often.
@@ -14,14 +14,16 @@ const PAUSE: Duration = Duration::from_secs(300);
 /// Changes have ceased if none has come for this time.
 const QUIET: Duration = Duration::from_secs(10);
 /// After a quiet time, this many commits need no pause.
-const BURST: u32 = 3;
+const BURST: u32 = 4;
 /// A backlog of this many bytes is worth a commit. Its changed pages have to fit into SQLite's `cache_spill`, because
 /// a transaction that spills locks other programs out.
 const WORTH_BYTES: u64 = 256 << 10;
 /// The journal gives up its file if a reader holds up more bytes than this, or than this part of its size limit.
 const MAX_HELD: (u64, u64) = (32 << 20, 8);
-/// A commit waits this long for other programs, and after that it is tried again at this interval.
-const HELD_WAITS: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
+/// A commit waits this long for other programs.
+const PATIENCE: Duration = Duration::from_millis(50);
+/// The shortest and the longest pause before it is tried again. Unlocking the file in between writes to the disk.
+const RETRY_PAUSE: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(60));
 
 /// How soon the changes have to be in the database.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -39,8 +41,8 @@ pub(super) struct Pace {
     latest: (u64, Instant),
     /// Each commit that only the time has called for moves this on by a [`PAUSE`].
     paid_until: Instant,
-    /// When a commit is tried again that a reader has held up.
-    retry: Option<Instant>,
+    /// Since when a reader has held up a commit, and when it is tried again.
+    retry: Option<(Instant, Instant)>,
 }
 
 impl Pace {
@@ -75,7 +77,7 @@ impl Writer {
         let bytes = self.database.backlog.bytes;
         let is_small = bytes < WORTH_BYTES.min(most_bytes / 2);
         let is_due = match self.pace.retry {
-            Some(retry) => now >= retry || haste == Haste::Last || bytes > most_bytes,
+            Some((_, retry)) => now >= retry || haste == Haste::Last || bytes > most_bytes,
             None => {
                 haste != Haste::None
                     || !is_small
@@ -87,7 +89,7 @@ impl Writer {
             return;
         }
         let is_last_try = haste == Haste::Last || bytes > most_bytes;
-        match self.database.commit(if is_last_try { READER_WAIT } else { HELD_WAITS.0 }) {
+        match self.database.commit(if is_last_try { READER_WAIT } else { PATIENCE }) {
             Ok(()) => {
                 self.pace.retry = None;
                 if !is_small {
@@ -95,12 +97,14 @@ impl Writer {
                 }
             }
             Err(error) if is_held(&error) && bytes <= most_bytes => {
-                self.pace.retry = Some(now + HELD_WAITS.1);
-                self.database.append_backlog();
+                let since = self.pace.retry.map_or(now, |(since, _)| since);
+                let mut pause = TICK;
                 // A large backlog keeps new readers out, because overlapping ones could hold it up for ever.
-                if is_small {
+                if self.database.append_backlog() && is_small {
                     self.database.release();
+                    pause = ((now - since) / 4).clamp(RETRY_PAUSE.0, RETRY_PAUSE.1);
                 }
+                self.pace.retry = Some((since, now + pause));
             }
             Err(error) => self.fail(&error.to_string(), Fault::of(&error)),
         }
@@ -118,6 +122,6 @@ mod tests {
         let seconds = (0..700).chain(3_000..3_018);
         let commits: Vec<_> =
             seconds.filter(|s| pace.take_turn(3_007.min(*s), start + Duration::from_secs(*s))).collect();
-        assert_eq!(commits, [0, 1, 2, 300, 600, 3_000, 3_001, 3_002, 3_017]);
+        assert_eq!(commits, [0, 1, 2, 3, 300, 600, 3_000, 3_001, 3_002, 3_003, 3_017]);
     }
 }
