@@ -75,13 +75,14 @@ def disk() -> Iterator[Path]:
 
 @contextmanager
 def node(program: str, home: Path, variables: dict[str, str]) -> Iterator[str]:
-    """Runs a node with one instance in each service, and yields its address."""
+    """Runs a node with a configuration and one instance in each service, and yields its address."""
     command, pipe = [program, "--owned", "--home", str(home)], subprocess.PIPE
     with subprocess.Popen(command, env=variables, stdin=pipe, stdout=pipe, stderr=subprocess.DEVNULL) as own:
         assert own.stdout
         address = json.loads(own.stdout.readline())["address"]
         for service in range(SERVICES):
             call(address, "POST", "instance", service, NO_BEATS)
+        CLIENT.open(f"http://{address}/nacos/v1/cs/configs", b"dataId=shop&group=G&content=on", timeout=30).close()
         yield address
 
 
