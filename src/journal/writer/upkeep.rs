@@ -18,7 +18,8 @@ use crate::journal::describe;
 use crate::journal::trim::Sweep;
 
 const SIZE_CHECK: Duration = Duration::from_secs(1);
-const AGE_CHECK: Duration = Duration::from_secs(600);
+/// Each of these checks stores the run time, even on a node at rest.
+const AGE_CHECK: Duration = Duration::from_secs(1_800);
 /// Erasures for the same reason that come within this time share an entry.
 const TELLING_PAUSE: Duration = Duration::from_secs(2);
 /// Lists that took too much room are read again after this time.

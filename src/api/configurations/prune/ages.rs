@@ -20,6 +20,8 @@ const DAY_S: u64 = 86_400;
 /// The file is written so rarely that this many entries go to the disk in a second, but at least once an hour.
 const ENTRIES_PER_S: u64 = 10;
 const LONGEST_PAUSE_S: u64 = 3_600;
+/// While the entries only grow older, the file is written no more often than this, because the node may be at rest.
+const REST_PAUSE_S: u64 = 1_800;
 
 /// The ages of the entries. Times are in seconds since the start of the node.
 pub(super) struct Ages {
@@ -27,7 +29,7 @@ pub(super) struct Ages {
     /// The hash of each entry with its age at `counted_s`, in order. It is `None` until the file has been read.
     ages: Option<Vec<(u64, u64)>>,
     counted_s: u64,
-    /// When the file was last written, and how many entries it has.
+    /// When the file was last written, and how many entries with an age it has.
     stored: (u64, usize),
 }
 
@@ -71,15 +73,18 @@ impl Ages {
 
     pub(super) fn store_if_due(&mut self) {
         let (Some(path), Some(ages), (stored_s, stored)) = (&self.path, &self.ages, self.stored) else { return };
-        let pause_s = (ages.len() as u64 / ENTRIES_PER_S).clamp(1, LONGEST_PAUSE_S);
-        if self.counted_s < stored_s + pause_s || ages.len() + stored == 0 {
+        let aged = ages.iter().filter(|(_, age_s)| *age_s > 0).count();
+        // Even a short run has to count, or a node that restarts often would keep its history for ever.
+        let shortest_s = if aged == stored && stored_s > 0 { REST_PAUSE_S } else { 1 };
+        let pause_s = (ages.len() as u64 / ENTRIES_PER_S).clamp(shortest_s, LONGEST_PAUSE_S);
+        if self.counted_s < stored_s + pause_s || aged + stored == 0 {
             return;
         }
         let mut bytes: Vec<u8> =
             ages.iter().flat_map(|(hash, age_s)| [*hash, *age_s]).flat_map(u64::to_le_bytes).collect();
         bytes.extend(crc32fast::hash(&bytes).to_le_bytes());
         match replace_file(path, |file| file.write_all(&bytes)) {
-            Ok(()) => self.stored = (self.counted_s, ages.len()),
+            Ok(()) => self.stored = (self.counted_s, aged),
             Err(error) => tracing::warn!(%error, "{FILE} can't be written, so a restart keeps the history longer"),
         }
     }
@@ -98,4 +103,23 @@ fn decode(bytes: &[u8]) -> Option<Vec<(u64, u64)>> {
         bytes.split_last_chunk().filter(|(body, sum)| crc32fast::hash(body) == u32::from_le_bytes(**sum))?;
     let pairs = body.as_chunks().0.as_chunks().0.iter();
     Some(pairs.map(|[hash, age_s]| (u64::from_le_bytes(*hash), u64::from_le_bytes(*age_s))).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ages_that_only_grow_are_seldom_written() {
+        let folder = tempfile::tempdir().unwrap();
+        let mut ages = Ages::new(Some(folder.path().to_owned()));
+        let is_written = |minute: &u64| {
+            ages.counted_s = minute * 60;
+            let entries = [0, 40].into_iter().filter_map(|since| Some((since, minute.checked_sub(since)? * 60)));
+            ages.ages = Some(entries.collect());
+            ages.store_if_due();
+            fs::remove_file(folder.path().join(FILE)).is_ok()
+        };
+        assert_eq!((0..80).filter(is_written).collect::<Vec<_>>(), [1, 31, 41, 71]);
+    }
 }
