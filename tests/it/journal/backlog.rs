@@ -1,11 +1,13 @@
 //! Tests what the journal has not committed yet: who sees it, and what a kill or a power cut leaves of it.
 
 use std::fs;
+use std::process::Command;
 
 use rusqlite::Connection;
 use serde_json::Value;
 
 use super::{KEEP, PATIENCE, entries, lines, now_ms, run};
+use crate::program::succeed;
 use crate::requests::Requests;
 use crate::server::Server;
 use crate::wait::{wait_for_condition, wait_for_value};
@@ -100,4 +102,23 @@ fn a_setting_keeps_the_journal_off_the_disk() {
     assert_eq!(lines(&entries(&server, ""), "action"), ["started"]);
     let mut names = fs::read_dir(server.home().join("data")).unwrap().map(|file| file.unwrap().file_name());
     assert_eq!(names.find(|name| name.to_string_lossy().starts_with("journal")), None);
+}
+
+/// The program of commit 2ab1dbb has written this folder, and has given the two answers beside it just before its kill.
+#[test]
+fn a_stored_backlog_opens_whole() {
+    let archive = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/upgrade/data/backlog/killed.tar.gz");
+    let server = Server::start_with(&[], |home| {
+        succeed(Command::new("tar").args(["-xzf", archive, "-C"]).arg(home));
+    });
+    let [page, list] = ["entries.json", "list.json"]
+        .map(|name| serde_json::from_slice::<Value>(&fs::read(server.home().join(name)).unwrap()).unwrap());
+    let expected = page["entries"].as_array().unwrap();
+    let found = server.fetch(&format!("/v1/journal?after=0&pageSize={}", expected.len())).json();
+    assert_eq!(found["entries"], page["entries"]);
+    // A machine whose date is earlier refuses to look at that time.
+    let at_ms = expected.last().unwrap()["timeMs"].as_u64().unwrap();
+    if at_ms < now_ms() {
+        assert_eq!(server.fetch(&past(at_ms)).json()["hosts"], list["hosts"]);
+    }
 }
