@@ -163,6 +163,12 @@ fn a_shortage_erases_only_what_new_entries_displace() {
     });
     assert_eq!(count(&server, "configuration"), 43);
 
+    // A compaction is about due. It has to be over first, or it would meet the full disk or free some of it.
+    let mut rounds = 401..;
+    wait_for_condition(LIMIT, "a compaction", || {
+        update(&server, rounds.next().unwrap());
+        Page::of(&server).get("nacre_store_compactions_total") > 0.0
+    });
     disk.leave(5 << 20);
     wait_for_metric(&server, "nacre_disk_too_full", |flag| flag == 1.0);
     for refusal in [offer_noise(&server, "b", 100), instance(&server, "POST", 2, 1)] {
