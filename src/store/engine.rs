@@ -112,7 +112,7 @@ impl Engine {
         // The system reports lost data once to each handle. With a handle of its own, the syncer hides none from `sync`.
         let second = files::open_to_sync(&path).map_err(unable)?;
         let syncer = Syncer::start(SYNC_PAUSE, move || {
-            if let Err(error) = second.sync_data() {
+            if let Err(error) = second.sync_all() {
                 tracing::error!(%error, "a sync in the background has failed");
             }
         });

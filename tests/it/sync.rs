@@ -169,7 +169,7 @@ fn subscriptions_cause_no_sync_and_renewals_no_write() {
         Ok(calls) => {
             say(&format!("sync test: {SUBSCRIPTIONS} subscriptions and as many renewals: {calls:?}"));
             assert_eq!(calls.fdatasync, 0);
-            // Sled syncs some of the batches itself. On a slow machine, the same subscriptions need more batches.
+            // These are the syncs in the background. On a slow machine, the same subscriptions need more of them.
             assert!(calls.fsync < u64::from(SUBSCRIPTIONS) / 10, "{calls:?}");
         }
         Err(why) => skip("the count of syncs", &why),
