@@ -138,6 +138,7 @@ const CRATE_USERS: &[(&str, &[&str])] = &[
     ),
     ("proxy_header", &["net::proxy"]),
     ("tonic", &["grpc", "cli::loadgen::client"]),
+    ("h2", &["cli::loadgen::client"]),
     ("prost", &["grpc"]),
     ("mysql_common", &["health::checks::mysql"]),
     ("url", &["health::checks::http", "settings::journal"]),

@@ -70,7 +70,7 @@ impl Payload {
     }
 
     /// Decodes a message within the limits for its headers. The JSON text is not copied.
-    pub(super) fn read(bytes: Bytes) -> Result<Self, Status> {
+    pub(crate) fn read(bytes: Bytes) -> Result<Self, Status> {
         let malformed = |error: prost::DecodeError| Status::internal(error.to_string());
         let Outline { metadata, body } = Outline::decode(bytes).map_err(malformed)?;
         if metadata.as_ref().is_some_and(|metadata| metadata.len() > MAX_METADATA_BYTES) {

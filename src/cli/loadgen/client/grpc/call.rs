@@ -8,7 +8,6 @@ use h2::client::{ResponseFuture, SendRequest};
 use h2::{RecvStream, SendStream};
 use hyper::header::{CONTENT_TYPE, HeaderValue, TE};
 use hyper::{HeaderMap, Method, Request, Uri};
-use prost::Message;
 use tonic::{Code, Status};
 
 use super::GrpcFault;
@@ -42,12 +41,13 @@ impl Call {
 
     /// Queues a message. If the call has ended, [`receive`](Self::receive) says why.
     pub(super) fn send(&mut self, message: &Payload, is_last: bool) {
-        let length = message.encoded_len();
+        let envelope = message.envelope(message.json().len());
+        let length = envelope.len() + message.json().len();
         let mut bytes = Vec::with_capacity(PREFIX_BYTES + length);
         bytes.put_u8(0);
         bytes.put_u32(u32::try_from(length).unwrap_or(u32::MAX));
-        // A vector always has room.
-        let _ = message.encode(&mut bytes);
+        bytes.put_slice(&envelope);
+        bytes.put_slice(message.json());
         let _ = self.to_server.send_data(bytes.into(), is_last);
     }
 
@@ -91,7 +91,7 @@ fn take_message(bytes: &mut BytesMut) -> Result<Option<Payload>, GrpcFault> {
         return Ok(None);
     }
     bytes.advance(PREFIX_BYTES);
-    Payload::decode(bytes.split_to(length).freeze()).map(Some).map_err(no_answer)
+    Ok(Some(Payload::read(bytes.split_to(length).freeze())?))
 }
 
 /// Fails if `headers` end the call with an error.
@@ -111,7 +111,8 @@ mod tests {
     #[test]
     fn messages_arrive_whole_however_they_are_split() {
         let sent = Payload::new("Kind", b"{}".to_vec());
-        let bytes = [&[0, 0, 0, 0, sent.encoded_len() as u8][..], &sent.encode_to_vec()].concat().repeat(3);
+        let envelope = sent.envelope(2);
+        let bytes = [&[0, 0, 0, 0, envelope.len() as u8 + 2][..], &envelope, sent.json()].concat().repeat(3);
         for size in 1..=bytes.len() {
             let (mut unread, mut messages) = (BytesMut::new(), Vec::new());
             for piece in bytes.chunks(size) {
