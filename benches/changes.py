@@ -1,8 +1,8 @@
 """Compares what changes over gRPC cost two programs: python3 benches/changes.py PROGRAM BASELINE [--rounds 7]
 
 `nacre load` shares the cores with the node, and is part of the same program. So the node of the baseline also gets the
-load of the other program, which tells a faster tool from a faster node. The pairs take turns, each time with a new node,
-and the figures are medians. This needs Linux, and a limit of more than 5,000 open files.
+load of the other program, which tells a faster tool from a faster node. The pairs take turns, each time with a new
+node, and the figures are medians. This needs Linux, and a limit of more than 5,000 open files.
 """
 
 import argparse

@@ -120,7 +120,7 @@ def main() -> None:
     with ThreadPoolExecutor(len(CASES) * len(flags.programs) + 1) as pool:
         rows = {"no node": [pool.submit(measure, "", rest, 0, {}, flags.seconds)]}
         for name, load, earlier, variables in CASES:
-            rows[name] = [pool.submit(measure, each, load, earlier, variables, flags.seconds) for each in flags.programs]
+            rows[name] = [pool.submit(measure, one, load, earlier, variables, flags.seconds) for one in flags.programs]
         print(f"{'in an hour':30}", *(f"{program:>27}" for program in flags.programs))
         for name, cells in rows.items():
             print(f"{name:30}", *(cell.result() for cell in cells))
