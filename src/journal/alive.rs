@@ -45,5 +45,10 @@ pub(super) fn read(dir: &Path, marks: &Marks) -> Option<u64> {
     let state = marks.state_name();
     let text = fs::read_to_string(dir.join(ALIVE_FILE)).unwrap_or_default();
     let on_disk = text.strip_prefix(&state).and_then(|time| time.trim().parse().ok());
-    on_disk.max(Pulse::read(&dir.join(FILE), state.as_bytes()))
+    on_disk.max(pulse_ms(dir, marks))
+}
+
+/// Returns the time of the pulse alone. If there is one, no transaction after these `marks` has been lost.
+pub(super) fn pulse_ms(dir: &Path, marks: &Marks) -> Option<u64> {
+    Pulse::read(&dir.join(FILE), marks.state_name().as_bytes())
 }

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 
 use rusqlite::Result;
 
-use super::alive::Alive;
+use super::alive::{self, Alive};
 use super::database::{Database, FILE};
 use super::notes::{self, Present};
 use super::{Memo, Options, Shared, describe};
@@ -34,7 +34,7 @@ const INSTANCE_BYTES: u64 = 64;
 const CLOCK_STEP_MS: u64 = 1_000;
 /// Entries were dropped if the node has run for this many ms after the end of its journal.
 const OUTLIVED_MS: u64 = 2_000;
-/// So many ids are left out after such a loss, because readers may know them as those of the lost entries.
+/// So many ids are left out if a power cut may have taken entries, because readers would know them already.
 const LOST_IDS: i64 = 1_000;
 
 /// A query. It returns the damage that it has found.
@@ -193,11 +193,14 @@ impl Writer {
         // An import also makes the store newer than the journal, so a journal that ends with a stop counts as whole.
         let last = self.database.entries_after(self.database.marks.last_id - 1, 1).unwrap_or_default();
         let is_cut_off = last.first().is_some_and(|(entry, _)| entry.action != Action::Stopped);
+        if is_cut_off && self.file_dir().is_some_and(|dir| alive::pulse_ms(dir, &self.database.marks).is_none()) {
+            self.database.marks.last_id += LOST_IDS;
+            self.database.backlog.stored.last_id += LOST_IDS;
+        }
         if is_cut_off && (ended_ms + OUTLIVED_MS..present.at_ms).contains(&alive_ms) {
             let detail =
                 format!("{FILE} ends {} s before the store, so entries may be missing", (alive_ms - ended_ms) / 1_000);
             entries.insert(0, describe::dropped(ended_ms, detail));
-            self.database.marks.last_id += LOST_IDS;
             self.change(|database| database.skip_to(alive_ms, Why::Room));
         }
         self.start_id = Some(self.database.marks.last_id);

@@ -42,5 +42,6 @@ fn a_node_at_rest_writes_no_file_and_still_knows_when_it_was_killed() {
         let past = node.fetch(&format!("/v1/journal/instances?serviceName=s&at={at_ms}"));
         assert_eq!(past.status, if knows { 200 } else { 404 });
         assert_eq!(lines(&entries(node, ""), "action"), ["started", "registered", "started"]);
+        assert_eq!(entries(node, "")[2]["id"], if knows { 3 } else { 1_003 });
     }
 }
