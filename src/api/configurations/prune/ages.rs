@@ -77,7 +77,7 @@ impl Ages {
         // Even a short run has to count, or a node that restarts often would keep its history for ever.
         let shortest_s = if aged == stored && stored_s > 0 { REST_PAUSE_S } else { 1 };
         let pause_s = (ages.len() as u64 / ENTRIES_PER_S).clamp(shortest_s, LONGEST_PAUSE_S);
-        if self.counted_s < stored_s + pause_s || aged + stored == 0 {
+        if self.counted_s < stored_s + pause_s || ages.len() + stored == 0 {
             return;
         }
         let mut bytes: Vec<u8> =
