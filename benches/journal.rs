@@ -67,7 +67,7 @@ fn record(node: &mut Server, changes: usize) -> i64 {
         ask(&mut client, "POST", &target);
     }
     let page: Value = serde_json::from_str(&ask(&mut client, "GET", "v1/journal?pageSize=1")).unwrap();
-    node.kill9();
+    node.term();
     page["entries"][0]["timeMs"].as_i64().unwrap()
 }
 
