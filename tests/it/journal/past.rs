@@ -3,9 +3,10 @@
 use std::thread::sleep;
 use std::time::Duration;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{KEEP, PATIENCE, entries, lines, now_ms};
+use crate::grpc::client::Client;
 use crate::requests::Requests;
 use crate::server::Server;
 use crate::wait::{wait_for_part, wait_until};
@@ -81,38 +82,31 @@ fn the_list_of_any_moment_is_the_one_that_was_served_or_a_gap() {
 
 #[test]
 fn a_flood_makes_a_gap_in_its_service_and_hides_no_change_of_an_operator() {
-    let server = Server::start(&["--durability", "written"]);
-    for service in ["flooded", "calm"] {
+    let (server, port) = Server::with_grpc(&["--durability", "written"], "");
+    for service in ["G@@flooded", "calm"] {
         server.register(service, "10.0.0.1", 1, KEEP);
     }
-    let is_over = std::sync::atomic::AtomicBool::new(false);
-    let flood = |thread: u32| {
-        let mut client = server.client();
-        // The bound ends the threads of a test that has failed.
-        for number in (0..200_000).take_while(|_| !is_over.load(std::sync::atomic::Ordering::Relaxed)) {
-            let target = format!("/v1/ns/instance?serviceName=flooded&ip=10.0.1.{thread}&port=1&{KEEP},n={number}");
-            client.change("POST", &target);
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let mut client = runtime.block_on(Client::connect_lively(port));
+    let mut rounds = 0..;
+    // On a busy machine, single requests would stay below the rate of a flood.
+    wait_for_part(4 * PATIENCE, "\"flood\"", || {
+        for round in rounds.by_ref().take(30) {
+            let instance = |port| json!({"ip": "10.0.1.1", "port": port, "metadata": {"n": round.to_string()}});
+            runtime.block_on(client.register_batch("flooded", &(1..=500).map(instance).collect::<Vec<_>>()));
         }
-    };
-    let during_ms = std::thread::scope(|scope| {
-        (0..8).for_each(|thread| drop(scope.spawn(move || flood(thread))));
-        wait_for_part(4 * PATIENCE, "\"flood\"", || {
-            let answer = server.fetch("/v1/journal/instances?serviceName=flooded");
-            sleep(Duration::from_millis(200));
-            answer.text()
-        });
-        server.change("PATCH", "/v1/ns/instance?serviceName=flooded&ip=10.0.0.1&port=1&weight=3");
-        server.register("calm", "10.0.0.2", 1, KEEP);
-        is_over.store(true, std::sync::atomic::Ordering::Relaxed);
-        now_ms()
+        server.fetch("/v1/journal/instances?serviceName=G@@flooded").text()
     });
+    server.change("PATCH", "/v1/ns/instance?serviceName=G@@flooded&ip=10.0.0.1&port=1&weight=3");
+    server.register("calm", "10.0.0.2", 1, KEEP);
+    let during_ms = now_ms();
     let calm = server.fetch(&format!("/v1/journal/instances?serviceName=calm&at={during_ms}")).json();
     assert_eq!(hosts(&calm), served(&server, "calm"));
     assert!(
         lines(&entries(&server, "serviceName=flooded"), "action detail").contains(&"updated weight: 1 → 3".to_owned())
     );
     wait_until(PATIENCE, "the gap ends with the present list", || {
-        let now = server.fetch("/v1/journal/instances?serviceName=flooded").json();
-        if now["gap"].is_null() && hosts(&now) == served(&server, "flooded") { Ok(()) } else { Err(now.to_string()) }
+        let now = server.fetch("/v1/journal/instances?serviceName=G@@flooded").json();
+        if now["gap"].is_null() && hosts(&now) == served(&server, "G@@flooded") { Ok(()) } else { Err(now.to_string()) }
     });
 }
