@@ -359,7 +359,7 @@ impl Store {
             if has_passed(disk.log.noted_ms(), disk.rest_ms, wall_now_ms) || !disk.log.note_rest(rows, wall_now_ms) {
                 disk.log.note_alive(rows, disk.totals.rows, wall_now_ms, disk.log.is_writable());
             }
-            // The other modes may lose their last batches in a power cut anyway. A start also uses those after the tail.
+            // A synced tail shows that a power cut has taken acknowledged batches. Only this mode rules such a loss out.
             if self.options.durability == Durability::Synced {
                 disk.log.sync_tail();
             }
@@ -442,7 +442,7 @@ impl Disk {
                 self.last_sync_ms = self.wall_now_ms;
                 if self.pending.rows() > 0 || self.log.has_unrecorded_batches() {
                     self.write(WriteLevel::Synced, stats)?;
-                    // Nobody waits for this sync, so zeros only pay where they save bytes, which is for small batches.
+                    // The batch counts as one row, because a runway only saves bytes for small batches.
                     self.log.prepare_for_more(1);
                 }
             }

@@ -30,7 +30,7 @@ pub(super) const FILE: &str = JOURNAL_FILES[0];
 pub(super) const DAMAGED_FILE: &str = JOURNAL_FILES[2];
 const WAL_FILE: &str = JOURNAL_FILES[3];
 const WAL_INDEX_FILE: &str = JOURNAL_FILES[4];
-/// What can't be put off waits this long for other programs that use the file.
+/// Opening the file, beginning a transaction and the last attempt to commit wait this long for other programs.
 pub(super) const READER_WAIT: Duration = Duration::from_secs(1);
 /// The version of new tables. A file with an unknown one stays untouched.
 const VERSION: i64 = 1;

@@ -34,7 +34,7 @@ const INSTANCE_BYTES: u64 = 64;
 const CLOCK_STEP_MS: u64 = 1_000;
 /// Entries were dropped if the node has run for this many ms after the end of its journal.
 const OUTLIVED_MS: u64 = 2_000;
-/// So many ids are left out if a power cut may have taken entries, because readers would know them already.
+/// A start skips this many ids if a power cut may have taken entries, so that no new entry gets the id of a lost one.
 const LOST_IDS: i64 = 1_000;
 
 /// A query. It returns the damage that it has found.
@@ -156,7 +156,7 @@ impl Writer {
 
     /// Does the next piece of upkeep. Returns whether more is waiting.
     fn take_care(&mut self) -> bool {
-        // Upkeep can't wait in the backlog.
+        // An eviction needs a commit, which is not possible while another program reads the file.
         if self.pace.is_held() {
             return false;
         }

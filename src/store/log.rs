@@ -438,8 +438,8 @@ impl Log {
         self.noted.alive_ms
     }
 
-    /// Does the job of [`note_alive`](Self::note_alive) without the disk, if only the time has changed since that.
-    /// Returns whether it has.
+    /// Does the job of [`note_alive`](Self::note_alive) without the disk, if only the time has changed since its
+    /// last call. Returns `false` if the caller has to use that method instead.
     pub(super) fn note_rest(&mut self, rows: u64, wall_now_ms: u64) -> bool {
         let (now, noted) = (self.checkpoint, self.noted);
         let is_at_rest = self.is_writable()

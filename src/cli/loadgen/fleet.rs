@@ -107,6 +107,7 @@ impl Fleet {
             json!(group),
             json!(prefix)
         );
+        // The closing quote goes, because each request appends the number of its service.
         grpc_start.pop();
         Self {
             services,

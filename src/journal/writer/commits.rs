@@ -39,28 +39,29 @@ pub(super) enum Haste {
 pub(super) struct Pace {
     /// The number of the latest transaction, and when it was first seen.
     latest: (u64, Instant),
-    /// Each commit that only the time has called for moves this on by a [`PAUSE`].
-    paid_until: Instant,
+    /// A token bucket holds [`BURST`] commits and gains one in each [`PAUSE`]. It is full again at this time.
+    full_at: Instant,
     /// Since when a reader has held up a commit, and when it is tried again.
     retry: Option<(Instant, Instant)>,
 }
 
 impl Pace {
     pub(super) fn new(now: Instant) -> Self {
-        Self { latest: (0, now), paid_until: now, retry: None }
+        Self { latest: (0, now), full_at: now, retry: None }
     }
 
     pub(super) fn is_held(&self) -> bool {
         self.retry.is_some()
     }
 
+    /// Whether a commit is due, because the bucket had a token or because no change has followed `transaction`.
     fn take_turn(&mut self, transaction: u64, now: Instant) -> bool {
         if transaction != self.latest.0 {
             self.latest = (transaction, now);
         }
-        let is_due = self.paid_until <= now + PAUSE * (BURST - 1);
+        let is_due = self.full_at <= now + PAUSE * (BURST - 1);
         if is_due {
-            self.paid_until = self.paid_until.max(now) + PAUSE;
+            self.full_at = self.full_at.max(now) + PAUSE;
         }
         is_due || now >= self.latest.1 + QUIET
     }
@@ -76,8 +77,9 @@ impl Writer {
         let most_bytes = MAX_HELD.0.min(self.limit_bytes() / MAX_HELD.1);
         let bytes = self.database.backlog.bytes;
         let is_small = bytes < WORTH_BYTES.min(most_bytes / 2);
+        let is_last_try = haste == Haste::Last || bytes > most_bytes;
         let is_due = match self.pace.retry {
-            Some((_, retry)) => now >= retry || haste == Haste::Last || bytes > most_bytes,
+            Some((_, retry)) => now >= retry || is_last_try,
             None => {
                 haste != Haste::None
                     || !is_small
@@ -88,12 +90,12 @@ impl Writer {
         if !is_due && (self.database.append_backlog() || self.pace.is_held()) {
             return;
         }
-        let is_last_try = haste == Haste::Last || bytes > most_bytes;
         match self.database.commit(if is_last_try { READER_WAIT } else { PATIENCE }) {
             Ok(()) => {
                 self.pace.retry = None;
+                // A large commit empties the bucket, so that steady changes cause no small ones in between.
                 if !is_small {
-                    self.pace.paid_until = now + PAUSE * BURST;
+                    self.pace.full_at = now + PAUSE * BURST;
                 }
             }
             Err(error) if is_held(&error) && bytes <= most_bytes => {

@@ -74,7 +74,7 @@ impl Ages {
     pub(super) fn store_if_due(&mut self) {
         let (Some(path), Some(ages), (stored_s, stored)) = (&self.path, &self.ages, self.stored) else { return };
         let aged = ages.iter().filter(|(_, age_s)| *age_s > 0).count();
-        // Even a short run has to count, or a node that restarts often would keep its history for ever.
+        // The first write of a run doesn't wait, or a node that restarts often would keep its history for ever.
         let shortest_s = if aged == stored && stored_s > 0 { REST_PAUSE_S } else { 1 };
         let pause_s = (ages.len() as u64 / ENTRIES_PER_S).clamp(shortest_s, LONGEST_PAUSE_S);
         if self.counted_s < stored_s + pause_s || ages.len() + stored == 0 {
