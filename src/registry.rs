@@ -88,7 +88,7 @@ const MIN_CAPACITY: usize = 128;
 /// Hash tables don't shrink by themselves, and shrinking moves every entry. So a table shrinks only when seven of eight
 /// places are free, and then it keeps room for twice its entries. This way, removals stay cheap on average, and a table
 /// whose size goes up and down a little is left alone.
-fn fitting_capacity(len: usize, capacity: usize) -> usize {
+pub(crate) fn fitting_capacity(len: usize, capacity: usize) -> usize {
     if capacity >= MIN_CAPACITY && len <= capacity / 8 { len * 2 } else { capacity }
 }
 

@@ -12,7 +12,7 @@ use std::sync::Once;
 use std::time::Duration;
 
 use super::files::{AtOffset, Identity, is_same_file};
-use super::rights::WithMode;
+use super::rights::{Account, WithMode};
 
 const FOLDER: &str = "/dev/shm";
 const PREFIX: &str = "nacre-alive-";
@@ -66,14 +66,9 @@ fn encode(state: &[u8], at_ms: u64) -> Vec<u8> {
 }
 
 /// All users can write to the folder, so a pulse only counts if it is from this user or from the owner of its file.
-fn is_trusted(_pulse: &Metadata, _file: &Metadata) -> bool {
-    cfg_select! {
-        unix => {
-            use std::os::unix::fs::MetadataExt;
-            [_file.uid(), rustix::process::geteuid().as_raw()].contains(&_pulse.uid())
-        }
-        windows => false,
-    }
+fn is_trusted(pulse: &Metadata, file: &Metadata) -> bool {
+    let trusted = [Account::of_process(), Account::of_file(file)];
+    Account::of_file(pulse).is_some_and(|owner| trusted.iter().flatten().any(|one| one.user == owner.user))
 }
 
 /// Always makes a new file, so that it follows no link that another user has put there.

@@ -29,7 +29,7 @@ use crate::model::overrides::Entry;
 use crate::model::parts::Parts;
 use crate::model::return_time::Rhythm;
 use crate::model::{Instance, InstanceKey, ServiceKey};
-use crate::registry::Registry;
+use crate::registry::{Registry, fitting_capacity};
 use orphans::Orphan;
 pub use orphans::search;
 use standing::Doubt;
@@ -326,8 +326,8 @@ impl Keeper {
             self.round_ms = now_ms + ROUND_MS;
             self.beat(now_ms, heard_ms);
             self.forget_old(now_ms);
-            self.holds.shrink_to(2 * self.holds.len());
-            self.orphans.shrink_to(2 * self.orphans.len());
+            self.holds.shrink_to(fitting_capacity(self.holds.len(), self.holds.capacity()));
+            self.orphans.shrink_to(fitting_capacity(self.orphans.len(), self.orphans.capacity()));
         }
         self.resolve_doubts(now_ms, heard_ms);
         self.probe_unopened(now_ms);
