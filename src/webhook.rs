@@ -83,28 +83,32 @@ pub(crate) fn send(settings: &NotifySettings, node: &str, entries: &[Entry], tel
     }
     let mut answer = answer.map_err(|error| failed(&error.without_url()))?;
     let mut body = Vec::new();
-    answer.by_ref().take(MAX_ANSWER_BYTES).read_to_end(&mut body).map_err(|error| failed(&error))?;
+    // The status has come, so an answer that breaks off or never ends is judged by its beginning.
+    let is_cut = answer.by_ref().take(MAX_ANSWER_BYTES).read_to_end(&mut body).is_err();
     let (status, body) = (answer.status().as_u16(), String::from_utf8_lossy(&body));
-    if (200..300).contains(&status) && is_taken(settings.receiver(), &body) {
+    if (200..300).contains(&status) && is_taken(settings.receiver(), &body, is_cut) {
         return Ok(());
     }
     let retry_after = answer.headers().get(RETRY_AFTER).and_then(|value| value.to_str().ok());
     Err(Failure {
         reason: format!("the receiver has answered with status {status}: {}", shown(&body, settings)),
-        obstacle: Obstacle::of(status, retry_after, &body, SystemTime::now()),
+        obstacle: Obstacle::of(status, retry_after, &body, &message.body, SystemTime::now()),
     })
 }
 
 /// Whether the body of an answer with a good status says that the message was taken. Chats refuse with status 200.
-fn is_taken(receiver: Receiver, body: &str) -> bool {
-    let json: Value = serde_json::from_str(body).unwrap_or_default();
+/// A chat has to confirm the message in a complete answer. Any other answer counts unless it shows a refusal.
+fn is_taken(receiver: Receiver, body: &str, is_cut: bool) -> bool {
+    // Without a length in its head, an answer can break off unnoticed.
+    let is_cut = is_cut || serde_json::from_str::<Value>(body).is_err_and(|error| error.is_eof());
+    let json = refusal::fields(body);
     let code = |name| json.get(name).and_then(Value::as_i64);
     match receiver {
-        Receiver::DingTalk | Receiver::WeCom => code("errcode") == Some(0),
-        Receiver::Feishu => code("code").or(code("StatusCode")) == Some(0),
-        Receiver::Slack => body.trim() == "ok" || json.get("ok") == Some(&Value::Bool(true)),
+        Receiver::DingTalk | Receiver::WeCom if !is_cut => code("errcode") == Some(0),
+        Receiver::Feishu if !is_cut => code("code").or(code("StatusCode")) == Some(0),
+        Receiver::Slack if !is_cut => body.trim() == "ok" || json.get("ok") == Some(&Value::Bool(true)),
         // A chat behind a gateway is not recognized by its host. So its forms of refusal count for any receiver.
-        Receiver::Json => {
+        _ => {
             let has_code =
                 code("errcode").or(code("code")).is_some_and(|code| code != 0 && !(200..300).contains(&code));
             !has_code && json.get("ok") != Some(&Value::Bool(false))
@@ -122,6 +126,9 @@ fn shown(text: &str, settings: &NotifySettings) -> String {
 
 #[cfg(test)]
 mod tests {
+    use std::io::Write as _;
+    use std::net::{Shutdown, TcpListener};
+
     use super::*;
 
     #[test]
@@ -142,7 +149,33 @@ mod tests {
             (Receiver::Json, r#"{"ok":false}"#, false),
         ];
         for (receiver, body, expected) in cases {
-            assert_eq!(is_taken(receiver, body), expected, "{receiver:?} {body}");
+            assert_eq!(is_taken(receiver, body, false), expected, "{receiver:?} {body}");
+        }
+    }
+
+    #[test]
+    fn an_answer_that_breaks_off_is_judged_by_its_beginning() {
+        for (format, head, body, expected) in [
+            (Receiver::Json, "200 OK\r\nContent-Length: 99", "thank", None),
+            (Receiver::Json, "202 Accepted\r\nTransfer-Encoding: chunked", "2\r\nok\r\n", None),
+            (Receiver::Slack, "200 OK\r\nContent-Length: 2", "o", None),
+            (Receiver::Feishu, "200 OK", r#"{"code":0,"ms"#, None),
+            (Receiver::WeCom, "200 OK\r\nContent-Length: 99", "", None),
+            (Receiver::WeCom, "200 OK\r\nContent-Length: 99", r#"{"errcode":45009,"err"#, Some(Obstacle::Receiver)),
+            (Receiver::Json, "429 Busy\r\nRetry-After: 7\r\nContent-Length: 99", "", Some(Obstacle::Pause(7_000))),
+        ] {
+            let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+            let url = format!("http://{}/", listener.local_addr().unwrap());
+            std::thread::spawn(move || {
+                let (mut stream, _) = listener.accept()?;
+                stream.read_exact(&mut [0])?;
+                write!(stream, "HTTP/1.1 {head}\r\n\r\n{body}")?;
+                stream.shutdown(Shutdown::Write)?;
+                stream.read_to_end(&mut Vec::new())
+            });
+            let settings = NotifySettings { url, format: Some(format), ..Default::default() };
+            let failure = send(&settings, "n:1", &[], Telling::Whole).err();
+            assert_eq!(failure.map(|failure| failure.obstacle), expected, "{head} {body}");
         }
     }
 
