@@ -30,6 +30,7 @@ use crate::error::{Error, Result};
 use crate::model::HealthChecker;
 use crate::model::check::{FailedCheck, Reason};
 use crate::model::clock::AwakeClock;
+use mysql::Handshakes;
 use params::{CheckType, SharedParams};
 use reach::Reach;
 use result::{CheckResult, Finding};
@@ -105,6 +106,7 @@ impl Checks {
             is_owner,
             is_cut_off,
             reach: Arc::new(reach),
+            handshakes: Arc::new(Handshakes::new(in_flight.div_ceil(4))),
             in_flight,
             waiting: VecDeque::new(),
             running: JoinSet::new(),
@@ -143,6 +145,7 @@ struct Checker {
     waiting: VecDeque<Job>,
     running: JoinSet<Option<Finding>>,
     reach: Arc<Reach>,
+    handshakes: Arc<Handshakes>,
     counters: Arc<HealthCounters>,
     is_owner: IsOwner,
     is_cut_off: IsCutOff,
@@ -188,7 +191,8 @@ impl Checker {
         {
             let given = (job.number, job.kind);
             let reach = self.reach.clone();
-            let task = self.running.spawn(async move { check(&job, &reach).await });
+            let handshakes = self.handshakes.clone();
+            let task = self.running.spawn(async move { check(&job, &reach, &handshakes).await });
             self.started.insert(task.id(), given);
         }
     }
@@ -226,7 +230,7 @@ impl Checker {
 }
 
 /// Runs one health check. Returns `None` if `reach` doesn't allow it.
-async fn check(job: &Job, reach: &Reach) -> Option<Finding> {
+async fn check(job: &Job, reach: &Reach, handshakes: &Handshakes) -> Option<Finding> {
     let (ip, port) = (job.slot.ip(), job.slot.port());
     let settings = job.settings.as_deref();
     let check_port = match settings {
@@ -244,7 +248,7 @@ async fn check(job: &Job, reach: &Reach) -> Option<Finding> {
         }
         (CheckType::Mysql, Some(HealthChecker::Mysql { user, pwd, cmd })) => {
             let login = mysql::Login { user: user.as_deref(), password: pwd.as_deref(), command: cmd.as_deref() };
-            Box::pin(mysql::check(address, login)).await
+            Box::pin(mysql::check(address, login, handshakes)).await
         }
         _ => tcp::check(address).await.into(),
     };

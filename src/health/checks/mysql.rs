@@ -1,10 +1,11 @@
 //! Checks the health of a MySQL server by logging in and running a command (`spec/health.md` 2.6).
 //!
-//! `mysql_common` has the packets and the login methods. The socket is the check's own, so it closes however the check
-//! ends, and the server's greeting can decide about TLS. A whole client library needs a second connection for that, and
-//! servers block an address that breaks off too many handshakes.
+//! `mysql_common` has the packets and the login methods. The socket is the check's own, so the server's greeting can
+//! decide about TLS. A whole client library needs a second connection for that, and servers block an address that breaks
+//! off too many `handshakes`.
 
 mod connection;
+mod handshakes;
 mod login;
 mod tls;
 
@@ -19,13 +20,11 @@ use super::result::{CheckResult, Finding};
 use super::target;
 use crate::model::check::Reason;
 use connection::{Connection, END, Fault, OK};
+pub(super) use handshakes::Handshakes;
+use login::Account;
 
-/// Time limit for connecting to the MySQL server and logging in.
-const LOGIN_LIMIT: Duration = Duration::from_millis(1_500);
 /// Time limit for the SQL command that the health check runs on the MySQL server.
 const COMMAND_LIMIT: Duration = Duration::from_secs(1);
-/// Time limit for closing the connection to the MySQL server.
-const LEAVE_LIMIT: Duration = Duration::from_millis(500);
 /// The SQL command that operators usually set for the MySQL health check. The answer `ON` means that the server is a
 /// replica. The check then fails, because clients want to write to the main server.
 const READ_ONLY_QUERY: &str = "show global variables where variable_name='read_only'";
@@ -40,8 +39,8 @@ pub(super) struct Login<'a> {
 }
 
 /// Checks the MySQL server at `address`. Each check opens a new connection, whereas Nacos keeps one open.
-pub(super) async fn check(address: SocketAddr, login: Login<'_>) -> Finding {
-    run(address, login).await.unwrap_or_else(|fault| match fault {
+pub(super) async fn check(address: SocketAddr, login: Login<'_>, handshakes: &Handshakes) -> Finding {
+    run(address, login, handshakes).await.unwrap_or_else(|fault| match fault {
         // An error message, for example about a wrong password, makes the instance unhealthy at once.
         Fault::Server(code) => Finding::new(CheckResult::FailNow, Reason::MysqlError(code)),
         Fault::Io(error) => target::result_of(&error, address.is_ipv4()).into(),
@@ -50,13 +49,13 @@ pub(super) async fn check(address: SocketAddr, login: Login<'_>) -> Finding {
     })
 }
 
-async fn run(address: SocketAddr, login: Login<'_>) -> Result<Finding, Fault> {
+async fn run(address: SocketAddr, login: Login<'_>, handshakes: &Handshakes) -> Result<Finding, Fault> {
     let (start, command) = (Instant::now(), login.command.unwrap_or_default());
-    let mut connection = timeout(LOGIN_LIMIT, login::open(address, login)).await.map_err(|_| Fault::Timeout)??;
+    let [user, password] = [login.user, login.password].map(|text| text.unwrap_or_default().to_owned());
+    let mut connection = handshakes.open(Account { server: address, user, password }).await?;
     let answered = timeout(COMMAND_LIMIT, first_row(&mut connection, command)).await.map_err(|_| Fault::Timeout)?;
     let elapsed_ms = start.elapsed().as_secs_f64() * 1_000.0;
-    // The result is already known, so errors while closing the connection don't matter.
-    let _ = timeout(LEAVE_LIMIT, connection.command(Command::COM_QUIT, "")).await;
+    connection.leave().await;
     let row = answered?.unwrap_or_default();
     let mut values = ParseBuf(&row);
     let second = values.checked_eat_lenenc_str().and_then(|_| values.checked_eat_lenenc_str());

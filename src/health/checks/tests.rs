@@ -40,7 +40,7 @@ fn job_at(host: &str, port: i32, settings: Option<ClusterSettings>, kind: CheckT
 }
 
 async fn check(job: &Job) -> CheckResult {
-    super::check(job, &Reach::default()).await.unwrap().result
+    super::check(job, &Reach::default(), &Handshakes::new(0)).await.unwrap().result
 }
 
 /// Checks an instance at its own port, with all networks allowed.

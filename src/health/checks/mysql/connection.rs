@@ -2,6 +2,7 @@
 
 use std::io;
 use std::net::SocketAddr;
+use std::time::Duration;
 
 use bytes::BytesMut;
 use mysql_common::constants::{Command, StatusFlags};
@@ -20,6 +21,8 @@ pub(super) const OK: u8 = 0;
 /// The first byte of a packet that ends the columns or the rows.
 pub(super) const END: u8 = 0xfe;
 const ERROR: u8 = 0xff;
+/// Time limit for closing a connection.
+const LEAVE_LIMIT: Duration = Duration::from_millis(500);
 
 /// Why a check has ended early.
 #[derive(Debug)]
@@ -89,6 +92,11 @@ impl Connection {
     pub(super) async fn command(&mut self, command: Command, text: &str) -> Result<(), Fault> {
         self.codec.reset_seq_id();
         self.send(&[&[command as u8], text.as_bytes()].concat()).await
+    }
+
+    pub(super) async fn leave(mut self) {
+        // The result of the check is already known, so errors don't matter.
+        let _ = tokio::time::timeout(LEAVE_LIMIT, self.command(Command::COM_QUIT, "")).await;
     }
 }
 

@@ -7,7 +7,6 @@ use mysql_common::constants::CapabilityFlags as Can;
 use mysql_common::io::ParseBuf;
 use mysql_common::packets::{AuthPlugin, HandshakePacket, HandshakeResponse, SslRequest};
 
-use super::Login;
 use super::connection::{Connection, Fault, MAX_PACKET, OK, encoded};
 
 /// The first byte of a packet that belongs to the login method.
@@ -21,6 +20,8 @@ const HASH_IS_KNOWN: u8 = 3;
 const SEND_PASSWORD: u8 = 4;
 /// The code by which MySQL says that a client lacks the login method.
 const UNSUPPORTED_METHOD: u16 = 1251;
+/// A method that the check lacks may ask for a password this many times.
+const MAX_PROMPTS: usize = 3;
 /// A server may ask for this many rounds of hashing. More would hold up all other checks.
 const MAX_ROUNDS: u32 = 8_192;
 /// A server's public key has at most this many bytes, for the same reason.
@@ -28,17 +29,17 @@ const MAX_KEY_BYTES: usize = 1_024;
 /// The usual key of 2,048 bits encrypts this many bytes. The library panics at more.
 const MAX_SEALED_BYTES: usize = 214;
 
-/// Returns a connection that is ready for a command.
-pub(super) async fn open(address: SocketAddr, login: Login<'_>) -> Result<Connection, Fault> {
-    match attempt(address, login, Can::CLIENT_SSL).await {
-        // Old servers only offer versions of TLS that rustls lacks.
-        Err(Fault::Tls) => attempt(address, login, Can::empty()).await,
-        opened => opened,
-    }
+/// A user of one server.
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub(super) struct Account {
+    pub(super) server: SocketAddr,
+    pub(super) user: String,
+    pub(super) password: String,
 }
 
-async fn attempt(address: SocketAddr, login: Login<'_>, tls: Can) -> Result<Connection, Fault> {
-    let mut connection = Connection::open(address).await?;
+/// Makes a new connection ready for a command.
+pub(super) async fn run(mut connection: Connection, account: &Account, tries_tls: bool) -> Result<Connection, Fault> {
+    let tls = if tries_tls { Can::CLIENT_SSL } else { Can::empty() };
     let packet = connection.receive().await?;
     let greeting: HandshakePacket<'_> = ParseBuf(&packet).parse(())?;
     let wanted = Can::CLIENT_PROTOCOL_41
@@ -51,15 +52,15 @@ async fn attempt(address: SocketAddr, login: Login<'_>, tls: Can) -> Result<Conn
     let shared = greeting.capabilities() & (wanted | tls);
     if shared.contains(Can::CLIENT_SSL) {
         connection.send(&encoded(&SslRequest::new(shared, MAX_PACKET, CollationId::UTF8MB4_GENERAL_CI as u8))).await?;
-        connection = connection.encrypt(address).await?;
+        connection = connection.encrypt(account.server).await?;
     }
     let is_sha2 = greeting.auth_plugin() == Some(AuthPlugin::CachingSha2Password);
     let method = if is_sha2 { AuthPlugin::CachingSha2Password } else { AuthPlugin::MysqlNativePassword };
-    let challenge = Challenge { method, nonce: greeting.nonce(), password: login.password.unwrap_or_default() };
+    let challenge = Challenge { method, nonce: greeting.nonce(), password: &account.password };
     let response = HandshakeResponse::new(
         Some(challenge.proof()),
         greeting.server_version_parsed().unwrap_or_default(),
-        login.user.map(str::as_bytes),
+        Some(account.user.as_bytes()),
         None::<&[u8]>,
         Some(challenge.method.clone()),
         shared,
@@ -69,6 +70,18 @@ async fn attempt(address: SocketAddr, login: Login<'_>, tls: Can) -> Result<Conn
     connection.send(&encoded(&response)).await?;
     challenge.finish(&mut connection).await?;
     Ok(connection)
+}
+
+/// Ends a login that the check can't complete with an empty password. The server then refuses it, whereas it would
+/// count a closed connection as a broken handshake.
+async fn decline(connection: &mut Connection) -> Result<(), Fault> {
+    for _ in 0..MAX_PROMPTS {
+        connection.send(&[0]).await?;
+        if matches!(connection.receive().await.as_deref(), Err(_) | Ok([OK, ..])) {
+            break;
+        }
+    }
+    Err(Fault::Server(UNSUPPORTED_METHOD))
 }
 
 /// The way in which the server wants the password to be proven.
@@ -90,7 +103,10 @@ impl Challenge<'_> {
         loop {
             let answer = match (&*connection.receive().await?, &self.method) {
                 ([OK, ..], _) => return Ok(()),
-                ([SWITCH, request @ ..], _) => self.switch(request)?,
+                ([SWITCH, request @ ..], _) => match self.switch(request) {
+                    Some(answer) => answer,
+                    None => return decline(connection).await,
+                },
                 ([MORE, HASH_IS_KNOWN], Sha2) => continue,
                 ([MORE, SEND_PASSWORD], Sha2) if connection.is_encrypted => whole.clone(),
                 ([MORE, SEND_PASSWORD], Sha2) => vec![SEND_KEY],
@@ -101,10 +117,11 @@ impl Challenge<'_> {
                 ([MORE, salt @ ..] | salt, MariadbParsec { .. }) => {
                     self.method.read_add_data(salt).ok_or(Fault::Unreadable)?;
                     if matches!(self.method, MariadbParsec { iterations, .. } if iterations > MAX_ROUNDS) {
-                        return Err(Fault::Server(UNSUPPORTED_METHOD));
+                        return decline(connection).await;
                     }
                     self.proof()
                 }
+                ([MORE, ..], _) => return decline(connection).await,
                 _ => return Err(Fault::Unreadable),
             };
             connection.send(&answer).await?;
@@ -113,8 +130,8 @@ impl Challenge<'_> {
         }
     }
 
-    /// Changes to the method that `request` names, and returns the first answer in it.
-    fn switch(&mut self, request: &[u8]) -> Result<Vec<u8>, Fault> {
+    /// Changes to the method that `request` names, and returns the first answer in it, if the method is known.
+    fn switch(&mut self, request: &[u8]) -> Option<Vec<u8>> {
         // The library's parser drops a final zero, which one in 256 nonces of MariaDB's methods has by chance.
         let mut parts = request.splitn(2, |byte| *byte == 0);
         self.method = AuthPlugin::from_bytes(parts.next().unwrap_or_default()).into_owned();
@@ -123,9 +140,9 @@ impl Challenge<'_> {
             AuthPlugin::MysqlNativePassword | AuthPlugin::CachingSha2Password => self.nonce.truncate(20),
             AuthPlugin::Ed25519 => {}
             // An empty packet asks for the salt.
-            AuthPlugin::MariadbParsec { .. } => return Ok(Vec::new()),
-            _ => return Err(Fault::Server(UNSUPPORTED_METHOD)),
+            AuthPlugin::MariadbParsec { .. } => return Some(Vec::new()),
+            _ => return None,
         }
-        Ok(self.proof())
+        Some(self.proof())
     }
 }

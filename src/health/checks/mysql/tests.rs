@@ -151,8 +151,8 @@ async fn a_method_that_reveals_the_password_or_takes_too_long_is_refused() {
     let (result, answers) = dialogue(&[greeting(), switch(2, "parsec", &[1; 32]), salt(0), done(6), done(1)]).await;
     assert!(matches!(result, CheckResult::Ok(_)) && answers[2].len() == 96);
     assert_eq!(dialogue(&[greeting(), switch(2, "parsec", &[1; 32]), salt(20)]).await.0, CheckResult::FailNow);
-    let (result, answers) = dialogue(&[greeting(), switch(2, "mysql_clear_password", &[])]).await;
-    assert_eq!((result, answers.len()), (CheckResult::FailNow, 1));
+    let (result, answers) = dialogue(&[greeting(), switch(2, "mysql_clear_password", &[]), sql_error(4)]).await;
+    assert_eq!((result, &answers[1..]), (CheckResult::FailNow, &[vec![0]][..]), "the handshake ends in order");
 }
 
 #[tokio::test]
@@ -197,4 +197,36 @@ async fn a_server_whose_tls_is_too_old_is_checked_without_it() {
     })
     .await;
     assert!(matches!(result, CheckResult::Ok(_)), "{result:?}");
+}
+
+/// Runs three checks of one node against `server`, and returns the results of both.
+async fn thrice<T>(server: impl AsyncFnOnce(&TcpListener) -> T) -> (Vec<CheckResult>, T) {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let handshakes = Handshakes::new(1);
+    let once = async || super::check(listener.local_addr().unwrap(), LOGIN, &handshakes).await.result;
+    tokio::join!(async { vec![once().await, once().await, once().await] }, server(&listener))
+}
+
+#[tokio::test]
+async fn a_wrong_password_does_not_repeat_a_failed_tls_handshake() {
+    let (results, ()) = thrice(async |listener| {
+        converse(&mut listener.accept().await.unwrap().0, &[greeting_with_tls()]).await;
+        for _ in 0..3 {
+            let answers = converse(&mut listener.accept().await.unwrap().0, &[greeting_with_tls(), sql_error(2)]).await;
+            assert_eq!(answers[0][1] & 8, 0, "the client has asked for TLS");
+        }
+    })
+    .await;
+    assert_eq!(results, [CheckResult::FailNow; 3]);
+}
+
+#[tokio::test]
+async fn a_slow_login_is_completed_after_its_check_and_no_other_begins() {
+    let (results, answers) = thrice(async |listener| {
+        let (mut stream, _) = listener.accept().await.unwrap();
+        assert!(timeout(Duration::from_secs(2), listener.accept()).await.is_err());
+        converse(&mut stream, &[greeting(), done(2)]).await
+    })
+    .await;
+    assert_eq!((results, answers.last()), (vec![CheckResult::Busy; 3], Some(&vec![Command::COM_QUIT as u8])));
 }
