@@ -36,7 +36,7 @@ groups:
         expr: max by (job, namespace_id, group, service_name) (nacre_service_unstable + nacre_service_reduced) > 0
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.namespace_id }}/{{ $labels.group }}/{{ $labels.service_name }} keeps crashing, or has lost half of its instances."
+          summary: "{{ $labels.namespace_id }}/{{ $labels.group }}/{{ $labels.service_name }} keeps failing, or has too few instances."
       - alert: NacreStoreFails
         expr: nacre_store_healthy == 0
         for: 1m

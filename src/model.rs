@@ -27,6 +27,7 @@ pub(crate) mod journal;
 pub(crate) mod kind;
 pub mod lifetime;
 pub mod member;
+pub(crate) mod minimum;
 pub(crate) mod mutes;
 pub(crate) mod overrides;
 pub mod parts;

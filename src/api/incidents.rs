@@ -13,8 +13,10 @@
 //! settled members know better what has happened.
 
 mod board;
+mod failures;
 pub(crate) mod metrics;
 mod series;
+mod shortfall;
 mod suspects;
 #[cfg(test)]
 mod tests;
@@ -65,18 +67,22 @@ pub(crate) struct Incidents {
 pub(crate) enum Form {
     /// It has no usable instance. That becomes an outage if it lasts.
     Down { is_outage: bool },
-    /// Its instances crash again and again.
-    Unstable { crashes: usize },
-    /// Half of its instances have crashed, and were not replaced.
-    Reduced { usable: usize, size: usize },
+    /// Its instances crash again and again, or its subscribers lose the last one again and again.
+    Unstable { times: usize, has_crashed: bool },
+    /// It has too few instances. `size` is its stated minimum, or what it had before half of them crashed.
+    Reduced { usable: usize, size: usize, is_stated: bool },
 }
 
 impl fmt::Display for Form {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Down { .. } => write!(f, "down"),
-            Self::Unstable { crashes } => write!(f, "unstable with {crashes} crashes"),
-            Self::Reduced { usable, size } => write!(f, "reduced from {size} instances to {usable}"),
+            Self::Unstable { times, has_crashed: true } => write!(f, "unstable with {times} crashes"),
+            Self::Unstable { times, .. } => write!(f, "unstable with {times} losses of its only usable instance"),
+            Self::Reduced { usable, size, is_stated: true } => {
+                write!(f, "reduced to {usable} of {size} needed instances")
+            }
+            Self::Reduced { usable, size, .. } => write!(f, "reduced from {size} instances to {usable}"),
         }
     }
 }
@@ -85,10 +91,10 @@ impl fmt::Display for Form {
 pub(crate) struct Incident {
     pub(crate) service: ServiceKey,
     pub(crate) form: Form,
-    /// When it began, in Unix ms. The next two fields tell of the instance that has ended then.
+    /// When it began, in Unix ms.
     pub(crate) since_ms: u64,
-    pub(crate) instance: String,
-    pub(crate) cause: Why,
+    /// The instance that has failed then, and why. A service can be below its minimum without one.
+    pub(crate) ended: Option<(String, Why)>,
     pub(crate) subscribers: Subscribers,
     pub(crate) suspects: Vec<Suspect>,
 }
@@ -146,7 +152,7 @@ pub(super) fn sights(app: &App, keys: &[ServiceKey]) -> Vec<Sight> {
                 if matches!(&*one.app, "" | "unknown" | "-") { one.ip } else { format!("{:.60} ({})", one.app, one.ip) }
             }));
         }
-        let crashed = series.iter().flat_map(|series| series.crashes().chain(series.first()));
+        let crashed = series.iter().flat_map(|series| series.failures().chain(series.first()));
         let lost = crashed.map(|crash| &crash.instance).chain(watch.iter().map(|watch| &watch.loss.instance));
         let addresses = lost.filter_map(|instance| ip_of(instance.rsplit_once(':')?.0));
         listened.extend(addresses.flat_map(|address| app.push.listeners().changed_keys_at(address.to_canonical())));
@@ -163,7 +169,7 @@ async fn restore(app: &App, journal: &Journal) -> troubles::Troubles {
             Ok(([watches?, series?], database.memos(troubles::TOPIC)?, changes))
         })
         .await;
-    *app.state().incidents.board.lock() = Board::restored(app.state().journal_settings.clone(), stored);
+    *app.state().incidents.board.lock() = Board::restored(app.state().journal_settings.clone(), &app.registry, stored);
     for key in changes.iter().rev().filter_map(|change| change.subject.configuration()) {
         app.push.listeners().note_audience(&key);
     }

@@ -271,6 +271,9 @@ impl Recorder<'_> {
             Row::Configuration(..) | Row::Setting(..) | Row::Cluster(..) => None,
             Row::Service(key, _) => registry.find_service(key),
         };
+        if let Row::Service(key, Some(settings)) = row {
+            self.state.setbacks.note_settings(key, settings);
+        }
         // In the Raft log, only its author tells the deletion of an empty service from the automatic removal.
         if let (Row::Service(_, None), Some(service)) = (row, &service)
             && (deed.cause == Why::Request || deed.author.is_some())

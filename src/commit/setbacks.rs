@@ -9,7 +9,7 @@ use foldhash::fast::RandomState;
 
 use crate::model::address::with_port;
 use crate::model::journal::{Crash, Loss, Setback, Why};
-use crate::model::{Instance, ServiceKey};
+use crate::model::{Instance, ServiceKey, ServiceSettings};
 use crate::registry::{Registry, Service, Slot};
 
 /// A death is noticed late, so its replacement may be there first. An instance counts as one for this many seconds.
@@ -21,7 +21,8 @@ const TOGETHER_S: u16 = 3;
 #[derive(Default)]
 pub(super) struct Setbacks {
     lost: HashMap<u64, Lost, RandomState>,
-    deleted: Vec<ServiceKey>,
+    /// What operators have done to whole services.
+    edits: Vec<(ServiceKey, Setback)>,
     /// When a service got its ephemeral instance, in Unix ms, as long as it has had no other.
     alone_since_ms: HashMap<u64, u64, RandomState>,
 }
@@ -41,12 +42,18 @@ struct Lost {
 
 impl Setbacks {
     pub(super) fn is_empty(&self) -> bool {
-        self.lost.is_empty() && self.deleted.is_empty()
+        self.lost.is_empty() && self.edits.is_empty()
     }
 
     pub(super) fn note_deletion(&mut self, service: &Service) {
         self.lost.remove(&service.number());
-        self.deleted.push(service.key().clone());
+        self.edits.push((service.key().clone(), Setback { is_deleted: true, ..Setback::default() }));
+    }
+
+    pub(super) fn note_settings(&mut self, key: &ServiceKey, settings: &ServiceSettings) {
+        if settings.minimum() > 0 {
+            self.edits.push((key.clone(), Setback { states_minimum: true, ..Setback::default() }));
+        }
     }
 
     /// Notes a change of an instance that has taken effect.
@@ -88,9 +95,8 @@ impl Setbacks {
 
     /// Takes what was noted. The work is done by the iterator, so that it needs no lock.
     pub(super) fn take(&mut self) -> impl Iterator<Item = (ServiceKey, Setback)> + use<> {
-        let deleted = std::mem::take(&mut self.deleted).into_iter();
         let lost = std::mem::take(&mut self.lost).into_values().filter_map(Lost::into_setback);
-        deleted.map(|key| (key, Setback { is_deleted: true, ..Setback::default() })).chain(lost)
+        std::mem::take(&mut self.edits).into_iter().chain(lost)
     }
 }
 
@@ -106,7 +112,7 @@ impl Lost {
             is_orderly,
         });
         (loss.is_some() || size.is_some())
-            .then(|| (service.key().clone(), Setback { is_deleted: false, loss, crashes, alone_ms }))
+            .then(|| (service.key().clone(), Setback { loss, crashes, alone_ms, ..Setback::default() }))
     }
 }
 

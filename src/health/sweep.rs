@@ -59,7 +59,8 @@ impl Sweep {
         let mut due = Vec::new();
         for service in registry.services() {
             let key = service.key();
-            if service.is_empty() {
+            // A service that states a minimum has to keep it just when its instances are gone.
+            if service.is_empty() && service.settings().minimum() == 0 {
                 // If a service has stored settings, its removal goes through Raft, so only the owner of the service
                 // requests it. All other services are removed by each node independently.
                 let is_ours = !service.is_stored() || is_owner(&key.name);

@@ -337,7 +337,8 @@ pub(crate) struct Loss {
     pub(crate) is_orderly: bool,
 }
 
-/// Says that a usable instance has ended without order: it was neither deregistered nor drained.
+/// Says that a usable instance has ended without order: it was neither deregistered nor drained. A [`Loss`] that
+/// subscribers have suffered is counted in the same form, whatever its cause.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Crash {
     /// Unix time in ms.
@@ -361,6 +362,8 @@ impl Crash {
 pub(crate) struct Setback {
     /// Whether an operator has deleted the service. The other fields are empty then.
     pub(crate) is_deleted: bool,
+    /// Whether the service has got settings with a minimum of instances. The other fields are empty then.
+    pub(crate) states_minimum: bool,
     pub(crate) loss: Option<Loss>,
     pub(crate) crashes: Vec<Crash>,
     /// For how many ms the lost instance has lived, if it was ephemeral and the only one of its service all that time.

@@ -14,9 +14,9 @@ settings! {
         pub(crate) max_version: i64 = key("nacre.journal.max-version", "2"), whole(1, 2);
         /// For how many ms a service has to be without a usable instance before that is an outage.
         pub(crate) outage_ms: u64 = key("nacre.journal.outage-ms", "30000"), whole(1_000, 3_600_000);
-        /// A service is unstable if it has crashes at three moments within this many ms.
+        /// A service is unstable if it has failures at three moments within this many ms.
         pub(crate) unstable_ms: u64 = key("nacre.incidents.unstable-ms", "300000"), whole(1_000, 3_600_000);
-        /// A service is reduced if half of its instances are not replaced within this many ms.
+        /// A service is reduced if it has had too few instances for this many ms.
         pub(crate) reduced_ms: u64 = key("nacre.incidents.reduced-ms", "120000"), whole(1_000, 3_600_000);
         /// No more services than this have metrics of their own.
         pub(crate) metric_services: usize = key("nacre.metrics.max-services", "1000"), whole(0, 1_000_000);

@@ -142,4 +142,4 @@ tests:
         eval_time: 25m
         exp_alerts:
           - exp_labels: { namespace_id: dev, group: G, service_name: orders, severity: warning }
-            exp_annotations: { summary: "dev/G/orders keeps crashing, or has lost half of its instances." }
+            exp_annotations: { summary: "dev/G/orders keeps failing, or has too few instances." }

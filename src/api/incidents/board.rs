@@ -5,15 +5,15 @@
 //! - An outage stays open until an instance has been usable for a while, and much longer if the service is unstable.
 //! - While there is an outage, no milder form begins or ends.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap, HashSet};
 
-use super::series::Series;
+use super::series::{Series, Supply};
 use super::watch::{Ending, Phase, Sight, Watch};
 use super::{Form, Incident, suspects};
 use crate::journal::Memo;
 use crate::model::ServiceKey;
 use crate::model::configuration::Key;
-use crate::model::journal::{Action, Entry, Kind, Setback};
+use crate::model::journal::{Action, Entry, Kind, Setback, Why};
 use crate::model::mutes::Mutes;
 use crate::registry::Registry;
 use crate::settings::JournalSettings;
@@ -26,7 +26,9 @@ const MAX_WATCHES: usize = 20_000;
 const MAX_COMPARED: usize = 2_000;
 /// The instance of a job lives for less than this many times the wait before an outage.
 const JOB_TIMES: u64 = 20;
-/// For this many ms after a setback, a member asks the others for their crashes.
+/// Failures that are this many ms before the latest one have no suspects.
+const RELATED_MS: u64 = 3_600_000;
+/// For this many ms after a setback, a member asks the others for their failures.
 const STIRRED_MS: u64 = 10_000;
 
 /// The state of this member at one look.
@@ -54,6 +56,8 @@ pub(super) struct Board {
     rules: JournalSettings,
     watches: HashMap<ServiceKey, Watch>,
     series: HashMap<ServiceKey, Series>,
+    /// The services that state a minimum. They can fall below it without a setback, so each look counts their instances.
+    with_minimum: HashSet<ServiceKey>,
     pub(super) mutes: Mutes,
 }
 
@@ -61,13 +65,27 @@ fn usable(registry: &Registry, key: &ServiceKey) -> usize {
     registry.find_service(key).map_or(0, |service| service.count_usable(|_| true))
 }
 
+fn minimum(registry: &Registry, key: &ServiceKey) -> usize {
+    registry.find_service(key).map_or(0, |service| service.settings().minimum())
+}
+
+fn supply(registry: &Registry, key: &ServiceKey) -> Supply {
+    Supply { usable: usable(registry, key), minimum: minimum(registry, key) }
+}
+
 impl Board {
     /// Begins with the memos of the two [`TOPICS`].
-    pub(super) fn restored(rules: JournalSettings, [watches, series]: [Vec<(String, String)>; 2]) -> Self {
+    pub(super) fn restored(
+        rules: JournalSettings,
+        registry: &Registry,
+        [watches, series]: [Vec<(String, String)>; 2],
+    ) -> Self {
         let watches = watches.iter().filter_map(|(_, json)| serde_json::from_str::<Watch>(json).ok());
         let series = series.iter().filter_map(|(_, json)| serde_json::from_str::<Series>(json).ok());
+        let with_minimum = registry.services().into_iter().filter(|service| service.settings().minimum() > 0);
         Self {
             rules,
+            with_minimum: with_minimum.map(|service| service.key().clone()).collect(),
             watches: watches.map(|watch| (watch.loss.service.clone(), Watch { is_hearsay: true, ..watch })).collect(),
             series: series.map(|series| (series.service.clone(), series)).collect(),
             mutes: Mutes::default(),
@@ -88,7 +106,7 @@ impl Board {
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.watches.is_empty() && self.series.is_empty()
+        self.watches.is_empty() && self.series.is_empty() && self.with_minimum.is_empty()
     }
 
     fn services(&self) -> impl Iterator<Item = &ServiceKey> {
@@ -123,18 +141,32 @@ impl Board {
         for (key, setback) in setbacks {
             if setback.is_deleted {
                 self.close(&key, now.ms, Ending::Deleted, &mut news);
+            } else if setback.states_minimum {
+                self.with_minimum.insert(key);
             } else if !self.is_muted(&key) {
                 self.note(key, setback, now, &mut news);
             }
         }
+        self.check_minimums(registry, now.ms);
         for key in self.services().cloned().collect::<Vec<_>>() {
             if self.is_muted(&key) {
                 self.close(&key, now.ms, Ending::Muted, &mut news);
-            } else if self.review(&key, usable(registry, &key), now, &mut news.entries) {
+            } else if self.review(&key, supply(registry, &key), now, &mut news.entries) {
                 news.changed.insert(key);
             }
         }
         news
+    }
+
+    /// Gives each service that is below its minimum a series.
+    fn check_minimums(&mut self, registry: &Registry, now_ms: u64) {
+        self.with_minimum.retain(|key| minimum(registry, key) > 0);
+        for key in &self.with_minimum {
+            let may_add = !self.series.contains_key(key) && self.series.len() < MAX_WATCHES && !self.is_muted(key);
+            if may_add && usable(registry, key) < minimum(registry, key) {
+                self.series.insert(key.clone(), Series::new(key.clone(), now_ms));
+            }
+        }
     }
 
     fn close(&mut self, key: &ServiceKey, now_ms: u64, ending: Ending, news: &mut News) {
@@ -154,7 +186,11 @@ impl Board {
             let series = self.series.entry(key.clone()).or_insert_with(|| Series::new(key.clone(), now.ms));
             is_job &= series.is_job;
             (series.is_job, series.stirred_ms) = (is_job, now.ms);
-            crashes.into_iter().filter(|_| !now.is_apart).for_each(|crash| series.witness(crash));
+            if !now.is_apart {
+                crashes.iter().for_each(|crash| series.witness(crash));
+                // Restarts of the node don't make a service unstable.
+                loss.iter().filter(|loss| loss.cause != Why::Downtime).for_each(|loss| series.witness_loss(loss));
+            }
         }
         if let Some(loss) = loss.filter(|loss| !self.has_outage(&key) && self.watches.len() < limit(loss.is_orderly)) {
             self.watches.insert(key, Watch { is_job, ..Watch::new(loss, !now.is_settled) });
@@ -162,13 +198,15 @@ impl Board {
     }
 
     /// Ends the watch and the series of a service if they are over. Returns whether its memos have changed.
-    fn review(&mut self, key: &ServiceKey, usable: usize, now: Now, entries: &mut Vec<Entry>) -> bool {
-        let (rules, mut has_changed) = (&self.rules, false);
+    fn review(&mut self, key: &ServiceKey, supply: Supply, now: Now, entries: &mut Vec<Entry>) -> bool {
+        let before = self.state_of(key);
+        let rules = &self.rules;
         if let Some(series) = self.series.get_mut(key) {
-            has_changed = series.update(usable, self.watches.contains_key(key), now.ms, rules);
+            series.update(supply, self.watches.contains_key(key), now.ms, rules);
         }
         if let Some(watch) = self.watches.get_mut(key) {
-            watch.back_ms = (usable > 0).then(|| watch.back_ms.unwrap_or(now.ms));
+            watch.is_job &= supply.minimum == 0;
+            watch.back_ms = (supply.usable > 0).then(|| watch.back_ms.unwrap_or(now.ms));
             let calm_ms = match watch.phase {
                 Phase::Waiting => 0,
                 _ if self.series.get(key).is_some_and(Series::is_unstable) => rules.unstable_ms,
@@ -178,23 +216,27 @@ impl Board {
             let well = watch.back_ms.filter(|ms| now.ms >= ms + calm_ms).map(|ms| (ms, Ending::Well));
             if let Some((at_ms, ending)) = well.or(watch.is_outdated(now.ms).then_some((now.ms, Ending::Age))) {
                 entries.extend(watch.end(at_ms, ending));
-                has_changed |= self.watches.remove(key).is_some();
+                self.watches.remove(key);
             }
         }
         let has_outage = self.has_outage(key);
-        let Some(series) = self.series.get_mut(key) else { return has_changed };
-        if series.phase != Phase::Waiting && series.is_well(now.ms, rules) && !has_outage {
-            entries.extend(series.end(now.ms, Ending::Well));
-            has_changed = true;
+        if let Some(series) = self.series.get_mut(key) {
+            if series.phase != Phase::Waiting && series.is_well(now.ms, rules) && !has_outage {
+                entries.extend(series.end(now.ms, Ending::Well));
+            }
+            if series.is_outdated(now.ms) {
+                entries.extend(series.end(now.ms, Ending::Age));
+                series.forget_failures();
+            }
+            // A member notices late that it is apart, so it doesn't trust what it saw shortly before that either.
+            if now.is_apart && series.phase == Phase::Waiting {
+                series.forget_recent();
+            }
+            if !series.has_substance() && now.ms.abs_diff(series.stirred_ms) >= rules.unstable_ms {
+                self.series.remove(key);
+            }
         }
-        let is_spent = !series.has_substance() && now.ms.abs_diff(series.stirred_ms) >= rules.unstable_ms;
-        // A member notices late that it is apart, so it doesn't trust the crashes before that either.
-        if is_spent || series.is_outdated(now.ms) || (now.is_apart && series.phase == Phase::Waiting) {
-            has_changed |= series.has_substance();
-            entries.extend(series.end(now.ms, Ending::Age));
-            self.series.remove(key);
-        }
-        has_changed
+        self.state_of(key) != before
     }
 
     /// Returns the services that have to be compared with the other members: those whose outage is due, or all that
@@ -203,7 +245,8 @@ impl Board {
         let is_due =
             |key| now.is_settled && self.watches.get(key).is_some_and(|one| one.is_due(now.ms, self.rules.outage_ms));
         let is_lively = |one: &Series| {
-            now.ms.abs_diff(one.stirred_ms) < STIRRED_MS || one.is_open() || one.form(now.ms, &self.rules).is_some()
+            let may_begin = one.phase == Phase::Waiting && one.form(now.ms, &self.rules).is_some();
+            now.ms.abs_diff(one.stirred_ms) < STIRRED_MS || one.is_open() || may_begin
         };
         let may_change = |key| self.watches.contains_key(key) || self.series.get(key).is_some_and(is_lively);
         let mut keys: Vec<_> = self.services().filter(|key| is_due(*key) || (wants_all && may_change(*key))).collect();
@@ -258,10 +301,10 @@ impl Board {
         news
     }
 
-    /// Returns the parts of a service's memos that a comparison can change.
+    /// Returns the parts of a service's memos that a look or a comparison can change.
     fn state_of(&self, key: &ServiceKey) -> impl PartialEq + use<> {
         let watch = self.watches.get(key).map(|one| (one.loss.clone(), one.phase.clone(), one.is_job));
-        (watch, self.series.get(key).map(|one| (one.crashes().count(), one.phase.clone(), one.is_job)))
+        (watch, self.series.get(key).filter(|one| one.has_substance()).map(Series::state))
     }
 
     /// Takes over an incident that began while this member was away. It may never have known the service.
@@ -278,11 +321,17 @@ impl Board {
         }
     }
 
-    /// Returns the times of the failures that the suspects of an incident may have caused, the first one first.
+    /// Returns the times of the failures that the suspects of an incident may have caused.
     fn failures_ms(&self, key: &ServiceKey) -> Vec<u64> {
-        let series = self.series.get(key);
-        let crashes = series.and_then(Series::first).into_iter().chain(series.into_iter().flat_map(Series::crashes));
-        crashes.map(|crash| crash.at_ms).chain(self.watches.get(key).map(|watch| watch.loss.at_ms)).collect()
+        let mut times = Vec::from_iter(self.watches.get(key).map(|watch| watch.loss.at_ms));
+        if let Some(series) = self.series.get(key) {
+            times.extend(
+                series.failures().map(|failure| failure.at_ms).chain(series.since_ms()).chain(series.short_ms()),
+            );
+        }
+        let latest_ms = times.iter().copied().max().unwrap_or_default();
+        times.retain(|ms| latest_ms - ms <= RELATED_MS);
+        times
     }
 
     /// Returns the time from which changes can be suspects, if an incident has begun.
@@ -325,13 +374,19 @@ impl Board {
             let down = watch.filter(|watch| watch.is_alarming() && usable(registry, key) == 0);
             let series = self.series.get(key).filter(|_| self.is_open(key) && !down.is_some_and(Watch::is_open));
             if let Some(series) = series
-                && let Some((form, first)) = series.form(now_ms, &self.rules).zip(series.first().cloned())
+                && let Some((form, since_ms)) = series.form(now_ms, &self.rules).zip(series.since_ms())
             {
                 let suspects =
                     watch.filter(|_| !series.is_open()).map_or(&series.suspects, |watch| &watch.suspects).clone();
-                let (since_ms, instance, cause, subscribers) =
-                    (first.at_ms, first.instance, first.cause, series.subscribers.clone());
-                return Some(Incident { service, form, since_ms, instance, cause, subscribers, suspects });
+                let ended = series.first().map(|first| (first.instance.clone(), first.cause));
+                return Some(Incident {
+                    service,
+                    form,
+                    since_ms,
+                    ended,
+                    subscribers: series.subscribers.clone(),
+                    suspects,
+                });
             }
             let form = Form::Down { is_outage: down?.is_open() };
             let Watch { loss, subscribers, suspects, .. } = down?.clone();
@@ -339,8 +394,7 @@ impl Board {
                 service,
                 form,
                 since_ms: loss.at_ms,
-                instance: loss.instance,
-                cause: loss.cause,
+                ended: Some((loss.instance, loss.cause)),
                 subscribers,
                 suspects,
             })

@@ -56,12 +56,16 @@ pub(crate) fn page(app: &App, admitted: Option<&Admitted>) -> String {
     });
     for_each("nacre_service_subscribers", "Subscribers of the service on this node.", |one| one.subscribers);
     for_each("nacre_service_outage", "Whether the service has an outage.", |one| (one.incident == Some(OUTAGE)).into());
-    for_each("nacre_service_unstable", "Whether the instances of the service crash again and again.", |one| {
-        matches!(one.incident, Some(Form::Unstable { .. })).into()
-    });
-    for_each("nacre_service_reduced", "Whether half of the instances have crashed and were not replaced.", |one| {
-        matches!(one.incident, Some(Form::Reduced { .. })).into()
-    });
+    for_each(
+        "nacre_service_unstable",
+        "Whether instances crash, or subscribers lose the last one, again and again.",
+        |one| matches!(one.incident, Some(Form::Unstable { .. })).into(),
+    );
+    for_each(
+        "nacre_service_reduced",
+        "Whether the service is below its minimum, or half of its instances have crashed.",
+        |one| matches!(one.incident, Some(Form::Reduced { .. })).into(),
+    );
     page.gauge("nacre_services_without_metrics", "Services beyond nacre.metrics.max-services.")
         .count(&[], left_out as u64);
     page.gauge("nacre_outages", "Services that have an outage.").count(&[], outages);

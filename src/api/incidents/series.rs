@@ -1,81 +1,82 @@
-//! Decides from the recent crashes of one service whether it is unstable or reduced.
+//! Decides whether one service is unstable or reduced.
 //!
-//! Only the member that held a connection knows that its client has died. So members take over each other's crashes,
-//! and then each judges for itself.
+//! | form | evidence |
+//! |---|---|
+//! | unstable | three recent crashes, or three recent *blackouts*: losses of the last usable instance under subscribers |
+//! | reduced | half of the instances have crashed and are missing, or there are fewer than the service's minimum |
+//!
+//! Crashes and blackouts are *failures*. Only the member that held a connection may know of one. So members take over each
+//! other's failures, and then each judges for itself.
 
 use serde::{Deserialize, Serialize};
 
 use super::Form;
-use super::watch::{Ending, LONGEST_MS, Phase, SAME_LOSS_MS, Sight, Subscribers};
+use super::failures::{Failures, MAX_FAILURES};
+use super::shortfall::Shortfall;
+use super::watch::{Ending, LONGEST_MS, Phase, Sight, Subscribers};
 use crate::model::ServiceKey;
-use crate::model::journal::{Action, Crash, Entry, Kind, Subject, Suspect, Why};
+use crate::model::journal::{Action, Crash, Entry, Kind, Loss, Subject, Suspect};
 use crate::settings::JournalSettings;
 
-/// Crashes of different instances within this many ms are one moment, because their beats come that far apart.
-const MOMENT_MS: u64 = 5_000;
-/// A process needs at least this many ms to come back and die again.
-const AGAIN_MS: u64 = 1_000;
-/// This many moments make a service unstable.
-const MOMENTS: usize = 3;
-/// A series keeps the latest this many crashes.
-const MAX_CRASHES: usize = MOMENTS * Crash::MAX_AT_ONCE;
-
-/// The recent crashes of a service, and the incident that they amount to. Times are Unix ms.
+/// The failures of a service, and the incident that they amount to. Times are Unix ms.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Series {
     pub(super) service: ServiceKey,
-    /// The crashes in the order of their times, each with whether this member has only heard of it from another.
-    crashes: Vec<(Crash, bool)>,
+    crashes: Failures,
+    #[serde(default)]
+    blackouts: Failures,
     /// When the service last had a setback.
     pub(super) stirred_ms: u64,
     /// Whether each lost instance was short-lived and alone.
     pub(super) is_job: bool,
-    /// The first of the crashes that have made the service unstable. It stays until no recent crash is left.
+    /// The first of the failures that have made the service unstable. It stays until no recent failure is left.
     unstable: Option<Crash>,
     shortfall: Option<Shortfall>,
+    /// Since when the service has had fewer usable instances than its minimum.
+    #[serde(default)]
+    below_ms: Option<u64>,
     pub(super) phase: Phase,
     pub(super) suspects: Vec<Suspect>,
-    /// Since when the service has been neither down nor halved. A restart begins this time anew.
+    /// The losses since the last comparison. The next one tells whether anybody subscribes.
+    #[serde(skip)]
+    losses: Vec<Crash>,
+    /// Since when the service has been neither down nor short of instances. A restart begins this time anew.
     #[serde(skip)]
     whole_ms: Option<u64>,
     #[serde(skip)]
-    pub(super) usable: usize,
+    supply: Supply,
+    /// Since when the `supply` has been the same.
+    #[serde(skip)]
+    steady_ms: u64,
     #[serde(skip)]
     pub(super) subscribers: Subscribers,
 }
 
-/// The crashes since the service last had its size.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-struct Shortfall {
-    first: Crash,
-    size: usize,
-    crashes: usize,
-    /// Since when half of the instances have been missing.
-    halved_ms: Option<u64>,
-}
-
-/// Every member notices a silence at its own time. A death is found by one, and reaches the others at once.
-fn is_same(one: &Crash, other: &Crash) -> bool {
-    let span_ms = if [one.cause, other.cause] == [Why::Death; 2] { AGAIN_MS } else { SAME_LOSS_MS };
-    one.instance == other.instance && one.at_ms.abs_diff(other.at_ms) < span_ms
+/// How many usable instances a service has at present, and how many it needs by its own statement.
+#[derive(Debug, Clone, Copy, Default, PartialEq)]
+pub(super) struct Supply {
+    pub(super) usable: usize,
+    pub(super) minimum: usize,
 }
 
 impl Series {
     pub(super) fn new(service: ServiceKey, stirred_ms: u64) -> Self {
-        let (crashes, unstable, shortfall, suspects, whole_ms, usable, subscribers) = Default::default();
-        let (is_job, phase) = (true, Phase::Waiting);
         Self {
             service,
-            crashes,
+            crashes: Failures::default(),
+            blackouts: Failures::default(),
             stirred_ms,
-            is_job,
-            unstable,
-            shortfall,
-            phase,
-            suspects,
-            whole_ms,
-            usable,
-            subscribers,
+            is_job: true,
+            unstable: None,
+            shortfall: None,
+            below_ms: None,
+            phase: Phase::Waiting,
+            suspects: Vec::new(),
+            losses: Vec::new(),
+            whole_ms: None,
+            supply: Supply::default(),
+            steady_ms: stirred_ms,
+            subscribers: Subscribers::default(),
         }
     }
 
@@ -94,89 +95,140 @@ impl Series {
 
     /// Whether the series has anything that a restart must not lose.
     pub(super) fn has_substance(&self) -> bool {
-        !self.crashes.is_empty() || self.shortfall.is_some() || self.phase != Phase::Waiting
+        self.has_failures() || self.shortfall.is_some() || self.below_ms.is_some() || self.phase != Phase::Waiting
     }
 
-    pub(super) fn crashes(&self) -> impl DoubleEndedIterator<Item = &Crash> {
-        self.crashes.iter().map(|(crash, _)| crash)
+    /// Returns a value that changes whenever the memo of the series has to be written.
+    pub(super) fn state(&self) -> impl PartialEq + use<> {
+        (self.failures().count(), self.shortfall.clone(), self.below_ms, self.phase.clone(), self.is_job)
     }
 
-    /// Returns the crash with which the trouble began.
+    pub(super) fn crashes(&self) -> impl Iterator<Item = &Crash> {
+        self.crashes.iter()
+    }
+
+    /// Returns the recent crashes, and the first of those that are still missing.
+    pub(super) fn known_crashes(&self) -> impl Iterator<Item = &Crash> {
+        self.crashes().chain(self.shortfall.iter().map(|shortfall| &shortfall.first))
+    }
+
+    pub(super) fn failures(&self) -> impl Iterator<Item = &Crash> {
+        self.crashes.iter().chain(self.blackouts.iter())
+    }
+
+    fn has_failures(&self) -> bool {
+        self.failures().next().is_some()
+    }
+
+    /// Returns the failure with which the service began to be unstable or halved.
     pub(super) fn first(&self) -> Option<&Crash> {
-        self.unstable.as_ref().or(self.shortfall.as_ref().map(|shortfall| &shortfall.first))
+        let halved = self.shortfall.as_ref().filter(|shortfall| shortfall.halved_ms.is_some());
+        self.unstable.as_ref().or(halved.map(|shortfall| &shortfall.first))
+    }
+
+    /// Returns since when the service has been halved or below its minimum.
+    pub(super) fn short_ms(&self) -> Option<u64> {
+        self.shortfall.iter().filter_map(|shortfall| shortfall.halved_ms).chain(self.below_ms).min()
+    }
+
+    /// Returns when the trouble began.
+    pub(super) fn since_ms(&self) -> Option<u64> {
+        self.first().map(|first| first.at_ms).or(self.below_ms)
     }
 
     /// Adds a crash that this member has seen.
-    pub(super) fn witness(&mut self, crash: Crash) {
-        match self.crashes.iter_mut().find(|(known, is_hearsay)| *is_hearsay && is_same(known, &crash)) {
-            Some((_, is_hearsay)) => *is_hearsay = false,
-            None => self.add(crash, false),
+    pub(super) fn witness(&mut self, crash: &Crash) {
+        self.add_crash(crash, false);
+    }
+
+    /// Notes that this member has seen the last usable instance end.
+    pub(super) fn witness_loss(&mut self, loss: &Loss) {
+        if self.losses.len() < MAX_FAILURES {
+            let Loss { at_ms, instance, cause, .. } = loss.clone();
+            self.losses.push(Crash { at_ms, instance, cause, size: 1, is_belated: false });
         }
     }
 
-    fn add(&mut self, crash: Crash, is_hearsay: bool) {
-        let at_once = self.crashes().filter(|known| known.at_ms.abs_diff(crash.at_ms) < MOMENT_MS).count();
-        let (index, is_full) =
-            (self.crashes.partition_point(|(known, _)| known.at_ms <= crash.at_ms), self.crashes.len() >= MAX_CRASHES);
-        if at_once >= Crash::MAX_AT_ONCE || (is_full && index == 0) {
+    fn add_crash(&mut self, crash: &Crash, is_hearsay: bool) {
+        if self.crashes.add(crash, is_hearsay) {
+            self.weigh(crash);
+            self.shortfall.get_or_insert_with(|| Shortfall::new(crash.clone())).add(crash);
+        }
+    }
+
+    fn add_blackout(&mut self, blackout: &Crash, is_hearsay: bool) {
+        if self.blackouts.add(blackout, is_hearsay) {
+            self.weigh(blackout);
+        }
+    }
+
+    /// Draws the conclusions from a failure that has just been added.
+    fn weigh(&mut self, failure: &Crash) {
+        if self.is_unstable() {
             return;
         }
-        let new = || Shortfall { first: crash.clone(), size: 0, crashes: 0, halved_ms: None };
-        let shortfall = self.shortfall.get_or_insert_with(new);
-        (shortfall.size, shortfall.crashes) = (shortfall.size.max(crash.size), shortfall.crashes + 1);
-        self.crashes.insert(index, (crash, is_hearsay));
-        if is_full {
-            self.crashes.remove(0);
+        // The operator has accepted what was missing then. The phase has stayed for members that were away.
+        if matches!(self.phase, Phase::Dismissed { at_ms, .. } if at_ms < failure.at_ms) {
+            self.phase = Phase::Waiting;
+            self.shortfall = None;
+            self.below_ms = None;
         }
-        if self.unstable.is_none() && self.moments() >= MOMENTS {
-            let first = self.crashes().find(|crash| !crash.is_belated).cloned();
-            self.unstable = first;
-        }
-    }
-
-    fn moments(&self) -> usize {
-        let (mut count, mut moment) = (0, Vec::<&Crash>::new());
-        for crash in self.crashes().filter(|crash| !crash.is_belated) {
-            let is_later = moment.first().is_none_or(|first| crash.at_ms >= first.at_ms + MOMENT_MS);
-            // One process can be in several clusters of a service, and these instances end within a second.
-            let is_again =
-                moment.iter().any(|one| one.instance == crash.instance && crash.at_ms >= one.at_ms + AGAIN_MS);
-            if is_later || is_again {
-                count += 1;
-                moment.clear();
-            }
-            moment.push(crash);
-        }
-        count
+        self.unstable = self.crashes.start_of_loop().or(self.blackouts.start_of_loop()).cloned();
     }
 
     /// Returns the form of incident that the evidence shows at present.
     pub(super) fn form(&self, now_ms: u64, rules: &JournalSettings) -> Option<Form> {
         if self.is_unstable() {
-            return Some(Form::Unstable { crashes: self.crashes.len() });
+            let [crashes, blackouts] = [&self.crashes, &self.blackouts].map(|failures| failures.iter().len());
+            return Some(Form::Unstable { times: crashes.max(blackouts), has_crashed: crashes >= blackouts });
         }
-        let Shortfall { size, halved_ms, .. } = self.shortfall.as_ref()?;
-        let is_reduced = self.usable > 0 && now_ms.saturating_sub((*halved_ms)?) >= rules.reduced_ms;
-        is_reduced.then_some(Form::Reduced { usable: self.usable, size: *size })
+        let has_lasted = |ms: u64| self.is_open() || now_ms.saturating_sub(ms) >= rules.reduced_ms;
+        let Supply { usable, minimum } = self.supply;
+        if usable < minimum && self.below_ms.is_some_and(has_lasted) {
+            return Some(Form::Reduced { usable, size: minimum, is_stated: true });
+        }
+        let halved = self.shortfall.as_ref().filter(|one| usable > 0 && one.halved_ms.is_some_and(has_lasted))?;
+        Some(Form::Reduced { usable, size: halved.size, is_stated: false })
     }
 
     /// Takes in the present state of the service. `is_watched` says whether it has a watch, without which a service
-    /// with no usable instance is meant to have none. Returns whether the series has changed.
-    pub(super) fn update(&mut self, usable: usize, is_watched: bool, now_ms: u64, rules: &JournalSettings) -> bool {
-        let state = |series: &Self| (series.crashes.len(), series.shortfall.as_ref().map(|one| one.halved_ms));
-        let before = state(self);
-        self.crashes.retain(|(crash, _)| now_ms.abs_diff(crash.at_ms) < rules.unstable_ms);
-        self.unstable.take_if(|_| self.crashes.is_empty());
-        self.shortfall.take_if(|one| {
-            // Beyond the limit, crashes are not counted, so all missing instances are taken for crashed ones.
-            let crashed = if one.crashes >= Crash::MAX_AT_ONCE { one.size } else { one.crashes };
-            let missing = crashed.min(one.size.saturating_sub(usable));
-            one.halved_ms = (2 * missing >= one.size).then(|| one.halved_ms.unwrap_or(now_ms));
-            missing == 0 || (usable == 0 && !is_watched) || (one.halved_ms.is_none() && self.crashes.is_empty())
-        });
-        let is_whole = self.shortfall.as_ref().is_none_or(|one| one.halved_ms.is_none()) && (usable > 0 || !is_watched);
-        (self.usable, self.whole_ms) = (usable, is_whole.then(|| self.whole_ms.unwrap_or(now_ms)));
-        state(self) != before
+    /// with no usable instance is meant to have none.
+    pub(super) fn update(&mut self, supply: Supply, is_watched: bool, now_ms: u64, rules: &JournalSettings) {
+        let Supply { usable, minimum } = supply;
+        if std::mem::replace(&mut self.supply, supply) != supply {
+            self.steady_ms = now_ms;
+        }
+        self.is_job &= minimum == 0;
+        self.crashes.keep_recent(now_ms, rules.unstable_ms);
+        self.blackouts.keep_recent(now_ms, rules.unstable_ms);
+        let is_calm = !self.has_failures();
+        self.unstable.take_if(|_| is_calm);
+        if let Some(shortfall) = &mut self.shortfall {
+            if is_calm && usable > 0 && now_ms.abs_diff(self.steady_ms) >= rules.unstable_ms {
+                shortfall.carry_over(usable);
+            }
+            shortfall.update(usable, now_ms);
+        }
+        self.shortfall.take_if(|one| one.missing(usable) == 0 || (usable == 0 && !is_watched));
+        self.below_ms = (usable < minimum).then(|| self.below_ms.unwrap_or(now_ms));
+        let is_whole = self.short_ms().is_none() && (usable > 0 || !is_watched);
+        self.whole_ms = is_whole.then(|| self.whole_ms.unwrap_or(now_ms));
+    }
+
+    /// Forgets the recent failures, but not the instances that are missing.
+    pub(super) fn forget_failures(&mut self) {
+        self.crashes = Failures::default();
+        self.blackouts = Failures::default();
+        self.losses.clear();
+        self.unstable = None;
+    }
+
+    /// Forgets all that has happened since the service was last at rest.
+    pub(super) fn forget_recent(&mut self) {
+        self.forget_failures();
+        self.below_ms = None;
+        self.supply = Supply::default();
+        self.shortfall.iter_mut().for_each(Shortfall::forget_recent);
     }
 
     pub(super) fn is_well(&self, now_ms: u64, rules: &JournalSettings) -> bool {
@@ -184,15 +236,22 @@ impl Series {
     }
 
     pub(super) fn is_outdated(&self, now_ms: u64) -> bool {
-        self.first().is_some_and(|first| now_ms.abs_diff(first.at_ms) >= LONGEST_MS)
+        self.unstable.as_ref().is_some_and(|first| now_ms.abs_diff(first.at_ms) >= LONGEST_MS)
     }
 
     /// Moves the times that durations count from, after a jump of the date.
     pub(super) fn shift(&mut self, jump_ms: i64) {
-        let (first, halved_ms) = self.shortfall.as_mut().map(|one| (&mut one.first, one.halved_ms.as_mut())).unzip();
-        let crashes = self.crashes.iter_mut().map(|(crash, _)| crash).chain(&mut self.unstable).chain(first);
-        let others = [Some(&mut self.stirred_ms), self.whole_ms.as_mut(), halved_ms.flatten()];
-        for ms in crashes.map(|crash| &mut crash.at_ms).chain(others.into_iter().flatten()) {
+        let mut times = vec![&mut self.stirred_ms, &mut self.steady_ms];
+        times.extend(self.crashes.times_mut().chain(self.blackouts.times_mut()));
+        times.extend(self.losses.iter_mut().chain(&mut self.unstable).map(|failure| &mut failure.at_ms));
+        times.extend(self.whole_ms.iter_mut().chain(&mut self.below_ms));
+        if let Some(Shortfall { first, halved_ms, .. }) = &mut self.shortfall {
+            times.extend(halved_ms.iter_mut().chain([&mut first.at_ms]));
+        }
+        if let Phase::Dismissed { at_ms, .. } = &mut self.phase {
+            times.push(at_ms);
+        }
+        for ms in times {
             *ms = ms.saturating_add_signed(jump_ms);
         }
     }
@@ -214,7 +273,11 @@ impl Series {
     pub(super) fn end(&mut self, now_ms: u64, ending: Ending) -> Option<Entry> {
         let entry = self.entry(now_ms, Action::Ended);
         (self.phase, self.suspects) = (Phase::Waiting, Vec::new());
-        Some(ending.explain(entry?, &format!("no more crashes, usable instances: {}", self.usable)))
+        let well = match self.supply {
+            Supply { usable, minimum: 0 } => format!("no more crashes, usable instances: {usable}"),
+            Supply { usable, minimum } => format!("usable instances: {usable}, needed: {minimum}"),
+        };
+        Some(ending.explain(entry?, &well))
     }
 
     /// Takes in what all members see, and returns the entry that follows from it.
@@ -228,29 +291,41 @@ impl Series {
         self.subscribers = Subscribers::of(sights);
         let others = || sights.iter().filter(|sight| sight.is_settled).filter_map(|sight| sight.series.as_ref());
         self.is_job &= others().all(|other| other.is_job);
+        for loss in std::mem::take(&mut self.losses) {
+            if self.subscribers.count > 0 {
+                self.add_blackout(&loss, false);
+            }
+        }
         for other in others() {
-            let is_new = |crash: &&Crash| {
-                now_ms.abs_diff(crash.at_ms) < rules.unstable_ms && !self.crashes().any(|known| is_same(known, crash))
-            };
-            let new: Vec<Crash> = other.crashes().filter(is_new).cloned().collect();
-            new.into_iter().for_each(|crash| self.add(crash, true));
+            for crash in self.crashes.news_of(&other.crashes, now_ms, rules.unstable_ms) {
+                self.add_crash(&crash, true);
+            }
+            for blackout in self.blackouts.news_of(&other.blackouts, now_ms, rules.unstable_ms) {
+                self.add_blackout(&blackout, true);
+            }
         }
         let form = self.form(now_ms, rules);
-        if let Some(dismissed) = others().find(|other| matches!(other.phase, Phase::Dismissed { .. })) {
+        // A dismissal before the first failure was about an earlier incident, unless that one is still unstable.
+        let first_ms = self.first().map_or(0, |first| first.at_ms);
+        let is_dismissed = |other: &&Self| matches!(other.phase, Phase::Dismissed { at_ms, .. } if at_ms >= first_ms || other.is_unstable());
+        if let Some(dismissed) = others().find(is_dismissed) {
             return (self.is_open() || form.is_some()).then(|| self.dismiss(&dismissed.phase))?;
         }
         if !may_begin || self.phase != Phase::Waiting || (self.is_job && self.subscribers.count == 0) {
             return None;
         }
-        let (form, first) = form.zip(self.first().cloned())?;
+        let (form, since_ms) = form.zip(self.since_ms())?;
         // With the time of the member that was first, all send one message for it.
         let earliest = others().filter(|other| other.is_open()).map(|other| other.phase.clone()).min();
         self.phase = earliest.unwrap_or(Phase::Open { at_ms: now_ms });
-        let seconds = now_ms.saturating_sub(first.at_ms) / 1_000;
-        let detail = format!("{form} in the last {seconds} s, subscribers: {}", self.subscribers.count);
+        let span = match now_ms.saturating_sub(since_ms) / 1_000 {
+            seconds @ ..7_200 => format!("{seconds} s"),
+            seconds => format!("{} h", seconds / 3_600),
+        };
+        let detail = format!("{form} in the last {span}, subscribers: {}", self.subscribers.count);
         Some(Entry {
-            instance: Some(first.instance),
-            cause: Some(first.cause),
+            instance: self.first().map(|first| first.instance.clone()),
+            cause: self.first().map(|first| first.cause),
             detail,
             ..self.entry(now_ms, Action::Began)?
         })

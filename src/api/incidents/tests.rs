@@ -9,7 +9,7 @@ use crate::model::command::Command;
 use crate::model::configuration::Key;
 use crate::model::journal::{Action, Crash, Entry, Subject};
 use crate::model::mutes::Mutes;
-use crate::model::{Instance, InstanceKey};
+use crate::model::{Instance, InstanceKey, ServiceSettings, minimum};
 use crate::registry::Registry;
 use crate::settings::JournalSettings;
 
@@ -111,9 +111,14 @@ impl Node {
             "kill" => {
                 each(&|key| Command::Expire { last_beat_ms: self.registry.find(&key).unwrap().last_beat_ms(), key })
             }
+            "need" => {
+                let metadata = [(minimum::KEY, what)].into_iter().collect();
+                self.run(Command::UpdateService(service(), ServiceSettings { metadata, ..ServiceSettings::default() }));
+            }
             "delete" => self.run(Command::DeleteService(service())),
             "clean" => self.run(Command::CleanService(service())),
             "wait" => (0..what.parse().unwrap()).for_each(|_: u64| self.tick(None)),
+            "skip" => self.seconds += what.parse::<u64>().unwrap(),
             "subscribe" => self.subscribers += 1,
             "mute" => self.board.mutes = Mutes::parse(what).unwrap(),
             "cut" | "join" => self.is_apart = verb == "cut",
@@ -122,7 +127,9 @@ impl Node {
                 self.changes.insert(0, Entry::new(self.now().ms, subject, Action::Updated));
             }
             "dismiss" => {
-                let news = self.board.dismiss(&service(), &Phase::Dismissed { at_ms: 0, user: None, address: None });
+                let news = self
+                    .board
+                    .dismiss(&service(), &Phase::Dismissed { at_ms: self.now().ms, user: None, address: None });
                 self.publish(news.unwrap());
             }
             "jump" => {
@@ -132,7 +139,7 @@ impl Node {
             "restart" => {
                 let of = |topic| self.memos.iter().filter(move |(key, _)| key.0 == topic);
                 let stored = TOPICS.map(|topic| of(topic).map(|(key, value)| (key.1.clone(), value.clone())).collect());
-                self.board = Board::restored(JournalSettings::default(), stored);
+                self.board = Board::restored(JournalSettings::default(), &self.registry, stored);
                 (self.feed, self.unsettled_s) = (Feed::default(), self.seconds);
                 self.registry.begin(self.now().ms);
             }
@@ -151,6 +158,12 @@ fn each_story_has_its_messages() {
             (0..times.parse().unwrap()).flat_map(|_: u32| steps.split(", ")).for_each(|step| node.step(step));
         }
         node.step("wait 700");
+        // Missing instances and a minimum are remembered for as long as their service exists.
+        if story.contains("\n# It is remembered.") {
+            assert!(!node.board.is_empty(), "{story}");
+            node.step("delete");
+            node.step("wait 1");
+        }
         let is_clean = node.board.is_empty() && node.memos.is_empty();
         if !is_clean || !story.lines().filter_map(|line| line.strip_prefix("> ")).eq(&node.told) {
             faults.push(format!("{story}\ntold: {:#?}, nothing is left: {is_clean}", node.told));
@@ -184,15 +197,43 @@ fn members_count_each_crash_once_whichever_has_seen_it() {
 }
 
 #[test]
+fn members_count_each_blackout_once_and_share_a_dismissal_until_the_next_crash() {
+    let (mut one, mut other) = (Node::default(), Node::default());
+    let mut both = |first: &str, second: &str, seconds| {
+        first.split(", ").for_each(|step| one.step(step));
+        second.split(", ").for_each(|step| other.step(step));
+        for _ in 0..seconds {
+            one.tick(Some(&other));
+            other.tick(Some(&one));
+        }
+    };
+    both("subscribe, start 1", "start 1", 100);
+    both("stop 1", "stop 1", 12);
+    // A run can be too short to reach the other member.
+    both("start 1", "wait 0", 1);
+    both("stop 1", "wait 0", 11);
+    both("wait 0", "start 1", 1);
+    both("wait 0", "stop 1", 2);
+    both("start 1-4", "start 1-4", 400);
+    both("kill 1-2", "kill 1-2", 130);
+    both("dismiss", "wait 0", 400);
+    both("kill 3", "kill 3", 130);
+    let expected = ["unstable with 3 losses", "ended", "from 4 instances to 2", "dismissed", "from 2 instances to 1"];
+    for told in [one.told, other.told] {
+        assert!(told.len() == 5 && told.iter().zip(expected).all(|(line, part)| line.contains(part)), "{told:#?}");
+    }
+}
+
+#[test]
 fn a_quick_crash_loop_counts_in_full_although_each_run_connects_to_another_member() {
     let sights = [0, 3_000, 6_000].map(|at_ms| {
         let mut series = series::Series::new(service(), at_ms);
-        series.witness(Crash { at_ms, instance: "h:1".into(), cause: Why::Death, size: 2, is_belated: false });
+        series.witness(&Crash { at_ms, instance: "h:1".into(), cause: Why::Death, size: 2, is_belated: false });
         Sight { series: Some(series), ..sight(service()) }
     });
     let (mut own, rules) = (sights[0].series.clone().unwrap(), JournalSettings::default());
     for now_ms in [7_000, 9_000] {
         own.compare(&sights, true, now_ms, &rules);
-        assert_eq!(own.form(now_ms, &rules), Some(Form::Unstable { crashes: 3 }));
+        assert_eq!(own.form(now_ms, &rules), Some(Form::Unstable { times: 3, has_crashed: true }));
     }
 }

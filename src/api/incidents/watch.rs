@@ -9,7 +9,7 @@ use crate::model::ServiceKey;
 use crate::model::configuration::Key;
 use crate::model::journal::{Action, Entry, Kind, Loss, Subject, Suspect, Why};
 
-/// An incident ends after this many ms at the latest.
+/// An outage, and the incident of an unstable service, end after this many ms at the latest.
 pub(super) const LONGEST_MS: u64 = 86_400_000;
 /// Two members have seen the same loss if their times differ by no more than this many ms.
 pub(super) const SAME_LOSS_MS: u64 = 10_000;
@@ -237,7 +237,7 @@ impl Watch {
     /// Explains a loss that every member only knows from another, because instances have ended on several at once.
     /// If all have noticed it and none has seen a crash, it was orderly.
     fn find_cause(&mut self, sights: &[Sight], is_noticed: bool) {
-        let all = sights.iter().flat_map(|sight| &sight.series).flat_map(|one| one.crashes().chain(one.first()));
+        let all = sights.iter().flat_map(|sight| &sight.series).flat_map(Series::known_crashes);
         let near = all.filter(|crash| crash.at_ms.abs_diff(self.loss.at_ms) <= SAME_LOSS_MS);
         if let Some(crash) = near.min_by_key(|crash| (crash.cause == Why::Peer, crash.instance != self.loss.instance)) {
             self.loss.cause = crash.cause;
@@ -314,7 +314,7 @@ mod tests {
             let mine = Sight { watch: Some(own.clone()), series, ..sight(service) };
             let mut theirs = mine.clone();
             if let Some((series, cause)) = theirs.series.as_mut().zip(cause) {
-                series.witness(Crash {
+                series.witness(&Crash {
                     at_ms: 99_900,
                     instance: "10.0.0.1:80".into(),
                     cause,

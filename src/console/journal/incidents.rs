@@ -28,15 +28,17 @@ pub(in crate::console) fn mark(view: &View, form: Form) -> Markup {
 }
 
 pub(in crate::console) fn row(view: &View, incident: &Incident) -> Markup {
-    let (own, Incident { service: key, form, since_ms, instance, cause, subscribers, suspects }) =
-        (words::of(view), incident);
+    let (own, Incident { service: key, form, since_ms, ended, subscribers, suspects }) = (words::of(view), incident);
     let age = duration(view.words, view.app.wall_now_ms().saturating_sub(*since_ms));
     let (state, which) = match *form {
         Form::Down { .. } => (own.unusable_since.to_owned(), own.last_instance),
-        Form::Unstable { crashes } => (fill(own.crashing_since, &[&crashes]), own.first_instance),
-        Form::Reduced { usable, size } => {
-            (fill(own.reduced_since, &[&number(usable), &number(size)]), own.first_instance)
+        Form::Unstable { times, has_crashed } => {
+            (fill(if has_crashed { own.crashing_since } else { own.vanishing_since }, &[&times]), own.first_instance)
         }
+        Form::Reduced { usable, size, is_stated } => (
+            fill(if is_stated { own.below_since } else { own.reduced_since }, &[&number(usable), &number(size)]),
+            own.first_instance,
+        ),
     };
     html! {
         tr.bad id=(element_id(&["outage", &key.namespace, &key.name])) {
@@ -46,7 +48,9 @@ pub(in crate::console) fn row(view: &View, incident: &Incident) -> Markup {
                 }
                 a href=(view.service_href(key, "timeline")) { (key.plain_name()) } (namespace_badge(view, key)) " " (mark(view, *form))
                 br; small { (state) " " (time(*since_ms, "%H:%M:%S")) " (" (age) ")" }
-                br; small { (which) " " code { (instance) } ", " (lines::cause(own, *cause)) }
+                @if let Some((instance, cause)) = ended {
+                    br; small { (which) " " code { (instance) } ", " (lines::cause(own, *cause)) }
+                }
                 br; small {
                     (fill(own.waiting, &[&number(subscribers.count)]))
                     @if !subscribers.names.is_empty() { " · " (subscribers.names.join(", ")) }

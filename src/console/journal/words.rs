@@ -88,9 +88,11 @@ words! {
     // Incidents
     down: "no usable instance" / "无可用实例";
     unstable: "unstable" / "不稳定";
-    reduced: "reduced" / "实例减半";
+    reduced: "reduced" / "实例不足";
     crashing_since: "Recent crashes: {}. Crashing since" / "最近异常退出 {} 次，开始于";
     reduced_since: "Only {} of {} instances since" / "{1} 个实例只剩 {0} 个，开始于";
+    vanishing_since: "Recent losses of the last instance: {}. Unstable since" / "最近 {} 次失去最后一个可用实例，开始于";
+    below_since: "Only {} of {} needed instances since" / "至少需要 {1} 个实例，只有 {0} 个可用，开始于";
     first_instance: "The first to fail was" / "第一个出问题的实例：";
     suspect: "Suspect, {} earlier:" / "可疑变更（{}前）：";
     published: "published" / "已发布";
