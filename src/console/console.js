@@ -132,6 +132,10 @@ function parameters(form) {
     if (member) (objects[name] ??= {})[member] = value; else all.append(name, value);
   }
   for (const [name, members] of Object.entries(objects)) all.append(name, JSON.stringify(members));
+  // A key of the metadata can have a field of its own.
+  for (const { value, dataset } of form.querySelectorAll("input[data-metadata]")) {
+    if (value) all.set("metadata", JSON.stringify({ ...JSON.parse(all.get("metadata")), [dataset.metadata]: value }));
+  }
   return all;
 }
 

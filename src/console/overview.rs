@@ -120,7 +120,7 @@ fn row(view: &View, concern: &Concern<'_>) -> Markup {
                 a href=(view.service_href(key, "")) { (key.plain_name()) } (namespace_badge(view, key)) br;
                 small { (explain(view, trouble, summary)) }
             }
-            td { (health_bar(view.words, summary)) }
+            td { (health_bar(view.words, summary, 0)) }
         }
     }
 }

@@ -152,6 +152,7 @@ fn services_table(view: &View, sorting: &Sorting, services: &[Line<'_>]) -> Mark
 fn row(view: &View, Line { summary, incident }: &Line<'_>) -> Markup {
     let class = if incident.is_some() { Severity::Bad.class() } else { row_class(summary) };
     let part = if incident.is_some() && summary.counts.instances == 0 { "timeline" } else { "" };
+    let former_size = if let Some((_, Form::Reduced { size, .. })) = incident { *size } else { 0 };
     let (words, key) = (view.words, summary.service.key());
     html! {
         tr id=(element_id(&["service", &key.name])) class=(class) {
@@ -165,7 +166,7 @@ fn row(view: &View, Line { summary, incident }: &Line<'_>) -> Markup {
                 }
             }
             td { small { (key.group()) } }
-            td { (health_bar(words, summary)) }
+            td { (health_bar(words, summary, former_size)) }
             td.num { (summary.counts.clusters) }
             td.num { @match subscribers(view, summary) { 0 => (words.unknown), count => (number(count)) } }
             td.num.soft { (time_since(view, summary.counts.changed_ms)) }

@@ -80,9 +80,11 @@ pub(super) fn namespace_badge(view: &View, key: &ServiceKey) -> Markup {
 }
 
 /// Draws the health of a service: a bar with the shares of healthy, unhealthy and offline instances, and the numbers.
-pub(super) fn health_bar(words: &Words, service: &ServiceSummary) -> Markup {
-    let (serving, unhealthy, offline, all) =
-        (service.counts.serving, service.unhealthy(), service.offline(), service.counts.instances);
+/// Instances that are missing from its minimum, or from its `former_size`, count as unhealthy ones.
+pub(super) fn health_bar(words: &Words, service: &ServiceSummary, former_size: usize) -> Markup {
+    let (serving, offline) = (service.counts.serving, service.offline());
+    let all = service.counts.instances.max(service.service.settings().minimum()).max(former_size);
+    let unhealthy = all - serving - offline;
     // The braces `{}` give the `rect` element an end tag. Without one, the browser would put the next element inside it
     // and not draw that element.
     let bar = |class: &str, from: usize, width: usize| html! { @if width > 0 { rect.(class) x=(from) width=(width) height="1" {} } };

@@ -313,6 +313,8 @@ words! {
     application: "Application" / "应用";
     no_subscribers: "Nobody is subscribed. Clients that only poll are not listed." / "没有订阅者。只轮询的客户端不会列出。";
     threshold: "Protection threshold" / "保护阈值";
+    minimum: "Minimum instances" / "最少实例数";
+    minimum_hint: "An incident begins if the service stays below this many usable instances. Leave it empty for none." / "可用实例数持续低于此值时报告服务异常；留空表示不限。";
     threshold_none: "0: clients always get healthy instances only" / "0：客户端只得到健康实例";
     threshold_effect: "{}: with at most {} % healthy instances clients get all of them" / "{}：健康实例不超过 {} % 时，客户端得到全部实例";
     selector: "Selector" / "服务路由类型";

@@ -56,6 +56,27 @@ test("all services that are down can be reached, and are red rows at the top of 
   for (const address of ["?attention=all", "services"]) await checkLook(t, server, address, "tr.bad");
 });
 
+test("a stuck deploy is 1 of 4 once the service states its minimum", async (t) => {
+  const server = await console.startAnother([], QUICK);
+  await server.call("POST", "ns/service", { serviceName: "cart", metadata: "team=shop" });
+  await register(server, "cart", 1, 600000);
+  const settings = "service?serviceName=cart&part=settings";
+  const tab = await console.open(t, settings, { root: server.url });
+  const list = await console.open(t, "services", { root: server.url });
+  const need = async (count) => {
+    await tab.locator("[data-opens=settings]").click();
+    await tab.getByLabel("Minimum instances").fill(count);
+    await tab.locator("dialog#settings").getByRole("button", { name: "Save" }).click();
+  };
+  await need("4");
+  await tab.locator("#incident").getByText("Only 1 of 4 needed instances").waitFor();
+  await list.locator("#services tr.bad", { hasText: /reduced.*1 \/ 4/ }).waitFor();
+  for (const address of ["", "services", settings]) await checkLook(t, server, address, "tr.bad");
+  await need("");
+  await list.locator("#services tr:not(.bad)", { hasText: "1 / 1" }).waitFor();
+  await becomes(() => tab.locator(".tags").textContent(), "team=shop");
+});
+
 test("a miss says who has asked and what to change, until the name exists", async (t) => {
   const server = await console.startAnother();
   await register(server, "SHOP@@orders", 1, 600000);

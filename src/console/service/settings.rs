@@ -11,7 +11,7 @@ use crate::console::table::paginate;
 use crate::console::view::View;
 use crate::console::widgets::number;
 use crate::console::words::fill;
-use crate::model::{ClusterSettings, HealthChecker, MASKED_PASSWORD, Metadata, Selector, ServiceSettings};
+use crate::model::{ClusterSettings, HealthChecker, MASKED_PASSWORD, Metadata, Selector, ServiceSettings, minimum};
 use crate::wire::selector;
 
 pub(super) fn draw(view: &View, service: &Arc<Service>) -> Markup {
@@ -32,6 +32,7 @@ pub(super) fn draw(view: &View, service: &Arc<Service>) -> Markup {
             header { h2 { (words.service) } @if view.may_write() { span.end { (edit_button(view, "settings")) } } }
             dl.facts.in {
                 dt { (words.threshold) } dd { (effect) }
+                dt { (words.minimum) } dd { @match settings.minimum() { 0 => (words.none), count => (number(count)) } }
                 dt { (words.selector) } dd { (selector) }
                 dt { (words.metadata) } dd { (metadata_tags(view, &settings.metadata)) }
             }
@@ -56,11 +57,14 @@ fn service_dialog(view: &View, service: &Service, settings: &ServiceSettings) ->
     // The API decodes the parameter `selector` twice, so the value is encoded once more here.
     let selector: String = form_urlencoded::byte_serialize(&selector).collect();
     let threshold = html! { input type="number" name="protectThreshold" value=(settings.protect_threshold) min="0" max="1" step="any" required; };
+    let needed = html! { input type="number" data-metadata=(minimum::KEY) value=[settings.metadata.get(minimum::KEY).map(str::trim)] min="0" max=(minimum::MAX); };
+    let others: Metadata = settings.metadata.iter().filter(|(name, _)| *name != minimum::KEY).collect();
     let fields = html! {
         (service_fields(service.key()))
         (hidden([("selector", &*selector)]))
         (field(words.threshold, threshold, words.threshold_hint))
-        (field(words.metadata, metadata_field(&settings.metadata), words.lines_hint))
+        (field(words.minimum, needed, words.minimum_hint))
+        (field(words.metadata, metadata_field(&others), words.lines_hint))
     };
     Dialog::new("settings", html! { (words.edit_service) }, "PUT v1/ns/service", fields, words.save).draw(view)
 }
