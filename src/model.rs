@@ -25,6 +25,7 @@ pub(crate) mod fixtures;
 pub(crate) mod format;
 pub(crate) mod journal;
 pub(crate) mod kind;
+pub(crate) mod labels;
 pub mod lifetime;
 pub mod member;
 pub(crate) mod minimum;

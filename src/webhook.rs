@@ -17,7 +17,7 @@ use serde_json::Value;
 use crate::error::{Error, Result, one_line};
 use crate::model::journal::{Action, Entry, Kind, Subject};
 use crate::settings::{AddedSettings, Config, NotifySettings, Receiver};
-pub(crate) use message::Telling;
+pub(crate) use message::{Notification, Telling};
 pub(crate) use refusal::Obstacle;
 
 /// A receiver has this long for its whole answer.
@@ -48,7 +48,7 @@ pub fn send_test(config: &Config) -> Result<String> {
     let entry = Entry { detail: "this is a test, and nothing is wrong".into(), ..entry };
     let node = format!("{}:{}", config.ip.as_deref().unwrap_or("localhost"), config.port);
     let failed = |Failure { reason, .. }| Error::Unavailable(format!("the test message was not delivered: {reason}"));
-    send(&settings, &node, &[entry], Telling::Whole).map_err(failed)?;
+    send(&settings, &Notification { node, entries: vec![entry], ..Notification::default() }).map_err(failed)?;
     Ok(format!("The receiver has taken a test message in the form {}.", settings.receiver().name()))
 }
 
@@ -56,14 +56,14 @@ fn now_ms() -> u64 {
     u64::try_from(jiff::Timestamp::now().as_millisecond()).unwrap_or_default()
 }
 
-/// Sends one message about `entries` in the name of `node`, and blocks until it is answered.
-pub(crate) fn send(settings: &NotifySettings, node: &str, entries: &[Entry], telling: Telling) -> Result<(), Failure> {
+/// Sends one message, and blocks until it is answered.
+pub(crate) fn send(settings: &NotifySettings, notification: &Notification) -> Result<(), Failure> {
     let failed = |error: &dyn StdError| {
         // Only the innermost error says what has happened, and the outer ones repeat the URL.
         let cause = std::iter::successors(error.source(), |error| (*error).source()).last().unwrap_or(error);
         Failure { reason: shown(&cause.to_string(), settings), obstacle: Obstacle::Receiver }
     };
-    let message = message::of(settings, node, (entries, telling), now_ms());
+    let message = message::of(settings, notification, now_ms());
     let clients = client::to(&settings.url, |name| std::env::var(name).ok()).map_err(|error| failed(&*error))?;
     let mut attempts = clients.iter().map(|client| {
         let mut request =
@@ -174,7 +174,7 @@ mod tests {
                 stream.read_to_end(&mut Vec::new())
             });
             let settings = NotifySettings { url, format: Some(format), ..Default::default() };
-            let failure = send(&settings, "n:1", &[], Telling::Whole).err();
+            let failure = send(&settings, &Notification::default()).err();
             assert_eq!(failure.map(|failure| failure.obstacle), expected, "{head} {body}");
         }
     }

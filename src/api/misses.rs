@@ -132,10 +132,11 @@ impl Judge {
             self.day = Day { number: now_ms / DAY_MS, ..Day::default() };
         }
         let (mutes, mut seen) = (app.state().notifications.settings.read().mutes.clone(), HashSet::new());
+        let labels = app.registry.settings().labels();
         self.kept.splice(..0, new.into_iter().map(|asked| (asked, now_ms)));
         self.kept.retain(|(Asked { subject, .. }, at_ms)| {
             now_ms < at_ms + KEPT_MS
-                && !mutes.cover(subject.names())
+                && !mutes.cover(&labels, subject.names())
                 && !search::exists(&app.registry, subject)
                 && seen.insert(subject.clone())
         });

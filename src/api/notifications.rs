@@ -10,6 +10,7 @@
 
 mod outbox;
 mod sieve;
+mod unmatched;
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -25,15 +26,18 @@ use crate::commit::date_ms;
 use crate::error::Result;
 use crate::journal::{Filter, Journal, MAX_PAGE, Memo, Visible};
 use crate::settings::NotifySettings;
-use crate::webhook::{self, Failure, Obstacle};
+use crate::webhook::{self, Failure, Notification, Obstacle};
 use outbox::Outbox;
 pub(crate) use outbox::{Progress, Token};
+use unmatched::Unmatched;
 
 /// The topic of the memo that holds the cursor.
 const TOPIC: &str = "notify";
 /// The topic of the memos about delivered outages, of which a member that was away may learn hours later.
 const DELIVERED: &str = "delivered";
 const TICK: Duration = Duration::from_millis(500);
+/// The namespaces of the settings are looked up once in this many ticks.
+const MATCH_TICKS: u64 = 4;
 /// When notifications are switched on, reading begins this many entries back, so that the entries of the start are sent.
 const LOOK_BACK: i64 = 1_000;
 
@@ -46,6 +50,7 @@ pub(crate) struct Notifications {
     pub(super) failed: AtomicU64,
     /// Why the last attempt has failed.
     failure: Mutex<Option<String>>,
+    unmatched: Mutex<Vec<Unmatched>>,
 }
 
 impl Notifications {
@@ -55,6 +60,10 @@ impl Notifications {
 
     pub(crate) fn failure(&self) -> Option<String> {
         self.failure.lock().clone()
+    }
+
+    pub(crate) fn unmatched(&self) -> Vec<Unmatched> {
+        self.unmatched.lock().clone()
     }
 
     /// Says how far this member has come with each of the entries that another one asks about.
@@ -89,10 +98,13 @@ pub(crate) async fn run(app: Arc<App>) {
     shared.outbox.lock().remember(delivered.iter().filter_map(|(json, _)| serde_json::from_str(json).ok()));
     let mut sender = Sender { app: &app, journal, shared, read: stored, stored };
     let (mut off_ms, mut last) = (app.console.restart.started_ms, NotifySettings::default());
-    loop {
+    for tick in 0_u64.. {
         let settings = shared.settings.read().clone();
         if std::mem::replace(&mut last, settings.clone()) != settings {
             shared.outbox.lock().forget_failures();
+        }
+        if tick % MATCH_TICKS == 0 {
+            unmatched::check(&app, &settings);
         }
         if settings.url.is_empty() {
             (sender.read, off_ms, *shared.failure.lock()) = (None, date_ms(), None);
@@ -118,8 +130,10 @@ impl Sender<'_> {
             let (after, from_ms) = (Some(cursor.id), Some(cursor.since_ms));
             let filter = Filter { kinds: settings.kinds.clone(), after, from_ms, size: MAX_PAGE, ..Filter::default() };
             let chosen = settings.namespaces.clone();
+            let labels = self.app.registry.settings().labels();
             let visible: Visible = Box::new(move |about| {
-                chosen.is_empty() || about.namespace.is_empty() || chosen.contains(&about.namespace)
+                let is_chosen = |spelling| chosen.iter().any(|one| one == spelling);
+                chosen.is_empty() || about.namespace.is_empty() || labels.spellings(&about.namespace).any(is_chosen)
             });
             let page = self.journal.ask(move |database| database.page(&filter, &visible)).await?;
             self.shared.outbox.lock().add(page.entries, self.app.clock.now_ms());
@@ -144,7 +158,8 @@ impl Sender<'_> {
             return;
         }
         let telling = shared.outbox.lock().telling();
-        let sent = tokio::task::spawn_blocking(move || webhook::send(&settings, &own, &entries, telling)).await;
+        let notification = Notification { node: own, entries, telling, labels: app.registry.settings().labels() };
+        let sent = tokio::task::spawn_blocking(move || webhook::send(&settings, &notification)).await;
         let stopping = |_| Err(Failure { reason: "the node is stopping".into(), obstacle: Obstacle::Receiver });
         let failure = sent.unwrap_or_else(stopping).err();
         let is_done = shared.outbox.lock().finish(failure.as_ref().map(|one| one.obstacle), app.clock.now_ms());

@@ -37,7 +37,7 @@ pub(super) fn draw(view: &View) -> Content {
         th { (words.registers) } th { (words.subscribes_to) }
     };
     let main = html! {
-        div.head { div { h1 { (words.clients) } p.long { (fill(words.clients_in, &[&view.namespace])) } } }
+        div.head { div { h1 { (words.clients) } p.long { (fill(words.clients_in, &[&view.namespace_name()])) } } }
         (filters(view, &["filter"], search_field(view, "filter", 44, words.client_contains)))
         section.card.clients {
             @if shown.is_empty() { div.empty { h2 { (words.nothing_found) } p { (gaps::nobody(view, nobody)) } } }

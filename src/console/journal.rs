@@ -16,6 +16,7 @@ use super::view::View;
 use super::widgets::{DATE_AND_TIME, size, time};
 use super::words::fill;
 use crate::api::journal::{self, Filter, Page};
+use crate::auth::access::ADMIN;
 use crate::error::Result;
 use crate::http;
 use crate::model::journal::Kind;
@@ -112,6 +113,9 @@ pub(super) fn warnings(view: &View) -> Markup {
         }
         @if view.app.state().notifications.failure().is_some() {
             p.note #notify-failed { span { b { (own.undelivered) } " " (own.undelivered_hint) " " code { "nacre notify test" } } }
+        }
+        @for one in view.app.state().notifications.unmatched().iter().filter(|_| view.may(ADMIN)) {
+            p.note.unmatched { span.long { b { (own.unmatched) } " " code { (one.property) ": " (one.namespace) } } }
         }
     }
 }

@@ -77,7 +77,7 @@ pub(super) fn draw(view: &View) -> Content {
         div.head {
             div {
                 h1 { (words.services) }
-                p { (fill(words.services_in, &[&number(all.len()), &number(instances), &view.namespace])) }
+                p { (fill(words.services_in, &[&number(all.len()), &number(instances), &view.namespace_name()])) }
             }
             @if view.may_write() {
                 button.main type="button" data-opens="new" { (icon(PLUS)) (words.new_service) }
@@ -225,7 +225,7 @@ fn nothing_found(view: &View, is_empty: bool, sought: &str) -> Markup {
             h2 { (words.nothing_found) }
             p { @if is_empty { (words.no_services) } @else { (words.no_service_matches) } }
             @if !other_namespaces.is_empty() {
-                p { (words.also_in) @for namespace in other_namespaces { " " a href=(view.here(&[("namespaceId", namespace)])) { (namespace) } } }
+                p { (words.also_in) @for namespace in other_namespaces { " " a href=(view.here(&[("namespaceId", namespace)])) { (view.labels.shown(namespace)) } } }
             }
             @if !is_empty { p { a href=(view.href("services", &[("state", "all")])) { (words.remove_filters) } } }
         }

@@ -19,6 +19,7 @@ use crate::http::actuator::origin;
 use crate::http::auth::session::cookie;
 use crate::http::call::Call;
 use crate::http::params::Params;
+use crate::model::labels::Labels;
 use crate::model::{DEFAULT_GROUP, DEFAULT_NAMESPACE, GROUP_SEPARATOR, ServiceKey};
 
 /// The input of every function that draws a part of a page: the node's data, the user, and the parameters in the URL of
@@ -31,6 +32,7 @@ pub(super) struct View {
     pub(super) page: &'static str,
     /// The id of the namespace whose services are shown.
     pub(super) namespace: String,
+    pub(super) labels: Labels,
     /// The colour theme that the user has chosen: `light` or `dark`. If it is `None`, the page follows the setting of
     /// the operating system.
     pub(super) theme: Option<&'static str>,
@@ -58,6 +60,7 @@ impl View {
             words: language(call.headers),
             page,
             namespace: call.namespace().to_owned(),
+            labels: call.app.registry.settings().labels(),
             theme,
             user,
             host: host(call),
@@ -65,6 +68,11 @@ impl View {
             admitted: None,
             query: Serializer::new(String::new()).extend_pairs(call.params.iter()).finish(),
         }
+    }
+
+    /// Returns what people call the namespace that is shown.
+    pub(super) fn namespace_name(&self) -> String {
+        self.labels.shown(&self.namespace)
     }
 
     pub(super) fn console(&self) -> &Console {
@@ -122,7 +130,7 @@ impl View {
     pub(super) fn namespaces(&self) -> Vec<(String, String)> {
         let mut all = vec![(DEFAULT_NAMESPACE.to_owned(), DEFAULT_NAMESPACE.to_owned())];
         let labels = api::namespaces::all(&self.app);
-        all.extend(labels.iter().map(|(id, label)| (id.to_string(), label.name.clone())));
+        all.extend(labels.iter().map(|(id, _)| (id.to_string(), self.labels.shown(id))));
         let used = api::services::namespaces(&self.app, None);
         let mut unlabelled: Vec<&str> = used.iter().map(|namespace| &**namespace.name()).collect();
         let configured = api::namespaces::with_configurations(&self.app);
@@ -131,7 +139,7 @@ impl View {
         unlabelled.push(&self.namespace);
         for id in unlabelled {
             if all.iter().all(|(known, _)| known != id) {
-                all.push((id.to_owned(), id.to_owned()));
+                all.push((id.to_owned(), self.labels.shown(id)));
             }
         }
         all

@@ -76,7 +76,7 @@ pub(super) fn badge(severity: Severity, text: &str) -> Markup {
 
 /// Draws the namespace of a service if it is not the namespace that the user has chosen for the page.
 pub(super) fn namespace_badge(view: &View, key: &ServiceKey) -> Markup {
-    html! { @if *key.namespace != *view.namespace { " " (badge(Severity::Idle, &key.namespace)) } }
+    html! { @if *key.namespace != *view.namespace { " " (badge(Severity::Idle, &view.labels.shown(&key.namespace))) } }
 }
 
 /// Draws the health of a service: a bar with the shares of healthy, unhealthy and offline instances, and the numbers.

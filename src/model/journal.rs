@@ -293,6 +293,12 @@ impl Entry {
         Self { id: self.id, detail: self.to_string(), ..note }
     }
 
+    /// Returns the subject and those of the hints.
+    pub(crate) fn subjects_mut(&mut self) -> impl Iterator<Item = &mut Subject> {
+        let suspects = self.hints.suspects.iter_mut().map(|suspect| &mut suspect.change.subject);
+        suspects.chain(self.hints.near.as_deref_mut()).chain([&mut self.subject])
+    }
+
     pub(crate) fn is_publication(&self) -> bool {
         self.subject.kind == Kind::Configuration && self.action != Action::Removed
     }

@@ -1,5 +1,6 @@
 //! Says which names get no incidents and no misses.
 
+use super::labels::Labels;
 use super::pattern;
 
 /// Patterns for a namespace, a group and a name.
@@ -15,7 +16,9 @@ impl Mutes {
                 [namespace, name] => [namespace, "*", name],
                 ref all => all.try_into().ok()?,
             };
-            (!parts.contains(&"") && !one.contains("@@") && !one.contains([' ', ';', '，']))
+            // Only the name of a namespace can have a space. Anywhere else, it stands in for a comma.
+            let has_space = parts.iter().skip(1).any(|part| part.contains(' '));
+            (!parts.contains(&"") && !one.contains("@@") && !one.contains([';', '，']) && !has_space)
                 .then(|| parts.map(str::to_owned))
         };
         let all = text.split(',').map(str::trim).filter(|one| !one.is_empty()).map(read).collect::<Option<_>>();
@@ -23,8 +26,17 @@ impl Mutes {
             .ok_or_else(|| "a list of NAME, NAMESPACE/NAME or NAMESPACE/GROUP/NAME, such as job-*,dev/*".into())
     }
 
-    pub(crate) fn cover(&self, names: [&str; 3]) -> bool {
-        self.0.iter().any(|patterns| patterns.iter().zip(names).all(|(one, name)| pattern::matches(one, name)))
+    pub(crate) fn namespaces(&self) -> impl Iterator<Item = &str> {
+        self.0.iter().map(|[namespace, ..]| &**namespace)
+    }
+
+    /// Whether a pattern matches. It may call the namespace by its id or by its name.
+    pub(crate) fn cover(&self, labels: &Labels, [id, group, name]: [&str; 3]) -> bool {
+        self.0.iter().any(|[namespaces, groups, names]| {
+            pattern::matches(names, name)
+                && pattern::matches(groups, group)
+                && labels.spellings(id).any(|namespace| pattern::matches(namespaces, namespace))
+        })
     }
 }
 
@@ -34,8 +46,9 @@ mod tests {
 
     #[test]
     fn the_number_of_parts_says_what_they_match() {
-        let covers = |text| Mutes::parse(text).ok().map(|mutes| mutes.cover(["dev", "G", "job-1"]));
-        assert_eq!(["job-*", "x, dev/*", "*/G/*"].map(covers), [Some(true); 3]);
+        let labels = Labels::from_iter([("dev", "Team A")]);
+        let covers = |text| Mutes::parse(text).ok().map(|mutes| mutes.cover(&labels, ["dev", "G", "job-1"]));
+        assert_eq!(["job-*", "x, dev/*", "*/G/*", "Team A/*"].map(covers), [Some(true); 4]);
         assert_eq!(["", "dev", "G/*"].map(covers), [Some(false); 3]);
         assert_eq!(["dev/", "G@@job-1", "a b"].map(covers), [None; 3]);
     }

@@ -13,6 +13,7 @@ use parking_lot::RwLock;
 
 use crate::model::Row;
 use crate::model::kind::RowKind;
+use crate::model::labels::Labels;
 use crate::model::settings::{Namespace, Setting, SettingKey, Switches, User};
 
 /// All settings that operators have made, as this node knows them.
@@ -56,6 +57,10 @@ impl Settings {
             Some(Setting::Namespace(namespace)) => Some(namespace.clone()),
             _ => None,
         }
+    }
+
+    pub(crate) fn labels(&self) -> Labels {
+        self.namespaces().into_iter().map(|(id, namespace)| (id, namespace.name)).collect()
     }
 
     /// The ids of all namespaces that operators have created, with their names and descriptions, in order of creation.

@@ -49,8 +49,10 @@ settings! {
         /// `None` if the host of the URL decides.
         pub(crate) format: Option<Receiver> = live("nacre.notify.format", ""), value::optional(one_of(&RECEIVERS));
         pub(crate) kinds: Vec<Kind> = live("nacre.notify.kinds", "outage,incident,trouble"), kinds;
-        /// An empty list allows all.
+        /// Names or ids. An empty list allows all.
         pub(crate) namespaces: Vec<String> = live("nacre.notify.namespaces", ""), names;
+        /// The address of the console for links. It ends with a slash, or is empty.
+        pub(crate) console_url: String = live("nacre.notify.console-url", ""), console_url;
         pub(crate) mutes: Mutes = live("nacre.incidents.mute", ""), Mutes::parse;
     }
 }
@@ -99,6 +101,16 @@ fn url(text: &str) -> Result<String, String> {
     let is_usable = |url: &url::Url| matches!(url.scheme(), "http" | "https") && url.fragment().is_none();
     let url = url::Url::parse(text).ok().filter(|url| is_usable(url) && !text.contains(char::is_whitespace));
     url.map(String::from).ok_or_else(|| "a URL that begins with http:// or https://, or empty".to_owned())
+}
+
+fn console_url(text: &str) -> Result<String, String> {
+    /// A longer link would crowd out the text of a message.
+    const MAX_BYTES: usize = 200;
+    let url = url(text)?;
+    if url.len() > MAX_BYTES || url.contains(['?', '@']) {
+        return Err(format!("a URL of at most {MAX_BYTES} bytes without a query or a login, or empty"));
+    }
+    Ok(if url.is_empty() || url.ends_with('/') { url } else { url + "/" })
 }
 
 fn kinds(text: &str) -> Result<Vec<Kind>, String> {

@@ -22,7 +22,8 @@ use serde_json::json;
 use sha2::{Digest, Sha256};
 
 use crate::error::one_line;
-use crate::model::journal::Entry;
+use crate::model::journal::{Entry, Subject};
+use crate::model::labels::Labels;
 use crate::settings::{NotifySettings, Receiver};
 
 /// A text has no more bytes than this, which is what the strictest chat takes.
@@ -33,15 +34,30 @@ const MAX_LINES: usize = 10;
 const MAX_LINE_CHARS: usize = 450;
 /// No name in a text has more characters than this.
 const MAX_NAME_CHARS: usize = 80;
+/// The names in a link take no more bytes than this, so that the text has room.
+const MAX_QUERY_BYTES: usize = 300;
 /// The entries in the JSON for any receiver take no more bytes than this. Many servers refuse more than 100 KB.
 const MAX_ENTRIES_BYTES: usize = 60_000;
 
 /// How much a message tells of its entries.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) enum Telling {
+    #[default]
     Whole,
+    /// It has no link to the console, because a chat may have refused that.
+    Unlinked,
     /// It only counts them, and has no text of users.
     Counts,
+}
+
+/// What one message is about.
+#[derive(Default)]
+pub(crate) struct Notification {
+    /// The address of the sender.
+    pub(crate) node: String,
+    pub(crate) entries: Vec<Entry>,
+    pub(crate) telling: Telling,
+    pub(crate) labels: Labels,
 }
 
 pub(super) struct Message {
@@ -50,14 +66,11 @@ pub(super) struct Message {
     pub(super) body: String,
 }
 
-/// Builds the message about `entries` that `node` sends at `now_ms`.
-pub(super) fn of(
-    settings: &NotifySettings,
-    node: &str,
-    (entries, telling): (&[Entry], Telling),
-    now_ms: u64,
-) -> Message {
-    let (mut url, mut headers, text) = (settings.url.clone(), Vec::new(), text(node, entries, telling));
+/// Builds the message that is sent at `now_ms`.
+pub(super) fn of(settings: &NotifySettings, notification: &Notification, now_ms: u64) -> Message {
+    let Notification { node, entries, telling, .. } = notification;
+    let link = link(&settings.console_url, entries).filter(|_| *telling == Telling::Whole);
+    let (mut url, mut headers, text) = (settings.url.clone(), Vec::new(), text(notification, link));
     let (secret, seconds) = (Some(&*settings.secret).filter(|secret| !secret.is_empty()), now_ms / 1_000);
     let receiver = settings.receiver();
     let body = match receiver {
@@ -65,7 +78,7 @@ pub(super) fn of(
             let mut bytes = 0;
             let fits = |entry: &&Entry| {
                 bytes += serde_json::to_vec(entry).map_or(0, |json| json.len());
-                bytes <= MAX_ENTRIES_BYTES && telling == Telling::Whole
+                bytes <= MAX_ENTRIES_BYTES && *telling != Telling::Counts
             };
             let listed: Vec<_> = entries.iter().take_while(fits).collect();
             json!({ "node": node, "text": text, "count": entries.len(), "entries": listed })
@@ -107,10 +120,25 @@ fn signature(key: &[u8], text: &str) -> String {
     mac.map(|bytes| STANDARD.encode(bytes)).unwrap_or_default()
 }
 
+/// Returns the page of the `console` for these entries: the timeline if all are about one service, or else the overview.
+fn link(console: &str, entries: &[Entry]) -> Option<String> {
+    let first = &entries.first().filter(|_| !console.is_empty())?.subject;
+    let Subject { namespace, group, name, .. } = first;
+    let names = [("namespaceId", &**namespace), ("groupName", group), ("serviceName", name), ("part", "timeline")];
+    let query = form_urlencoded::Serializer::new(String::new()).extend_pairs(names).finish().replace('*', "%2A");
+    let is_one = first.service().is_some() && entries.iter().all(|entry| entry.subject.service() == first.service());
+    Some(if is_one && query.len() <= MAX_QUERY_BYTES {
+        format!("{console}service?{query}")
+    } else {
+        console.to_owned()
+    })
+}
+
 /// Returns the text for people. It begins with `nacre`, so that a robot can have that as its keyword.
-fn text(node: &str, entries: &[Entry], telling: Telling) -> String {
+fn text(Notification { node, entries, telling, labels }: &Notification, link: Option<String>) -> String {
+    let link = link.map(|link| format!("\n{link}")).unwrap_or_default();
     let mut text = format!("nacre {}", harmless(node));
-    if entries.len() > 1 || telling == Telling::Counts {
+    if entries.len() > 1 || *telling == Telling::Counts {
         let mut counts = BTreeMap::new();
         for entry in entries {
             *counts.entry((entry.subject.kind.rank(), entry.subject.kind, entry.action)).or_insert(0) += 1;
@@ -126,6 +154,9 @@ fn text(node: &str, entries: &[Entry], telling: Telling) -> String {
     }
     let mut shown = 0;
     for mut entry in entries.iter().take(MAX_LINES).cloned() {
+        for subject in entry.subjects_mut() {
+            subject.namespace = labels.shown(&subject.namespace);
+        }
         for name in [&mut entry.subject.namespace, &mut entry.subject.group, &mut entry.subject.name] {
             *name = format!("{name:.MAX_NAME_CHARS$}");
         }
@@ -136,13 +167,13 @@ fn text(node: &str, entries: &[Entry], telling: Telling) -> String {
             time.to_zoned(TimeZone::system()).strftime("%m-%d %H:%M:%S %Z"),
             harmless(&entry.to_string())
         );
-        if text.len() + line.len() > MAX_TEXT_BYTES {
+        if text.len() + line.len() + link.len() > MAX_TEXT_BYTES {
             break;
         }
         text += &line;
         shown += 1;
     }
-    if shown < entries.len() { format!("{text}\n… and {} more", entries.len() - shown) } else { text }
+    if shown < entries.len() { format!("{text}\n… and {} more{link}", entries.len() - shown) } else { text + &link }
 }
 
 /// Returns a text from users on one line, in a form that mentions nobody and formats nothing.
@@ -162,12 +193,13 @@ mod tests {
     use serde_json::Value;
 
     use super::*;
-    use crate::model::journal::{Action, Kind, Subject};
+    use crate::model::journal::{Action, Kind};
 
     fn message(url: &str, name: &str, count: usize) -> (Message, Value) {
         let settings = NotifySettings { url: url.into(), secret: "SECret".into(), ..Default::default() };
         let entries = vec![Entry::new(0, Subject::named(Kind::Outage, name), Action::Began); count];
-        let message = of(&settings, "n:1", (&entries, Telling::Whole), 1_700_000_000_000);
+        let message =
+            of(&settings, &Notification { node: "n:1".into(), entries, ..Default::default() }, 1_700_000_000_000);
         let body = serde_json::from_str(&message.body).unwrap();
         (message, body)
     }
@@ -199,6 +231,31 @@ mod tests {
     fn the_json_for_a_storm_counts_all_entries_and_stays_small() {
         let (message, body) = message("http://localhost/", "s", 5_000);
         assert!(message.body.len() < 64_000 && body["count"] == 5_000 && body["entries"][200].is_object());
+    }
+
+    #[test]
+    fn a_text_names_the_namespace_and_ends_with_a_link() {
+        let settings = NotifySettings { console_url: "http://c/nacos/".into(), ..Default::default() };
+        let long = "服".repeat(500);
+        for (names, telling, end) in [
+            (
+                &["@a *"; 2][..],
+                Telling::Whole,
+                "/service?namespaceId=7f&groupName=G&serviceName=%40a+%2A&part=timeline",
+            ),
+            (&["a", "b"], Telling::Whole, "outage ＠prod/G/b began\nhttp://c/nacos/"),
+            (&[&*long; 20], Telling::Whole, " more\nhttp://c/nacos/"),
+            (&["a"], Telling::Unlinked, "outage ＠prod/G/a began"),
+        ] {
+            let subject =
+                |name| Subject { namespace: "7f".into(), group: "G".into(), ..Subject::named(Kind::Outage, name) };
+            let entries = names.iter().map(|name| Entry::new(0, subject(name), Action::Began)).collect();
+            let labels = Labels::from_iter([("7f", "@prod")]);
+            let message = of(&settings, &Notification { entries, telling, labels, ..Default::default() }, 0);
+            let body: Value = serde_json::from_str(&message.body).unwrap();
+            let text = body["text"].as_str().unwrap();
+            assert!(text.ends_with(end) && text.len() <= 2_048 && body["entries"][0]["namespaceId"] == "7f", "{text}");
+        }
     }
 
     #[test]

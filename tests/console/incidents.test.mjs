@@ -77,6 +77,21 @@ test("a stuck deploy is 1 of 4 once the service states its minimum", async (t) =
   await becomes(() => tab.locator(".tags").textContent(), "team=shop");
 });
 
+test("pages call a namespace by its name, and warn of a setting that names none", async (t) => {
+  const server = await console.startAnother([], { ...QUICK, NACRE_NOTIFY_NAMESPACES: "Shop" });
+  await checkLook(t, server, "", ".unmatched");
+  const tab = await console.open(t, "", { root: server.url });
+  assert.match(await tab.locator(".unmatched").textContent(), /nacre.notify.namespaces: Shop/);
+  await server.call("POST", "console/namespaces", { customNamespaceId: "7f3c", namespaceName: "Shop" });
+  await server.call("POST", "ns/service", { namespaceId: "7f3c", serviceName: "cart", metadata: "nacre.min-instances=1" });
+  await tab.locator(".unmatched").waitFor({ state: "hidden" });
+  await tab.locator("#attention tr", { hasText: "cart Shop reduced" }).waitFor();
+  for (const address of ["", "journal", ...["services", "clients", "configurations"].map((page) => `${page}?namespaceId=7f3c`)]) {
+    const text = await (await console.open(t, address, { root: server.url })).locator("main").innerText();
+    assert.ok(text.includes("Shop") && !text.includes("7f3c"), text);
+  }
+});
+
 test("a miss says who has asked and what to change, until the name exists", async (t) => {
   const server = await console.startAnother();
   await register(server, "SHOP@@orders", 1, 600000);

@@ -14,6 +14,7 @@ use crate::journal::Memo;
 use crate::model::ServiceKey;
 use crate::model::configuration::Key;
 use crate::model::journal::{Action, Entry, Kind, Setback, Why};
+use crate::model::labels::Labels;
 use crate::model::mutes::Mutes;
 use crate::registry::Registry;
 use crate::settings::JournalSettings;
@@ -59,6 +60,8 @@ pub(super) struct Board {
     /// The services that state a minimum. They can fall below it without a setback, so each look counts their instances.
     with_minimum: HashSet<ServiceKey>,
     pub(super) mutes: Mutes,
+    /// The names of the namespaces as of the last look.
+    labels: Labels,
 }
 
 fn usable(registry: &Registry, key: &ServiceKey) -> usize {
@@ -89,6 +92,7 @@ impl Board {
             watches: watches.map(|watch| (watch.loss.service.clone(), Watch { is_hearsay: true, ..watch })).collect(),
             series: series.map(|series| (series.service.clone(), series)).collect(),
             mutes: Mutes::default(),
+            labels: registry.settings().labels(),
         }
     }
 
@@ -123,7 +127,7 @@ impl Board {
     }
 
     fn is_muted(&self, key: &ServiceKey) -> bool {
-        self.mutes.cover([&key.namespace, key.group(), key.plain_name()])
+        self.mutes.cover(&self.labels, [&key.namespace, key.group(), key.plain_name()])
     }
 
     /// Keeps a jump of the date from beginning or ending an incident.
@@ -137,6 +141,7 @@ impl Board {
 
     /// Takes in the latest `setbacks`, and ends what is over.
     pub(super) fn look(&mut self, registry: &Registry, setbacks: Vec<(ServiceKey, Setback)>, now: Now) -> News {
+        self.labels = registry.settings().labels();
         let mut news = News::default();
         for (key, setback) in setbacks {
             if setback.is_deleted {

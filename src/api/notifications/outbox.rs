@@ -319,7 +319,7 @@ mod tests {
         for now_ms in (0..900_000).step_by(500) {
             if outbox.due(now_ms).is_some() {
                 let names: Vec<_> = outbox.claim(&[]).into_iter().map(|entry| entry.subject.name).collect();
-                let text = if outbox.telling() == Telling::Whole { names.join(" ") } else { names.len().to_string() };
+                let text = if outbox.telling() == Telling::Counts { names.len().to_string() } else { names.join(" ") };
                 let is_refused = refuses(now_ms, &text);
                 outbox.finish(is_refused.then_some(obstacle), now_ms);
                 taken.extend((!is_refused).then_some(text));

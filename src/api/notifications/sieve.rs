@@ -35,7 +35,11 @@ impl Sieve {
     }
 
     pub(super) fn telling(&self) -> Telling {
-        if matches!(self, Self::Notice(_)) { Telling::Counts } else { Telling::Whole }
+        match self {
+            Self::Idle => Telling::Whole,
+            Self::Among(_) | Self::LastTry(_) => Telling::Unlinked,
+            Self::Notice(_) => Telling::Counts,
+        }
     }
 
     /// Notes that the receiver has taken the message. Returns whether its entries are done.

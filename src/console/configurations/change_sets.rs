@@ -55,7 +55,7 @@ fn overview(view: &View, all: &[(u64, Arc<ChangeSet>)], undone_by: &HashMap<u64,
         }
     };
     let main = html! {
-        div.head { div { h1 { (words.configurations) } p.long { (fill(own.change_sets_facts, &[&view.namespace])) } } }
+        div.head { div { h1 { (words.configurations) } p.long { (fill(own.change_sets_facts, &[&view.namespace_name()])) } } }
         (list::tabs(view, PART))
         section.card.configurations #change-sets {
             @if shown.is_empty() { div.empty { p { (own.no_change_sets) } } } @else { (table(heads, rows)) footer { (footer) } }
@@ -98,7 +98,7 @@ fn key_row(view: &View, key: &Key, operation: Operation, revision: u64) -> Marku
             td.long { a href=(change) title=(words::of(view).show_changes) { (key.data_id()) } }
             td.when { (history::operation(view, operation)) }
             td { small { (key.group()) } }
-            td { small { (key.namespace()) } }
+            td { small { (view.labels.shown(key.namespace())) } }
         }
     }
 }

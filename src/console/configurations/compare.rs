@@ -49,8 +49,8 @@ impl State {
         let own = words::of(view);
         match self {
             Self::Different => (Severity::Warn, own.different.to_owned()),
-            Self::OnlyHere => (Severity::Idle, fill(own.only_in, &[&view.namespace])),
-            Self::OnlyThere => (Severity::Idle, fill(own.only_in, &[&other])),
+            Self::OnlyHere => (Severity::Idle, fill(own.only_in, &[&view.namespace_name()])),
+            Self::OnlyThere => (Severity::Idle, fill(own.only_in, &[&view.labels.shown(other)])),
             Self::Equal => (Severity::Good, own.equal.to_owned()),
         }
     }
@@ -85,7 +85,7 @@ pub(super) fn draw(view: &View) -> Content {
     };
     let main = html! {
         div.head {
-            div { h1 { (words.configurations) } p.long { (fill(own.compare_facts, &[&view.namespace])) } }
+            div { h1 { (words.configurations) } p.long { (fill(own.compare_facts, &[&view.namespace_name()])) } }
             @if let Some(other) = other.filter(may_clone) {
                 button #clones type="button" data-opens="clone" { (own.clone_all) }
                 (transfer::clone_all(view, other))
@@ -117,7 +117,7 @@ fn comparison(view: &View, other: &str, pairs: &[Pair]) -> Markup {
         section.card #comparison {
             @if shown.is_empty() { div.empty { p { (words::of(view).no_match) } } }
             @else {
-                div.sides.heads { b.long { (view.namespace) } b.long { (other) } }
+                div.sides.heads { b.long { (view.namespace_name()) } b.long { (view.labels.shown(other)) } }
                 @for (state, pair) in shown { (row(view, pair, state.describe(view, other))) }
                 footer { (footer) }
             }
@@ -151,7 +151,7 @@ fn facts(view: &View, side: &Option<Found>, other: &Option<Found>) -> Markup {
     let pairs = other.iter().flat_map(|(_, other)| fields(&one.content).zip(fields(&other.content)));
     html! {
         div.long {
-            a href=(href_of("configuration", key, &[])) { (fill(words::of(view).open_in, &[&key.namespace()])) } " "
+            a href=(href_of("configuration", key, &[])) { (fill(words::of(view).open_in, &[&view.labels.shown(key.namespace())])) } " "
             small { (size(one.content.text.size() as u64)) " · " (time(one.modified.time_ms(), DATE_AND_TIME)) }
             @for ((name, value), _) in pairs.filter(|(own, theirs)| own != theirs) { p { code { (name) ": " (if value.is_empty() { view.words.unknown } else { value }) } } }
         }

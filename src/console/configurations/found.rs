@@ -33,7 +33,7 @@ pub(in crate::console) fn draw(view: &View, sought: &str) -> Markup {
                     @for key in found.iter().take(MAX_SHOWN) {
                         li.long {
                             a href=(href_of("configuration", key, &[])) { (key.data_id()) } " "
-                            small { (key.namespace()) " / " (key.group()) }
+                            small { (view.labels.shown(key.namespace())) " / " (key.group()) }
                         }
                     }
                     @if found.len() > MAX_SHOWN { li.soft { (fill(own.more, &[&number(found.len() - MAX_SHOWN)])) } }

@@ -61,7 +61,7 @@ fn list(view: &View) -> Content {
     };
     let main = html! {
         div.head {
-            div { h1 { (words.configurations) } p.long { (fill(own.count_in, &[&number(total), &view.namespace])) } }
+            div { h1 { (words.configurations) } p.long { (fill(own.count_in, &[&number(total), &view.namespace_name()])) } }
             div.row {
                 @if total > 0 { button #exports type="button" data-opens="export-all" { (own.export_all) } }
                 @if may_create {

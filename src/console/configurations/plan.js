@@ -43,9 +43,12 @@ function diffTable(diff) {
   return element("div", "diff", table, lines.length > MAX_ROWS ? element("p", "", fill(words.firstRows, MAX_ROWS)) : "");
 }
 
+/** Returns what people call a namespace. The menu has the names. */
+const nameOf = (id) => [...document.querySelectorAll("form.namespace option")].find(({ value }) => value === id)?.text ?? id;
+
 /** Draws an entry. Its diff stands below the warnings, and is drawn when the entry is opened. */
 function drawEntry({ namespace, group, dataId, action, place, reason, warnings = [], fields = [], diff }, isOpen) {
-  const name = element("span", "long", dataId, " ", element("small", "", `${namespace} / ${group}`));
+  const name = element("span", "long", dataId, " ", element("small", "", `${nameOf(namespace)} / ${group}`));
   const head = [element("span", `mark ${ACTIONS[action]}`, words[action]), name];
   const details = diff && element("details", "", element("summary", "", ...head));
   if (diff) {
@@ -159,7 +162,7 @@ senders.import = async (source) => {
 senders.clone = (source) => {
   const { from, ids, group, dataId, namespace } = Object.fromEntries(parameters(source));
   const copies = ids?.split(",").map((id) => ({ cfgId: Number(id), group, dataId }));
-  return review(fill(words.cloneInto, namespace), { namespace, source: copies ? { copies } : { namespace: from } });
+  return review(fill(words.cloneInto, nameOf(namespace)), { namespace, source: copies ? { copies } : { namespace: from } });
 };
 
 document.addEventListener("click", ({ target }) => {

@@ -19,7 +19,7 @@ pub(super) fn list_dialogs(view: &View, may_write: bool) -> Markup {
     let ticked = html! { p.long data-ticked {} (hidden([("ids", "")])) };
     let deletion = html! { (ticked) (hidden([("delType", "ids")])) p { (own.delete_effect) } };
     html! {
-        (export(view, "export-all", &fill(own.export_all_title, &[&view.namespace]), &hidden([("ids", "")])))
+        (export(view, "export-all", &fill(own.export_all_title, &[&view.namespace_name()]), &hidden([("ids", "")])))
         (export(view, "export", own.export_title, &ticked))
         (clone(view, own.clone_title, &ticked, |id| id != view.namespace))
         @if may_write {
@@ -42,7 +42,7 @@ pub(super) fn clone_one(view: &View, key: &Key) -> Markup {
 
 /// Draws the dialog that copies the whole namespace, and proposes `target` for it.
 pub(super) fn clone_all(view: &View, target: &str) -> Markup {
-    let title = fill(words::of(view).clone_all_title, &[&view.namespace]);
+    let title = fill(words::of(view).clone_all_title, &[&view.namespace_name()]);
     clone(view, &title, &hidden([("from", &*view.namespace)]), |id| id == target)
 }
 
@@ -84,8 +84,14 @@ fn import(view: &View) -> Markup {
         @if view.namespace == DEFAULT_NAMESPACE { p.soft { (own.dump_keeps_namespaces) } }
         @else { (hidden([("namespace", &*view.namespace)])) }
     };
-    Dialog::new("import", html! { (fill(own.import_title, &[&view.namespace])) }, plan::API, fields, own.show_plan)
-        .draw(view)
+    Dialog::new(
+        "import",
+        html! { (fill(own.import_title, &[&view.namespace_name()])) },
+        plan::API,
+        fields,
+        own.show_plan,
+    )
+    .draw(view)
 }
 
 fn export(view: &View, id: &str, title: &str, chosen: &Markup) -> Markup {

@@ -90,7 +90,7 @@ fn name(view: &View, entry: &Entry) -> Markup {
     html! {
         @match of_service.or(of_text) { Some(href) => a href=(href) { (subject.name) }, None => (subject.name) }
         @if !subject.namespace.is_empty() && (subject.namespace != view.namespace || subject.name.is_empty()) {
-            " " (badge(Severity::Idle, &subject.namespace))
+            " " (badge(Severity::Idle, &view.labels.shown(&subject.namespace)))
         }
     }
 }

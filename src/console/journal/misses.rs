@@ -35,7 +35,7 @@ fn row(view: &View, entry: &Entry, near: &Subject) -> Markup {
     html! {
         tr.warn id={ "miss-" (entry.id) } {
             td.long {
-                (lines::kind(own, near.kind)) " " code { (entry.subject.names().join("/")) } " "
+                (lines::kind(own, near.kind)) " " code { (view.labels.shown(&entry.subject.namespace)) "/" (entry.subject.group) "/" (entry.subject.name) } " "
                 small {
                     (own.asked_by) " " (entry.address.as_deref().unwrap_or_default())
                     @if let Some(user) = &entry.user { " (" (user) ")" }

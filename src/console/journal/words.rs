@@ -29,6 +29,7 @@ words! {
     older: "Older" / "更早的记录";
     in_memory: "The journal is only in memory, because its file can't be written." / "事件记录文件无法写入，目前只保存在内存中。";
     undelivered: "Notifications don't reach their receiver." / "通知无法送达接收方。";
+    unmatched: "A setting names a namespace that doesn't exist." / "配置项中的命名空间不存在。";
     undelivered_hint: "They will be sent again. The log has the reason, and so has" / "稍后会重试。原因见日志，或运行";
 
     // Kinds

@@ -241,3 +241,27 @@ fn suspects_outlast_a_restart_and_need_the_right_to_read_them() {
         }
     }
 }
+
+#[test]
+fn a_cluster_tells_once_of_a_service_below_its_minimum_in_a_namespace_that_is_chosen_by_name() {
+    let receiver = Receiver::start();
+    let chosen =
+        "nacre.notify.namespaces=Shop\nnacre.incidents.mute=Shop/muted\nnacre.notify.console-url=http://c/nacos";
+    let trio = Trio::start(&format!("{}nacre.incidents.reduced-ms=2000\n{chosen}", receiver.properties(2_000)));
+    let server = &trio.servers[0];
+    server.change("POST", "/v1/console/namespaces?customNamespaceId=7f&namespaceName=Shop");
+    let service = |name, minimum| format!("/v1/ns/service?serviceName={name}&metadata=nacre.min-instances={minimum}");
+    for wrong in ["two", "-1", "1.5"] {
+        assert_eq!(server.ask("POST", &service("cart", wrong)).status, 400, "{wrong}");
+    }
+    for name in ["elsewhere", "muted&namespaceId=7f", "cart&namespaceId=7f"] {
+        server.change("POST", &service(name, "1"));
+    }
+    receiver.wait_for("incident cart began");
+    let text = receiver.requests.lock().unwrap()[0].0["text"].to_string();
+    assert!(text.contains("incident Shop/DEFAULT_GROUP/cart began: reduced to 0 of 1 needed"), "{text}");
+    assert!(text.contains("http://c/nacos/service?namespaceId=7f&"), "{text}");
+    trio.servers[1].register("cart", "10.0.0.1", 80, &format!("namespaceId=7f&{KEEP}"));
+    receiver.wait_for("incident cart ended");
+    assert_eq!(receiver.taken(), [["incident cart began"], ["incident cart ended"]]);
+}

@@ -1,0 +1,70 @@
+//! Translates between the ids of namespaces, which clients use, and their names, which people use.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use super::DEFAULT_NAMESPACE;
+
+/// The names of the namespaces that operators have created, by their ids. Names need not be unique.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub(crate) struct Labels(HashMap<Arc<str>, String>);
+
+impl<I: Into<Arc<str>>, N: Into<String>> FromIterator<(I, N)> for Labels {
+    fn from_iter<T: IntoIterator<Item = (I, N)>>(pairs: T) -> Self {
+        Self(pairs.into_iter().map(|(id, name)| (id.into(), name.into())).collect())
+    }
+}
+
+impl Labels {
+    pub(crate) fn ids(&self) -> impl Iterator<Item = &str> {
+        self.0.keys().map(|id| &**id).chain([DEFAULT_NAMESPACE])
+    }
+
+    /// Whether the namespace was made on purpose. Clients can also use any other id.
+    pub(crate) fn is_created(&self, id: &str) -> bool {
+        id == DEFAULT_NAMESPACE || self.0.contains_key(id)
+    }
+
+    pub(crate) fn name(&self, id: &str) -> Option<&str> {
+        self.0.get(id).map(String::as_str).filter(|name| !name.trim().is_empty())
+    }
+
+    /// Returns what a setting may call a namespace: its id, and its name unless that is the id of another one.
+    pub(crate) fn spellings<'a>(&'a self, id: &'a str) -> impl Iterator<Item = &'a str> {
+        self.name(id).filter(|name| !self.is_created(name)).into_iter().chain([id])
+    }
+
+    /// Returns the name of a namespace, or its id if it has none. A remark is added if that could mean another one.
+    pub(crate) fn shown(&self, id: &str) -> String {
+        let is_taken =
+            |text: &str| self.ids().any(|other| other != id && (other == text || self.name(other) == Some(text)));
+        match self.name(id) {
+            Some(name) if name != id && is_taken(name) => format!("{name} ({id})"),
+            Some(name) => name.to_owned(),
+            None if !self.is_created(id) && is_taken(id) => format!("{id} (id)"),
+            None => id.to_owned(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_two_namespaces_look_alike_and_an_id_wins_over_a_name() {
+        let labels = Labels::from_iter([("7f", "prod"), ("a", "test"), ("b", "test"), ("c", "public"), ("dev", "dev")]);
+        for (id, shown, spellings) in [
+            ("7f", "prod", "prod 7f"),
+            ("prod", "prod (id)", "prod"),
+            ("a", "test (a)", "test a"),
+            ("c", "public (c)", "c"),
+            ("public", "public", "public"),
+            ("dev", "dev", "dev"),
+            ("", "", ""),
+        ] {
+            assert_eq!(labels.shown(id), shown);
+            assert!(labels.spellings(id).eq(spellings.split(' ')), "{id}");
+        }
+    }
+}
