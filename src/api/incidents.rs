@@ -36,7 +36,7 @@ use parking_lot::Mutex;
 use super::fitness::Trouble;
 use super::journal::may_see;
 use super::survey::{self, Question};
-use super::{Admitted, App};
+use super::{Admitted, App, misses};
 use crate::auth::access::{Names, READ, READ_NAMESPACE};
 use crate::commit::date_ms;
 use crate::error::{Error, Result, one_line};
@@ -235,6 +235,7 @@ fn compare(app: &App, sights: Vec<Sight>, now: Now) -> Result<()> {
     let from_ms = board.lock().suspects_from_ms(&news);
     // The journal may take seconds, so the board isn't locked meanwhile. An alarm without suspects beats none.
     let changes = from_ms.and_then(|ms| journal.read(move |database| database.deliberate_changes(ms)).ok());
+    misses::explain_outages(app, &mut news.entries);
     let mut board = board.lock();
     board.name_suspects(&mut news, &changes.unwrap_or_default());
     publish(journal, &board, news);

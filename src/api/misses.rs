@@ -7,17 +7,24 @@
 //!  a read finds nothing -> inbox -> search (a second later, in the background) -> journal
 //! ```
 //!
+//! A service that has had instances lately is down. It only has a miss if its provider has moved to the near name.
+//!
 //! A read never searches. Connected clients ask only once, so a request is kept for a while, in case the near name
 //! comes later. Every table here has a fixed limit, because clients choose the names.
 
+mod advice;
 mod inbox;
+mod moves;
 mod near;
 mod search;
 
 use std::collections::{HashMap, HashSet};
+use std::hash::BuildHasher;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use foldhash::fast::FixedState;
 use tokio::sync::Notify;
 
 use super::journal::{self, Filter};
@@ -26,7 +33,7 @@ use crate::commit::date_ms;
 use crate::error::Result;
 use crate::model::ServiceKey;
 use crate::model::configuration::Key;
-use crate::model::journal::{Entry, Kind, Subject};
+use crate::model::journal::{Action, Entry, Kind, Subject};
 pub(crate) use inbox::Asker;
 use inbox::{Asked, Forms, Inbox, MAX_ASKED};
 use search::Search;
@@ -47,6 +54,10 @@ const MAX_PAIRS: usize = 1_000;
 /// At most this many of them have the same existing name, or come from the same address.
 const MAX_OF_NAME: usize = 20;
 const MAX_OF_ADDRESS: usize = 200;
+/// At most this many judgements are remembered.
+const MAX_JUDGED: usize = 10 * MAX_PAIRS;
+/// Of outages that begin together, this many are explained at once. The others get a miss a little later.
+const MAX_EXPLAINED: usize = 10;
 
 /// What the readers share with the task.
 #[derive(Default)]
@@ -75,6 +86,32 @@ pub(super) fn note_read(app: &App, admitted: &Admitted, key: &Key, asker: Asker<
     misses.forms.note(asker.address, names);
     if !is_found {
         misses.add(Kind::Configuration, names, admitted, asker);
+    }
+}
+
+/// Lets the outages that begin among the `entries` say where their providers have moved. A provider may also turn up
+/// later, and subscribers don't ask again, so each outage counts as a request. This blocks.
+pub(super) fn explain_outages(app: &App, entries: &mut [Entry]) {
+    let begun = entries.iter_mut().filter(|entry| entry.subject.kind == Kind::Outage && entry.action == Action::Began);
+    let outages: Vec<_> =
+        begun.map(|entry| (Subject { kind: Kind::Service, ..entry.subject.clone() }, entry)).collect();
+    if outages.is_empty() {
+        return;
+    }
+    let misses = &app.state().misses;
+    outages.iter().for_each(|(service, _)| misses.inbox.add_outage(service.clone()));
+    misses.arrived.notify_one();
+    let search = Search::new(&app.registry, outages.iter().map(|(service, _)| service));
+    for (service, entry) in
+        outages.into_iter().filter(|(service, _)| !search.near(service).is_empty()).take(MAX_EXPLAINED)
+    {
+        // An alarm doesn't wait for a journal that is busy.
+        let Ok(found) =
+            moves::past(app, &service).and_then(|past| moves::destination(app, &past, &search.near(&service)))
+        else {
+            return;
+        };
+        entry.hints.near = found.cloned().map(Box::new);
     }
 }
 
@@ -120,7 +157,10 @@ struct Day {
     number: u64,
     /// The requested names for each existing one.
     pairs: HashMap<Subject, Vec<Subject>>,
-    counts: HashMap<Option<String>, usize>,
+    counts: HashMap<Option<IpAddr>, usize>,
+    /// For each requested name, a hash of what was near it at its last judgement, and whether that was final. The journal
+    /// is only read again when the hash changes.
+    judged: HashMap<Subject, (u64, bool)>,
     has_warned: bool,
 }
 
@@ -133,6 +173,10 @@ impl Judge {
         }
         let (mutes, mut seen) = (app.state().notifications.settings.read().mutes.clone(), HashSet::new());
         let labels = app.registry.settings().labels();
+        // An outage changes the past of its service.
+        for outage in new.iter().filter(|asked| asked.address.is_none()) {
+            self.day.judged.remove(&outage.subject);
+        }
         self.kept.splice(..0, new.into_iter().map(|asked| (asked, now_ms)));
         self.kept.retain(|(Asked { subject, .. }, at_ms)| {
             now_ms < at_ms + KEPT_MS
@@ -141,47 +185,77 @@ impl Judge {
                 && seen.insert(subject.clone())
         });
         let search = Search::new(&app.registry, seen.iter());
-        let found: Vec<_> = self.kept.iter().map(|(asked, _)| search.miss(asked, &misses.forms, date_ms())).collect();
-        misses.inbox.set_existing(search.existing);
-        let (rest, mut found) = ((began.elapsed() * REST_TIMES).min(MAX_REST), found.into_iter());
-        // If the journal is busy, the request stays for the next look.
-        self.kept.retain(|_| found.next().flatten().is_none_or(|miss| self.day.record(app, miss).is_err()));
+        let found: Vec<_> = self.kept.iter().map(|(asked, _)| search.candidates(asked, &misses.forms)).collect();
+        let hashes: Vec<_> = found.iter().map(|near| state_of(app, near)).collect();
+        let rest = (began.elapsed() * REST_TIMES).min(MAX_REST);
+        let mut found = found.into_iter().zip(hashes);
+        self.kept.retain(|(asked, _)| {
+            found.next().is_some_and(|(near, hash)| !self.day.is_done(app, &search, asked, &near, hash))
+        });
         self.kept.truncate(MAX_ASKED);
+        misses.inbox.set_existing(search.existing);
         rest
     }
 }
 
+/// Returns a hash of some names and their instances.
+fn state_of(app: &App, subjects: &[&Subject]) -> u64 {
+    let addresses: Vec<_> = subjects.iter().map(|subject| search::addresses(&app.registry, subject)).collect();
+    FixedState::default().hash_one((subjects, addresses))
+}
+
 impl Day {
-    /// Writes a `miss` to the journal, unless it is known or beyond the limits.
-    fn record(&mut self, app: &App, miss: Entry) -> Result<()> {
-        let Some(near) = miss.hints.near.as_deref().cloned() else { return Ok(()) };
-        let of_name = self.pairs.get(&near).map_or(&[][..], Vec::as_slice);
-        if of_name.contains(&miss.subject) {
-            return Ok(());
+    /// Judges a request, unless the `hash` of what is `near` it is unchanged. Returns whether it needs no further look.
+    fn is_done(&mut self, app: &App, search: &Search, asked: &Asked, near: &[&Subject], hash: u64) -> bool {
+        let Some(nearest) = near.first() else { return false };
+        if let Some((_, is_final)) = self.judged.get(&asked.subject).filter(|(known, _)| *known == hash) {
+            return *is_final;
         }
-        if of_name.len() >= MAX_OF_NAME
-            || self.counts.get(&miss.address) >= Some(&MAX_OF_ADDRESS)
-            || self.counts.values().sum::<usize>() >= MAX_PAIRS
-        {
-            if !std::mem::replace(&mut self.has_warned, true) {
-                tracing::warn!(
-                    address = miss.address,
-                    "there are too many misses, so the journal leaves some out today"
-                );
-            }
-            return Ok(());
+        // The name may have come since it was looked up.
+        if !self.has_room(asked, nearest) || search::exists(&app.registry, &asked.subject) {
+            return true;
         }
-        let (journal, subject) = (app.journal()?, miss.subject.clone());
-        let (told, past) = journal.read(move |database| {
-            Ok((database.latest_about(&subject)?, database.latest_about(&Subject { kind: Kind::Instance, ..subject })?))
-        })?;
-        // A service that has had instances lately is down, and its namesake elsewhere is no way out.
-        let is_down = near.kind == Kind::Service && past.iter().any(|one| one.time_ms + DAY_MS > miss.time_ms);
-        self.pairs.entry(near).or_default().push(miss.subject.clone());
-        *self.counts.entry(miss.address.clone()).or_default() += 1;
-        if !is_down && told.iter().all(|one| one.hints != miss.hints) {
-            journal.record(vec![miss], Vec::new());
+        // If the journal is busy, the request stays for the next look.
+        let Ok(is_final) = self.judge(app, search, asked, near) else { return false };
+        if self.judged.len() >= MAX_JUDGED {
+            self.judged.clear();
         }
-        Ok(())
+        self.judged.insert(asked.subject.clone(), (hash, is_final));
+        is_final
+    }
+
+    fn has_room(&mut self, asked: &Asked, found: &Subject) -> bool {
+        let has_room = self.pairs.get(found).map_or(0, Vec::len) < MAX_OF_NAME
+            && self.counts.get(&asked.address) < Some(&MAX_OF_ADDRESS)
+            && self.counts.values().sum::<usize>() < MAX_PAIRS;
+        if !has_room && !std::mem::replace(&mut self.has_warned, true) {
+            let address = asked.address.map(|address| address.to_canonical().to_string());
+            tracing::warn!(address, "there are too many misses, so the journal leaves some out today");
+        }
+        has_room
+    }
+
+    /// Writes the miss of a request to the journal, unless it is there. Returns `false` if the request is none so far.
+    fn judge(&mut self, app: &App, search: &Search, asked: &Asked, near: &[&Subject]) -> Result<bool> {
+        let now_ms = date_ms();
+        let past = if asked.subject.kind == Kind::Service { moves::past(app, &asked.subject)? } else { Vec::new() };
+        let gone_ms = past.first().map(|last| last.time_ms).filter(|ms| ms + DAY_MS > now_ms);
+        let is_down = gone_ms.is_some() || asked.address.is_none();
+        let found = if is_down { moves::destination(app, &past, near)? } else { near.first().copied() };
+        let Some(found) = found else { return Ok(false) };
+        let miss = search.miss(asked, found, is_down, now_ms);
+        let subject = miss.subject.clone();
+        let told = app.journal()?.read(move |database| database.latest_about(&subject))?;
+        // A miss from before the service went down says nothing of a move.
+        let is_new = told.iter().all(|one| one.hints != miss.hints || Some(one.time_ms) < gone_ms);
+        let of_name = self.pairs.entry(found.clone()).or_default();
+        if is_new || !of_name.contains(&miss.subject) {
+            of_name.push(miss.subject.clone());
+            *self.counts.entry(asked.address).or_default() += 1;
+        }
+        if is_new {
+            app.journal()?.record(vec![miss], Vec::new());
+        }
+        Ok(true)
     }
 }

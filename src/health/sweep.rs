@@ -90,7 +90,7 @@ mod tests {
     use crate::commit::direct;
     use crate::model::fact::Stamp;
     use crate::model::fixtures::{instance_row, key, key_at, service};
-    use crate::model::{ClusterKey, Instance, InstanceKey, Row};
+    use crate::model::{ClusterKey, Instance, InstanceKey, Row, ServiceSettings, minimum};
 
     fn all(_: &str) -> bool {
         true
@@ -108,6 +108,8 @@ mod tests {
     fn empty_services_are_removed_in_the_fifth_round() {
         let registry = Registry::default();
         registry.ensure_service(&service("g@@empty"));
+        let needed = ServiceSettings { metadata: [(minimum::KEY, "1")].into_iter().collect(), ..Default::default() };
+        registry.apply(Row::Service(service("g@@needed"), Some(Arc::new(needed))), 0, true);
         registry.apply(instance_row(key("g@@used", "1.1.1.1"), Instance::default()), 0, true);
         let mut sweep = Sweep::new(0, 50_000, 30_000);
         assert_eq!(names(sweep.tick(49_999, &registry, &all)), [] as [&str; 0]);

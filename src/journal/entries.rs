@@ -292,6 +292,7 @@ impl Database {
         }
         for entry in &mut page.entries {
             entry.hints.suspects.retain(|suspect| visible(&suspect.change.subject));
+            entry.hints.near.take_if(|near| !visible(near));
         }
         Ok(page)
     }

@@ -241,7 +241,7 @@ pub(crate) struct Hints {
     /// The changes that may have caused an incident, the most likely first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) suspects: Vec<Suspect>,
-    /// What exists in place of the subject of a miss.
+    /// What exists in place of the subject of a miss, or where the provider of an outage has moved.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) near: Option<Box<Subject>>,
 }
@@ -299,6 +299,11 @@ impl Entry {
         suspects.chain(self.hints.near.as_deref_mut()).chain([&mut self.subject])
     }
 
+    /// Returns the service to which the provider of an outage has moved.
+    pub(crate) fn moved_to(&self) -> Option<&Subject> {
+        self.hints.near.as_deref().filter(|_| self.subject.kind == Kind::Outage)
+    }
+
     pub(crate) fn is_publication(&self) -> bool {
         self.subject.kind == Kind::Configuration && self.action != Action::Removed
     }
@@ -317,6 +322,9 @@ impl fmt::Display for Entry {
         let parts: Vec<_> = parts.into_iter().flatten().filter(|part| !part.is_empty()).collect();
         if !parts.is_empty() {
             write!(f, ": {}", parts.join(", "))?;
+        }
+        if let Some(service) = self.moved_to() {
+            write!(f, "; its provider seems to have moved to {service}")?;
         }
         for (index, suspect) in self.hints.suspects.iter().enumerate() {
             write!(f, "{} {suspect}", if index == 0 { "; it began to fail" } else { ", and" })?;

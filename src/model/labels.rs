@@ -7,26 +7,35 @@ use super::DEFAULT_NAMESPACE;
 
 /// The names of the namespaces that operators have created, by their ids. Names need not be unique.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub(crate) struct Labels(HashMap<Arc<str>, String>);
+pub(crate) struct Labels {
+    names: HashMap<Arc<str>, String>,
+    /// How many namespaces have each name. A page shows all namespaces, so it must not search for each.
+    counts: HashMap<String, usize>,
+}
 
 impl<I: Into<Arc<str>>, N: Into<String>> FromIterator<(I, N)> for Labels {
     fn from_iter<T: IntoIterator<Item = (I, N)>>(pairs: T) -> Self {
-        Self(pairs.into_iter().map(|(id, name)| (id.into(), name.into())).collect())
+        let names: HashMap<_, String> = pairs.into_iter().map(|(id, name)| (id.into(), name.into())).collect();
+        let mut counts = HashMap::new();
+        for name in names.values() {
+            *counts.entry(name.clone()).or_default() += 1;
+        }
+        Self { names, counts }
     }
 }
 
 impl Labels {
     pub(crate) fn ids(&self) -> impl Iterator<Item = &str> {
-        self.0.keys().map(|id| &**id).chain([DEFAULT_NAMESPACE])
+        self.names.keys().map(|id| &**id).chain([DEFAULT_NAMESPACE])
     }
 
     /// Whether the namespace was made on purpose. Clients can also use any other id.
     pub(crate) fn is_created(&self, id: &str) -> bool {
-        id == DEFAULT_NAMESPACE || self.0.contains_key(id)
+        id == DEFAULT_NAMESPACE || self.names.contains_key(id)
     }
 
     pub(crate) fn name(&self, id: &str) -> Option<&str> {
-        self.0.get(id).map(String::as_str).filter(|name| !name.trim().is_empty())
+        self.names.get(id).map(String::as_str).filter(|name| !name.trim().is_empty())
     }
 
     /// Returns what a setting may call a namespace: its id, and its name unless that is the id of another one.
@@ -36,12 +45,12 @@ impl Labels {
 
     /// Returns the name of a namespace, or its id if it has none. A remark is added if that could mean another one.
     pub(crate) fn shown(&self, id: &str) -> String {
-        let is_taken =
-            |text: &str| self.ids().any(|other| other != id && (other == text || self.name(other) == Some(text)));
         match self.name(id) {
-            Some(name) if name != id && is_taken(name) => format!("{name} ({id})"),
+            Some(name) if name != id && (self.is_created(name) || self.counts.get(name) > Some(&1)) => {
+                format!("{name} ({id})")
+            }
             Some(name) => name.to_owned(),
-            None if !self.is_created(id) && is_taken(id) => format!("{id} (id)"),
+            None if !self.is_created(id) && self.counts.contains_key(id) => format!("{id} (id)"),
             None => id.to_owned(),
         }
     }

@@ -38,7 +38,8 @@ pub(crate) struct Asker<'a> {
 /// A request for a service or configuration that didn't exist.
 pub(super) struct Asked {
     pub(super) subject: Subject,
-    pub(super) address: IpAddr,
+    /// `None` if an outage asks in place of its subscribers.
+    pub(super) address: Option<IpAddr>,
     pub(super) app: String,
     pub(super) user: Option<Arc<str>>,
 }
@@ -96,8 +97,17 @@ impl Inbox {
         let ([namespace, group, name], app) =
             (names.map(str::to_owned), asker.app.chars().take(MAX_APP_CHARS).collect());
         let subject = Subject { kind, namespace, group, name };
-        asked.insert(hash, Asked { subject, address: asker.address, app, user: user.cloned() });
+        asked.insert(hash, Asked { subject, address: Some(asker.address), app, user: user.cloned() });
         true
+    }
+
+    /// Adds a service whose outage has begun, if there is room.
+    pub(super) fn add_outage(&self, subject: Subject) {
+        let asked = &mut self.0.lock().likely.asked;
+        if asked.len() < MAX_ASKED {
+            let hash = FixedState::default().hash_one((subject.kind, subject.names()));
+            asked.entry(hash).or_insert(Asked { subject, address: None, app: String::new(), user: None });
+        }
     }
 
     pub(super) fn take(&self) -> Vec<Asked> {
@@ -141,6 +151,8 @@ impl Forms {
 
     /// Whether the client may also have used the other form. That is assumed if another request has taken the place.
     pub(super) fn may_be_both(&self, Asked { subject, address, .. }: &Asked) -> bool {
-        self.place(*address, subject.names()).is_none_or(|(place, value)| place.load(Relaxed) != value)
+        address
+            .and_then(|address| self.place(address, subject.names()))
+            .is_none_or(|(place, value)| place.load(Relaxed) != value)
     }
 }

@@ -1,13 +1,32 @@
 //! Finds what exists in place of the names that clients have asked for, in one pass over all names.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap, HashSet};
+use std::hash::BuildHasher;
 
+use foldhash::fast::FixedState;
+
+use super::advice::Evidence;
 use super::inbox::{Asked, Families, Forms};
 use super::near;
 use crate::model::DEFAULT_APP;
+use crate::model::address::with_port;
 use crate::model::configuration::Key;
 use crate::model::journal::{Action, Entry, Hints, Kind, Subject};
+use crate::model::labels::Labels;
 use crate::registry::Registry;
+
+/// No more near names than this are examined for one request.
+const MAX_NEAR: usize = 10;
+
+/// Returns the instances of a service as `ip:port`. A configuration has none.
+pub(super) fn addresses(registry: &Registry, subject: &Subject) -> BTreeSet<String> {
+    let service = subject.service().and_then(|key| registry.find_service(&key));
+    service.iter().flat_map(|service| service.slots()).map(|slot| with_port(slot.ip(), slot.port())).collect()
+}
+
+fn group_hash(kind: Kind, namespace: &str, group: &str) -> u64 {
+    FixedState::default().hash_one((kind, namespace, group))
+}
 
 /// Whether a client that asks for `subject` gets something. An empty service doesn't count.
 pub(super) fn exists(registry: &Registry, subject: &Subject) -> bool {
@@ -20,8 +39,9 @@ pub(super) struct Search {
     by_family: HashMap<u64, Vec<Subject>>,
     /// The keys of all configurations, in order.
     keys: Vec<Key>,
-    /// The names of the namespaces, by their ids.
-    labels: HashMap<String, String>,
+    /// The hashes of the groups that have services or configurations.
+    groups: HashSet<u64>,
+    labels: Labels,
     pub(super) existing: Families,
 }
 
@@ -29,44 +49,58 @@ impl Search {
     pub(super) fn new<'a>(registry: &Registry, asked: impl Iterator<Item = &'a Subject>) -> Self {
         let mut by_family: HashMap<_, _> = asked.map(|one| (near::family(one.kind, &one.name), Vec::new())).collect();
         let mut existing = Families::default();
+        let mut groups = HashSet::new();
         let mut note = |family, subject: &dyn Fn() -> Subject| {
             existing.insert(family);
             by_family.entry(family).and_modify(|found| found.push(subject()));
         };
         for key in registry.services().iter().filter(|service| !service.is_empty()).map(|service| service.key()) {
+            groups.insert(group_hash(Kind::Service, &key.namespace, key.group()));
             note(near::family(Kind::Service, key.plain_name()), &|| Subject::of_service(Kind::Service, key));
         }
         let keys: Vec<Key> = registry.configurations().list(None).into_iter().map(|(key, _)| key).collect();
         for key in &keys {
+            groups.insert(group_hash(Kind::Configuration, key.namespace(), key.group()));
             note(near::family(Kind::Configuration, key.data_id()), &|| Subject::of_configuration(key));
         }
-        let labels = registry.settings().namespaces().into_iter().map(|(id, one)| (id.to_string(), one.name)).collect();
-        Self { by_family, keys, labels, existing }
+        Self { by_family, keys, groups, labels: registry.settings().labels(), existing }
     }
 
-    /// Returns the entry for a request, if it is a miss.
-    pub(super) fn miss(&self, asked: &Asked, forms: &Forms, now_ms: u64) -> Option<Entry> {
-        let Asked { subject, address, app, user } = asked;
-        let is_named = |found: &Subject| {
-            self.labels.get(&found.namespace).is_some_and(|name| name.eq_ignore_ascii_case(&subject.namespace))
+    /// Returns what exists near a name, the nearest first.
+    pub(super) fn near(&self, subject: &Subject) -> Vec<&Subject> {
+        let family = self.by_family.get(&near::family(subject.kind, &subject.name)).into_iter().flatten();
+        let others = family.filter(|found| *found != subject);
+        let mut near: Vec<_> =
+            others.filter_map(|found| Some((near::distance(subject, found, &self.labels)?, found))).collect();
+        near.sort_by_key(|(distance, _)| *distance);
+        near.into_iter().map(|(_, found)| found).take(MAX_NEAR).collect()
+    }
+
+    /// Returns what a request may have meant, the nearest first. That is nothing if it is no miss.
+    pub(super) fn candidates(&self, asked: &Asked, forms: &Forms) -> Vec<&Subject> {
+        let near = self.near(&asked.subject);
+        let is_optional = |found: &&Subject| {
+            found.kind == Kind::Configuration && self.is_optional(&asked.subject, found, forms.may_be_both(asked))
         };
-        let family = self.by_family.get(&near::family(subject.kind, &subject.name))?.iter();
-        let near = family.filter_map(|found| Some((near::distance(subject, found, is_named(found))?, found)));
-        let (_, found) = near.min_by_key(|(distance, _)| *distance)?;
-        if found == subject
-            || (subject.kind == Kind::Configuration && self.is_optional(subject, found, forms.may_be_both(asked)))
-        {
-            return None;
-        }
+        if near.first().is_some_and(is_optional) { Vec::new() } else { near }
+    }
+
+    /// Returns the entry for a request that has missed `found`.
+    pub(super) fn miss(&self, asked: &Asked, found: &Subject, has_moved: bool, now_ms: u64) -> Entry {
+        let Asked { subject, address, app, user } = asked;
+        let is_rival = |other: &&Subject| other.namespace == found.namespace && other.group != found.group;
+        let is_group_wrong = !self.groups.contains(&group_hash(subject.kind, &found.namespace, &subject.group))
+            && !self.near(subject).iter().any(is_rival);
+        let evidence = Evidence { asked: subject, found, labels: &self.labels, has_moved, is_group_wrong };
         let by =
             if matches!(&**app, "" | "unknown" | "-" | DEFAULT_APP) { String::new() } else { format!("by {app}, ") };
-        Some(Entry {
-            detail: by + &near::advice(subject, found, is_named(found)),
+        Entry {
+            detail: by + &evidence.detail(),
             user: user.as_deref().map(str::to_owned),
-            address: Some(address.to_canonical().to_string()),
+            address: address.map(|address| address.to_canonical().to_string()),
             hints: Hints { near: Some(Box::new(found.clone())), ..Hints::default() },
             ..Entry::new(now_ms, Subject { kind: Kind::Miss, ..subject.clone() }, Action::Requested)
-        })
+        }
     }
 
     /// Whether a client does well without a configuration. Spring asks for `shop`, `shop.yaml` and `shop-dev.yaml`, and

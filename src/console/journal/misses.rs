@@ -37,7 +37,7 @@ fn row(view: &View, entry: &Entry, near: &Subject) -> Markup {
             td.long {
                 (lines::kind(own, near.kind)) " " code { (view.labels.shown(&entry.subject.namespace)) "/" (entry.subject.group) "/" (entry.subject.name) } " "
                 small {
-                    (own.asked_by) " " (entry.address.as_deref().unwrap_or_default())
+                    @if let Some(address) = &entry.address { (own.asked_by) " " (address) } @else { (own.outage) }
                     @if let Some(user) = &entry.user { " (" (user) ")" }
                     " · " (time(entry.time_ms, "%H:%M:%S"))
                 }

@@ -1,7 +1,7 @@
 //! Tests what the journal says about requests for names that are nearly right.
 
 use super::{KEEP, PATIENCE, entries, lines, run, wait_for_lines};
-use crate::auth::Site;
+use crate::auth::{PROPERTIES, Site};
 use crate::requests::Requests;
 use crate::server::Server;
 use crate::wait::wait_until;
@@ -19,13 +19,16 @@ fn target(name: &str, is_read: bool) -> String {
 
 #[test]
 fn a_miss_names_what_exists_and_the_property_once() {
-    // What exists, what a client asks for, and the advice if that is a miss.
+    // What exists, what a client asks for, and the advice if that is a miss. `$` is the end of the text.
     let cases = [
-        ("ns 7f/G/a", "ns public/G/a", "service 7f/G/a exists; set spring.cloud.nacos.discovery.namespace=7f"),
+        ("ns 7f/G/a", "ns public/G/a", "service Shop/G/a exists; the client uses the default namespace"),
+        ("ns Shop/G/l,ns 00/G/l", "ns 7f/G/l", "the provider needs the id of the namespace"),
+        ("ns 7f/I/m", "ns 7f/G/m", "service Shop/I/m exists$"),
+        ("ns 7f/G/n,ns 7f/I/n", "ns 7f/H/n", "service Shop/G/n exists$"),
         ("ns 7f/G/b,ns 00/G/b", "ns Shop/G/b", "namespace=7f (the id of the namespace, not its name)"),
         ("ns 7f/G/c", "ns 7f/H/c", "discovery.group=G"),
         ("ns 7f/G/d", "ns 7f/G/D", "ask for d, or change its spring.application.name"),
-        ("cs /G/e.yaml", "cs 7f/G/e.yaml", "leave spring.cloud.nacos.config.namespace empty"),
+        ("cs /G/e.yaml", "cs 7f/G/e.yaml", "configuration public/G/e.yaml exists$"),
         ("cs /G/f.yml", "cs /G/f,cs /G/f.properties,cs /G/f-dev.properties", "config.file-extension=yml"),
         ("cs /G/g.yaml", "cs /G/g", "name g.yaml in spring.config.import"),
         ("cs /G/h", "cs /G/h.yaml", "name h in spring.config.import"),
@@ -50,13 +53,13 @@ fn a_miss_names_what_exists_and_the_property_once() {
         wait_for_lines(&server, &format!("kind=miss&name=last{round}"), "address", &["127.0.0.1"]);
         wait_until(PATIENCE, "all misses", || {
             let found = lines(&entries(&server, "kind=miss"), "detail");
-            let has_all = advice.iter().all(|text| found.iter().any(|one| one.contains(text)));
+            let has_all = advice.iter().all(|text| found.iter().any(|one| format!("{one}$").contains(text)));
             if has_all && found.len() == advice.len() + round { Ok(()) } else { Err(format!("{found:#?}")) }
         });
         server.term_and_restart();
     }
     let printed = run(&["journal", "--server", &server.address().to_string(), "--service", "last1"]).printed();
-    let miss = "miss 7f/H/last1 requested: by cart, not found, but service 7f/G/last1 exists";
+    let miss = "miss 7f/H/last1 requested: by cart, not found, but service Shop/G/last1 exists";
     assert!(printed.contains(miss), "{printed}");
 }
 
@@ -73,4 +76,31 @@ fn a_miss_is_only_shown_to_those_who_may_read_both_names() {
     }
     assert_eq!(lines(&entries(&site.server, &format!("kind=miss&accessToken={ann}")), "name"), ["b"]);
     assert!(site.by(&ann, "GET", "/v1/journal?kind=miss&pageSize=1").text().contains(r#""next":null"#));
+}
+
+#[test]
+fn an_outage_says_where_its_provider_has_moved_to_those_who_may_read_that() {
+    let site = Site::start_with(&format!("{PROPERTIES}\nnacre.journal.outage-ms=3000"), &[]);
+    let ann = site.user("ann", "secret-password", &[("prod:*:*", "r")]);
+    let admin = format!("accessToken={}", site.admin);
+    let change = |method, name: &str| site.server.change(method, &format!("{}&{admin}", target(name, false)));
+    for name in ["down", "early", "late"] {
+        change("POST", &format!("ns dev/G/{name}"));
+        let name = format!("ns prod/G/{name}");
+        change("POST", &name);
+        let subscription = format!("{}&udpPort=9&clientIP=127.0.0.1&{admin}", target(&name, true));
+        site.server.ask_with("GET", &subscription, &[("User-Agent", "Nacos-Java-Client:v1.4.2")]);
+        // The entries of the journal need different times.
+        std::thread::sleep(std::time::Duration::from_millis(2));
+        change("DELETE", &name);
+    }
+    change("POST", "ns public/G/early");
+    wait_for_lines(&site.server, &format!("kind=outage&{admin}"), "action", &["began"; 3]);
+    wait_for_lines(&site.server, &format!("kind=miss&{admin}"), "name", &["early"]);
+    change("POST", "ns public/G/late");
+    wait_for_lines(&site.server, &format!("kind=miss&{admin}"), "name", &["early", "late"]);
+    for (token, count) in [(&site.admin, 1), (&ann, 0)] {
+        let text = site.by(token, "GET", "/v1/journal?kind=outage").text();
+        assert_eq!((text.matches("\"near\"").count(), text.matches("public").count()), (count, count), "{text}");
+    }
 }

@@ -1,0 +1,87 @@
+//! Finds out from the journal whether the provider of a service that is down has moved to a near name.
+//!
+//! A deploy that loses a property does that. A namesake that has been running in another environment all along is no
+//! explanation, even if it is deployed at the same time.
+
+use std::collections::BTreeSet;
+
+use super::{DAY_MS, KEPT_MS, search};
+use crate::api::App;
+use crate::error::Result;
+use crate::model::journal::{Action, Entry, Kind, Subject};
+
+/// A new instance may be there this many ms before the old one ends.
+const OVERLAP_MS: u64 = 60_000;
+/// Instances that register within this many ms of each other were started together.
+const TOGETHER_MS: u64 = 3_000;
+
+/// Returns the latest entries about the instances of a service, the newest first.
+pub(super) fn past(app: &App, service: &Subject) -> Result<Vec<Entry>> {
+    let instances = Subject { kind: Kind::Instance, ..service.clone() };
+    app.journal()?.read(move |database| database.latest_about(&instances))
+}
+
+/// Returns the one of the `near` services to which the provider with the past `old` has moved.
+pub(super) fn destination<'n>(app: &App, old: &[Entry], near: &[&'n Subject]) -> Result<Option<&'n Subject>> {
+    for found in near {
+        if is_move(old, &past(app, found)?, &search::addresses(&app.registry, found)) {
+            return Ok(Some(found));
+        }
+    }
+    Ok(None)
+}
+
+/// `old` and `new` are the pasts of two services, and `present` has the addresses of the second.
+fn is_move(old: &[Entry], new: &[Entry], present: &BTreeSet<String>) -> bool {
+    let Some(gone_ms) = old.first().map(|last| last.time_ms) else { return false };
+    let is_about = |entry: &Entry, address: &String| entry.instance.as_ref() == Some(address);
+    // A process that registers in both places has not moved.
+    let started_ms = old.iter().find(|entry| entry.action == Action::Registered).map_or(0, |entry| entry.time_ms);
+    let from_ms = gone_ms.saturating_sub(OVERLAP_MS).max(started_ms + TOGETHER_MS).min(gone_ms);
+    let arrival_ms = |address| {
+        let first = new.iter().rfind(|entry| is_about(entry, address) && entry.time_ms + DAY_MS > gone_ms)?;
+        (first.action == Action::Registered && first.time_ms >= from_ms).then_some(first.time_ms)
+    };
+    let has_same_address =
+        present.iter().any(|one| arrival_ms(one).is_some() && old.iter().any(|entry| is_about(entry, one)));
+    // A container gets another address, so a service that is wholly new at that time counts too.
+    let mut involved =
+        new.iter().filter(|entry| entry.time_ms + DAY_MS > gone_ms).flat_map(|entry| &entry.instance).chain(present);
+    has_same_address
+        || (!present.is_empty() && involved.all(|one| arrival_ms(one).is_some_and(|ms| ms <= gone_ms + KEPT_MS)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Reads a past such as `a+0 a-100`, in which the instance `a` comes at second 0 and goes at second 100.
+    fn read(text: &str) -> Vec<Entry> {
+        let entry = |step: &str| {
+            let (address, second) = step.split_once(['+', '-']).unwrap();
+            let action = if step.contains('+') { Action::Registered } else { Action::Deregistered };
+            let entry = Entry::new(second.parse::<u64>().unwrap() * 1_000, Subject::named(Kind::Instance, "s"), action);
+            Entry { instance: Some(address.into()), ..entry }
+        };
+        text.split_whitespace().rev().map(entry).collect()
+    }
+
+    #[test]
+    fn only_a_namesake_that_has_taken_over_is_a_move() {
+        for (story, old, new, present, expected) in [
+            ("the same address", "a+0 a-900", "a+920", "a", true),
+            ("beside a namesake, hours later", "a+0 a-900", "b+0 a+9000", "a b", true),
+            ("a new container", "a+0 a-900", "b+880", "b", true),
+            ("a namesake all along", "a+0 a-900", "b+100", "b", false),
+            ("one that is older than the journal", "a+0 a-900", "c+910", "b c", false),
+            ("a deploy of the namesake", "a+0 a-900", "c+910 b-915", "c", false),
+            ("a namesake hours later", "a+0 a-900", "b+9000", "b", false),
+            ("one process in both places", "a+0 a-20", "a+1", "a", false),
+            ("its restart in one of them", "a+0 a-900", "a+1 a-900 a+920", "a", false),
+            ("no past", "", "a+0", "a", false),
+        ] {
+            let present = present.split(' ').map(str::to_owned).collect();
+            assert_eq!(is_move(&read(old), &read(new), &present), expected, "{story}");
+        }
+    }
+}
