@@ -1,7 +1,8 @@
 //! Keeps the checks from getting this machine blocked by a database.
 //!
 //! MySQL counts the handshakes that an address breaks off, until its next successful login. At `max_connect_errors`, 100
-//! by default, it refuses the address, and so every application there. A wrong password doesn't count.
+//! by default, it refuses the address, and so every application there. A wrong password doesn't count, and neither does
+//! leaving when the server asks for a login method that the check lacks.
 //!
 //! - A login that is too slow for its check goes on in the background. Meanwhile, checks fail without a connection.
 //! - After a failed TLS handshake, checks go without TLS for a time that doubles with each further one.

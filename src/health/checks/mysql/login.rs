@@ -20,8 +20,6 @@ const HASH_IS_KNOWN: u8 = 3;
 const SEND_PASSWORD: u8 = 4;
 /// The code by which MySQL says that a client lacks the login method.
 const UNSUPPORTED_METHOD: u16 = 1251;
-/// A method that the check lacks may ask for a password this many times.
-const MAX_PROMPTS: usize = 3;
 /// A server may ask for this many rounds of hashing. More would hold up all other checks.
 const MAX_ROUNDS: u32 = 8_192;
 /// A server's public key has at most this many bytes, for the same reason.
@@ -72,18 +70,6 @@ pub(super) async fn run(mut connection: Connection, account: &Account, tries_tls
     Ok(connection)
 }
 
-/// Ends a login that the check can't complete with an empty password. The server then refuses it, whereas it would
-/// count a closed connection as a broken handshake.
-async fn decline(connection: &mut Connection) -> Result<(), Fault> {
-    for _ in 0..MAX_PROMPTS {
-        connection.send(&[0]).await?;
-        if matches!(connection.receive().await.as_deref(), Err(_) | Ok([OK, ..])) {
-            break;
-        }
-    }
-    Err(Fault::Server(UNSUPPORTED_METHOD))
-}
-
 /// The way in which the server wants the password to be proven.
 struct Challenge<'a> {
     method: AuthPlugin<'static>,
@@ -103,10 +89,7 @@ impl Challenge<'_> {
         loop {
             let answer = match (&*connection.receive().await?, &self.method) {
                 ([OK, ..], _) => return Ok(()),
-                ([SWITCH, request @ ..], _) => match self.switch(request) {
-                    Some(answer) => answer,
-                    None => return decline(connection).await,
-                },
+                ([SWITCH, request @ ..], _) => self.switch(request)?,
                 ([MORE, HASH_IS_KNOWN], Sha2) => continue,
                 ([MORE, SEND_PASSWORD], Sha2) if connection.is_encrypted => whole.clone(),
                 ([MORE, SEND_PASSWORD], Sha2) => vec![SEND_KEY],
@@ -117,11 +100,10 @@ impl Challenge<'_> {
                 ([MORE, salt @ ..] | salt, MariadbParsec { .. }) => {
                     self.method.read_add_data(salt).ok_or(Fault::Unreadable)?;
                     if matches!(self.method, MariadbParsec { iterations, .. } if iterations > MAX_ROUNDS) {
-                        return decline(connection).await;
+                        return Err(Fault::Server(UNSUPPORTED_METHOD));
                     }
                     self.proof()
                 }
-                ([MORE, ..], _) => return decline(connection).await,
                 _ => return Err(Fault::Unreadable),
             };
             connection.send(&answer).await?;
@@ -130,8 +112,8 @@ impl Challenge<'_> {
         }
     }
 
-    /// Changes to the method that `request` names, and returns the first answer in it, if the method is known.
-    fn switch(&mut self, request: &[u8]) -> Option<Vec<u8>> {
+    /// Changes to the method that `request` names, and returns the first answer in it.
+    fn switch(&mut self, request: &[u8]) -> Result<Vec<u8>, Fault> {
         // The library's parser drops a final zero, which one in 256 nonces of MariaDB's methods has by chance.
         let mut parts = request.splitn(2, |byte| *byte == 0);
         self.method = AuthPlugin::from_bytes(parts.next().unwrap_or_default()).into_owned();
@@ -140,9 +122,9 @@ impl Challenge<'_> {
             AuthPlugin::MysqlNativePassword | AuthPlugin::CachingSha2Password => self.nonce.truncate(20),
             AuthPlugin::Ed25519 => {}
             // An empty packet asks for the salt.
-            AuthPlugin::MariadbParsec { .. } => return Some(Vec::new()),
-            _ => return None,
+            AuthPlugin::MariadbParsec { .. } => return Ok(Vec::new()),
+            _ => return Err(Fault::Server(UNSUPPORTED_METHOD)),
         }
-        Some(self.proof())
+        Ok(self.proof())
     }
 }

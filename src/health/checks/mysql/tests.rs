@@ -151,8 +151,8 @@ async fn a_method_that_reveals_the_password_or_takes_too_long_is_refused() {
     let (result, answers) = dialogue(&[greeting(), switch(2, "parsec", &[1; 32]), salt(0), done(6), done(1)]).await;
     assert!(matches!(result, CheckResult::Ok(_)) && answers[2].len() == 96);
     assert_eq!(dialogue(&[greeting(), switch(2, "parsec", &[1; 32]), salt(20)]).await.0, CheckResult::FailNow);
-    let (result, answers) = dialogue(&[greeting(), switch(2, "mysql_clear_password", &[]), sql_error(4)]).await;
-    assert_eq!((result, &answers[1..]), (CheckResult::FailNow, &[vec![0]][..]), "the handshake ends in order");
+    let (result, answers) = dialogue(&[greeting(), switch(2, "mysql_clear_password", &[])]).await;
+    assert_eq!((result, answers.len()), (CheckResult::FailNow, 1));
 }
 
 #[tokio::test]
