@@ -200,8 +200,9 @@ impl Judge {
 
 /// Returns a hash of some names and their instances.
 fn state_of(app: &App, subjects: &[&Subject]) -> u64 {
-    let addresses: Vec<_> = subjects.iter().map(|subject| search::addresses(&app.registry, subject)).collect();
-    FixedState::default().hash_one((subjects, addresses))
+    let services = subjects.iter().filter_map(|subject| app.registry.find_service(&subject.service()?));
+    let instances: Vec<_> = services.map(|service| (service.len(), service.digest())).collect();
+    FixedState::default().hash_one((subjects, instances))
 }
 
 impl Day {

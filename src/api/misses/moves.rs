@@ -5,10 +5,12 @@
 
 use std::collections::BTreeSet;
 
-use super::{DAY_MS, KEPT_MS, search};
+use super::{DAY_MS, KEPT_MS};
 use crate::api::App;
 use crate::error::Result;
+use crate::model::address::with_port;
 use crate::model::journal::{Action, Entry, Kind, Subject};
+use crate::registry::Registry;
 
 /// A new instance may be there this many ms before the old one ends.
 const OVERLAP_MS: u64 = 60_000;
@@ -24,11 +26,17 @@ pub(super) fn past(app: &App, service: &Subject) -> Result<Vec<Entry>> {
 /// Returns the one of the `near` services to which the provider with the past `old` has moved.
 pub(super) fn destination<'n>(app: &App, old: &[Entry], near: &[&'n Subject]) -> Result<Option<&'n Subject>> {
     for found in near {
-        if is_move(old, &past(app, found)?, &search::addresses(&app.registry, found)) {
+        if is_move(old, &past(app, found)?, &addresses(&app.registry, found)) {
             return Ok(Some(found));
         }
     }
     Ok(None)
+}
+
+/// Returns the instances of a service as `ip:port`.
+fn addresses(registry: &Registry, subject: &Subject) -> BTreeSet<String> {
+    let service = subject.service().and_then(|key| registry.find_service(&key));
+    service.iter().flat_map(|service| service.slots()).map(|slot| with_port(slot.ip(), slot.port())).collect()
 }
 
 /// `old` and `new` are the pasts of two services, and `present` has the addresses of the second.
@@ -38,15 +46,16 @@ fn is_move(old: &[Entry], new: &[Entry], present: &BTreeSet<String>) -> bool {
     // A process that registers in both places has not moved.
     let started_ms = old.iter().find(|entry| entry.action == Action::Registered).map_or(0, |entry| entry.time_ms);
     let from_ms = gone_ms.saturating_sub(OVERLAP_MS).max(started_ms + TOGETHER_MS).min(gone_ms);
+    // An earlier move doesn't matter if the provider has come back since.
+    let is_relevant = |entry: &Entry| entry.time_ms >= started_ms.max(gone_ms.saturating_sub(DAY_MS));
     let arrival_ms = |address| {
-        let first = new.iter().rfind(|entry| is_about(entry, address) && entry.time_ms + DAY_MS > gone_ms)?;
+        let first = new.iter().rfind(|entry| is_about(entry, address) && is_relevant(entry))?;
         (first.action == Action::Registered && first.time_ms >= from_ms).then_some(first.time_ms)
     };
     let has_same_address =
         present.iter().any(|one| arrival_ms(one).is_some() && old.iter().any(|entry| is_about(entry, one)));
     // A container gets another address, so a service that is wholly new at that time counts too.
-    let mut involved =
-        new.iter().filter(|entry| entry.time_ms + DAY_MS > gone_ms).flat_map(|entry| &entry.instance).chain(present);
+    let mut involved = new.iter().filter(|entry| is_relevant(entry)).flat_map(|entry| &entry.instance).chain(present);
     has_same_address
         || (!present.is_empty() && involved.all(|one| arrival_ms(one).is_some_and(|ms| ms <= gone_ms + KEPT_MS)))
 }
@@ -72,6 +81,7 @@ mod tests {
             ("the same address", "a+0 a-900", "a+920", "a", true),
             ("beside a namesake, hours later", "a+0 a-900", "b+0 a+9000", "a b", true),
             ("a new container", "a+0 a-900", "b+880", "b", true),
+            ("a second time", "a+0 a-100 a+300 a-900", "a+110 a-290 a+920", "a", true),
             ("a namesake all along", "a+0 a-900", "b+100", "b", false),
             ("one that is older than the journal", "a+0 a-900", "c+910", "b c", false),
             ("a deploy of the namesake", "a+0 a-900", "c+910 b-915", "c", false),

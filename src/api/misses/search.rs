@@ -1,6 +1,6 @@
 //! Finds what exists in place of the names that clients have asked for, in one pass over all names.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{HashMap, HashSet};
 use std::hash::BuildHasher;
 
 use foldhash::fast::FixedState;
@@ -9,7 +9,6 @@ use super::advice::Evidence;
 use super::inbox::{Asked, Families, Forms};
 use super::near;
 use crate::model::DEFAULT_APP;
-use crate::model::address::with_port;
 use crate::model::configuration::Key;
 use crate::model::journal::{Action, Entry, Hints, Kind, Subject};
 use crate::model::labels::Labels;
@@ -17,12 +16,6 @@ use crate::registry::Registry;
 
 /// No more near names than this are examined for one request.
 const MAX_NEAR: usize = 10;
-
-/// Returns the instances of a service as `ip:port`. A configuration has none.
-pub(super) fn addresses(registry: &Registry, subject: &Subject) -> BTreeSet<String> {
-    let service = subject.service().and_then(|key| registry.find_service(&key));
-    service.iter().flat_map(|service| service.slots()).map(|slot| with_port(slot.ip(), slot.port())).collect()
-}
 
 fn group_hash(kind: Kind, namespace: &str, group: &str) -> u64 {
     FixedState::default().hash_one((kind, namespace, group))
