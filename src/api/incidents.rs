@@ -41,10 +41,10 @@ use crate::auth::access::{Names, READ, READ_NAMESPACE};
 use crate::commit::date_ms;
 use crate::error::{Error, Result, one_line};
 use crate::journal::Journal;
-use crate::model::ServiceKey;
 use crate::model::address::ip_of;
 use crate::model::journal::{Suspect, Why};
 use crate::model::member::State;
+use crate::model::{DEFAULT_APP, ServiceKey};
 use board::{Board, News, Now, TOPICS};
 pub(crate) use watch::Sight;
 use watch::{Phase, Subscribers};
@@ -149,7 +149,11 @@ pub(super) fn sights(app: &App, keys: &[ServiceKey]) -> Vec<Sight> {
         if *subscribers > 0 && named <= NAMED_SERVICES {
             let all = app.push.subscribers(&key.namespace, key.group(), key.plain_name()).into_iter();
             waiting.extend(all.filter(|one| one.service == *key.name).take(watch::NAMED_SUBSCRIBERS).map(|one| {
-                if matches!(&*one.app, "" | "unknown" | "-") { one.ip } else { format!("{:.60} ({})", one.app, one.ip) }
+                if matches!(&*one.app, "" | "unknown" | "-" | DEFAULT_APP) {
+                    one.ip
+                } else {
+                    format!("{:.60} ({})", one.app, one.ip)
+                }
             }));
         }
         let crashed = series.iter().flat_map(|series| series.failures().chain(series.first()));

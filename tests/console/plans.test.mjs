@@ -89,14 +89,14 @@ test("two namespaces are compared side by side, and one is cloned into the other
   const states = () => tab.locator("#comparison .status").allTextContents();
   await tab.getByRole("link", { name: "Compare" }).click();
   await tab.getByLabel("Compare with").selectOption("hostile");
-  await becomes(states, ["Different", "Different", "Only in staging", "Only in hostile", "Equal"]);
+  await becomes(states, ["Different", "Different", "Only in 预发布环境", `Only in ${HOSTILE}`, "Equal"]);
   await assertUsable(tab);
   for (const name of ["differs", "typed"]) await tab.locator("summary", { hasText: name }).click();
   const lines = () => tab.locator("[data-split] tr").evaluateAll((rows) => rows.map(({ cells }) => [cells[1].textContent, cells[3].textContent]));
   await becomes(lines, [["a", "a"], [HOSTILE, "b"], ["", "b2"], ["c", "c"]]);
   await tab.getByText("type: yaml").waitFor();
-  await tab.getByRole("link", { name: "Only in hostile" }).click();
-  await becomes(states, ["Only in hostile"]);
+  await tab.getByRole("link", { name: `Only in ${HOSTILE}` }).click();
+  await becomes(states, [`Only in ${HOSTILE}`]);
 
   await button(tab, "Clone all").click();
   await button(tab, "Show the plan").click();

@@ -227,6 +227,7 @@ impl Series {
     pub(super) fn forget_recent(&mut self) {
         self.forget_failures();
         self.below_ms = None;
+        // The present number of instances must not pass for a scale-down, however long it lasts.
         self.supply = Supply::default();
         self.shortfall.iter_mut().for_each(Shortfall::forget_recent);
     }
