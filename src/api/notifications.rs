@@ -25,6 +25,8 @@ use super::survey::{self, Question};
 use crate::commit::date_ms;
 use crate::error::Result;
 use crate::journal::{Filter, Journal, MAX_PAGE, Memo, Visible};
+use crate::model::journal::Entry;
+use crate::model::labels::Labels;
 use crate::settings::NotifySettings;
 use crate::webhook::{self, Failure, Notification, Obstacle};
 use outbox::Outbox;
@@ -120,6 +122,20 @@ pub(crate) async fn run(app: Arc<App>) {
     }
 }
 
+/// Leaves out the entries and suspects of other `namespaces`. A near name stays, because it explains its entry.
+fn keep_chosen(entries: &mut Vec<Entry>, namespaces: &[String], labels: &Labels) {
+    let is_chosen = |entry: &Entry| {
+        let id = &entry.subject.namespace;
+        namespaces.is_empty()
+            || id.is_empty()
+            || labels.spellings(id).any(|text| namespaces.iter().any(|one| one == text))
+    };
+    entries.retain(is_chosen);
+    for entry in entries {
+        entry.hints.suspects.retain(|suspect| is_chosen(&suspect.change));
+    }
+}
+
 impl Sender<'_> {
     /// Moves new entries from the journal to the outbox.
     async fn read_on(&mut self, settings: &NotifySettings, off_ms: u64) -> Result<()> {
@@ -129,13 +145,9 @@ impl Sender<'_> {
         while cursor.id != last_id && self.shared.outbox.lock().has_room() {
             let (after, from_ms) = (Some(cursor.id), Some(cursor.since_ms));
             let filter = Filter { kinds: settings.kinds.clone(), after, from_ms, size: MAX_PAGE, ..Filter::default() };
-            let chosen = settings.namespaces.clone();
-            let labels = self.app.registry.settings().labels();
-            let visible: Visible = Box::new(move |about| {
-                let is_chosen = |spelling| chosen.iter().any(|one| one == spelling);
-                chosen.is_empty() || about.namespace.is_empty() || labels.spellings(&about.namespace).any(is_chosen)
-            });
-            let page = self.journal.ask(move |database| database.page(&filter, &visible)).await?;
+            let visible: Visible = Box::new(|_| true);
+            let mut page = self.journal.ask(move |database| database.page(&filter, &visible)).await?;
+            keep_chosen(&mut page.entries, &settings.namespaces, &self.app.registry.settings().labels());
             self.shared.outbox.lock().add(page.entries, self.app.clock.now_ms());
             cursor.id = page.last;
             if page.last >= last_id {

@@ -265,3 +265,17 @@ fn a_cluster_tells_once_of_a_service_below_its_minimum_in_a_namespace_that_is_ch
     receiver.wait_for("incident cart ended");
     assert_eq!(receiver.taken(), [["incident cart began"], ["incident cart ended"]]);
 }
+
+#[test]
+fn a_message_says_that_the_provider_has_left_the_chosen_namespace() {
+    let receiver = Receiver::start();
+    let server = Server::configured(&[], &(receiver.properties(3_000) + "nacre.notify.namespaces=prod"));
+    server.change("POST", "/v1/ns/service?namespaceId=prod&serviceName=stock&metadata=nacre.min-instances=1");
+    server.register("stock", "10.0.0.1", 80, &format!("namespaceId=prod&{DYING}"));
+    let last_action = || lines(&entries(&server, "kind=instance&pageSize=1"), "action");
+    wait_for_value(PATIENCE, "the expiry", ["expired"], last_action);
+    server.register("stock", "10.0.0.1", 80, KEEP);
+    receiver.wait_for("outage stock began");
+    let text = receiver.requests.lock().unwrap()[0].0["text"].to_string();
+    assert!(text.contains("its provider seems to have moved to service public/DEFAULT_GROUP/stock"), "{text}");
+}
