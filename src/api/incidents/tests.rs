@@ -90,6 +90,16 @@ impl Node {
         self.seconds += 1;
     }
 
+    /// Lets two members carry out their steps, and then compare for some seconds.
+    fn play_with(&mut self, other: &mut Node, [own, theirs]: [&str; 2], seconds: u64) {
+        own.split(", ").for_each(|step| self.step(step));
+        theirs.split(", ").for_each(|step| other.step(step));
+        for _ in 0..seconds {
+            self.tick(Some(other));
+            other.tick(Some(self));
+        }
+    }
+
     /// Carries out one step of a story. Instances are named by their ports, as in `3` or `1-4`.
     fn step(&mut self, step: &str) {
         let (verb, what) = step.split_once(' ').unwrap_or((step, ""));
@@ -175,14 +185,7 @@ fn each_story_has_its_messages() {
 #[test]
 fn members_count_each_crash_once_whichever_has_seen_it() {
     let (mut one, mut other) = (Node::default(), Node::default());
-    let mut both = |first: &str, second: &str, seconds| {
-        one.step(first);
-        other.step(second);
-        for _ in 0..seconds {
-            one.tick(Some(&other));
-            other.tick(Some(&one));
-        }
-    };
+    let mut both = |first, second, seconds| one.play_with(&mut other, [first, second], seconds);
     both("start 1-9", "start 1-9", 100);
     both("kill 1", "kill 1", 6);
     both("kill 2", "wait 0", 8);
@@ -199,14 +202,7 @@ fn members_count_each_crash_once_whichever_has_seen_it() {
 #[test]
 fn members_count_each_blackout_once_and_share_a_dismissal_until_the_next_crash() {
     let (mut one, mut other) = (Node::default(), Node::default());
-    let mut both = |first: &str, second: &str, seconds| {
-        first.split(", ").for_each(|step| one.step(step));
-        second.split(", ").for_each(|step| other.step(step));
-        for _ in 0..seconds {
-            one.tick(Some(&other));
-            other.tick(Some(&one));
-        }
-    };
+    let mut both = |first, second, seconds| one.play_with(&mut other, [first, second], seconds);
     both("subscribe, start 1", "start 1", 100);
     both("stop 1", "stop 1", 12);
     // A run can be too short to reach the other member.

@@ -272,8 +272,8 @@ fn a_message_says_that_the_provider_has_left_the_chosen_namespace() {
     let server = Server::configured(&[], &(receiver.properties(3_000) + "nacre.notify.namespaces=prod"));
     server.change("POST", "/v1/ns/service?namespaceId=prod&serviceName=stock&metadata=nacre.min-instances=1");
     server.register("stock", "10.0.0.1", 80, &format!("namespaceId=prod&{DYING}"));
-    let last_action = || lines(&entries(&server, "kind=instance&pageSize=1"), "action");
-    wait_for_value(PATIENCE, "the expiry", ["expired"], last_action);
+    let last_action = || lines(&entries(&server, "kind=instance"), "action").pop().unwrap_or_default();
+    wait_for_value(PATIENCE, "the expiry", "expired", last_action);
     server.register("stock", "10.0.0.1", 80, KEEP);
     receiver.wait_for("outage stock began");
     let text = receiver.requests.lock().unwrap()[0].0["text"].to_string();
