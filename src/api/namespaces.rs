@@ -9,6 +9,7 @@ use crate::api::{self, Admitted, App};
 use crate::error::{Error, Result};
 use crate::model::DEFAULT_NAMESPACE;
 use crate::model::command::{Command, LabelChange, LabelText, Outcome};
+use crate::model::labels::Labels;
 use crate::model::settings::Namespace;
 
 /// The maximum length of the ID of a namespace, in characters.
@@ -36,6 +37,11 @@ pub(crate) fn all(app: &App) -> Vec<(Arc<str>, Namespace)> {
 /// Returns the IDs of the namespaces that have configurations, each with their number.
 pub(crate) fn with_configurations(app: &App) -> BTreeMap<Box<str>, usize> {
     app.registry.configurations().counts().into_iter().map(|(id, count)| ((*id).into(), count)).collect()
+}
+
+/// Returns the names by which people know the namespaces.
+pub(crate) fn labels(app: &App) -> Labels {
+    app.registry.settings().labels()
 }
 
 /// Creates a label. Returns `false` if the namespace has one already.

@@ -24,7 +24,7 @@ pub(crate) async fn create(app: &App, admitted: &Admitted, key: ServiceKey, sett
     if !app.has_group() {
         require_new(app, &key)?;
     }
-    settings.checked_minimum()?;
+    settings.checked_minimum().map_err(Error::Input)?;
     api::change(app, admitted, Command::CreateService(key, settings)).await.map(drop)
 }
 
@@ -33,7 +33,7 @@ pub(crate) async fn update(app: &App, admitted: &Admitted, key: ServiceKey, sett
     if !app.has_group() {
         require_known(app, &key)?;
     }
-    settings.checked_minimum()?;
+    settings.checked_minimum().map_err(Error::Input)?;
     api::change(app, admitted, Command::UpdateService(key, settings)).await.map(drop)
 }
 

@@ -60,7 +60,7 @@ impl View {
             words: language(call.headers),
             page,
             namespace: call.namespace().to_owned(),
-            labels: call.app.registry.settings().labels(),
+            labels: api::namespaces::labels(call.app),
             theme,
             user,
             host: host(call),

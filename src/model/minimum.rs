@@ -1,7 +1,6 @@
 //! Reads from the metadata of a service how many usable instances it needs.
 
 use super::ServiceSettings;
-use crate::error::{Error, Result};
 
 /// The key in the metadata of a service.
 pub(crate) const KEY: &str = "nacre.min-instances";
@@ -13,8 +12,9 @@ impl ServiceSettings {
         self.checked_minimum().unwrap_or_default()
     }
 
-    pub(crate) fn checked_minimum(&self) -> Result<usize> {
+    /// The error says what is allowed.
+    pub(crate) fn checked_minimum(&self) -> Result<usize, String> {
         let number = self.metadata.get(KEY).unwrap_or("0").trim().parse().ok().filter(|number| *number <= MAX);
-        number.ok_or_else(|| Error::Input(format!("{KEY} must be a whole number from 0 to {MAX}")))
+        number.ok_or_else(|| format!("{KEY} must be a whole number from 0 to {MAX}"))
     }
 }
