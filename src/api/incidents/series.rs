@@ -304,6 +304,13 @@ impl Series {
             for blackout in self.blackouts.news_of(&other.blackouts, now_ms, rules.unstable_ms) {
                 self.add_blackout(&blackout, true);
             }
+            // Only a crash calls for this. At rest, the other member may be about to shrink its count after a scale-down.
+            if let Some((own, theirs)) = self.shortfall.as_mut().zip(other.shortfall.as_ref())
+                && self.crashes.iter().len() > 0
+                && !matches!(other.phase, Phase::Dismissed { .. })
+            {
+                own.catch_up(theirs);
+            }
         }
         let form = self.form(now_ms, rules);
         // A dismissal before the first failure was about an earlier incident, unless that one is still unstable.

@@ -46,6 +46,16 @@ impl Shortfall {
         self.size = usable + self.carried;
     }
 
+    /// Adds the earlier crashes that another member has carried over, if this one was away then.
+    pub(super) fn catch_up(&mut self, other: &Self) {
+        if other.carried > self.carried && other.size > self.size {
+            self.crashes += other.carried - self.carried;
+            self.carried = other.carried;
+            self.size = other.size;
+            self.first = other.first.clone();
+        }
+    }
+
     /// Forgets the crashes since the service was last at rest.
     pub(super) fn forget_recent(&mut self) {
         self.crashes = self.carried;

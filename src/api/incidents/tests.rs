@@ -221,6 +221,17 @@ fn members_count_each_blackout_once_and_share_a_dismissal_until_the_next_crash()
 }
 
 #[test]
+fn a_member_that_has_missed_an_earlier_crash_counts_it_at_the_next_one() {
+    let (mut one, mut other) = (Node::default(), Node::default());
+    one.play_with(&mut other, ["start 1-4", "start 2-4"], 100);
+    one.play_with(&mut other, ["kill 1", "wait 0"], 900);
+    one.play_with(&mut other, ["kill 2", "kill 2"], 130);
+    for told in [one.told, other.told] {
+        assert!(told.len() == 1 && told[0].contains("h:1 died, reduced from 4 instances to 2"), "{told:?}");
+    }
+}
+
+#[test]
 fn a_quick_crash_loop_counts_in_full_although_each_run_connects_to_another_member() {
     let sights = [0, 3_000, 6_000].map(|at_ms| {
         let mut series = series::Series::new(service(), at_ms);
