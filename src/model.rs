@@ -61,6 +61,12 @@ pub const DEFAULT_CLUSTER: &str = "DEFAULT";
 pub const GROUP_SEPARATOR: &str = "@@";
 /// The application name that is shown for an instance that has none.
 pub const DEFAULT_APP: &str = "DEFAULT";
+
+/// Whether a client has told the name of its application, and not just sent its library's placeholder.
+pub(crate) fn is_app_name(text: &str) -> bool {
+    !matches!(text, "" | "unknown" | "-" | DEFAULT_APP)
+}
+
 /// Largest size in bytes of one stored entry, such as an instance or a setting, including its key. Larger ones are
 /// refused.
 pub const MAX_ROW_BYTES: usize = 64 * 1024;

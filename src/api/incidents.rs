@@ -44,7 +44,7 @@ use crate::journal::Journal;
 use crate::model::address::ip_of;
 use crate::model::journal::{Suspect, Why};
 use crate::model::member::State;
-use crate::model::{DEFAULT_APP, ServiceKey};
+use crate::model::{ServiceKey, is_app_name};
 use board::{Board, News, Now, TOPICS};
 pub(crate) use watch::Sight;
 use watch::{Phase, Subscribers};
@@ -148,13 +148,11 @@ pub(super) fn sights(app: &App, keys: &[ServiceKey]) -> Vec<Sight> {
         named += usize::from(*subscribers > 0);
         if *subscribers > 0 && named <= NAMED_SERVICES {
             let all = app.push.subscribers(&key.namespace, key.group(), key.plain_name()).into_iter();
-            waiting.extend(all.filter(|one| one.service == *key.name).take(watch::NAMED_SUBSCRIBERS).map(|one| {
-                if matches!(&*one.app, "" | "unknown" | "-" | DEFAULT_APP) {
-                    one.ip
-                } else {
-                    format!("{:.60} ({})", one.app, one.ip)
-                }
-            }));
+            waiting.extend(
+                all.filter(|one| one.service == *key.name)
+                    .take(watch::NAMED_SUBSCRIBERS)
+                    .map(|one| if is_app_name(&one.app) { format!("{:.60} ({})", one.app, one.ip) } else { one.ip }),
+            );
         }
         let crashed = series.iter().flat_map(|series| series.failures().chain(series.first()));
         let lost = crashed.map(|crash| &crash.instance).chain(watch.iter().map(|watch| &watch.loss.instance));

@@ -105,7 +105,7 @@ pub(super) fn explain_outages(app: &App, entries: &mut [Entry]) {
     for (service, entry) in
         outages.into_iter().filter(|(service, _)| !search.near(service).is_empty()).take(MAX_EXPLAINED)
     {
-        // An alarm doesn't wait for a journal that is busy.
+        // If the journal can't be read, the alarms go out without this hint.
         let Ok(found) =
             moves::past(app, &service).and_then(|past| moves::destination(app, &past, &search.near(&service)))
         else {
@@ -173,7 +173,7 @@ impl Judge {
         }
         let (mutes, mut seen) = (app.state().notifications.settings.read().mutes.clone(), HashSet::new());
         let labels = app.registry.settings().labels();
-        // An outage changes the past of its service.
+        // A request without an address stands for a new outage, which outdates the last judgement of its service.
         for outage in new.iter().filter(|asked| asked.address.is_none()) {
             self.day.judged.remove(&outage.subject);
         }

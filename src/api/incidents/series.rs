@@ -6,7 +6,8 @@
 //! | reduced | half of the instances have crashed and are missing, or there are fewer than the service's minimum |
 //!
 //! Crashes and blackouts are *failures*. Only the member that held a connection may know of one. So members take over each
-//! other's failures, and then each judges for itself.
+//! other's failures, and then each judges for itself. A service is *at rest* when it has had neither a failure nor a
+//! change in its number of usable instances for `unstable_ms`.
 
 use serde::{Deserialize, Serialize};
 
@@ -162,12 +163,13 @@ impl Series {
         }
     }
 
-    /// Draws the conclusions from a failure that has just been added.
+    /// Lets a new failure end a dismissal, and decides whether the service has become unstable.
     fn weigh(&mut self, failure: &Crash) {
         if self.is_unstable() {
             return;
         }
-        // The operator has accepted what was missing then. The phase has stayed for members that were away.
+        // A dismissal accepts the missing instances, so the count begins anew. That only happens at the next failure,
+        // because members that were away have to learn of the dismissal until then.
         if matches!(self.phase, Phase::Dismissed { at_ms, .. } if at_ms < failure.at_ms) {
             self.phase = Phase::Waiting;
             self.shortfall = None;
@@ -227,7 +229,7 @@ impl Series {
     pub(super) fn forget_recent(&mut self) {
         self.forget_failures();
         self.below_ms = None;
-        // The present number of instances must not pass for a scale-down, however long it lasts.
+        // This restarts `steady_ms`, so that the instances that a cut-off member misses never pass for a scale-down.
         self.supply = Supply::default();
         self.shortfall.iter_mut().for_each(Shortfall::forget_recent);
     }
@@ -304,7 +306,8 @@ impl Series {
             for blackout in self.blackouts.news_of(&other.blackouts, now_ms, rules.unstable_ms) {
                 self.add_blackout(&blackout, true);
             }
-            // Only a crash calls for this. At rest, the other member may be about to shrink its count after a scale-down.
+            // Earlier crashes are only taken over after a recent one. At other times, the other member's count may be
+            // higher merely because it has not yet applied a scale-down.
             if let Some((own, theirs)) = self.shortfall.as_mut().zip(other.shortfall.as_ref())
                 && self.crashes.iter().len() > 0
                 && !matches!(other.phase, Phase::Dismissed { .. })

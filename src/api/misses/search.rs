@@ -8,8 +8,8 @@ use foldhash::fast::FixedState;
 use super::advice::Evidence;
 use super::inbox::{Asked, Families, Forms};
 use super::near;
-use crate::model::DEFAULT_APP;
 use crate::model::configuration::Key;
+use crate::model::is_app_name;
 use crate::model::journal::{Action, Entry, Hints, Kind, Subject};
 use crate::model::labels::Labels;
 use crate::registry::Registry;
@@ -85,8 +85,7 @@ impl Search {
         let is_group_wrong = !self.groups.contains(&group_hash(subject.kind, &found.namespace, &subject.group))
             && !self.near(subject).iter().any(is_rival);
         let evidence = Evidence { asked: subject, found, labels: &self.labels, has_moved, is_group_wrong };
-        let by =
-            if matches!(&**app, "" | "unknown" | "-" | DEFAULT_APP) { String::new() } else { format!("by {app}, ") };
+        let by = if is_app_name(app) { format!("by {app}, ") } else { String::new() };
         Entry {
             detail: by + &evidence.detail(),
             user: user.as_deref().map(str::to_owned),
