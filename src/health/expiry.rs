@@ -3,8 +3,8 @@
 //!
 //! Each instance has a timer. It ends at the moment at which the instance would exceed its timeout if no further
 //! heartbeat arrived. If the client has really been silent until then, this module returns a command that makes the
-//! instance unhealthy or removes it. Otherwise the timer starts again. This module doesn't read a clock; its caller
-//! passes in the time.
+//! instance unhealthy or removes it. Otherwise the timer starts again. `registry::life` judges the silence, and this
+//! module chooses the timeouts. It doesn't read a clock; its caller passes in the time.
 //!
 //! In a cluster, each node decides independently (`spec/replication.md` 6). The heartbeats of a client go to one node,
 //! the owner of its service, and the other nodes learn of them some seconds later. This delay could exceed a very short
@@ -22,7 +22,8 @@ use super::TICK_MS;
 use super::wheel::Wheel;
 use crate::model::command::Command;
 use crate::model::return_time::NO_NODE;
-use crate::model::{DEFAULT_BEAT_TIMEOUT_MS, DEFAULT_DELETE_TIMEOUT_MS, InstanceKey};
+use crate::model::{DEFAULT_BEAT_TIMEOUT_MS, DEFAULT_DELETE_TIMEOUT_MS, Instance, InstanceKey};
+use crate::registry::life::{Life, Signs, Timeouts, life};
 use crate::registry::{EXPIRY_GRACE_MS, Registry, Service, Slot};
 
 /// When a client has been silent for too long, a command removes its instance or makes it unhealthy. After this many
@@ -97,46 +98,48 @@ impl Expiry {
         self.wheel.len()
     }
 
+    /// Returns after how many ms of silence an instance is unhealthy, and after how many it is removed.
+    fn timeouts_ms(&self, slot: &Slot, signs: &Signs, is_owner: bool) -> (u64, u64) {
+        let (timeout_ms, delete_ms) = slot.with(|known| (known.beat_timeout_ms(), known.delete_timeout_ms()));
+        match signs.member {
+            Some(node) if self.is_peer(node) => (self.away_ms.max(timeout_ms), self.away_ms.max(delete_ms)),
+            None if !is_owner => (timeout_ms.max(DEFAULT_BEAT_TIMEOUT_MS), delete_ms.max(DEFAULT_DELETE_TIMEOUT_MS)),
+            Some(_) | None => (timeout_ms, delete_ms),
+        }
+    }
+
+    fn is_peer(&self, node: u32) -> bool {
+        self.member.is_some_and(|own| node != own && node != NO_NODE)
+    }
+
     fn next_action(&self, registry: &Registry, service: &Service, slot: &Slot, now_ms: u64, is_owner: bool) -> Action {
-        let (healthy, marked, timeout_ms, delete_ms, client_node) = slot.with(|i| {
-            let client_node = i.connected_client().map(|client| client.node);
-            (i.healthy, i.is_marked(), i.beat_timeout_ms(), i.delete_timeout_ms(), client_node)
-        });
+        let (healthy, marked) = slot.with(|known| (known.healthy, known.is_marked()));
         if marked {
             return Action::Wait(now_ms + AGAIN_MS);
         }
-        if client_node.is_some() && registry.held().contains(&slot.key(service.key())) {
-            return Action::Wait(now_ms + timeout_ms.max(AGAIN_MS));
-        }
-        let least = |ms: u64, default_ms: u64| if is_owner { ms } else { ms.max(default_ms) };
-        let (timeout_ms, delete_ms) = match (client_node, self.member) {
-            (Some(node), Some(own)) if node != own && node != NO_NODE => {
-                (self.away_ms.max(timeout_ms), self.away_ms.max(delete_ms))
-            }
-            (Some(_), _) => (timeout_ms, delete_ms),
-            (None, _) => (least(timeout_ms, DEFAULT_BEAT_TIMEOUT_MS), least(delete_ms, DEFAULT_DELETE_TIMEOUT_MS)),
+        let signs = registry.signs(service, slot, now_ms);
+        let (timeout_ms, delete_ms) = self.timeouts_ms(slot, &signs, is_owner);
+        let with_grace = |ms: u64| ms.saturating_add(EXPIRY_GRACE_MS);
+        let timeouts = Timeouts {
+            healthy_ms: if healthy { with_grace(timeout_ms) } else { u64::MAX },
+            listed_ms: if self.remove { with_grace(delete_ms) } else { u64::MAX },
+            cut_off_ms: with_grace(self.away_ms),
         };
-        let silent_from_ms = registry.silent_from_ms(service, slot);
-        let limit = |ms: u64| silent_from_ms.saturating_add(ms).saturating_add(EXPIRY_GRACE_MS);
-        let has_expired = self.remove && now_ms > limit(delete_ms);
-        if has_expired || (healthy && now_ms > limit(timeout_ms)) {
-            // A cut-off member asks its connected clients to move, so the end of a connection proves nothing.
-            let may_be_elsewhere = |cut_ms| client_node.is_some() || service.heard_ms(slot) <= cut_ms;
-            if now_ms <= limit(self.away_ms) && registry.hearing().cut_since_ms(now_ms).is_some_and(may_be_elsewhere) {
-                return Action::Ask(now_ms + ASK_AGAIN_MS);
-            }
-            return if has_expired { Action::Expire } else { Action::TurnUnhealthy };
+        match life(&signs, timeouts, now_ms) {
+            Life::Held => return Action::Wait(now_ms + slot.with(Instance::beat_timeout_ms).max(AGAIN_MS)),
+            Life::Unknown => return Action::Ask(now_ms + ASK_AGAIN_MS),
+            Life::Silent => return Action::TurnUnhealthy,
+            Life::Dead => return Action::Expire,
+            Life::Heard => {}
         }
-        let mut next = if self.remove { limit(delete_ms) } else { u64::MAX };
-        if healthy {
-            next = next.min(limit(timeout_ms));
-        } else {
+        let mut next = signs.silent_from_ms.saturating_add(timeouts.healthy_ms.min(timeouts.listed_ms));
+        if !healthy {
             // The instance is unhealthy. A heartbeat can make it healthy at any time, and then the heartbeats can stop
             // again. To notice that in time, check the instance again after one timeout.
             next = next.min(now_ms.saturating_add(timeout_ms.max(AGAIN_MS)));
         }
         if self.member.is_some() {
-            let ask_ms = silent_from_ms.saturating_add(timeout_ms / 5 * 4);
+            let ask_ms = signs.silent_from_ms.saturating_add(timeout_ms / 5 * 4);
             if now_ms > ask_ms {
                 // Ask the other nodes once more whether they have received a heartbeat. Leave them enough time to
                 // answer before the instance reaches its timeout.

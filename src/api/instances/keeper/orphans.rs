@@ -15,6 +15,7 @@ use crate::model::command::Command;
 use crate::model::fact::Stamp;
 use crate::model::parts::State;
 use crate::model::{Instance, InstanceKey};
+use crate::registry::life::{Life, Timeouts, life};
 use crate::registry::{Lookup, Registry};
 
 /// The longest pause between two looks at an orphan, in ms.
@@ -60,14 +61,14 @@ impl Orphan {
             slot.touch(now_ms);
             return Some(Command::TurnHealthy(key));
         }
-        let counts = port == Port::Silent
-            && registry.hearing().cut_since_ms(now_ms).is_none()
-            && registry.settings().switches().health_check_enabled;
+        let mut signs = registry.signs(&service, &slot, now_ms);
+        let counts =
+            port == Port::Silent && signs.cut_since_ms.is_none() && registry.settings().switches().health_check_enabled;
         let since_ms = since_ms.filter(|_| counts).unwrap_or(now_ms);
         self.silent = Some((seen, since_ms));
-        let limit_ms = since_ms.max(registry.silent_from_ms(&service, &slot)) + SILENT_PORT_MS;
-        if now_ms < limit_ms {
-            self.retry.due_ms = self.retry.due_ms.min(limit_ms);
+        signs.silent_from_ms = signs.silent_from_ms.max(since_ms);
+        if life(&signs, Timeouts::of_health(SILENT_PORT_MS - 1), now_ms) != Life::Silent {
+            self.retry.due_ms = self.retry.due_ms.min(signs.silent_from_ms + SILENT_PORT_MS);
             return None;
         }
         is_healthy.then(|| Command::TurnUnhealthy { key, last_beat_ms: slot.last_beat_ms() })

@@ -15,6 +15,7 @@ use crate::model::fact::Stamp;
 use crate::model::parts::{Parts, State};
 use crate::model::return_time::Rhythm;
 use crate::model::{Instance, InstanceKey};
+use crate::registry::life::{Life, Timeouts, life};
 use crate::registry::{Arrival, Lookup};
 
 /// A deregistration takes effect if the other connections that hold the instance were asked, and stay silent for this
@@ -154,8 +155,8 @@ impl Keeper {
 
     fn is_beating(&self, key: &InstanceKey, now_ms: u64) -> bool {
         let Lookup { service: Some(service), slot: Some(slot) } = self.registry.look_up(key) else { return false };
-        let silent_ms = now_ms.saturating_sub(self.registry.silent_from_ms(&service, &slot));
-        silent_ms + MARGIN_MS < slot.with(Instance::beat_timeout_ms)
+        let Some(healthy_ms) = slot.with(Instance::beat_timeout_ms).checked_sub(MARGIN_MS + 1) else { return false };
+        life(&self.registry.signs(&service, &slot, now_ms), Timeouts::of_health(healthy_ms), now_ms) == Life::Heard
     }
 
     pub(super) fn put_back(&self, key: &InstanceKey, seen: Option<Stamp>) -> Option<Command> {

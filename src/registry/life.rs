@@ -1,0 +1,122 @@
+//! Decides whether the client of an ephemeral instance is alive.
+//!
+//! [`Registry::signs`] collects what this node knows about a client, and [`life`] draws the conclusion. The timers of
+//! `health` and the keeper of connected clients both ask here, each with its own [`Timeouts`]. The first row that fits
+//! decides:
+//!
+//! | what this node knows | result |
+//! |---|---|
+//! | an open connection to this node has registered the instance | [`Life::Held`] |
+//! | the silence is within the timeout | [`Life::Heard`] |
+//! | this member is cut off, and the client may be with the others | [`Life::Unknown`] |
+//! | the silence is beyond the time for a removal | [`Life::Dead`] |
+//! | anything else | [`Life::Silent`] |
+//!
+//! `hearing` says from when on a silence counts.
+
+use super::{Registry, Service, Slot};
+
+/// What a node knows about the client of one instance. All times are in ms.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Signs {
+    /// The number of the member that had the client's connection. `None` for a client that sends heartbeats.
+    pub(crate) member: Option<u32>,
+    pub(crate) is_held: bool,
+    /// The latest sign of life, or 0 if there was none.
+    pub(crate) heard_ms: u64,
+    /// The time from which the silence counts. It is later than `heard_ms` if this node couldn't listen in between.
+    pub(crate) silent_from_ms: u64,
+    /// Since when this member has been cut off from the majority.
+    pub(crate) cut_since_ms: Option<u64>,
+}
+
+/// The longest silences that a caller accepts, in ms.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Timeouts {
+    pub(crate) healthy_ms: u64,
+    pub(crate) listed_ms: u64,
+    /// A member that is cut off leaves a shorter silence unjudged.
+    pub(crate) cut_off_ms: u64,
+}
+
+impl Timeouts {
+    /// Returns the timeouts of a caller that removes nothing.
+    pub(crate) fn of_health(healthy_ms: u64) -> Self {
+        Self { healthy_ms, listed_ms: u64::MAX, cut_off_ms: 0 }
+    }
+}
+
+/// The conclusion about a client. The module comment has the conditions.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Life {
+    Held,
+    Heard,
+    /// Only the peers can tell.
+    Unknown,
+    /// The instance is to be shown as unhealthy.
+    Silent,
+    /// The instance is to be removed.
+    Dead,
+}
+
+/// Judges a client at `now_ms`.
+pub(crate) fn life(signs: &Signs, timeouts: Timeouts, now_ms: u64) -> Life {
+    let silence_ms = now_ms.saturating_sub(signs.silent_from_ms);
+    // A cut-off member asks its connected clients to move, so the end of a connection proves nothing.
+    let may_be_elsewhere = |cut_ms| signs.member.is_some() || signs.heard_ms <= cut_ms;
+    if signs.is_held {
+        Life::Held
+    } else if silence_ms <= timeouts.healthy_ms.min(timeouts.listed_ms) {
+        Life::Heard
+    } else if silence_ms <= timeouts.cut_off_ms && signs.cut_since_ms.is_some_and(may_be_elsewhere) {
+        Life::Unknown
+    } else if silence_ms > timeouts.listed_ms {
+        Life::Dead
+    } else {
+        Life::Silent
+    }
+}
+
+impl Registry {
+    /// Collects what this node knows about the client of a listed instance.
+    pub(crate) fn signs(&self, service: &Service, slot: &Slot, now_ms: u64) -> Signs {
+        let member = slot.with(|known| known.connected_client().map(|client| client.node));
+        Signs {
+            member,
+            is_held: member.is_some() && self.held.contains(&slot.key(service.key())),
+            heard_ms: service.heard_ms(slot),
+            silent_from_ms: self.silent_from_ms(service, slot),
+            cut_since_ms: self.hearing.cut_since_ms(now_ms),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Life::{Dead, Heard, Held, Silent, Unknown};
+    use super::*;
+
+    #[test]
+    fn each_kind_of_client_is_judged_by_its_silence() {
+        let timeouts = Timeouts { healthy_ms: 15, listed_ms: 30, cut_off_ms: 180 };
+        let beating = Signs { heard_ms: 100, silent_from_ms: 100, ..Signs::default() };
+        let connected = Signs { member: Some(2), ..beating };
+        let cut_at = |since_ms, signs| Signs { cut_since_ms: Some(since_ms), ..signs };
+        let times = [115, 116, 130, 131, 280, 281];
+        let cases = [
+            ("beating", beating, [Heard, Silent, Silent, Dead, Dead, Dead]),
+            ("disconnected", connected, [Heard, Silent, Silent, Dead, Dead, Dead]),
+            ("held", Signs { is_held: true, ..connected }, [Held; 6]),
+            ("held in a cut", cut_at(100, Signs { is_held: true, ..connected }), [Held; 6]),
+            ("after a pause", Signs { silent_from_ms: 115, ..beating }, [Heard, Heard, Heard, Silent, Dead, Dead]),
+            ("heard before a cut", cut_at(100, beating), [Heard, Unknown, Unknown, Unknown, Unknown, Dead]),
+            ("heard in a cut", cut_at(99, beating), [Heard, Silent, Silent, Dead, Dead, Dead]),
+            ("disconnected in a cut", cut_at(99, connected), [Heard, Unknown, Unknown, Unknown, Unknown, Dead]),
+        ];
+        for (name, signs, expected) in cases {
+            assert_eq!(times.map(|now_ms| life(&signs, timeouts, now_ms)), expected, "{name}");
+        }
+        assert_eq!(life(&beating, Timeouts::of_health(15), u64::MAX), Silent);
+        assert_eq!(life(&beating, Timeouts { listed_ms: 5, ..timeouts }, 106), Dead);
+    }
+}
