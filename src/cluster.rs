@@ -58,6 +58,7 @@ use crate::model::command::{Command, Facts, Outcome};
 use crate::model::member::Member;
 use crate::model::{InstanceKey, ServiceKey};
 use crate::registry::Registry;
+pub(crate) use holders::Inquiry;
 pub(crate) use spread::Quorum;
 
 /// The message for clients that are refused because this node has no data yet. Nacos uses the same words.

@@ -13,10 +13,6 @@ use crate::model::{Instance, InstanceKey};
 pub(super) fn of(app: &App, command: &Command) -> Vec<InstanceKey> {
     match command {
         _ if !app.is_member() => Vec::new(),
-        // The replacements go along, and first, so that no peer has an empty service in between.
-        Command::Exchange { register, remove } if !remove.is_empty() => {
-            register.iter().map(|(key, _)| key).chain(remove).cloned().collect()
-        }
         Command::Register(key, new) => {
             // A drain counts even if this member has it already, because it may be the second try after an error.
             let is_drain = !new.enabled || new.weight == 0.0;

@@ -23,31 +23,46 @@ const PATIENCE: Duration = Duration::from_millis(1_500);
 /// Learns of held instances that a client has deregistered through another member.
 pub(crate) type OnLeave = Box<dyn Fn(&[InstanceKey]) + Send + std::marker::Sync>;
 
+/// Why a member asks whether its peers hold an instance.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Inquiry {
+    /// Its client has not returned.
+    Orphan,
+    /// Its client has deregistered it, which the holders have to learn.
+    Leave,
+    /// It was registered through another member, and only that one is asked.
+    TakeOver,
+}
+
 impl Cluster {
     /// Sets the function that learns of deregistrations through other members. Only the first call has an effect.
     pub(crate) fn on_leave(&self, listener: OnLeave) {
         self.on_leave.get_or_init(|| listener);
     }
 
-    /// Returns those of `keys` that a connection to another member holds. `is_leaving` is true for a deregistration.
+    /// Returns those of `keys` that a connection to another member holds.
     pub(crate) async fn held_elsewhere(
         self: &Arc<Self>,
         keys: &[InstanceKey],
-        is_leaving: bool,
+        inquiry: Inquiry,
     ) -> HashSet<InstanceKey> {
-        let (mut held, mut calls) = (HashSet::new(), JoinSet::new());
+        let (mut held, mut calls, is_leaving) = (HashSet::new(), JoinSet::new(), inquiry == Inquiry::Leave);
         // A member that was never heard of may run. No client waits for the answer unless it is leaving.
         let is_up = |member: &Member| matches!(member.state, State::Up | State::Suspicious);
         let may_hold = |member: &Member| (is_up(member) || (!is_leaving && member.failures == 0)) && !member.is_nacos();
         for member in self.members.others().into_iter().filter(may_hold) {
             let (cluster, to) = (self.clone(), member.address());
-            if member.format_level() >= format::LAYERS {
-                let request = Request::Sync(Sync::Holds { keys: keys.to_vec(), is_leaving });
-                calls.spawn(async move { timeout(PATIENCE, cluster.exchange(&to, request)).await });
-            } else {
+            let node_of = |key| Some(self.registry.fact(key)?.connected_client()?.node);
+            let named = keys.iter().filter(|key| node_of(*key) == Some(ownership::hash(&to))).cloned();
+            if member.format_level() < format::LAYERS {
                 // This member doesn't know the question. It counts as holding what was registered through it.
-                let node_of = |key| Some(self.registry.fact(key)?.connected_client()?.node);
-                held.extend(keys.iter().filter(|key| node_of(*key) == Some(ownership::hash(&to))).cloned());
+                held.extend(named);
+                continue;
+            }
+            let keys: Vec<_> = if inquiry == Inquiry::TakeOver { named.collect() } else { keys.to_vec() };
+            if !keys.is_empty() {
+                let request = Request::Sync(Sync::Holds { keys, is_leaving });
+                calls.spawn(async move { timeout(PATIENCE, cluster.exchange(&to, request)).await });
             }
         }
         while let Some(answer) = calls.join_next().await {

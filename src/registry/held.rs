@@ -3,10 +3,13 @@
 //! An instance is *held* while an open connection has registered it. It can't expire then, even if the threads that
 //! serve the connections stand still. The module `grpc` knows the same, but the modules below it can't ask there.
 
+use std::collections::BTreeSet;
+
 use foldhash::{HashMap, HashSet};
 use parking_lot::{Mutex, RwLock};
 
 use super::fitting_capacity;
+use crate::model::fact::Stamp;
 use crate::model::{Instance, InstanceKey};
 
 /// The instances that the connections of this node hold.
@@ -16,6 +19,16 @@ pub(crate) struct Held {
     keys: RwLock<HashMap<InstanceKey, bool>>,
     /// Held instances that were removed and may have to be put back.
     lost: Mutex<HashSet<InstanceKey>>,
+    refused: Mutex<Refused>,
+}
+
+/// The ends of held instances that peers have sent, and that this node has not taken.
+#[derive(Default)]
+struct Refused {
+    /// The stamp of the latest end of each instance.
+    stamps: HashMap<InstanceKey, Stamp>,
+    /// The instances of whose latest end the keeper doesn't know yet.
+    news: BTreeSet<InstanceKey>,
 }
 
 impl Held {
@@ -46,6 +59,34 @@ impl Held {
         keys.remove(key);
         let capacity = fitting_capacity(keys.len(), keys.capacity());
         keys.shrink_to(capacity);
+        let mut refused = self.refused.lock();
+        refused.stamps.remove(key);
+        refused.news.remove(key);
+    }
+
+    /// Refuses the end that a peer has given an instance at `stamp`. Returns false if the instance isn't held.
+    pub(crate) fn refuse_end(&self, key: &InstanceKey, stamp: Stamp) -> bool {
+        // The keys stay locked, so that the note can't outlast the hold.
+        let keys = self.keys.read();
+        if !keys.contains_key(key) {
+            return false;
+        }
+        let mut refused = self.refused.lock();
+        if refused.stamps.get(key).is_none_or(|known| *known < stamp) {
+            refused.stamps.insert(key.clone(), stamp);
+            refused.news.insert(key.clone());
+        }
+        true
+    }
+
+    /// Returns the stamp of a refused end, unless the instance has a later one by now.
+    pub(crate) fn refused_end(&self, key: &InstanceKey, current: Stamp) -> Option<Stamp> {
+        self.refused.lock().stamps.get(key).copied().filter(|end| *end >= current)
+    }
+
+    /// Returns the instances that have had a new end refused since the previous call.
+    pub(crate) fn take_refused(&self) -> BTreeSet<InstanceKey> {
+        std::mem::take(&mut self.refused.lock().news)
     }
 
     /// Returns the held instances that were removed since the previous call.

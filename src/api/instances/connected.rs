@@ -3,8 +3,9 @@
 //! A transport reports that a connection has opened, been heard or closed, and passes on its requests. All that follows
 //! for the instances of the connection happens here.
 //!
-//! A new registration for a service replaces all instances that the connection had registered for it before. It is one
-//! command, so it takes effect wholly or not at all.
+//! A new registration for a service replaces all instances that the connection had registered for it before. On a
+//! single node it is one command, so it takes effect wholly or not at all. A member registers first, and then removes
+//! the replaced instances as if they were deregistered. Its lists show both in between.
 
 use std::collections::HashSet;
 use std::io::ErrorKind;
@@ -17,15 +18,16 @@ use tokio::net::TcpStream;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout_at};
 
-use super::keeper::{self, Contacts, Intent, Keeper, Pending, Port, Probe, Task};
+use super::keeper::{self, Contacts, Intent, Keeper, Port, Probe, Task};
 use super::meant::{Choice, in_other_clusters, meant};
 use super::to_the_end::to_the_end;
 use super::{Request, check_key};
 use crate::api::{self, Admitted, App, age, owner, unrepeated};
-use crate::cluster::Quorum;
+use crate::cluster::{Inquiry, Quorum};
 use crate::error::Result;
 use crate::model::address::is_within;
 use crate::model::command::Command;
+use crate::model::fact::Stamp;
 use crate::model::lifetime::{ConnectedClient, Lifetime};
 use crate::model::return_time::Rhythm;
 use crate::model::{InstanceKey, ServiceKey};
@@ -147,11 +149,7 @@ impl Connected {
         }
         let instances = keeper::by_address(instances)?;
         age::check(&self.app, admitted).await?;
-        let mut replaced = Vec::new();
-        let enqueue = |command| {
-            replaced = unrepeated::of(&self.app, &command);
-            api::enqueue(&self.app, admitted, command, self.app.commit.time().stamp())
-        };
+        let enqueue = |command| api::enqueue(&self.app, admitted, command, self.app.commit.time().stamp());
         let Some((pending, outcome)) =
             self.keeper.lock().locate(link.number, link.ip).register(link.number, service, instances, enqueue)?
         else {
@@ -161,21 +159,18 @@ impl Connected {
         // The command stays in the queue if the client cancels its request, so it has to be settled even then.
         let settled = to_the_end(async move {
             let outcome = outcome.await;
-            connected.settle(&admitted, &pending, outcome.is_ok());
+            let (replaced, stamp) = {
+                let (mut keeper, app) = (connected.keeper.lock(), &connected.app);
+                (keeper.settle_replaced(&pending, outcome.is_ok(), app.clock.now_ms()), app.commit.time().stamp())
+            };
             drop(memory);
             outcome?;
-            unrepeated::spread(&connected.app, replaced, None, Quorum::Most).await.map(|()| Done::Yes)
+            if !replaced.is_empty() {
+                Box::pin(connected.remove(&admitted, link, replaced, stamp)).await?;
+            }
+            Ok(Done::Yes)
         });
         settled.await
-    }
-
-    /// Tells the keeper the outcome of a registration.
-    fn settle(&self, admitted: &Admitted, pending: &Pending, has_succeeded: bool) {
-        let mut keeper = self.keeper.lock();
-        if let Some(removal) = keeper.settle(pending, has_succeeded, self.app.clock.now_ms()) {
-            // If the instances can't be removed now, they expire.
-            drop(api::enqueue(&self.app, admitted, removal, self.app.commit.time().stamp()));
-        }
     }
 
     /// Removes `named` and all instances that the connection has registered for its service, unless another connection
@@ -195,24 +190,33 @@ impl Connected {
         {
             named = only.clone();
         }
-        let Some(mut keys) = self.keeper.lock().deregister(link.number, named, self.app.clock.now_ms()) else {
+        let Some(keys) = self.keeper.lock().deregister(link.number, named, self.app.clock.now_ms()) else {
             return Ok(Done::TooLate);
         };
         // The stamp is taken first, so that a registration during the question wins.
         let (connected, admitted, stamp) = (Arc::clone(self), admitted.clone(), self.app.commit.time().stamp());
         // A process that is ending may not wait for the answer.
         let removed = to_the_end(async move {
-            let (app, held) = (&connected.app, connected.held_elsewhere(&keys, true).await);
-            keys.retain(|key| !held.contains(key));
-            let removal =
-                connected.keeper.lock().removal(keys.clone()).map(|all| api::enqueue(app, &admitted, all, stamp));
-            if let Some(outcome) = removal {
-                outcome?.await?;
-                unrepeated::spread(app, keys, Some(stamp), Quorum::Most).await?;
-            }
+            connected.remove(&admitted, link, keys, stamp).await?;
             Ok(Done::Yes)
         });
         removed.await
+    }
+
+    /// Removes the instances that the client of `link` has given up at `stamp`, except those that other members hold.
+    async fn remove(&self, admitted: &Admitted, link: Link, mut keys: Vec<InstanceKey>, stamp: Stamp) -> Result<()> {
+        let held = self.held_elsewhere(&keys, Inquiry::Leave).await;
+        keys.retain(|key| !held.contains(key));
+        let Some(service) = keys.first().map(|key| key.service.clone()) else { return Ok(()) };
+        let removal = self.keeper.lock().removal(keys.clone()).map(|all| api::enqueue(&self.app, admitted, all, stamp));
+        if let Some(outcome) = removal {
+            outcome?.await?;
+            // The replacements go along, and first, so that no peer has an empty service in between.
+            let mut changed = self.keeper.lock().of_service(link.number, &service);
+            changed.extend(keys);
+            unrepeated::spread(&self.app, changed, Some(stamp), Quorum::Most).await?;
+        }
+        Ok(())
     }
 
     /// Finds out whether an instance accepts connections. If it does now and refuses them later, its process has ended.
@@ -297,10 +301,10 @@ impl Connected {
     }
 
     async fn ask(self: Arc<Self>, asked: Vec<(InstanceKey, Intent)>) {
-        for is_leaving in [false, true] {
-            let of_kind: Vec<_> = asked.iter().filter(|(_, intent)| intent.is_leaving() == is_leaving).collect();
+        for inquiry in [Inquiry::Orphan, Inquiry::TakeOver, Inquiry::Leave] {
+            let of_kind: Vec<_> = asked.iter().filter(|(_, intent)| intent.inquiry() == inquiry).collect();
             let keys: Vec<_> = of_kind.iter().map(|(key, _)| key.clone()).collect();
-            let held = self.held_elsewhere(&keys, is_leaving).await;
+            let held = self.held_elsewhere(&keys, inquiry).await;
             let mut keeper = self.keeper.lock();
             for (key, intent) in of_kind {
                 if let Some(command) = keeper.answered(key.clone(), *intent, held.contains(key)) {
@@ -311,9 +315,9 @@ impl Connected {
     }
 
     /// Returns those of `keys` that a connection to another member holds.
-    async fn held_elsewhere(&self, keys: &[InstanceKey], is_leaving: bool) -> HashSet<InstanceKey> {
+    async fn held_elsewhere(&self, keys: &[InstanceKey], inquiry: Inquiry) -> HashSet<InstanceKey> {
         match &self.app.cluster {
-            Some(cluster) if !keys.is_empty() => Box::pin(cluster.held_elsewhere(keys, is_leaving)).await,
+            Some(cluster) if !keys.is_empty() => Box::pin(cluster.held_elsewhere(keys, inquiry)).await,
             Some(_) | None => HashSet::new(),
         }
     }

@@ -21,12 +21,13 @@ use std::sync::Arc;
 
 use foldhash::{HashMap, HashSet};
 
+use crate::cluster::Inquiry;
 use crate::error::{Error, Result};
 use crate::model::address::{canonical, ip_of};
 use crate::model::command::Command;
 use crate::model::fact::Stamp;
 use crate::model::overrides::Entry;
-use crate::model::parts::Parts;
+use crate::model::parts::{Parts, State};
 use crate::model::return_time::Rhythm;
 use crate::model::{Instance, InstanceKey, ServiceKey};
 use crate::registry::{Registry, fitting_capacity};
@@ -101,16 +102,20 @@ pub enum Port {
 pub enum Intent {
     /// End the instance and its override.
     Bury(Stamp),
-    /// Replace the registration that came through another member by that of a connection to this node.
+    /// Replace the registration that came through another member by that of a connection to this node. Only that member
+    /// is asked, because two other holders would keep each other from it.
     TakeOver(Stamp),
     /// Carry out a deregistration to which no client of this node has objected.
     Leave(Stamp),
 }
 
 impl Intent {
-    /// Whether a member that holds the instance has to call [`Keeper::note_leave`].
-    pub(super) fn is_leaving(self) -> bool {
-        matches!(self, Self::Leave(_))
+    pub(super) fn inquiry(self) -> Inquiry {
+        match self {
+            Self::Bury(_) => Inquiry::Orphan,
+            Self::TakeOver(_) => Inquiry::TakeOver,
+            Self::Leave(_) => Inquiry::Leave,
+        }
     }
 }
 
@@ -231,6 +236,12 @@ impl Keeper {
         held.map(|(_, key)| key.clone()).collect()
     }
 
+    /// Returns the instances that a connection holds in one service.
+    pub(super) fn of_service(&self, connection: u64, service: &ServiceKey) -> Vec<InstanceKey> {
+        let held = self.connections.get(&connection).and_then(|open| open.services.get(service));
+        held.into_iter().flatten().map(|(_, key)| key.clone()).collect()
+    }
+
     /// Whether an open connection holds the instance.
     pub fn holds(&self, key: &InstanceKey) -> bool {
         self.holds.contains_key(key)
@@ -250,6 +261,8 @@ impl Keeper {
         let named: HashSet<_> = instances.iter().map(|(key, _)| key).collect();
         let is_shared = |key| self.holds.get(key).into_iter().flatten().any(|hold| hold.connection != connection);
         let earlier = open.services.get(&service).into_iter().flatten().map(|(_, key)| key);
+        // A member has to ask its peers before it removes anything, because their clients may share an address.
+        let earlier = earlier.filter(|_| !self.registry.unlisted().is_kept());
         let remove = earlier.filter(|key| !named.contains(key) && !is_shared(*key)).cloned().collect();
         let queued = enqueue(Command::Exchange { register: instances.clone(), remove })?;
         self.registrations += 1;
@@ -267,15 +280,21 @@ impl Keeper {
         Ok(Some((Pending { connection, service, number }, queued)))
     }
 
-    /// Records the outcome of a registration. The command has spared replaced instances that other connections held.
-    /// If those have let go since, another command is returned.
+    /// Records the outcome of a registration. Returns the command that removes the replaced instances which are still
+    /// there. A member first asks its peers about them, as for a [deregistration](Self::deregister).
     pub fn settle(&mut self, pending: &Pending, has_succeeded: bool, now_ms: u64) -> Option<Command> {
+        let replaced = self.settle_replaced(pending, has_succeeded, now_ms);
+        self.removal(replaced)
+    }
+
+    /// Like [`settle`](Self::settle), but returns the replaced instances that no connection of this node holds.
+    pub(super) fn settle_replaced(&mut self, pending: &Pending, has_succeeded: bool, now_ms: u64) -> Vec<InstanceKey> {
         let Pending { connection, ref service, number } = *pending;
         let ticket = (connection, service.clone(), number);
         if !has_succeeded {
             self.unsettled.remove(&ticket);
             self.release_where(connection, service, |of| of == number, now_ms);
-            return None;
+            return Vec::new();
         }
         if !self.connections.contains_key(&connection) {
             // The instances were not in the registry yet when their connection ended.
@@ -284,10 +303,17 @@ impl Keeper {
         let mut replaced = self.release_where(connection, service, |of| of < number, now_ms);
         // This follows the release, which would otherwise review the instances that have just been registered.
         self.unsettled.remove(&ticket);
-        let held = self.connections.get(&connection)?.services.get(service).cloned();
+        let held = self.connections.get(&connection).and_then(|open| open.services.get(service)).cloned();
         held.into_iter().flatten().for_each(|(_, key)| self.confirm(key, number, now_ms));
-        replaced.retain(|key| self.registry.is_connected(key));
-        self.removal(replaced)
+        replaced.retain(|key| {
+            let is_repeated = self.holds.get(key).into_iter().flatten().any(|hold| hold.connection == connection);
+            !is_repeated && self.registry.fact(key).and_then(|known| known.state()).is_some_and(|at| at != State::Ended)
+        });
+        let (shared, free): (Vec<_>, Vec<_>) = replaced.into_iter().partition(|key| self.holds(key));
+        if self.registry.unlisted().is_kept() {
+            self.note_leave(&shared, now_ms);
+        }
+        free
     }
 
     /// Lets go of all instances that the connection holds in the service of `named`, as Nacos does. `named` itself

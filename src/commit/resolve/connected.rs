@@ -115,7 +115,11 @@ pub(super) fn put_back(
         parts.over = ended.over;
         parts.over.outlive(ended.version.stamp);
     }
-    parts.version = Version::new(seen.map_or(stamp, Stamp::successor));
+    let refused = seen.and_then(|seen| registry.held().refused_end(key, seen));
+    if let Some(ended) = refused {
+        parts.over.outlive(ended);
+    }
+    parts.version = Version::new(refused.or(seen).map_or(stamp, Stamp::successor));
     Resolved::steps(vec![put_versioned(registry, key, parts, now_ms)])
 }
 

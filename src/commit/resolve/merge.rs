@@ -5,9 +5,12 @@
 //!
 //! The overrides of the two copies are joined, because they have stamps of their own.
 //!
-//! There is one exception. If the other node reports that an instance has expired, but this node has received a recent
-//! heartbeat, the instance stays. This node then gives the instance a new version and sends it to all members of the
-//! cluster.
+//! There are two exceptions, in which the instance stays:
+//!
+//! - The other node reports that it has expired, but this node has received a recent heartbeat. This node then gives the
+//!   instance a new version and sends it to all members of the cluster.
+//! - The other node reports that its client has left, but a connection to this node holds it. The keeper of that
+//!   connection gives it a new version when the client has shown that it is alive.
 
 use std::cmp::Ordering;
 use std::collections::{HashMap, HashSet};
@@ -18,6 +21,7 @@ use crate::commit::stamp::known;
 use crate::model::clock::LATEST_US;
 use crate::model::command::{Facts, Outcome};
 use crate::model::fact::{Fact, SAME_BEAT_MS, Version};
+use crate::model::parts::State;
 use crate::model::{DEFAULT_BEAT_TIMEOUT_MS, Instance, InstanceKey, Row, ServiceKey};
 use crate::registry::{Lookup, Registry, fingerprint, is_cluster_name, is_storable_name};
 use crate::store::check_size;
@@ -164,6 +168,13 @@ impl Merger<'_> {
     /// other node, this node first checks whether the client may still be alive.
     fn accept(&mut self, fact: &Fact, mine: Option<&Instance>, heard_ms: u64) -> Option<Version> {
         let theirs = fact.instance.version;
+        let is_connected = |mine: &Instance| mine.is_listed() && mine.connected_client().is_some();
+        if fact.instance.state() == Some(State::Ended)
+            && mine.is_some_and(is_connected)
+            && self.registry.held().refuse_end(&fact.key, theirs.stamp)
+        {
+            return None;
+        }
         if fact.instance.removed || !theirs.is_expired() {
             return Some(theirs);
         }

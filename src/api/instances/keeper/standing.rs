@@ -4,6 +4,9 @@
 //! So a difference is only a *doubt* at first. The client is asked for a sign of life, and its registration is put back
 //! when it has given one. A client with a [slow rhythm](Rhythm::Slow) is not asked, so the doubt lasts until its next
 //! message or the end of its connection.
+//!
+//! A peer that couldn't ask this node may have ended a held instance. The merge refuses that end, so the instance stays
+//! listed. After a sign of life, the registration is put back with a later stamp, which undoes the end on all members.
 
 use std::sync::Arc;
 
@@ -130,13 +133,14 @@ impl Keeper {
         let Some(sent) = self.standing(key) else { return Finding::Right };
         let Some(known) = self.registry.fact(key) else { return Finding::Wrong(None) };
         let (stamp, has_layers) = (known.version.stamp, self.registry.has_layers());
+        let is_ended_elsewhere = self.registry.held().refused_end(key, stamp).is_some();
         match known.state() {
-            _ if Arc::ptr_eq(sent, &known) => Finding::Right,
+            _ if Arc::ptr_eq(sent, &known) && !is_ended_elsewhere => Finding::Right,
             Some(State::Hidden) => Finding::Right,
             None if known.removed && self.registry.held().is_hidden(key) => Finding::Right,
             None if self.is_beating(key, now_ms) => Finding::Beating,
             None | Some(State::Ended) => Finding::Wrong(Some(stamp)),
-            Some(State::Registered) if !known.is_listed() => Finding::Wrong(Some(stamp)),
+            Some(State::Registered) if !known.is_listed() || is_ended_elsewhere => Finding::Wrong(Some(stamp)),
             Some(State::Registered) if node_of(&known) != node_of(sent) => Finding::Foreign(stamp),
             Some(State::Registered) => {
                 let entries = |one: &Instance| {
@@ -163,7 +167,12 @@ impl Keeper {
         Some(Command::PutBack(key.clone(), (**self.standing(key)?).clone(), seen))
     }
 
-    pub(super) fn resolve_doubts(&mut self, now_ms: u64, heard_ms: &dyn Fn(u64) -> u64) {
+    /// Begins the doubts about instances that were removed here, or that a peer has ended.
+    fn begin_doubts(&mut self, now_ms: u64) {
+        for key in self.registry.held().take_refused() {
+            let left = self.doubts.get(&key).and_then(|doubt| doubt.left);
+            self.doubt(&key, Doubt { since_ms: now_ms, left });
+        }
         let mut lost = Vec::from_iter(self.registry.held().take_lost());
         // An operator's removal is not put back, and must not cancel a deregistration that waits.
         lost.retain(|key| self.registry.fact(key).is_none_or(|known| known.state() != Some(State::Hidden)));
@@ -175,6 +184,10 @@ impl Keeper {
             }
             self.review(&key, now_ms);
         }
+    }
+
+    pub(super) fn resolve_doubts(&mut self, now_ms: u64, heard_ms: &dyn Fn(u64) -> u64) {
+        self.begin_doubts(now_ms);
         for (key, mut doubt) in std::mem::take(&mut self.doubts) {
             let mut holds = self.holds.get(&key).into_iter().flatten();
             let (is_held, is_heard) = (self.holds(&key), holds.any(|hold| heard_ms(hold.connection) >= doubt.since_ms));
