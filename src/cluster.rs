@@ -58,7 +58,7 @@ use crate::model::command::{Command, Facts, Outcome};
 use crate::model::member::Member;
 use crate::model::{InstanceKey, ServiceKey};
 use crate::registry::Registry;
-pub(crate) use holders::Inquiry;
+pub(crate) use holders::{Holders, Inquiry};
 pub(crate) use spread::Quorum;
 
 /// The message for clients that are refused because this node has no data yet. Nacos uses the same words.
@@ -181,6 +181,13 @@ impl Cluster {
         self.core.lock().has_started()
     }
 
+    /// Asks the peers for their pulses. This function never returns.
+    pub(crate) async fn watch_links(self: Arc<Self>) {
+        let (registry, clock) = (self.registry.clone(), self.clock.clone());
+        let note = move |address: &str, result| registry.note_pulse(ownership::hash(address), result, clock.now_ms());
+        self.peers.clone().watch_links(Arc::new(note)).await;
+    }
+
     /// Reports to the peers that this node can be reached from now on.
     pub fn serve(self: &Arc<Self>) {
         self.with_core(Core::serve);
@@ -255,7 +262,14 @@ impl Cluster {
 
     /// Adds the data that the owner of a service returned with its answer to a forwarded request. The client can then
     /// read its own change from this node as soon as it has the answer.
-    pub async fn merge(&self, mut facts: Facts) -> Result<()> {
+    pub async fn merge(&self, facts: Facts) -> Result<()> {
+        self.merge_from("", facts).await
+    }
+
+    /// Like [`merge`](Self::merge), for data that have come from the member at `from`.
+    pub(crate) async fn merge_from(&self, from: &str, mut facts: Facts) -> Result<()> {
+        let questions = self.registry.screen(ownership::hash(from), &mut facts);
+        questions.into_iter().for_each(|(_, key)| self.changes.add(key));
         // The answer always contains the service, even if this node already knows it. Remove a known service from
         // `facts`. After most heartbeats, `facts` is then empty, and the client gets its answer without waiting for a
         // write.

@@ -32,6 +32,7 @@ mod dated;
 pub mod digest;
 mod hearing;
 mod held;
+mod leases;
 pub(crate) mod life;
 mod lists;
 mod names;
@@ -52,6 +53,8 @@ pub(crate) use configurations::{Configurations, Usage};
 pub(crate) use dated::DatedList;
 pub use digest::fingerprint;
 pub(crate) use hearing::Cut;
+#[doc(hidden)]
+pub use leases::PulseResult;
 pub use lists::{ListForm, ListKey, ServiceView};
 pub use names::{check_cluster_name, check_service_name, is_cluster_name, is_service_name};
 pub(crate) use names::{check_storable_name, is_storable_name};
@@ -77,6 +80,7 @@ use crate::model::kind::RowKind;
 use crate::model::{Instance, InstanceKey, Row, ServiceKey};
 use hearing::Hearing;
 use held::Held;
+use leases::Leases;
 use rows::Table;
 use spellings::Spellings;
 
@@ -120,6 +124,7 @@ pub struct Registry {
     /// still while the process is suspended. [`Registry::resume`] corrects the time after a suspension.
     began_ms: AtomicU64,
     hearing: Hearing,
+    leases: Leases,
 }
 
 /// The result of looking up an instance: its service, and the instance itself. Either is `None` if it wasn't found.
@@ -371,9 +376,12 @@ impl Registry {
     }
 
     /// The time from which the silence of a client is measured, in ms on the clock for heartbeats (`AwakeClock`).
-    /// That is its last sign of life plus the pauses of this process since then, and never before its start.
+    /// That is its last sign of life plus the pauses of this process since then, and never before its start. For the
+    /// client of another member, the last pulse of that member counts too.
     pub fn silent_from_ms(&self, service: &Service, slot: &Slot) -> u64 {
-        self.hearing.silent_from_ms(service.heard_ms(slot))
+        let member = slot.with(|known| known.connected_client().map(|client| client.node));
+        let renewed_ms = member.map_or(0, |member| self.leases.renewed_ms(member));
+        self.hearing.silent_from_ms(service.heard_ms(slot).max(renewed_ms))
     }
 
     /// Whether the client of an instance has given a sign of life since this process began. Heartbeats count no matter
@@ -404,6 +412,7 @@ impl Registry {
     pub fn resume(&self, lost_ms: u64, now_ms: u64) {
         self.began_ms.store(self.began_ms.load(Ordering::Relaxed).saturating_sub(lost_ms), Ordering::Relaxed);
         self.hearing.note_pause(lost_ms, now_ms);
+        self.leases.set_back(lost_ms);
         self.services().iter().for_each(|service| service.set_back(lost_ms));
     }
 
@@ -421,6 +430,11 @@ impl Registry {
     pub fn apply_found(&self, row: Row, found: Lookup, now_ms: u64, renew: bool) -> Option<Change> {
         if matches!(&row, Row::Instance(_, Some(instance)) if instance.layers().is_some()) {
             self.are_layers_used.store(true, Ordering::Relaxed);
+        }
+        if let Row::Instance(key, instance) = &row
+            && self.unlisted.is_kept()
+        {
+            self.held.note_row(key, instance.as_deref());
         }
         match row {
             Row::Instance(key, Some(instance)) if !instance.is_listed() => {

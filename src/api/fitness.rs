@@ -91,6 +91,8 @@ pub(crate) fn pulse(app: &App) -> Pulse {
         reaches,
         clock_ms: Some(wall_now_ms()),
         disk: app.commit.room().limits(),
+        is_stalled: app.unfit().is_some_and(|unfit| unfit.trouble == Trouble::Stalled),
+        shared: Some(app.registry.shared_addresses()),
         cannot_store: app.commit.status().failure().is_some() || log_failure(app).is_some(),
     }
 }
@@ -102,7 +104,7 @@ fn log_failure(app: &App) -> Option<Arc<str>> {
 /// Begins to judge this member. Call this before the node answers its first request.
 pub(crate) fn start(app: &Arc<App>) {
     if let Some(cluster) = &app.cluster {
-        tokio::spawn(Arc::clone(cluster.peers()).watch_links());
+        tokio::spawn(Arc::clone(cluster).watch_links());
     }
     room::compare_disks(app);
     let (app, mut judge) = (Arc::clone(app), Judge::default());

@@ -212,7 +212,7 @@ pub(crate) async fn forward<T>(
     encode: impl Fn(Option<Marks>) -> Option<Outgoing>,
     decode: impl FnOnce(Incoming, bool) -> Option<(T, Option<Receipt>)>,
 ) -> Option<T> {
-    let (answer, is_nacre) = send(app, admitted, request.service, encode).await?;
+    let (answer, owner, is_nacre) = send(app, admitted, request.service, encode).await?;
     let (answer, receipt) = decode(answer, is_nacre)?;
     let (Some(receipt), Some(cluster)) = (receipt, &app.cluster) else { return Some(answer) };
     if let (Some(group), Some(index)) = (request.shared_log(app), receipt.applied_index) {
@@ -221,18 +221,18 @@ pub(crate) async fn forward<T>(
     if let Ok(facts) = encoding::decode::<Facts>(app.commit.time(), &receipt.facts) {
         // The owner has stored the change, so the client gets its answer in any case. An error here only means that
         // this node has not stored the change yet.
-        let _ = cluster.merge(facts).await;
+        let _ = cluster.merge_from(&owner, facts).await;
     }
     Some(answer)
 }
 
-/// Returns the answer of the member that owns `service`, and whether that is a nacre node.
+/// Returns the answer of the member that owns `service`, its address, and whether it is a nacre node.
 async fn send(
     app: &App,
     admitted: &Admitted,
     service: &str,
     encode: impl Fn(Option<Marks>) -> Option<Outgoing>,
-) -> Option<(Incoming, bool)> {
+) -> Option<(Incoming, Arc<str>, bool)> {
     let cluster = app.cluster.as_ref()?;
     let (members, peers) = (cluster.members(), cluster.peers());
     // If the owner refuses the connection, this node marks it as DOWN, and another member becomes the owner. The next
@@ -251,7 +251,7 @@ async fn send(
         let (heard, is_nacre) = (members.heard(owner), members.is_nacre(owner));
         let outgoing = encode(is_nacre.then(|| Marks { stamp: admitted.stamp(), applied_index: applied_index(app) }))?;
         let failure = match peers.forward(permit, outgoing).await {
-            Ok(answer) => return Some((answer, is_nacre)),
+            Ok(answer) => return Some((answer, owner.clone(), is_nacre)),
             Err(failure) => failure,
         };
         tracing::debug!(to = &**owner, service, %failure, "could not forward a request to the owner of its service");

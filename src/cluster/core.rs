@@ -333,12 +333,14 @@ impl Core {
     /// `None` if there is nothing to merge.
     ///
     /// The health of persistent instances is checked by only one member, the owner of their service. Persistent
-    /// instances from any other member are ignored.
+    /// instances from any other member are ignored. So is the end of an instance that a third member claims.
     fn merge(&mut self, from: &str, mut facts: Facts) -> Option<u64> {
         let ownership = self.ownership.clone();
         facts.instances.retain(|fact| fact.key.ephemeral || ownership.is_owned_by(&fact.key.service.name, from));
         let sender = super::ownership::hash(from);
         facts.instances.iter_mut().for_each(|fact| fact.note_sender(sender));
+        let questions = self.registry.screen(sender, &mut facts);
+        self.note_for_some(&questions);
         (!facts.is_empty()).then(|| self.run(Command::Merge(facts)))
     }
 

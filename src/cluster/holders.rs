@@ -1,7 +1,8 @@
 //! Asks the other members what they know of the instances of connected clients.
 //!
 //! Two clients may register the same address through different members. So a member asks before it removes an instance
-//! whose own client has left. A member that doesn't answer counts as holding nothing; it puts its instances back later.
+//! whose own client has left. A member that doesn't answer counts as holding what it claims (`registry::leases`). If it
+//! holds more, it refuses the removal when it learns of it.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -10,7 +11,7 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use super::message::{Answer, Request, Sync};
+use super::message::{Answer, Failure, Request, Sync};
 use super::{Cluster, ownership};
 use crate::model::command::Facts;
 use crate::model::fact::Fact;
@@ -34,43 +35,60 @@ pub(crate) enum Inquiry {
     TakeOver,
 }
 
+/// What the peers have said about some instances.
+#[derive(Default)]
+pub(crate) struct Holders {
+    /// The instances that have to stay, because a peer holds them or may hold them.
+    pub(crate) held: HashSet<InstanceKey>,
+    /// Whether one of them only stays because its claimant has not answered.
+    pub(crate) is_unsure: bool,
+}
+
 impl Cluster {
     /// Sets the function that learns of deregistrations through other members. Only the first call has an effect.
     pub(crate) fn on_leave(&self, listener: OnLeave) {
         self.on_leave.get_or_init(|| listener);
     }
 
-    /// Returns those of `keys` that a connection to another member holds.
-    pub(crate) async fn held_elsewhere(
-        self: &Arc<Self>,
-        keys: &[InstanceKey],
-        inquiry: Inquiry,
-    ) -> HashSet<InstanceKey> {
+    /// Finds out which of `keys` a connection to another member holds.
+    pub(crate) async fn held_elsewhere(self: &Arc<Self>, keys: &[InstanceKey], inquiry: Inquiry) -> Holders {
         let (mut held, mut calls, is_leaving) = (HashSet::new(), JoinSet::new(), inquiry == Inquiry::Leave);
+        let node_of = |key: &InstanceKey| Some(self.registry.fact(key)?.connected_client()?.node);
+        let concerns = |key: &InstanceKey, peer: u32| inquiry != Inquiry::TakeOver || node_of(key) == Some(peer);
         // A member that was never heard of may run. No client waits for the answer unless it is leaving.
         let is_up = |member: &Member| matches!(member.state, State::Up | State::Suspicious);
         let may_hold = |member: &Member| (is_up(member) || (!is_leaving && member.failures == 0)) && !member.is_nacos();
         for member in self.members.others().into_iter().filter(may_hold) {
             let (cluster, to) = (self.clone(), member.address());
-            let node_of = |key| Some(self.registry.fact(key)?.connected_client()?.node);
-            let named = keys.iter().filter(|key| node_of(*key) == Some(ownership::hash(&to))).cloned();
+            let peer = ownership::hash(&to);
             if member.format_level() < format::LAYERS {
                 // This member doesn't know the question. It counts as holding what was registered through it.
-                held.extend(named);
+                held.extend(keys.iter().filter(|key| node_of(key) == Some(peer)).cloned());
                 continue;
             }
-            let keys: Vec<_> = if inquiry == Inquiry::TakeOver { named.collect() } else { keys.to_vec() };
+            let keys: Vec<_> = keys.iter().filter(|key| concerns(key, peer)).cloned().collect();
             if !keys.is_empty() {
                 let request = Request::Sync(Sync::Holds { keys, is_leaving });
-                calls.spawn(async move { timeout(PATIENCE, cluster.exchange(&to, request)).await });
+                calls.spawn(async move { (peer, timeout(PATIENCE, cluster.exchange(&to, request)).await) });
             }
         }
-        while let Some(answer) = calls.join_next().await {
-            if let Ok(Ok(Ok(Answer::Facts(facts)))) = answer {
-                held.extend(facts.instances.into_iter().map(|fact| fact.key));
+        let mut answered = Vec::new();
+        for (peer, answer) in calls.join_all().await {
+            match answer {
+                Ok(Ok(Answer::Facts(facts))) => held.extend(facts.instances.into_iter().map(|fact| fact.key)),
+                // No process runs there, so no client is connected there either.
+                Ok(Err(Failure::Refused)) => {}
+                Ok(_) | Err(_) => continue,
+            }
+            answered.push(peer);
+        }
+        let certain = held.len();
+        for key in keys {
+            if self.registry.claimants(key).iter().any(|peer| !answered.contains(peer) && concerns(key, *peer)) {
+                held.insert(key.clone());
             }
         }
-        held
+        Holders { is_unsure: held.len() > certain, held }
     }
 
     /// Answers [`Sync::Holds`].
@@ -98,7 +116,7 @@ impl Cluster {
             let (cluster, request) = (self.clone(), Request::Sync(Sync::Copy(key.clone())));
             calls.spawn(async move {
                 let Ok(Answer::Facts(facts)) = cluster.exchange(&to, request).await else { return Ok(()) };
-                cluster.merge(facts).await
+                cluster.merge_from(&to, facts).await
             });
         }
         // Without an answer, the change applies to the copy of this node.

@@ -11,6 +11,7 @@ use parking_lot::RwLock;
 use serde::{Deserialize, Serialize};
 
 use crate::commit::room::DiskLimits;
+use crate::registry::PulseResult;
 
 /// What a member says about itself. Later releases may add fields.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,12 +28,17 @@ pub(crate) struct Pulse {
     pub(crate) disk: Option<DiskLimits>,
     /// Whether writes to its store or its Raft log fail.
     pub(crate) cannot_store: bool,
+    /// Whether its changes make no progress, as with a hanging disk.
+    pub(crate) is_stalled: bool,
     /// Whether it is behind in the Raft log, but has a leader and a working disk.
     pub(crate) is_catching_up: bool,
     /// Whether it lacks a leader that has a majority. That leader may be the member itself.
     pub(crate) is_unled: bool,
     /// What its system clock shows, in Unix ms.
     pub(crate) clock_ms: Option<u64>,
+    /// The hashes of the addresses that its clients share with those of other members. A member that sends this field
+    /// takes the pulses of its peers as renewals of their clients' instances (`registry::leases`).
+    pub(crate) shared: Option<Vec<u64>>,
 }
 
 /// The result of the latest question to a peer.
@@ -130,6 +136,19 @@ impl Links {
         links.get(to).filter(|link| matches!(link, Link::Silent | Link::Absent | Link::Foreign { .. }))?;
         let reaches = |link: &Link| link.pulse().is_some_and(|pulse| pulse.reaches.iter().any(|one| one == to));
         links.iter().find(|(_, link)| reaches(link)).map(|(address, _)| address.clone())
+    }
+
+    /// Returns what the link to a peer means for the instances of its clients.
+    pub(super) fn result(&self, address: &str) -> PulseResult {
+        match self.get(address) {
+            Some(Link::Answers(pulse)) if pulse.cannot_store || pulse.is_stalled => PulseResult::Broken,
+            Some(Link::Answers(pulse)) => PulseResult::Working(pulse.shared),
+            Some(Link::Older) => PulseResult::Missing,
+            // A member whose port refuses has usually just ended, and the others have not noticed that yet.
+            Some(Link::Silent | Link::Foreign { .. }) if self.detour(address).is_some() => PulseResult::Detour,
+            Some(Link::Silent | Link::Foreign { .. } | Link::Absent | Link::Refuses { .. }) => PulseResult::Silent,
+            None => PulseResult::Left,
+        }
     }
 
     /// Whether the requests of clients should be kept away from a peer, because it is unfit or behind a detour.

@@ -12,9 +12,9 @@
 //! a node also asks the others whether they have received a heartbeat.
 //!
 //! Clients that keep a connection open send no heartbeats. The node at the other end of the connection records them
-//! instead, and it decides when such an instance is removed. If this node dies, its clients need a while to notice that
-//! and to connect to another node. So all other nodes wait much longer (`AWAY_MS`). A node that is cut off from
-//! the majority waits as long for every client that may be with the others.
+//! instead, and it decides when such an instance is removed. The other nodes count its pulses (`registry::leases`). If
+//! it dies, its clients need a while to notice that and to connect to another node. So the others wait much longer
+//! (`AWAY_MS`). A node that is cut off from the majority waits as long for every client that may be with the others.
 
 use std::sync::Arc;
 
@@ -133,6 +133,10 @@ impl Expiry {
             Life::Heard => {}
         }
         let mut next = signs.silent_from_ms.saturating_add(timeouts.healthy_ms.min(timeouts.listed_ms));
+        // A pulse doesn't say whether the client of a restored instance is back, and no peer will report that unasked.
+        if signs.member.is_some_and(|node| self.is_peer(node)) && !registry.is_heard(service, slot) {
+            return Action::Ask(next.saturating_add(1).min(now_ms + ASK_AGAIN_MS));
+        }
         if !healthy {
             // The instance is unhealthy. A heartbeat can make it healthy at any time, and then the heartbeats can stop
             // again. To notice that in time, check the instance again after one timeout.

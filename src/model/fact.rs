@@ -115,12 +115,16 @@ impl Fact {
     }
 
     /// Returns whether this copy of an instance contains news compared with `other`. That is the case if its version is
-    /// greater, if it reports a later heartbeat of the client, or if the overrides differ.
+    /// greater, if it reports a later heartbeat of the client, or if the overrides differ. For a connected client, it
+    /// is also news if a copy of the same version has ended or has another health.
     pub fn is_later_than(&self, other: &Self) -> bool {
         let is_younger =
             |age_ms: u64| other.age_ms.is_none_or(|other_ms| age_ms.saturating_add(SAME_BEAT_MS) <= other_ms);
         let [mine, theirs] = [self, other].map(|fact| fact.instance.layers().map(|layers| &layers.over));
-        self.instance.version > other.instance.version || mine != theirs || self.age_ms.is_some_and(is_younger)
+        let (one, other) = (&self.instance, &other.instance);
+        let is_tie = one.version == other.version && (one.removed, one.healthy) != (other.removed, other.healthy);
+        let is_disputed = is_tie && one.connected_client().is_some();
+        one.version > other.version || mine != theirs || is_disputed || self.age_ms.is_some_and(is_younger)
     }
 }
 

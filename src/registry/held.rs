@@ -10,16 +10,25 @@ use parking_lot::{Mutex, RwLock};
 
 use super::fitting_capacity;
 use crate::model::fact::Stamp;
+use crate::model::return_time::NO_NODE;
 use crate::model::{Instance, InstanceKey};
 
 /// The instances that the connections of this node hold.
 #[derive(Default)]
 pub(crate) struct Held {
-    /// The flag says that an operator has removed the instance at format level 2, whose tombstones can't say so.
-    keys: RwLock<HashMap<InstanceKey, bool>>,
+    keys: RwLock<HashMap<InstanceKey, Hold>>,
+    /// Held instances whose rows name another member. Every pulse lists them, so they are not searched for.
+    foreign: Mutex<BTreeSet<InstanceKey>>,
     /// Held instances that were removed and may have to be put back.
     lost: Mutex<HashSet<InstanceKey>>,
     refused: Mutex<Refused>,
+}
+
+struct Hold {
+    /// The number of this node, which the registration names.
+    node: u32,
+    /// Whether an operator has removed the instance at format level 2, whose tombstones can't say so.
+    is_hidden: bool,
 }
 
 /// The ends of held instances that peers have sent, and that this node has not taken.
@@ -37,21 +46,40 @@ impl Held {
     }
 
     pub(crate) fn is_hidden(&self, key: &InstanceKey) -> bool {
-        self.keys.read().get(key) == Some(&true)
+        self.keys.read().get(key).is_some_and(|hold| hold.is_hidden)
     }
 
     /// Notes that the listed instance `before` gives way to the tombstone `after` at format level 2. A removal that
     /// no request has asked for has the successor of the previous stamp, so it is not the work of an operator.
     pub(super) fn note_tombstone(&self, key: &InstanceKey, before: &Instance, after: &Instance) {
-        if let Some(is_hidden) = self.keys.write().get_mut(key) {
+        if let Some(hold) = self.keys.write().get_mut(key) {
             let is_asked =
                 after.connected_client().is_none() && after.version.stamp != before.version.stamp.successor();
-            *is_hidden = is_asked && before.connected_client().is_some();
+            hold.is_hidden = is_asked && before.connected_client().is_some();
         }
     }
 
-    pub(crate) fn add(&self, key: InstanceKey) {
-        self.keys.write().insert(key, false);
+    /// Notes that an instance gets this row, or none.
+    pub(super) fn note_row(&self, key: &InstanceKey, row: Option<&Instance>) {
+        let keys = self.keys.read();
+        let Some(hold) = keys.get(key) else { return };
+        let client = row.filter(|row| !row.removed).and_then(Instance::connected_client);
+        if client.is_some_and(|client| client.node != hold.node) {
+            self.foreign.lock().insert(key.clone());
+        } else {
+            self.foreign.lock().remove(key);
+        }
+    }
+
+    /// Returns the hashes of up to `limit` held instances whose rows name another member.
+    pub(super) fn foreign(&self, limit: usize, hash: fn(&InstanceKey) -> u64) -> Vec<u64> {
+        self.foreign.lock().iter().take(limit).map(hash).collect()
+    }
+
+    /// Notes that a connection to this node has registered `sent`.
+    pub(crate) fn add(&self, key: InstanceKey, sent: &Instance) {
+        let node = sent.connected_client().map_or(NO_NODE, |client| client.node);
+        self.keys.write().insert(key, Hold { node, is_hidden: false });
     }
 
     pub(crate) fn remove(&self, key: &InstanceKey) {
@@ -59,6 +87,7 @@ impl Held {
         keys.remove(key);
         let capacity = fitting_capacity(keys.len(), keys.capacity());
         keys.shrink_to(capacity);
+        self.foreign.lock().remove(key);
         let mut refused = self.refused.lock();
         refused.stamps.remove(key);
         refused.news.remove(key);

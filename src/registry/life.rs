@@ -8,13 +8,14 @@
 //! |---|---|
 //! | an open connection to this node has registered the instance | [`Life::Held`] |
 //! | the silence is within the timeout | [`Life::Heard`] |
+//! | the pulse of a peer says that a connection to that peer has registered it too | [`Life::Unknown`] |
 //! | this member is cut off, and the client may be with the others | [`Life::Unknown`] |
 //! | the silence is beyond the time for a removal | [`Life::Dead`] |
 //! | anything else | [`Life::Silent`] |
 //!
-//! `hearing` says from when on a silence counts.
+//! `hearing` and `leases` say from when on a silence counts.
 
-use super::{Registry, Service, Slot};
+use super::{Registry, Service, Slot, digest};
 
 /// What a node knows about the client of one instance. All times are in ms.
 #[derive(Debug, Clone, Copy, Default)]
@@ -22,6 +23,8 @@ pub(crate) struct Signs {
     /// The number of the member that had the client's connection. `None` for a client that sends heartbeats.
     pub(crate) member: Option<u32>,
     pub(crate) is_held: bool,
+    /// Whether a peer lists the address in its pulse.
+    pub(crate) is_shared: bool,
     /// The latest sign of life, or 0 if there was none.
     pub(crate) heard_ms: u64,
     /// The time from which the silence counts. It is later than `heard_ms` if this node couldn't listen in between.
@@ -68,7 +71,8 @@ pub(crate) fn life(signs: &Signs, timeouts: Timeouts, now_ms: u64) -> Life {
         Life::Held
     } else if silence_ms <= timeouts.healthy_ms.min(timeouts.listed_ms) {
         Life::Heard
-    } else if silence_ms <= timeouts.cut_off_ms && signs.cut_since_ms.is_some_and(may_be_elsewhere) {
+    } else if signs.is_shared || (silence_ms <= timeouts.cut_off_ms && signs.cut_since_ms.is_some_and(may_be_elsewhere))
+    {
         Life::Unknown
     } else if silence_ms > timeouts.listed_ms {
         Life::Dead
@@ -84,6 +88,7 @@ impl Registry {
         Signs {
             member,
             is_held: member.is_some() && self.held.contains(&slot.key(service.key())),
+            is_shared: member.is_some() && self.leases.is_shared(|| digest::of_pair(service.number(), slot.address())),
             heard_ms: service.heard_ms(slot),
             silent_from_ms: self.silent_from_ms(service, slot),
             cut_since_ms: self.hearing.cut_since_ms(now_ms),
@@ -108,6 +113,7 @@ mod tests {
             ("disconnected", connected, [Heard, Silent, Silent, Dead, Dead, Dead]),
             ("held", Signs { is_held: true, ..connected }, [Held; 6]),
             ("held in a cut", cut_at(100, Signs { is_held: true, ..connected }), [Held; 6]),
+            ("shared", Signs { is_shared: true, ..connected }, [Heard, Unknown, Unknown, Unknown, Unknown, Unknown]),
             ("after a pause", Signs { silent_from_ms: 115, ..beating }, [Heard, Heard, Heard, Silent, Dead, Dead]),
             ("heard before a cut", cut_at(100, beating), [Heard, Unknown, Unknown, Unknown, Unknown, Dead]),
             ("heard in a cut", cut_at(99, beating), [Heard, Silent, Silent, Dead, Dead, Dead]),

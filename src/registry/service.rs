@@ -376,7 +376,7 @@ impl Service {
     /// Notes that at `now_ms` the owner of the service had the same instances as this node, with the same health. The
     /// owner is the node that receives the heartbeats of the service.
     ///
-    /// The clients of all healthy instances then count as alive, except those in `late`, whose heartbeats are late.
+    /// The clients of all healthy instances then count as alive, except connected ones and those in `late`.
     /// Each key in `late` is the hash of an instance's address. Each value is the time of the client's last sign of
     /// life, or `None` if there was none.
     pub fn note_equal(&self, now_ms: u64, late: &HashMap<u64, Option<u64>>) {
@@ -409,7 +409,9 @@ impl Service {
             return beaten_ms;
         }
         let confirmed_ms = equal_ms.saturating_sub(slot.lateness_ms());
-        if slot.with(|known| known.healthy) { beaten_ms.max(confirmed_ms) } else { beaten_ms }
+        // The owner of a service doesn't hear the clients that are connected to other members.
+        let is_confirmed = slot.with(|known| known.healthy && known.connected_client().is_none());
+        if is_confirmed { beaten_ms.max(confirmed_ms) } else { beaten_ms }
     }
 
     /// Returns what this node knows about a registered instance and can send to its peers.

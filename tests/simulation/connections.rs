@@ -12,6 +12,8 @@
 //! 5. A deregistration or a closed port counts on every member.
 //! 6. An entry of the Raft log spares instances that are younger than its request.
 //! 7. No subscriber takes a right list for an outdated one.
+//! 8. A member keeps the address of a connected client while it is in touch with that client's member.
+//! 9. Members send nothing about an idle instance.
 
 #[path = "connections/breach.rs"]
 mod breach;
@@ -27,8 +29,12 @@ mod operators;
 mod oracle;
 #[path = "connections/peers.rs"]
 mod peers;
+#[path = "connections/promise.rs"]
+mod promise;
 #[path = "connections/records.rs"]
 mod records;
+#[path = "connections/stories.rs"]
+mod stories;
 #[path = "connections/subscriber.rs"]
 mod subscriber;
 #[path = "connections/world.rs"]
@@ -64,7 +70,7 @@ fn connected_clients_keep_their_instances() {
 fn a_breach_of_each_rule_is_noticed() {
     for (breach, rule) in breach::ALL {
         let notices = |seed: &u64| World::new(*seed, Some(breach), false).play().is_some_and(|one| one.rule == rule);
-        let seed = (0..100).find(notices).unwrap_or_else(|| panic!("no run noticed {breach:?}"));
+        let seed = (0..1_000).find(notices).unwrap_or_else(|| panic!("no run noticed {breach:?}"));
         println!("rule {rule}, {breach:?}: seed {seed}");
         assert!(World::new(seed, None, false).play().is_none(), "seed {seed} also fails without {breach:?}");
     }

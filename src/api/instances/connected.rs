@@ -23,8 +23,8 @@ use super::meant::{Choice, in_other_clusters, meant};
 use super::to_the_end::to_the_end;
 use super::{Request, check_key};
 use crate::api::{self, Admitted, App, age, owner, unrepeated};
-use crate::cluster::{Inquiry, Quorum};
-use crate::error::Result;
+use crate::cluster::{Holders, Inquiry, Quorum};
+use crate::error::{Error, Result};
 use crate::model::address::is_within;
 use crate::model::command::Command;
 use crate::model::fact::Stamp;
@@ -166,6 +166,7 @@ impl Connected {
             drop(memory);
             outcome?;
             if !replaced.is_empty() {
+                // A second try would find nothing to replace, so an instance that is in doubt is left to expire.
                 Box::pin(connected.remove(&admitted, link, replaced, stamp)).await?;
             }
             Ok(Done::Yes)
@@ -197,17 +198,26 @@ impl Connected {
         let (connected, admitted, stamp) = (Arc::clone(self), admitted.clone(), self.app.commit.time().stamp());
         // A process that is ending may not wait for the answer.
         let removed = to_the_end(async move {
-            connected.remove(&admitted, link, keys, stamp).await?;
+            if connected.remove(&admitted, link, keys, stamp).await?.is_unsure {
+                let why = "a member whose client may have the same address doesn't answer; try again";
+                return Err(Error::Unavailable(why.into()));
+            }
             Ok(Done::Yes)
         });
         removed.await
     }
 
     /// Removes the instances that the client of `link` has given up at `stamp`, except those that other members hold.
-    async fn remove(&self, admitted: &Admitted, link: Link, mut keys: Vec<InstanceKey>, stamp: Stamp) -> Result<()> {
-        let held = self.held_elsewhere(&keys, Inquiry::Leave).await;
-        keys.retain(|key| !held.contains(key));
-        let Some(service) = keys.first().map(|key| key.service.clone()) else { return Ok(()) };
+    async fn remove(
+        &self,
+        admitted: &Admitted,
+        link: Link,
+        mut keys: Vec<InstanceKey>,
+        stamp: Stamp,
+    ) -> Result<Holders> {
+        let holders = self.held_elsewhere(&keys, Inquiry::Leave).await;
+        keys.retain(|key| !holders.held.contains(key));
+        let Some(service) = keys.first().map(|key| key.service.clone()) else { return Ok(holders) };
         let removal = self.keeper.lock().removal(keys.clone()).map(|all| api::enqueue(&self.app, admitted, all, stamp));
         if let Some(outcome) = removal {
             outcome?.await?;
@@ -216,7 +226,7 @@ impl Connected {
             changed.extend(keys);
             unrepeated::spread(&self.app, changed, Some(stamp), Quorum::Most).await?;
         }
-        Ok(())
+        Ok(holders)
     }
 
     /// Finds out whether an instance accepts connections. If it does now and refuses them later, its process has ended.
@@ -304,7 +314,7 @@ impl Connected {
         for inquiry in [Inquiry::Orphan, Inquiry::TakeOver, Inquiry::Leave] {
             let of_kind: Vec<_> = asked.iter().filter(|(_, intent)| intent.inquiry() == inquiry).collect();
             let keys: Vec<_> = of_kind.iter().map(|(key, _)| key.clone()).collect();
-            let held = self.held_elsewhere(&keys, inquiry).await;
+            let held = self.held_elsewhere(&keys, inquiry).await.held;
             let mut keeper = self.keeper.lock();
             for (key, intent) in of_kind {
                 if let Some(command) = keeper.answered(key.clone(), *intent, held.contains(key)) {
@@ -314,11 +324,11 @@ impl Connected {
         }
     }
 
-    /// Returns those of `keys` that a connection to another member holds.
-    async fn held_elsewhere(&self, keys: &[InstanceKey], inquiry: Inquiry) -> HashSet<InstanceKey> {
+    /// Finds out which of `keys` a connection to another member holds.
+    async fn held_elsewhere(&self, keys: &[InstanceKey], inquiry: Inquiry) -> Holders {
         match &self.app.cluster {
             Some(cluster) if !keys.is_empty() => Box::pin(cluster.held_elsewhere(keys, inquiry)).await,
-            Some(_) | None => HashSet::new(),
+            Some(_) | None => Holders::default(),
         }
     }
 }

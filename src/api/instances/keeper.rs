@@ -61,7 +61,7 @@ impl Contacts {
 pub enum Task {
     /// Queue this command. If the queue is full, the task comes again.
     Run(Box<Command>),
-    /// Tell the other members that the client of this instance is alive.
+    /// Tell the other members that the client of this instance is alive. This only comes while one of them needs it.
     Report(InstanceKey),
     /// Ask the client of this connection for a sign of life.
     Question(u64),
@@ -271,7 +271,7 @@ impl Keeper {
         for (key, sent) in instances {
             self.orphans.remove(&key);
             self.doubts.remove(&key);
-            self.registry.held().add(key.clone());
+            self.registry.held().add(key.clone(), &sent);
             held.push((number, key.clone()));
             let hold = Hold { connection, number, sent: Arc::new(sent), unanswered_ms: None };
             self.holds.entry(key).or_insert_with(|| Vec::with_capacity(1)).push(hold);

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use super::round::fitting;
 use super::{Core, Purpose};
 use crate::cluster::message::{Answer, Failure, Request, Sync};
+use crate::cluster::ownership::hash;
 use crate::model::clock::Now;
 use crate::model::command::Facts;
 use crate::model::{InstanceKey, ServiceKey};
@@ -70,6 +71,17 @@ impl Core {
             self.queue_for_peers(now, |outbox| {
                 outbox.instances.insert(key.clone());
             });
+        }
+    }
+
+    /// Plans to send each of these instances to the peer whose number it comes with.
+    pub(super) fn note_for_some(&mut self, instances: &[(u32, InstanceKey)]) {
+        for (to, peer) in self.peers.iter_mut().filter(|(_, peer)| peer.is_up) {
+            let number = hash(to);
+            for (_, key) in instances.iter().filter(|(receiver, _)| *receiver == number) {
+                peer.outbox.instances.insert(key.clone());
+                peer.outbox.since_ms.get_or_insert(self.ticked_ms);
+            }
         }
     }
 

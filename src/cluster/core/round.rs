@@ -7,6 +7,7 @@
 //! A comparison also tells the peers which clients are alive. Only the owner of a service receives the heartbeats of
 //! clients, but every node has to know when a client stops. If the owner and a peer have equal data, the peer concludes
 //! that the owner has received recent heartbeats for all healthy instances. The owner names the exceptions explicitly.
+//! This doesn't apply to connected clients, except for peers of earlier releases (`registry::leases`).
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -19,7 +20,7 @@ use crate::cluster::ownership::hash;
 use crate::model::clock::Now;
 use crate::model::command::{Command, Facts};
 use crate::model::fact::{Fact, Version};
-use crate::model::{InstanceKey, ServiceKey};
+use crate::model::{Instance, InstanceKey, ServiceKey};
 use crate::registry::{Service, digest};
 
 /// An instance is *late* if its client has sent no heartbeat for longer than usual. One message can list this number of
@@ -154,12 +155,14 @@ impl Core {
         if share == Share::ALL {
             return None;
         }
-        let mut late = Vec::new();
+        let (mut late, is_quiet) = (Vec::new(), self.registry.is_quiet());
         for service in services {
             service.any(|slot| {
                 let age_ms = now.age_ms(service.heard_ms(slot));
                 let is_late = age_ms.is_none_or(|age_ms| age_ms > slot.lateness_ms());
-                if is_late && slot.is_ephemeral() && slot.with(|known| known.healthy) {
+                let is_confirmed =
+                    |known: &Instance| known.healthy && !(is_quiet && known.connected_client().is_some());
+                if is_late && slot.is_ephemeral() && slot.with(is_confirmed) {
                     late.push(LateInstance { service: service.number(), address: slot.address(), age_ms });
                 }
                 late.len() > MAX_LATE

@@ -14,6 +14,7 @@ use crate::cluster::message::{Answer, Failure, Request};
 use crate::cluster::peer::identity::FOREIGN;
 use crate::model::format;
 use crate::model::member::{Member, State};
+use crate::registry::PulseResult;
 
 /// Where a member answers with its pulse.
 pub(crate) const PATH: &str = "/v1/core/cluster/pulse";
@@ -27,20 +28,24 @@ const BOUNDS: Bounds =
 /// The HTTP status with which a member refuses a stranger.
 const STRANGER: u16 = 403;
 
+/// Learns the result of each request for a pulse, with the address of the peer.
+type NotePulse = Arc<dyn Fn(&str, PulseResult) + Send + Sync>;
+
 impl Peers {
     /// Watches the links to all peers. This function never returns.
-    pub(crate) async fn watch_links(self: Arc<Self>) {
+    pub(crate) async fn watch_links(self: Arc<Self>, note: NotePulse) {
         let mut tasks: HashMap<String, JoinHandle<()>> = HashMap::new();
         loop {
             tasks.retain(|_, task| !task.is_finished());
             for address in self.members.others().iter().map(Member::address) {
-                tasks.entry(address.clone()).or_insert_with(|| tokio::spawn(Arc::clone(&self).watch_link(address)));
+                let watch = || tokio::spawn(Arc::clone(&self).watch_link(address.clone(), note.clone()));
+                tasks.entry(address.clone()).or_insert_with(watch);
             }
             sleep(PAUSE).await;
         }
     }
 
-    async fn watch_link(self: Arc<Self>, address: String) {
+    async fn watch_link(self: Arc<Self>, address: String, note: NotePulse) {
         let (own, mut direct_at, mut is_logged) = (self.members.own().address(), Instant::now(), false);
         while let Some(member) = self.members.find(&address) {
             let link = match self.ask_link(&member).await {
@@ -60,6 +65,7 @@ impl Peers {
                 link.pulse().is_some_and(|pulse| pulse.trouble.is_some() || !pulse.reaches.contains(&own));
             let pause = if is_settling || link == Link::Absent { SHORT_PAUSE } else { PAUSE };
             self.links.set(&address, Some(link));
+            note(&address, self.links.result(&address));
             // A member that has just died seems to be behind a detour until the others have noticed too.
             match self.links.detour(&address) {
                 None => (direct_at, is_logged) = (Instant::now(), false),
@@ -72,6 +78,7 @@ impl Peers {
             sleep(pause).await;
         }
         self.links.set(&address, None);
+        note(&address, self.links.result(&address));
     }
 
     /// Asks the readiness probe of a member, which answers strangers too.

@@ -178,6 +178,10 @@ pub(in crate::console) fn last_beat_or_check(view: &View, service: &Service, slo
     // don't know the exact time of the last heartbeat.
     let is_owner = api::members::is_owner(app, &service.key().name);
     match slot.last_beat_ms() {
+        // No member passes the signs of life of a connected client on. The others count that member's pulses.
+        1.. if slot.with(|known| known.connected_client().is_some()) => {
+            duration(words, app.wall_now_ms().saturating_sub(api::instances::lists::last_beat_ms(app, service, slot)))
+        }
         last_ms if is_owner && last_ms > 0 => duration(words, app.clock.now_ms().saturating_sub(last_ms)),
         _ => words.unknown.to_owned(),
     }

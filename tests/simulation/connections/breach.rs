@@ -15,10 +15,22 @@ pub(super) enum Breach {
     AbsentMembersCountAsPresent,
     DeletionHasNoAge,
     ListsCarryTheTimeOfTheChange,
+    ReplacementAsksNobody,
+    TakeOverAsksAll,
+    HolderTakesTheEnd,
+    RefusedEndEndsTheOverride,
+    PulsesListNothing,
+    ClaimedEndIsTaken,
+    UnansweredMeansFree,
+    TimersIgnoreClaims,
+    PulsesRenewNothing,
+    RenewalTravelsAsAge,
+    ChecksumCountsAsHearing,
+    ReportsGoOn,
 }
 
 /// Each breach with the number of the rule that it breaks.
-pub(super) const ALL: [(Breach, u8); 10] = [
+pub(super) const ALL: [(Breach, u8); 22] = [
     (Breach::NothingIsPutBack, 1),
     (Breach::ExpiryEndsTheOverride, 2),
     (Breach::DeregistrationKeepsTheOverride, 2),
@@ -29,6 +41,18 @@ pub(super) const ALL: [(Breach, u8); 10] = [
     (Breach::AbsentMembersCountAsPresent, 5),
     (Breach::DeletionHasNoAge, 6),
     (Breach::ListsCarryTheTimeOfTheChange, 7),
+    (Breach::ReplacementAsksNobody, 8),
+    (Breach::TakeOverAsksAll, 1),
+    (Breach::HolderTakesTheEnd, 8),
+    (Breach::RefusedEndEndsTheOverride, 2),
+    (Breach::PulsesListNothing, 8),
+    (Breach::ClaimedEndIsTaken, 8),
+    (Breach::UnansweredMeansFree, 8),
+    (Breach::TimersIgnoreClaims, 8),
+    (Breach::PulsesRenewNothing, 9),
+    (Breach::RenewalTravelsAsAge, 5),
+    (Breach::ChecksumCountsAsHearing, 5),
+    (Breach::ReportsGoOn, 9),
 ];
 
 /// Returns the command that a node with this breach carries out instead of `command`.

@@ -6,6 +6,7 @@ use nacre::model::Instance;
 use nacre::model::command::{Command, Patch};
 use nacre::model::lifetime::{ConnectedClient, Lifetime};
 
+use super::breach::Breach;
 use super::history::{Client, Connection, Request, Revision, Tenure};
 use super::node::Origin;
 use super::peers::{Purpose, Question};
@@ -24,11 +25,11 @@ impl World {
         let listens_ms = self.now_ms + if self.one_in(3) { self.rng.u64(..15_000) } else { 0 };
         self.note(format_args!("address {address}: a new application will listen from {listens_ms}"));
         self.history.places[address].tenures.push(Tenure { clients: Vec::new(), listens_ms, farewell: None });
-        let is_beating = self.one_in(7);
+        let is_beating = !self.is_crowded && self.one_in(7);
         self.add_client(address, is_beating);
     }
 
-    fn add_client(&mut self, address: usize, is_beating: bool) {
+    pub(super) fn add_client(&mut self, address: usize, is_beating: bool) -> usize {
         let (client, tenures) = (self.history.clients.len(), &mut self.history.places[address].tenures);
         tenures.last_mut().unwrap().clients.push(client);
         self.history.clients.push(Client {
@@ -42,8 +43,10 @@ impl World {
             leaves_ms: NEVER,
             ended_ms: NEVER,
             has_deregistered: false,
+            favourite: self.is_crowded.then_some(client % self.nodes.len()),
         });
         self.revise(client);
+        client
     }
 
     fn revise(&mut self, client: usize) {
@@ -61,17 +64,20 @@ impl World {
         let living: Vec<_> = self.history.living(address).collect();
         let Some(&client) = self.rng.choice(&living) else { return self.deploy(address) };
         let Client { is_beating, connection, .. } = self.history.clients[client];
+        let has_room = !is_beating && living.len() < if self.is_crowded { 3 } else { 2 };
         match (self.rng.u8(..16), connection) {
+            (0..=2 | 4 | 6 | 7 | 10 | 14, _) if self.is_crowded && has_room => drop(self.add_client(address, false)),
+            (10 | 14 | 15, _) if self.is_crowded && living.len() > 1 => self.depart(*living.last().unwrap()),
             (0..=3, Some(connection)) => self.cut(connection, 3_000),
             (4 | 5, Some(connection)) => self.cut(connection, 45_000),
             (6..=8, _) => self.revise(client),
-            (9, _) if living.len() == 1 && !is_beating => self.add_client(address, false),
+            (9, _) if has_room && living.len() == 1 => drop(self.add_client(address, false)),
             // The application changes its protocol, and its old client leaves a little later.
             (10, _) if living.len() == 1 && (is_beating || self.rng.bool()) => {
                 self.history.clients[client].leaves_ms = self.now_ms + self.rng.u64(..3_000);
                 self.add_client(address, !is_beating);
             }
-            (11 | 12, _) => self.leave(client),
+            (11 | 12, _) => self.depart(client),
             // The client deregisters over a new connection, without having registered there.
             (13, Some(connection)) => {
                 self.cut(connection, 0);
@@ -98,7 +104,8 @@ impl World {
     }
 
     fn connect(&mut self, client: usize) {
-        let Some(node) = self.pick_node() else { return };
+        let favourite = self.history.clients[client].favourite.filter(|node| self.nodes[*node].serves(self.now_ms));
+        let Some(node) = favourite.or_else(|| self.pick_node()) else { return };
         let (number, one) = (self.history.connections.len(), &mut self.history.clients[client]);
         (one.connection, one.has_sent, one.due_ms) = (Some(number), false, self.now_ms + self.rng.u64(..1_500));
         let place = &mut self.history.places[one.address];
@@ -175,8 +182,40 @@ impl World {
         self.enqueue(node, command, Origin::Registration(revision, None));
     }
 
+    fn depart(&mut self, client: usize) {
+        if !(self.one_in(3) && self.replace(client)) {
+            self.leave(client);
+        }
+    }
+
+    /// Ends a client, which first replaces its address by an empty batch. Returns false if it can't do that now.
+    pub(super) fn replace(&mut self, client: usize) -> bool {
+        let Client { address, connection: Some(connection), .. } = self.history.clients[client] else { return false };
+        let Connection { node, registered_ms, .. } = self.history.connections[connection];
+        if registered_ms == NEVER || !self.nodes[node].serves(self.now_ms) || !self.nodes[node].queue.is_empty() {
+            return false;
+        }
+        self.end(client);
+        self.note(format_args!("address {address}: client {client} has replaced it at node {node}"));
+        self.history.clients[client].has_deregistered = true;
+        let (stamp, key, keeper) = (self.stamp(node), self.keys[address].clone(), &mut self.nodes[node].keeper);
+        let (pending, command) =
+            keeper.register(connection as u64, key.service.clone(), Vec::new(), Ok).unwrap().unwrap();
+        let removal = keeper.settle(&pending, true, self.now_ms);
+        let is_whole = matches!(&command, Command::Exchange { remove, .. } if !remove.is_empty());
+        match removal {
+            _ if is_whole => self.enqueue_stamped(node, command, stamp, Origin::Farewell(client)),
+            Some(removal) if self.breach == Some(Breach::ReplacementAsksNobody) => {
+                self.enqueue_stamped(node, removal, stamp, Origin::Farewell(client));
+            }
+            Some(_) => self.ask(node, Question { key, purpose: Purpose::Farewell(client, stamp) }),
+            None => {}
+        }
+        true
+    }
+
     /// Ends a client, which deregisters first if it reaches a node.
-    fn leave(&mut self, client: usize) {
+    pub(super) fn leave(&mut self, client: usize) {
         let Client { address, is_beating, connection, .. } = self.history.clients[client];
         let own = connection.map(|number| self.history.connections[number].node);
         let node = if is_beating { self.pick_node() } else { own.filter(|at| self.nodes[*at].serves(self.now_ms)) };

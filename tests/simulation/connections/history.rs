@@ -54,6 +54,8 @@ pub(super) struct Client {
     pub(super) leaves_ms: u64,
     pub(super) ended_ms: u64,
     pub(super) has_deregistered: bool,
+    /// The node that the client uses while that one answers.
+    pub(super) favourite: Option<usize>,
 }
 
 pub(super) struct Connection {

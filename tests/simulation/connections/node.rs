@@ -7,9 +7,9 @@ use nacre::api::instances::keeper::{self, Contacts, Keeper, Pending, Port, Task}
 use nacre::commit::direct::{self, Done};
 use nacre::health::expiry::Expiry;
 use nacre::model::command::{Cause, Command, Outcome};
-use nacre::model::fact::Stamp;
+use nacre::model::fact::{Fact, Stamp};
 use nacre::model::{Instance, Row};
-use nacre::registry::{Change, Registry};
+use nacre::registry::{Change, PulseResult, Registry};
 
 use super::breach::{self, Breach};
 use super::history::{Registration, Request};
@@ -55,6 +55,12 @@ pub(super) struct Node {
     pub(super) disk_stalls_until: u64,
     /// Until this time, the node reaches clients but no peers.
     pub(super) apart_until: u64,
+    /// Until this time, the questions of this node and those to it get lost. Changes and pulses arrive.
+    pub(super) deaf_until: u64,
+    /// When the committer last was free.
+    pub(super) committed_ms: u64,
+    /// The latest result for the pulse of each node, and when that node has last answered.
+    pub(super) pulses: [(PulseResult, u64); 3],
 }
 
 impl Node {
@@ -86,6 +92,9 @@ impl Node {
             stalls_until: 0,
             disk_stalls_until: 0,
             apart_until: 0,
+            deaf_until: 0,
+            committed_ms: now_ms,
+            pulses: std::array::from_fn(|_| (PulseResult::Silent, 0)),
         }
     }
 
@@ -96,13 +105,20 @@ impl Node {
 
 impl World {
     pub(super) fn tick_node(&mut self, node: usize) {
+        let ignores_claims = self.breach == Some(Breach::TimersIgnoreClaims);
+        if ignores_claims {
+            self.repeat_pulses(node, false);
+        }
         let (now_ms, one) = (self.now_ms, &mut self.nodes[node]);
         let expirations = one.expiry.tick(&one.registry, now_ms, true, &|_| true);
+        if ignores_claims {
+            self.repeat_pulses(node, true);
+        }
         for command in expirations.commands {
             self.enqueue(node, command, Origin::Node);
         }
         for key in &expirations.silent {
-            self.replicate(node, key);
+            self.ask_for_signs(node, key);
         }
         if !self.nodes[node].serves(now_ms) {
             return;
@@ -160,6 +176,7 @@ impl World {
             self.record_wish(node, address, wish, request);
         }
         let text = if self.trace.is_some() { format!("{command:?}") } else { String::new() };
+        let command = self.spoil_end(node, command);
         let done = direct::carry_out(&self.nodes[node].registry, command, stamp, self.now_ms);
         match origin {
             Origin::Registration(revision, over) => {
@@ -175,6 +192,32 @@ impl World {
             Origin::Node | Origin::Operator(..) => {}
         }
         self.publish(node, text.split(['(', ' ']).next().unwrap(), done);
+    }
+
+    /// Applies the breaches that concern a holder and the end of its instance.
+    fn spoil_end(&mut self, node: usize, command: Command) -> Command {
+        let Node { registry, keeper, .. } = &self.nodes[node];
+        match (self.breach, &command) {
+            (Some(Breach::HolderTakesTheEnd), Command::Merge(facts)) => {
+                let is_end = |fact: &&Fact| fact.instance.removed && keeper.holds(&fact.key);
+                let Some(Fact { key, instance, .. }) = facts.instances.iter().find(is_end) else { return command };
+                let removal = Command::Exchange { register: Vec::new(), remove: vec![key.clone()] };
+                if records::is_end(instance) {
+                    let done = direct::carry_out(registry, removal, instance.version.stamp, self.now_ms);
+                    self.publish(node, "Exchange", done);
+                }
+            }
+            (Some(Breach::RefusedEndEndsTheOverride), Command::PutBack(key, _, Some(seen))) => {
+                let is_ended = |peer: &Node| {
+                    peer.registry.fact(key).is_some_and(|known| records::is_end(&known) && known.version.stamp > *seen)
+                };
+                if registry.find(key).is_some() && self.nodes.iter().any(is_ended) {
+                    self.enqueue(node, Command::ResetOverride(key.clone()), Origin::Node);
+                }
+            }
+            _ => {}
+        }
+        command
     }
 
     /// Passes what the command `name` has done to the disk, the expiry, the peers and the oracle.
@@ -204,7 +247,12 @@ impl World {
                 Change::Unlisted(key) => (key, None, true),
                 _ => continue,
             };
-            one.shown[records::address(&key)] = shown;
+            let before = std::mem::replace(&mut one.shown[records::address(&key)], shown);
+            if before.is_some() && shown.is_none() && self.oracle.must_keep(&self.history, node, records::address(&key))
+            {
+                let address = records::address(&key);
+                self.fail(8, format_args!("address {address}: node {node} drops it although it reaches a holder"));
+            }
             self.check(node, records::address(&key));
             news.extend(is_news.then_some(key));
         }

@@ -46,14 +46,14 @@ impl World {
             }
             choice => {
                 let field = [WEIGHT, ENABLED, WEIGHT, field, HEALTHY][usize::from(choice) % 5];
-                return self.update(node, address, field);
+                let value = if matches!(field, ENABLED | HEALTHY) { self.rng.u8(..2) } else { self.rng.u8(1..=3) };
+                return self.update(node, address, field, value);
             }
         };
         self.enqueue(node, command, Origin::Operator(address, wish));
     }
 
-    fn update(&mut self, node: usize, address: usize, field: usize) {
-        let value = if matches!(field, ENABLED | HEALTHY) { self.rng.u8(..2) } else { self.rng.u8(1..=3) };
+    pub(super) fn update(&mut self, node: usize, address: usize, field: usize, value: u8) {
         let mut named = Patch::default();
         match field {
             WEIGHT => named.weight = Some(value.into()),

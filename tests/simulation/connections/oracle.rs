@@ -5,14 +5,15 @@
 //! once the cluster has been calm for [`SETTLE_MS`] after it.
 //!
 //! Nodes can't always tell what has happened. [`Oracle::observe_place`] lists the cases in which the rules therefore
-//! let a living client lose its instance for a while, or its override for good.
+//! let a living client's instance be that of another client or come back late, or lose its override for good. Whether a
+//! node may drop the instance in the first place is decided by `promise`.
 
 use super::history::{Client, Connection, Edit, History, Place, Request};
 use super::records::{FIELDS, HEALTHY, Shown};
 use super::{ADDRESSES, NEVER, OVERRIDE_MS, RETURN_MS};
 
 /// The time for a request to take effect on another node.
-const LAG_MS: u64 = 1_000;
+pub(super) const LAG_MS: u64 = 1_000;
 /// The time in which nodes notice a difference, ask the client, and mend it.
 const SETTLE_MS: u64 = 8_000;
 /// The time in which all nodes learn that the port of a young instance has opened.
@@ -36,6 +37,8 @@ pub(super) struct Links {
     /// Whether a change on the first node takes effect on the second one, which may be the same.
     pub(super) works: [[bool; 3]; 3],
     pub(super) has_stall: bool,
+    /// Whether questions get lost.
+    pub(super) is_lossy: bool,
 }
 
 /// What the oracle has concluded about one address.
@@ -62,18 +65,20 @@ pub(super) struct Oracle {
     pub(super) links: Links,
     /// When a node last carried out a deletion of the service.
     pub(super) deleted_ms: u64,
-    now_ms: u64,
+    pub(super) now_ms: u64,
     /// When each link last didn't work.
-    broken_ms: [[u64; 3]; 3],
+    pub(super) broken_ms: [[u64; 3]; 3],
     /// The second node must know what the first one has done up to this time.
     known_ms: [[u64; 3]; 3],
     is_calm: bool,
     /// When the cluster last was not calm.
-    disturbed_ms: u64,
+    pub(super) disturbed_ms: u64,
     /// When the links last changed, or a node last stalled.
     unsteady_ms: u64,
     /// Everything up to this time is settled.
-    settled_ms: u64,
+    pub(super) settled_ms: u64,
+    /// When each address last had an exception to the [promise](super::promise).
+    pub(super) excepted_ms: [u64; ADDRESSES],
     findings: [Findings; ADDRESSES],
 }
 
@@ -87,6 +92,9 @@ impl Oracle {
                     self.known_ms[from][to] = now_ms - LAG_MS;
                 }
             }
+        }
+        if links.is_lossy {
+            self.disturbed_ms = now_ms;
         }
         if now_ms > self.disturbed_ms + SETTLE_MS {
             self.settled_ms = now_ms - SETTLE_MS;
@@ -136,7 +144,7 @@ impl Oracle {
                 found.cleared = tenure + 1;
             }
         }
-        // Two clients share the address, and a member can't ask the other one's member.
+        // Two clients share the address, and the members have not agreed on one of their registrations.
         let is_split = recent > 1 && !is_calm;
         // A client that sends heartbeats shares the address with a connected one, and replaces its instance.
         let is_mixed = beating > 0 && beating < recent;
@@ -162,7 +170,7 @@ impl Oracle {
         found
     }
 
-    fn knows(&self, node: usize, request: Request) -> bool {
+    pub(super) fn knows(&self, node: usize, request: Request) -> bool {
         request.done_ms <= self.known_ms[request.stamp.node as usize][node]
     }
 

@@ -60,6 +60,11 @@ pub(super) fn address(key: &InstanceKey) -> usize {
     key.port as usize - 1
 }
 
+/// Whether an instance has ended with its connected client, and was not removed by an operator.
+pub(super) fn is_end(instance: &Instance) -> bool {
+    instance.removed && instance.connected_client().is_some() && !format!("{instance:?}").contains("is_hidden: true")
+}
+
 /// Describes a stored instance for the trace.
 pub(super) fn describe(instance: &Instance) -> String {
     let version = instance.version;

@@ -12,7 +12,7 @@ use super::breach::Breach;
 use super::history::History;
 use super::node::Node;
 use super::oracle::{Oracle, Violation};
-use super::peers::Question;
+use super::peers::{Holder, Question};
 use super::subscriber::Subscriber;
 use super::{ADDRESSES, NEVER, records};
 
@@ -20,6 +20,8 @@ use super::{ADDRESSES, NEVER, records};
 const START_MS: u64 = 1_000_000;
 /// Nodes and clients do their regular work at this interval.
 const STEP_MS: u64 = 250;
+/// Some runs begin with a rest of this length, after which the last news of each client is older than every timeout.
+const REST_MS: u64 = 190_000;
 /// For this long, things go wrong and change.
 const BUSY_MS: u64 = 100_000;
 /// For this long afterwards, all faults are mended.
@@ -36,18 +38,26 @@ pub(super) enum Event {
     /// A sign of life arrives over a connection.
     Heard(usize),
     Probed(Probe, Port),
-    /// Copies of instances arrive. The sender is named if it waits for newer ones.
-    Facts(Option<usize>, Vec<Fact>),
+    /// Copies of instances arrive. The sender may wait for newer ones.
+    Facts {
+        from: usize,
+        facts: Vec<Fact>,
+        wants_answer: bool,
+    },
     /// The node's question arrives at its peers.
     Asked(Question),
     /// The answers are back, and say whether a peer holds the instance.
-    Answered(Question, bool),
+    Answered(Question, Holder),
 }
 
 pub(super) struct World {
     pub(super) rng: Rng,
     pub(super) now_ms: u64,
     pub(super) breach: Option<Breach>,
+    /// Whether most addresses have several clients, each at another node.
+    pub(super) is_crowded: bool,
+    /// All faults are mended by this time.
+    busy_until: u64,
     pub(super) keys: [InstanceKey; ADDRESSES],
     pub(super) nodes: Vec<Node>,
     /// The Raft log, which has the stamp of each request to delete the service.
@@ -60,15 +70,23 @@ pub(super) struct World {
     events: BTreeMap<(u64, u64), (usize, Event)>,
     serial: u64,
     stamp_us: u64,
-    violation: Option<Violation>,
+    pub(super) violation: Option<Violation>,
 }
 
 impl World {
     pub(super) fn new(seed: u64, breach: Option<Breach>, is_traced: bool) -> Self {
-        let (mut rng, mut history) = (Rng::with_seed(seed), History::default());
-        let count = rng.usize(1..=3);
+        let mut rng = Rng::with_seed(seed);
+        let is_crowded = rng.u8(..3) == 0;
+        let count = if is_crowded { 3 } else { rng.usize(1..=3) };
+        Self { is_crowded, ..Self::with_nodes(count, rng, breach, is_traced) }
+    }
+
+    pub(super) fn with_nodes(count: usize, mut rng: Rng, breach: Option<Breach>, is_traced: bool) -> Self {
+        let mut history = History::default();
         history.places.iter_mut().for_each(|place| place.is_behind_nat = rng.u8(..4) == 0);
         Self {
+            is_crowded: false,
+            busy_until: START_MS,
             rng,
             now_ms: START_MS,
             breach,
@@ -92,27 +110,38 @@ impl World {
         let [faults, clients, operators] =
             [[40, 120, 400], [5, 16, 60], [6, 12, 24]].map(|steps: [u32; 3]| steps[self.rng.usize(..3)]);
         (0..ADDRESSES).for_each(|address| self.deploy(address));
-        for now_ms in (START_MS..START_MS + BUSY_MS + CALM_MS).step_by(STEP_MS as usize) {
-            self.deliver_until(now_ms);
-            let is_busy = now_ms < START_MS + BUSY_MS;
-            if is_busy && self.one_in(faults) {
-                self.disturb_node();
+        if self.nodes.len() > 1 && self.one_in(6) {
+            self.advance(REST_MS, |_| {});
+        }
+        self.busy_until = self.now_ms + BUSY_MS;
+        self.advance(BUSY_MS, |world| {
+            if world.one_in(faults) {
+                world.disturb_node();
             }
-            if is_busy && self.one_in(clients) {
-                self.disturb_client();
+            if world.one_in(clients) {
+                world.disturb_client();
             }
-            if is_busy && self.one_in(operators) {
-                self.operate();
+            if world.one_in(operators) {
+                world.operate();
             }
+        });
+        self.advance(CALM_MS, |_| {});
+        self.violation.take()
+    }
+
+    /// Lets `length_ms` pass, unless a rule is violated. `each_step` comes before the regular work.
+    pub(super) fn advance(&mut self, length_ms: u64, mut each_step: impl FnMut(&mut Self)) {
+        for _ in 0..length_ms / STEP_MS {
+            if self.violation.is_some() {
+                return;
+            }
+            each_step(self);
             self.step();
+            self.deliver_until(self.now_ms + STEP_MS);
             if self.serial > MAX_EVENTS {
                 self.fail(2, format_args!("the nodes never come to agree"));
             }
-            if self.violation.is_some() {
-                break;
-            }
         }
-        self.violation.take()
     }
 
     fn step(&mut self) {
@@ -153,9 +182,9 @@ impl World {
                 Event::Closed(connection) => self.close(connection),
                 Event::Heard(connection) => self.history.connections[connection].heard_ms = at_ms,
                 Event::Probed(probe, port) => self.nodes[node].keeper.probed(probe, port, at_ms),
-                Event::Facts(from, facts) => self.receive(node, from, facts),
+                Event::Facts { from, facts, wants_answer } => self.receive(node, from, facts, wants_answer),
                 Event::Asked(question) => self.answer(node, question),
-                Event::Answered(question, is_held) => self.conclude(node, question, is_held),
+                Event::Answered(question, holder) => self.conclude(node, question, holder),
             }
         }
         self.now_ms = end_ms;
@@ -163,21 +192,22 @@ impl World {
 
     fn disturb_node(&mut self) {
         let (node, longest_ms) = (self.rng.usize(..self.nodes.len()), [3_000, 20_000, 60_000][self.rng.usize(..3)]);
-        let until_ms = (self.now_ms + self.rng.u64(longest_ms / 3..longest_ms)).min(START_MS + BUSY_MS);
+        let until_ms = (self.now_ms + self.rng.u64(longest_ms / 3..longest_ms)).min(self.busy_until);
         if self.nodes[node].down_until.is_some() {
             return;
         }
-        let (what, end_ms) = match self.rng.u8(..7) {
+        let (what, end_ms) = match self.rng.u8(..9) {
             0 | 1 => return self.crash(node, until_ms),
             2 => ("has stalled workers", &mut self.nodes[node].stalls_until),
             3 => ("has a stalled committer", &mut self.nodes[node].disk_stalls_until),
+            4 | 5 => ("loses questions", &mut self.nodes[node].deaf_until),
             _ => ("is cut off from its peers", &mut self.nodes[node].apart_until),
         };
         *end_ms = until_ms.max(*end_ms);
         self.note(format_args!("node {node} {what} until {until_ms}"));
     }
 
-    fn crash(&mut self, node: usize, until_ms: u64) {
+    pub(super) fn crash(&mut self, node: usize, until_ms: u64) {
         self.note(format_args!("node {node} crashes"));
         // If the whole machine vanishes, clients take up to 22 s to notice that, and some vanish with it.
         let unaware_ms = if self.rng.bool() { 22_000 } else { 2_000 };

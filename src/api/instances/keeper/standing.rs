@@ -94,6 +94,7 @@ impl Keeper {
         let mut alive: Vec<_> = alive.map(|(key, _)| key.clone()).collect();
         // A seed of the simulation has to give the same tasks in each run.
         alive.sort_unstable();
+        let is_quiet = self.registry.is_quiet();
         for key in alive {
             self.review(&key, now_ms);
             let slot = self.registry.find(&key).filter(|slot| slot.with(|known| node_of(known).is_some()));
@@ -101,7 +102,9 @@ impl Keeper {
             if slot.beat(now_ms) == Arrival::Late {
                 self.tasks.push(Task::Run(Command::TurnHealthy(key.clone()).into()));
             }
-            self.tasks.push(Task::Report(key));
+            if !is_quiet {
+                self.tasks.push(Task::Report(key));
+            }
         }
     }
 

@@ -1,0 +1,197 @@
+//! Remembers what the pulses of the peers say about the instances of their connected clients.
+//!
+//! The row of such an instance names the member that had the connection. The row is a *lease*: every pulse of that
+//! member renews it, so members exchange nothing about an instance while it doesn't change. The named member itself
+//! lets the instance expire, and tells the others.
+//!
+//! Clients of several members may *share* an address, but its row names only one member. The others list the address
+//! in their pulses. A peer *claims* an address if it is in touch and the row names it, or its pulse lists the address.
+//! What a peer claims doesn't go without that peer:
+//!
+//! - [`Registry::screen`] ignores an end or an expiry that comes from another member.
+//! - A claimant that doesn't answer whether it holds the address counts as holding it (`cluster::holders`).
+//! - The timers leave the address alone (`life`).
+//!
+//! A renewal is no sign of life of the client, and must never travel as one. The named member would otherwise hear its
+//! own pulses back, and keep a dead instance for ever. `spec/replication.md` 14 has the promise and its exceptions.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use foldhash::HashSet;
+use parking_lot::RwLock;
+
+use super::{Registry, digest};
+use crate::model::command::Facts;
+use crate::model::fact::Fact;
+use crate::model::parts::State;
+use crate::model::{Instance, InstanceKey};
+
+/// The largest number of shared addresses in a pulse.
+const MAX_SHARED: usize = 10_000;
+
+/// What has come of a request for the pulse of a peer.
+#[doc(hidden)]
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum PulseResult {
+    /// The peer has answered, and can store changes. It lists its [shared addresses](Registry::shared_addresses),
+    /// unless it runs a release that needs reports about all instances.
+    Working(Option<Vec<u64>>),
+    /// The peer has answered, but its disk fails or hangs.
+    Broken,
+    /// The peer only answers a third member.
+    Detour,
+    /// The peer has no pulse, like a Nacos node.
+    Missing,
+    /// The peer has not answered.
+    Silent,
+    /// The peer is no member any more.
+    Left,
+}
+
+/// What the last pulse of a peer has said about the peer itself.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum Kind {
+    /// There was no pulse, or one of an earlier release.
+    #[default]
+    NeedsReports,
+    CountsPulses,
+    Broken,
+}
+
+#[derive(Default)]
+struct Peer {
+    kind: Kind,
+    is_in_touch: bool,
+    /// When a pulse last renewed the rows that name this peer, in ms. 0 means never.
+    renewed_ms: u64,
+    shared: HashSet<u64>,
+}
+
+impl Peer {
+    fn may_claim(&self) -> bool {
+        self.is_in_touch && self.kind != Kind::Broken
+    }
+}
+
+/// The peers that have been asked for their pulses, by their numbers.
+#[derive(Default)]
+pub(super) struct Leases(RwLock<BTreeMap<u32, Peer>>);
+
+impl Leases {
+    pub(super) fn renewed_ms(&self, member: u32) -> u64 {
+        self.0.read().get(&member).map_or(0, |peer| peer.renewed_ms)
+    }
+
+    /// Moves the renewals back by the length of a pause, like the times of heartbeats.
+    pub(super) fn set_back(&self, lost_ms: u64) {
+        for peer in self.0.write().values_mut().filter(|peer| peer.renewed_ms > 0) {
+            peer.renewed_ms = peer.renewed_ms.saturating_sub(lost_ms).max(1);
+        }
+    }
+
+    /// Whether the pulse of a claimant lists the address with this [`hash`].
+    pub(super) fn is_shared(&self, hash: impl Fn() -> u64) -> bool {
+        self.0.read().values().any(|peer| peer.may_claim() && !peer.shared.is_empty() && peer.shared.contains(&hash()))
+    }
+}
+
+/// Returns the number that stands for an address in a pulse.
+fn hash(key: &InstanceKey) -> u64 {
+    let address = digest::of_address(&key.cluster, &key.ip, key.port, key.ephemeral);
+    digest::of_pair(digest::of_service(&key.service), address)
+}
+
+fn member_of(instance: &Instance) -> Option<u32> {
+    instance.connected_client().map(|client| client.node)
+}
+
+impl Registry {
+    /// Records the latest request for the pulse of the peer with the number `member`.
+    #[doc(hidden)]
+    pub fn note_pulse(&self, member: u32, result: PulseResult, now_ms: u64) {
+        let mut peers = self.leases.0.write();
+        let Peer { kind, renewed_ms, .. } = peers.remove(&member).unwrap_or_default();
+        let (kind, is_in_touch, shared) = match result {
+            PulseResult::Working(Some(shared)) => (Kind::CountsPulses, true, shared),
+            PulseResult::Working(None) => (Kind::NeedsReports, true, Vec::new()),
+            PulseResult::Broken => (Kind::Broken, true, Vec::new()),
+            PulseResult::Detour => (kind, true, Vec::new()),
+            PulseResult::Missing => (Kind::NeedsReports, false, Vec::new()),
+            PulseResult::Silent => (kind, false, Vec::new()),
+            PulseResult::Left => return,
+        };
+        // The comparisons of a broken member's services repair nothing, so any row may have ended unnoticed.
+        let renews = is_in_touch && kind != Kind::Broken && peers.values().all(|peer| peer.kind != Kind::Broken);
+        let renewed_ms = if renews { now_ms } else { renewed_ms };
+        peers.insert(member, Peer { kind, is_in_touch, renewed_ms, shared: shared.into_iter().collect() });
+    }
+
+    /// Whether all peers count pulses, so that they need no reports about connected clients.
+    pub(crate) fn is_quiet(&self) -> bool {
+        let peers = self.leases.0.read();
+        !peers.is_empty() && peers.values().all(|peer| peer.kind == Kind::CountsPulses)
+    }
+
+    /// Returns the hashes of the addresses that this node holds, and whose rows name another member.
+    #[doc(hidden)]
+    pub fn shared_addresses(&self) -> Vec<u64> {
+        self.held.foreign(MAX_SHARED, hash)
+    }
+
+    /// Returns the numbers of the peers that claim an address.
+    #[doc(hidden)]
+    pub fn claimants(&self, key: &InstanceKey) -> Vec<u32> {
+        let (named, hash) = (self.find(key).and_then(|slot| slot.with(member_of)), hash(key));
+        let peers = self.leases.0.read();
+        let claims = |number, peer: &Peer| peer.may_claim() && (named == Some(number) || peer.shared.contains(&hash));
+        peers.iter().filter(|(number, peer)| claims(**number, peer)).map(|(number, _)| *number).collect()
+    }
+
+    /// Takes out of `facts` what only a claimant may say: that an instance has ended, has expired or is unhealthy.
+    /// `sender` is the number of the peer that they have come from.
+    ///
+    /// Returns the peers to which this node has to send its own rows. A peer answers with its row if that differs.
+    #[doc(hidden)]
+    pub fn screen(&self, sender: u32, facts: &mut Facts) -> Vec<(u32, InstanceKey)> {
+        let mut questions = Vec::new();
+        facts.instances.retain_mut(|fact| {
+            let Some(mine) = self.endangered_by(fact) else { return true };
+            let mut others = self.claimants(&fact.key);
+            others.retain(|claimant| *claimant != sender);
+            if others.is_empty() {
+                return true;
+            }
+            let is_listed = fact.instance.is_listed();
+            if is_listed {
+                // The copy may bring an override, so only its health is left out.
+                Arc::make_mut(&mut fact.instance).healthy = mine.healthy;
+            } else {
+                // The sender repeats its row, so that it counts as soon as the claims have gone.
+                others.push(sender);
+            }
+            questions.extend(others.into_iter().map(|peer| (peer, fact.key.clone())));
+            is_listed
+        });
+        questions
+    }
+
+    /// Returns this node's row if it isn't held here, and `fact` would unlist it or turn it unhealthy.
+    fn endangered_by(&self, fact: &Fact) -> Option<Arc<Instance>> {
+        let theirs = &fact.instance;
+        let is_gone = match theirs.state()? {
+            State::Hidden => return None,
+            State::Ended | State::Registered => !theirs.is_listed(),
+        };
+        if !is_gone && (theirs.healthy || !theirs.may_be_healthy()) {
+            return None;
+        }
+        let mine = self.find(&fact.key)?.instance();
+        let counts =
+            if is_gone { theirs.version >= mine.version } else { theirs.version == mine.version && mine.healthy };
+        (counts && member_of(&mine).is_some() && !self.held.contains(&fact.key)).then_some(mine)
+    }
+}
+
+#[cfg(test)]
+mod tests;
