@@ -24,6 +24,7 @@ pub(crate) mod age;
 pub(crate) mod answered;
 pub mod app;
 pub(crate) mod backups;
+pub(crate) mod balance;
 pub(crate) mod clients;
 pub(crate) mod configurations;
 pub(crate) mod current;

@@ -21,6 +21,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
+use super::balance::Load;
 use super::clients::Clients;
 use super::configurations::listen::Listening;
 use super::incidents::Sight;
@@ -67,6 +68,7 @@ pub(crate) struct Survey {
     pub(crate) listeners: Vec<(Arc<str>, Listening)>,
     pub(super) wanted_clients: Clients,
     pub(super) sights: Vec<Sight>,
+    pub(crate) loads: Vec<(Arc<str>, Load)>,
     pub(crate) gaps: Vec<(Arc<str>, Gap)>,
 }
 
@@ -83,6 +85,7 @@ impl Survey {
             self.wanted_clients.entry(id).or_default().join(client);
         }
         self.sights.extend(report.sights);
+        self.loads.extend(report.load.map(|load| (member.clone(), load)));
         self.client_count = self.client_count.saturating_add(report.client_count);
         if let Some(check) = report.failed_check {
             self.failed_check = Some((member.clone(), check));
@@ -99,6 +102,7 @@ impl Survey {
         self.subscribers.dedup_by(|a, b| a.1 == b.1 && a.0 != b.0);
         self.clients.sort_by(|a, b| (a.1.order(), &a.0).cmp(&(b.1.order(), &b.0)));
         self.listeners.sort_by(|(_, a), (_, b)| (&a.key, a.address, &a.app).cmp(&(&b.key, b.address, &b.app)));
+        self.loads.sort_by(|a, b| a.0.cmp(&b.0));
         self.gaps.sort_by(|a, b| a.0.cmp(&b.0));
     }
 }

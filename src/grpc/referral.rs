@@ -7,8 +7,10 @@
 use std::collections::BTreeMap;
 
 use super::Grpc;
+use super::client::Client;
 use super::payload::Payload;
 use crate::api::admit::check_fit;
+use crate::api::balance::Destination;
 use crate::api::fitness::Trouble;
 use crate::wire::grpc::server_request;
 
@@ -33,13 +35,19 @@ impl Grpc {
         } else if now_ms >= referral.next_ms {
             referral.next_ms = now_ms + (now_ms - referral.since_ms).max(PAUSE_MS);
             tracing::info!(reason = %unfit.trouble, "gRPC clients are asked to use another member");
-            for client in self.all_clients() {
-                // No member is named, because clients may know it under another address.
-                let nowhere = BTreeMap::from([("serverIp", ""), ("serverPort", "")]);
-                let request = server_request(&client.next_request().to_string(), "internal", nowhere);
-                client.send(Payload::new("ConnectResetRequest", request));
-            }
+            // No member is named, because clients may know it under another address.
+            self.all_clients().iter().for_each(|client| client.refer(None));
         }
         Some(referral)
+    }
+}
+
+impl Client {
+    /// Asks the client to reconnect. Without a destination, it chooses one itself.
+    pub(super) fn refer(&self, to: Option<&Destination>) {
+        let (host, port) = to.map(|to| (to.host.clone(), to.port.to_string())).unwrap_or_default();
+        let fields = BTreeMap::from([("serverIp", host), ("serverPort", port)]);
+        let request = server_request(&self.next_request().to_string(), "internal", fields);
+        self.send(Payload::new("ConnectResetRequest", request));
     }
 }

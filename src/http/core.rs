@@ -3,6 +3,7 @@
 
 pub mod cluster;
 pub(super) mod links;
+pub(super) mod loader;
 pub mod ops;
 pub mod raft;
 pub(super) mod survey;

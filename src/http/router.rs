@@ -173,7 +173,7 @@ impl Router {
         if app.live.hosts().is_some_and(|allowed| cors::is_under_foreign_name(&allowed, &head.headers)) {
             return Some(Reply::forbidden("browsers may only use the host names in nacre.http.allowed-hosts", sent));
         }
-        if route.access.changes(&head.method) && cors::is_foreign(&app.live, &head.method, &head.headers) {
+        if route.changes(&head.method) && cors::is_foreign(&app.live, &head.method, &head.headers) {
             return Some(Reply::foreign_page(sent));
         }
         app.auth.refuse_stranger(app, route.access, sent, &head.headers, ip)

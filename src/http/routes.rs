@@ -60,6 +60,8 @@ pub struct Route {
     /// Whether the answers have the form of Nacos 2.x and 3.x: a JSON object with the fields `code`, `message` and
     /// `data`. The handler has to build them in this form. The router only uses this value when it reports an error.
     pub(super) is_wrapped: bool,
+    /// Whether a request changes something, although neither its method nor its rights say so.
+    is_changing: bool,
     /// The part of the node that the route belongs to. Logins can be required for each part.
     pub(super) area: Area,
     /// Says which requests of a route for applications are administration all the same.
@@ -124,6 +126,7 @@ impl Route {
             executor: Executor::Any,
             heartbeats: Heartbeats::None,
             is_wrapped: false,
+            is_changing: false,
             area: Area::Admin,
             is_administration: None,
             text_factor: None,
@@ -185,6 +188,15 @@ impl Route {
 
     fn wrapped(self) -> Self {
         Self { is_wrapped: true, ..self }
+    }
+
+    fn changing(self) -> Self {
+        Self { is_changing: true, ..self }
+    }
+
+    /// Whether a request with this method may change something.
+    pub(super) fn changes(&self, method: &Method) -> bool {
+        self.is_changing || self.access.changes(method)
     }
 }
 

@@ -27,6 +27,12 @@ pub(crate) fn retries(version: &str) -> bool {
     KNOWN.iter().any(|(name, _, retries)| version.starts_with(name) && *retries)
 }
 
+/// Whether a client with this version is known to reconnect when it is asked to (`spec/grpc.md` 4.2). The one for Go only
+/// does so if the request names a server.
+pub(crate) fn follows_referral(version: &str, names_server: bool) -> bool {
+    version.starts_with("Nacos-Java-Client") || (names_server && version.starts_with("Nacos-Go-Client"))
+}
+
 /// How soon a client gives a sign of life.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) enum Rhythm {

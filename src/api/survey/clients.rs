@@ -6,6 +6,7 @@ use std::sync::{Arc, Weak};
 use serde::{Deserialize, Serialize};
 
 use crate::api::App;
+use crate::api::balance::{Destination, Open};
 use crate::model::{InstanceKey, ServiceKey};
 
 /// How many instances and how many subscriptions of each client a list of clients contains.
@@ -15,6 +16,12 @@ const LISTED_SERVICES: usize = 3;
 pub(crate) trait Connections: Send + Sync {
     /// Returns the clients that have introduced themselves. Each is described when the iterator reaches it.
     fn describe(&self) -> Box<dyn Iterator<Item = Connection> + '_>;
+
+    /// Returns the same clients without their services.
+    fn open(&self) -> Vec<Open>;
+
+    /// Asks the client of a connection to reconnect.
+    fn refer(&self, connection: u64, to: Option<&Destination>);
 }
 
 /// A connected client at one moment.

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::clients::{self, Connection, Visible};
 use crate::api::App;
+use crate::api::balance::Load;
 use crate::api::clients::Wanted;
 use crate::api::configurations::listen::{self, Listening};
 use crate::api::incidents::{self, Sight};
@@ -44,6 +45,8 @@ pub(crate) enum Question {
     Deliveries(Vec<Token>),
     /// The clients that listen to any of these configurations.
     ListenersOfAll(Vec<Key>),
+    /// How many connections the member has.
+    Load,
 }
 
 /// The answer of one member. The fields that the question is not about are empty.
@@ -62,6 +65,8 @@ pub(crate) struct Report {
     pub(super) sights: Vec<Sight>,
     #[serde(default)]
     pub(super) deliveries: Vec<Progress>,
+    #[serde(default)]
+    pub(super) load: Option<Load>,
 }
 
 impl Question {
@@ -86,6 +91,7 @@ impl Question {
             }
             Self::Client { visible, address } => report.clients = clients::at(app, visible, *address),
             Self::WantedClients(wanted) => report.wanted_clients = wanted.on_this_node(app).into_iter().collect(),
+            Self::Load => report.load = Some(Load::of(app)),
             Self::Outages(keys) => report.sights = incidents::sights(app, keys),
             Self::Deliveries(tokens) => report.deliveries = app.state().notifications.progress(tokens),
             Self::Listeners(key) => report.listeners = listen::describe(app, Some(key), None),

@@ -3,12 +3,11 @@
 use super::is_at_or_below;
 
 /// A path that stands for all below it, and what a caller is told about it.
-pub(super) const LEFT_OUT: [(&str, &str); 9] = [
+pub(super) const LEFT_OUT: [(&str, &str); 8] = [
     ("/v3/admin/ai", NO_AI),
     ("/v3/client/ai", NO_AI),
     ("/v3/admin/core/plugin", "nacre has no plugins"),
     ("/v3/console", "nacre has no API for the console of Nacos 3; use /v3/admin"),
-    ("/v3/admin/core/loader", "nacre has no routes that move connections; /v3/admin/ns/client/list shows the clients"),
     ("/v3/admin/cs/capacity", "nacre has no quotas for namespaces or groups, only nacre.configurations.quota-bytes"),
     ("/v3/admin/cs/metrics", "nacre doesn't ask clients for their caches; /v3/admin/cs/listener shows what they have"),
     ("/v3/admin/cs/ops/derby", "nacre has no SQL database; /v3/admin/cs/config/import takes an SQL dump"),

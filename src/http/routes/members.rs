@@ -1,10 +1,10 @@
 //! Lists the routes for the members of a cluster.
 
 use super::{Route, delete, get, post, put};
-use crate::api::{accounts, survey};
+use crate::api::{accounts, balance, survey};
 use crate::auth::access::{ADMIN, LOGGED_IN, OPEN, PEER, PEER_OR_ADMIN};
 use crate::cluster::peer::{pulse, relay};
-use crate::http::core;
+use crate::http::core::{self, loader};
 use crate::http::ns::{distro, raft};
 use crate::http::v2::member;
 use crate::http::v3::operator;
@@ -38,6 +38,7 @@ pub(super) fn members() -> Vec<Route> {
         get(pulse::PATH, core::links::pulse, PEER),
         post(relay::PATH, core::links::relay, PEER),
         post(survey::PATH, core::survey::answer, PEER),
+        post(balance::PATH, loader::take_order, PEER),
         post(accounts::KEYS_PATH, core::token_keys::exchange, PEER),
         post("/v1/core/cluster/server/leave", core::cluster::leave, PEER_OR_ADMIN),
         post("/v1/core/cluster/switch/lookup", core::cluster::switch_lookup, PEER_OR_ADMIN),
@@ -54,5 +55,15 @@ pub(super) fn members() -> Vec<Route> {
         put("/v3/admin/core/ops/log", operator::core_log, ADMIN).wrapped(),
         get("/v3/admin/core/ops/ids", operator::id_generators, ADMIN).wrapped(),
         post("/v3/admin/core/ops/raft", operator::raft, ADMIN).wrapped(),
+        get("/v2/core/loader/current", loader::current, ADMIN).wrapped(),
+        get("/v2/core/loader/cluster", loader::cluster, ADMIN).wrapped(),
+        get("/v2/core/loader/reloadCurrent", loader::reload_current, ADMIN).wrapped().changing(),
+        get("/v2/core/loader/reloadClient", loader::reload_client, ADMIN).wrapped().changing(),
+        get("/v2/core/loader/smartReloadCluster", loader::smart_reload, ADMIN).wrapped().changing(),
+        get("/v3/admin/core/loader/current", loader::current, ADMIN).wrapped(),
+        get("/v3/admin/core/loader/cluster", loader::cluster, ADMIN).wrapped(),
+        post("/v3/admin/core/loader/reloadCurrent", loader::reload_current, ADMIN).wrapped(),
+        post("/v3/admin/core/loader/reloadClient", loader::reload_client, ADMIN).wrapped(),
+        post("/v3/admin/core/loader/smartReloadCluster", loader::smart_reload, ADMIN).wrapped(),
     ]
 }

@@ -20,7 +20,7 @@ use crate::wire::{clients as shape, json};
 const MISSING_MEMBERS: HeaderName = HeaderName::from_static("nacre-missing-members");
 
 /// Returns the API whose form the answer must have.
-pub(super) fn api_of(call: &Call<'_>) -> Api {
+pub(in crate::http) fn api_of(call: &Call<'_>) -> Api {
     if call.route.path.starts_with("/v3/") { Api::V3 } else { Api::V2 }
 }
 

@@ -7,12 +7,17 @@ import static nacre.interop.Tool.refused;
 import static nacre.interop.Tool.same;
 import static nacre.interop.Tool.soon;
 
+import com.alibaba.nacos.api.NacosFactory;
+import com.alibaba.nacos.api.model.response.ConnectionInfo;
 import com.alibaba.nacos.api.model.response.NacosMember;
 import com.alibaba.nacos.api.model.response.Namespace;
+import com.alibaba.nacos.api.naming.NamingService;
 import com.alibaba.nacos.maintainer.client.ai.AiMaintainerFactory;
 import com.alibaba.nacos.maintainer.client.ai.AiMaintainerService;
 import com.alibaba.nacos.maintainer.client.core.CoreMaintainerService;
 import java.util.Collections;
+import java.util.Map;
+import java.util.Set;
 
 /**
  * An operator's tool calls every method that nacos-maintainer-client has for services, configurations, namespaces and
@@ -57,6 +62,7 @@ final class Story {
         });
         checks.check("listeners and beta texts of an application", texts::application);
         checks.check("subscribers and clients of an application", services::application);
+        checks.check("connections are shown and moved", story::connections);
         checks.check("what nacre leaves out is refused with a reason", story::leftOut);
         checks.check("no method of the client was left out", () -> {
             tool.configs.shutdown();
@@ -100,6 +106,27 @@ final class Story {
         refused(404, "doesn't exist", () -> core.getNamespace(random));
     }
 
+    private void connections() throws Exception {
+        NamingService application = NacosFactory.createNamingService(tool.login());
+        try {
+            application.getAllInstances("any", false);
+            Map<String, ConnectionInfo> before = core.getCurrentClients();
+            that(!before.isEmpty(), "the application has a connection");
+            before.forEach((id, one) -> that(id.equals(one.getMetaInfo().getConnectionId()), "the id of " + id));
+            same(true, core.getClusterLoaderMetrics().isCompleted());
+            that(core.getClusterLoaderMetrics().getDetail().get(0).getSdkConCount() > 0, "the node counts it");
+            core.smartReloadCluster("0.1");
+            core.reloadConnectionCount(0, null);
+            soon(() -> {
+                Set<String> after = core.getCurrentClients().keySet();
+                that(!after.isEmpty() && Collections.disjoint(before.keySet(), after), "it has reconnected");
+            });
+            refused(404, "no connection", () -> core.reloadSingleClient("1", ""));
+        } finally {
+            application.shutDown();
+        }
+    }
+
     private void leftOut() throws Exception {
         String plugins = "nacre has no plugins";
         refused(404, plugins, () -> core.listPlugins("auth"));
@@ -109,12 +136,6 @@ final class Story {
         refused(404, plugins, () -> core.updatePluginStatus("auth", "nacos", false, true));
         refused(404, plugins, () -> core.updatePluginConfig("auth", "nacos", Collections.emptyMap()));
         refused(404, plugins, () -> core.updatePluginConfig("auth", "nacos", Collections.emptyMap(), true));
-        String loader = "no routes that move connections";
-        refused(404, loader, core::getCurrentClients);
-        refused(404, loader, core::getClusterLoaderMetrics);
-        refused(404, loader, () -> core.reloadConnectionCount(1, ""));
-        refused(404, loader, () -> core.reloadSingleClient("1", ""));
-        refused(404, loader, () -> core.smartReloadCluster("0.1"));
         AiMaintainerService ai = AiMaintainerFactory.createAiMaintainerService(tool.login());
         refused(404, "no registry for AI tools", () -> ai.listMcpServer(PUBLIC, "", 1, 10));
         refused(404, "no registry for AI tools", () -> ai.listAgentCards(PUBLIC, "", 1, 10));
