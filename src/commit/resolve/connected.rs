@@ -111,9 +111,14 @@ pub(super) fn put_back(
     let Some(mut parts) = with_override(key, sent, before.as_deref()).filter(|_| is_unchanged) else {
         return Ok(Resolved::nothing());
     };
-    if let Some(ended) = known(registry, key).filter(|before| before.state == State::Ended) {
-        parts.over = ended.over;
-        parts.over.outlive(ended.version.stamp);
+    match known(registry, key) {
+        Some(ended) if ended.state == State::Ended => {
+            parts.over = ended.over;
+            parts.over.outlive(ended.version.stamp);
+        }
+        // An operator's removal lasts. It only has to overtake an end that this node has refused.
+        Some(hidden) if hidden.state == State::Hidden => parts = hidden,
+        Some(_) | None => {}
     }
     let refused = seen.and_then(|seen| registry.held().refused_end(key, seen));
     if let Some(ended) = refused {

@@ -168,9 +168,12 @@ impl Merger<'_> {
     /// other node, this node first checks whether the client may still be alive.
     fn accept(&mut self, fact: &Fact, mine: Option<&Instance>, heard_ms: u64) -> Option<Version> {
         let theirs = fact.instance.version;
-        let is_connected = |mine: &Instance| mine.is_listed() && mine.connected_client().is_some();
+        // An operator's removal stays too. Otherwise the keeper would take the end for a reason to list the instance again.
+        let stands = |mine: &Instance| {
+            mine.state() == Some(State::Hidden) || (mine.state() == Some(State::Registered) && mine.is_listed())
+        };
         if fact.instance.state() == Some(State::Ended)
-            && mine.is_some_and(is_connected)
+            && mine.is_some_and(stands)
             && self.registry.held().refuse_end(&fact.key, theirs.stamp)
         {
             return None;

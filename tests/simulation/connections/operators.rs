@@ -36,10 +36,7 @@ impl World {
             _ if is_beating[address] == Some(true) || !is_beating.contains(&Some(false)) => return,
             2 => (Wish::Reset, Command::ResetOverride(key)),
             3..=5 if !is_listed || !self.nodes[node].queue.is_empty() => return,
-            3 => (
-                Wish::Remove,
-                instances::Request::new(key, Dialect::Nacos1).removal(&self.nodes[node].registry).unwrap(),
-            ),
+            3 => return self.remove(node, address),
             4 | 5 => {
                 let change = MetadataChange::Remove(metadata([(FIELDS[field], 0)]));
                 (Wish::Set(field, 0), Command::ChangeMetadata(key.service.clone(), Scope::Instances(vec![key]), change))
@@ -51,6 +48,12 @@ impl World {
             }
         };
         self.enqueue(node, command, Origin::Operator(address, wish));
+    }
+
+    pub(super) fn remove(&mut self, node: usize, address: usize) {
+        let request = instances::Request::new(self.keys[address].clone(), Dialect::Nacos1);
+        let command = request.removal(&self.nodes[node].registry).unwrap();
+        self.enqueue(node, command, Origin::Operator(address, Wish::Remove));
     }
 
     pub(super) fn update(&mut self, node: usize, address: usize, field: usize, value: u8) {

@@ -79,6 +79,8 @@ pub(super) struct Oracle {
     pub(super) settled_ms: u64,
     /// When each address last had an exception to the [promise](super::promise).
     pub(super) excepted_ms: [u64; ADDRESSES],
+    /// When a question about each address last failed to reach a holder.
+    pub(super) unanswered_ms: [u64; ADDRESSES],
     findings: [Findings; ADDRESSES],
 }
 
@@ -348,7 +350,7 @@ impl Oracle {
 /// Returns since when the address has had neither a client nor a connection that looks open.
 fn released_ms(history: &History, place: &Place) -> u64 {
     let ends = place.tenures.last().unwrap().clients.iter().map(|client| history.clients[*client].ended_ms);
-    ends.chain(place.connections.iter().map(|number| history.connections[*number].closed_ms)).max().unwrap()
+    ends.chain(place.connections.iter().map(|number| history.connections[*number].closed_ms)).max().unwrap_or(0)
 }
 
 fn violation(rule: u8, text: &str) -> Result<(), Violation> {

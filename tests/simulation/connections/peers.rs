@@ -233,8 +233,9 @@ impl World {
                 if may_run && registry.claimants(key).contains(&(peer as u32)) {
                     holder = holder.max(Holder::Unsure);
                 }
-                if self.is_linked(node, peer) {
-                    self.oracle.note_lost_question(&self.history, records::address(key));
+                if asks_all && self.nodes[peer].keeper.holds(key) {
+                    let is_linked = self.is_linked(node, peer);
+                    self.oracle.note_lost_question(&self.history, records::address(key), is_linked);
                 }
             } else if self.nodes[peer].keeper.holds(key) {
                 holder = Holder::Found;

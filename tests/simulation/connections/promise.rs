@@ -8,7 +8,7 @@
 //! - A question gets lost before the members have had [`LEARNING_MS`] to learn of the sharing.
 
 use super::NEVER;
-use super::history::{History, Registration};
+use super::history::{History, Registration, Request};
 use super::oracle::{LAG_MS, Oracle};
 
 /// Members that are in touch know after this time which of them hold an address.
@@ -19,11 +19,12 @@ const TOUCH_MS: u64 = 2 * LAG_MS;
 const IDLE_MS: u64 = 15_000;
 
 impl Oracle {
-    /// Notes that a question about an address got lost between two members that reach each other.
-    pub(super) fn note_lost_question(&mut self, history: &History, address: usize) {
+    /// Notes that a holder has not got the question about an address, although the two members may be linked.
+    pub(super) fn note_lost_question(&mut self, history: &History, address: usize, is_linked: bool) {
+        self.unanswered_ms[address] = self.now_ms;
         let registered_ms = history.places[address].registrations.iter().map(|one| one.request.done_ms);
         let changed_ms = registered_ms.chain(self.broken_ms.into_iter().flatten()).max().unwrap();
-        if self.now_ms < changed_ms + LEARNING_MS {
+        if is_linked && self.now_ms < changed_ms + LEARNING_MS {
             self.excepted_ms[address] = self.now_ms;
         }
     }
@@ -38,7 +39,16 @@ impl Oracle {
             let Some(connection) = one.connection.map(|number| &history.connections[number]) else { return false };
             let is_in_touch = self.now_ms > self.broken_ms[connection.node][node] + TOUCH_MS;
             let is_removed = place.removals.iter().any(|removal| removal.stamp > one.request.stamp);
-            connection.cut_ms == NEVER && is_in_touch && self.knows(node, one.request) && !is_removed
+            // A later registration and its end may both have been held up, and now arrive together.
+            let is_news = |later: &Registration| {
+                let Request { stamp, done_ms } = later.request;
+                let told_ms = done_ms.max(self.broken_ms[stamp.node as usize][connection.node]);
+                stamp > one.request.stamp
+                    && stamp.wall_ms() <= self.unanswered_ms[address]
+                    && self.now_ms < told_ms + TOUCH_MS
+            };
+            let is_known = self.knows(node, one.request) && !place.registrations.iter().any(is_news);
+            connection.cut_ms == NEVER && is_in_touch && is_known && !is_removed
         };
         !is_mixed && self.excepted_ms[address] <= self.settled_ms && place.registrations.iter().any(stands)
     }

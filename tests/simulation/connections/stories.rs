@@ -126,6 +126,19 @@ fn a_drain_survives_a_refused_end() {
 }
 
 #[test]
+fn an_operators_removal_survives_a_refused_end() {
+    tell(Breach::HolderTakesTheEnd, &[1, 0], |story| {
+        story.world.remove(2, SHARED);
+        story.pass(1);
+        story.cut(0, 16);
+        story.pass(8);
+        story.world.leave(1);
+        story.pass(30);
+        story.clients() == [None; 3]
+    });
+}
+
+#[test]
 fn a_claimant_that_does_not_answer_keeps_the_address() {
     for breach in [Breach::UnansweredMeansFree, Breach::PulsesListNothing, Breach::TimersIgnoreClaims] {
         tell(breach, &[1, 0], |story| {
@@ -158,7 +171,7 @@ fn a_restarted_member_hears_of_idle_clients() {
     let mut story = Story::new(0, None, &[0]);
     story.pass(30);
     story.world.crash(2, story.world.now_ms + 2_000);
-    story.pass(3);
+    story.world.advance(2_250, |_| {});
     assert_eq!(story.world.nodes[2].registry.unheard_count(), 1);
     story.pass(10);
     assert_eq!(story.world.nodes[2].registry.unheard_count(), 0);
