@@ -2,14 +2,14 @@
 //!
 //! ```text
 //! cargo bench --bench cluster -- [--instances 100000] [--changes 200] [--seconds 30] [--only-agreed]
-//!     [--megabytes 250] [--rounds 1]
+//!     [--megabytes 250] [--rounds 1] [--only-idle] [--idle-instances 3000]
 //! ```
 //!
 //! The nodes run with default settings on the loopback interface and share the processor cores with this program. The
 //! benchmark measures replication with services of 10 and of 10,000 instances, and the number of registrations per
 //! second. The nodes count the traffic themselves: it is the size of the bodies that they send to each other. Processor
 //! times are those of the three nodes together. The last part measures the costs of Raft with much data, and
-//! `--only-agreed` runs it alone.
+//! `--only-agreed` runs it alone. `--only-idle` measures only the traffic that idle gRPC clients cause.
 //!
 //! `cargo test` runs this program without `--bench`. Then it only checks with few instances that everything works.
 
@@ -19,8 +19,13 @@
 mod agreed;
 #[path = "cluster/figures.rs"]
 mod figures;
+#[allow(dead_code, clippy::expect_used, clippy::unwrap_used, clippy::indexing_slicing, reason = "it is for tests")]
+#[path = "../tests/it/grpc/client.rs"]
+mod grpc_client;
 #[path = "nodes/harness.rs"]
 mod harness;
+#[path = "cluster/idle.rs"]
+mod idle;
 #[path = "cluster/run.rs"]
 mod run;
 #[path = "cluster/writes.rs"]
@@ -59,6 +64,10 @@ pub(crate) struct Options {
     rounds: u64,
     #[arg(long)]
     only_agreed: bool,
+    #[arg(long, default_value_t = 3_000)]
+    idle_instances: u64,
+    #[arg(long)]
+    only_idle: bool,
     /// Without this flag, the run is only a quick test that everything works.
     #[arg(long = "bench", action = clap::ArgAction::SetFalse)]
     smoke: bool,
@@ -70,12 +79,18 @@ fn main() -> Result<()> {
     if has("--list") {
         return Ok(());
     }
-    let small = Options::parse_from("cluster --instances 400 --changes 6 --seconds 6 --megabytes 3".split(' '));
+    let small = Options::parse_from(
+        "cluster --instances 400 --changes 6 --seconds 6 --megabytes 3 --idle-instances 30".split(' '),
+    );
     let options = &if has("--bench") { Options::parse() } else { Options { writes: small.writes / 20, ..small } };
     if options.only_agreed {
         return agreed::measure(options);
     }
     if options.smoke && abilities::lacks_proc() {
+        return Ok(());
+    }
+    idle::measure(options)?;
+    if options.only_idle {
         return Ok(());
     }
     let sizes: &[u64] = if options.smoke { &[10, 200] } else { &[10, 10_000] };

@@ -13,7 +13,7 @@
 //! - The timers leave the address alone (`life`).
 //!
 //! A renewal is no sign of life of the client, and must never travel as one. The named member would otherwise hear its
-//! own pulses back, and keep a dead instance for ever. `spec/replication.md` 14 has the promise and its exceptions.
+//! own pulses back, and keep a dead instance for ever. `spec/replication.md` 8 has the promise and its exceptions.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

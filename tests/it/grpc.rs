@@ -1,5 +1,6 @@
 //! Clients that use gRPC, as those of Nacos 2.x and 3.x do (`spec/grpc.md`).
 
+mod balance;
 pub(crate) mod client;
 mod cluster;
 pub(crate) mod configurations;
@@ -21,6 +22,7 @@ mod requirements;
 mod revoked;
 mod rhythms;
 mod rights;
+mod shared;
 mod spellings;
 mod watches;
 

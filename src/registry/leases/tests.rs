@@ -1,1 +1,111 @@
+use super::PulseResult::{Broken, Detour, Left, Missing, Silent, Working};
+use super::*;
+use crate::model::fact::{Stamp, Version};
+use crate::model::lifetime::{ConnectedClient, Lifetime};
+use crate::model::{Row, ServiceKey};
 
+/// The member that the row names, and another peer.
+const NAMED: u32 = 2;
+const OTHER: u32 = 3;
+
+fn key() -> InstanceKey {
+    let service = ServiceKey::new("public", "G@@s");
+    InstanceKey { service, cluster: "DEFAULT".into(), ip: "10.0.0.9".into(), port: 80, ephemeral: true }
+}
+
+fn instance(node: u32) -> Instance {
+    let client = ConnectedClient { node, return_ms: 15_000, is_reachable: false, registered: None };
+    let version = Version::new(Stamp { time_us: 5, node });
+    Instance { lifetime: Lifetime::Connection(Box::new(client)), version, ..Instance::default() }
+}
+
+fn put(registry: &Registry, instance: Instance) {
+    registry.apply(Row::Instance(key(), Some(Arc::new(instance))), 1, true);
+}
+
+/// Returns a member with one instance of [`NAMED`], after these pulses at 1 s, 2 s and so on.
+fn member(pulses: &[(u32, PulseResult)]) -> Registry {
+    let registry = Registry::default();
+    registry.unlisted().keep();
+    put(&registry, instance(NAMED));
+    for (second, (peer, result)) in (1..).zip(pulses) {
+        registry.note_pulse(*peer, result.clone(), second * 1_000);
+    }
+    registry
+}
+
+fn silent_from_ms(registry: &Registry) -> u64 {
+    registry.silent_from_ms(&registry.find_service(&key().service).unwrap(), &registry.find(&key()).unwrap())
+}
+
+#[test]
+fn pulses_renew_claim_and_quieten() {
+    let (new, old, sharing) = (|| Working(Some(Vec::new())), || Working(None), || Working(Some(vec![hash(&key())])));
+    // The pulses, from when on the silence counts, the claimants, and whether the member is quiet.
+    let cases = [
+        (vec![], 1, vec![], false),
+        (vec![(NAMED, new()), (OTHER, new())], 1_000, vec![NAMED], true),
+        (vec![(NAMED, old()), (OTHER, new())], 1_000, vec![NAMED], false),
+        (vec![(NAMED, new()), (OTHER, Missing)], 1_000, vec![NAMED], false),
+        (vec![(NAMED, new()), (OTHER, Silent)], 1_000, vec![NAMED], false),
+        (vec![(NAMED, new()), (OTHER, Missing), (OTHER, Left)], 1_000, vec![NAMED], true),
+        (vec![(NAMED, new()), (NAMED, Silent)], 1_000, vec![], true),
+        (vec![(NAMED, new()), (NAMED, Detour)], 2_000, vec![NAMED], true),
+        (vec![(NAMED, new()), (NAMED, Broken), (NAMED, Detour)], 1_000, vec![], false),
+        (vec![(NAMED, new()), (OTHER, Broken), (NAMED, new())], 1_000, vec![NAMED], false),
+        (vec![(OTHER, Broken), (OTHER, new()), (NAMED, new())], 3_000, vec![NAMED], true),
+        (vec![(OTHER, sharing())], 1, vec![OTHER], true),
+        (vec![(OTHER, sharing()), (OTHER, new())], 1, vec![], true),
+        (vec![(OTHER, sharing()), (OTHER, Detour)], 1, vec![], true),
+    ];
+    for (pulses, from_ms, claimants, is_quiet) in cases {
+        let registry = member(&pulses);
+        let found = (silent_from_ms(&registry), registry.claimants(&key()), registry.is_quiet());
+        assert_eq!(found, (from_ms, claimants, is_quiet), "{pulses:?}");
+    }
+}
+
+#[test]
+fn a_pause_adds_only_its_length() {
+    let registry = member(&[]);
+    registry.note_pulse(NAMED, Working(None), 100_000);
+    registry.resume(60_000, 110_000);
+    assert_eq!(silent_from_ms(&registry), 100_000);
+}
+
+#[test]
+fn only_a_claimant_ends_an_instance_or_turns_it_unhealthy() {
+    let listed = instance(NAMED);
+    let ended = Instance { removed: true, version: Version::new(listed.version.stamp.successor()), ..listed.clone() };
+    let expired = Instance { version: listed.version.flipped(), ..listed.clone() };
+    let unhealthy = Instance { healthy: false, ..listed.clone() };
+    let removed = Instance::tombstone(ended.version);
+    // The copy, its sender, the health with which it passes, and the peers that are asked.
+    let cases = [
+        (&ended, OTHER, None, vec![NAMED, OTHER]),
+        (&expired, OTHER, None, vec![NAMED, OTHER]),
+        (&unhealthy, OTHER, Some(true), vec![NAMED]),
+        (&removed, OTHER, Some(removed.healthy), vec![]),
+        (&ended, NAMED, Some(true), vec![]),
+        (&unhealthy, NAMED, Some(false), vec![]),
+    ];
+    for (copy, sender, health, asked) in cases {
+        let fact = Fact { key: key(), instance: Arc::new(copy.clone()), age_ms: None };
+        let mut facts = Facts { services: Vec::new(), instances: vec![fact] };
+        let questions = member(&[(NAMED, Working(None))]).screen(sender, &mut facts);
+        assert_eq!(facts.instances.first().map(|fact| fact.instance.healthy), health, "{copy:?}");
+        assert_eq!(questions.into_iter().map(|(peer, _)| peer).collect::<Vec<_>>(), asked, "{copy:?}");
+    }
+}
+
+#[test]
+fn a_holder_lists_an_address_while_its_row_names_another_member() {
+    let (registry, own) = (member(&[]), instance(1));
+    registry.held().add(key(), &own);
+    for (row, is_listed) in [(own.clone(), false), (instance(NAMED), true), (own, false), (instance(OTHER), true)] {
+        put(&registry, row);
+        assert_eq!(registry.shared_addresses() == [hash(&key())], is_listed);
+    }
+    registry.held().remove(&key());
+    assert!(registry.shared_addresses().is_empty());
+}

@@ -66,12 +66,12 @@ impl World {
         let Client { is_beating, connection, .. } = self.history.clients[client];
         let has_room = !is_beating && living.len() < if self.is_crowded { 3 } else { 2 };
         match (self.rng.u8(..16), connection) {
-            (0..=2 | 4 | 6 | 7 | 10 | 14, _) if self.is_crowded && has_room => drop(self.add_client(address, false)),
+            (0..=2 | 4 | 6 | 7 | 10 | 14, _) if self.is_crowded && has_room => _ = self.add_client(address, false),
             (10 | 14 | 15, _) if self.is_crowded && living.len() > 1 => self.depart(*living.last().unwrap()),
             (0..=3, Some(connection)) => self.cut(connection, 3_000),
             (4 | 5, Some(connection)) => self.cut(connection, 45_000),
             (6..=8, _) => self.revise(client),
-            (9, _) if has_room && living.len() == 1 => drop(self.add_client(address, false)),
+            (9, _) if has_room && living.len() == 1 => _ = self.add_client(address, false),
             // The application changes its protocol, and its old client leaves a little later.
             (10, _) if living.len() == 1 && (is_beating || self.rng.bool()) => {
                 self.history.clients[client].leaves_ms = self.now_ms + self.rng.u64(..3_000);
@@ -180,6 +180,15 @@ impl World {
         let request = instances::Request::new(key, Dialect::Nacos1).naming(named).of_library();
         let command = request.registration(&self.nodes[node].registry, node as u32).unwrap();
         self.enqueue(node, command, Origin::Registration(revision, None));
+    }
+
+    /// Lets one of the clients of a node leave.
+    pub(super) fn depart_from(&mut self, node: usize) {
+        let connections = self.history.connections.iter().filter(|one| one.node == node && one.cut_ms == NEVER);
+        let clients: Vec<_> = connections.map(|one| one.client).collect();
+        if let Some(client) = self.rng.choice(clients) {
+            self.depart(client);
+        }
     }
 
     fn depart(&mut self, client: usize) {

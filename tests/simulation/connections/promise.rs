@@ -1,7 +1,7 @@
 //! Decides when a node must not drop an address (rule 8), and when the nodes must be quiet about it (rule 9).
 //!
 //! A member keeps the address of a connected client while it is in touch with that client's member. When another client
-//! at the address leaves, there are three exceptions (`spec/replication.md` 14):
+//! at the address leaves, there are three exceptions (`spec/replication.md` 8):
 //!
 //! - The member of the client that stays is out of touch.
 //! - That client is between two connections.

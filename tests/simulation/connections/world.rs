@@ -110,8 +110,13 @@ impl World {
         let [faults, clients, operators] =
             [[40, 120, 400], [5, 16, 60], [6, 12, 24]].map(|steps: [u32; 3]| steps[self.rng.usize(..3)]);
         (0..ADDRESSES).for_each(|address| self.deploy(address));
+        if self.is_crowded {
+            (0..ADDRESSES).for_each(|address| _ = self.add_client(address, false));
+        }
         if self.nodes.len() > 1 && self.one_in(6) {
             self.advance(REST_MS, |_| {});
+        } else if self.is_crowded {
+            self.advance(15_000, |_| {});
         }
         self.busy_until = self.now_ms + BUSY_MS;
         self.advance(BUSY_MS, |world| {
@@ -205,6 +210,10 @@ impl World {
         };
         *end_ms = until_ms.max(*end_ms);
         self.note(format_args!("node {node} {what} until {until_ms}"));
+        // A fault matters most if a client leaves a shared address during it.
+        if self.is_crowded && self.rng.bool() {
+            self.depart_from(node);
+        }
     }
 
     pub(super) fn crash(&mut self, node: usize, until_ms: u64) {
