@@ -138,11 +138,14 @@ impl Links {
         links.iter().find(|(_, link)| reaches(link)).map(|(address, _)| address.clone())
     }
 
-    /// Returns what the link to a peer means for the instances of its clients.
-    pub(super) fn result(&self, address: &str) -> PulseResult {
+    /// Returns what the link to a peer means for the instances of its clients. `own` is the address of this node.
+    pub(super) fn result(&self, address: &str, own: &str) -> PulseResult {
         match self.get(address) {
             Some(Link::Answers(pulse)) if pulse.cannot_store || pulse.is_stalled => PulseResult::Broken,
-            Some(Link::Answers(pulse)) => PulseResult::Working(pulse.shared),
+            Some(Link::Answers(pulse)) if pulse.reaches.iter().any(|one| one == own) => {
+                PulseResult::Working(pulse.shared)
+            }
+            Some(Link::Answers(pulse)) => PulseResult::OneWay(pulse.shared),
             Some(Link::Older) => PulseResult::Missing,
             // A member whose port refuses has usually just ended, and the others have not noticed that yet.
             Some(Link::Silent | Link::Foreign { .. }) if self.detour(address).is_some() => PulseResult::Detour,

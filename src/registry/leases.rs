@@ -29,6 +29,8 @@ use crate::model::{Instance, InstanceKey};
 
 /// The largest number of shared addresses in a pulse.
 const MAX_SHARED: usize = 10_000;
+/// A former member is forgotten this many ms after its last pulse.
+const FORMER_MS: u64 = 86_400_000;
 
 /// What has come of a request for the pulse of a peer.
 #[doc(hidden)]
@@ -37,6 +39,8 @@ pub enum PulseResult {
     /// The peer has answered, and can store changes. It lists its [shared addresses](Registry::shared_addresses),
     /// unless it runs a release that needs reports about all instances.
     Working(Option<Vec<u64>>),
+    /// The same, but the peer doesn't reach this node, so the expiry of an instance might never arrive here.
+    OneWay(Option<Vec<u64>>),
     /// The peer has answered, but its disk fails or hangs.
     Broken,
     /// The peer only answers a third member.
@@ -57,6 +61,8 @@ enum Kind {
     NeedsReports,
     CountsPulses,
     Broken,
+    /// The peer is no member any more. Its clients still have their time to connect to another one.
+    Left,
 }
 
 #[derive(Default)]
@@ -112,17 +118,22 @@ impl Registry {
     pub fn note_pulse(&self, member: u32, result: PulseResult, now_ms: u64) {
         let mut peers = self.leases.0.write();
         let Peer { kind, renewed_ms, .. } = peers.remove(&member).unwrap_or_default();
+        peers.retain(|_, peer| peer.kind != Kind::Left || now_ms < peer.renewed_ms + FORMER_MS);
+        let may_renew = matches!(result, PulseResult::Working(_) | PulseResult::Detour);
+        let kind = if kind == Kind::Left { Kind::default() } else { kind };
         let (kind, is_in_touch, shared) = match result {
-            PulseResult::Working(Some(shared)) => (Kind::CountsPulses, true, shared),
-            PulseResult::Working(None) => (Kind::NeedsReports, true, Vec::new()),
+            PulseResult::Working(Some(shared)) | PulseResult::OneWay(Some(shared)) => {
+                (Kind::CountsPulses, true, shared)
+            }
+            PulseResult::Working(None) | PulseResult::OneWay(None) => (Kind::NeedsReports, true, Vec::new()),
             PulseResult::Broken => (Kind::Broken, true, Vec::new()),
             PulseResult::Detour => (kind, true, Vec::new()),
             PulseResult::Missing => (Kind::NeedsReports, false, Vec::new()),
             PulseResult::Silent => (kind, false, Vec::new()),
-            PulseResult::Left => return,
+            PulseResult::Left => (Kind::Left, false, Vec::new()),
         };
         // The comparisons of a broken member's services repair nothing, so any row may have ended unnoticed.
-        let renews = is_in_touch && kind != Kind::Broken && peers.values().all(|peer| peer.kind != Kind::Broken);
+        let renews = may_renew && kind != Kind::Broken && peers.values().all(|peer| peer.kind != Kind::Broken);
         let renewed_ms = if renews { now_ms } else { renewed_ms };
         peers.insert(member, Peer { kind, is_in_touch, renewed_ms, shared: shared.into_iter().collect() });
     }
@@ -130,7 +141,7 @@ impl Registry {
     /// Whether all peers count pulses, so that they need no reports about connected clients.
     pub(crate) fn is_quiet(&self) -> bool {
         let peers = self.leases.0.read();
-        !peers.is_empty() && peers.values().all(|peer| peer.kind == Kind::CountsPulses)
+        !peers.is_empty() && peers.values().all(|peer| matches!(peer.kind, Kind::CountsPulses | Kind::Left))
     }
 
     /// Returns the hashes of the addresses that this node holds, and whose rows name another member.

@@ -65,7 +65,7 @@ impl Peers {
                 link.pulse().is_some_and(|pulse| pulse.trouble.is_some() || !pulse.reaches.contains(&own));
             let pause = if is_settling || link == Link::Absent { SHORT_PAUSE } else { PAUSE };
             self.links.set(&address, Some(link));
-            note(&address, self.links.result(&address));
+            note(&address, self.links.result(&address, &own));
             // A member that has just died seems to be behind a detour until the others have noticed too.
             match self.links.detour(&address) {
                 None => (direct_at, is_logged) = (Instant::now(), false),
@@ -78,7 +78,7 @@ impl Peers {
             sleep(pause).await;
         }
         self.links.set(&address, None);
-        note(&address, self.links.result(&address));
+        note(&address, self.links.result(&address, &own));
     }
 
     /// Asks the readiness probe of a member, which answers strangers too.

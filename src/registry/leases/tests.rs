@@ -1,4 +1,4 @@
-use super::PulseResult::{Broken, Detour, Left, Missing, Silent, Working};
+use super::PulseResult::{Broken, Detour, Left, Missing, OneWay, Silent, Working};
 use super::*;
 use crate::model::fact::{Stamp, Version};
 use crate::model::lifetime::{ConnectedClient, Lifetime};
@@ -50,6 +50,8 @@ fn pulses_renew_claim_and_quieten() {
         (vec![(NAMED, new()), (OTHER, Silent)], 1_000, vec![NAMED], false),
         (vec![(NAMED, new()), (OTHER, Missing), (OTHER, Left)], 1_000, vec![NAMED], true),
         (vec![(NAMED, new()), (NAMED, Silent)], 1_000, vec![], true),
+        (vec![(NAMED, new()), (NAMED, Left), (OTHER, new())], 1_000, vec![], true),
+        (vec![(NAMED, new()), (NAMED, OneWay(Some(Vec::new())))], 1_000, vec![NAMED], true),
         (vec![(NAMED, new()), (NAMED, Detour)], 2_000, vec![NAMED], true),
         (vec![(NAMED, new()), (NAMED, Broken), (NAMED, Detour)], 1_000, vec![], false),
         (vec![(NAMED, new()), (OTHER, Broken), (NAMED, new())], 1_000, vec![NAMED], false),

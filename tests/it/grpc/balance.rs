@@ -31,10 +31,12 @@ async fn referral(server: &Server, client: &mut Client) -> Option<String> {
 }
 
 fn wait_for_total(server: &Server, total: usize) -> Value {
+    let read = || server.ask_line(&format!("GET {V3}/cluster")).json()["data"].clone();
     wait_until(Duration::from_secs(20), "the connections", || {
-        let loads = server.ask_line(&format!("GET {V3}/cluster")).json()["data"].clone();
-        if loads["total"] == total && loads["completed"] == true { Ok(loads) } else { Err(loads.to_string()) }
-    })
+        let loads = read();
+        if loads["total"] == total && loads["completed"] == true { Ok(()) } else { Err(loads.to_string()) }
+    });
+    read()
 }
 
 #[tokio::test(flavor = "multi_thread")]
