@@ -96,7 +96,16 @@ fn set_by_operators(copy: &Parts, sent: &Parts) -> Vec<(Field, Value)> {
 
 /// Returns the instance that results from the registration `sent`.
 pub(super) fn registered(registry: &Registry, key: &InstanceKey, sent: Instance) -> Instance {
-    with_override(key, &sent, registry.fact(key).as_deref()).map_or(sent, |parts| assemble(registry, parts))
+    let Some(mut parts) = with_override(key, &sent, registry.fact(key).as_deref()) else { return sent };
+    outlive_refused_end(registry, key, &mut parts);
+    assemble(registry, parts)
+}
+
+/// Keeps the override on the members that have taken an end which this node has refused. Returns the stamp of that end.
+fn outlive_refused_end(registry: &Registry, key: &InstanceKey, parts: &mut Parts) -> Option<Stamp> {
+    let ended = registry.held().refused_end(key, registry.fact(key)?.version.stamp)?;
+    parts.over.outlive(ended);
+    Some(ended)
 }
 
 /// Puts a registration back, see [`Command::PutBack`](crate::model::command::Command::PutBack).
@@ -111,19 +120,11 @@ pub(super) fn put_back(
     let Some(mut parts) = with_override(key, sent, before.as_deref()).filter(|_| is_unchanged) else {
         return Ok(Resolved::nothing());
     };
-    match known(registry, key) {
-        Some(ended) if ended.state == State::Ended => {
-            parts.over = ended.over;
-            parts.over.outlive(ended.version.stamp);
-        }
-        // An operator's removal lasts. It only has to overtake an end that this node has refused.
-        Some(hidden) if hidden.state == State::Hidden => parts = hidden,
-        Some(_) | None => {}
+    if let Some(ended) = known(registry, key).filter(|before| before.state == State::Ended) {
+        parts.over = ended.over;
+        parts.over.outlive(ended.version.stamp);
     }
-    let refused = seen.and_then(|seen| registry.held().refused_end(key, seen));
-    if let Some(ended) = refused {
-        parts.over.outlive(ended);
-    }
+    let refused = outlive_refused_end(registry, key, &mut parts);
     parts.version = Version::new(refused.or(seen).map_or(stamp, Stamp::successor));
     Resolved::steps(vec![put_versioned(registry, key, parts, now_ms)])
 }

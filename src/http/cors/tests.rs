@@ -105,7 +105,8 @@ async fn a_foreign_page_changes_nothing_with_logins_or_without() {
             // of another website can't read the token in the answer, and console sessions need the header
             // `Nacre-Console`. The route for the first admin never creates one.
             let is_harmless = path.ends_with("/login") || *path == "/logout" || path.ends_with("/admin");
-            let changes = (*method != Method::GET && !is_harmless) || path.ends_with("/clientBeat");
+            let moves_clients = path.contains("/loader/") && path.to_lowercase().contains("reload");
+            let changes = (*method != Method::GET && !is_harmless) || path.ends_with("/clientBeat") || moves_clients;
             let head = format!("{method} /nacos{path}\nOrigin: https://evil.example\nContent-Type: text/plain");
             let heard = browser.send_body(&head, b"x").await;
             let refused = heard.status == 403 && heard.text().contains("pages of other origins");

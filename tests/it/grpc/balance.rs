@@ -80,7 +80,6 @@ fn wrong_requests_and_links_on_other_websites_move_nothing() {
         (format!("POST {V3}/reloadCurrent?count=1&redirectAddress=b"), 400),
         (format!("POST {V3}/smartReloadCluster?loaderFactor=NaN"), 400),
         (format!("POST {V3}/reloadClient?connectionId=1_127.0.0.1_1"), 404),
-        (format!("GET {V3}/reloadCurrent?count=0"), 405),
     ];
     for (request, status) in cases {
         assert_eq!(server.ask_line(&request).status, status, "{request}");

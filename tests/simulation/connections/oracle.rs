@@ -81,6 +81,8 @@ pub(super) struct Oracle {
     pub(super) excepted_ms: [u64; ADDRESSES],
     /// When a question about each address last failed to reach a holder.
     pub(super) unanswered_ms: [u64; ADDRESSES],
+    /// When an end last may have replaced an operator's removal of which a holder knew nothing.
+    pub(super) overtaken_ms: [u64; ADDRESSES],
     findings: [Findings; ADDRESSES],
 }
 
@@ -264,7 +266,9 @@ impl Oracle {
         let (place, sender) = (&history.places[address], history.sender(shown.revision));
         let is_in_force = |removal: &Request| {
             let is_latest = place.registrations.last().is_some_and(|last| last.request.stamp < removal.stamp);
-            is_latest && self.knows(node, *removal) && removal.done_ms > self.findings[address].void_ms
+            is_latest
+                && self.knows(node, *removal)
+                && removal.done_ms > self.findings[address].void_ms.max(self.overtaken_ms[address])
         };
         if place.removals.iter().any(is_in_force) {
             return violation(3, "lists what an operator has removed");

@@ -235,7 +235,7 @@ impl World {
                 }
                 if asks_all && self.nodes[peer].keeper.holds(key) {
                     let is_linked = self.is_linked(node, peer);
-                    self.oracle.note_lost_question(&self.history, records::address(key), is_linked);
+                    self.oracle.note_lost_question(&self.history, records::address(key), peer, is_linked);
                 }
             } else if self.nodes[peer].keeper.holds(key) {
                 holder = Holder::Found;

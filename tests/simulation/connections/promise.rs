@@ -20,7 +20,10 @@ const IDLE_MS: u64 = 15_000;
 
 impl Oracle {
     /// Notes that a holder has not got the question about an address, although the two members may be linked.
-    pub(super) fn note_lost_question(&mut self, history: &History, address: usize, is_linked: bool) {
+    pub(super) fn note_lost_question(&mut self, history: &History, address: usize, holder: usize, is_linked: bool) {
+        if history.places[address].removals.iter().any(|removal| !self.knows(holder, *removal)) {
+            self.overtaken_ms[address] = self.now_ms;
+        }
         self.unanswered_ms[address] = self.now_ms;
         let registered_ms = history.places[address].registrations.iter().map(|one| one.request.done_ms);
         let changed_ms = registered_ms.chain(self.broken_ms.into_iter().flatten()).max().unwrap();

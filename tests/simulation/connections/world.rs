@@ -109,6 +109,8 @@ impl World {
         // Some faults need many events at once, and others need a long time without any.
         let [faults, clients, operators] =
             [[40, 120, 400], [5, 16, 60], [6, 12, 24]].map(|steps: [u32; 3]| steps[self.rng.usize(..3)]);
+        // The members only learn of a sharing, and only let a timer end, while clients and operators leave it alone.
+        let [clients, operators] = if self.is_crowded && self.one_in(3) { [200, 100] } else { [clients, operators] };
         (0..ADDRESSES).for_each(|address| self.deploy(address));
         if self.is_crowded {
             (0..ADDRESSES).for_each(|address| _ = self.add_client(address, false));

@@ -139,7 +139,6 @@ impl Keeper {
         let is_ended_elsewhere = self.registry.held().refused_end(key, stamp).is_some();
         match known.state() {
             _ if Arc::ptr_eq(sent, &known) && !is_ended_elsewhere => Finding::Right,
-            Some(State::Hidden) if is_ended_elsewhere => Finding::Wrong(Some(stamp)),
             Some(State::Hidden) => Finding::Right,
             None if known.removed && self.registry.held().is_hidden(key) => Finding::Right,
             None if self.is_beating(key, now_ms) => Finding::Beating,
