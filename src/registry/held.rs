@@ -29,6 +29,8 @@ struct Hold {
     node: u32,
     /// Whether an operator has removed the instance at format level 2, whose tombstones can't say so.
     is_hidden: bool,
+    /// Whether a registration has taken effect. An end that comes before it is that of an earlier process.
+    is_confirmed: bool,
 }
 
 /// The ends of held instances that peers have sent, and that this node has not taken.
@@ -79,7 +81,14 @@ impl Held {
     /// Notes that a connection to this node has registered `sent`.
     pub(crate) fn add(&self, key: InstanceKey, sent: &Instance) {
         let node = sent.connected_client().map_or(NO_NODE, |client| client.node);
-        self.keys.write().insert(key, Hold { node, is_hidden: false });
+        let mut keys = self.keys.write();
+        keys.entry(key).or_insert(Hold { node, is_hidden: false, is_confirmed: false }).is_hidden = false;
+    }
+
+    pub(crate) fn confirm(&self, key: &InstanceKey) {
+        if let Some(hold) = self.keys.write().get_mut(key) {
+            hold.is_confirmed = true;
+        }
     }
 
     pub(crate) fn remove(&self, key: &InstanceKey) {
@@ -93,11 +102,11 @@ impl Held {
         refused.news.remove(key);
     }
 
-    /// Refuses the end that a peer has given an instance at `stamp`. Returns false if the instance isn't held.
+    /// Refuses the end that a peer has given an instance at `stamp`. Returns false if no registration stands here.
     pub(crate) fn refuse_end(&self, key: &InstanceKey, stamp: Stamp) -> bool {
         // The keys stay locked, so that the note can't outlast the hold.
         let keys = self.keys.read();
-        if !keys.contains_key(key) {
+        if !keys.get(key).is_some_and(|hold| hold.is_confirmed) {
             return false;
         }
         let mut refused = self.refused.lock();

@@ -191,6 +191,16 @@ impl World {
         }
     }
 
+    /// Lets the latest client of an address leave, while the questions of its node get lost until `until_ms`.
+    pub(super) fn depart_unheard(&mut self, until_ms: u64) {
+        let Some(client) = self.history.living(self.rng.usize(..ADDRESSES)).last() else { return };
+        let Some(connection) = self.history.clients[client].connection else { return };
+        let node = self.history.connections[connection].node;
+        self.nodes[node].deaf_until = until_ms.max(self.nodes[node].deaf_until);
+        self.note(format_args!("node {node} loses questions until {until_ms}"));
+        self.depart(client);
+    }
+
     fn depart(&mut self, client: usize) {
         if !(self.one_in(3) && self.replace(client)) {
             self.leave(client);

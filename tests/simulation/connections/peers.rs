@@ -16,6 +16,8 @@ use super::world::{Event, World};
 
 /// The longest time that a copy of an instance travels.
 const DELAY_MS: u64 = 200;
+/// What a node has to send to a peer within this time becomes one message.
+const DISPATCH_MS: u64 = 100;
 /// Nodes compare their data at this interval, and when they get in touch again.
 const COMPARE_MS: u64 = 5_000;
 /// Nodes find out at this interval which peers they reach.
@@ -207,7 +209,11 @@ impl World {
         let mut facts = Facts { services: Vec::new(), instances };
         if self.breach != Some(Breach::ClaimedEndIsTaken) {
             for (peer, key) in self.nodes[node].registry.screen(from as u32, &mut facts) {
-                self.send(node, peer as usize, &key);
+                let asked_ms = &mut self.nodes[node].asked_ms[peer as usize][records::address(&key)];
+                if self.now_ms >= *asked_ms + DISPATCH_MS {
+                    *asked_ms = self.now_ms;
+                    self.send(node, peer as usize, &key);
+                }
             }
         }
         if !facts.instances.is_empty() {

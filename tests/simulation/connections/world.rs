@@ -110,7 +110,8 @@ impl World {
         let [faults, clients, operators] =
             [[40, 120, 400], [5, 16, 60], [6, 12, 24]].map(|steps: [u32; 3]| steps[self.rng.usize(..3)]);
         // The members only learn of a sharing, and only let a timer end, while clients and operators leave it alone.
-        let [clients, operators] = if self.is_crowded && self.one_in(3) { [200, 100] } else { [clients, operators] };
+        let is_patient = self.is_crowded && self.one_in(3);
+        let [clients, operators] = if is_patient { [200, 100] } else { [clients, operators] };
         (0..ADDRESSES).for_each(|address| self.deploy(address));
         if self.is_crowded {
             (0..ADDRESSES).for_each(|address| _ = self.add_client(address, false));
@@ -124,6 +125,9 @@ impl World {
         self.advance(BUSY_MS, |world| {
             if world.one_in(faults) {
                 world.disturb_node();
+            }
+            if is_patient && world.one_in(100) {
+                world.depart_unheard((world.now_ms + 25_000).min(world.busy_until));
             }
             if world.one_in(clients) {
                 world.disturb_client();

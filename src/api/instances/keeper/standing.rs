@@ -72,6 +72,7 @@ impl Keeper {
         let Some(hold) = self.holds.get_mut(&key).into_iter().flatten().find(|hold| hold.number == number) else {
             return;
         };
+        self.registry.held().confirm(&key);
         if let Some(known) = self.registry.find(&key).map(|slot| slot.instance()) {
             // Usually the registry has the same, and one copy serves both.
             if known == hold.sent && node_of(&known) == node_of(&hold.sent) {
