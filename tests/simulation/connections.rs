@@ -68,9 +68,9 @@ fn connected_clients_keep_their_instances() {
 
 #[test]
 fn a_breach_of_each_rule_is_noticed() {
-    for (breach, rule) in breach::ALL {
+    for (breach, rule, first) in breach::ALL {
         let notices = |seed: &u64| World::new(*seed, Some(breach), false).play().is_some_and(|one| one.rule == rule);
-        let seed = (0..1_000).find(notices).unwrap_or_else(|| panic!("no run noticed {breach:?}"));
+        let seed = (first..1_000).chain(0..first).find(notices).unwrap_or_else(|| panic!("no run noticed {breach:?}"));
         println!("rule {rule}, {breach:?}: seed {seed}");
         assert!(World::new(seed, None, false).play().is_none(), "seed {seed} also fails without {breach:?}");
     }
