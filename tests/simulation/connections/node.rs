@@ -57,8 +57,8 @@ pub(super) struct Node {
     pub(super) apart_until: u64,
     /// Until this time, the questions of this node and those to it get lost. Changes and pulses arrive.
     pub(super) deaf_until: u64,
-    /// When this node last sent each address to each claimant.
-    pub(super) asked_ms: [[u64; ADDRESSES]; 3],
+    /// Whether each address waits to be sent to each peer.
+    pub(super) outbox: [[bool; ADDRESSES]; 3],
     /// When the committer last was free.
     pub(super) committed_ms: u64,
     /// The latest result for the pulse of each node, and when that node has last answered.
@@ -95,7 +95,7 @@ impl Node {
             disk_stalls_until: 0,
             apart_until: 0,
             deaf_until: 0,
-            asked_ms: Default::default(),
+            outbox: Default::default(),
             committed_ms: now_ms,
             pulses: std::array::from_fn(|_| (PulseResult::Silent, 0)),
         }

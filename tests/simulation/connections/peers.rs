@@ -198,6 +198,11 @@ impl World {
         self.later(to, DELAY_MS, Event::Facts { from, facts, wants_answer: true });
     }
 
+    pub(super) fn dispatch(&mut self, node: usize, peer: usize, address: usize) {
+        self.nodes[node].outbox[peer][address] = false;
+        self.send(node, peer, &self.keys[address].clone());
+    }
+
     pub(super) fn receive(&mut self, node: usize, from: usize, instances: Vec<Fact>, wants_answer: bool) {
         if wants_answer && self.is_linked(node, from) {
             let later = |theirs: &Fact| self.sent(node, &theirs.key).filter(|mine| mine.is_later_than(theirs));
@@ -209,10 +214,9 @@ impl World {
         let mut facts = Facts { services: Vec::new(), instances };
         if self.breach != Some(Breach::ClaimedEndIsTaken) {
             for (peer, key) in self.nodes[node].registry.screen(from as u32, &mut facts) {
-                let asked_ms = &mut self.nodes[node].asked_ms[peer as usize][records::address(&key)];
-                if self.now_ms >= *asked_ms + DISPATCH_MS {
-                    *asked_ms = self.now_ms;
-                    self.send(node, peer as usize, &key);
+                let (peer, address) = (peer as usize, records::address(&key));
+                if !std::mem::replace(&mut self.nodes[node].outbox[peer][address], true) {
+                    self.later(node, DISPATCH_MS, Event::Dispatch(peer, address));
                 }
             }
         }

@@ -44,6 +44,8 @@ pub(super) enum Event {
         facts: Vec<Fact>,
         wants_answer: bool,
     },
+    /// The node sends this peer this address from its outbox.
+    Dispatch(usize, usize),
     /// The node's question arrives at its peers.
     Asked(Question),
     /// The answers are back, and say whether a peer holds the instance.
@@ -194,6 +196,7 @@ impl World {
                 Event::Heard(connection) => self.history.connections[connection].heard_ms = at_ms,
                 Event::Probed(probe, port) => self.nodes[node].keeper.probed(probe, port, at_ms),
                 Event::Facts { from, facts, wants_answer } => self.receive(node, from, facts, wants_answer),
+                Event::Dispatch(peer, address) => self.dispatch(node, peer, address),
                 Event::Asked(question) => self.answer(node, question),
                 Event::Answered(question, holder) => self.conclude(node, question, holder),
             }

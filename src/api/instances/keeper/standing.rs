@@ -215,10 +215,7 @@ impl Keeper {
                 let is_current = |seen: &Stamp| {
                     self.registry.fact(&key).is_some_and(|known| known.version.stamp == *seen || known.removed)
                 };
-                // A second client at this address may be connected to another member, and must keep its override. If a
-                // member can't be asked, the instance waits for the end of its silent connection.
-                let can_ask = self.contacts.peers.iter().all(|(_, is_up)| *is_up);
-                if let Some(seen) = doubt.left.take_if(|_| is_over).filter(|seen| can_ask && is_current(seen)) {
+                if let Some(seen) = doubt.left.take_if(|_| is_over).filter(is_current) {
                     self.tasks.push(Task::Ask(key.clone(), Intent::Leave(seen)));
                 }
                 self.doubts.extend(is_held.then_some((key, doubt)));
