@@ -31,6 +31,8 @@ struct Hold {
     is_hidden: bool,
     /// Whether a registration has taken effect. An end that comes before it is that of an earlier process.
     is_confirmed: bool,
+    /// Whether a client has deregistered the instance, and no holder has given a sign of life since.
+    is_left: bool,
 }
 
 /// The ends of held instances that peers have sent, and that this node has not taken.
@@ -82,7 +84,18 @@ impl Held {
     pub(crate) fn add(&self, key: InstanceKey, sent: &Instance) {
         let node = sent.connected_client().map_or(NO_NODE, |client| client.node);
         let mut keys = self.keys.write();
-        keys.entry(key).or_insert(Hold { node, is_hidden: false, is_confirmed: false }).is_hidden = false;
+        let is_confirmed = keys.get(&key).is_some_and(|hold| hold.is_confirmed);
+        keys.insert(key, Hold { node, is_hidden: false, is_confirmed, is_left: false });
+    }
+
+    pub(crate) fn set_left(&self, key: &InstanceKey, is_left: bool) {
+        if let Some(hold) = self.keys.write().get_mut(key) {
+            hold.is_left = is_left;
+        }
+    }
+
+    pub(crate) fn is_left(&self, key: &InstanceKey) -> bool {
+        self.keys.read().get(key).is_some_and(|hold| hold.is_left)
     }
 
     pub(crate) fn confirm(&self, key: &InstanceKey) {

@@ -163,19 +163,26 @@ impl Merger<'_> {
         fact.instance.connected_client().is_some() && self.registry.held().contains(&fact.key)
     }
 
+    /// Whether this node keeps its copy, because `fact` ends an instance that a connection to this node holds.
+    fn refuses(&self, fact: &Fact, mine: &Instance) -> bool {
+        let (held, theirs) = (self.registry.held(), &fact.instance);
+        let is_end = match theirs.state() {
+            Some(State::Ended) => true,
+            // After a deregistration, the connection may be one that the same client has left behind.
+            Some(State::Registered) => theirs.version.is_expired() && mine.is_listed() && held.is_left(&fact.key),
+            Some(State::Hidden) | None => false,
+        };
+        // An operator's removal stays too. Otherwise the keeper would take the end for a reason to list the instance.
+        let stands = mine.state().is_some_and(|state| state == State::Hidden || mine.is_listed());
+        is_end && stands && held.refuse_end(&fact.key, theirs.version.stamp)
+    }
+
     /// Another node has sent a copy of an instance that is newer than the copy of this node. Returns the version with
     /// which the new copy is stored, or `None` if this node keeps its own copy. If the instance has expired on the
     /// other node, this node first checks whether the client may still be alive.
     fn accept(&mut self, fact: &Fact, mine: Option<&Instance>, heard_ms: u64) -> Option<Version> {
         let theirs = fact.instance.version;
-        // An operator's removal stays too. Otherwise the keeper would take the end for a reason to list the instance again.
-        let stands = |mine: &Instance| {
-            mine.state() == Some(State::Hidden) || (mine.state() == Some(State::Registered) && mine.is_listed())
-        };
-        if fact.instance.state() == Some(State::Ended)
-            && mine.is_some_and(stands)
-            && self.registry.held().refuse_end(&fact.key, theirs.stamp)
-        {
+        if mine.is_some_and(|mine| self.refuses(fact, mine)) {
             return None;
         }
         if fact.instance.removed || !theirs.is_expired() {

@@ -44,7 +44,7 @@ pub(super) const ALL: [(Breach, u8, u64); 22] = [
     (Breach::ReplacementAsksNobody, 8, 9),
     (Breach::TakeOverAsksAll, 1, 9),
     (Breach::HolderTakesTheEnd, 8, 82),
-    (Breach::RefusedEndEndsTheOverride, 2, 135),
+    (Breach::RefusedEndEndsTheOverride, 2, 284),
     (Breach::PulsesListNothing, 8, 2),
     (Breach::ClaimedEndIsTaken, 8, 82),
     (Breach::UnansweredMeansFree, 8, 105),

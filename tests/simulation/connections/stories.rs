@@ -167,6 +167,25 @@ fn after_a_long_rest_the_client_of_a_lost_member_has_its_whole_time() {
 }
 
 #[test]
+fn a_half_open_connection_behind_a_pause_brings_nothing_back() {
+    let mut story = Story::new(0, None, &[2, 0]);
+    // The first client is gone, but its member takes the connection for open throughout.
+    story.world.history.connections[0].cut_ms = story.world.now_ms;
+    story.world.history.clients[0].connection = None;
+    story.world.end(0);
+    assert!(story.world.replace(1));
+    story.pass(1);
+    story.world.nodes[2].stalls_until = story.world.now_ms + 25_000;
+    story.pass(24);
+    for _ in 0..10 {
+        assert_eq!(story.clients()[..2], [None; 2]);
+        story.pass(1);
+    }
+    assert_eq!(story.clients(), [None; 3]);
+    assert_eq!(story.world.violation.map(|one| one.text), None);
+}
+
+#[test]
 fn a_restarted_member_hears_of_idle_clients() {
     let mut story = Story::new(0, None, &[0]);
     story.pass(30);

@@ -63,6 +63,7 @@ impl Keeper {
     pub fn note_leave(&mut self, keys: &[InstanceKey], now_ms: u64) {
         for key in keys {
             let left = self.registry.fact(key).map(|known| known.version.stamp);
+            self.registry.held().set_left(key, true);
             self.doubt(key, Doubt { since_ms: now_ms, left });
         }
     }
@@ -197,6 +198,7 @@ impl Keeper {
             let (is_held, is_heard) = (self.holds(&key), holds.any(|hold| heard_ms(hold.connection) >= doubt.since_ms));
             let mut command = None;
             if is_heard {
+                self.registry.held().set_left(&key, false);
                 if !matches!(self.finding(&key, now_ms), Finding::Right) {
                     for hold in self.holds.get_mut(&key).into_iter().flatten() {
                         let owes = hold.is_asked(&self.connections) && heard_ms(hold.connection) < doubt.since_ms;
