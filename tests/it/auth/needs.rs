@@ -118,6 +118,7 @@ const STATED: &[(&str, &str, Access)] = &[
     ("GET", "/v1/core/cluster/pulse", PEER),
     ("POST", "/v1/core/cluster/relay", PEER),
     ("POST", "/v1/core/cluster/survey", PEER),
+    ("POST", "/v1/core/cluster/move-clients", PEER),
     ("POST", "/v1/core/cluster/token-keys", PEER),
     ("GET", "/v2/core/cluster/node/self/health", OPEN),
     ("GET", "/v2/core/cluster/node/*", LOGGED_IN),
@@ -126,6 +127,9 @@ const STATED: &[(&str, &str, Access)] = &[
     ("PUT", "/v3/admin/core/ops/log", ADMIN),
     ("GET", "/v3/admin/core/ops/ids", ADMIN),
     ("POST", "/v3/admin/core/ops/raft", ADMIN),
+    ("GET", "/v2/core/loader/*", ADMIN),
+    ("GET", "/v3/admin/core/loader/*", ADMIN),
+    ("POST", "/v3/admin/core/loader/*", ADMIN),
     // The console and the probes.
     ("GET", "/v2/console/health/*", OPEN),
     ("GET", "/v3/admin/core/state", OPEN),
