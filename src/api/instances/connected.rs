@@ -95,7 +95,8 @@ impl Connected {
         let (Some(cluster), connected) = (&self.app.cluster, Arc::downgrade(self)) else { return };
         cluster.on_leave(Box::new(move |keys| {
             if let Some(connected) = connected.upgrade() {
-                connected.keeper.lock().note_leave(keys, connected.app.clock.now_ms());
+                let stamp = connected.app.commit.time().stamp();
+                connected.keeper.lock().note_leave_as_of(keys, Some(stamp), connected.app.clock.now_ms());
             }
         }));
     }

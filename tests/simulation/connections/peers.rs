@@ -250,7 +250,8 @@ impl World {
             } else if self.nodes[peer].keeper.holds(key) {
                 holder = Holder::Found;
                 if matches!(question.purpose, Purpose::Farewell(..) | Purpose::Keeper(Intent::Leave(_))) {
-                    self.nodes[peer].keeper.note_leave(std::slice::from_ref(key), self.now_ms);
+                    let stamp = self.stamp(peer);
+                    self.nodes[peer].keeper.note_leave_as_of(std::slice::from_ref(key), Some(stamp), self.now_ms);
                 }
             }
         }

@@ -35,7 +35,7 @@ const MARGIN_MS: u64 = 1_000;
 #[derive(Clone, Copy)]
 pub(super) struct Doubt {
     since_ms: u64,
-    /// If another connection has deregistered the instance, this is the stamp that it had then.
+    /// If another connection has deregistered the instance, this is the latest stamp that it can have had then.
     left: Option<Stamp>,
 }
 
@@ -61,8 +61,15 @@ impl Keeper {
 
     /// Notes that instances which this node holds were deregistered over another connection.
     pub fn note_leave(&mut self, keys: &[InstanceKey], now_ms: u64) {
+        self.note_leave_as_of(keys, None, now_ms);
+    }
+
+    /// Like [`note_leave`](Self::note_leave), and also for the registrations up to `stamp` that have not arrived yet.
+    /// The question of a peer can overtake the registration that it is about.
+    #[doc(hidden)]
+    pub fn note_leave_as_of(&mut self, keys: &[InstanceKey], stamp: Option<Stamp>, now_ms: u64) {
         for key in keys {
-            let left = self.registry.fact(key).map(|known| known.version.stamp);
+            let left = self.registry.fact(key).map(|known| known.version.stamp).max(stamp);
             self.registry.held().set_left(key, true);
             self.doubt(key, Doubt { since_ms: now_ms, left });
         }
@@ -214,10 +221,12 @@ impl Keeper {
             } else {
                 let are_asked = self.holds.get(&key).into_iter().flatten().all(|hold| hold.is_asked(&self.connections));
                 let is_over = !is_held || (are_asked && now_ms >= doubt.since_ms + DOUBT_MS);
-                let is_current = |seen: &Stamp| {
-                    self.registry.fact(&key).is_some_and(|known| known.version.stamp == *seen || known.removed)
+                let current = |left: Stamp| {
+                    let known =
+                        self.registry.fact(&key).filter(|known| known.version.stamp <= left || known.removed)?;
+                    Some(known.version.stamp.min(left))
                 };
-                if let Some(seen) = doubt.left.take_if(|_| is_over).filter(is_current) {
+                if let Some(seen) = doubt.left.take_if(|_| is_over).and_then(current) {
                     self.tasks.push(Task::Ask(key.clone(), Intent::Leave(seen)));
                 }
                 self.doubts.extend(is_held.then_some((key, doubt)));
@@ -431,6 +440,22 @@ mod tests {
             }
             assert_eq!(holders.pass(1), expected);
             assert!(holders.asked.is_empty(), "{:?}", holders.asked);
+        }
+    }
+
+    #[test]
+    fn a_deregistration_may_overtake_its_registration() {
+        for (is_earlier, expected) in [(true, None), (false, Some(1.0))] {
+            let mut holders = Holders::new(&[Rhythm::Quick]);
+            let asked = if is_earlier { Stamp { time_us: 1_000, node: 0 } } else { holders.stamp };
+            holders.keeper.note_leave_as_of(&[holders.key.clone()], Some(asked), holders.now_ms);
+            let mut parts = Parts::of(&holders.keeper.registry.fact(&holders.key).unwrap()).unwrap();
+            parts.client.node = 2;
+            let register = vec![(holders.key.clone(), parts.into_instance(true))];
+            holders.run(Command::Exchange { register, remove: Vec::new() });
+            // The connection is half-open, so it doesn't get the question.
+            holders.keeper.tasks.clear();
+            assert_eq!(holders.pass(7), expected);
         }
     }
 
