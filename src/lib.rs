@@ -85,7 +85,7 @@
 ///    others get it by UDP.
 /// 4. While the client is connected, `api::instances::keeper` records a beat for the instance every 5 s and puts it
 ///    back if it is missing. What operators change lies on top of the registration and never replaces it
-///    (`model::parts`).
+///    (`model::parts`). The other members hear nothing of these beats, and count this node's pulses (`registry::leases`).
 /// 5. When the connection ends, the instance stays registered for a while. The client connects again, to this node or
 ///    to another one, and repeats its registration. This changes nothing, so no subscriber gets a new list.
 ///

@@ -1,5 +1,6 @@
 //! Tests of the core with several nodes in one process. Requests are answered at once, and commands run immediately.
 
+mod claims;
 mod nacos;
 mod rounds;
 
