@@ -455,7 +455,7 @@ mod tests {
             holders.run(Command::Exchange { register, remove: Vec::new() });
             // The connection is half-open, so it doesn't get the question.
             holders.keeper.tasks.clear();
-            assert_eq!(holders.pass(7), expected);
+            assert_eq!(holders.pass(6), expected);
         }
     }
 
