@@ -447,6 +447,7 @@ mod tests {
     fn a_deregistration_may_overtake_its_registration() {
         for (is_earlier, expected) in [(true, None), (false, Some(1.0))] {
             let mut holders = Holders::new(&[Rhythm::Quick]);
+            holders.keeper.registry.unlisted().keep();
             let asked = if is_earlier { Stamp { time_us: 1_000, node: 0 } } else { holders.stamp };
             holders.keeper.note_leave_as_of(&[holders.key.clone()], Some(asked), holders.now_ms);
             let mut parts = Parts::of(&holders.keeper.registry.fact(&holders.key).unwrap()).unwrap();
