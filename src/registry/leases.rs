@@ -39,7 +39,7 @@ pub enum PulseResult {
     /// The peer has answered, and can store changes. It lists its [shared addresses](Registry::shared_addresses),
     /// unless it runs a release that needs reports about all instances.
     Working(Option<Vec<u64>>),
-    /// The same, but the peer doesn't reach this node, so the expiry of an instance might never arrive here.
+    /// Like `Working`, but the peer doesn't reach this node, so the expiry of an instance might never arrive here.
     OneWay(Option<Vec<u64>>),
     /// The peer has answered, but its disk fails or hangs.
     Broken,
@@ -108,7 +108,8 @@ fn hash(key: &InstanceKey) -> u64 {
     digest::of_pair(digest::of_service(&key.service), address)
 }
 
-fn member_of(instance: &Instance) -> Option<u32> {
+/// Returns the number of the member that the row of a connected client names.
+pub(super) fn member_of(instance: &Instance) -> Option<u32> {
     instance.connected_client().map(|client| client.node)
 }
 
@@ -178,7 +179,7 @@ impl Registry {
                 // The copy may bring an override, so only its health is left out.
                 Arc::make_mut(&mut fact.instance).healthy = mine.healthy;
             } else {
-                // The sender repeats its row, so that it counts as soon as the claims have gone.
+                // The sender answers with the same end again. So this node takes it as soon as nobody claims the address.
                 others.push(sender);
             }
             questions.extend(others.into_iter().map(|peer| (peer, fact.key.clone())));

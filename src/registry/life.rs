@@ -15,6 +15,7 @@
 //!
 //! `hearing` and `leases` say from when on a silence counts.
 
+use super::leases::member_of;
 use super::{Registry, Service, Slot, digest};
 
 /// What a node knows about the client of one instance. All times are in ms.
@@ -84,7 +85,7 @@ pub(crate) fn life(signs: &Signs, timeouts: Timeouts, now_ms: u64) -> Life {
 impl Registry {
     /// Collects what this node knows about the client of a listed instance.
     pub(crate) fn signs(&self, service: &Service, slot: &Slot, now_ms: u64) -> Signs {
-        let member = slot.with(|known| known.connected_client().map(|client| client.node));
+        let member = slot.with(member_of);
         Signs {
             member,
             is_held: member.is_some() && self.held.contains(&slot.key(service.key())),

@@ -167,7 +167,8 @@ impl Connected {
             drop(memory);
             outcome?;
             if !replaced.is_empty() {
-                // A second try would find nothing to replace, so an instance that is in doubt is left to expire.
+                // Unlike a deregistration, this succeeds even if a peer that may hold an address doesn't answer. A
+                // repeated request would have nothing left to replace. The address expires unless that peer holds it.
                 Box::pin(connected.remove(&admitted, link, replaced, stamp)).await?;
             }
             Ok(Done::Yes)

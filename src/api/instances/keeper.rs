@@ -103,7 +103,7 @@ pub enum Intent {
     /// End the instance and its override.
     Bury(Stamp),
     /// Replace the registration that came through another member by that of a connection to this node. Only that member
-    /// is asked, because two other holders would keep each other from it.
+    /// is asked. If all were, two holders would each find the other, and neither would ever replace the registration.
     TakeOver(Stamp),
     /// Carry out a deregistration to which no client of this node has objected.
     Leave(Stamp),

@@ -101,7 +101,8 @@ pub(super) fn registered(registry: &Registry, key: &InstanceKey, sent: Instance)
     assemble(registry, parts)
 }
 
-/// Keeps the override on the members that have taken an end which this node has refused. Returns the stamp of that end.
+/// Lets the override in `parts` outlast an end that this node has refused. The members that have taken that end would
+/// otherwise drop the override when they get the new row. Returns the stamp of the end.
 fn outlive_refused_end(registry: &Registry, key: &InstanceKey, parts: &mut Parts) -> Option<Stamp> {
     let ended = registry.held().refused_end(key, registry.fact(key)?.version.stamp)?;
     parts.over.outlive(ended);

@@ -168,11 +168,12 @@ impl Merger<'_> {
         let (held, theirs) = (self.registry.held(), &fact.instance);
         let is_end = match theirs.state() {
             Some(State::Ended) => true,
-            // After a deregistration, the connection may be one that the same client has left behind.
+            // A holder usually takes an expiry back at once. After a deregistration it waits for a sign of life, because
+            // its connection may be a half-open one of the client that has left.
             Some(State::Registered) => theirs.version.is_expired() && mine.is_listed() && held.is_left(&fact.key),
             Some(State::Hidden) | None => false,
         };
-        // An operator's removal stays too. Otherwise the keeper would take the end for a reason to list the instance.
+        // An end must not replace an operator's removal either, because the keeper puts an ended instance back.
         let stands = mine.state().is_some_and(|state| state == State::Hidden || mine.is_listed());
         is_end && stands && held.refuse_end(&fact.key, theirs.version.stamp)
     }

@@ -178,7 +178,7 @@ pub(in crate::console) fn last_beat_or_check(view: &View, service: &Service, slo
     // don't know the exact time of the last heartbeat.
     let is_owner = api::members::is_owner(app, &service.key().name);
     match slot.last_beat_ms() {
-        // No member passes the signs of life of a connected client on. The others count that member's pulses.
+        // Only its own member hears a connected client, so the other members show the time since that member's pulse.
         1.. if slot.with(|known| known.connected_client().is_some()) => {
             duration(words, app.wall_now_ms().saturating_sub(api::instances::lists::last_beat_ms(app, service, slot)))
         }

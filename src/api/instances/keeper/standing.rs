@@ -35,7 +35,7 @@ const MARGIN_MS: u64 = 1_000;
 #[derive(Clone, Copy)]
 pub(super) struct Doubt {
     since_ms: u64,
-    /// If another connection has deregistered the instance, this is the latest stamp that it can have had then.
+    /// If another connection has deregistered the instance, this is a stamp that no registration before that exceeds.
     left: Option<Stamp>,
 }
 
@@ -221,6 +221,7 @@ impl Keeper {
             } else {
                 let are_asked = self.holds.get(&key).into_iter().flatten().all(|hold| hold.is_asked(&self.connections));
                 let is_over = !is_held || (are_asked && now_ms >= doubt.since_ms + DOUBT_MS);
+                // A registration after the deregistration is that of a new process, and stays.
                 let current = |left: Stamp| {
                     let known =
                         self.registry.fact(&key).filter(|known| known.version.stamp <= left || known.removed)?;
