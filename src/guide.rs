@@ -1,4 +1,5 @@
-//! Guides for people who run nacre or move to it. The README of the repository describes the first steps.
+//! Guides for people who run nacre or move to it. The README of the repository describes the first steps, and
+//! `src/guide/README.md` lists the guides by task.
 //!
 //! The guides are Markdown files, so they can also be read without rustdoc. `tests/guides` runs all commands in them.
 //!
@@ -12,6 +13,18 @@
 #[doc = include_str!("guide/installing.md")]
 pub mod installing {}
 
+/// Pointing each client library at nacre, and the known faults of these libraries.
+///
+#[doc = include_str!("guide/links.md")]
+#[doc = include_str!("guide/clients.md")]
+pub mod clients {}
+
+/// What each release gives its users.
+///
+#[doc = include_str!("guide/links.md")]
+#[doc = include_str!("guide/changelog.md")]
+pub mod changelog {}
+
 /// What ran on Linux, macOS and Windows, and how they differ.
 ///
 #[doc = include_str!("guide/links.md")]
@@ -24,7 +37,7 @@ pub mod systems {}
 #[doc = include_str!("guide/upgrading.md")]
 pub mod upgrading {}
 
-/// Running a node: its ports, stopping and restarting it, and where the other topics are.
+/// Starting, stopping and restarting a node, and its ports.
 ///
 #[doc = include_str!("guide/links.md")]
 #[doc = include_str!("guide/operating.md")]
