@@ -15,6 +15,8 @@
 mod citations;
 #[path = "tidy/commands.rs"]
 mod commands;
+#[path = "tidy/manual.rs"]
+mod manual;
 #[path = "tidy/permissions.rs"]
 mod permissions;
 #[path = "tidy/source.rs"]
@@ -488,40 +490,6 @@ fn ci_runs_the_test_command_of_the_readme() {
         [command.as_str()],
         "\n.ci/run must call the README's test command and nothing else\n"
     );
-}
-
-/// Returns the anchors of the headings in a Markdown text. A heading `## Read the logs` has the anchor `read-the-logs`.
-fn anchors(markdown: &str) -> BTreeSet<String> {
-    let headings = markdown.lines().filter_map(|line| line.strip_prefix('#')).map(|line| line.trim_start_matches('#'));
-    let anchor = |heading: &str| {
-        let kept = heading.trim().to_lowercase().replace(' ', "-");
-        kept.chars().filter(|char| char.is_alphanumeric() || matches!(char, '-' | '_')).collect()
-    };
-    headings.map(anchor).collect()
-}
-
-#[test]
-fn links_in_the_readme_and_the_guides_lead_somewhere() {
-    let link = Regex::new(r"(?:\]\(|^\[[^\]]+\]: )([^)\s#]*)(?:#([^)\s]+))?\)?").expect("a valid expression");
-    let guides = files("src/guide").into_iter().filter(|file| !file.ends_with("links.md"));
-    let mut faults = Vec::new();
-    for file in guides.chain(["README.md".to_owned()]) {
-        let own = text(&file).unwrap_or_default();
-        let folder = std::path::Path::new(&file).parent().expect("a folder");
-        for found in own.lines().flat_map(|line| link.captures_iter(line)) {
-            let (target, anchor) = (&found[1], found.get(2).map(|anchor| anchor.as_str()));
-            if target.starts_with("http") {
-                continue;
-            }
-            let path = folder.join(target);
-            let linked = if target.is_empty() { Some(own.clone()) } else { std::fs::read_to_string(&path).ok() };
-            let has_anchor = |anchor| linked.as_ref().is_some_and(|linked| anchors(linked).contains(anchor));
-            if (!target.is_empty() && !path.exists()) || anchor.is_some_and(|anchor| !has_anchor(anchor)) {
-                faults.push(format!("{file}: {}", &found[0]));
-            }
-        }
-    }
-    report("A link leads nowhere. Correct the file or the heading that it names.", &faults);
 }
 
 #[test]
