@@ -1,4 +1,4 @@
-// Saves a picture of every page in both themes, one in Chinese, one for a phone, and readme.png and timeline.png for README.md:
+// Saves a picture of every page in both themes, one in Chinese, one for a phone, and readme.png and timeline.png for the manual:
 // node screenshots.mjs FOLDER [SECONDS]. The registry is in use for SECONDS before, so that the charts have something to show.
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
