@@ -93,7 +93,7 @@ fn configurations(metrics: &NodeMetrics, page: &mut Page) {
         .count(&[("kind", "beta")], usage.betas as u64)
         .count(&[("kind", "variant")], usage.variants as u64)
         .count(&[("kind", "history")], usage.revisions as u64);
-    page.gauge("nacre_configuration_bytes", "Size of the configurations as stored. Only history goes by itself.")
+    page.gauge("nacre_configuration_bytes", "Size of the configurations as stored. Only history is evicted.")
         .count(&[("kind", "current")], usage.text_bytes() as u64)
         .count(&[("kind", "history")], usage.history_bytes as u64);
     page.gauge("nacre_configuration_quota_bytes", "The quota for all configurations that is in force.")
