@@ -77,7 +77,7 @@ fn named_links_lead_to_the_same_place_in_markdown_and_in_rustdoc() {
                 faults.push(format!("{guide} doesn't define [{name}]"));
                 continue;
             };
-            // Only guides are modules, and a target with a slash is something else.
+            // A URL or a file in another folder has no module in rustdoc, so it needs no second target.
             let Some((page, anchor)) = target.split_once(".md").filter(|_| !target.contains('/')) else { continue };
             let wanted = format!("crate::guide::{}{anchor}", page.replace('-', "_"));
             if in_rustdoc.get(name) != Some(&wanted.as_str()) {
