@@ -18,6 +18,7 @@ import tempfile
 import time
 from collections.abc import Callable
 from dataclasses import dataclass
+from fractions import Fraction
 from pathlib import Path
 
 NETWORK = """\
@@ -35,6 +36,8 @@ ISOLATED = [
     *("unshare", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"),
     *("sh", "-c", f'{SET_UP} && "$@"; exit $?', "sh"),
 ]
+# The weight of a usual job. It waits most of the time, but several such jobs may wake up together.
+LIGHT = Fraction(1, 7)
 RESULT_LINE = re.compile(r"^(\d+) passed, (\d+) failed(?:, (\d+) skipped)?$", re.MULTILINE)
 RUST_RESULT_LINE = re.compile(r"^test result: \w+\. (\d+) passed; (\d+) failed; (\d+) ignored", re.MULTILINE)
 
@@ -79,6 +82,8 @@ class Job:
     limit_s: float
     count: Callable[[str], Count] = count_one
     is_isolated: bool = True
+    # The number of cores that are reserved for the job while it runs.
+    weight: Fraction = LIGHT
 
 
 @dataclass(frozen=True)

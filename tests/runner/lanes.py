@@ -1,8 +1,12 @@
 """Decides when each job begins.
 
 A lane is a queue of jobs with a rule for beginning the next one. Most tests wait most of the time, so many can run side
-by side. But on an overloaded machine, nodes miss their own timeouts and the tests fail. So the lane of the tests only
-grows while a processor is idle, whoever else uses the machine.
+by side. But on an overloaded machine, nodes miss their own timeouts and the tests fail. So the lane of the tests has
+two conditions:
+
+- The *weights* of its running jobs fit into the cores. A measurement can't replace them, because a job with Wine, a
+  browser or JVMs may be quiet for seconds before it needs a whole core.
+- Beyond one job for each core, it only grows while a processor is idle, whoever else uses the machine.
 """
 
 from __future__ import annotations
@@ -16,8 +20,6 @@ from pathlib import Path
 from job import Job, Result, Running
 
 CORES = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
-# This many tests run at most, however idle the machine is, because several of them may wake up together.
-MOST_TESTS = 7 * CORES
 # Another test begins while this part of a core is idle.
 SPARE_CORES = 0.4
 # The processors are measured over this time. A younger job doesn't show yet, so it counts as one busy core.
@@ -25,33 +27,38 @@ WINDOW_S = 0.5
 TICK_S = 0.01
 STAT = Path("/proc/stat")
 
-Rule = Callable[[list[Running]], bool]
+Rule = Callable[[Job, list[Running]], bool]
 
 
-def one_at_a_time(running: list[Running]) -> bool:
+def one_at_a_time(_job: Job, running: list[Running]) -> bool:
     return not running
 
 
 class WhileIdle:
-    """The rule that lets a job begin while a processor has time for it."""
+    """The rule that lets a job begin while its weight fits and a processor has time for it."""
 
     def __init__(self) -> None:
         self.samples: deque[tuple[float, int]] = deque()
 
-    def __call__(self, running: list[Running]) -> bool:
-        has_room = self.idle_cores() >= SPARE_CORES and len(running) < MOST_TESTS
-        young = sum(job.age_s() < WINDOW_S for job in running)
-        return len(running) < CORES or (has_room and young < CORES)
+    def __call__(self, job: Job, running: list[Running]) -> bool:
+        is_idle = self.idle_cores() >= SPARE_CORES
+        # A job that is heavier than the whole machine runs alone.
+        if running and job.weight + sum(other.job.weight for other in running) > CORES:
+            return False
+        young = sum(other.age_s() < WINDOW_S for other in running)
+        return len(running) < CORES or (is_idle and young < CORES)
 
     def idle_cores(self) -> float:
-        """Returns how many cores were idle lately. Work of low priority counts as idle."""
+        """Returns how many cores were idle lately. Work under `nice` counts as idle, unless this run is under it."""
         # Without the figures of Linux an overload would go unnoticed, so each core only gets one test.
         if not STAT.exists():
             return 0
         allowed = {f"cpu{number}" for number in os.sched_getaffinity(0)}
         rows = [row for row in map(str.split, STAT.read_text().splitlines()) if row and row[0] in allowed]
         # The columns are the name, and the times for user, nice, system and idle.
-        now, ticks = time.monotonic(), sum(int(row[2]) + int(row[4]) for row in rows)
+        columns = [4] if os.nice(0) > 0 else [2, 4]
+        now = time.monotonic()
+        ticks = sum(int(row[column]) for row in rows for column in columns)
         self.samples.append((now, ticks))
         while now - self.samples[0][0] > WINDOW_S:
             self.samples.popleft()
@@ -60,7 +67,8 @@ class WhileIdle:
 
 class Lane:
     def __init__(self, jobs: Iterable[Job], may_begin: Rule) -> None:
-        self.waiting = deque(jobs)
+        # The heaviest jobs come first, so that no core stays unused while a job waits for a second one.
+        self.waiting = deque(sorted(jobs, key=lambda job: -job.weight))
         self.may_begin = may_begin
         self.running: list[Running] = []
 
@@ -70,7 +78,7 @@ class Lane:
             if result := job.poll():
                 self.running.remove(job)
                 yield result
-        if self.waiting and self.may_begin(self.running):
+        if self.waiting and self.may_begin(self.waiting[0], self.running):
             self.running.append(Running(self.waiting.popleft(), logs))
 
 

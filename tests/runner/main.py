@@ -1,10 +1,12 @@
 """Builds and runs parts of the tests: main.py [--short] PART... (started by tests/run, which has installed the tools).
 
 With `--short`, nacre is not optimized, the tests of slow.txt are left out, and a script only runs a few of its items.
+`main.py --failed` repeats the failed jobs of the last run, with the same kind of build.
 """
 
 from __future__ import annotations
 
+import os
 import shutil
 import signal
 import subprocess
@@ -15,7 +17,8 @@ from pathlib import Path
 import builds
 import lanes
 import parts
-from job import Job, can_isolate
+from failures import Failures
+from job import Job, Result, can_isolate
 from report import Report, excerpt, say
 
 LOGS = builds.TARGET / "test-logs"
@@ -47,7 +50,7 @@ def build(names: list[str], scripts: dict[str, list[str]], is_short: bool, repor
                 builds.server()
         with report.step("download and build clients, earlier releases and programs for other systems"):
             faults = {part: future.result() for part, future in prepared.items()}
-            faults |= {part: prepare(part, []) for part in LATE_PARTS if part in scripts}
+            faults |= {part: prepare(part, scripts[part]) for part in LATE_PARTS if part in scripts}
     for part, output in faults.items():
         if output is not None:
             report.fail(f"{part} could not be prepared")
@@ -55,46 +58,102 @@ def build(names: list[str], scripts: dict[str, list[str]], is_short: bool, repor
     return programs
 
 
-def run(names: list[str], is_short: bool, report: Report) -> None:
-    scripts = {part: parts.items(part) for part in names if part not in ("rust", "lint")}
-    if is_short:
-        scripts = {part: parts.SHORT_ITEMS[part] for part in scripts}
+def make_jobs(names: list[str], is_short: bool, only: set[str] | None, report: Report) -> tuple[list[Job], list[Job]]:
+    """Builds what these parts need, and returns their tests and their background jobs. `only` selects some by name."""
+
+    def is_wanted(name: str) -> bool:
+        return only is None or name in only
+
+    scripts = {}
+    for part in (name for name in names if name not in ("rust", "lint")):
+        items = parts.SHORT_ITEMS[part] if is_short else parts.items(part)
+        if chosen := [item for item in items if is_wanted(parts.job_name(part, item))]:
+            scripts[part] = chosen
     programs = build(names, scripts, is_short, report)
-    jobs: list[Job] = [job for part, chosen in scripts.items() for job in parts.script_jobs(part, chosen)]
+    tests = [job for part, chosen in scripts.items() for job in parts.script_jobs(part, chosen)]
     if "rust" in names:
-        jobs += [*parts.rust_jobs(programs), parts.own_job()]
-    if is_short:
-        jobs, unused = parts.without_slow(jobs, parts.read_list("slow.txt"))
+        tests += [*parts.rust_jobs(programs), parts.own_job()]
+    if is_short and only is None:
+        tests, unused = parts.without_slow(tests, parts.read_list("slow.txt"))
         for line in unused:
             report.fail(f"no test matches this line of tests/runner/slow.txt: {line}")
+    background = parts.background_jobs(names, is_short)
+    return [job for job in tests if is_wanted(job.name)], [job for job in background if is_wanted(job.name)]
+
+
+def run_jobs(tests: list[Job], background: list[Job], logs: Path, failures: Failures, report: Report) -> None:
+    def note(result: Result) -> None:
+        failures.note(result, LOGS)
+        report.note(result)
+
     if not can_isolate():
         say("without root on Linux, the tests share the network of this machine")
     quiet = parts.read_list("quiet.txt")
-    tests = lanes.Lane((job for job in jobs if not parts.is_quiet(job, quiet)), lanes.WhileIdle())
     with report.step("run the tests side by side, and the linters"):
-        background = lanes.Lane(parts.background_jobs(names, is_short), lanes.one_at_a_time)
-        lanes.run([tests, background], LOGS, report.note)
+        together = lanes.Lane((job for job in tests if not parts.is_quiet(job, quiet)), lanes.WhileIdle())
+        lanes.run([together, lanes.Lane(background, lanes.one_at_a_time)], logs, note)
     with report.step("run the tests that have limits on times"):
-        alone = lanes.Lane((job for job in jobs if parts.is_quiet(job, quiet)), lanes.one_at_a_time)
-        lanes.run([alone], LOGS, report.note)
+        alone = lanes.Lane((job for job in tests if parts.is_quiet(job, quiet)), lanes.one_at_a_time)
+        lanes.run([alone], logs, note)
+    Path(logs, "times.tsv").write_text(report.table())
+    if failures.jobs:
+        say("`bash tests/run failed` repeats the jobs that have failed")
+
+
+def make_empty(folder: Path) -> None:
+    shutil.rmtree(folder, ignore_errors=True)
+    folder.mkdir(parents=True)
+
+
+def run(names: list[str], is_short: bool, report: Report) -> None:
+    make_empty(LOGS)
+    failures = Failures(names, is_short)
+    failures.save(LOGS)
+    tests, background = make_jobs(names, is_short, None, report)
+    run_jobs(tests, background, LOGS, failures, report)
+    failures.is_complete = not report.faults
+    failures.save(LOGS)
     with report.step("share the build of the dependencies"):
         builds.share_dependencies()
 
 
+def repeat(report: Report) -> None:
+    """Runs the failed jobs of the last run again. It only succeeds if every job of that run has succeeded by now."""
+    failures = Failures.load(LOGS)
+    if failures is None:
+        report.fail(f"there is nothing to repeat, because {LOGS} has no record of a run")
+        return
+    if not failures.is_complete:
+        report.fail("the last run was interrupted or had a fault outside of its jobs, so it has to run again in full")
+    if not failures.jobs:
+        say("the last run has left no failed job")
+        return
+    for name, value in failures.variables.items():
+        os.environ.setdefault(name, value)
+    wanted = set(failures.jobs)
+    tests, background = make_jobs(failures.failed_parts(), failures.is_short, wanted, report)
+    for name in sorted(wanted - {job.name for job in tests + background}):
+        report.fail(f"{name}: there is no such job any more")
+    # The first output stays, because it may be the only evidence of a rare fault.
+    logs = LOGS / "repeated"
+    make_empty(logs)
+    run_jobs(tests, background, logs, failures, report)
+
+
 def main(arguments: list[str]) -> int:
-    # The jobs have process groups of their own, so a signal must end them by way of an exception.
-    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
-        signal.signal(number, lambda *_: sys.exit(130))
-    shutil.rmtree(LOGS, ignore_errors=True)
-    LOGS.mkdir(parents=True)
     report = Report()
     try:
-        run([name for name in arguments if name != "--short"], "--short" in arguments, report)
+        if arguments == ["--failed"]:
+            repeat(report)
+        else:
+            run([name for name in arguments if name != "--short"], "--short" in arguments, report)
     except builds.BuildError as error:
         report.fail(f"the build has failed: {error}")
-    Path(LOGS, "times.tsv").write_text(report.table())
     return report.finish()
 
 
 if __name__ == "__main__":
+    # The jobs have process groups of their own, so a signal must end them by way of an exception.
+    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+        signal.signal(number, lambda *_: sys.exit(130))
     sys.exit(main(sys.argv[1:]))

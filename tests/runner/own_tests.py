@@ -1,4 +1,4 @@
-"""Tests of the runner itself: no kind of failure may count as a success."""
+"""Tests of the runner itself: no kind of failure may count as a success. This also runs the files test_*.py."""
 
 import contextlib
 import io
@@ -120,7 +120,8 @@ class Runner(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    result = unittest.main(exit=False).result
+    modules = ["__main__", *sorted(file.stem for file in Path(__file__).parent.glob("test_*.py"))]
+    result = unittest.TextTestRunner().run(unittest.defaultTestLoader.loadTestsFromNames(sys.argv[1:] or modules))
     failed = len(result.failures) + len(result.errors)
     print(Count(result.testsRun - failed - len(result.skipped), failed, len(result.skipped)))
     sys.exit(failed)

@@ -1,4 +1,4 @@
-"""Says which jobs each part of the tests has, and which of them belong to the short tier."""
+"""Says which jobs each part of the tests has, how heavy they are, and which of them belong to the short tier."""
 
 from __future__ import annotations
 
@@ -6,10 +6,12 @@ import os
 import re
 import subprocess
 import sys
+from fnmatch import fnmatchcase
+from fractions import Fraction
 from pathlib import Path
 
 from builds import OPTIMIZED, SERVER
-from job import Job, count_rust, count_script
+from job import LIGHT, Job, count_rust, count_script
 
 # A job that takes longer than this hangs. The variable TEST_LIMIT_S replaces both limits.
 RUST_LIMIT_S = float(os.environ.get("TEST_LIMIT_S", 420))
@@ -19,6 +21,30 @@ SCRIPT_LIMIT_S = float(os.environ.get("TEST_LIMIT_S", 1200))
 SHORT_ITEMS = {"interop": ["python-0.1.17", "python-3.2.0"], "kits": ["source"]}
 # These jobs run in the quiet lane too. The stack `faults` measures times, and has 36 clients running at once.
 QUIET_SCRIPTS = {"interop faults"}
+# The cores that a heavy job needs, by the first pattern that matches its name.
+WEIGHTS = {
+    # These run Wine. The kits start JVMs under it.
+    "systems kits": 2,
+    "systems *": 1,
+    # These run Chromium.
+    "console *": 1,
+    # These run the stories of three releases at once, each with several JVMs.
+    "upgrade cluster": 2,
+    "upgrade single": 2,
+    # These run one JVM.
+    "interop java-*-canary*": 0.5,
+    "interop java-*-watch*": 0.5,
+    "interop java-maintainer": 0.5,
+    # These run several JVMs.
+    "interop faults": 2,
+    "interop downtime": 1,
+    "interop dubbo-*": 1,
+    "interop java-*": 1,
+    "interop one-port": 1,
+    "interop spring-*": 1,
+    "kits jar": 1,
+    "proxies *": 1,
+}
 # Clippy comes last, because it is the one that can use several cores when the tests have ended.
 LINTERS = ["rustfmt", "promtool", "shellcheck", "ruff", "eslint", "mypy", "checkstyle", "rustdoc", "clippy"]
 
@@ -44,9 +70,21 @@ def has_commands(guide: str) -> bool:
     return any(not line.startswith("<!-- not run: ") for line in re.findall(r"^(.*)\n```sh$", guide, re.MULTILINE))
 
 
+def job_name(part: str, item: str) -> str:
+    return f"{part} {Path(item).name}"
+
+
+def weight_of(name: str) -> Fraction:
+    return next((Fraction(cores) for pattern, cores in WEIGHTS.items() if fnmatchcase(name, pattern)), LIGHT)
+
+
 def script_jobs(part: str, chosen: list[str]) -> list[Job]:
     script = ["bash", f"tests/{part}/run", "--server-bin", str(SERVER)]
-    return [Job(f"{part} {Path(item).name}", [*script, item], SCRIPT_LIMIT_S, count_script) for item in chosen]
+    jobs = []
+    for item in chosen:
+        name = job_name(part, item)
+        jobs.append(Job(name, [*script, item], SCRIPT_LIMIT_S, count_script, weight=weight_of(name)))
+    return jobs
 
 
 def rust_jobs(programs: dict[str, str]) -> list[Job]:

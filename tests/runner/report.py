@@ -6,7 +6,7 @@ import contextlib
 import os
 import re
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 
 from job import Count, Result, read
 
@@ -35,8 +35,10 @@ def processor_s() -> float:
     return times.user + times.system + times.children_user + times.children_system
 
 
-def print_times(title: str, rows: Iterable[tuple[str, float, float]]) -> None:
+def print_times(title: str, rows: list[tuple[str, float, float]]) -> None:
     """Prints names with their duration and their processor time."""
+    if not rows:
+        return
     say(title)
     print(" duration  processor")
     for name, took_s, used_s in rows:
