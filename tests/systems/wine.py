@@ -142,7 +142,7 @@ class Node(nodes.Node):
         # Wine 8 itself sometimes crashes if threads end together with their process, also for ten lines of C. A crash
         # of the program would be an exception of Windows, and give another status.
         is_wines = status == -signal.SIGSEGV and self.log.read_bytes().rstrip().endswith(b"nacre::node: stopped")
-        is_under_wine = starts(Path(self.program)).exists()
+        is_under_wine = starts(Path(self.process.args[0])).exists()
         that(status == 0 or (is_wines and is_under_wine), f"{self.home.name} has ended with status {status}")
 
     def metric(self, name):
