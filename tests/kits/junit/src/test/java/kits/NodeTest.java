@@ -104,7 +104,8 @@ class NodeTest {
             victim.getOutputStream().close();
         }
         victim.waitFor();
-        while (folder.toFile().list().length > 0) {
+        // Only an empty folder can be deleted. On Windows, the sweeper must also have ended, because it works there.
+        while (!folder.toFile().delete()) {
             Thread.sleep(50);
         }
         assertThrows(ConnectException.class, () -> new Socket("127.0.0.1", port));
