@@ -273,13 +273,21 @@ impl Server {
         self.child.as_mut().and_then(|child| child.try_wait().expect("a child to ask"))
     }
 
-    /// Sends a signal to the process. The name has no `SIG` at the beginning.
+    /// Sends a signal to the process. The name has no `SIG` at the beginning. `STOP` has taken effect on return.
     pub(crate) fn signal(&self, name: &str) {
         let sent = Command::new("kill")
             .args([&format!("-{name}"), &self.pid().to_string()])
             .status()
             .expect("the command kill");
         assert!(sent.success(), "kill -{name} failed: {sent}");
+        // The signal only wakes one thread, and the others go on serving until that one gets a processor.
+        if name == "STOP" {
+            wait_until(STOP_TIMEOUT, "the node is suspended", || {
+                let shown = Command::new("ps").args(["-o", "state=", "-p", &self.pid().to_string()]).output();
+                let state = String::from_utf8_lossy(&shown.expect("the command ps").stdout).to_uppercase();
+                if state.trim().starts_with('T') { Ok(()) } else { Err(state) }
+            });
+        }
     }
 
     /// A value in KiB from /proc/PID/status, such as `VmRSS`.

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use serde_json::json;
-use tokio::time::sleep;
 
 use super::client::Client;
 use super::cluster::Cluster;
@@ -51,8 +50,6 @@ async fn a_replacement_removes_only_what_no_other_member_holds() {
 async fn a_deregistration_fails_while_a_sharing_member_hangs() {
     let cluster = Cluster::start();
     let (mut leaving, _staying) = (share(&cluster, 0).await, share(&cluster, 1).await);
-    // The first member has to have a pulse of the second one.
-    sleep(Duration::from_secs(2)).await;
     cluster.trio.servers[1].signal("STOP");
     let request = super::client::instance_request("deregisterInstance", "s", json!({"ip": SHARED, "port": 80}));
     let (_, answer) = leaving.request("InstanceRequest", request).await;
