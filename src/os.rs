@@ -5,7 +5,8 @@
 //!
 //! | module | covers |
 //! |---|---|
-//! | [`files`] | reading at an offset, syncs, the identity of a file, space, and mounts |
+//! | [`files`] | reading at an offset, the identity of a file, space, and mounts |
+//! | [`sync`] | syncs of files and folders, also where a network share lacks the usual call |
 //! | [`names`] | renaming and removing, which Windows refuses for open files, and the names that a file can have |
 //! | [`locks`] | the lock of a folder, and that of sled |
 //! | [`rights`] | modes and owners |
@@ -32,6 +33,7 @@ pub(crate) mod process;
 pub(crate) mod pulse;
 pub(crate) mod rights;
 pub(crate) mod signals;
+pub(crate) mod sync;
 pub(crate) mod systemd;
 
 /// Returns `is_missing`, and then lets `tests/run` count the current test as skipped because of `what`.

@@ -14,9 +14,10 @@ use std::time::{Duration, Instant};
 
 use super::series::{Backup, Files, OtherSeries, Series, outdated};
 use super::{Export, Options};
-use crate::os::files::{Identity, Space, sync_folder, uncache};
+use crate::os::files::{Identity, Space, uncache};
 use crate::os::names;
 use crate::os::rights::{WithMode, check_writable};
+use crate::os::sync::{if_supported, sync_file, sync_folder};
 use crate::store::SERIES_FILE;
 use crate::store::mount::{self, Mount};
 use crate::store::room::Room;
@@ -235,7 +236,7 @@ impl<'a> Rounds<'a> {
         let written = self.fill(file, export).and_then(|()| verify(&draft)).and_then(|()| names::rename(&draft, &path));
         // If the draft can't be removed now, the next round does that.
         written.inspect_err(|_| drop(fs::remove_file(&draft)))?;
-        if_supported(sync_folder(&self.options.dir))?;
+        sync_folder(&self.options.dir)?;
         self.backups.push(backup);
         let time_ms = began.elapsed().as_millis() as u64;
         tracing::info!(file = %path.display(), bytes, time_ms, "a backup has been written and verified");
@@ -255,7 +256,7 @@ impl<'a> Rounds<'a> {
         // On object storage, each sync may upload the whole file again, or end it.
         let sync_bytes = if self.is_on_data_disk() { SYNC_BYTES } else { usize::MAX };
         export.write(&mut Paced { file: &file, unsynced: 0, sync_bytes })?;
-        if_supported(file.sync_all())
+        if_supported(sync_file(&file))
     }
 
     /// Fails if a backup of this size would fill its disk, or take room that the store needs.
@@ -307,21 +308,13 @@ impl Write for Paced<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         if self.unsynced >= self.sync_bytes {
             self.unsynced = 0;
-            if_supported(self.file.sync_all())?;
+            if_supported(sync_file(self.file))?;
         }
         self.file.write(bytes).inspect(|written| self.unsynced += written)
     }
 
     fn flush(&mut self) -> io::Result<()> {
         Ok(())
-    }
-}
-
-fn if_supported(synced: io::Result<()>) -> io::Result<()> {
-    match synced {
-        // Some network file systems can't sync, or can't sync a folder.
-        Err(error) if matches!(error.kind(), io::ErrorKind::InvalidInput | io::ErrorKind::Unsupported) => Ok(()),
-        synced => synced,
     }
 }
 

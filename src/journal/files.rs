@@ -9,6 +9,7 @@ use crate::commit::claim;
 use crate::commit::room::JOURNAL_FILES;
 use crate::os::files::Identity;
 use crate::os::names;
+use crate::os::sync::sync_file;
 
 const PROBE_FILE: &str = "journal.db-probe";
 /// This is more than opening a journal writes.
@@ -35,7 +36,7 @@ fn probe(dir: &Path) -> io::Result<()> {
     // SQLite has four files open at once, and the process may be near its limit.
     let _more = [file.try_clone()?, file.try_clone()?, file.try_clone()?, file.try_clone()?];
     file.write_all(&vec![1; PROBE_BYTES])?;
-    file.sync_all()
+    sync_file(&file)
 }
 
 /// Gives the journal in `dir` the name for a damaged one. Returns whether its own name is free then.

@@ -1,4 +1,4 @@
-//! Reads, writes, syncs and identifies files and folders, and measures their disks.
+//! Reads, writes and identifies files and folders, and measures their disks.
 
 use std::fs::{self, File, Metadata};
 use std::io::{self, ErrorKind};
@@ -87,16 +87,6 @@ pub(crate) fn open_folder(path: &Path) -> io::Result<File> {
     cfg_select! {
         unix => File::open(path),
         windows => File::options().read(true).write(true).custom_flags(FILE_FLAG_BACKUP_SEMANTICS).open(path),
-    }
-}
-
-/// Syncs a folder, so that new and renamed files in it still have their names after a power cut.
-pub(crate) fn sync_folder(path: &Path) -> io::Result<()> {
-    match open_folder(path).and_then(|folder| folder.sync_all()) {
-        // Network drives of Windows answer ERROR_INVALID_FUNCTION, _NOT_SUPPORTED or _INVALID_PARAMETER. A shared folder
-        // may also take new files, and yet deny the access that this needs.
-        Err(error) if cfg!(windows) && matches!(error.raw_os_error(), Some(1 | 5 | 50 | 87)) => Ok(()),
-        synced => synced,
     }
 }
 
@@ -216,6 +206,7 @@ mod tests {
     use std::io::Write;
 
     use super::*;
+    use crate::os::sync::{sync_content, sync_folder};
 
     #[test]
     fn reads_and_writes_at_offsets() {
@@ -245,7 +236,7 @@ mod tests {
         let path = dir.path().join("log");
         let mut appending = File::options().create(true).append(true).open(&path).unwrap();
         appending.write_all(b"one\ntw").unwrap();
-        open_to_sync(&path).unwrap().sync_data().unwrap();
+        sync_content(&open_to_sync(&path).unwrap()).unwrap();
         sync_folder(dir.path()).unwrap();
         truncate(&path, 4).unwrap();
         appending.write_all(b"two\n").unwrap();

@@ -41,8 +41,9 @@ use self::naps::Naps;
 use self::syncer::Syncer;
 use super::folder::{DB_FILE, explained};
 use super::runway::Runway;
-use crate::os::files::{self, is_same_file, sync_folder};
+use crate::os::files::{self, is_same_file};
 use crate::os::rights::WithMode;
+use crate::os::sync::{sync_content, sync_file, sync_folder};
 use crate::os::{locks, names};
 
 /// Size of sled's page cache in bytes. nacre never reads a page twice, so the cache only has to hold the pages that are
@@ -107,12 +108,12 @@ impl Engine {
         let path = dir.join(DB_FILE);
         locks::share_with_readers(&*db.context, &path).map_err(unable)?;
         let file = files::open_to_sync(&path).map_err(unable)?;
-        file.sync_all().and_then(|()| sync_folder(dir)).map_err(unable)?;
+        sync_file(&file).and_then(|()| sync_folder(dir)).map_err(unable)?;
         dir.parent().map_or(Ok(()), sync_folder).map_err(unable)?;
         // The system reports lost data once to each handle. With a handle of its own, the syncer hides none from `sync`.
         let second = files::open_to_sync(&path).map_err(unable)?;
         let syncer = Syncer::start(SYNC_PAUSE, move || {
-            if let Err(error) = second.sync_all() {
+            if let Err(error) = sync_file(&second) {
                 tracing::error!(%error, "a sync in the background has failed");
             }
         });
@@ -192,7 +193,7 @@ impl Engine {
             return Err("sync failed as asked".to_owned());
         }
         self.set_unsynced(0);
-        self.file.sync_data().map_err(|error| {
+        sync_content(&self.file).map_err(|error| {
             self.has_failed_sync.set(true);
             format!("sync failed: {error}")
         })

@@ -28,9 +28,10 @@ use super::reader::Source;
 use super::{LEDGER_FOLDER, claim};
 use crate::error::{Error, Result, with_remedy};
 pub(crate) use crate::model::account::KEY_FILE;
-use crate::os::files::{open_folder, sync_folder};
+use crate::os::files::open_folder;
 use crate::os::names;
 use crate::os::rights::{self, WithMode};
+use crate::os::sync::{if_supported, sync_file, sync_folder};
 
 pub(super) const CURRENT: &str = "CURRENT";
 /// The file that says which backups are those of this store, so that the node may remove them.
@@ -161,12 +162,12 @@ impl Folder {
         let new = self.dir.join(CURRENT_NEW);
         let mut file = File::create(&new)?;
         writeln!(file, "{}", Self::name(first))?;
-        file.sync_all()?;
+        sync_file(&file)?;
         drop(file);
         let dir = open_folder(&self.dir)?;
         claim::check(&self.dir)?;
         names::rename(&new, &self.dir.join(CURRENT))?;
-        if let Err(error) = dir.sync_all() {
+        if let Err(error) = if_supported(sync_file(&dir)) {
             tracing::warn!("{} can't be synced: {error}", self.dir.display());
         }
         Ok(())
@@ -256,7 +257,7 @@ pub fn replace_file<T>(path: &Path, write: impl FnOnce(&mut File) -> io::Result<
     }
     let mut file = File::options().write(true).create_new(true).with_mode(0o600).open(&new)?;
     let written = write(&mut file).and_then(|value| {
-        file.sync_all()?;
+        sync_file(&file)?;
         names::rename(new.as_ref(), path)?;
         claim::note_file(path);
         let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty());

@@ -41,6 +41,7 @@ use crate::error::Result;
 use crate::model::format::{self, Level};
 use crate::os::files::{Space, open_to_sync};
 use crate::os::names;
+use crate::os::sync::sync_content;
 pub(crate) use reading::of_later_level;
 pub(super) use reading::{Generations, LogReport, last_checkpoint, read};
 
@@ -260,7 +261,7 @@ impl Log {
         sources
             .iter()
             .filter(|source| source.path.exists())
-            .try_for_each(|source| open_to_sync(&source.path)?.sync_data())
+            .try_for_each(|source| sync_content(&open_to_sync(&source.path)?))
     }
 
     /// Whether the log accepts batches. After a failed write it doesn't, until

@@ -16,8 +16,9 @@ use std::path::Path;
 
 use parking_lot::Mutex;
 
-use crate::os::files::{AtOffset, is_same_file, sync_folder};
+use crate::os::files::{AtOffset, is_same_file};
 use crate::os::pulse::Pulse;
+use crate::os::sync::{sync_content, sync_file, sync_folder};
 
 const MAGIC: &[u8; 8] = b"NACRETL2";
 const SLOT_BYTES: usize = 80;
@@ -106,7 +107,7 @@ impl Tail {
         let tail = Self { file, written: Mutex::new(written) };
         tail.write(checkpoint)?;
         tail.write(checkpoint)?;
-        tail.file.sync_all()?;
+        sync_file(&tail.file)?;
         path.parent().map_or(Ok(()), sync_folder)?;
         Ok(tail)
     }
@@ -147,7 +148,7 @@ impl Tail {
 
     /// Waits until everything that was written to the file is on disk.
     pub(super) fn sync(&self) -> io::Result<()> {
-        self.file.sync_data().inspect_err(|_| self.written.lock().slots = [None; 2])
+        sync_content(&self.file).inspect_err(|_| self.written.lock().slots = [None; 2])
     }
 
     /// Whether `path` leads to this file.

@@ -28,8 +28,8 @@ use super::{COPY_BATCH_BYTES, Durability, Progress, codec};
 use crate::error::{Error, Result};
 use crate::model::Row;
 use crate::model::settings::{Setting, SettingKey};
-use crate::os::files::sync_folder;
 use crate::os::names;
+use crate::os::sync::sync_folder;
 
 const WORK: &str = "upgrade";
 const NEW: &str = "upgrade/new";

@@ -1,5 +1,6 @@
 //! Counts with strace how often the node syncs the disk. In the durability mode `synced`, one sync covers a whole
-//! batch. In the mode `written` there is about one per second, and subscriptions never cause one.
+//! batch. In the mode `written` there is about one per second, and subscriptions never cause one. strace also stands
+//! in for a file system that refuses syncs.
 
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader};
@@ -12,8 +13,9 @@ use tempfile::TempDir;
 use crate::abilities::skip;
 use crate::client::form;
 use crate::population::{register_slot, say};
+use crate::program::{execute, nacre, succeed};
 use crate::requests::Requests;
-use crate::server::Server;
+use crate::server::{Server, tested_program};
 
 const WRITERS: u64 = 64;
 /// The number of requests is fixed, so that only the duration differs on a slow machine.
@@ -185,4 +187,35 @@ fn subscriptions_cause_no_sync_and_renewals_no_write() {
     assert!(batches < u64::from(SUBSCRIPTIONS) / 4, "{batches} batches");
     subscribe(&server);
     assert_eq!(restart(&mut server), batches, "a renewed subscription must not be stored again");
+}
+
+/// On a Mac, an SMB share refuses the usual sync and takes a plain one. Here strace refuses the calls with these numbers.
+#[test]
+fn an_export_works_where_a_kind_of_sync_is_missing_but_not_where_one_fails() {
+    if !Command::new("strace").arg("true").output().is_ok_and(|done| done.status.success()) {
+        return skip("refused syncs", "strace doesn't work");
+    }
+    let mut server = Server::start(&[]);
+    server.publish("orders", "one");
+    assert!(server.term().success());
+    // The file is synced first, and then its folder. Each case has the exit code and the number of successful syncs.
+    let cases = [
+        ("EOPNOTSUPP:when=1+2", 0, 2),
+        ("ENOTTY:when=1+2", 0, 2),
+        ("EINVAL:when=2+", 0, 1),
+        ("EIO:when=1", 1, 0),
+        ("EIO:when=2", 1, 1),
+    ];
+    for (refusal, code, syncs) in cases {
+        let share = tempfile::tempdir().unwrap();
+        let backup = share.path().join("backup.jsonl");
+        let mut command = Command::new("strace");
+        command.args(["-f", "-qq", "-z", "-e", "trace=fsync", "-e", &format!("inject=fsync:error={refusal}")]);
+        command.arg(tested_program()).args(["store", "export"]).arg(server.home().join("data")).arg(&backup);
+        let done = execute(&mut command);
+        assert_eq!((done.code, done.err.matches("fsync(").count()), (code, syncs), "{refusal}: {}", done.err);
+        if code == 0 {
+            succeed(nacre().args(["store", "verify"]).arg(&backup));
+        }
+    }
 }

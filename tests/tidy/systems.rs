@@ -1,4 +1,4 @@
-//! Checks that only the module `os` knows the operating system, and makes the calls that Windows treats differently.
+//! Checks that only the module `os` knows the operating system, and makes the calls that Windows or macOS treats differently.
 
 use regex::Regex;
 
@@ -15,6 +15,7 @@ const RULES: &[(&str, &str)] = &[
     (r#"["\s]/(proc|sys)[/"]"#, "os::process::proc_text"),
     (r"\bfs::rename\b", "os::names::rename"),
     (r"\bremove_dir_all\b", "os::names::remove_folder"),
+    (r"\bsync_(all|data)\b", "os::sync"),
     (r"\bset_len\b", "os::files::truncate"),
     (r"\b(try_)?lock_shared\b|\bTryLockError\b", "os::locks"),
     (r"\bset_reuse_address\b", "os::network::share_with_closing"),

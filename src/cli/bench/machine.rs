@@ -11,6 +11,7 @@ use crate::cli::loadgen::stats::{Latencies, LatencySummary};
 use crate::error::{Error, Result};
 use crate::os::files::taken_bytes;
 use crate::os::process::proc_text;
+use crate::os::sync::sync_content;
 
 /// Describes the machine: the model and the cores of its processor, and its memory.
 pub(super) fn description() -> String {
@@ -30,7 +31,7 @@ pub(super) fn fdatasync_latency(folder: &Path, count: usize) -> Result<LatencySu
         for _ in 0..count {
             file.write_all(&[7; 4_096])?;
             let start = Instant::now();
-            file.sync_data()?;
+            sync_content(&file)?;
             latencies.add(start.elapsed());
         }
         Ok::<_, std::io::Error>(latencies.summary())

@@ -21,6 +21,7 @@ use crate::model::configuration::RecordKey;
 use crate::model::kind::RowKind;
 use crate::model::settings::{Setting, SettingKey};
 use crate::model::{Instance, Row};
+use crate::os::sync::sync_file;
 
 /// The file in the data folder that has the fingerprints of the copy.
 const FILE: &str = "migrated.json";
@@ -54,7 +55,7 @@ impl Fingerprints {
     pub(super) fn write(&self, dir: &Path) -> io::Result<()> {
         let mut file = tempfile::NamedTempFile::new_in(dir)?;
         file.write_all(&serde_json::to_vec(self)?)?;
-        file.as_file().sync_all()?;
+        sync_file(file.as_file())?;
         file.persist(dir.join(FILE))?;
         Ok(())
     }

@@ -20,8 +20,9 @@ use parking_lot::Mutex;
 
 use crate::model::format::{self, Level};
 use crate::model::{MAX_ROW_BYTES, Row};
-use crate::os::files::{AtOffset, sync_folder};
+use crate::os::files::AtOffset;
 use crate::os::names;
+use crate::os::sync::sync_folder;
 use crate::store::room::Room;
 use crate::store::{claim, codec};
 pub(crate) use draft::Draft;

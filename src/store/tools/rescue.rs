@@ -25,8 +25,9 @@ use super::inspect::bytes_of;
 use super::reading::{self, check_sound};
 use super::{Bytes, Job, Owner};
 use crate::error::{Error, Result};
-use crate::os::files::{open_to_sync, sync_folder};
+use crate::os::files::open_to_sync;
 use crate::os::rights::{self, WithMode};
+use crate::os::sync::{sync_file, sync_folder};
 use crate::os::{locks, names};
 use crate::store::folder::{CURRENT, Current, Folder};
 use crate::store::ledger::{self, Ledger};
@@ -181,7 +182,7 @@ fn wait_until_closed(folder: &Folder) -> io::Result<()> {
             }
             std::thread::sleep(Duration::from_millis(10));
         }
-        open_to_sync(&source.path)?.sync_all()?;
+        sync_file(&open_to_sync(&source.path)?)?;
     }
     Ok(())
 }
@@ -233,7 +234,7 @@ fn copy_log(job: &Job<'_>, from: &Folder, to: &Folder, current: &Path) -> io::Re
         let mut file = File::create(to)?;
         (job.progress)("copying files", 0, None);
         io::copy(&mut File::open(from)?, &mut file)?;
-        file.sync_all()
+        sync_file(&file)
     };
     let mode_of = |path: &Path| fs::metadata(path).map(|found| rights::mode(&found).unwrap_or_default());
     copy_file(&from.tail(), &to.tail())?;

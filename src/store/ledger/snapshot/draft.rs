@@ -5,9 +5,10 @@ use std::io;
 use std::time::Instant;
 
 use super::{Body, Medium, SNAPSHOT, SnapshotStore, UNFINISHED, VERSION, remove_unfinished, rest_after};
-use crate::os::files::{AtOffset, sync_folder};
+use crate::os::files::AtOffset;
 use crate::os::names;
 use crate::os::rights::WithMode;
+use crate::os::sync::{sync_content, sync_file, sync_folder};
 use crate::store::claim;
 use crate::store::log::free_bytes;
 
@@ -67,7 +68,7 @@ impl Draft {
                 self.checksum.update(bytes);
                 self.unsynced.0 += bytes.len();
                 if self.unsynced.0 >= SYNC_BYTES {
-                    file.sync_data()?;
+                    sync_content(&file)?;
                     std::thread::sleep(rest_after(self.unsynced.1.elapsed()));
                     self.unsynced = (0, Instant::now());
                 }
@@ -86,7 +87,7 @@ impl Draft {
         if let Medium::File(file) = &body.medium {
             let checksum = std::mem::take(&mut self.checksum).finalize();
             file.write_whole_at(&checksum.to_be_bytes(), body.start + body.size)?;
-            file.sync_all()?;
+            sync_file(&file)?;
         }
         match &self.store {
             SnapshotStore::Memory(kept) => *kept.lock() = Some((std::mem::take(&mut self.head), body.clone())),
