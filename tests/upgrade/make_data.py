@@ -13,6 +13,7 @@ Each archive contains these files:
     node0/, ...              the data folder of each node
     backup.jsonl             the result of `nacre store export` for the first node
     backups/                 the last timed backup of the first node, from 0.3.0 on; it may lack the namespace `last`
+    paused-backups/          a backup of its earlier series, from 0.4.0 on
     application.properties   the settings of the nodes
     expected.json            the first node's answers and journal, passwords, a token, and steps of overrides.py
 
@@ -90,6 +91,9 @@ def fill(release, program, nodes, stack):
     if release.has_side_files():
         side_files.cause_an_incident_and_a_miss(first)
         side_files.leave_one_unhealthy(first)
+    if release.has_backlog():
+        side_files.fall_below_a_minimum(first)
+        side_files.pause_the_series(first)
     content.stop_health_checks(first)
     steps = []
     if release.has_grpc():
@@ -123,6 +127,8 @@ def fill(release, program, nodes, stack):
     expected = {"token": first.token, "logins": content.logins(), "steps": steps}
     if release.has_side_files():
         side_files.wait_for_ages(first)
+        if release.has_backlog():
+            side_files.fill_the_backlog(first)
         expected["journal"] = side_files.entries(first)
     subscribers = record(first, content.questions_about_subscribers())
     that(all(answer["count"] == 2 for answer in subscribers.values()), f"subscribers are missing: {subscribers}")
@@ -158,6 +164,10 @@ def make(release, program, name):
             shutil.copytree(node.data, folder / node.home.name)
         if release.has_side_files():
             shutil.copytree(nodes[0].home / "backups", folder / "backups")
+        if release.has_backlog():
+            shutil.copytree(nodes[0].home / "paused-backups", folder / "paused-backups")
+            if name != "stopped":
+                side_files.check_backlog(nodes[0])
         subprocess.run([program, "store", "export", nodes[0].data, folder / "backup.jsonl"], check=True)
         (folder / "application.properties").write_text(properties)
         (folder / "expected.json").write_text(json.dumps(expected, indent=1))

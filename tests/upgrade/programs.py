@@ -39,6 +39,10 @@ class Release(NamedTuple):
         """Whether it writes the files of side_files.py. They came without a new format level."""
         return self.level >= 5 and self.commit != "136ca71"
 
+    def has_backlog(self):
+        """Whether it also writes what side_files.py names for 0.4.0."""
+        return self.has_side_files() and self.commit != "506a8ca"
+
     def works_beside_later_releases(self):
         return self.level >= 2
 

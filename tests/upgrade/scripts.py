@@ -17,10 +17,10 @@ import threading
 import time
 from pathlib import Path
 
-from nodes import LIMIT_S, Failure, eventually, free_ports, start, target, temporary_nodes, that
+from nodes import LIMIT_S, Failure, Node, eventually, free_ports, start, target, temporary_nodes, that, wait_up
 from programs import ROOT, releases
 
-OF_0_2, OF_0_3 = "136ca71", "506a8ca"
+OF_0_2, OF_0_3, OF_0_4 = "136ca71", "506a8ca", "70c3d18"
 # A node has written a miss after this time.
 MISS_S = 5
 SCRIPTS = []
@@ -272,6 +272,7 @@ def register_while_the_only_peer_hangs(desk):
     for instance in instances:
         node.call("POST", "ns/instance", metadata="preserved.ip.delete.timeout=600000", **instance)
     os.kill(other.process.pid, signal.SIGSTOP)
+    os.waitpid(other.process.pid, os.WUNTRACED)
     refusals = []
     for instance in instances:
         try:
@@ -317,6 +318,67 @@ def the_released_command_reads_the_file_of_the_journal(desk):
     done = desk.run("journal", "--data-dir", node.data, program=desk.released_program)
     with contextlib.closing(sqlite3.connect(node.data / "journal.db")) as file:
         return [done.returncode, "orders registered" in done.stdout, file.execute("PRAGMA user_version").fetchone()]
+
+
+@script(since=OF_0_4)
+def keep_the_journal_off_the_disk(desk):
+    node = desk.node("nacre.journal.on-disk=false")
+    publish(node, "a")
+    return [len(node.get("journal", kind="configuration")["entries"]), list(node.data.glob("journal*"))]
+
+
+@script(since=OF_0_4)
+def diff_and_prune_without_gitignore(desk):
+    node = desk.node()
+    publish(node, "a")
+    publish(node, "secret")
+    desk.write({".git/HEAD": "", ".gitignore": "secret\n", "shop/G/a": "a: 1"})
+    lines = ["diff shop --prune", "diff shop --prune --no-gitignore", "apply shop --prune --no-gitignore --yes"]
+    return [[desk.configs(node, *line.split()) for line in lines], texts(node)]
+
+
+@script(since=OF_0_4)
+def own_a_node(desk):
+    """Writes each verb to a node that begins with a hold."""
+    command = [desk.program, "--owned", "--hold-registrations", "--home", desk.folder]
+    streams = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.DEVNULL}
+    process = desk.stack.enter_context(subprocess.Popen(command, env={}, text=True, **streams))
+    # A node ignores a verb that it doesn't know, so the wait for its answer needs an end.
+    limit = threading.Timer(LIMIT_S, process.kill)
+    limit.start()
+    desk.stack.callback(limit.cancel)
+    node = Node(desk.folder, json.loads(process.stdout.readline())["port"], "")
+
+    def tell(line):
+        print(line, file=process.stdin, flush=True)
+        answer = json.loads(process.stdout.readline())
+        return [line, answer["ok"], [(one["ip"], one["port"]) for one in answer.get("instances", [])]]
+
+    def register():
+        with contextlib.suppress(Failure):
+            return node.call("POST", "ns/instance", serviceName="stock", ip="127.0.0.1", port=2)
+
+    seen = [register(), tell("hang")]
+    for line in ["heal", "cut", "heal", "slow 10", "slow never", "hold", "heal"]:
+        seen += [tell(line), register()]
+    for verb in ["register", "deregister"]:
+        seen.append(tell(verb + ' {"service":"orders","ip":"127.0.0.1","port":1}'))
+        seen += [tell('instances {"service":"orders"}'), tell('expect {"service":"orders","count":1}')]
+    seen += [tell('publish {"dataId":"a","content":"1"}'), texts(node)]
+    return [*seen, tell("settled"), tell("flush"), tell("stop"), process.wait()]
+
+
+@script(since=OF_0_4)
+def let_a_cluster_forget(desk):
+    nodes = desk.nodes(2)
+    nodes[0].call("POST", "ns/instance", serviceName="orders", ip="127.0.0.1", port=1)
+    publish(nodes[0], "a")
+    for node in nodes:
+        node.stop()
+    for node in nodes:
+        node.run([*node.process.args, "--forget-instances", "--peers-forget-too"], {})
+    wait_up(nodes)
+    return [(node.hosts("orders"), texts(node)) for node in nodes]
 
 
 def scripts_of(release):

@@ -1,9 +1,11 @@
 """Lets a node write the files that it keeps beside its store from 0.3.0 on.
 
 These are a journal of version 2, the ages of the history, timed backups with the file that names their series, and the
-note of an orderly stop about unhealthy instances.
+note of an orderly stop about unhealthy instances. From 0.4.0 on, there are also the journal's backlog, the incident of
+a service below its minimum, and a paused series of backups.
 """
 
+import json
 import struct
 
 from content import BRIEF, CONFIG_GROUP, EPHEMERAL, LASTING, instance_calls, publish
@@ -35,6 +37,40 @@ def cause_an_incident_and_a_miss(node):
     node.hosts("DEFAULT_GROUP@@Orders", NAMESPACE)
     eventually(lambda: that(entries(node, kind="miss"), "the journal has no miss"))
     eventually(lambda: that(SUSPECT in str(entries(node, kind="incident")), "no incident names the suspect"))
+
+
+def fall_below_a_minimum(node):
+    """The incident stays open until the service gets a second instance."""
+    call = instance_calls(node, "scarce", EPHEMERAL)
+    call("POST", "ns/instance", port=1, metadata=LASTING)
+    call("PUT", "ns/service", protectThreshold=0, metadata={"nacre.min-instances": "2"})
+    eventually(lambda: that(entries(node, kind="incident", namespaceId="scarce"), "the minimum has caused no incident"))
+
+
+def pause_the_series(node):
+    """Moves the backups away, so that the node begins a new series and remembers the old one."""
+
+    def check(field):
+        file = node.data / "backup-series"
+        that(file.exists() and json.loads(file.read_text())[field], f"the series has no `{field}`")
+
+    eventually(check, "checkedMs")
+    (node.home / "paused-backups").mkdir()
+    for backup in node.home.glob("backups/*.jsonl"):
+        backup.rename(node.home / "paused-backups" / backup.name)
+    eventually(check, "paused")
+
+
+def fill_the_backlog(node):
+    """Makes changes until the journal stops committing each one. It commits the rest after 10 s without a change."""
+    for port in range(1, 13):
+        instance_calls(node, "backlog", EPHEMERAL)("POST", "ns/instance", port=port, metadata=LASTING)
+        # A read ends the journal's batch.
+        entries(node, namespaceId="backlog")
+
+
+def check_backlog(node):
+    that(b'"backlog"' in (node.data / "journal.db-backlog").read_bytes(), "the backlog lacks the last changes")
 
 
 def leave_one_unhealthy(node):

@@ -1,5 +1,6 @@
 //! Opens what releases from 0.3.0 on keep beside their store: a journal of version 2, the ages of the history, timed
-//! backups, and the note about unhealthy instances. `tests/upgrade/side_files.py` lets a node write them.
+//! backups, and the note about unhealthy instances. From 0.4.0 on, the journal of a killed node has its last entries in
+//! its backlog, and a series of backups is paused. `tests/upgrade/side_files.py` lets a node write these files.
 
 use std::fs;
 use std::os::unix::fs::MetadataExt;
@@ -109,8 +110,21 @@ fn a_timed_backup_imports_whole() {
 
 #[test]
 fn the_series_of_timed_backups_goes_on() {
-    for archive in with_side_files(&SINGLE_NODES) {
-        let folder = archive.path("backups");
+    assert_series_goes_on("backups");
+}
+
+#[test]
+fn a_paused_series_of_backups_goes_on_when_its_files_are_back() {
+    assert_series_goes_on("paused-backups");
+}
+
+/// Checks each archive that has a folder of backups with this name.
+fn assert_series_goes_on(name: &str) {
+    let mut archives = with_side_files(&SINGLE_NODES);
+    archives.retain(|archive| archive.path(name).exists());
+    assert!(!archives.is_empty());
+    for archive in archives {
+        let folder = archive.path(name);
         let latest = latest_backup(&folder);
         let before = contents(&folder);
         let mut server = Server::stopped(&[], |home| archive.copy_data(0, home));
