@@ -68,7 +68,7 @@ impl Draft {
                 self.checksum.update(bytes);
                 self.unsynced.0 += bytes.len();
                 if self.unsynced.0 >= SYNC_BYTES {
-                    sync_content(&file)?;
+                    sync_content(file)?;
                     std::thread::sleep(rest_after(self.unsynced.1.elapsed()));
                     self.unsynced = (0, Instant::now());
                 }
@@ -87,7 +87,7 @@ impl Draft {
         if let Medium::File(file) = &body.medium {
             let checksum = std::mem::take(&mut self.checksum).finalize();
             file.write_whole_at(&checksum.to_be_bytes(), body.start + body.size)?;
-            sync_file(&file)?;
+            sync_file(file)?;
         }
         match &self.store {
             SnapshotStore::Memory(kept) => *kept.lock() = Some((std::mem::take(&mut self.head), body.clone())),
