@@ -205,7 +205,9 @@ def preload_loose_files(desk):
 
 @script(since=OF_0_3, remedies={OF_0_3: "--preload-group DEFAULT_GROUP"})
 def preload_loose_files_beside_a_group(desk):
-    return preloaded(desk, {"a.yaml": "a: 1", "G/b": "1"}, desk.remedy)
+    # Release 0.4.0 doesn't start without this flag, so its scripts have it.
+    flags = ["--preload-group", "DEFAULT_GROUP"] if desk.commit == OF_0_4 else desk.remedy
+    return preloaded(desk, {"a.yaml": "a: 1", "G/b": "1"}, flags)
 
 
 class Peer(http.server.BaseHTTPRequestHandler):
