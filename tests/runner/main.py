@@ -132,12 +132,12 @@ def repeat(report: Report) -> None:
         os.environ.setdefault(name, value)
     wanted = set(failures.jobs)
     tests, background = make_jobs(failures.failed_parts(), failures.is_short, wanted, report)
-    for name in sorted(wanted - {job.name for job in tests + background}):
-        report.fail(f"{name}: there is no such job any more")
     # The first output stays, because it may be the only evidence of a rare fault.
     logs = LOGS / "repeated"
     make_empty(logs)
     run_jobs(tests, background, logs, failures, report)
+    for name in sorted(set(failures.jobs) - {result.name for result in report.results if result.fault}):
+        report.fail(f"{name}: the job was skipped or no longer exists, so it has not passed")
 
 
 def main(arguments: list[str]) -> int:

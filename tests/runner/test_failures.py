@@ -67,7 +67,7 @@ class Repetition(unittest.TestCase):
     def test_a_job_stays_listed_while_it_is_not_run(self):
         self.play("rust", {"it a"})
         self.assertRaises(KeyboardInterrupt, self.play, "--failed", interrupted_at="it a")
-        self.play("--failed", otherwise="echo 'SKIPPED: no root'")
+        self.assertEqual(self.play("--failed", otherwise="echo 'SKIPPED: no root'"), (1, {"it a"}))
         with mock.patch.object(main, "build", side_effect=builds.BuildError):
             self.assertEqual(self.play("--failed"), (1, set()))
         with mock.patch.object(self, "rust", ["it renamed"]):
