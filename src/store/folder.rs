@@ -31,7 +31,7 @@ pub(crate) use crate::model::account::KEY_FILE;
 use crate::os::files::open_folder;
 use crate::os::names;
 use crate::os::rights::{self, WithMode};
-use crate::os::sync::{if_supported, sync_file, sync_folder};
+use crate::os::sync::{sync_file, sync_folder};
 
 pub(super) const CURRENT: &str = "CURRENT";
 /// The file that says which backups are those of this store, so that the node may remove them.
@@ -167,7 +167,7 @@ impl Folder {
         let dir = open_folder(&self.dir)?;
         claim::check(&self.dir)?;
         names::rename(&new, &self.dir.join(CURRENT))?;
-        if let Err(error) = if_supported(sync_file(&dir)) {
+        if let Err(error) = sync_file(&dir) {
             tracing::warn!("{} can't be synced: {error}", self.dir.display());
         }
         Ok(())
