@@ -30,7 +30,7 @@ pub(crate) fn sync_folder(path: &Path) -> io::Result<()> {
     }
 }
 
-/// Takes it for a success if the file system can't sync at all.
+/// Returns the result of a sync, but ignores the error of a file system that doesn't support it.
 pub(crate) fn if_supported(synced: io::Result<()>) -> io::Result<()> {
     match synced {
         Err(error) if is_unsupported(&error) => Ok(()),
@@ -38,6 +38,7 @@ pub(crate) fn if_supported(synced: io::Result<()>) -> io::Result<()> {
     }
 }
 
+/// Returns the result of a sync, or that of a plain `fsync` if the first call is unsupported. Windows has only one call.
 fn or_plain(synced: io::Result<()>, _file: &File) -> io::Result<()> {
     #[cfg(unix)]
     if synced.as_ref().is_err_and(is_unsupported) {

@@ -14,7 +14,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::client::Client;
-use crate::wait::wait_until;
+use crate::wait::{require, wait_until};
 
 const START_TIMEOUT: Duration = Duration::from_secs(20);
 const STOP_TIMEOUT: Duration = Duration::from_secs(20);
@@ -285,7 +285,7 @@ impl Server {
             wait_until(STOP_TIMEOUT, "the node is suspended", || {
                 let shown = Command::new("ps").args(["-o", "state=", "-p", &self.pid().to_string()]).output();
                 let state = String::from_utf8_lossy(&shown.expect("the command ps").stdout).to_uppercase();
-                if state.trim().starts_with('T') { Ok(()) } else { Err(state) }
+                require(state.trim().starts_with('T'), &state)
             });
         }
     }

@@ -189,7 +189,8 @@ fn subscriptions_cause_no_sync_and_renewals_no_write() {
     assert_eq!(restart(&mut server), batches, "a renewed subscription must not be stored again");
 }
 
-/// On a Mac, an SMB share refuses the usual sync and takes a plain one. Here strace refuses the calls with these numbers.
+/// On a Mac, an SMB share refuses the usual sync and takes a plain one. Here strace makes calls of `fsync` fail:
+/// `when=2` is the second call, `2+` is all from the second on, and `1+2` is the first, the third and so on.
 #[test]
 fn an_export_works_where_a_kind_of_sync_is_missing_but_not_where_one_fails() {
     if !Command::new("strace").arg("true").output().is_ok_and(|done| done.status.success()) {

@@ -14,7 +14,7 @@ from pathlib import Path
 from job import Result
 
 FILE = "failed.json"
-# These variables decide which random cases a test tries, so a repetition needs them too.
+# These variables decide how many random cases a test tries, so a repetition needs them too.
 VARIABLES = ("SIM_SEEDS", "PROPTEST_CASES")
 
 
@@ -54,7 +54,7 @@ class Failures:
             self.save(logs)
 
     def failed_parts(self) -> list[str]:
-        """The name of a job begins with its part, except in the part `rust`."""
+        """Returns the parts that have a failed job. A job's name begins with its part, except in the part `rust`."""
         words = {name.split()[0] for name in self.jobs}
         failed = {word if word in self.parts else "rust" for word in words}
         return [part for part in self.parts if part in failed]

@@ -5,7 +5,7 @@ by side. But on an overloaded machine, nodes miss their own timeouts and the tes
 two conditions:
 
 - The *weights* of its running jobs fit into the cores. A measurement can't replace them, because a job with Wine, a
-  browser or JVMs may be quiet for seconds before it needs a whole core.
+  browser or JVMs may be idle for seconds before it needs a whole core.
 - Beyond one job for each core, it only grows while a processor is idle, whoever else uses the machine.
 """
 
@@ -67,7 +67,7 @@ class WhileIdle:
 
 class Lane:
     def __init__(self, jobs: Iterable[Job], may_begin: Rule) -> None:
-        # The heaviest jobs come first, so that no core stays unused while a job waits for a second one.
+        # The heaviest jobs come first, because the queue stands still while its first job waits for free cores.
         self.waiting = deque(sorted(jobs, key=lambda job: -job.weight))
         self.may_begin = may_begin
         self.running: list[Running] = []

@@ -40,7 +40,7 @@ class Release(NamedTuple):
         return self.level >= 5 and self.commit != "136ca71"
 
     def has_backlog(self):
-        """Whether it also writes what side_files.py names for 0.4.0."""
+        """Whether it is 0.4.0 or later, with a journal's backlog, minimums of instances and paused backup series."""
         return self.has_side_files() and self.commit != "506a8ca"
 
     def works_beside_later_releases(self):

@@ -104,7 +104,8 @@ class NodeTest {
             victim.getOutputStream().close();
         }
         victim.waitFor();
-        // Only an empty folder can be deleted. On Windows, the sweeper must also have ended, because it works there.
+        // This waits until the kit's clean-up process has emptied the folder. It is that process's working directory,
+        // so on Windows the process must also have ended.
         while (!folder.toFile().delete()) {
             Thread.sleep(50);
         }
