@@ -1,7 +1,7 @@
 package nacre.interop;
 
 import org.springframework.boot.SpringApplication;
-import org.springframework.boot.web.servlet.context.ServletWebServerApplicationContext;
+import org.springframework.core.env.Environment;
 
 /** Starts an application and prints its port. */
 final class SpringRun {
@@ -9,9 +9,8 @@ final class SpringRun {
     }
 
     static void start(Class<?> application, String... arguments) {
-        ServletWebServerApplicationContext context =
-                (ServletWebServerApplicationContext) SpringApplication.run(application, arguments);
-        System.out.println("serving on " + context.getWebServer().getPort());
+        Environment environment = SpringApplication.run(application, arguments).getEnvironment();
+        System.out.println("serving on " + environment.getRequiredProperty("local.server.port"));
         System.out.flush();
     }
 }

@@ -25,15 +25,15 @@ final class Gateway {
     private int port;
     private volatile boolean stopped;
 
-    /** Starts the gateway without waiting for it. */
-    Gateway(Checks checks, int registryPort, File work, String classPath) throws IOException {
+    /** Starts the gateway without waiting for it. The property named {@code locator} enables its discovery locator. */
+    Gateway(Checks checks, int registryPort, File work, String classPath, String locator) throws IOException {
         this.checks = checks;
         log = new File(work, "gateway-app.log");
         String discovery = "--spring.cloud.nacos.discovery.";
         process = new Child(work, "gateway", classPath, "nacre.interop.SpringGateway", List.of(),
                 "--server.address=127.0.0.1", "--server.port=0", "--spring.main.banner-mode=off",
                 "--logging.file.name=" + log, "--logging.pattern.console=",
-                "--spring.cloud.gateway.discovery.locator.enabled=true",
+                "--" + locator + "=true",
                 discovery + "failure-tolerance-enabled=true",
                 // By default the gateway asks every 30 s, and would mostly miss the short time without a registry.
                 discovery + "watch-delay=500",

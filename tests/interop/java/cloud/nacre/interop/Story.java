@@ -23,23 +23,23 @@ final class Story {
     private final Drills drills;
     private final Gateway gateway;
 
-    private Story(Checks checks, int port, File work, String gatewayClassPath) throws IOException {
+    private Story(Checks checks, int port, File work, String gatewayClassPath, String locator) throws IOException {
         this.checks = checks;
         this.port = port;
         applications = new SpringApplications(checks, port, port, work);
         configs = new SpringConfigs(checks, port, applications);
         restart = new Restart(checks, new ServerProcess(), applications.greeters, applications.callers);
         drills = new Drills(port, work, applications);
-        gateway = new Gateway(checks, port, work, gatewayClassPath);
+        gateway = new Gateway(checks, port, work, gatewayClassPath, locator);
     }
 
-    /** The arguments are the server's port, a folder, and the class path of the gateway. */
+    /** The arguments are the server's port, a folder, the gateway's class path, and the property that enables its locator. */
     public static void main(String[] args) {
         // The operator's client would write its log between the results.
         LoggingSystem.get(Story.class.getClassLoader()).setLogLevel(LoggingSystem.ROOT_LOGGER_NAME, LogLevel.ERROR);
         Checks checks = new Checks();
         checks.check("story_reaches_its_end",
-                () -> new Story(checks, Integer.parseInt(args[0]), new File(args[1]), args[2]).tell());
+                () -> new Story(checks, Integer.parseInt(args[0]), new File(args[1]), args[2], args[3]).tell());
         System.exit(checks.finish());
     }
 
