@@ -9,6 +9,7 @@
 
 pub mod access;
 mod checks;
+pub(crate) mod filler;
 pub(crate) mod keyring;
 pub(crate) mod lockout;
 pub mod password;
@@ -31,6 +32,7 @@ use subtle::ConstantTimeEq;
 use crate::error::{Error, Result};
 use crate::net::work_queue::WorkQueue;
 use crate::registry::Settings;
+use filler::Fillers;
 use keyring::{Keyring, Loan};
 use password::{Attempt, Passwords};
 use token::{Claims, TokenError, Tokens};
@@ -105,6 +107,7 @@ pub struct Auth {
     guarded: AtomicU8,
     policy: RwLock<Arc<Policy>>,
     pub(crate) passwords: Passwords,
+    fillers: Fillers,
     pub(crate) trace: Trace,
     /// Whether the default password of Nacos is refused, because this node is about to replace it.
     pub(crate) bars_default_password: AtomicBool,
@@ -188,6 +191,7 @@ impl Auth {
             guarded: AtomicU8::new(guarded(&options, areas)),
             policy: RwLock::new(Arc::new(Policy::new(options, None)?)),
             passwords: Passwords::new()?,
+            fillers: Fillers::default(),
             trace: Trace::default(),
             bars_default_password: AtomicBool::new(false),
             logins: queue(),
@@ -263,7 +267,8 @@ impl Auth {
         let login = Login::of(settings, &claims.user);
         let is_void = match (password, &login.password_hash) {
             (None, _) => false,
-            (Some(named), Some(hash)) => named != digest(hash),
+            // Releases up to 0.4.0 accept a filler password, and a session of the console would be renewed for ever.
+            (Some(named), Some(hash)) => named != digest(hash) || self.fillers.has(&claims.user, hash),
             // The session of a deleted user ends, and an empty digest names nobody. For any other token of a deleted user,
             // clients expect the refusal that the check of rights gives.
             (Some(named), None) => claims.password.is_some() || named.is_empty(),

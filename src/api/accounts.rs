@@ -9,7 +9,7 @@ use crate::auth::access::{self, is_admin};
 use crate::auth::keyring::{OWN, Offer};
 use crate::auth::password::{self, Attempt, Verdict};
 use crate::auth::token::Claims;
-use crate::auth::{Auth, Login, digest, now_s};
+use crate::auth::{Auth, Login, digest, filler, now_s};
 use crate::error::{Error, Result};
 use crate::model::account::{ADMIN_USER, AccountChange, DEFAULT_PASSWORD, PasswordHash};
 use crate::model::command::Command;
@@ -112,8 +112,10 @@ pub(crate) async fn check_password(app: &Arc<App>, attempt: &Attempt, address: I
 /// If the result isn't known from an earlier check, this waits for a free thread that compares the password with the
 /// stored hash, or for an equal attempt that does so.
 async fn verdict_on(app: &Arc<App>, attempt: &Attempt) -> Result<Verdict> {
-    // bcrypt repeats a password with a zero byte in between, so such repetitions fit its hash too.
-    let is_default = attempt.user == ADMIN_USER && attempt.password.split('\0').next() == Some(DEFAULT_PASSWORD);
+    if filler::is_filler(&attempt.user, &attempt.password) {
+        return Ok(Verdict::Wrong);
+    }
+    let is_default = attempt.user == ADMIN_USER && password::is_default(&attempt.password);
     if is_default && app.auth.bars_default_password.load(Ordering::Acquire) {
         return Ok(Verdict::Wrong);
     }
@@ -178,6 +180,7 @@ pub(crate) fn stored_hash(app: &App, user: &str) -> Option<String> {
 pub(crate) async fn create_user(app: &App, admitted: &Admitted, user: Arc<str>, password: String) -> Result<()> {
     check_text("username", &user, MAX_NAME_CHARS)?;
     check_text("password", &password, MAX_PASSWORD_CHARS)?;
+    filler::check_new_password(&user, &password)?;
     if app.registry.settings().user(&user).is_some() {
         return Err(Error::Input(format!("user '{user}' already exist!")));
     }
@@ -195,6 +198,7 @@ pub(crate) async fn set_password(app: &App, admitted: &Admitted, user: Arc<str>,
         return Err(Error::Denied("only an admin may set the password of another user".into()));
     }
     check_text("newPassword", &password, MAX_PASSWORD_CHARS)?;
+    filler::check_new_password(&user, &password)?;
     if !admitted.vouch(settings.user(&user).is_some())? {
         return Err(Error::Input(format!("user {user} not exist!")));
     }

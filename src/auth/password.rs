@@ -28,7 +28,7 @@ use tokio::sync::OnceCell;
 use super::checks::SharedChecks;
 use super::lockout::{Lockout, Source};
 use crate::error::{Error, Result};
-use crate::model::account::PasswordHash;
+use crate::model::account::{DEFAULT_PASSWORD, PasswordHash};
 
 /// The cost of new bcrypt hashes: 2^10 rounds, as in Nacos.
 const COST: u32 = 10;
@@ -204,6 +204,12 @@ impl DigestSet {
             slot.store(digest, Ordering::Relaxed);
         }
     }
+}
+
+/// Whether `password` may fit the hash of Nacos' default password. bcrypt repeats a password with a zero byte in between,
+/// so such repetitions fit too.
+pub(crate) fn is_default(password: &str) -> bool {
+    password.split('\0').next() == Some(DEFAULT_PASSWORD)
 }
 
 /// Compares `password` with a bcrypt hash. This takes about 50 ms of processor time.

@@ -12,7 +12,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use super::accounts;
 use crate::api::App;
-use crate::auth::password;
+use crate::auth::{filler, password};
 use crate::error::{Error, Result};
 use crate::model::account::{ADMIN_USER, AccountChange, PasswordHash};
 use crate::model::command::Command;
@@ -44,8 +44,10 @@ pub fn check_user(config: &Config, user: &str) -> Result<()> {
 /// stands for a random one. Returns the password.
 ///
 /// # Errors
-/// [`Error::Setup`] when there is no such data folder or when the file can't be written.
+/// [`Error::Setup`] when there is no such data folder or when the file can't be written, and [`Error::Input`] for the
+/// filler password of an LDAP user.
 pub fn set_password(data_dir: &Path, user: &str, password: &str) -> Result<String> {
+    filler::check_new_password(user, password)?;
     let password = if password.is_empty() { accounts::random_password()? } else { password.to_owned() };
     let PasswordHash(hash) = password::hash(&password)?;
     let now_ns = UNIX_EPOCH.elapsed().unwrap_or_default().as_nanos();

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use serde_json::Value;
 
 use super::report::Harvest;
+use crate::auth::filler;
 use crate::cli::endpoint::encoded;
 use crate::cli::reader::{Generation, LARGE_PAGE, Reader, catalog, text};
 use crate::error::Result;
@@ -19,6 +20,8 @@ use crate::wire::switches;
 const NO_HASH: &str = "Nacos shows no password hash for these users, so they need new passwords (nacre user passwd)";
 const PUBLIC_PASSWORD: &str = "This user has the password `nacos`, which everybody knows. A start with logins replaces \
                                it by that in NACRE_AUTH_ADMIN_PASSWORD, if you set one";
+const OF_LDAP: &str = "These users have logged in through LDAP, which nacre doesn't ask. Their filler password `nacos` \
+                       opens nothing here, so they need passwords of their own (nacre user passwd)";
 /// A hash with a higher cost is not one that Nacos has made, and could take hours to check.
 const MAX_COST: u32 = 12;
 
@@ -49,6 +52,8 @@ pub(super) fn copy_accounts(source: &Reader<'_>, harvest: &mut Harvest) -> Resul
         let hash = Some(hash).filter(|hash| hash.parse::<bcrypt::HashParts>().is_ok());
         if hash.is_none() {
             harvest.remark(NO_HASH, &name);
+        } else if filler::is_ldap_user(name) {
+            harvest.remark(OF_LDAP, &name);
         } else if name == ADMIN_USER && hash.is_some_and(is_default_password) {
             harvest.remark(PUBLIC_PASSWORD, &name);
         }

@@ -5,6 +5,8 @@ use std::sync::mpsc;
 
 use parking_lot::Mutex;
 
+use crate::api::accounts::stored_hash;
+use crate::auth::{digest, now_s};
 use crate::http::world::{Client, Heard, LOCALHOST, STRANGER, World};
 use crate::model::account::ADMIN_ROLE;
 use crate::model::settings::{Setting, SettingKey, User};
@@ -27,6 +29,32 @@ fn with_quick_admin() -> World {
 
 async fn log_in(client: &Client, user: &str, password: &str) -> Heard {
     client.send(&format!("POST /nacos/v1/auth/login?username={user}&password={password}")).await
+}
+
+#[tokio::test]
+async fn the_filler_password_of_an_ldap_user_opens_nothing() {
+    let world = World::alone();
+    let client = world.serve(LOCALHOST).await;
+    let tokens = &world.app.auth.policy().tokens;
+    let list = "GET /nacos/v1/ns/instance/list?serviceName=s";
+    for (user, password, status) in [("LDAP_ann", "nacos", 403), ("LDAP_ann", "chosen", 200), ("ann", "nacos", 200)] {
+        world.user_with_password(user, password, &[ADMIN_ROLE]);
+        assert_eq!(log_in(&client, user, password).await.status, status, "{user} {password}");
+        assert_eq!(log_in(&client, user, &format!("{password}%00{password}")).await.status, status);
+        assert_eq!(client.send(&format!("{list}&username={user}&password={password}")).await.status, status);
+
+        let named = digest(&stored_hash(&world.app, user).unwrap());
+        let of_console = tokens.issue(user, Some(named.clone()), now_s()).unwrap();
+        let of_client = tokens.issue_bound(user, named, now_s() + 60).unwrap();
+        let of_nacos = tokens.issue(user, None, now_s()).unwrap();
+        for (token, status) in [(&of_console, status), (&of_client, status), (&of_nacos, 200)] {
+            assert_eq!(client.send(&format!("{list}&accessToken={token}")).await.status, status, "{user} {password}");
+        }
+        for (method, query) in [("POST", "username=LDAP_bob&password"), ("PUT", "username=LDAP_ann&newPassword")] {
+            let request = format!("{method} /nacos/v1/auth/users?{query}=nacos&accessToken={of_nacos}");
+            client.send(&request).await.assert_has(400, "choose another");
+        }
+    }
 }
 
 #[tokio::test]

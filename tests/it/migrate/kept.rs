@@ -82,6 +82,18 @@ async fn what_operators_had_set_stays_and_what_the_client_had_set_follows_it() {
 }
 
 #[test]
+fn a_user_of_ldap_is_named_and_has_no_password() {
+    let source = StandIn::start(Data::plain(Version::V2));
+    let names = ["LDAP_ann", "joe"];
+    let users = names.map(|name| json!({"username": name, "password": bcrypt::hash("nacos", 4).unwrap()}));
+    let users = json!({"totalCount": 2, "pageItems": users});
+    source.state().hook = Box::new(move |target, _| answer(&users).filter(|_| target.contains("/users?")));
+    let (server, printed) = moved(&source, &["--auth"], 0);
+    assert!(printed.contains("(nacre user passwd):\n  LDAP_ann\n"), "{printed}");
+    assert_eq!(names.map(|name| server.ask_for_token(name, "nacos").status), [403, 200]);
+}
+
+#[test]
 fn the_default_password_is_named_and_gives_way_to_the_given_one() {
     let source = StandIn::start(Data::plain(Version::V2));
     let user = json!({"username": "nacos", "password": bcrypt::hash("nacos", 4).unwrap()});
