@@ -2,7 +2,7 @@
 //!
 //! A client that sends nothing is asked for a sign of life. If it doesn't answer, this node closes the connection. This
 //! happens when the client's machine has vanished from the network, because then nobody else closes the connection.
-//! The client's [`Rhythm`] says how long it may be silent.
+//! The client's [`Rhythm`] says when it is asked.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -28,8 +28,9 @@ const STALL_MS: u64 = 2_000;
 const NOTIFY_TICK: Duration = Duration::from_millis(50);
 /// Replaces [`NOTIFY_TICK`] while no list waits. It is shorter than any wait of a list, so it delays none.
 const IDLE_NOTIFY_TICK: Duration = Duration::from_millis(400);
-/// A client that stays silent for this many ms longer than its rhythm allows loses its connection.
-const ANSWER_MS: u64 = 5_000;
+/// A client that stays silent for this many ms loses its connection, as in Nacos. A living client can't answer during a
+/// blocking call or a garbage collection, and some libraries are slow to register again.
+const MAX_SILENCE_MS: u64 = 25_000;
 
 impl Grpc {
     /// Checks all clients and orphans again and again. This function never returns.
@@ -76,15 +77,15 @@ impl Grpc {
     /// Silence before `reading_since_ms` closes no connection, because the node itself couldn't listen then.
     fn close_silent_connections(&self, now_ms: u64, reading_since_ms: u64) {
         for client in self.all_clients() {
-            let (silent_ms, allowed_ms) = (client.silent_ms(now_ms), client.rhythm().silent_ms());
-            if silent_ms.min(now_ms - reading_since_ms) >= allowed_ms + ANSWER_MS {
+            let silent_ms = client.silent_ms(now_ms);
+            if silent_ms.min(now_ms - reading_since_ms) >= MAX_SILENCE_MS {
                 tracing::info!(
                     peer = %client.conn.peer(),
                     silent_ms,
                     "a client sends nothing; its connection is closed"
                 );
                 client.conn.close();
-            } else if silent_ms >= allowed_ms {
+            } else if silent_ms >= client.rhythm().silent_ms() {
                 question(&client);
             }
         }

@@ -4,7 +4,8 @@
 
 Three clients have registered an instance each. The server is killed and started again, and nobody may notice that in
 any list. PROGRAM contains the real clients, see program.py. After a restart, the server removes an instance if its
-client hasn't registered it again within RETURN_S seconds. So the story goes on for longer than that.
+client hasn't registered it again within RETURN_S seconds. So the story goes on for longer than that. Meanwhile, the
+process of further clients stands still for a while, see pause.py.
 
 With --batch, a fourth client has registered two instances at once.
 """
@@ -18,6 +19,7 @@ import time
 from urllib.parse import urlencode
 from urllib.request import Request, urlopen
 
+import pause
 import server
 from checks import Checks, that
 from lists import Lists
@@ -57,15 +59,15 @@ class Story:
         # What every list has to contain now.
         self.expected = []
 
-    async def run(self, return_s, command):
-        command = [*command, str(self.port), NAMESPACE, GROUP, SERVICE]
+    async def run(self, return_s, program):
+        command = [*program, str(self.port), NAMESPACE, GROUP, SERVICE]
         await self.program.start(command)
         if server.login():
             await self.checks.wait_for("the_server_requires_a_login", self.refuses_strangers())
         await self.register()
         await self.watch()
         await self.operate()
-        await self.restart(return_s)
+        await self.restart(return_s, program)
         await self.guest_comes_and_goes("_after_restart")
         await self.lose_one(command)
         await self.leave()
@@ -137,7 +139,7 @@ class Story:
             that(answer.read() == b"ok", "the change was refused")
         await self.subscriber_knows_all()
 
-    async def restart(self, return_s):
+    async def restart(self, return_s, program):
         polling = asyncio.ensure_future(self.lists.poll_for_ever())
         killed_at = time.monotonic()
         await server.kill()
@@ -148,6 +150,9 @@ class Story:
             START_LIMIT_S, lambda: None if self.lists.first_since(started_at) else "no list"))
         self.checks.line(f"   first list {(time.monotonic() - started_at) * 1000:.0f} ms after the start")
         await self.checks.wait_for("a_new_client_finds_all_at_its_first_call", self.finds_all("new"))
+        names = (self.port, NAMESPACE, GROUP, "paused")
+        paused = asyncio.ensure_future(
+            pause.keep_instances(program, names, map(instance, pause.PORTS), return_s + MARGIN_S))
 
         got, end = [], time.monotonic() + return_s + MARGIN_S
         while time.monotonic() < end:
@@ -163,6 +168,7 @@ class Story:
         self.checks.check("a_client_gets_no_other_list", lambda: self.all_are_right(got, return_s))
         self.checks.check("the_subscriber_gets_no_other_list",
                           lambda: self.all_are_right(self.program.notified_since(killed_at), 0))
+        await self.checks.wait_for("clients_that_stand_still_for_20_s_keep_their_instances", paused)
 
     async def lose_one(self, command):
         """Lets another process register an instance, and kills that process."""

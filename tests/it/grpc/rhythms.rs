@@ -61,6 +61,26 @@ async fn fall_silent(cluster: &Cluster) {
     assert!(began.elapsed() > Duration::from_millis(24_900), "it was closed after {:?}", began.elapsed());
 }
 
+/// Lets a client that can answer questions stand still for almost 25 s. All members must offer its instance meanwhile.
+async fn stand_still(cluster: &Cluster, language: &str) {
+    let began = Instant::now();
+    let mut busy = mute(cluster.port(0), &format!("Nacos-{language}-Client:v3.2.0"), language).await;
+    assert_eq!(busy.next().await.0, "ClientDetectionRequest");
+    let watch = async |node| {
+        let mut reader = Client::connect_lively(cluster.port(node)).await;
+        while began.elapsed() < Duration::from_secs(25) {
+            let answer = reader.succeed("ServiceQueryRequest", query(language)).await;
+            assert_eq!(answer["serviceInfo"]["hosts"][0]["healthy"], true, "after {:?}: {answer}", began.elapsed());
+            tokio::time::sleep(Duration::from_millis(250)).await;
+        }
+    };
+    let end = async {
+        busy.stream_end().await;
+        assert!(began.elapsed() > Duration::from_millis(24_900), "{language} was closed after {:?}", began.elapsed());
+    };
+    tokio::join!(watch(0), watch(1), watch(2), end);
+}
+
 /// The cases run at the same time, because each of them mostly waits.
 #[tokio::test]
 async fn a_slow_client_is_not_asked_early_and_keeps_its_instances() {
@@ -69,5 +89,7 @@ async fn a_slow_client_is_not_asked_early_and_keeps_its_instances() {
         outlast_a_second_client(&cluster, 0, "same-member"),
         outlast_a_second_client(&cluster, 1, "other-member"),
         fall_silent(&cluster),
+        stand_still(&cluster, "Python"),
+        stand_still(&cluster, "Java"),
     );
 }
