@@ -142,10 +142,12 @@ fn applied_index(app: &App) -> Option<u64> {
     app.consensus.as_ref()?.applied_index()
 }
 
-/// Asks the peers about the ephemeral instance at the address of `key`, before an operator's request changes it.
-pub(crate) async fn refresh(app: &App, _: &Admitted, key: InstanceKey) {
-    if let Some(cluster) = &app.cluster {
-        cluster.refresh(instances::ephemeral_key(app, key)).await;
+/// Asks the peers about the ephemeral instance that an operator's `request` is about to change.
+pub(crate) async fn refresh(app: &App, _: &Admitted, request: instances::Request) {
+    if let Some(cluster) = &app.cluster
+        && let Ok(key) = instances::ephemeral_key(app, request)
+    {
+        cluster.refresh(key).await;
     }
 }
 
@@ -156,7 +158,7 @@ pub(crate) async fn destination(
     admitted: &mut Admitted,
     switches: &Switches,
     request: &Request<'_>,
-    instance: impl FnOnce() -> Option<InstanceKey>,
+    instance: impl FnOnce() -> Option<instances::Request>,
 ) -> Destination {
     if let Some(index) = arrive(app, admitted, request)
         && let Some(group) = request.shared_log(app)
@@ -176,7 +178,7 @@ pub(crate) async fn destination(
     }
     // Any member can send a change to the Raft log. And the owner may not know the instance of a connected client yet,
     // because such clients register through any node.
-    let is_connected = |key| app.registry.is_connected(&instances::ephemeral_key(app, key));
+    let is_connected = |named| instances::ephemeral_key(app, named).is_ok_and(|key| app.registry.is_connected(&key));
     if cluster.members().ownership().is_owner(request.service)
         || (request.is_persistent && app.has_group())
         || (request.purpose != Purpose::Beat && instance().is_some_and(is_connected))

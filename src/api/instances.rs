@@ -20,6 +20,7 @@ pub(crate) mod updates;
 #[doc(hidden)]
 pub use crate::compat::holders;
 pub use beats::record_beat;
+pub(crate) use meant::Search;
 pub use updates::Verb;
 
 use super::services::check_format;
@@ -57,6 +58,7 @@ pub struct Request {
     /// The id that a connected client has chosen.
     pub(crate) id: Option<Box<str>>,
     pub(crate) dialect: Dialect,
+    pub(crate) search: Search,
     /// Whether a client library of Nacos speaks for its own instance. Otherwise the request is an operator's.
     pub(crate) is_of_library: bool,
     /// Whether an update of an unknown instance creates it, as Nacos 1.4 does for all but its Java client.
@@ -72,6 +74,7 @@ impl Request {
             named: Patch::default(),
             id: None,
             dialect,
+            search: Search::of(dialect),
             is_of_library: false,
             may_create: true,
         }
@@ -125,7 +128,9 @@ impl Request {
         if self.is_of_library || (enabled.is_none() && weight.is_none()) {
             return false;
         }
-        let key = meant(registry, self.key.clone(), Choice::AsIn14 { names_kind: true });
+        let Ok(key) = self.search.meant(registry, self.key.clone(), Choice::AsIn14 { names_kind: true }) else {
+            return false;
+        };
         let Some(known) = registry.fact(&key).filter(|known| known.is_detached() || registry.is_connected(&key)) else {
             return false;
         };
@@ -145,21 +150,9 @@ impl Request {
     pub fn removal(self, registry: &Registry) -> Result<Command> {
         check_key(&self.key)?;
         let choice = if self.dialect == Dialect::Connection { Choice::Own } else { Choice::Named };
-        let mut key = meant(registry, self.key, choice);
-        if self.dialect != Dialect::Nacos1 {
-            match &meant::in_other_clusters(registry, &key)[..] {
-                [] => {}
-                [only] => key = only.clone(),
-                several => return Err(ambiguous(several)),
-            }
-        }
+        let key = self.search.meant(registry, self.key, choice)?;
         Ok(if self.is_of_library && key.ephemeral { Command::Withdraw(vec![key]) } else { Command::Deregister(key) })
     }
-}
-
-fn ambiguous(keys: &[InstanceKey]) -> Error {
-    let clusters: Vec<&str> = keys.iter().map(|key| &*key.cluster).collect();
-    Error::Input(format!("the clusters {:.300} each have an instance at this address; name one", clusters.join(", ")))
 }
 
 /// Registers an instance that belongs to no connection.
@@ -185,17 +178,17 @@ pub(crate) async fn update(app: &App, admitted: &Admitted, request: Request, ver
     api::change(app, admitted, command).await.map(drop)
 }
 
-/// Fails unless an instance of any kind has the address of `key`.
-pub(crate) fn require(app: &App, _: &Admitted, key: InstanceKey) -> Result<()> {
-    let is_known = meant::exists(&app.registry, &meant(&app.registry, key, Choice::NamedFirst));
+/// Fails unless an instance of any kind has the address in `request`.
+pub(crate) fn require(app: &App, _: &Admitted, request: &Request) -> Result<()> {
+    let key = request.search.meant(&app.registry, request.key.clone(), Choice::NamedFirst)?;
+    let is_known = meant::exists(&app.registry, &key);
     if is_known { Ok(()) } else { Err(Refusal::UnknownInstance.about("")) }
 }
 
 /// Removes an instance that belongs to no connection of the caller.
 pub(crate) async fn deregister(app: &App, admitted: &Admitted, request: Request) -> Result<()> {
     // A member that is behind would not find a persistent instance in its cluster, and so remove nothing.
-    if !request.key.ephemeral && request.dialect != Dialect::Nacos1 && meant::lacks_cluster(&app.registry, &request.key)
-    {
+    if !request.key.ephemeral && request.search.goes_on(&app.registry, &request.key, Choice::Named) {
         match current::standing(app).await {
             Standing::Current => {}
             stale => return Err(stale.refusal()),
@@ -206,28 +199,23 @@ pub(crate) async fn deregister(app: &App, admitted: &Admitted, request: Request)
 }
 
 /// Takes back all that operators have set for the instance of a connected client.
-pub(crate) async fn reset_override(app: &App, admitted: &Admitted, key: InstanceKey) -> Result<()> {
-    api::change(app, admitted, Command::ResetOverride(ephemeral_key(app, key))).await.map(drop)
+pub(crate) async fn reset_override(app: &App, admitted: &Admitted, request: Request) -> Result<()> {
+    api::change(app, admitted, Command::ResetOverride(ephemeral_key(app, request)?)).await.map(drop)
 }
 
-/// Returns the key of the ephemeral instance at the address of `key`.
-pub(super) fn ephemeral_key(app: &App, key: InstanceKey) -> InstanceKey {
-    meant(&app.registry, InstanceKey { ephemeral: true, ..key }, Choice::Named)
+/// Returns the key of the ephemeral instance at the address in `request`.
+pub(super) fn ephemeral_key(app: &App, request: Request) -> Result<InstanceKey> {
+    request.search.meant(&app.registry, InstanceKey { ephemeral: true, ..request.key }, Choice::Named)
 }
 
 /// Sets the health of an instance that has no health checks. For a persistent instance this goes through Raft,
 /// because no check would tell a member that is away.
-pub(crate) async fn set_health(
-    app: &App,
-    admitted: &Admitted,
-    key: InstanceKey,
-    dialect: Dialect,
-    healthy: bool,
-) -> Result<()> {
-    if dialect == Dialect::Nacos2 {
+pub(crate) async fn set_health(app: &App, admitted: &Admitted, request: Request, healthy: bool) -> Result<()> {
+    let key = request.search.meant(&app.registry, request.key, Choice::PersistentFirst)?;
+    if request.dialect == Dialect::Nacos2 {
         require_no_checks(app, &key)?;
     }
-    let address = address_of(meant(&app.registry, key, Choice::PersistentFirst));
+    let address = address_of(key);
     let command = if app.has_group() && app.registry.is_unchecked(&address.instance_key(false)) {
         Command::Patch(address, Patch { healthy: Some(healthy), ..Patch::default() })
     } else {
@@ -265,7 +253,8 @@ pub(crate) async fn change_metadata(
     let scope = match among {
         Among::Kind(ephemeral) => Scope::All(ephemeral),
         Among::Listed(keys) => {
-            Scope::Instances(keys.into_iter().map(|key| meant(&app.registry, key, choice)).collect())
+            let keys = keys.into_iter().map(|key| Search::of(dialect).meant(&app.registry, key, choice));
+            Scope::Instances(keys.collect::<Result<_>>()?)
         }
         Among::All => match app.registry.find_service(&service).filter(|found| found.has_persistent()) {
             None => Scope::All(true),

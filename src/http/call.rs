@@ -18,7 +18,7 @@ use super::reply::Reply;
 use super::routes::{Heartbeats, Route};
 use crate::api::accounts;
 use crate::api::admit::{Admitted, Credentials};
-use crate::api::instances::Dialect;
+use crate::api::instances::{Dialect, Search};
 use crate::api::misses::Asker;
 use crate::api::services::{self, Service};
 #[doc(hidden)]
@@ -186,6 +186,12 @@ impl<'a> Call<'a> {
     /// Returns the rules of the handlers of `/v1/ns`. The newer APIs call them too, always with those of Nacos 1.4.
     pub(super) fn dialect(&self) -> Dialect {
         if self.is_like_2() { Dialect::Nacos2 } else { Dialect::Nacos1 }
+    }
+
+    /// Returns where the request looks for the instance that it names. The routes below `/v2` and `/v3` are the wrapped ones.
+    #[inline]
+    pub(super) fn search(&self) -> Search {
+        if self.route.is_wrapped { Search::ByAddress } else { Search::of(self.dialect()) }
     }
 
     /// Returns the type and version of the client software, such as the Java client 1.4.2 (`spec/instance-api.md` 1.4).

@@ -92,9 +92,9 @@ const NOT_OF_REQUEST: [HeaderName; 18] = [
 pub(super) async fn ask_owner(call: &Call<'_>, admitted: &mut Admitted) -> Option<Reply> {
     if instance::may_be_update(call)
         && !is_from_nacre_node(call)
-        && let Ok(key) = instance::named_key(call)
+        && let Ok(request) = instance::addressed(call)
     {
-        Box::pin(forwarding::refresh(call.app, admitted, key)).await;
+        Box::pin(forwarding::refresh(call.app, admitted, request)).await;
     }
     let find_service = match call.route.executor {
         Executor::Any => return None,
@@ -103,7 +103,7 @@ pub(super) async fn ask_owner(call: &Call<'_>, admitted: &mut Admitted) -> Optio
     // If the service name is missing or invalid, the handler on this node answers with the right error.
     let service = find_service(call).ok()?;
     let request = described(call, &service);
-    match forwarding::destination(call.app, admitted, call.switches, &request, || instance::named_key(call).ok()).await
+    match forwarding::destination(call.app, admitted, call.switches, &request, || instance::addressed(call).ok()).await
     {
         Destination::Here => None,
         Destination::Sender => Some(Reply::misdirected(call.peer, call.path)),

@@ -203,48 +203,6 @@ fn the_check_recommends_the_property_for_the_file_of_a_later_nacos() {
 }
 
 #[test]
-fn a_removal_without_a_cluster_finds_its_address_in_any() {
-    let (of_1, of_2) = (Server::start(&["--durability", "off"]), node());
-    let paths = ["/v1/ns/instance", "/v2/ns/instance", "/v3/client/ns/instance", "/v3/admin/ns/instance"];
-    // The clusters that have the address, the one that the removal names, its status, and what is left.
-    let cases = [
-        ("east", "", 200, ""),
-        ("east", "DEFAULT", 200, ""),
-        ("east", "west", 200, "east"),
-        ("DEFAULT east", "", 200, "east"),
-        ("east west", "", 400, "east west"),
-    ];
-    let mut number = 0;
-    let mut remove = |server: &Server, path: &str, ephemeral: bool, clusters: &str, named: &str| {
-        number += 1;
-        let instance = format!("serviceName=s{number}&ip=127.0.0.2&ephemeral={ephemeral}");
-        server.change("POST", &format!("{path}?{instance}&port=2&clusterName=east"));
-        for name in clusters.split(' ') {
-            server.change("POST", &format!("{path}?{instance}&port=1&clusterName={name}"));
-        }
-        let status = server.ask("DELETE", &format!("{path}?{instance}&port=1&clusterName={named}")).status;
-        let list = server.fetch_json(&format!("/v1/ns/instance/list?serviceName=s{number}"));
-        let (left, others): (Vec<_>, Vec<_>) =
-            list["hosts"].as_array().unwrap().iter().partition(|host| host["port"] == 1);
-        assert_eq!(others.len(), 1);
-        let mut left: Vec<_> = left.iter().map(|host| host["clusterName"].as_str().unwrap()).collect();
-        left.sort_unstable();
-        (status, left.join(" "))
-    };
-    for ephemeral in [true, false] {
-        for (path, (clusters, named, status, left)) in paths.iter().flat_map(|path| cases.map(|case| (path, case))) {
-            assert_eq!(
-                remove(&of_2, path, ephemeral, clusters, named),
-                (status, left.into()),
-                "{path} {clusters} {named}"
-            );
-        }
-        assert_eq!(remove(&of_1, paths[0], ephemeral, "east", ""), (200, "east".into()));
-        assert_eq!(remove(&of_1, paths[1], ephemeral, "east", ""), (200, String::new()));
-    }
-}
-
-#[test]
 fn a_removal_without_a_cluster_finds_what_another_member_has_just_registered() {
     let trio = Trio::start("");
     for (number, ephemeral) in (0..12).zip([false, true].into_iter().cycle()) {

@@ -13,6 +13,7 @@ mod abilities;
 mod address_server;
 mod admin;
 mod auth;
+mod by_address;
 mod change_sets;
 mod checks;
 mod client;

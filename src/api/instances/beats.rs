@@ -5,12 +5,12 @@
 
 use std::sync::Arc;
 
-use super::meant::{Place, listed};
+use super::meant::{Choice, Place, Search, key_at, listed};
 use crate::api::{self, Admitted, App};
 use crate::error::Result;
 use crate::model::InstanceKey;
 use crate::model::command::Command;
-use crate::registry::{Arrival, Slot};
+use crate::registry::{Arrival, Registry, Service, Slot};
 
 /// The instance of a heartbeat that has been recorded.
 pub(crate) struct Heard {
@@ -33,11 +33,27 @@ pub fn record_beat(slot: &Slot, now_ms: u64) -> Option<bool> {
     }
 }
 
+/// Finds the instance of a heartbeat. In another cluster, only one that lives by heartbeats can be the sender's own. If
+/// several clusters fit, the sender is told to register, because clients don't react to a refusal.
+#[inline]
+fn target(registry: &Registry, service: &Service, place: Place<'_>, search: Search) -> Option<Arc<Slot>> {
+    listed(registry, service, place).or_else(|| {
+        let key = search.meant(registry, key_at(service, place, true), Choice::Named).ok()?;
+        registry.find(&key).filter(|_| !registry.is_connected(&key))
+    })
+}
+
 /// Records a heartbeat for the service `name`. Returns `None` if the client has to register its instance.
 #[inline]
-pub(crate) fn beat(app: &App, _: &Admitted, (namespace, name): (&str, &str), place: Place<'_>) -> Option<Heard> {
+pub(crate) fn beat(
+    app: &App,
+    _: &Admitted,
+    (namespace, name): (&str, &str),
+    place: Place<'_>,
+    search: Search,
+) -> Option<Heard> {
     let service = app.registry.service(namespace, name)?;
-    let slot = listed(&app.registry, &service, place)?;
+    let slot = target(&app.registry, &service, place, search)?;
     let heals = record_beat(&slot, app.clock.now_ms())?;
     if let Some(cluster) = app.cluster.as_ref().filter(|_| slot.is_ephemeral()) {
         cluster.note_beat(name, || slot.key(service.key()));
@@ -53,10 +69,10 @@ pub(crate) async fn heal(app: &App, admitted: &Admitted, key: InstanceKey) -> Re
 
 /// Records a heartbeat that this node forwards to the owner of the service. So this node knows that the client is alive,
 /// even if the owner fails before it has replicated the heartbeat.
-pub(crate) fn hear(app: &App, _: &Admitted, (namespace, name): (&str, &str), place: Place<'_>) {
+pub(crate) fn hear(app: &App, _: &Admitted, (namespace, name): (&str, &str), place: Place<'_>, search: Search) {
     let Some(service) = app.registry.service(namespace, name) else { return };
     let (cluster, ip, port) = place;
-    let slot = service.find(cluster, ip, port, true).or_else(|| listed(&app.registry, &service, place));
+    let slot = service.find(cluster, ip, port, true).or_else(|| target(&app.registry, &service, place, search));
     if let Some(slot) = slot.filter(|slot| record_beat(slot, app.clock.now_ms()) == Some(true)) {
         // A full queue does no harm, because the owner makes the instance healthy as well and replicates that.
         let _ = app.commit.post(Command::TurnHealthy(slot.key(service.key())));

@@ -19,7 +19,7 @@ use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout_at};
 
 use super::keeper::{self, Contacts, Intent, Keeper, Port, Probe, Task};
-use super::meant::{Choice, in_other_clusters, meant};
+use super::meant::{Choice, Search, meant};
 use super::to_the_end::to_the_end;
 use super::{Request, check_key};
 use crate::api::{self, Admitted, App, age, owner, unrepeated};
@@ -188,10 +188,10 @@ impl Connected {
         age::check(&self.app, admitted).await?;
         let mut named = meant(&self.app.registry, named, Choice::Own);
         // A client that has just come back holds nothing yet, and may not name the cluster of its waiting instance.
-        if let [only] = &in_other_clusters(&self.app.registry, &named)[..]
-            && self.app.registry.is_connected(only)
+        if let Ok(found) = Search::ByAddress.meant(&self.app.registry, named.clone(), Choice::Own)
+            && self.app.registry.is_connected(&found)
         {
-            named = only.clone();
+            named = found;
         }
         let Some(keys) = self.keeper.lock().deregister(link.number, named, self.app.clock.now_ms()) else {
             return Ok(Done::TooLate);

@@ -7,11 +7,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::meant::{Choice, Place, listed, meant};
+use super::meant::{Choice, Place, Search, key_at, listed, meant};
 use crate::api::misses::{self, Asker};
 use crate::api::{Admitted, App};
 use crate::error::Result;
-use crate::model::{Instance, InstanceKey, ServiceKey};
+use crate::model::{Instance, ServiceKey};
 use crate::push;
 use crate::push::list::{build, check_size, chosen, unknown_service_info, with_further_entries};
 use crate::registry::Service;
@@ -26,9 +26,13 @@ pub(crate) fn list(service: &Service, clusters: &str) -> Vec<(Arc<Slot>, Arc<Ins
 /// Finds the instance at an address in any spelling. Without a kind, a persistent instance goes first.
 pub(crate) fn find(app: &App, service: &Service, place: Place<'_>, ephemeral: Option<bool>) -> Option<Arc<Slot>> {
     let Some(ephemeral) = ephemeral else { return listed(&app.registry, service, place) };
-    let (cluster, ip, port) = (place.0.into(), place.1.into(), place.2);
-    let key = InstanceKey { service: service.key().clone(), cluster, ip, port, ephemeral };
-    app.registry.find(&meant(&app.registry, key, Choice::Named))
+    app.registry.find(&meant(&app.registry, key_at(service, place, ephemeral), Choice::Named))
+}
+
+/// Finds the instance that a reader of the API names. A persistent instance goes first.
+pub(crate) fn named(app: &App, service: &Service, place: Place<'_>, search: Search) -> Result<Option<Arc<Slot>>> {
+    let key = search.meant(&app.registry, key_at(service, place, false), Choice::PersistentFirst)?;
+    Ok(app.registry.find(&key))
 }
 
 /// Returns the time of the last heartbeat of an instance, in milliseconds since 1970. If the client has sent no

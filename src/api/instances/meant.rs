@@ -1,10 +1,13 @@
 //! Says which instance a request means.
 //!
 //! An address can be spelled in several ways, and it can have an ephemeral and a persistent instance at once. Many
-//! requests don't say which of the two they mean. A removal may not name the cluster either.
+//! requests don't say which of the two they mean. Since Nacos 2, they may not name the cluster either. Every request
+//! about an existing instance finds that cluster by [`Search::locate`].
 
 use std::sync::Arc;
 
+use super::Dialect;
+use crate::error::{Error, Result};
 use crate::model::{DEFAULT_CLUSTER, InstanceKey};
 use crate::registry::{Registry, Service, Slot};
 
@@ -42,19 +45,57 @@ pub(super) fn meant(registry: &Registry, key: InstanceKey, choice: Choice) -> In
     if !exists(registry, &key) && exists(registry, &other) && may_be_other() { other } else { key }
 }
 
-/// Whether a removal may mean an instance in another cluster. Nacos 2 and 3 have one instance for each address, so their
-/// callers leave the cluster out. Their libraries then send `DEFAULT`.
-pub(super) fn lacks_cluster(registry: &Registry, key: &InstanceKey) -> bool {
-    *key.cluster == *DEFAULT_CLUSTER && !exists(registry, key)
+/// Where a request looks for its instance.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Search {
+    /// Only the named cluster counts, as in Nacos 1.4.
+    InCluster,
+    /// `DEFAULT` stands for any cluster, unless it has the instance itself. Nacos 2 and 3 have one instance for each
+    /// address, so their callers leave the cluster out, and their libraries then send `DEFAULT`.
+    ByAddress,
 }
 
-/// Returns the instances of the same kind at the address of `key`, if it [lacks its cluster](lacks_cluster).
-pub(super) fn in_other_clusters(registry: &Registry, key: &InstanceKey) -> Vec<InstanceKey> {
-    let Some(service) = registry.find_service(&key.service).filter(|_| lacks_cluster(registry, key)) else {
-        return Vec::new();
-    };
-    let keys = service.clusters().into_iter().map(|cluster| InstanceKey { cluster: cluster.name, ..key.clone() });
-    keys.map(|key| registry.key_for_change(key)).filter(|key| exists(registry, key)).collect()
+impl Search {
+    pub(crate) fn of(dialect: Dialect) -> Self {
+        match dialect {
+            Dialect::Nacos1 => Self::InCluster,
+            Dialect::Nacos2 | Dialect::Nacos3 | Dialect::Connection => Self::ByAddress,
+        }
+    }
+
+    /// Whether the search for `key` goes on in the other clusters.
+    pub(super) fn goes_on(self, registry: &Registry, key: &InstanceKey, choice: Choice) -> bool {
+        self == Self::ByAddress && *key.cluster == *DEFAULT_CLUSTER && !finds(registry, key, choice)
+    }
+
+    /// Returns `key` with the cluster in which `choice` finds an instance, or unchanged if there is none.
+    ///
+    /// # Errors
+    /// A refusal if several clusters fit.
+    pub(super) fn locate(self, registry: &Registry, key: InstanceKey, choice: Choice) -> Result<InstanceKey> {
+        if !self.goes_on(registry, &key, choice) {
+            return Ok(key);
+        }
+        let clusters = registry.find_service(&key.service).map(|service| service.clusters()).unwrap_or_default();
+        let keys = clusters.into_iter().map(|cluster| InstanceKey { cluster: cluster.name, ..key.clone() });
+        let mut found: Vec<_> = keys.filter(|key| finds(registry, key, choice)).collect();
+        if found.len() > 1 {
+            let names = found.iter().map(|key| &*key.cluster).collect::<Vec<_>>().join(", ");
+            return Err(Error::Input(format!(
+                "the clusters {names:.300} each have an instance at this address; name one"
+            )));
+        }
+        Ok(found.pop().unwrap_or(key))
+    }
+
+    /// Returns the key of the instance that is [`meant`] in the cluster that [`locate`](Self::locate) finds.
+    pub(super) fn meant(self, registry: &Registry, key: InstanceKey, choice: Choice) -> Result<InstanceKey> {
+        self.locate(registry, key, choice).map(|key| meant(registry, key, choice))
+    }
+}
+
+fn finds(registry: &Registry, key: &InstanceKey, choice: Choice) -> bool {
+    exists(registry, &meant(registry, key.clone(), choice))
 }
 
 /// Whether an operator can change this instance. That of a connected client counts while the client is away.
@@ -65,12 +106,14 @@ pub(super) fn exists(registry: &Registry, key: &InstanceKey) -> bool {
 /// Finds the listed instance that [`Choice::PersistentFirst`] means. In the registered spelling, which every heartbeat
 /// has, this takes a single look-up.
 #[inline]
-pub(super) fn listed(registry: &Registry, service: &Service, (cluster, ip, port): Place<'_>) -> Option<Arc<Slot>> {
-    service.find_either(cluster, ip, port).or_else(|| {
-        let (service, cluster, ip) = (service.key().clone(), cluster.into(), ip.into());
-        let key = InstanceKey { service, cluster, ip, port, ephemeral: false };
-        registry.find(&meant(registry, key, Choice::PersistentFirst))
-    })
+pub(super) fn listed(registry: &Registry, service: &Service, place: Place<'_>) -> Option<Arc<Slot>> {
+    let (cluster, ip, port) = place;
+    let in_any_spelling = || registry.find(&meant(registry, key_at(service, place, false), Choice::PersistentFirst));
+    service.find_either(cluster, ip, port).or_else(in_any_spelling)
+}
+
+pub(super) fn key_at(service: &Service, (cluster, ip, port): Place<'_>, ephemeral: bool) -> InstanceKey {
+    InstanceKey { service: service.key().clone(), cluster: cluster.into(), ip: ip.into(), port, ephemeral }
 }
 
 /// The cluster, the IP address and the port of an instance.

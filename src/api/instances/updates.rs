@@ -93,7 +93,8 @@ impl Request {
     ///
     /// # Errors
     /// A refusal if a field is invalid, or if the instance doesn't exist and is not to be created.
-    pub fn update(self, registry: &Registry, verb: Verb) -> Result<Command> {
+    pub fn update(mut self, registry: &Registry, verb: Verb) -> Result<Command> {
+        self.key = self.search.locate(registry, self.key, Choice::NamedFirst)?;
         let way = way(self.dialect, verb);
         let whole = (way == Way::Whole).then(|| self.described()).transpose()?;
         let (key, found) = self.find(registry, way);

@@ -1,7 +1,8 @@
 //! Handles requests to `/v1/ns/health`, which set the health of an instance or check that this node works
 //! (`spec/health.md` 3).
 
-use crate::api::{instances, services};
+use crate::api::instances::{self, Request};
+use crate::api::services;
 use crate::error::{Error, Result};
 use crate::http::call::{Call, Step};
 use crate::http::change::ok;
@@ -16,8 +17,8 @@ pub fn set(call: &Call<'_>) -> Result<Step> {
     let port = call.integer("port")?;
     let cluster = call.params.optional("clusterName", DEFAULT_CLUSTER);
     let key = InstanceKey { service: service.key(), cluster: cluster.into(), ip: ip.into(), port, ephemeral: false };
-    let dialect = call.dialect();
-    call.change(|app, by| async move { instances::set_health(&app, &by, key, dialect, healthy).await.map(ok) })
+    let request = Request { search: call.search(), ..Request::new(key, call.dialect()) };
+    call.change(|app, by| async move { instances::set_health(&app, &by, request, healthy).await.map(ok) })
 }
 
 /// Handles `GET health/server`: answers with a short text that contains the number of services. Load balancers use this

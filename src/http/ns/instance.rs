@@ -41,15 +41,20 @@ fn key_of(call: &Call<'_>, service: ServiceKey, ip: &str, port: i32) -> Instance
 }
 
 /// Reads which instance a request names, and who asks.
-fn addressed(call: &Call<'_>, service: &RequestedService<'_>, dialect: Dialect) -> Result<Request> {
-    let request = Request::new(key_of(call, service.key(), call.ip()?, call.integer("port")?), dialect);
-    Ok(Request { names_kind: call.word("ephemeral").is_some(), is_of_library: call.is_from_sdk(), ..request })
+pub(in crate::http) fn addressed(call: &Call<'_>) -> Result<Request> {
+    let key = key_of(call, call.service()?.key(), call.ip()?, call.integer("port")?);
+    Ok(Request {
+        names_kind: call.word("ephemeral").is_some(),
+        is_of_library: call.is_from_sdk(),
+        search: call.search(),
+        ..Request::new(key, call.dialect())
+    })
 }
 
 /// Reads the instance that a `POST` or `PUT` request describes. The parameters are checked in the same order as in
 /// Nacos, because the client only gets the first error.
 fn described(call: &Call<'_>) -> Result<Request> {
-    let request = addressed(call, &call.service()?, call.dialect())?;
+    let request = addressed(call)?;
     let named = Patch {
         weight: call.decimal("weight")?,
         metadata: call.params.given("metadata").map(texts::parse).transpose()?,
@@ -89,14 +94,9 @@ pub(in crate::http) fn may_be_update(call: &Call<'_>) -> bool {
 /// Handles `DELETE instance`: removes an instance (`spec/instance-api.md` 5.2). The answer is the same if the instance
 /// doesn't exist.
 pub fn deregister(call: &Call<'_>) -> Result<Step> {
-    deregister_in(call, call.dialect())
-}
-
-/// Removes an instance by the rules of `dialect`.
-pub(in crate::http) fn deregister_in(call: &Call<'_>, dialect: Dialect) -> Result<Step> {
     // Nacos checks these first.
     call.ip().and_then(|_| call.integer("port")).and_then(|_| call.decimal("weight"))?;
-    let request = addressed(call, &call.service()?, dialect)?;
+    let request = addressed(call)?;
     call.change(|app, by| async move { instances::deregister(&app, &by, request).await.map(ok) })
 }
 
@@ -110,13 +110,8 @@ pub fn replace(call: &Call<'_>) -> Result<Step> {
 
 /// Handles `DELETE instance/override`: takes back all that operators have set for the instance of a connected client.
 pub(in crate::http) fn reset_override(call: &Call<'_>) -> Result<Step> {
-    let key = named_key(call)?;
-    call.change(|app, by| async move { instances::reset_override(&app, &by, key).await.map(ok) })
-}
-
-/// Returns the key of the one instance that a request names.
-pub(in crate::http) fn named_key(call: &Call<'_>) -> Result<InstanceKey> {
-    Ok(key_of(call, call.service()?.key(), call.ip()?, call.integer("port")?))
+    let request = addressed(call)?;
+    call.change(|app, by| async move { instances::reset_override(&app, &by, request).await.map(ok) })
 }
 
 /// Handles `PATCH instance`: changes the given properties of an instance and keeps all others (`spec/instance-api.md`
@@ -127,9 +122,9 @@ pub fn patch(call: &Call<'_>) -> Result<Step> {
 
 /// Changes the given properties of an instance by the rules of `dialect`.
 pub(in crate::http) fn patch_in(call: &Call<'_>, dialect: Dialect) -> Result<Step> {
-    let (request, admitted) = (addressed(call, &call.service()?, dialect)?, call.admitted()?);
+    let request = Request { dialect, ..addressed(call)? };
     // As in Nacos, an unknown instance is reported before an unreadable value.
-    instances::require(call.app, &admitted, request.key.clone())?;
+    instances::require(call.app, &*call.admitted()?, &request)?;
     let named = Patch {
         metadata: call.params.given("metadata").map(texts::parse).transpose()?,
         weight: call.decimal("weight")?,
@@ -156,7 +151,7 @@ pub(in crate::http) fn named_instance<'c>(call: &'c Call<'_>) -> Result<(Request
     let name = &named.name;
     let no_service = || Error::Refused(format!("no service {name} found!"));
     let service = call.find(&named)?.ok_or_else(no_service)?;
-    let Some(slot) = lists::find(call.app, &service, (cluster, ip, port), None) else {
+    let Some(slot) = lists::named(call.app, &service, (cluster, ip, port), call.search())? else {
         let populated = service.slots().iter().any(|slot| **slot.cluster() == *cluster);
         return Err(Error::Refused(match populated {
             true => "no matched ip found!".into(),
@@ -171,7 +166,8 @@ pub(in crate::http) fn is_about_ephemeral(call: &Call<'_>) -> bool {
     let slot = || {
         let (service, cluster) = (call.service().ok()?, call.params.optional("clusterName", DEFAULT_CLUSTER));
         let place = (cluster, call.ip().ok()?, call.integer("port").ok()?);
-        lists::find(call.app, &*services::find(call.app, service.namespace, &service.name)?, place, None)
+        lists::named(call.app, &*services::find(call.app, service.namespace, &service.name)?, place, call.search())
+            .ok()?
     };
     slot().map_or_else(|| call.boolean("ephemeral", false) == Ok(true), |slot| slot.is_ephemeral())
 }
@@ -231,7 +227,8 @@ pub(in crate::http) fn beat_known(
     place: (&str, &str, i32),
     answer: impl FnOnce(&Slot) -> Reply,
 ) -> Result<Option<Step>> {
-    let heard = instances::beats::beat(call.app, &*call.admitted()?, (named.namespace, &named.name), place);
+    let heard =
+        instances::beats::beat(call.app, &*call.admitted()?, (named.namespace, &named.name), place, call.search());
     let Some(Heard { slot, to_heal }) = heard else { return Ok(None) };
     let answer = Step::Answer(answer(&slot));
     let Some(key) = to_heal else { return Ok(Some(answer)) };
@@ -274,7 +271,7 @@ pub(in crate::http) fn hear<'c>(
 ) {
     let Ok(BeatTarget { named, ip, port, cluster, .. }) = beat_target(call, service) else { return };
     let Ok(admitted) = call.admitted() else { return };
-    instances::beats::hear(call.app, &admitted, (named.namespace, &named.name), (&cluster, &ip, port));
+    instances::beats::hear(call.app, &admitted, (named.namespace, &named.name), (&cluster, &ip, port), call.search());
 }
 
 /// Returns the time between two heartbeats in ms, for instances whose metadata set no other time. An operator can

@@ -1,7 +1,6 @@
 //! Handles requests to `/v2/ns/instance`, `/v2/ns/catalog` and `/v2/ns/health`.
 
 use super::{answer, confirm, confirm_or, handle, lacks};
-use crate::api::instances::Dialect;
 use crate::api::instances::lists::{self, ListForm};
 use crate::error::{Error, Result};
 use crate::http::call::{Call, Step};
@@ -12,7 +11,8 @@ use crate::wire::answer::check_hosts;
 use crate::wire::instance::Host;
 use crate::wire::v2::{self as shape, HostJson};
 
-/// The parameters that name an instance. Without `clusterName`, the instance is in the cluster `DEFAULT`.
+/// The parameters that name an instance. Without `clusterName`, a new instance goes to the cluster `DEFAULT`, and an
+/// existing one may be in any cluster.
 pub(in crate::http) const ADDRESS: [&str; 3] = ["serviceName", "ip", "port"];
 
 /// Handles `POST instance`: registers an instance.
@@ -20,10 +20,9 @@ pub fn register(call: &Call<'_>) -> Result<Step> {
     confirm(call, &ADDRESS, instance::register)
 }
 
-/// Handles `DELETE instance`: removes an instance, which may be in any cluster if the request names none. The answer
-/// is the same if the instance doesn't exist.
+/// Handles `DELETE instance`: removes an instance. The answer is the same if the instance doesn't exist.
 pub fn deregister(call: &Call<'_>) -> Result<Step> {
-    confirm(call, &ADDRESS, |call| instance::deregister_in(call, Dialect::Nacos2))
+    confirm(call, &ADDRESS, instance::deregister)
 }
 
 /// Handles `PUT instance`: changes the given properties of an instance and keeps all others. Nacos also resets the
