@@ -11,7 +11,7 @@ use std::task::{Context, Poll, ready};
 use hyper::body::Incoming;
 use hyper::header::{CONTENT_TYPE, HeaderValue};
 use hyper::rt::Executor;
-use hyper::{Request, Response};
+use hyper::{Request, Response, StatusCode};
 use tokio::sync::mpsc;
 use tonic::Status;
 use tonic::body::Body;
@@ -37,8 +37,8 @@ pub(super) enum Method {
     Request,
     /// The stream is read in the task of these calls, so its first message shares a packet with its headers.
     Stream(Calls),
-    /// No call of gRPC, but the request of a browser or of a tool such as curl.
-    Page,
+    /// No call of gRPC, but the request of a browser or of a tool such as curl. It is refused with this status.
+    Other(StatusCode),
 }
 
 /// Returns the method that a call names, and its body. The headers are dropped, because they keep the buffers of the
@@ -48,13 +48,21 @@ pub(super) fn begin(request: Request<Incoming>, client: &Client, calls: &Calls) 
         .conn
         .origin()
         .note_request(|| request.headers().get_all(FORWARDED_FOR).into_iter().map(HeaderValue::as_bytes));
+    // gRPC reports its errors with the status 200, which any other client would take for a success.
     let method = match request.uri().path() {
+        _ if request.method() != hyper::Method::POST => Some(Method::Other(StatusCode::BAD_REQUEST)),
+        _ if !is_grpc(&request) => Some(Method::Other(StatusCode::UNSUPPORTED_MEDIA_TYPE)),
         "/Request/request" => Some(Method::Request),
         "/BiRequestStream/requestBiStream" => Some(Method::Stream(calls.clone())),
-        _ if request.method() != hyper::Method::POST => Some(Method::Page),
         _ => None,
     };
     (method, request.into_body())
+}
+
+fn is_grpc(request: &Request<Incoming>) -> bool {
+    let content_type = request.headers().get(CONTENT_TYPE).map(HeaderValue::as_bytes).unwrap_or_default();
+    let media = content_type.split(|byte| matches!(byte, b'+' | b';')).next().unwrap_or_default();
+    media.trim_ascii().eq_ignore_ascii_case(b"application/grpc")
 }
 
 /// Answers one HTTP/2 request of a client.
@@ -67,7 +75,7 @@ pub(super) async fn answer(
         // Without the box, the stream of each client would keep the memory for a request for as long as it lives.
         Some(Method::Request) => Box::pin(answer_request(&grpc, &client, body)).await,
         Some(Method::Stream(calls)) => Ok(open_stream(grpc, client, body, &calls)),
-        Some(Method::Page) => return Ok(no_page()),
+        Some(Method::Other(status)) => return Ok(refusal(status)),
         None => Err(Status::unimplemented("")),
     };
     Ok(body.map_or_else(Status::into_http, |body| {
@@ -77,11 +85,11 @@ pub(super) async fn answer(
     }))
 }
 
-fn no_page() -> Response<Body> {
+fn refusal(status: StatusCode) -> Response<Body> {
     let text = "nacre only speaks gRPC over HTTP/2. Use HTTP/1.1 at its port for HTTP, which is usually lower by 1000 than \
                 the one for gRPC.\n";
     let mut response = Response::new(Body::new(text.to_owned()));
-    *response.status_mut() = hyper::StatusCode::BAD_REQUEST;
+    *response.status_mut() = status;
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("text/plain"));
     response
 }

@@ -285,7 +285,10 @@ impl Client {
         pieces.push([&[0][..], &length.to_be_bytes()].concat().into());
         for sending in vec![sending; count] {
             let body = tonic::body::Body::new(Unfinished { pieces: pieces.clone(), sending: Some(sending) });
-            let request = Request::post("http://127.0.0.1/Request/request").body(body).expect("a request");
+            let request = Request::post("http://127.0.0.1/Request/request")
+                .header("content-type", "application/grpc")
+                .body(body)
+                .expect("a request");
             let answer = self.sender.send_request(request);
             calls.spawn(async { drop(answer.await) });
         }

@@ -101,9 +101,33 @@ async fn a_request_for_a_page_at_the_port_for_grpc_is_told_so() {
         let answer = read_rest(send_raw(address, Some(PATIENCE), request));
         assert!(answer.starts_with("HTTP/1.1 400") && answer.contains("port for gRPC"), "{answer}");
     }
-    let stream = TokioIo::new(TcpStream::connect(address).await.unwrap());
-    let (mut sender, connection) = http2::handshake(TokioExecutor::new(), stream).await.unwrap();
-    tokio::spawn(connection);
-    let request = hyper::Request::get(format!("http://{address}/nacos/")).body(String::new()).unwrap();
-    assert_eq!(sender.send_request(request).await.unwrap().status(), 400);
+}
+
+#[tokio::test]
+async fn only_grpc_gets_the_status_200_over_http_2() {
+    let (server, second) = Server::with_grpc(&[], "");
+    let publication = "/nacos/v1/cs/configs?dataId=a&group=G&content=1";
+    for port in [server.address().port(), second] {
+        let stream = TokioIo::new(TcpStream::connect(("127.0.0.1", port)).await.unwrap());
+        let (mut sender, connection) = http2::handshake(TokioExecutor::new(), stream).await.unwrap();
+        tokio::spawn(connection);
+        for path in [publication, "/Request/request", "/BiRequestStream/requestBiStream"] {
+            for (method, content_type, status) in [
+                ("GET", None, 400),
+                ("DELETE", None, 400),
+                ("PUT", Some("application/grpc"), 400),
+                ("POST", None, 415),
+                ("POST", Some("application/x-www-form-urlencoded"), 415),
+                ("POST", Some("application/grpc-web"), 415),
+                ("POST", Some("application/grpc+proto"), 200),
+            ] {
+                let mut request = hyper::Request::builder().method(method).uri(format!("http://127.0.0.1{path}"));
+                if let Some(content_type) = content_type {
+                    request = request.header("content-type", content_type);
+                }
+                let answer = sender.send_request(request.body(String::new()).unwrap()).await.unwrap();
+                assert_eq!(answer.status(), status, "{method} {path} {content_type:?}");
+            }
+        }
+    }
 }
