@@ -29,13 +29,13 @@ pub(super) const UNCOUNTED_BYTES: usize = 2048;
 /// The largest number of values that a handler keeps of the parameters. More don't fit into its command.
 const MAX_KEPT_VALUES: usize = 100_000;
 
-type Pairs<'a> = Vec<(Cow<'a, str>, Cow<'a, str>)>;
+type Pair<'a> = (Cow<'a, str>, Cow<'a, str>);
 
 /// The parameters of one request. If a parameter is sent more than once, its first value counts, and the query comes
 /// before the form in the body. Names are case-sensitive.
 #[derive(Debug, Default)]
 pub struct Params<'a> {
-    pairs: Pairs<'a>,
+    pairs: Vec<Pair<'a>>,
     /// The index of a parameter that had bytes which are no text in its charset.
     garbled: Option<usize>,
 }
@@ -89,9 +89,8 @@ impl<'a> Params<'a> {
     ///
     /// As in Nacos, a parameter is dropped if its name or value contains an invalid percent escape such as `%zz`.
     ///
-    /// A query or a form that is valid UTF-8 is read as that, because the Node.js client up to 2.6.1 labels its UTF-8 as
-    /// GBK. Any other is read in the charset that the content type or the parameter `encoding` names. Bytes that are
-    /// invalid in it become U+FFFD.
+    /// A query or a form is read in the charset that the content type or the parameter `encoding` names, unless it looks
+    /// like UTF-8. Bytes that are invalid in its charset become U+FFFD.
     ///
     /// The Go client doesn't encode the characters `%`, `&` and `+` in forms. The server can't recognize such a form.
     /// So these values are decoded like all others, which damages them.
@@ -104,22 +103,41 @@ impl<'a> Params<'a> {
         content_type: Option<&HeaderValue>,
         body: &'a [u8],
     ) -> Result<Self> {
+        Self::read_from(|| "", method, query, content_type, body)
+    }
+
+    /// Like [`read`](Self::read), for a request whose header `User-Agent` is returned by `agent`.
+    pub(super) fn read_from<'h>(
+        agent: impl FnOnce() -> &'h str,
+        method: &Method,
+        query: Option<&'a str>,
+        content_type: Option<&HeaderValue>,
+        body: &'a [u8],
+    ) -> Result<Self> {
         let query = query.unwrap_or_default();
         let mut params = Self { pairs: Vec::with_capacity(USUAL_PARAMS), garbled: None };
         form::urlencoded(Source::query(query), &mut params);
         let (in_query, garbled_in_query) = (params.pairs.len(), params.garbled);
         let format = if body.is_empty() { BodyParams::None } else { BodyParams::of(method, content_type) };
         params.add_body(format, content_type, body, Charset::Utf8)?;
-        if params.garbled.is_none() {
+        if params.pairs.iter().all(|(_, value)| value.is_ascii()) {
             return Ok(params);
         }
+        // The Node.js client up to 2.6.1 labels its UTF-8 as GBK, so its texts are never in doubt.
+        let is_of_node = agent().starts_with("node-urllib/");
         // The query and the body are each read in one charset, because a short value in GBK can pass for UTF-8.
-        let named = params.get("encoding").and_then(Charset::by_label).unwrap_or(Charset::Utf8);
-        let of_query = if garbled_in_query.is_some() { named } else { Charset::Utf8 };
-        let of_body = match params.garbled.filter(|index| *index >= in_query) {
-            Some(_) => Charset::of_content_type(content_type).unwrap_or(named),
-            None => Charset::Utf8,
+        let charset = |label: Charset, pairs: &[Pair<'_>], is_garbled: bool| {
+            let values = pairs.iter().map(|(_, value)| &**value);
+            if is_garbled || !is_of_node && label.is_likelier_than_utf8(values) { label } else { Charset::Utf8 }
         };
+        let named = params.get("encoding").and_then(Charset::by_label).unwrap_or(Charset::Utf8);
+        let label = Charset::of_content_type(content_type).unwrap_or(named);
+        let (from_query, from_body) = params.pairs.split_at(in_query);
+        let of_query = charset(named, from_query, garbled_in_query.is_some());
+        let of_body = charset(label, from_body, params.garbled != garbled_in_query);
+        if of_query == Charset::Utf8 && of_body == Charset::Utf8 {
+            return Ok(params);
+        }
         params = Self::default();
         form::urlencoded(Source::form(query.as_bytes(), of_query), &mut params);
         params.add_body(format, content_type, body, of_body).map(|()| params)

@@ -18,7 +18,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use http_body_util::Full;
 use hyper::body::Incoming;
-use hyper::header::CONTENT_TYPE;
+use hyper::header::{CONTENT_TYPE, USER_AGENT};
 use hyper::http::request::Parts;
 use hyper::{Method, Request, Response};
 
@@ -231,7 +231,8 @@ impl Router {
         let Parts { method, headers, uri, .. } = head;
         let query = uri.query().or_else(|| head.extensions.get().map(|LongQuery(query)| &**query));
         let content_type = if body.is_empty() { None } else { headers.get(CONTENT_TYPE) };
-        let params = Params::read(method, query, content_type, body)?;
+        let agent = || headers.get(USER_AGENT).and_then(|value| value.to_str().ok()).unwrap_or_default();
+        let params = Params::read_from(agent, method, query, content_type, body)?;
         if query.map_or(0, str::len) + body.len() > UNCOUNTED_BYTES {
             conn.keep_body(params.decoded_bytes());
         }

@@ -1,8 +1,21 @@
 //! Decodes the parameters of a request to text. If they are not UTF-8, the content type of a form or the parameter
 //! `encoding` names their charset.
+//!
+//! Nacos ignores such a label, so some clients label their UTF-8 as GBK. But the GBK of many Chinese words is valid UTF-8
+//! too. Read as that, it gives two-byte characters at random, most of which no common language has.
 
-use encoding_rs::Encoding;
+use std::collections::HashSet;
+use std::sync::LazyLock;
+
+use encoding_rs::{BIG5, EUC_JP, EUC_KR, Encoding, GB18030, GBK};
 use hyper::header::HeaderValue;
+
+/// The characters beyond ASCII that windows-1250 to windows-1258 have.
+static COMMON: LazyLock<HashSet<char>> = LazyLock::new(|| {
+    let bytes: Vec<u8> = (0x80..=0xff).collect();
+    let pages = (1250..=1258).filter_map(|page| Encoding::for_label(format!("windows-{page}").as_bytes()));
+    pages.map(|page| page.decode_without_bom_handling(&bytes).0).collect::<String>().chars().collect()
+});
 
 /// A charset, by which bytes are decoded to text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -42,6 +55,16 @@ impl Charset {
             .filter_map(|parameter| parameter.split_once('='))
             .find(|(name, _)| name.trim().eq_ignore_ascii_case("charset"))
             .and_then(|(_, label)| Self::by_label(label.trim().trim_matches('"')))
+    }
+
+    /// Whether `texts` were most likely written in this charset, although their bytes are valid UTF-8.
+    pub(super) fn is_likelier_than_utf8<'t>(self, mut texts: impl Iterator<Item = &'t str> + Clone) -> bool {
+        let Charset::Other(encoding) = self else { return false };
+        let mut wide = texts.clone().flat_map(str::chars).filter(|one| !one.is_ascii());
+        [GBK, GB18030, BIG5, EUC_JP, EUC_KR].contains(&encoding)
+            && wide.clone().all(|one| one.len_utf8() == 2)
+            && wide.any(|one| !COMMON.contains(&one))
+            && texts.all(|text| !encoding.decode_without_bom_handling(text.as_bytes()).1)
     }
 
     /// Decodes `bytes` to text, and says whether some of them were invalid in this charset. Most charsets make

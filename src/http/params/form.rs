@@ -95,7 +95,8 @@ pub(super) fn multipart(
                 let label = Charset::of_content_type(field.headers().get(CONTENT_TYPE)).unwrap_or(usual);
                 let bytes = field.bytes().await?;
                 // UTF-16 has zero bytes, and without a mark it can pass for UTF-8.
-                let is_utf8 = str::from_utf8(&bytes).is_ok_and(|text| !text.contains('\0'));
+                let is_utf8 = str::from_utf8(&bytes)
+                    .is_ok_and(|text| !text.contains('\0') && !label.is_likelier_than_utf8(std::iter::once(text)));
                 let (value, is_garbled) = if is_utf8 { Charset::Utf8 } else { label }.decode(bytes.into());
                 params.push(name.into(), value.into(), is_garbled);
             }

@@ -116,7 +116,7 @@ fn charsets_of_forms() {
 }
 
 #[test]
-fn valid_utf8_is_utf8_whatever_its_label() {
+fn ordinary_utf8_is_utf8_whatever_its_label() {
     let sent = "a=Z%C3%BCrich&b=订单";
     for label in ["GBK", "gb18030", "ISO-8859-1", "US-ASCII", "Shift_JIS", "UTF-16", "nonsense"] {
         let (form, named) = (format!("{FORM}; charset={label}"), format!("{sent}&encoding={label}"));
@@ -134,6 +134,47 @@ fn valid_utf8_is_utf8_whatever_its_label() {
     // The bytes of `a` are valid UTF-8 too, but the form as a whole is not.
     let gbk = format!("{FORM}; charset=GBK");
     assert_eq!(pairs(&read("POST", "", &gbk, b"a=%D2%BB&b=%D6%D0")), [("a", "一"), ("b", "中")]);
+}
+
+#[test]
+fn a_short_text_is_read_as_it_was_written() {
+    let gbk = encoding_rs::GBK;
+    let utf8 = encoding_rs::UTF_8;
+    for (texts, written_in, label) in [
+        ("系统 状态 目录 元 一 模式 2小时 学校 订单", gbk, "GBK"),
+        ("系统", gbk, "gb2312"),
+        ("系统", gbk, "GB18030"),
+        ("치", encoding_rs::EUC_KR, "EUC-KR"),
+        ("系统 Zürich Łódź Привет Αθήνα שלום مرحبا 25°C 好hǎo", utf8, "GBK"),
+        ("București", utf8, "ISO-8859-1"),
+        ("București", utf8, "EUC-JP"),
+    ] {
+        for text in texts.split(' ') {
+            let bytes = written_in.encode(text).0;
+            let sent = format!("a={}", percent_encoding::percent_encode(&bytes, percent_encoding::NON_ALPHANUMERIC));
+            let named = format!("{sent}&encoding={label}");
+            let head =
+                format!("--X\r\nContent-Disposition: form-data; name=a\r\nContent-Type: text/plain; charset={label}");
+            let parts = [head.as_bytes(), b"\r\n\r\n", &bytes, b"\r\n--X--\r\n"].concat();
+            for params in [
+                read("POST", "", &format!("{FORM}; charset={label}"), sent.as_bytes()),
+                read("POST", "", FORM, named.as_bytes()),
+                read("POST", "", "multipart/form-data; boundary=X", &parts),
+                query(&named),
+            ] {
+                assert_eq!(params.get("a"), Some(text), "{label}");
+            }
+        }
+    }
+}
+
+#[test]
+fn the_node_client_may_use_any_letters() {
+    let label = HeaderValue::from_str(&format!("{FORM}; charset=GBK")).unwrap();
+    let body = "a=București Հայաստան".as_bytes();
+    let params =
+        Params::read_from(|| "node-urllib/2.44.1 Node.js/20", &Method::POST, None, Some(&label), body).unwrap();
+    assert_eq!(params.get("a"), Some("București Հայաստան"));
 }
 
 #[test]

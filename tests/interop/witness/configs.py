@@ -50,12 +50,13 @@ GROUP = "INTEROP_GROUP"
 CHANGING, CREATED, ABSENT, PLAIN, LARGE = "changing.yaml", "created.json", "absent", "plain:1.0", "large.txt"
 TYPED = "typed"
 # The npm package nacos 2.6.0 writes its forms in UTF-8, but labels them `charset=GBK`. The UTF-8 of the first and the
-# last text is valid GBK too, so a server that follows the label stores other characters without an error. The UTF-8 of
-# the second text is not valid GBK.
+# last two texts is valid GBK too, so a server that follows the label stores other characters without an error. The
+# UTF-8 of the second text is not valid GBK.
 SHORT_TEXTS = {
     "two_chinese_characters": "title=订单",
     "three_chinese_characters": "title=订单表",
     "umlaut": "city=Zürich",
+    "rare_letter": "city=București",
 }
 
 REQUEST_LIMIT_S = 30
