@@ -68,6 +68,8 @@ pub(crate) struct Options {
     pub(crate) max_bytes: u64,
     /// Entries that would raise the file above this version are left out.
     pub(crate) max_version: i64,
+    /// An entry waits at most this long for its commit, unless a reader holds that up.
+    pub(crate) max_delay: Duration,
 }
 
 /// A value that another module keeps in the journal. Without a value, the memo is removed.

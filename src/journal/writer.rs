@@ -105,6 +105,7 @@ impl Writer {
             Err(error) => return tracing::error!(%error, "this node has no journal"),
         };
         let (now, started_ms) = (Instant::now(), start.0.at_ms);
+        let pace = Pace::new(now, options.max_delay);
         let mut writer = Self {
             options,
             registry,
@@ -112,7 +113,7 @@ impl Writer {
             shared,
             upkeep: Upkeep::new(&database),
             database,
-            pace: Pace::new(now),
+            pace,
             alive: Alive::default(),
             retry: None,
             gap_ms: None,

@@ -2,6 +2,7 @@
 //! This module also sets the options of the store and the journal, and logs a summary.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use crate::commit::feed::Feed;
 pub(super) use crate::commit::wall_now_ms;
@@ -99,10 +100,16 @@ pub(super) fn start_journal(
     feed: Arc<Feed>,
 ) -> Result<Journal> {
     let (parts, restored) = ((registry.clone(), started.commit.room().clone(), feed), &started.restored);
-    let JournalSettings { on_disk, retention_days, max_bytes, max_version, .. } = config.added.journal;
+    let JournalSettings { on_disk, retention_days, max_bytes, max_version, max_delay_ms, .. } = config.added.journal;
     let dir = data_dir(config).filter(|_| on_disk);
     Journal::start(
-        journal::Options { dir, retention_ms: retention_days * 86_400_000, max_bytes, max_version },
+        journal::Options {
+            dir,
+            retention_ms: retention_days * 86_400_000,
+            max_bytes,
+            max_version,
+            max_delay: Duration::from_millis(max_delay_ms),
+        },
         parts,
         restored,
     )

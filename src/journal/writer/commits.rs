@@ -9,8 +9,6 @@ use std::time::{Duration, Instant};
 use super::{Fault, TICK, Writer};
 use crate::journal::database::{READER_WAIT, is_held};
 
-/// While changes keep coming, they are committed this often.
-const PAUSE: Duration = Duration::from_secs(300);
 /// Changes have ceased if none has come for this time.
 const QUIET: Duration = Duration::from_secs(10);
 /// After a quiet time, this many commits need no pause.
@@ -37,17 +35,19 @@ pub(super) enum Haste {
 
 /// Says when the next commit is due.
 pub(super) struct Pace {
+    /// While changes keep coming, they are committed this often.
+    pause: Duration,
     /// The number of the latest transaction, and when it was first seen.
     latest: (u64, Instant),
-    /// A token bucket holds [`BURST`] commits and gains one in each [`PAUSE`]. It is full again at this time.
+    /// A token bucket holds [`BURST`] commits and gains one in each `pause`. It is full again at this time.
     full_at: Instant,
     /// Since when a reader has held up a commit, and when it is tried again.
     retry: Option<(Instant, Instant)>,
 }
 
 impl Pace {
-    pub(super) fn new(now: Instant) -> Self {
-        Self { latest: (0, now), full_at: now, retry: None }
+    pub(super) fn new(now: Instant, pause: Duration) -> Self {
+        Self { pause, latest: (0, now), full_at: now, retry: None }
     }
 
     pub(super) fn is_held(&self) -> bool {
@@ -59,9 +59,9 @@ impl Pace {
         if transaction != self.latest.0 {
             self.latest = (transaction, now);
         }
-        let is_due = self.full_at <= now + PAUSE * (BURST - 1);
+        let is_due = self.full_at <= now + self.pause * (BURST - 1);
         if is_due {
-            self.full_at = self.full_at.max(now) + PAUSE;
+            self.full_at = self.full_at.max(now) + self.pause;
         }
         is_due || now >= self.latest.1 + QUIET
     }
@@ -95,7 +95,7 @@ impl Writer {
                 self.pace.retry = None;
                 // A large commit empties the bucket, so that steady changes cause no small ones in between.
                 if !is_small {
-                    self.pace.full_at = now + PAUSE * BURST;
+                    self.pace.full_at = now + self.pace.pause * BURST;
                 }
             }
             Err(error) if is_held(&error) && bytes <= most_bytes => {
@@ -120,10 +120,17 @@ mod tests {
     #[test]
     fn steady_changes_share_a_commit_until_they_cease() {
         let start = Instant::now();
-        let mut pace = Pace::new(start);
+        let mut pace = Pace::new(start, Duration::from_secs(300));
         let seconds = (0..700).chain(3_000..3_018);
         let commits: Vec<_> =
             seconds.filter(|s| pace.take_turn(3_007.min(*s), start + Duration::from_secs(*s))).collect();
         assert_eq!(commits, [0, 1, 2, 3, 300, 600, 3_000, 3_001, 3_002, 3_003, 3_017]);
+    }
+
+    #[test]
+    fn without_a_pause_every_change_is_committed() {
+        let now = Instant::now();
+        let mut pace = Pace::new(now, Duration::ZERO);
+        assert!((1..100).all(|transaction| pace.take_turn(transaction, now)));
     }
 }

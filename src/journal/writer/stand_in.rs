@@ -95,7 +95,7 @@ impl Writer {
             database.marks.entries_from_ms = date_ms();
         }
         database.commit_with(|database| database.unpack(baggage))?;
-        self.pace = Pace::new(Instant::now());
+        self.pace = Pace::new(Instant::now(), self.options.max_delay);
         self.upkeep.begin_with(&database);
         self.database = database;
         Ok(())

@@ -43,6 +43,13 @@ fn printed(server: &Server, flags: &[&str]) -> Vec<Value> {
 }
 
 #[test]
+fn without_a_delay_a_reader_of_the_file_sees_what_the_api_shows() {
+    let server = Server::configured(&[], "nacre.journal.max-delay-ms=0");
+    register(&server, 1..=12);
+    assert_eq!(committed(&open(&server)), 12);
+}
+
+#[test]
 fn changes_share_a_commit_but_are_seen_at_once_and_survive_a_kill() {
     let mut server = Server::start(&[]);
     let at_ms = register(&server, 1..=12);
