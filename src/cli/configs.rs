@@ -89,7 +89,7 @@ fn verdict_of(is_good: bool) -> Verdict {
 
 fn choice_of(flags: &ConfigsFlags, source: &SourceFlags) -> Result<Choice> {
     let SourceFlags { only, group, from_namespace, dialect, .. } = source.clone();
-    Choice { namespace: flags.namespace.clone(), from_namespace, group, only, dialect }.checked()
+    Choice { namespace: flags.namespace.clone(), from_namespace, group, only, dialect, is_preload: false }.checked()
 }
 
 /// Returns the namespace of the server that the source names, if it is one.

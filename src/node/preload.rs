@@ -7,10 +7,8 @@ use crate::api::App;
 use crate::api::configurations::preload::{self, Preload};
 use crate::error::{Error, Result};
 use crate::import;
-use crate::model::DEFAULT_GROUP;
 use crate::model::command::LabelText;
 use crate::settings::flags::PreloadFlags;
-use crate::wire::archive::layout;
 use crate::wire::source::{Choice, Source};
 
 /// Fills an empty node. One that has data starts even if the source is gone.
@@ -45,21 +43,10 @@ pub(super) async fn run(flags: &PreloadFlags, app: &Arc<App>) -> Result<impl Fut
 fn read(flags: &PreloadFlags, path: &Path) -> Result<Source> {
     let [namespace, group] =
         [&flags.preload_namespace, &flags.preload_group].map(|one| one.clone().filter(|one| !one.is_empty()));
-    let choice = Choice { namespace, group, dialect: flags.preload_dialect, ..Choice::default() }.checked()?;
+    let choice =
+        Choice { namespace, group, dialect: flags.preload_dialect, is_preload: true, ..Choice::default() }.checked()?;
     let with_own_flag = |error: Error| Error::Input(error.message().replace("--dialect", "--preload-dialect"));
-    let read = match import::of_path(path, &choice) {
-        Err(error) if choice.group.is_none() && layout::lacks_groups(&error) => {
-            import::of_path(path, &Choice { group: Some(DEFAULT_GROUP.into()), ..choice.clone() })
-        }
-        read => read,
-    };
-    let mut source = read.map_err(with_own_flag)?;
-    // A node is filled only once, so what it lacks now would stay missing.
-    if let Some(omission) = &source.omission {
-        let grouping = if omission.ends_with(layout::LOOSE) { "give it one with --preload-group, " } else { "" };
-        let remedy = "take it out of the source, or name its file under `ignore` in .metadata.yml";
-        return Err(Error::Input(format!("{}: {omission}; {grouping}{remedy}", path.display())));
-    }
+    let mut source = import::of_path(path, &choice).map_err(with_own_flag)?;
     if let Some(id) = choice.namespace.or(source.home.clone()) {
         source.labels.entry(id.clone()).or_insert(LabelText { name: id, description: None });
     }

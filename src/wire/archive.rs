@@ -8,6 +8,7 @@
 
 mod files;
 pub(crate) mod layout;
+mod loose;
 mod manifest;
 mod protection;
 pub(crate) mod pulled;

@@ -50,9 +50,6 @@ pub(crate) struct Source {
     /// The namespace that a folder names as its own.
     #[serde(skip)]
     pub(crate) home: Option<String>,
-    /// The first remark about something that was left out although it may hold configurations.
-    #[serde(skip)]
-    pub(crate) omission: Option<String>,
 }
 
 /// Says where the lack of a text means that it should be removed.
@@ -124,6 +121,9 @@ pub(crate) struct Choice {
     /// The rules for reading a dump.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) dialect: Option<Dialect>,
+    /// Whether the source fills a new node. Loose files then need no group, and the remarks name all that are left out.
+    #[serde(skip)]
+    pub(crate) is_preload: bool,
 }
 
 /// Returns a number that stands for one value of the configuration `GROUP/DATAID`: its type, or a detail.
@@ -243,7 +243,7 @@ impl Wanted {
 impl Source {
     /// Returns the texts of a dump, which is in the file `name`.
     pub(crate) fn of_dump(name: &str, Dump { texts, namespaces, users, left_out, gap }: Dump) -> Self {
-        let mut source = Self { remarks: left_out, omission: gap.clone(), ..Self::default() };
+        let mut source = Self { remarks: left_out, ..Self::default() };
         source.reach.gap = gap;
         if !users.is_empty() {
             source.remarks.push(format!("These users of the dump are not taken over: {}.", users.join(", ")));

@@ -65,7 +65,7 @@ pub struct PreloadFlags {
     /// Namespace for --preload, which is created [default: those of the source, or else public]
     #[arg(long, value_name = "ID", env = "NACRE_PRELOAD_NAMESPACE", requires = "preload")]
     pub(crate) preload_namespace: Option<String>,
-    /// Group of the loose files of --preload [default: DEFAULT_GROUP, if the source has no groups]
+    /// Group of the loose files of --preload [default: DEFAULT_GROUP, for those that look like configurations]
     #[arg(long, value_name = "NAME", env = "NACRE_PRELOAD_GROUP", requires = "preload")]
     pub(crate) preload_group: Option<String>,
     /// How to read an SQL dump of --preload: `mysql` or `standard` [default: as the dump shows]

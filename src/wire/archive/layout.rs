@@ -6,23 +6,20 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use super::files::File;
+use super::loose::Loose;
 use super::manifest::{self, Item, Manifest, Strictness};
 use super::protection::Protection;
 use super::{MANIFEST, OLD_MANIFEST, files};
 use crate::error::{Error, Result};
-use crate::model::DEFAULT_NAMESPACE;
 use crate::model::configuration::detail;
+use crate::model::{DEFAULT_GROUP, DEFAULT_NAMESPACE};
 use crate::wire::source::ignored::{self, GitFile, Ignored};
 use crate::wire::source::{self, Choice, Source, Wanted, plain};
 
 /// The name of the file with types and details.
 pub(crate) const MANIFEST_FILE: &str = MANIFEST;
-/// A source names at most this many files that it leaves out.
+/// The plan of an apply names at most this many files that it leaves out.
 const MAX_REMARKS: usize = 50;
-/// The reasons for leaving out a file that may well hold configurations.
-const TOO_DEEP: &str = "a group has no subfolders";
-const OWN_SOURCE: &str = "it is a source of its own, which has to be named";
-pub(crate) const LOOSE: &str = "it lies in no group's folder";
 /// Why a folder with an empty manifest can't prune. A failed command may have erased its namespace.
 pub(crate) const EMPTY_MANIFEST: &str = ".metadata.yml is empty, so the namespace is only certain with --namespace";
 
@@ -67,12 +64,15 @@ fn arrange<F>(
     let Frame { mut source, items, protection, is_pulled } =
         Frame::of(manifest_text.as_deref(), &paths, choice, is_export)?;
     let (ignored, of_applications) = (Ignored::new(&protection.unwritten)?, Ignored::new(&protection.of_applications)?);
-    let spellings: HashSet<_> = paths.into_iter().map(files::folded).collect();
+    let spellings: HashSet<_> = paths.iter().copied().map(files::folded).collect();
     let (mut items, apps) = (Items::new(items, &files), manifest::read_old(&apps)?);
     let (mut bytes, mut ignored_files, mut left_out, mut found) = (0, 0, Vec::new(), Vec::new());
-    let loose_group = choice.group.as_deref();
+    let is_grouped = |path: &&str| items.0.contains_key(*path) || unlisted(path, None).is_ok();
+    let grouped: HashSet<String> = paths.iter().copied().filter(is_grouped).map(str::to_owned).collect();
+    let loose = Loose::of(choice, &paths, &grouped, is_pulled);
     for (path, file) in files {
-        let item = match items.take(&path, loose_group).map_or_else(|| unlisted(&path, choice), Ok) {
+        let loose_group = loose.group_of(&path);
+        let item = match items.take(&path, loose_group).map_or_else(|| unlisted(&path, loose_group), Ok) {
             Ok(item) => item,
             Err(why) => {
                 source.reach.spared.extend(possible_keys(&path, loose_group));
@@ -80,35 +80,39 @@ fn arrange<F>(
                 if name == GitFile::NAME {
                     add_git_file(&mut source, &path, read(file));
                 } else if let Some(why) = why.filter(|_| !ignored.has(group, name)) {
-                    let remark = format!("{path} is left out, because {why}");
-                    if may_hold_configurations(&path, why, is_pulled) {
-                        source.omission.get_or_insert_with(|| remark.clone());
-                    }
-                    left_out.push(remark);
+                    left_out.push(format!("{path} is left out, because {why}"));
                 }
                 continue;
             }
         };
         found.push(path.clone());
-        let Item { group, data_id, kind, mut details, is_verbatim, is_unchecked } = item;
-        if !choice.takes(&group, &data_id) {
+        let Item { group, data_id, .. } = &item;
+        if !choice.takes(group, data_id) {
             continue;
         }
-        let (is_ignored, is_only_created) = (ignored.has(&group, &data_id), of_applications.has(&group, &data_id));
+        let (is_ignored, is_only_created) = (ignored.has(group, data_id), of_applications.has(group, data_id));
         ignored_files += usize::from(is_ignored || is_only_created);
         if is_ignored {
             continue;
         }
-        let text = text_of(&path, read(file)?, is_verbatim)?;
-        let text = if is_verbatim || is_export { text } else { plain(&text).into_owned() };
-        bytes += text.len();
+        let app = apps.get(&*manifest::old_name(group, data_id));
+        let mut one = read(file).and_then(|bytes| wanted(&path, item, bytes, is_export));
+        if loose.guesses(&path) {
+            // An apply leaves this file out, so it must not make a preload fail.
+            one = one.and_then(|one| check_loose(one, &grouped));
+            if let Err(error) = &one {
+                left_out.push(format!("{path} is left out: {error}"));
+                found.pop();
+                continue;
+            }
+            source.remarks.push(format!("{path} goes to {DEFAULT_GROUP}; an apply only takes it with --group"));
+        }
+        let mut one = one?;
+        bytes += one.text.len();
         source::check_size(source.texts.len() + 1, bytes)?;
-        details.extend(apps.get(&*manifest::old_name(&group, &data_id)).map(|app| (detail::APP, (*app).to_owned())));
-        let details = details.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
+        one.details.extend(app.map(|app| (detail::APP.to_owned(), (*app).to_owned())));
         // An application has written this text, so a mistake in its syntax must not stop an apply.
-        let is_unchecked = is_unchecked || is_only_created;
-        let file = Wanted { place: path, is_file: true, is_unchecked, is_only_created, ..Wanted::default() };
-        source.texts.push(Wanted { group, data_id, text, kind, details, ..file });
+        source.texts.push(Wanted { is_unchecked: one.is_unchecked || is_only_created, is_only_created, ..one });
     }
     if found.is_empty() {
         let example = left_out.first().map(|remark| format!(" ({remark})")).unwrap_or_default();
@@ -123,7 +127,7 @@ fn arrange<F>(
     source.reach.git.extend(outer);
     ignored::discount_generated(&mut source.reach.git, &found);
     source.reach.ignores_all = ignored_files > 0 && source.texts.iter().all(|one| one.is_only_created);
-    add_remarks(&mut source, ignored_files, left_out);
+    add_remarks(&mut source, choice, ignored_files, left_out);
     Ok(source)
 }
 
@@ -151,6 +155,7 @@ impl Frame {
         let mut source =
             Source { brings_namespace: is_pulled && namespace.is_some(), home: namespace, ..Source::default() };
         source.reach.ignore = std::mem::take(&mut protection.spared);
+        source.remarks = std::mem::take(&mut protection.remarks);
         source.remarks.extend(choice.dialect.map(|_| "the dialect is not used, because this is no dump".to_owned()));
         if text.is_some() && is_empty && choice.namespace.is_none() {
             source.note_gap(EMPTY_MANIFEST);
@@ -166,31 +171,34 @@ impl Frame {
     }
 }
 
-/// Whether a file that is left out for this reason may be meant for the server. A pull writes no loose files.
-fn may_hold_configurations(path: &str, why: &str, is_pulled: bool) -> bool {
-    let name = path.rsplit('/').next().unwrap_or_default();
-    let is_script = || {
-        [".sh", ".bat", ".cmd", ".ps1", ".py"].iter().any(|ending| name.ends_with(ending))
-            || ["makefile", "dockerfile", "jenkinsfile", "justfile"].contains(&&*name.to_lowercase())
-    };
-    match why {
-        TOO_DEEP | OWN_SOURCE => !name.is_empty() && !is_note(name),
-        LOOSE => !is_pulled && !is_script(),
-        _ => false,
-    }
+/// Returns the configuration `item` with the text in `bytes`, which are those of the file at `path`.
+fn wanted(path: &str, item: Item, bytes: Vec<u8>, is_export: bool) -> Result<Wanted> {
+    let Item { group, data_id, kind, details, is_verbatim, is_unchecked } = item;
+    let text = text_of(path, bytes, is_verbatim)?;
+    let text = if is_verbatim || is_export { text } else { plain(&text).into_owned() };
+    let details = details.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
+    let file = Wanted { place: path.to_owned(), is_file: true, is_unchecked, ..Wanted::default() };
+    Ok(Wanted { group, data_id, text, kind, details, ..file })
 }
 
-fn add_remarks(source: &mut Source, ignored_files: usize, left_out: Vec<String>) {
-    let more = left_out.len().saturating_sub(MAX_REMARKS);
+/// Fails if a server would refuse the text of a loose file. `grouped` are the paths of the files in groups.
+fn check_loose(one: Wanted, grouped: &HashSet<String>) -> Result<Wanted> {
+    if one.key()?.has_blanks() {
+        return Err(Error::Input("its name has a blank".into()));
+    }
+    if grouped.contains(&one.path()) {
+        return Err(Error::Input(format!("{} takes its place", one.path())));
+    }
+    Ok(one)
+}
+
+fn add_remarks(source: &mut Source, choice: &Choice, ignored_files: usize, left_out: Vec<String>) {
+    let most = if choice.is_preload { usize::MAX } else { MAX_REMARKS };
+    let more = left_out.len().saturating_sub(most);
     let remarks = &mut source.remarks;
     remarks.extend((ignored_files > 0).then(|| format!("files that {MANIFEST} has under `ignore`: {ignored_files}")));
-    remarks.extend(left_out.into_iter().take(MAX_REMARKS));
+    remarks.extend(left_out.into_iter().take(most));
     remarks.extend((more > 0).then(|| format!("{more} more files are left out")));
-}
-
-/// Whether a source was refused because none of its files lies in the folder of a group.
-pub(crate) fn lacks_groups(error: &Error) -> bool {
-    error.message().contains(NO_CONFIGURATIONS)
 }
 
 /// Returns the keys that a file which is left out may be meant for. `*` stands for any group or data ID.
@@ -248,19 +256,19 @@ impl Items {
 }
 
 /// Returns the item for a file that the manifest lacks, or why the file is left out. The files of tools need no reason.
-pub(super) fn unlisted(path: &str, choice: &Choice) -> Result<Item, Option<&'static str>> {
+pub(super) fn unlisted(path: &str, loose_group: Option<&str>) -> Result<Item, Option<&'static str>> {
     let (folder, name) = path.split_once('/').map_or((None, path), |(folder, name)| (Some(folder), name));
     let is_of_tool = folder.is_some_and(|folder| folder.starts_with('.')) || name.starts_with(".git");
-    let group = match (folder, &choice.group) {
+    let group = match (folder, loose_group) {
         _ if is_of_tool || name.ends_with("Zone.Identifier") || name == "Icon\r" => return Err(None),
         _ if name.starts_with('.') || name.contains("/.") => return Err(Some("its name begins with a dot")),
-        _ if name.contains('/') => return Err(Some(TOO_DEEP)),
+        _ if name.contains('/') => return Err(Some("a group has no subfolders")),
         _ if is_leftover(name) => return Err(Some("it looks like the copy of an editor or of a merge")),
         (Some(folder), _) => folder,
-        (None, _) if is_collection(name) => return Err(Some(OWN_SOURCE)),
+        (None, _) if is_collection(name) => return Err(Some("it is a source of its own, which has to be named")),
         (None, _) if is_note(name) => return Err(Some("it is a note for people")),
         (None, Some(group)) => group,
-        (None, None) => return Err(Some(LOOSE)),
+        (None, None) => return Err(Some("it lies in no group's folder")),
     };
     Ok(Item { group: group.to_owned(), data_id: name.to_owned(), ..Item::default() })
 }
@@ -366,20 +374,13 @@ mod tests {
             "ignore: [G/]",
             "ignore: {a: b}",
             "ignore: -a",
-            "ignore: a, b",
+            "ignore: ../a",
         ];
         for wrong in of_item.into_iter().chain(at_top) {
             let error = of(&format!("{item}{wrong}")).err().unwrap();
             assert!(error.message().starts_with("line 4 of .metadata.yml"), "{wrong}: {error}");
         }
         assert!(of("- {dataId: a, group: G}").is_err());
-    }
-
-    #[test]
-    fn a_loose_file_beside_groups_is_missed_unless_it_is_a_script() {
-        for (name, is_missed) in [("a.yml", true), ("profile", true), ("Makefile", false), ("push.sh", false)] {
-            assert_eq!(read(&[("G/a", b"1"), (name, b"1")], None).unwrap().omission.is_some(), is_missed, "{name}");
-        }
     }
 
     #[test]

@@ -76,8 +76,11 @@ impl Earlier {
         let (items, ignored) = (self.items(), Ignored::new(&patterns)?);
         let is_chosen = |path: &&String| {
             let Some((group, data_id)) = path.split_once('/') else { return false };
-            let is_unlisted =
-                || groups.contains(group) && layout::unlisted(path, choice).is_ok() && !ignored.has(group, data_id);
+            let is_unlisted = || {
+                groups.contains(group)
+                    && layout::unlisted(path, choice.group.as_deref()).is_ok()
+                    && !ignored.has(group, data_id)
+            };
             choice.takes(group, data_id) && (items.contains_key(*path) || is_unlisted())
         };
         Ok(paths.iter().filter(is_chosen).cloned().collect())

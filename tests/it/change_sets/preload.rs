@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::sources::{DUMP, DUMPED};
 use super::*;
+use crate::wait::wait_for_part;
 
 #[test]
 fn an_empty_node_is_filled_once() {
@@ -43,17 +44,15 @@ fn a_bad_source_stops_the_start_and_leaves_the_node_empty() {
 }
 
 #[test]
-fn a_node_gets_all_of_its_source_or_nothing() {
+fn what_an_apply_leaves_out_is_taken_or_named() {
     let files = [("a.yml", "a: 1"), ("G/b", "2"), ("G/..data/b", "2"), ("G/old/c", "3"), ("more.sql", DUMP)];
     let folder = Folder::of(&files);
-    let mut server = Server::stopped(&["--preload", folder.path()], |_| {});
-    for (named, ignored) in [("G/old/c", "G/old/*"), ("a.yml", "G/old/*, a.yml"), ("more.sql", "G/old/*, more.sql")] {
-        server.spawn();
-        assert_eq!(server.wait_end(Duration::from_secs(60)).code(), Some(1));
-        assert!(server.log().contains(&format!("{named} is left out")), "{}", server.log());
-        folder.write(".metadata.yml", format!("namespace: dev\nignore: [{ignored}]"));
+    folder.write(".metadata.yml", "namespace: dev");
+    for (flags, group) in [(&[][..], "DEFAULT_GROUP"), (&["--preload-group", "OURS"], "OURS")] {
+        let server = Server::start(&[&["--preload", folder.path()], flags].concat());
+        assert_eq!([&format!("dev/{group}/a.yml"), "dev/G/b"].map(|key| text(&server, key).unwrap()), ["a: 1", "2"]);
+        for name in ["G/old/c", "more.sql"] {
+            wait_for_part(Duration::from_secs(20), &format!("{name} is left out"), || server.log());
+        }
     }
-    server.set_variable("NACRE_PRELOAD_GROUP", "DEFAULT_GROUP");
-    server.restart();
-    assert_eq!(["dev/DEFAULT_GROUP/a.yml", "dev/G/b"].map(|key| text(&server, key).unwrap()), ["a: 1", "2"]);
 }

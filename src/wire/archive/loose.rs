@@ -1,0 +1,125 @@
+//! Decides which *loose* files of a source are configurations. A loose file lies in no group's folder.
+//!
+//! An apply only takes loose files if it is given a group. A node is preloaded only once and nobody confirms its plan, so
+//! `--preload` also takes those that are likely meant, and puts them into `DEFAULT_GROUP`.
+
+use std::collections::HashSet;
+
+use super::layout::is_collection;
+use crate::model::DEFAULT_GROUP;
+use crate::model::configuration::Kind;
+use crate::model::pattern::matches;
+use crate::wire::source::Choice;
+
+/// Patterns for the names of scripts, in lower case.
+const SCRIPTS: &str = "*.sh *.bat *.cmd *.ps1 *.py makefile dockerfile jenkinsfile justfile";
+/// Patterns for the files of build and deployment tools that have a configuration's ending, in lower case.
+const OF_PROJECTS: &str = "pom.xml build.xml settings.xml checkstyle.xml gradle.properties sonar-project.properties \
+    package.json package-lock.json pnpm-*.yaml tsconfig*.json composer.json renovate.json cargo.toml pyproject.toml \
+    compose.* docker-compose* chart.yaml values.yaml kustomization.* skaffold.yaml taskfile.* mkdocs.yml codecov.yml \
+    azure-pipelines.* bitbucket-pipelines.yml buildspec.yml cloudbuild.* index.html";
+
+/// The loose files that a source takes.
+#[derive(Clone, Copy)]
+pub(super) enum Loose<'a> {
+    None,
+    /// All go to this group.
+    All(&'a str),
+    /// People have arranged the folder, and some of its configurations lie beside the groups.
+    AllButScripts,
+    /// A pull writes no loose files, so most of them belong to the project around the groups.
+    ByEnding,
+}
+
+impl<'a> Loose<'a> {
+    /// `paths` are those of all files, and `grouped` those of the configurations in the folders of groups.
+    pub(super) fn of(choice: &'a Choice, paths: &[&str], grouped: &HashSet<String>, is_pulled: bool) -> Self {
+        let has_collection = || paths.iter().any(|path| !path.contains('/') && is_collection(path));
+        match &choice.group {
+            Some(group) => Self::All(group),
+            None if !choice.is_preload => Self::None,
+            None if grouped.is_empty() && !has_collection() => Self::All(DEFAULT_GROUP),
+            None if !is_pulled => Self::AllButScripts,
+            None if grouped.iter().any(|path| path.split('/').next() == Some(DEFAULT_GROUP)) => Self::None,
+            None => Self::ByEnding,
+        }
+    }
+
+    /// Returns the group that the file at `path` gets if it is a loose one.
+    pub(super) fn group_of(self, path: &str) -> Option<&'a str> {
+        match self {
+            Self::All(group) => Some(group),
+            Self::None | Self::AllButScripts | Self::ByEnding => self.guesses(path).then_some(DEFAULT_GROUP),
+        }
+    }
+
+    /// Whether the file at `path` is only taken because its name makes it a likely configuration.
+    pub(super) fn guesses(self, path: &str) -> bool {
+        let is_among = |patterns: &str| patterns.split(' ').any(|pattern| matches(pattern, &path.to_lowercase()));
+        match self {
+            _ if path.contains('/') => false,
+            Self::None | Self::All(_) => false,
+            Self::AllButScripts => !is_among(SCRIPTS),
+            Self::ByEnding => Kind::of_file(path) != Kind::Text && !is_among(OF_PROJECTS),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::error::Result;
+    use crate::wire::archive::{MANIFEST, layout, manifest};
+    use crate::wire::source::Source;
+
+    /// Reads a folder with these files, whose names are separated by commas. The manifest is that of a pull.
+    fn preloaded(paths: &str) -> Result<Source> {
+        let content = |path| match path {
+            MANIFEST => (manifest::write_whole(&manifest::Manifest::default()) + "ignore: [own.yml]").into_bytes(),
+            "logo.png" | "gbk.yml" => vec![0xc5, 0xe4],
+            "blank.yml" => Vec::new(),
+            _ => b"1".to_vec(),
+        };
+        let files = paths.split(',').map(|path| (path.to_owned(), content(path))).collect();
+        layout::of_files(files, (&Choice { is_preload: true, ..Choice::default() }, Vec::new()), Ok)
+    }
+
+    #[test]
+    fn a_preload_takes_the_likely_files_and_names_all_others() {
+        // Each folder has files that decide its kind, loose files that are taken, and files that are left out.
+        for (frame, taken, left_out) in [
+            (".git/HEAD", "a.yml,push.sh", "README.md,docs/img/plan.png"),
+            (".git/HEAD", "a.yml", "dump.sql,push.sh"),
+            ("G/a", "a.yml,pom.xml,profile", "Makefile,push.sh,README.md,dump.sql,G/old/a"),
+            ("G/a", "", "logo.png,gbk.yml,blank.yml,my notes.txt, a.yml"),
+            ("DEFAULT_GROUP/a.yml", "b.yml", "a.yml"),
+            (
+                ".metadata.yml,G/a,own.yml",
+                "a.YAML,b.properties",
+                "prod.env,profile,pom.xml,Chart.yaml,compose.yml,gbk.yml",
+            ),
+            (".metadata.yml,DEFAULT_GROUP/a", "", "b.yml,prod.env,logo.png"),
+        ] {
+            let paths = [frame, taken, left_out].join(",").replace(",,", ",");
+            let source = preloaded(&paths).unwrap();
+            let loose = source.texts.iter().filter(|one| !one.place.contains('/') && one.group == DEFAULT_GROUP);
+            assert_eq!(loose.map(|one| &*one.data_id).collect::<Vec<_>>().join(","), taken, "{paths}");
+            assert_eq!(source.refusals().count(), 0, "{paths}");
+            for path in left_out.split(',') {
+                let is_named = source.remarks.iter().any(|one| one.starts_with(&format!("{path} is left out")));
+                assert!(is_named, "{path}: {:?}", source.remarks);
+            }
+        }
+    }
+
+    #[test]
+    fn a_preload_names_any_number_of_files() {
+        let pictures: Vec<_> = (0..200).map(|number| format!("docs/img/{number}.png")).collect();
+        assert_eq!(preloaded(&format!("G/a,{}", pictures.join(","))).unwrap().remarks.len(), pictures.len());
+    }
+
+    #[test]
+    fn a_script_beside_a_dump_does_not_fill_the_node() {
+        assert!(preloaded("dump.sql,import.sh").err().unwrap().message().contains("dump.sql is left out"));
+    }
+}
