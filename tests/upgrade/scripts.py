@@ -6,6 +6,7 @@ program, and the guide to upgrading must name it.
 """
 
 import contextlib
+import http.client
 import http.server
 import json
 import os
@@ -16,6 +17,7 @@ import tempfile
 import threading
 import time
 from pathlib import Path
+from urllib.parse import urlencode
 
 from nodes import LIMIT_S, Failure, Node, eventually, free_ports, start, target, temporary_nodes, that, wait_up
 from programs import ROOT, releases
@@ -203,11 +205,67 @@ def preload_loose_files(desk):
     return preloaded(desk, {"a.yaml": "a: 1", "README.md": "#"})
 
 
-@script(since=OF_0_3, remedies={OF_0_3: "--preload-group DEFAULT_GROUP"})
+@script(since=OF_0_3)
 def preload_loose_files_beside_a_group(desk):
     # Release 0.4.0 doesn't start without this flag, so its scripts have it.
-    flags = ["--preload-group", "DEFAULT_GROUP"] if desk.commit == OF_0_4 else desk.remedy
+    flags = ["--preload-group", "DEFAULT_GROUP"] if desk.commit == OF_0_4 else []
     return preloaded(desk, {"a.yaml": "a: 1", "G/b": "1"}, flags)
+
+
+def pull_a_group(desk, group):
+    node = desk.node()
+    publish(node, "a", group=group)
+    that(desk.configs(node, "pull", ".", program=desk.released_program) == 0, "the pull fails")
+
+
+@script(since=OF_0_3)
+def preload_a_loose_file_of_a_pulled_folder(desk):
+    """Release 0.4.0 starts without the file, which is a fault."""
+    pull_a_group(desk, "G")
+    return set(preloaded(desk, {"shop.yaml": "a: 1"})) == {"G/a", "DEFAULT_GROUP/shop.yaml"} or desk.is_release(OF_0_4)
+
+
+@script()
+def preload_a_pulled_folder_within_a_project(desk):
+    """Releases 0.3.0 and 0.4.0 don't start because of the picture, which is a fault."""
+    pull_a_group(desk, "DEFAULT_GROUP")
+    files = {"prod.env": "A=1", "pom.xml": "<project/>", "docs/img/plan.png": "\0"}
+    return desk.is_release(OF_0_3) or desk.is_release(OF_0_4) or set(preloaded(desk, files)) == {"DEFAULT_GROUP/a"}
+
+
+@script(since=OF_0_3)
+def ignore_files_that_come_and_go(desk):
+    """Release 0.4.0 refuses each pattern while no file matches it, which is a fault."""
+    node = desk.node()
+    publish(node, "stray.yaml")
+    patterns = ["*~", "*.yaml~", "* copy.yaml", "G/my notes.txt", "* (1).*", "#*#"]
+    desk.write({"shop/G/a.yaml": "a: 1", "shop/.metadata.yml": f"ignore: {json.dumps(patterns)}"})
+    codes = [desk.configs(node, "check", "shop"), desk.configs(node, "apply", "shop", "--prune", "--yes")]
+    return [codes, texts(node)] == [[0, 0], {"G/a.yaml": "a: 1"}] or desk.is_release(OF_0_4)
+
+
+def is_stored_under_the_label_gbk(node, text, encoding, agent):
+    form = urlencode({"dataId": "a", "group": "G", "content": text}, encoding=encoding)
+    headers = {"Content-Type": "application/x-www-form-urlencoded; charset=GBK", "User-Agent": agent}
+    with contextlib.closing(http.client.HTTPConnection(node.address, node.port, timeout=LIMIT_S)) as connection:
+        connection.request("POST", target("cs/configs"), form, headers)
+        connection.getresponse().read()
+    return texts(node) == {"G/a": text}
+
+
+@script()
+def publish_in_gbk(desk):
+    """Release 0.4.0 reads the first two texts as UTF-8, which is a fault."""
+    node = desk.node()
+    stored = [is_stored_under_the_label_gbk(node, text, "gbk", "curl") for text in ["a=系统", "a=元", "a=订单"]]
+    return all(stored) or desk.is_release(OF_0_4)
+
+
+@script(since=OF_0_4)
+def publish_utf8_under_the_label_gbk(desk):
+    node = desk.node()
+    cases = [("a=Zürich", "curl"), ("a=订单", "curl"), ("a=București", "node-urllib/2.44.1")]
+    return [is_stored_under_the_label_gbk(node, text, "utf-8", agent) for text, agent in cases]
 
 
 class Peer(http.server.BaseHTTPRequestHandler):
@@ -320,6 +378,18 @@ def the_released_command_reads_the_file_of_the_journal(desk):
     done = desk.run("journal", "--data-dir", node.data, program=desk.released_program)
     with contextlib.closing(sqlite3.connect(node.data / "journal.db")) as file:
         return [done.returncode, "orders registered" in done.stdout, file.execute("PRAGMA user_version").fetchone()]
+
+
+@script(remedies=dict.fromkeys([OF_0_2, OF_0_3], "nacre.journal.max-delay-ms=0"))
+def query_the_file_of_the_journal_after_a_deploy(desk):
+    node = desk.node("".join(desk.remedy))
+    ports = range(1, 13)
+    for port in ports:
+        node.call("POST", "ns/instance", serviceName="orders", ip="127.0.0.1", port=port)
+        # A query ends the journal's transaction, so each entry would need a commit of its own.
+        node.get("journal")
+    with contextlib.closing(sqlite3.connect(f"file:{node.data}/journal.db?mode=ro", uri=True)) as file:
+        return file.execute("SELECT count(*) FROM journal WHERE kind = 'instance'").fetchone() == (len(ports),)
 
 
 @script(since=OF_0_4)
