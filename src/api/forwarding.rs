@@ -142,10 +142,11 @@ fn applied_index(app: &App) -> Option<u64> {
     app.consensus.as_ref()?.applied_index()
 }
 
-/// Asks the peers about the ephemeral instance that an operator's `request` is about to change.
-pub(crate) async fn refresh(app: &App, _: &Admitted, request: instances::Request) {
+/// Asks the peers about the ephemeral instance that an operator's request is about to change. `instance` returns what
+/// the request names.
+pub(crate) async fn refresh(app: &App, _: &Admitted, instance: impl FnOnce() -> Option<instances::Request>) {
     if let Some(cluster) = &app.cluster
-        && let Ok(key) = instances::ephemeral_key(app, request)
+        && let Some(Ok(key)) = instance().map(|named| instances::ephemeral_key(app, named))
     {
         cluster.refresh(key).await;
     }

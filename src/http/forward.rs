@@ -90,11 +90,8 @@ const NOT_OF_REQUEST: [HeaderName; 18] = [
 /// Returns the answer of the member that owns the service, or `None` if this node has to handle the request itself.
 /// `admitted` learns when and through which node the request came into the cluster.
 pub(super) async fn ask_owner(call: &Call<'_>, admitted: &mut Admitted) -> Option<Reply> {
-    if instance::may_be_update(call)
-        && !is_from_nacre_node(call)
-        && let Ok(request) = instance::addressed(call)
-    {
-        Box::pin(forwarding::refresh(call.app, admitted, request)).await;
+    if instance::may_be_update(call) && !is_from_nacre_node(call) {
+        Box::pin(forwarding::refresh(call.app, admitted, || instance::addressed(call).ok())).await;
     }
     let find_service = match call.route.executor {
         Executor::Any => return None,

@@ -85,17 +85,24 @@ fn trials() -> Vec<Trial> {
     all
 }
 
-/// Returns the cluster of each instance of `G@@name`, with all that a request can change.
-fn states(server: &Server, name: &str) -> Vec<(String, Value)> {
-    let page = server.fetch_json(&format!("/v2/ns/catalog/instances?serviceName=G@@{name}&pageNo=1&pageSize=9"));
-    let state = |one: &Value| json!([one["port"], one["weight"], one["healthy"], one["enabled"], one["metadata"]]);
-    let all = page["data"]["instances"].as_array().unwrap().iter();
-    all.map(|one| (one["clusterName"].as_str().unwrap().to_owned(), state(one))).collect()
-}
-
 impl Trial {
+    /// Returns the name with its group. The gRPC client uses `G`, and the oldest route knows no groups.
+    fn service(self, name: &str) -> String {
+        if self.path.ends_with("clientBeat") { name.to_owned() } else { format!("G@@{name}") }
+    }
+
+    /// Returns the cluster of each instance of a service, with all that a request can change.
+    fn states(self, server: &Server, name: &str) -> Vec<(String, Value)> {
+        let service = self.service(name);
+        let page = server.fetch_json(&format!("/v2/ns/catalog/instances?serviceName={service}&pageNo=1&pageSize=9"));
+        let state = |one: &Value| json!([one["port"], one["weight"], one["healthy"], one["enabled"], one["metadata"]]);
+        let all = page["data"]["instances"].as_array().unwrap().iter();
+        all.map(|one| (one["clusterName"].as_str().unwrap().to_owned(), state(one))).collect()
+    }
+
     /// Registers an address in each of the `clusters`, and another address beside them.
     async fn prepare(self, server: &Server, name: &str, clusters: &str) -> Option<Client> {
+        let service = self.service(name);
         let places = || clusters.split(' ').map(|cluster| (cluster, 1)).chain([("beside", 2)]);
         let mut client = None;
         if self.kind == Kind::Connected {
@@ -103,10 +110,10 @@ impl Trial {
             let client = client.insert(Client::connect(server.address().port()).await);
             client.register_batch(name, &places().map(instance).collect::<Vec<_>>()).await;
         } else {
-            server.change("POST", &format!("/v1/ns/service?serviceName=G@@{name}"));
+            server.change("POST", &format!("/v1/ns/service?serviceName={service}"));
         }
         for (cluster, port) in places() {
-            let of_cluster = format!("serviceName=G@@{name}&clusterName={cluster}");
+            let of_cluster = format!("serviceName={service}&clusterName={cluster}");
             if self.kind == Kind::Persistent {
                 let unchecked = "checkPort=1&useInstancePort4Check=true&healthChecker=%7B%22type%22:%22NONE%22%7D";
                 server.change("PUT", &format!("/v1/ns/cluster?{of_cluster}&{unchecked}"));
@@ -125,7 +132,7 @@ impl Trial {
 
     /// Sends the request, and returns its status and text. An empty `cluster` is left out.
     fn send(self, server: &Server, name: &str, cluster: &str) -> (u16, String) {
-        let service = format!("G@@{name}");
+        let service = self.service(name);
         let ephemeral = self.kind != Kind::Persistent;
         let kind = ephemeral.to_string();
         let mut pairs = vec![("serviceName", &*service), ("ip", "127.0.0.2"), ("port", "1"), ("ephemeral", &kind)];
@@ -185,9 +192,9 @@ async fn every_route_finds_its_instance_by_the_same_rule() {
         for (number, (trial, (clusters, named, in_cluster, by_address))) in all.enumerate() {
             let name = format!("s{number}");
             let _client = trial.prepare(&server, &name, clusters).await;
-            let before = states(&server, &name);
+            let before = trial.states(&server, &name);
             let (status, answer) = trial.send(&server, &name, named);
-            let after = states(&server, &name);
+            let after = trial.states(&server, &name);
 
             let case = format!("{properties}{trial:?} with {named:?} among {clusters}: {status} {answer}");
             let is_by_address = properties == LIKE_2 || !trial.path.starts_with("/v1");
@@ -209,7 +216,7 @@ async fn a_heartbeat_does_not_adopt_an_instance_that_needs_none() {
     for (name, kind) in [("a", Kind::Persistent), ("b", Kind::Connected)] {
         let _client = Trial { kind, ..beat }.prepare(&server, name, "east").await;
         beat.send(&server, name, "");
-        assert!(states(&server, name).iter().any(|(cluster, _)| cluster == "DEFAULT"), "{kind:?}");
+        assert!(beat.states(&server, name).iter().any(|(cluster, _)| cluster == "DEFAULT"), "{kind:?}");
     }
 }
 
@@ -221,11 +228,11 @@ async fn any_member_finds_an_instance_by_its_address() {
         let name = format!("s{number}");
         let [first, second] = [number, number + 1].map(|at| &trio.servers[at % 3]);
         trial.prepare(first, &name, "east").await;
-        wait_for_condition(patience, "both instances", || states(second, &name).len() == 2);
-        let before = states(second, &name);
+        wait_for_condition(patience, "both instances", || trial.states(second, &name).len() == 2);
+        let before = trial.states(second, &name);
         let (status, answer) = trial.send(second, &name, "");
         assert_eq!(status, 200, "{trial:?}: {answer}");
-        let is_reached = || trial.reached(&before, &states(second, &name), &answer) == "east";
+        let is_reached = || trial.reached(&before, &trial.states(second, &name), &answer) == "east";
         wait_for_condition(patience, &format!("{trial:?}"), is_reached);
     }
 }
