@@ -10,12 +10,7 @@ use parking_lot::Mutex;
 
 use super::password;
 use crate::error::{Error, Result};
-use crate::model::account::DEFAULT_PASSWORD;
-
-/// Whether this is a name that Nacos gives to a person of a directory.
-pub(crate) fn is_ldap_user(user: &str) -> bool {
-    user.starts_with("LDAP_")
-}
+use crate::model::account::{DEFAULT_PASSWORD, is_ldap_user};
 
 /// Whether `password` is only a filler for this user.
 pub(crate) fn is_filler(user: &str, password: &str) -> bool {

@@ -15,6 +15,11 @@ pub const ADMIN_USER: &str = "nacos";
 /// The password that this account has in every new Nacos up to 2.3. Attackers try it first.
 pub(crate) const DEFAULT_PASSWORD: &str = "nacos";
 
+/// Whether this is a name that Nacos gives to a person of a directory.
+pub(crate) fn is_ldap_user(user: &str) -> bool {
+    user.starts_with("LDAP_")
+}
+
 /// A bcrypt hash of a password. Its `Debug` output hides the hash, so that logging a command can't reveal it.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PasswordHash(pub String);

@@ -6,11 +6,10 @@ use std::sync::Arc;
 use serde_json::Value;
 
 use super::report::Harvest;
-use crate::auth::filler;
 use crate::cli::endpoint::encoded;
 use crate::cli::reader::{Generation, LARGE_PAGE, Reader, catalog, text};
 use crate::error::Result;
-use crate::model::account::{ADMIN_USER, DEFAULT_PASSWORD};
+use crate::model::account::{ADMIN_USER, DEFAULT_PASSWORD, is_ldap_user};
 use crate::model::command::Switch;
 use crate::model::kind::RowKind;
 use crate::model::settings::{Namespace, Setting, SettingKey, Switches, User};
@@ -52,7 +51,7 @@ pub(super) fn copy_accounts(source: &Reader<'_>, harvest: &mut Harvest) -> Resul
         let hash = Some(hash).filter(|hash| hash.parse::<bcrypt::HashParts>().is_ok());
         if hash.is_none() {
             harvest.remark(NO_HASH, &name);
-        } else if filler::is_ldap_user(name) {
+        } else if is_ldap_user(name) {
             harvest.remark(OF_LDAP, &name);
         } else if name == ADMIN_USER && hash.is_some_and(is_default_password) {
             harvest.remark(PUBLIC_PASSWORD, &name);
