@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use super::files::File;
-use super::loose::Loose;
+use super::loose::{self, Loose};
 use super::manifest::{self, Item, Manifest, Strictness};
 use super::protection::Protection;
 use super::{MANIFEST, OLD_MANIFEST, files};
@@ -67,8 +67,7 @@ fn arrange<F>(
     let spellings: HashSet<_> = paths.iter().copied().map(files::folded).collect();
     let (mut items, apps) = (Items::new(items, &files), manifest::read_old(&apps)?);
     let (mut bytes, mut ignored_files, mut left_out, mut found) = (0, 0, Vec::new(), Vec::new());
-    let is_grouped = |path: &&str| items.0.contains_key(*path) || unlisted(path, None).is_ok();
-    let grouped: HashSet<String> = paths.iter().copied().filter(is_grouped).map(str::to_owned).collect();
+    let grouped = items.grouped(&paths);
     let loose = Loose::of(choice, &paths, &grouped, is_pulled);
     for (path, file) in files {
         let loose_group = loose.group_of(&path);
@@ -96,18 +95,17 @@ fn arrange<F>(
             continue;
         }
         let app = apps.get(&*manifest::old_name(group, data_id));
-        let mut one = read(file).and_then(|bytes| wanted(&path, item, bytes, is_export));
-        if loose.guesses(&path) {
-            // An apply leaves this file out, so it must not make a preload fail.
-            one = one.and_then(|one| check_loose(one, &grouped));
-            if let Err(error) = &one {
+        let is_guess = loose.guesses(&path);
+        let one = read(file).and_then(|bytes| wanted(&path, item, bytes, is_export));
+        let mut one = match one.and_then(|one| if is_guess { loose::check(one, &grouped) } else { Ok(one) }) {
+            Err(error) if is_guess => {
                 left_out.push(format!("{path} is left out: {error}"));
                 found.pop();
                 continue;
             }
-            source.remarks.push(format!("{path} goes to {DEFAULT_GROUP}; an apply only takes it with --group"));
-        }
-        let mut one = one?;
+            one => one?,
+        };
+        source.remarks.extend(is_guess.then(|| format!("{path} goes to {DEFAULT_GROUP}; an apply needs --group")));
         bytes += one.text.len();
         source::check_size(source.texts.len() + 1, bytes)?;
         one.details.extend(app.map(|app| (detail::APP.to_owned(), (*app).to_owned())));
@@ -181,17 +179,6 @@ fn wanted(path: &str, item: Item, bytes: Vec<u8>, is_export: bool) -> Result<Wan
     Ok(Wanted { group, data_id, text, kind, details, ..file })
 }
 
-/// Fails if a server would refuse the text of a loose file. `grouped` are the paths of the files in groups.
-fn check_loose(one: Wanted, grouped: &HashSet<String>) -> Result<Wanted> {
-    if one.key()?.has_blanks() {
-        return Err(Error::Input("its name has a blank".into()));
-    }
-    if grouped.contains(&one.path()) {
-        return Err(Error::Input(format!("{} takes its place", one.path())));
-    }
-    Ok(one)
-}
-
 fn add_remarks(source: &mut Source, choice: &Choice, ignored_files: usize, left_out: Vec<String>) {
     let most = if choice.is_preload { usize::MAX } else { MAX_REMARKS };
     let more = left_out.len().saturating_sub(most);
@@ -244,6 +231,12 @@ impl Items {
             }
         }
         Self(by_path)
+    }
+
+    /// Returns those of the `paths` that are configurations in the folder of a group.
+    fn grouped(&self, paths: &[&str]) -> HashSet<String> {
+        let is_grouped = |path: &&str| self.0.contains_key(*path) || unlisted(path, None).is_ok();
+        paths.iter().copied().filter(is_grouped).map(str::to_owned).collect()
     }
 
     fn take(&mut self, path: &str, group: Option<&str>) -> Option<Item> {

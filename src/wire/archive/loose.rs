@@ -6,10 +6,11 @@
 use std::collections::HashSet;
 
 use super::layout::is_collection;
+use crate::error::{Error, Result};
 use crate::model::DEFAULT_GROUP;
 use crate::model::configuration::Kind;
 use crate::model::pattern::matches;
-use crate::wire::source::Choice;
+use crate::wire::source::{Choice, Wanted};
 
 /// Patterns for the names of scripts, in lower case.
 const SCRIPTS: &str = "*.sh *.bat *.cmd *.ps1 *.py makefile dockerfile jenkinsfile justfile";
@@ -25,6 +26,8 @@ pub(super) enum Loose<'a> {
     None,
     /// All go to this group.
     All(&'a str),
+    /// The folder has nothing but loose files.
+    Flat,
     /// People have arranged the folder, and some of its configurations lie beside the groups.
     AllButScripts,
     /// A pull writes no loose files, so most of them belong to the project around the groups.
@@ -38,7 +41,7 @@ impl<'a> Loose<'a> {
         match &choice.group {
             Some(group) => Self::All(group),
             None if !choice.is_preload => Self::None,
-            None if grouped.is_empty() && !has_collection() => Self::All(DEFAULT_GROUP),
+            None if grouped.is_empty() && !has_collection() => Self::Flat,
             None if !is_pulled => Self::AllButScripts,
             None if grouped.iter().any(|path| path.split('/').next() == Some(DEFAULT_GROUP)) => Self::None,
             None => Self::ByEnding,
@@ -49,26 +52,39 @@ impl<'a> Loose<'a> {
     pub(super) fn group_of(self, path: &str) -> Option<&'a str> {
         match self {
             Self::All(group) => Some(group),
+            Self::Flat => Some(DEFAULT_GROUP),
             Self::None | Self::AllButScripts | Self::ByEnding => self.guesses(path).then_some(DEFAULT_GROUP),
         }
     }
 
-    /// Whether the file at `path` is only taken because its name makes it a likely configuration.
+    /// Whether the file at `path` is taken although it may be no configuration. If such a file is unusable, it is left
+    /// out instead of making the source fail.
     pub(super) fn guesses(self, path: &str) -> bool {
         let is_among = |patterns: &str| patterns.split(' ').any(|pattern| matches(pattern, &path.to_lowercase()));
         match self {
             _ if path.contains('/') => false,
             Self::None | Self::All(_) => false,
+            Self::Flat => Kind::of_file(path) == Kind::Text,
             Self::AllButScripts => !is_among(SCRIPTS),
             Self::ByEnding => Kind::of_file(path) != Kind::Text && !is_among(OF_PROJECTS),
         }
     }
 }
 
+/// Fails if a server would refuse the text of a loose file. `grouped` are the paths of the files in groups.
+pub(super) fn check(one: Wanted, grouped: &HashSet<String>) -> Result<Wanted> {
+    if one.key()?.has_blanks() {
+        return Err(Error::Input("its name has a blank".into()));
+    }
+    if grouped.contains(&one.path()) {
+        return Err(Error::Input(format!("{} takes its place", one.path())));
+    }
+    Ok(one)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::error::Result;
     use crate::wire::archive::{MANIFEST, layout, manifest};
     use crate::wire::source::Source;
 
@@ -88,7 +104,7 @@ mod tests {
     fn a_preload_takes_the_likely_files_and_names_all_others() {
         // Each folder has files that decide its kind, loose files that are taken, and files that are left out.
         for (frame, taken, left_out) in [
-            (".git/HEAD", "a.yml,push.sh", "README.md,docs/img/plan.png"),
+            (".git/HEAD", "a.yml,push.sh", "README.md,logo.png,docs/img/plan.png"),
             (".git/HEAD", "a.yml", "dump.sql,push.sh"),
             ("G/a", "a.yml,pom.xml,profile", "Makefile,push.sh,README.md,dump.sql,G/old/a"),
             ("G/a", "", "logo.png,gbk.yml,blank.yml,my notes.txt, a.yml"),
