@@ -188,9 +188,10 @@ impl<'a> Call<'a> {
         if self.is_like_2() { Dialect::Nacos2 } else { Dialect::Nacos1 }
     }
 
-    /// Returns where the request looks for the instance that it names. The routes below `/v2` and `/v3` are the wrapped ones.
+    /// Returns where the request looks for the instance that it names.
     #[inline]
     pub(super) fn search(&self) -> Search {
+        // Only the routes below `/v2` and `/v3` wrap their answers. `dialect` counts them as those of Nacos 1.4.
         if self.route.is_wrapped { Search::ByAddress } else { Search::of(self.dialect()) }
     }
 

@@ -123,12 +123,13 @@ impl<'a> Params<'a> {
         if params.pairs.iter().all(|(_, value)| value.is_ascii()) {
             return Ok(params);
         }
-        // The Node.js client up to 2.6.1 labels its UTF-8 as GBK, so its texts are never in doubt.
-        let is_of_node = agent().starts_with("node-urllib/");
+        // The Node.js client up to 2.6.1 labels its UTF-8 as GBK, so its label is ignored whenever the bytes are
+        // valid UTF-8.
+        let is_of_node_js = agent().starts_with("node-urllib/");
         // The query and the body are each read in one charset, because a short value in GBK can pass for UTF-8.
         let charset = |label: Charset, pairs: &[Pair<'_>], is_garbled: bool| {
             let values = pairs.iter().map(|(_, value)| &**value);
-            if is_garbled || !is_of_node && label.is_likelier_than_utf8(values) { label } else { Charset::Utf8 }
+            if is_garbled || !is_of_node_js && label.is_likelier_than_utf8(values) { label } else { Charset::Utf8 }
         };
         let named = params.get("encoding").and_then(Charset::by_label).unwrap_or(Charset::Utf8);
         let label = Charset::of_content_type(content_type).unwrap_or(named);

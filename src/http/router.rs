@@ -18,14 +18,14 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use http_body_util::Full;
 use hyper::body::Incoming;
-use hyper::header::{CONTENT_TYPE, USER_AGENT};
+use hyper::header::CONTENT_TYPE;
 use hyper::http::request::Parts;
 use hyper::{Method, Request, Response};
 
 use super::answered::Answered;
 use super::auth::peer;
 use super::body;
-use super::call::{Call, Caller, Step};
+use super::call::{Call, Caller, Step, agent_text};
 use super::hold::Holds;
 use super::long_line::LongQuery;
 use super::params::{Params, UNCOUNTED_BYTES};
@@ -231,8 +231,7 @@ impl Router {
         let Parts { method, headers, uri, .. } = head;
         let query = uri.query().or_else(|| head.extensions.get().map(|LongQuery(query)| &**query));
         let content_type = if body.is_empty() { None } else { headers.get(CONTENT_TYPE) };
-        let agent = || headers.get(USER_AGENT).and_then(|value| value.to_str().ok()).unwrap_or_default();
-        let params = Params::read_from(agent, method, query, content_type, body)?;
+        let params = Params::read_from(|| agent_text(headers), method, query, content_type, body)?;
         if query.map_or(0, str::len) + body.len() > UNCOUNTED_BYTES {
             conn.keep_body(params.decoded_bytes());
         }

@@ -33,8 +33,9 @@ pub fn record_beat(slot: &Slot, now_ms: u64) -> Option<bool> {
     }
 }
 
-/// Finds the instance of a heartbeat. In another cluster, only one that lives by heartbeats can be the sender's own. If
-/// several clusters fit, the sender is told to register, because clients don't react to a refusal.
+/// Finds the instance of a heartbeat. Outside of the named cluster, persistent instances and those of gRPC clients don't
+/// count, because they send no heartbeats. If several clusters have the address, the instance counts as unknown, so that
+/// its client registers again.
 #[inline]
 fn target(registry: &Registry, service: &Service, place: Place<'_>, search: Search) -> Option<Arc<Slot>> {
     listed(registry, service, place).or_else(|| {

@@ -26,17 +26,19 @@ pub(super) enum Loose<'a> {
     None,
     /// All go to this group.
     All(&'a str),
-    /// The folder has nothing but loose files.
+    /// All go to `DEFAULT_GROUP`, because the folder has nothing but loose files.
     Flat,
-    /// People have arranged the folder, and some of its configurations lie beside the groups.
+    /// All but scripts go to `DEFAULT_GROUP`. People have arranged the folder, and may keep configurations beside its groups.
     AllButScripts,
-    /// A pull writes no loose files, so most of them belong to the project around the groups.
+    /// Those with a configuration's ending go to `DEFAULT_GROUP`, except a project's own. The folder comes from a pull,
+    /// which writes no loose files.
     ByEnding,
 }
 
 impl<'a> Loose<'a> {
     /// `paths` are those of all files, and `grouped` those of the configurations in the folders of groups.
     pub(super) fn of(choice: &'a Choice, paths: &[&str], grouped: &HashSet<String>, is_pulled: bool) -> Self {
+        // A dump with its import script is no flat folder, or the script alone would fill the node.
         let has_collection = || paths.iter().any(|path| !path.contains('/') && is_collection(path));
         match &choice.group {
             Some(group) => Self::All(group),

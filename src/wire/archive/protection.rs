@@ -1,7 +1,7 @@
 //! Works out what the list `ignore` of a manifest means for the files beside it.
 //!
 //! A pattern may name keys, or files that no key can have, such as `*~`. Files come and go, so only a pattern that is no
-//! path at all is refused. But a mistyped pattern must not cost a key. So one that matches no file of today spares the
+//! path at all is refused. But a mistyped pattern must not cost a key. So one that matches no existing file spares the
 //! keys that it may mean, and gets a remark.
 
 use super::MANIFEST;
@@ -98,7 +98,7 @@ fn guesses(pattern: &str) -> Vec<&str> {
     if has_alternatives || pattern.starts_with('^') || pattern.ends_with('$') {
         return vec!["*"];
     }
-    // YAML only sees a comment after a blank.
+    // In `a.yaml#old`, the comment lacks its blank, so YAML has made it a part of the name.
     let names = words(pattern).filter_map(|word| word.split('#').next());
     // The lone `*` in `* copy.yaml` doesn't mean all keys.
     names.filter(|name| name.contains(char::is_alphanumeric)).map(key_of).filter(|key| can_match_key(key)).collect()
