@@ -83,7 +83,7 @@ use crate::registry::{Change, Registry, RowCursor};
 /// Counters of reads and writes on disk.
 pub use crate::store::StoreStats;
 use crate::store::{self, Progress, RestoreReport, Store};
-pub(crate) use crate::store::{claim, replace_file, room};
+pub(crate) use crate::store::{Ending, claim, replace_file, room};
 use answers::Waiter;
 pub(crate) use answers::take_outcomes_together;
 pub(crate) use author::Author;
@@ -184,6 +184,8 @@ pub struct Commit {
     interceptor: Arc<OnceLock<Interceptor>>,
     time: Arc<ClusterTime>,
     room: Arc<Room>,
+    /// How the run before this one has ended.
+    pub(crate) last_ending: Ending,
     author: Author,
 }
 
@@ -382,15 +384,17 @@ pub(crate) fn start_feeding(
     (listeners, feed): (Vec<Listener>, Option<Arc<Feed>>),
     progress: &dyn Fn(Progress),
 ) -> Result<Started> {
-    let restore::Restored { store, report: restored, failure, time } =
+    let restore::Restored { store, report: restored, failure, time, presumptions } =
         restore::restore(&registry, &options, ephemeral, clock.now_ms(), progress)?;
     let time = Arc::new(time);
     let (queue, requests) = sync_channel(options.queue_len);
     let status = Arc::new(Status::default());
     let (stats, room) = (store.stats(), store.room().clone());
+    let last_ending = store.last_ending();
     let mut committer = Committer {
         registry,
         store,
+        presumptions,
         clock,
         options,
         listeners,
@@ -407,7 +411,7 @@ pub(crate) fn start_feeding(
     }
     let thread = std::thread::Builder::new().name("commit".into()).spawn(move || committer.run());
     let thread = thread.map_err(|e| Error::Setup(format!("can't start the committer thread: {e}")))?;
-    let commit = Commit { queue, status, interceptor: Arc::default(), time, room, author: None };
+    let commit = Commit { queue, status, interceptor: Arc::default(), time, room, last_ending, author: None };
     Ok(Started { commit, thread, restored, stats })
 }
 
@@ -426,6 +430,7 @@ impl Drop for Alarm {
 struct Committer {
     registry: Arc<Registry>,
     store: Store,
+    presumptions: restore::Presumptions,
     clock: AwakeClock,
     options: Options,
     listeners: Vec<Listener>,
@@ -446,12 +451,12 @@ struct Committer {
 impl Committer {
     fn run(mut self) -> Result<()> {
         let _alarm = Alarm(self.status.clone());
-        let mut next_housekeeping = Instant::now();
-        self.look_after_store(next_housekeeping);
+        let mut looked = Instant::now();
+        self.look_after_store(looked);
         loop {
             let first = match self.held.take() {
                 Some(message) => Ok(message),
-                None => self.requests.recv_timeout(self.pause()),
+                None => self.requests.recv_timeout(self.until_upkeep(looked)),
             };
             match first {
                 Ok(Message::Request(first)) => {
@@ -464,10 +469,9 @@ impl Committer {
                 Err(RecvTimeoutError::Timeout) => {}
             }
             self.status.count_turn();
-            let now = Instant::now();
-            if now >= next_housekeeping || self.store.has_grown() {
-                self.look_after_store(now);
-                next_housekeeping = now + self.pause();
+            if self.until_upkeep(looked).is_zero() || self.store.has_grown() {
+                looked = Instant::now();
+                self.look_after_store(looked);
             }
         }
         if let Some((_, pause)) = self.retry {
@@ -526,8 +530,9 @@ impl Committer {
         batch
     }
 
-    fn commit(&mut self, batch: Batch) {
+    fn commit(&mut self, mut batch: Batch) {
         self.status.count_batch(batch.len());
+        self.presumptions.precede(batch.steps(), &mut self.store);
         let appended = if self.status.failure().is_some() {
             Err(self.refusal())
         } else if batch.row_count() == 0 {
@@ -541,6 +546,10 @@ impl Committer {
                 other => other,
             })
         };
+        // A member that can't store refuses everything, so that its clients go to another one.
+        if appended.is_err() && !self.registry.unlisted().is_kept() {
+            batch.spare_unchanged(self.store.is_complete());
+        }
         let stored = match (appended, self.options.on_failure) {
             (Ok(()), _) => Stored::Yes,
             (Err(error), OnFailure::Refuse) => Stored::Refused(error),

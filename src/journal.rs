@@ -40,11 +40,12 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
+use crate::commit::Ending;
 use crate::commit::feed::Feed;
 use crate::commit::room::Room;
 use crate::error::{Error, Result};
 use crate::model::ServiceKey;
-use crate::model::journal::{Entry, Kind, Loss, Setback};
+use crate::model::journal::{Entry, Kind, Loss, Setback, Why};
 use crate::model::restart::RestoreReport;
 use crate::registry::Registry;
 pub(crate) use database::Database;
@@ -114,16 +115,19 @@ impl Journal {
         options: Options,
         (registry, room, feed): (Arc<Registry>, Arc<Room>, Arc<Feed>),
         restored: &RestoreReport,
+        last_ending: Ending,
     ) -> Result<Self> {
         let (told, losses, condition, thread) = Default::default();
         let shared = Arc::new(Shared { feed, told, losses, condition, thread });
         let (jobs, waiting) = sync_channel(MAX_JOBS);
         let takes_all_kinds = options.max_version >= database::VERSION_WITH_MORE_KINDS;
         let present = notes::Present::of(&registry);
-        let start = describe::start(present.at_ms, restored, &registry);
-        let (shared_with_thread, alive_ms) = (shared.clone(), restored.last_alive_ms.unwrap_or_default());
-        let run =
-            move || Writer::run(options, (registry, room, shared_with_thread), (present, start, alive_ms), &waiting);
+        let entries = describe::start(present.at_ms, restored, &registry);
+        let could_write = restored.complete_ms == restored.last_alive_ms;
+        let loss = if last_ending == Ending::Vanished && could_write { Why::Downtime } else { Why::Room };
+        let start = writer::Start { present, entries, alive_ms: restored.last_alive_ms.unwrap_or_default(), loss };
+        let shared_with_thread = shared.clone();
+        let run = move || Writer::run(options, (registry, room, shared_with_thread), start, &waiting);
         let thread = std::thread::Builder::new().name("journal".into()).spawn(run);
         *shared.thread.lock() =
             Some(thread.map_err(|error| Error::Setup(format!("can't start the journal: {error}")))?);

@@ -11,7 +11,7 @@
 //!  restore:  files -> reader -> replay -> registry (the data in memory)
 //! ```
 //!
-//! The file `tail` holds the number of the last batch that was acknowledged. If the end of the log gets lost, the next
+//! The file `tail` holds the number of the last batch that was synced. If the end of the log gets lost, the next
 //! start notices that this batch is missing.
 //!
 //! Later rows replace earlier ones with the same key, so the log grows while the registry doesn't. It is therefore
@@ -27,6 +27,7 @@
 //!
 //! `spec/reliability.md`, sections 0 and 3, has the measurements behind these rules.
 
+mod alive;
 pub(crate) mod claim;
 pub mod codec;
 mod compaction;
@@ -68,6 +69,7 @@ use replay::Replay;
 use room::Room;
 
 pub use crate::model::restart::RestoreReport;
+pub(crate) use alive::{Ending, MAX_REST_MS};
 pub use codec::check_size;
 pub(crate) use engine::wait_until_closed;
 pub use folder::replace_file;
@@ -89,8 +91,6 @@ const MAX_WAITING_ROWS: usize = 1_000;
 /// Once in this many milliseconds, the store checks that its files still exist. It also notes the current time,
 /// so that the next start knows how long the node was down.
 const CHECK_INTERVAL_MS: u64 = 1_000;
-/// A store at rest writes that time to the disk at least once in this many milliseconds.
-pub(crate) const MAX_REST_MS: u64 = 60_000;
 /// A compaction copies all valid rows to a new file, in batches of about this many bytes. If a part of that file is
 /// damaged later, whole batches are lost. So small batches keep the loss small.
 const COPY_BATCH_BYTES: usize = 6_000;
@@ -115,8 +115,13 @@ struct Disk {
     compactor: Compactor,
     last_sync_ms: u64,
     last_check_ms: u64,
-    /// See [`Store::rest_for`].
+    /// Whether acknowledged rows wait for the next sync of [`Durability::Interval`].
+    is_buffering: bool,
+    /// See [`Store::rest_within`].
     rest_ms: u64,
+    /// When the time in the tail was last synced, in Unix ms.
+    synced_alive_ms: u64,
+    last_ending: Ending,
     wall_now_ms: u64,
 }
 
@@ -145,8 +150,7 @@ enum WriteLevel {
     /// The operating system has received the batch, so the batch survives if this process is killed. If a power cut
     /// loses it, the next start doesn't notice that.
     Flushed,
-    /// The operating system has received the batch, and the number of the batch is in the file `tail`. If a power cut
-    /// loses the batch, the next start sees that this number is missing, and reports damage.
+    /// The same, and the file of the batch is known to be still in the data folder.
     Recorded,
     /// The batch is on disk, so it survives a power cut. The number of the batch is also in the file `tail`. If a
     /// damaged disk loses the batch later, the next start sees that this number is missing.
@@ -227,13 +231,16 @@ impl Store {
             tracing::error!("the store was damaged: {damage}");
         }
         let disk = Disk {
+            last_ending: log.last_ending(),
             log,
             pending: Pending::default(),
             totals,
             compactor: Compactor::default(),
             last_sync_ms: wall_now_ms,
             last_check_ms: 0,
+            is_buffering: false,
             rest_ms: 0,
+            synced_alive_ms: 0,
             wall_now_ms,
         };
         Ok((Self { options, stats, room: Arc::new(Room::unmeasured()), disk: Some(disk) }, report))
@@ -290,7 +297,12 @@ impl Store {
             return Ok(());
         }
         let level = match self.options.durability {
-            Durability::Interval if disk.pending.rows() < MAX_WAITING_ROWS => return Ok(()),
+            // A full disk would keep the rows in memory for longer than the interval, so it has to refuse them now.
+            Durability::Interval if !disk.is_buffering && disk.log.lacks_space() => WriteLevel::Synced,
+            Durability::Interval if disk.pending.rows() < MAX_WAITING_ROWS => {
+                disk.is_buffering = true;
+                return Ok(());
+            }
             Durability::Interval => WriteLevel::Flushed,
             Durability::Written | Durability::Off => WriteLevel::Recorded,
             Durability::Synced => WriteLevel::Synced,
@@ -332,15 +344,29 @@ impl Store {
         }
     }
 
-    /// Lets a store without changes leave its disk alone for up to `rest_ms`. If the machine goes down, the next start
-    /// takes the downtime for up to that much longer than it was.
-    pub(crate) fn rest_for(&mut self, rest_ms: u64) {
-        self.disk.iter_mut().for_each(|disk| disk.rest_ms = rest_ms.min(MAX_REST_MS));
+    /// Says whether the committer's note of presumptions fits the rows. This is synced at once, and needs no free space.
+    pub(crate) fn vouch_for_note(&mut self, is_valid: bool) {
+        self.disk.iter_mut().for_each(|disk| disk.log.set_has_note(is_valid));
     }
 
-    /// Returns when the store has last noted on its disk that the node is alive, in Unix ms.
-    pub(crate) fn noted_ms(&self) -> u64 {
-        self.disk.as_ref().map_or(0, |disk| disk.log.noted_ms())
+    pub(crate) fn vouches_for_note(&self) -> bool {
+        self.disk.as_ref().is_some_and(|disk| disk.log.has_note())
+    }
+
+    /// Whether every row that the store has taken is in its files.
+    pub(crate) fn is_complete(&self) -> bool {
+        self.disk.as_ref().is_none_or(|disk| disk.pending.rows() == 0 && !disk.log.needs_copy())
+    }
+
+    /// Whether every acknowledged row would also survive a power cut.
+    pub(crate) fn is_synced(&self) -> bool {
+        self.is_complete() && self.sync_due_ms().is_none()
+    }
+
+    /// Returns the Unix time in ms at which [`tick`](Self::tick) has to sync acknowledged rows, if any wait for that.
+    pub(crate) fn sync_due_ms(&self) -> Option<u64> {
+        let disk = self.disk.as_ref().filter(|disk| disk.log.is_writable() && disk.has_unsynced())?;
+        Some(disk.last_sync_ms.saturating_add(self.options.sync_period_ms()?))
     }
 
     /// Does the periodic work: writes the rows that wait in memory, completes a compaction, and checks that the files
@@ -355,10 +381,7 @@ impl Store {
         let done = if disk.log.is_writable() { disk.write_due(&self.options, &self.stats) } else { Ok(()) };
         if has_passed(disk.last_check_ms, CHECK_INTERVAL_MS, wall_now_ms) {
             disk.last_check_ms = wall_now_ms;
-            let rows = rows();
-            if has_passed(disk.log.noted_ms(), disk.rest_ms, wall_now_ms) || !disk.log.note_rest(rows, wall_now_ms) {
-                disk.log.note_alive(rows, disk.totals.rows, wall_now_ms, disk.log.is_writable());
-            }
+            disk.note_running(rows());
             // A synced tail shows that a power cut has taken acknowledged batches. Only this mode rules such a loss out.
             if self.options.durability == Durability::Synced {
                 disk.log.sync_tail();
@@ -381,8 +404,9 @@ impl Store {
     pub fn close(mut self, rows: u64, wall_now_ms: u64) -> Result<()> {
         let Some(mut disk) = self.disk.take() else { return Ok(()) };
         let written = disk.write(WriteLevel::Synced, &self.stats);
+        disk.log.mark_running(false);
         disk.log.note_alive(rows, disk.totals.rows, wall_now_ms, written.is_ok());
-        disk.log.sync_tail();
+        disk.log.sync_checkpoint();
         disk.log.make_way();
         written.map_err(Error::Storage)
     }
@@ -398,6 +422,10 @@ impl Store {
 }
 
 impl Disk {
+    fn has_unsynced(&self) -> bool {
+        self.pending.rows() > 0 || self.log.has_unrecorded_batches()
+    }
+
     fn add_pending<'r>(&mut self, rows: impl IntoIterator<Item = &'r Row>) -> Result<()> {
         let (rows_before, bytes_before, mut of_configurations) = (self.pending.rows(), self.pending.byte_count(), 0);
         self.pending.push(rows.into_iter().inspect(|row| {
@@ -416,6 +444,7 @@ impl Disk {
     fn write(&mut self, level: WriteLevel, stats: &StoreStats) -> Result<(), String> {
         let rows = self.pending.rows() as u64;
         let started = Instant::now();
+        self.is_buffering = false;
         if rows > 0 {
             self.log.append(self.pending.batches())?;
         }
@@ -437,25 +466,18 @@ impl Disk {
     /// Writes the rows that wait in memory if it is time to do so. If a compaction has copied all valid rows to a new
     /// file and verified the copy, the older files are removed.
     fn write_due(&mut self, options: &Options, stats: &StoreStats) -> Result<(), String> {
-        if options.durability == Durability::Interval {
-            if has_passed(self.last_sync_ms, options.interval_ms, self.wall_now_ms) {
-                self.last_sync_ms = self.wall_now_ms;
-                if self.pending.rows() > 0 || self.log.has_unrecorded_batches() {
-                    self.write(WriteLevel::Synced, stats)?;
-                    // The batch counts as one row, because a runway only saves bytes for small batches.
-                    self.log.prepare_for_more(1);
-                }
-            }
-        } else if self.pending.rows() > 0 {
-            let is_recorded = options.durability == Durability::Written;
-            self.write(if is_recorded { WriteLevel::Recorded } else { WriteLevel::Flushed }, stats)?;
-        }
-        if has_passed(self.last_check_ms, CHECK_INTERVAL_MS, self.wall_now_ms) {
-            if options.durability == Durability::Written && self.log.has_unsynced() {
-                // A write succeeds even if the disk fails to store it later. Only a sync reports that failure.
-                self.log.record(true)?;
+        if options.sync_period_ms().is_some_and(|period_ms| has_passed(self.last_sync_ms, period_ms, self.wall_now_ms))
+        {
+            self.last_sync_ms = self.wall_now_ms;
+            if self.has_unsynced() {
+                self.write(WriteLevel::Synced, stats)?;
+                // The batch counts as one row, because a runway only saves bytes for small batches.
                 self.log.prepare_for_more(1);
             }
+        } else if options.durability != Durability::Interval && self.pending.rows() > 0 {
+            self.write(WriteLevel::Flushed, stats)?;
+        }
+        if has_passed(self.last_check_ms, CHECK_INTERVAL_MS, self.wall_now_ms) {
             self.log.check_in_place()?;
         }
         self.finish_compaction(stats);

@@ -189,6 +189,22 @@ impl Batch {
         self.entries.iter().flat_map(Entry::rows).chain(&self.position)
     }
 
+    pub(super) fn steps(&self) -> impl Iterator<Item = &Step> {
+        self.entries.iter().flat_map(|entry| &entry.steps)
+    }
+
+    /// Lets the commands that need no write succeed although the store is broken. That needs a store that `is_complete`:
+    /// a removal, for example, finds nothing to do if an expiry is only in memory. A repeated registration always
+    /// succeeds, because it is a sign of life.
+    pub(super) fn spare_unchanged(&mut self, is_complete: bool) {
+        let renews = |step: &Step| matches!(step, Step::Renew(_) | Step::NotifyInstance { renew: true, .. });
+        for entry in &mut self.entries {
+            if entry.rows().next().is_none() && (is_complete || entry.steps.iter().any(renews)) {
+                entry.needs_store = false;
+            }
+        }
+    }
+
     /// Returns the number of rows to store.
     pub(super) fn row_count(&self) -> usize {
         self.row_count + usize::from(self.position.is_some())
@@ -204,9 +220,7 @@ impl Batch {
 
     /// Applies the batch to the registry, and counts the results of the commands in `status`.
     ///
-    /// If the store is broken, commands that must be stored have no effect, and their callers get an error. A command
-    /// that has nothing to change, such as a repeated registration, gets an error too. The earlier registration may be
-    /// in memory only, and a success would mean that it is on disk.
+    /// If the store is broken, commands that must be stored have no effect, and their callers get an error.
     pub(super) fn apply(
         self,
         registry: &Registry,

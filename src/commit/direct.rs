@@ -65,6 +65,6 @@ fn run(registry: &Registry, request: Request, now_ms: u64, recorder: Option<Reco
 /// `AwakeClock`, the clock for heartbeats. Returns the latest time of any request that changed these rows.
 pub fn restore(registry: &Registry, rows: impl IntoIterator<Item = Row>, now_ms: u64) -> u64 {
     let last_us = rows.into_iter().map(|row| restore::apply(registry, row, now_ms)).max();
-    restore::begin(registry, now_ms, false, &restore::Unhealthy::default());
+    restore::begin(registry, now_ms, |_, _| restore::Assumed::Healthy);
     last_us.unwrap_or_default()
 }

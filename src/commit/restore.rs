@@ -1,8 +1,10 @@
 //! Fills the registry with the data on disk when the node starts. The node serves clients only after that.
 
 mod forget;
+mod presumptions;
 mod unhealthy;
 
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use super::time::ClusterTime;
@@ -10,8 +12,9 @@ use super::{Options, date_us, wall_now_ms};
 use crate::error::{Error, Result};
 use crate::model::configuration::{Record, RecordKey};
 use crate::model::{Instance, Row, format};
-use crate::registry::Registry;
-use crate::store::{Progress, RestoreReport, Store};
+use crate::registry::{Registry, Service, Slot};
+use crate::store::{self, Durability, Progress, RestoreReport, Store};
+pub(super) use presumptions::Presumptions;
 pub(super) use unhealthy::Unhealthy;
 
 /// What a start does with the stored ephemeral instances.
@@ -29,6 +32,20 @@ pub(super) struct Restored {
     /// data that it has read.
     pub(super) failure: Option<String>,
     pub(super) time: ClusterTime,
+    pub(super) presumptions: Presumptions,
+}
+
+/// The health of a restored ephemeral instance until its client is heard.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Assumed {
+    Healthy,
+    Unhealthy,
+    Dead,
+}
+
+/// Returns the path of a file in which a node notes the health of instances. Only a single node with a store has any.
+fn note_path(registry: &Registry, options: &store::Options, name: &str) -> Option<PathBuf> {
+    (options.durability != Durability::Off && !registry.unlisted().is_kept()).then(|| options.dir.join(name))
 }
 
 /// Opens the store on disk and fills the empty `registry` with its rows. `now_ms` is the current time of the
@@ -45,8 +62,8 @@ pub(super) fn restore(
         rows.into_iter().for_each(|row| last_us = last_us.max(apply(registry, row, now_ms)));
     };
     let (mut store, mut report) = Store::open(options.store.clone(), wall_now_ms(), &mut apply, progress)?;
-    // A downtime that is only known from the disk is then too long by a fifth of its limit at most.
-    store.rest_for(options.max_downtime_ms / 5);
+    store.rest_within(options.max_downtime_ms);
+    report.downtime_ms = report.downtime_ms.map(|ms| store.last_ending().downtime_ms(ms, options.max_downtime_ms));
     let time = ClusterTime::ahead_by(options.node, lead_ms(registry, &report));
     time.see(last_us);
     // Lists have carried the times of the last run, and the system clock may have been set back since.
@@ -55,7 +72,13 @@ pub(super) fn restore(
     registry.raise_ref_floor(report.last_alive_ms.unwrap_or_default());
     let was_long = report.downtime_ms.is_some_and(|downtime_ms| downtime_ms > options.max_downtime_ms);
     let noted = Unhealthy::take(registry, &options.store, report.last_alive_ms);
-    report.unhealthy_until_beat = begin(registry, now_ms, was_long, &noted);
+    let mut presumptions = Presumptions::read(registry, &options.store, &mut store);
+    let dead = begin(registry, now_ms, |service, slot| {
+        if was_long || presumptions.has(service, slot) { Assumed::Dead } else { noted.of(service, slot) }
+    });
+    report.unhealthy_until_beat = if was_long { dead } else { 0 };
+    // The note comes before the store's next sign of life, after which no start would see this downtime.
+    presumptions.catch_up(registry, &mut store);
     report.rows = registry.row_count() as u64;
     report.subscriptions = registry.subscriptions().count() as u64;
     // Up to here, `skipped_rows` is the number of rows that should be in the store. Subtract the rows that were read,
@@ -80,7 +103,7 @@ pub(super) fn restore(
             Error::Setup(format!("--forget-instances: {}", failure.as_deref().unwrap_or(error.message())))
         })?;
     }
-    Ok(Restored { store, report, failure, time })
+    Ok(Restored { store, report, failure, time, presumptions })
 }
 
 /// Returns how far the stamps begin ahead of the system clock. A member's peers have counted on meanwhile. A single node
@@ -109,14 +132,8 @@ pub(super) fn apply(registry: &Registry, row: Row, now_ms: u64) -> u64 {
 /// Gives the restored ephemeral instances their health. The node couldn't receive heartbeats while it was down, so their
 /// timeouts start at `now_ms`.
 ///
-/// | downtime | the last stop has `noted` the instance | health until its client is heard |
-/// |---|---|---|
-/// | short or unknown | no | healthy |
-/// | short or unknown | yes | as noted |
-/// | over [`Options::max_downtime_ms`] | | presumed dead |
-///
-/// Returns the number of instances that are unhealthy because the downtime `was_long`.
-pub(super) fn begin(registry: &Registry, now_ms: u64, was_long: bool, noted: &Unhealthy) -> u64 {
+/// Returns the number of instances that are only unhealthy because they are presumed dead.
+pub(super) fn begin(registry: &Registry, now_ms: u64, assume: impl Fn(&Service, &Slot) -> Assumed) -> u64 {
     registry.begin(now_ms);
     let mut unhealthy = 0;
     for service in registry.services() {
@@ -127,13 +144,14 @@ pub(super) fn begin(registry: &Registry, now_ms: u64, was_long: bool, noted: &Un
             if !slot.is_ephemeral() || before.is_marked() {
                 continue;
             }
-            let (is_unhealthy, is_dead) = if was_long { (true, true) } else { noted.of(&service, &slot) };
-            unhealthy += u64::from(was_long && before.may_be_healthy());
+            let assumed = assume(&service, &slot);
+            let is_unhealthy = assumed != Assumed::Healthy;
+            unhealthy += u64::from(assumed == Assumed::Dead && before.may_be_healthy());
             if before.healthy == is_unhealthy && before.may_be_healthy() {
                 let instance = Arc::new(Instance { healthy: !is_unhealthy, ..(*before).clone() });
                 registry.apply(Row::Instance(slot.key(service.key()), Some(instance)), 0, false);
             }
-            if is_dead {
+            if assumed == Assumed::Dead {
                 slot.presume_dead(slot.last_beat_ms());
             }
         }

@@ -22,8 +22,15 @@ pub(super) const RETRY_PAUSE: (Duration, Duration) = (Duration::from_millis(200)
 const DEPARTED_PART: u64 = 10;
 
 impl Committer {
-    /// Returns the time until the next call of [`look_after_store`](Self::look_after_store).
-    pub(super) fn pause(&self) -> Duration {
+    /// Returns the time until the next call of [`look_after_store`](Self::look_after_store), if it has last `looked`
+    /// then. A sync has its own deadline, because the durability mode promises it.
+    pub(super) fn until_upkeep(&self, looked: Instant) -> Duration {
+        let until_sync =
+            self.store.sync_due_ms().map(|due_ms| Duration::from_millis(due_ms.saturating_sub(wall_now_ms())));
+        self.pause().saturating_sub(looked.elapsed()).min(until_sync.unwrap_or(Duration::MAX))
+    }
+
+    fn pause(&self) -> Duration {
         match self.store.is_compacting() {
             true if self.store.room().strain(Bound::Data) >= strain::WAIT => COMPACTION_PAUSE.1,
             true => COMPACTION_PAUSE.0,
@@ -62,6 +69,7 @@ impl Committer {
         self.store.note_ahead(self.time.ahead_ms());
         let ticked = self.store.tick(wall_now_ms(), rows);
         self.feed.iter().for_each(|feed| feed.note_alive(self.store.noted_ms()));
+        self.presumptions.look_after(&self.registry, &mut self.store, now);
         let is_compaction_due = self.measure();
         let done = match self.retry {
             Some((at, pause)) if now >= at => return self.mend(pause),

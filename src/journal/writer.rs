@@ -45,6 +45,17 @@ pub(super) enum Job {
     Stop,
 }
 
+/// What the journal is told about the start of the node.
+pub(super) struct Start {
+    /// The registry as it was restored, and the entries about that.
+    pub(super) present: Present,
+    pub(super) entries: Vec<Entry>,
+    /// The Unix time in ms at which the node was last alive.
+    pub(super) alive_ms: u64,
+    /// The cause if the journal ends before that: a power cut has taken its end, or it could not be written.
+    pub(super) loss: Why,
+}
+
 /// What one transaction writes.
 #[derive(Default)]
 struct Batch {
@@ -86,12 +97,11 @@ pub(super) struct Writer {
 }
 
 impl Writer {
-    /// Writes the journal until the node stops. `start` is the registry as it was restored, the entries about that, and
-    /// the Unix time in ms at which the node was last alive.
+    /// Writes the journal until the node stops.
     pub(super) fn run(
         options: Options,
         (registry, room, shared): (Arc<Registry>, Arc<Room>, Arc<Shared>),
-        start: (Present, Vec<Entry>, u64),
+        start: Start,
         jobs: &Receiver<Job>,
     ) {
         // The journal still writes to the folder after the store has closed.
@@ -104,7 +114,7 @@ impl Writer {
             Ok(database) => database,
             Err(error) => return tracing::error!(%error, "this node has no journal"),
         };
-        let (now, started_ms) = (Instant::now(), start.0.at_ms);
+        let (now, started_ms) = (Instant::now(), start.present.at_ms);
         let pace = Pace::new(now, options.max_delay);
         let mut writer = Self {
             options,
@@ -120,9 +130,9 @@ impl Writer {
             lists_from: now,
             started_ms,
             start_id: None,
-            started: start.0.at,
+            started: start.present.at,
             last_ms: started_ms,
-            looked: start.0.at,
+            looked: start.present.at,
             file_last_id: 0,
         };
         if let Some(error) = failure {
@@ -183,7 +193,7 @@ impl Writer {
     }
 
     /// Notes the downtime, and what has changed since the journal was last written.
-    fn begin(&mut self, (mut present, mut entries, alive_ms): (Present, Vec<Entry>, u64)) {
+    fn begin(&mut self, Start { mut present, mut entries, alive_ms, loss }: Start) {
         // Wait until the disk has been measured. Before that, lists of any size seem to fit, and writing them could use
         // up the free space that the store needs for a compaction.
         while self.room.awaits_first_survey() {
@@ -201,8 +211,8 @@ impl Writer {
         if is_cut_off && (ended_ms + OUTLIVED_MS..present.at_ms).contains(&alive_ms) {
             let detail =
                 format!("{FILE} ends {} s before the store, so entries may be missing", (alive_ms - ended_ms) / 1_000);
-            entries.insert(0, describe::dropped(ended_ms, detail));
-            self.change(|database| database.skip_to(alive_ms, Why::Room));
+            entries.insert(0, Entry { cause: Some(loss), ..describe::dropped(ended_ms, detail) });
+            self.change(|database| database.skip_to(alive_ms, loss));
         }
         self.start_id = Some(self.database.marks.last_id);
         self.follow_back(present.at_ms, 0);

@@ -26,8 +26,8 @@ pub(super) async fn judge(app: Arc<App>, max_downtime_ms: u64) {
     tracing::warn!("the clock shows a time before the last stop, so the downtime is unknown until the clock is set");
     let downtime_ms = loop {
         let run_ms = restart.report.time_ms + began.elapsed().as_millis() as u64;
-        if let Some(downtime_ms) = date_ms().checked_sub(alive_ms.saturating_add(run_ms)) {
-            break downtime_ms;
+        if let Some(unseen_ms) = date_ms().checked_sub(alive_ms.saturating_add(run_ms)) {
+            break app.commit.last_ending.downtime_ms(unseen_ms, max_downtime_ms);
         }
         sleep(PAUSE).await;
     };

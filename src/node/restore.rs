@@ -112,6 +112,7 @@ pub(super) fn start_journal(
         },
         parts,
         restored,
+        started.commit.last_ending,
     )
 }
 

@@ -33,14 +33,14 @@ impl Pulse {
         self.0.as_ref().is_some_and(|(file, _)| file.write_whole_at(&encode(state, at_ms), 0).is_ok())
     }
 
+    /// Whether the file at `path` has a pulse, for whichever state.
+    pub(crate) fn exists(path: &Path) -> bool {
+        trusted_place(path).is_some()
+    }
+
     /// Returns the last time that was noted for exactly this `state` of the file at `path`.
     pub(crate) fn read(path: &Path, state: &[u8]) -> Option<u64> {
-        let place = place_of(path)?;
-        let found = fs::symlink_metadata(&place).ok()?;
-        if !found.is_file() || !is_trusted(&found, &fs::metadata(path).ok()?) {
-            return None;
-        }
-        let bytes = fs::read(place).ok()?;
+        let bytes = fs::read(trusted_place(path)?).ok()?;
         let at_ms = u64::from_be_bytes(*bytes.first_chunk()?);
         (bytes == encode(state, at_ms)).then_some(at_ms)
     }
@@ -58,6 +58,13 @@ impl Drop for Pulse {
 fn place_of(path: &Path) -> Option<PathBuf> {
     let Identity { device, number } = cfg!(target_os = "linux").then(|| Identity::at(path))??;
     Some(Path::new(FOLDER).join(format!("{PREFIX}{device}-{number}")))
+}
+
+/// Returns where the pulse of the file at `path` is, if there is one that counts.
+fn trusted_place(path: &Path) -> Option<PathBuf> {
+    let place = place_of(path)?;
+    let found = fs::symlink_metadata(&place).ok()?;
+    (found.is_file() && is_trusted(&found, &fs::metadata(path).ok()?)).then_some(place)
 }
 
 fn encode(state: &[u8], at_ms: u64) -> Vec<u8> {

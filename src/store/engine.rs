@@ -199,11 +199,6 @@ impl Engine {
         })
     }
 
-    /// Whether anything has been flushed since the last sync.
-    pub(super) fn has_unsynced(&self) -> bool {
-        self.unsynced_bytes.get() > 0
-    }
-
     /// Appends zeros to the file when needed, so that later syncs are faster (see [`super::runway`]). Call this after
     /// each synced write, with the number of its `rows`.
     pub(super) fn prepare_for_more(&mut self, rows: u64) {

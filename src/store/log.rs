@@ -13,17 +13,18 @@
 //! ```
 //!
 //! The file `CURRENT` names the first generation of the log, and the file `tail` holds the number of the last
-//! acknowledged batch. Two rules decide which batches count after a crash:
+//! synced batch. Two rules decide which batches count after a crash:
 //!
 //! 1. **A batch counts only in the generation where its number belongs.** A refused batch may have reached the disk
 //!    nevertheless. The next generation reuses its number, which makes the leftover invalid. Until then the tail says
 //!    where the valid batches end.
 //! 2. **All batches from `CURRENT` to `tail` must be readable.** A missing one is reported as damage. Batches after the
-//!    tail were never acknowledged. They are used up to the first gap.
+//!    tail may not have reached the disk. They are used up to the first gap.
 //!
 //! A compaction begins a new generation, copies everything that is still valid to it, verifies the copy, and then calls
 //! [`Log::drop_older`]. The older generations stay valid until then, so an interrupted compaction does no harm.
 
+mod checkpoints;
 mod draft;
 mod reading;
 
@@ -48,8 +49,6 @@ pub(super) use reading::{Generations, LogReport, last_checkpoint, read};
 /// A new file of the log is only begun when the disk has at least this many free bytes. With less space, one of the
 /// next writes would fail anyway.
 const MIN_FREE_BYTES: u64 = 1 << 20;
-/// Two readings of the same lead of the cluster's clock differ by up to this many ms.
-const LEAD_JITTER_MS: u64 = 10;
 /// This empty file shows that the log has held configurations, even if damage has taken every record that says so.
 pub(super) const CONFIGURATIONS_MARK: &str = "has-configurations";
 
@@ -155,31 +154,50 @@ impl Log {
         if self.tail.take_if(|tail| !tail.is_at(&self.folder.tail())).is_some() {
             self.mark_doubtful();
         }
-        let free = free_bytes(self.folder.path())?;
-        if free < MIN_FREE_BYTES {
-            return Err(format!("no space left on the device: {free} bytes are free"));
-        }
         // An earlier process may have been killed before its last batches were on disk, so that only the operating
         // system has them. Sync them now, before newer batches follow.
         self.sync_older().map_err(|error| {
             self.mark_doubtful();
             format!("the log can't be synced: {error}")
         })?;
-        let unable = |what: &str, error| format!("{what} can't be written: {}", explained(&error, self.folder.path()));
-        self.remove_stale_generations().map_err(|error| unable("a generation", error))?;
+        // A sound tail needs no space, and has to get the time even if no generation can begin. A damaged one stays until
+        // the damage can be stored.
+        if last_checkpoint(self.folder.path()).is_some() {
+            self.open_tail()?;
+        }
+        let free = free_bytes(self.folder.path())?;
+        if free < MIN_FREE_BYTES {
+            return Err(format!("no space left on the device: {free} bytes are free"));
+        }
+        self.remove_stale_generations().map_err(|error| self.unwritable("a generation", &error))?;
         let create = || Engine::create(&self.folder.generation(self.next)).map_err(std::io::Error::other);
         let engine = self.claim.change(self.next, create).map_err(|error| error.to_string())?;
         engine.insert_marker(format1::later_schema())?;
-        if self.tail.is_none() {
-            self.tail = Some(self.claim.open_tail(&self.checkpoint).map_err(|error| unable("the tail", error))?);
-        }
+        self.open_tail()?;
         if !matches!(self.folder.current(), Current::Names(_)) && self.older != OlderGenerations::Doubtful {
             let oldest = self.folder.generations().unwrap_or_default().first().copied().unwrap_or(self.next);
-            self.folder.set_current(oldest).map_err(|error| unable("CURRENT", error))?;
+            self.folder.set_current(oldest).map_err(|error| self.unwritable("CURRENT", &error))?;
         }
         self.first = self.next;
         self.engine = Some(engine);
         Ok(())
+    }
+
+    fn open_tail(&mut self) -> Result<(), String> {
+        if self.tail.is_none() {
+            self.tail =
+                Some(self.claim.open_tail(&self.checkpoint).map_err(|error| self.unwritable("the tail", &error))?);
+        }
+        Ok(())
+    }
+
+    fn unwritable(&self, what: &str, error: &std::io::Error) -> String {
+        format!("{what} can't be written: {}", explained(error, self.folder.path()))
+    }
+
+    /// Whether the disk is so full that one of the next writes will fail.
+    pub(super) fn lacks_space(&self) -> bool {
+        free_bytes(self.folder.path()).is_ok_and(|free| free < MIN_FREE_BYTES)
     }
 
     /// Claims the folder again if its disk is back under another device number. It must have exactly the batches of this
@@ -343,8 +361,9 @@ impl Log {
         Ok(())
     }
 
-    /// Hands all added batches to the operating system. If `is_synced` is true, also waits until they are on disk. Then
-    /// writes the number of the last batch to the file `tail`, so that the next start notices if a batch is missing.
+    /// Hands all added batches to the operating system, and checks that their file is still in its place. If
+    /// `is_synced` is true, also waits until they are on disk, and writes the number of the last one to the file `tail`.
+    /// The next start then notices if one is missing.
     pub(super) fn record(&mut self, is_synced: bool) -> Result<(), String> {
         let engine = self.engine()?;
         let settled = engine.flush().and_then(|()| if is_synced { engine.sync() } else { Ok(()) });
@@ -353,14 +372,11 @@ impl Log {
             self.check_in_place()?;
         }
         self.last = self.next - 1;
-        self.checkpoint.batch = self.last;
-        self.write_checkpoint();
+        if is_synced {
+            self.checkpoint.batch = self.last;
+            self.write_checkpoint();
+        }
         Ok(())
-    }
-
-    /// Whether anything has been flushed since the last sync.
-    pub(super) fn has_unsynced(&self) -> bool {
-        self.engine.as_ref().is_some_and(Engine::has_unsynced)
     }
 
     /// See [`Engine::prepare_for_more`].
@@ -408,73 +424,13 @@ impl Log {
         self.next = self.last + 1;
         self.checkpoint.cut = self.next;
         self.write_checkpoint();
-        if let Some(Err(error)) = self.tail.as_deref().map(Tail::sync) {
-            tracing::warn!("the tail can't be synced: {error}");
-        }
+        self.sync_checkpoint();
         // Remove the newest folder of the log if it contains no valid data.
         if self.first == self.next
             && self.has_folder()
             && let Err(error) = self.remove(self.first)
         {
             tracing::warn!("{} is unused but can't be removed: {error}", Folder::name(self.first));
-        }
-    }
-
-    /// Writes the current time to the file `tail`, so that the next start knows how long the node was down. `rows` is
-    /// the number of rows that the node holds, and `logged_rows` also counts the outdated rows in the log.
-    /// `is_complete` is true when the log contains every row of the node.
-    pub(super) fn note_alive(&mut self, rows: u64, logged_rows: u64, wall_now_ms: u64, is_complete: bool) {
-        self.checkpoint.rows = rows;
-        self.checkpoint.logged_rows = logged_rows;
-        self.checkpoint.alive_ms = wall_now_ms;
-        if is_complete {
-            self.checkpoint.complete_ms = wall_now_ms;
-        }
-        self.noted = self.checkpoint;
-        self.write_checkpoint();
-    }
-
-    /// Returns the time that [`note_alive`](Self::note_alive) has written last.
-    pub(super) fn noted_ms(&self) -> u64 {
-        self.noted.alive_ms
-    }
-
-    /// Does the job of [`note_alive`](Self::note_alive) without the disk, if only the time has changed since its
-    /// last call. Returns `false` if the caller has to use that method instead.
-    pub(super) fn note_rest(&mut self, rows: u64, wall_now_ms: u64) -> bool {
-        let (now, noted) = (self.checkpoint, self.noted);
-        let is_at_rest = self.is_writable()
-            && (now.batch, rows, noted.alive_ms) == (noted.batch, noted.rows, noted.complete_ms)
-            && now.ahead_ms.abs_diff(noted.ahead_ms) <= LEAD_JITTER_MS
-            && self.tail.as_ref().is_some_and(|tail| tail.prolong(&self.folder.tail(), wall_now_ms));
-        if is_at_rest {
-            self.checkpoint = Checkpoint { alive_ms: wall_now_ms, complete_ms: wall_now_ms, ..now };
-        }
-        is_at_rest
-    }
-
-    /// All nodes of a cluster share a clock. `ahead_ms` says by how many milliseconds the shared clock is ahead of this
-    /// machine's clock. The number is written to disk together with the next update of the file `tail`.
-    pub(super) fn note_ahead(&mut self, ahead_ms: u64) {
-        self.checkpoint.ahead_ms = ahead_ms;
-    }
-
-    /// Waits until the file `tail` is on disk. Does nothing if no batches have been recorded in it since the last call.
-    pub(super) fn sync_tail(&mut self) {
-        let Some(tail) = self.tail.as_ref().filter(|_| self.synced_tail != self.checkpoint.batch) else { return };
-        match tail.sync() {
-            Ok(()) => self.synced_tail = self.checkpoint.batch,
-            Err(error) => tracing::warn!("the tail can't be synced: {error}"),
-        }
-    }
-
-    fn write_checkpoint(&mut self) {
-        if let Some(tail) = &self.tail
-            && let Err(error) = tail.write(&self.checkpoint)
-        {
-            // Continue although the file `tail`, which says where the log ends, is now outdated. In the worst case the
-            // next start doesn't notice that the end of the log is missing. That is better than refusing writes now.
-            tracing::warn!("the tail can't be written: {error}");
         }
     }
 

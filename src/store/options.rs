@@ -82,6 +82,15 @@ pub struct Options {
 }
 
 impl Options {
+    /// Returns after how many ms acknowledged rows are synced, in the modes that don't sync each batch.
+    pub(super) fn sync_period_ms(&self) -> Option<u64> {
+        match self.durability {
+            Durability::Interval => Some(self.interval_ms),
+            Durability::Written => Some(1_000),
+            Durability::Synced | Durability::Off => None,
+        }
+    }
+
     /// Returns the default settings for the data folder `dir`.
     pub fn new(dir: impl Into<PathBuf>) -> Self {
         Self { dir: dir.into(), ..Self::default() }

@@ -1,8 +1,8 @@
-//! Records in the file `tail` which batch of a log was acknowledged last, and when the node was last alive.
+//! Records in the file `tail` which batch of a log was synced last, and when the node was last alive.
 //!
 //! A log that has lost its last batches looks like a shorter log without damage. To detect such a loss, nacre writes
-//! the number of each batch to this file. It does so after the batch has become durable and before the write is
-//! acknowledged.
+//! the number of each batch to this file. It only does so after the batch is on disk, because the system may write this
+//! file back first. A power cut would then look like damage.
 //!
 //! The file has two slots of 80 bytes, which are written alternately. If a crash interrupts a write, the other slot is
 //! still valid. The file never grows, so it can be written even when the disk is full. Between the slots lies the
@@ -27,6 +27,9 @@ const SLOT_BYTES: usize = 80;
 /// of them.
 const SLOT_DISTANCE: u64 = 512;
 const SIGNATURE_AT: u64 = 256;
+/// These letters follow the checksum of a slot if their flags are set. Releases up to 0.4.0 ignore them and write zeros.
+const RUNNING: u8 = b'R';
+const HAS_NOTE: u8 = b'N';
 
 /// The content of the file `tail`. It says where the log ends and when the node was last running.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -50,6 +53,10 @@ pub(super) struct Checkpoint {
     /// All nodes of a cluster share a clock. This is the number of milliseconds by which the shared clock was ahead of
     /// this machine's clock when this checkpoint was written.
     pub(super) ahead_ms: u64,
+    /// Whether the node ran on after `alive_ms`, instead of closing the store.
+    pub(super) is_running: bool,
+    /// See [`Store::vouch_for_note`](super::Store::vouch_for_note).
+    pub(super) has_note: bool,
 }
 
 /// The result of reading the file `tail`, which says where the log ends.
@@ -146,6 +153,11 @@ impl Tail {
         last.is_some_and(|(count, checkpoint)| written.pulse.write(path, &slot_body(count, &checkpoint), now_ms))
     }
 
+    /// Writes a pulse that prolongs no checkpoint. If the next start finds it, the machine has not gone down.
+    pub(super) fn begin_pulse(&self, path: &Path) {
+        self.written.lock().pulse.write(path, &[], 0);
+    }
+
     /// Waits until everything that was written to the file is on disk.
     pub(super) fn sync(&self) -> io::Result<()> {
         sync_content(&self.file).inspect_err(|_| self.written.lock().slots = [None; 2])
@@ -161,8 +173,11 @@ impl Tail {
         let written = self.written.lock();
         let mut pairs = written.slots.into_iter().zip(slots(&self.file));
         drop(written);
+        // The checksum doesn't cover the flags, so damage can change them.
+        let checked = |(count, checkpoint)| (count, Checkpoint { is_running: false, has_note: false, ..checkpoint });
         // A disk that has lost a write also shows other content, but then it fails the sync.
-        pairs.any(|(own, found)| own.zip(found).is_some_and(|(own, found)| own != found)) && self.sync().is_ok()
+        pairs.any(|(own, found)| own.zip(found).is_some_and(|(own, found)| checked(own) != checked(found)))
+            && self.sync().is_ok()
     }
 }
 
@@ -186,7 +201,7 @@ fn newest(file: &File) -> Option<(u64, Checkpoint)> {
 
 fn slot_body(count: u64, checkpoint: &Checkpoint) -> Vec<u8> {
     let mut slot = MAGIC.to_vec();
-    let Checkpoint { batch, cut, rows, logged_rows, alive_ms, complete_ms, ahead_ms } = *checkpoint;
+    let Checkpoint { batch, cut, rows, logged_rows, alive_ms, complete_ms, ahead_ms, .. } = *checkpoint;
     for number in [count, batch, cut, rows, logged_rows, alive_ms, complete_ms, ahead_ms] {
         slot.extend(number.to_be_bytes());
     }
@@ -196,13 +211,14 @@ fn slot_body(count: u64, checkpoint: &Checkpoint) -> Vec<u8> {
 fn encode(count: u64, checkpoint: &Checkpoint) -> Vec<u8> {
     let mut slot = slot_body(count, checkpoint);
     slot.extend(crc32fast::hash(&slot).to_be_bytes());
+    slot.extend([RUNNING * u8::from(checkpoint.is_running), HAS_NOTE * u8::from(checkpoint.has_note)]);
     slot.resize(SLOT_BYTES, 0);
     slot
 }
 
 fn decode(slot: &[u8; SLOT_BYTES]) -> Option<(u64, Checkpoint)> {
     let (body, rest) = slot.split_first_chunk::<72>()?;
-    let (crc, _) = rest.split_first_chunk::<4>()?;
+    let (crc, flags) = rest.split_first_chunk::<4>()?;
     if crc32fast::hash(body) != u32::from_be_bytes(*crc) {
         return None;
     }
@@ -216,6 +232,8 @@ fn decode(slot: &[u8; SLOT_BYTES]) -> Option<(u64, Checkpoint)> {
         alive_ms: numbers.next()?,
         complete_ms: numbers.next()?,
         ahead_ms: numbers.next()?,
+        is_running: flags.first() == Some(&RUNNING),
+        has_note: flags.get(1) == Some(&HAS_NOTE),
     };
     Some((count, checkpoint))
 }

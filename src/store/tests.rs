@@ -8,6 +8,7 @@ mod format;
 mod kill;
 mod levels;
 mod model;
+mod modes;
 mod newest;
 mod power;
 mod restart;

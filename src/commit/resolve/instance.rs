@@ -89,11 +89,16 @@ fn register_numbered(
     // true on a node with peers.
     let has_peers = key.ephemeral && visible.registry.unlisted().is_kept();
     // The first registration of a copied instance is stored too, so that later ones count as changes by the client.
-    let is_same = |known: &Instance| *known == instance && !connected::is_copy(known);
+    let is_same = |known: &Instance| {
+        // The health of an ephemeral instance isn't logged, so a registration that only heals needs no row.
+        let is_healed = || key.ephemeral && !known.healthy && Instance { healthy: true, ..known.clone() } == instance;
+        (*known == instance || is_healed()) && !connected::is_copy(known)
+    };
     let is_known = !has_peers && found.slot.as_ref().is_some_and(|slot| slot.with(is_same));
     if service_row.is_none() && is_known {
+        let healing = Step::health(found.clone(), instance.healthy);
         let mut resolved = if by_connection { Resolved::renew(found) } else { Resolved::notify(found, true) };
-        resolved.steps.extend(revival);
+        resolved.steps.extend(healing.or(revival));
         return Ok(resolved);
     }
     let mut steps = Vec::with_capacity(2);
@@ -172,7 +177,7 @@ pub(super) fn deregister(registry: &Registry, key: &InstanceKey) -> Result<Resol
 /// Replaces the properties of an instance. If no cluster of the service has an instance with this IP address and port,
 /// the caller gets an error that contains `text`, a description of the instance. If only another cluster has one, a new
 /// instance is added to the cluster in `key`.
-pub(super) fn replace(visible: Visible<'_>, key: &InstanceKey, instance: Instance, text: &str) -> Result<Resolved> {
+pub(super) fn replace(visible: Visible<'_>, key: &InstanceKey, mut instance: Instance, text: &str) -> Result<Resolved> {
     let (namespace, name) = (&key.service.namespace, &key.service.name);
     let Some(service) = visible.service(&key.service) else {
         return Err(Error::Refused(format!("service not found, namespace: {namespace}, service: {name}")));
@@ -184,7 +189,13 @@ pub(super) fn replace(visible: Visible<'_>, key: &InstanceKey, instance: Instanc
     if !is_known {
         return Err(Error::Refused(format!("instance not exist: {text}")));
     }
-    register(visible, key, instance)
+    // An update comes from an operator, and is no sign that a client is back. So a presumption stays.
+    if visible.find(key).slot.is_some_and(|slot| slot.is_presumed_dead()) && !instance.is_marked() {
+        instance.healthy = false;
+    }
+    let mut resolved = register(visible, key, instance)?;
+    resolved.steps.retain(|step| !matches!(step, Step::Revive(..)));
+    Ok(resolved)
 }
 
 /// Finds the instance at an address. If there is a persistent and an ephemeral instance, the persistent one is

@@ -9,12 +9,12 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::io::{ErrorKind, Write};
-use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
+use super::{Assumed, note_path};
 use crate::registry::{Registry, Service, Slot};
-use crate::store::{Durability, Options, claim, replace_file};
+use crate::store::{Options, claim, replace_file};
 
 const FILE: &str = "unhealthy.json";
 
@@ -24,21 +24,14 @@ pub(in crate::commit) struct Unhealthy {
     /// The time with which the store was closed, in Unix ms.
     stopped_ms: u64,
     instances: BTreeSet<(u64, u64)>,
+    /// The note of `presumptions` has these too, but releases up to 0.4.0 only know this file.
     presumed_dead: BTreeSet<(u64, u64)>,
-}
-
-fn path(options: &Options) -> Option<PathBuf> {
-    (options.durability != Durability::Off).then(|| options.dir.join(FILE))
-}
-
-fn is_member(registry: &Registry) -> bool {
-    registry.unlisted().is_kept()
 }
 
 impl Unhealthy {
     /// Writes the file for a store that is about to be closed with the time `stopped_ms`.
     pub(in crate::commit) fn write(registry: &Registry, options: &Options, stopped_ms: u64) {
-        let Some(path) = path(options).filter(|_| !is_member(registry)) else { return };
+        let Some(path) = note_path(registry, options, FILE) else { return };
         let mut note = Self { stopped_ms, ..Self::default() };
         for service in registry.services() {
             for slot in service.slots().iter().filter(|slot| slot.is_ephemeral() && !slot.with(|known| known.healthy)) {
@@ -56,7 +49,7 @@ impl Unhealthy {
 
     /// Reads and removes the file. It only counts if the store was last in use at `alive_ms`.
     pub(super) fn take(registry: &Registry, options: &Options, alive_ms: Option<u64>) -> Self {
-        let Some(path) = path(options) else { return Self::default() };
+        let Some(path) = note_path(registry, options, FILE) else { return Self::default() };
         let read = claim::check(&path).and_then(|()| fs::read(&path)).and_then(|bytes| {
             // A file that stays does no harm, because the time of the store moves on.
             let _ = fs::remove_file(&path);
@@ -65,15 +58,17 @@ impl Unhealthy {
         if let Some(error) = read.as_ref().err().filter(|error| error.kind() != ErrorKind::NotFound) {
             tracing::warn!(%error, "{FILE} can't be read, so unhealthy instances are healthy until their timeout");
         }
-        read.ok().filter(|note| Some(note.stopped_ms) == alive_ms && !is_member(registry)).unwrap_or_default()
+        read.ok().filter(|note| Some(note.stopped_ms) == alive_ms).unwrap_or_default()
     }
 
-    /// Returns whether an instance was unhealthy, and whether it was presumed dead.
-    pub(super) fn of(&self, service: &Service, slot: &Slot) -> (bool, bool) {
+    pub(super) fn of(&self, service: &Service, slot: &Slot) -> Assumed {
         if self.instances.is_empty() {
-            return (false, false);
+            return Assumed::Healthy;
         }
-        let hashes = (service.number(), slot.address());
-        (self.instances.contains(&hashes), self.presumed_dead.contains(&hashes))
+        match (service.number(), slot.address()) {
+            hashes if self.presumed_dead.contains(&hashes) => Assumed::Dead,
+            hashes if self.instances.contains(&hashes) => Assumed::Unhealthy,
+            _ => Assumed::Healthy,
+        }
     }
 }

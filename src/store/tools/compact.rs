@@ -84,13 +84,15 @@ pub(super) fn rewrite(job: &Job<'_>, mut store: Store, rows: Rows, dir: &Path, o
         written += 1;
         (job.progress)("writing rows", written, Some(all));
     }))?;
-    let Checkpoint { alive_ms, complete_ms, ahead_ms, .. } = old;
+    let Checkpoint { alive_ms, complete_ms, ahead_ms, is_running, has_note, .. } = old;
     store.close(all, alive_ms)?;
     let _lock = Lock::take(dir)?;
     let tail = Folder::at(dir).tail();
     let failed = |why: &dyn fmt::Display| Error::Storage(format!("{} can't be written: {why}", tail.display()));
     let closed = log::last_checkpoint(dir).ok_or_else(|| failed(&"it is unreadable"))?;
-    Tail::open(&tail, &Checkpoint { complete_ms, ahead_ms, ..closed }).map(drop).map_err(|error| failed(&error))
+    Tail::open(&tail, &Checkpoint { complete_ms, ahead_ms, is_running, has_note, ..closed })
+        .map(drop)
+        .map_err(|error| failed(&error))
 }
 
 impl fmt::Display for Compacted {

@@ -1,0 +1,209 @@
+//! Lets a single node remember which instances it presumes dead, however its process ends.
+//!
+//! The *note* is a file of cells. Each has the hash of such an instance, or zeros, in eight bytes with the lowest first.
+//! The file has a cell for every instance in advance, and is only overwritten in place. So it works on a full disk, a
+//! client's return costs one small write, and an interrupted write leaves each cell either old or new.
+//!
+//! **The note never hides a client that is back.** A cell is cleared and synced before its instance is listed again, and
+//! a note that can't be updated is removed. The note only counts while the store's tail vouches for it, which ends
+//! when an earlier release runs in the folder. A member has no note, because its peers may hear the clients.
+
+use std::fs::{self, File};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
+
+use foldhash::HashMap;
+
+use crate::commit::resolve::Step;
+use crate::model::{InstanceKey, Row};
+use crate::os::files::AtOffset;
+use crate::os::rights::WithMode;
+use crate::os::sync::{sync_content, sync_folder};
+use crate::registry::{Registry, Service, Slot, digest};
+use crate::store::{Options, Store, claim};
+
+const FILE: &str = "presumed-dead";
+const CELL_BYTES: usize = 8;
+/// The file has at least this many cells, which fill one block.
+const MIN_CELLS: usize = 512;
+/// New presumptions are written, and the file is looked after, at this interval.
+const PAUSE: Duration = Duration::from_secs(1);
+
+/// One noted instance. Its cell outlasts its expiry, because a crash may still take that.
+struct Cell {
+    index: usize,
+    slot: Weak<Slot>,
+}
+
+/// The note, as the committer keeps it.
+#[derive(Default)]
+pub(in crate::commit) struct Presumptions {
+    /// `None` if this node keeps no note.
+    path: Option<PathBuf>,
+    cells: HashMap<u64, Cell>,
+    /// Whether the file may lack an instance that is presumed dead.
+    is_behind: bool,
+    /// Whether the last look has found no noted instance that is still presumed dead.
+    has_served: bool,
+    looked: Option<Instant>,
+}
+
+fn hash_of_slot(service: &Service, slot: &Slot) -> u64 {
+    digest::of_pair(service.number(), slot.address())
+}
+
+fn hash_of_key(key: &InstanceKey) -> u64 {
+    digest::of_pair(
+        digest::of_service(&key.service),
+        digest::of_address(&key.cluster, &key.ip, key.port, key.ephemeral),
+    )
+}
+
+/// Returns the hash of the instance that clients may get after this step.
+fn offered_by(step: &Step) -> Option<u64> {
+    match step {
+        Step::Revive(service, slot) | Step::SetHealth { service, slot, healthy: true, .. } => {
+            Some(hash_of_slot(service, slot))
+        }
+        Step::Row { row: Row::Instance(key, Some(instance)), found, .. } if instance.is_listed() => {
+            let stays_dead = !instance.healthy && found.slot.as_deref().is_some_and(Slot::is_presumed_dead);
+            (!stays_dead).then(|| hash_of_key(key))
+        }
+        _ => None,
+    }
+}
+
+fn presumes(step: &Step) -> bool {
+    match step {
+        Step::SetHealth { slot, healthy: false, .. } => slot.is_presumed_dead(),
+        Step::Conceal(_) => true,
+        _ => false,
+    }
+}
+
+/// Opens the file, lets `write` change it, and syncs it.
+fn update(path: &Path, may_create: bool, write: impl FnOnce(&File) -> io::Result<()>) -> io::Result<()> {
+    claim::check(path)?;
+    let file = File::options().write(true).create(may_create).truncate(false).with_mode(0o640).open(path)?;
+    write(&file)?;
+    sync_content(&file)
+}
+
+fn sync_name(path: &Path) -> io::Result<()> {
+    path.parent().map_or(Ok(()), sync_folder)
+}
+
+impl Presumptions {
+    /// Reads the note that the last run has left.
+    pub(super) fn read(registry: &Registry, options: &Options, store: &mut Store) -> Self {
+        let mut note = Self { path: super::note_path(registry, options, FILE), ..Self::default() };
+        match note.path.as_ref().filter(|_| store.vouches_for_note()).map(fs::read) {
+            Some(Ok(bytes)) => {
+                let hashes = bytes.as_chunks::<CELL_BYTES>().0.iter().map(|cell| u64::from_le_bytes(*cell));
+                let noted = hashes.enumerate().filter(|(_, hash)| *hash != 0);
+                note.cells = noted.map(|(index, hash)| (hash, Cell { index, slot: Weak::new() })).collect();
+            }
+            Some(Err(error)) => {
+                tracing::warn!(%error, "{FILE} can't be read, so dead instances may be listed until their timeout")
+            }
+            None => {}
+        }
+        store.vouch_for_note(!note.cells.is_empty());
+        note
+    }
+
+    pub(super) fn has(&self, service: &Service, slot: &Slot) -> bool {
+        !self.cells.is_empty() && self.cells.contains_key(&hash_of_slot(service, slot))
+    }
+
+    /// Clears the cells of the instances that `steps` bring back. Call this before the steps are stored or applied.
+    pub(in crate::commit) fn precede<'s>(&mut self, steps: impl Iterator<Item = &'s Step>, store: &mut Store) {
+        let Some(path) = &self.path else { return };
+        let mut cleared = Vec::new();
+        for step in steps {
+            self.is_behind |= presumes(step);
+            if !self.cells.is_empty() {
+                cleared.extend(offered_by(step).and_then(|hash| self.cells.remove(&hash)));
+            }
+        }
+        if cleared.is_empty() || !store.vouches_for_note() {
+            return;
+        }
+        let clear = |file: &File| {
+            cleared.iter().try_for_each(|cell| file.write_whole_at(&[0; CELL_BYTES], (cell.index * CELL_BYTES) as u64))
+        };
+        if let Err(error) = update(path, false, clear) {
+            // Either of these two steps is enough, and a failing disk may allow only one.
+            store.vouch_for_note(false);
+            let removed = claim::check(path).and_then(|()| fs::remove_file(path)).and_then(|()| sync_name(path));
+            tracing::warn!(%error, ?removed, "{FILE} can't be updated, so it doesn't count until it is written anew");
+            self.is_behind = true;
+        }
+    }
+
+    /// Does what is due: adds new presumptions, lets the file grow with the registry, and ends a note that has served.
+    pub(in crate::commit) fn look_after(&mut self, registry: &Registry, store: &mut Store, now: Instant) {
+        let Some(path) = &self.path else { return };
+        if self.looked.is_none_or(|looked| now >= looked + PAUSE) {
+            // The first instance gets its cell without a pause.
+            self.looked = (registry.instance_count() > 0).then_some(now);
+            if self.is_behind {
+                self.catch_up(registry, store);
+            } else if cells_in(path) < registry.instance_count() {
+                self.write(registry, store);
+            }
+            let mut slots = self.cells.values().filter_map(|cell| cell.slot.upgrade());
+            self.has_served = slots.all(|slot| slot.is_gone() || !slot.is_presumed_dead());
+        }
+        if self.has_served && store.is_synced() {
+            self.cells = HashMap::default();
+            store.vouch_for_note(false);
+        }
+    }
+
+    /// Notes all instances that are presumed dead now.
+    pub(super) fn catch_up(&mut self, registry: &Registry, store: &mut Store) {
+        if self.path.is_none() {
+            return;
+        }
+        let taken: foldhash::HashSet<_> = self.cells.values().map(|cell| cell.index).collect();
+        let mut free = (0..).filter(|index| !taken.contains(index));
+        for service in registry.services() {
+            for slot in service.slots().iter().filter(|slot| slot.is_presumed_dead() && slot.for_clients().is_none()) {
+                let new = || Cell { index: free.next().unwrap_or_default(), slot: Weak::new() };
+                self.cells.entry(hash_of_slot(&service, slot)).or_insert_with(new).slot = Arc::downgrade(slot);
+            }
+        }
+        self.is_behind = false;
+        if !self.cells.is_empty() {
+            self.write(registry, store);
+        }
+    }
+
+    /// Writes the whole file. After a failure, the next look tries again.
+    fn write(&mut self, registry: &Registry, store: &mut Store) {
+        let Some(path) = &self.path else { return };
+        let needed = self.cells.values().map(|cell| cell.index + 1).fold(registry.instance_count(), usize::max);
+        let mut content = vec![[0; CELL_BYTES]; needed.max(cells_in(path)).max(MIN_CELLS).next_power_of_two()];
+        for (hash, cell) in &self.cells {
+            if let Some(bytes) = content.get_mut(cell.index) {
+                *bytes = hash.to_le_bytes();
+            }
+        }
+        match update(path, true, |file| file.write_whole_at(content.as_flattened(), 0)).and_then(|()| sync_name(path)) {
+            Ok(()) => store.vouch_for_note(!self.cells.is_empty()),
+            Err(error) if self.cells.is_empty() => tracing::debug!(%error, "{FILE} can't grow in advance"),
+            Err(error) => {
+                tracing::warn!(%error, "{FILE} can't be written, so a restart may list dead instances until their timeout");
+                self.is_behind = true;
+            }
+        }
+    }
+}
+
+/// Returns how many cells the file has.
+fn cells_in(path: &Path) -> usize {
+    fs::metadata(path).map_or(0, |file| file.len() as usize / CELL_BYTES)
+}
