@@ -387,8 +387,8 @@ pub(crate) fn name_members(server: &Server, addresses: &[SocketAddr]) {
 }
 
 /// A TCP port that no other test takes while this value lives, even if nothing listens there for a while.
-struct Port {
-    number: u16,
+pub(crate) struct Port {
+    pub(crate) number: u16,
     /// The UDP port of the same number, by which tests in other processes see the reservation too.
     _mark: UdpSocket,
 }
@@ -396,7 +396,7 @@ struct Port {
 impl Port {
     /// Finds a free port. It lies below the range from which the system takes the ports of clients. Otherwise a
     /// connection of a test could occupy the port of a killed node before that node starts again.
-    fn reserve() -> Self {
+    pub(crate) fn reserve() -> Self {
         for _ in 0..1_000 {
             let address = SocketAddr::from((Ipv4Addr::LOCALHOST, fastrand::u16(10_240..32_000)));
             if let Ok(mark) = UdpSocket::bind(address)

@@ -114,6 +114,8 @@ pub(crate) struct Client {
     connection: JoinHandle<()>,
     /// Whether the client answers the requests of the server.
     pub(crate) answers: bool,
+    /// How long [`try_request`](Self::try_request) waits for an answer.
+    pub(crate) patience: Duration,
     headers: Vec<(String, String)>,
 }
 
@@ -147,7 +149,16 @@ impl Client {
         let connection = tokio::spawn(async { drop(serving.await) });
         let origin = format!("http://127.0.0.1:{port}").parse().expect("an address");
         let grpc = Grpc::with_origin(Connection(sender.clone()), origin).max_decoding_message_size(100 << 20);
-        Some(Self { grpc, sender, to_server: None, from_server: None, connection, answers: true, headers: Vec::new() })
+        Some(Self {
+            grpc,
+            sender,
+            to_server: None,
+            from_server: None,
+            connection,
+            answers: true,
+            patience: PATIENCE,
+            headers: Vec::new(),
+        })
     }
 
     /// Connects like a Java client of this version.
@@ -238,7 +249,7 @@ impl Client {
         self.headers.iter().for_each(|(name, value)| payload.set_header(name, value));
         self.grpc.ready().await.map_err(|error| error.to_string())?;
         let answer = self.grpc.unary(tonic::Request::new(payload), path("/Request/request"), PayloadCodec);
-        let answer = timeout(PATIENCE, answer).await.map_err(|_| "no answer")?;
+        let answer = timeout(self.patience, answer).await.map_err(|_| "no answer")?;
         Ok(read(answer.map_err(|status| status.to_string())?.get_ref()))
     }
 

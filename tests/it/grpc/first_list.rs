@@ -10,7 +10,7 @@ use tokio::time::sleep;
 
 use super::client::Client;
 use super::{Node, query};
-use crate::clock::wrong_by;
+use crate::clock::{set_by, wrong_by};
 use crate::requests::Requests;
 
 const IP: &str = "10.0.0.1";
@@ -158,6 +158,7 @@ async fn the_first_list_after_a_start() {
         (&[LongOrderly], Dead, Dead, Dead),
         (&[LongKill], Dead, Dead, Dead),
         (&[LongKill, Orderly], Dead, Dead, Dead),
+        (&[LongKill, Kill, Kill], Dead, Dead, Dead),
         (&[Orderly, Kill], Healthy, Healthy, Unhealthy),
         (&[Orderly, WithOldNote], Healthy, Healthy, Unhealthy),
     ] {
@@ -184,7 +185,9 @@ async fn the_first_list_after_a_start() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_downtime_is_judged_when_the_clock_is_set() {
-    let Some(behind) = wrong_by(-86_400) else { return };
+    if wrong_by(-86_400).is_none() {
+        return;
+    }
     for (set_to, first) in [("+0", Listed::Healthy), ("+1h", Listed::Dead)] {
         let mut scene = Scene::new(true).await;
         for (name, port, healthy) in [("well", 1, true), ("ill", 2, false), ("back", 3, true)] {
@@ -193,12 +196,7 @@ async fn a_downtime_is_judged_when_the_clock_is_set() {
         let server = &mut scene.node.server;
         let clock = server.home().join("clock");
         fs::write(&clock, "-1d").unwrap();
-        behind
-            .iter()
-            .filter(|(name, _)| *name != "FAKETIME")
-            .for_each(|(name, value)| server.set_variable(name, value));
-        server.set_variable("FAKETIME_TIMESTAMP_FILE", clock.to_str().unwrap());
-        server.set_variable("FAKETIME_CACHE_DURATION", "1");
+        set_by(&clock).iter().for_each(|(name, value)| server.set_variable(name, value));
         scene.restart(Restart::Orderly).await;
         let report = scene.node.server.restore_report();
         assert!(report["downtime_unknown"] == true && report["downtime_ms"].is_null(), "{report}");

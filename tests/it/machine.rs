@@ -1,0 +1,121 @@
+//! Gives a node a machine of its own, whose disk can fill up, whose clock can step, and whose power can fail.
+//!
+//! The machine is a mount namespace with its own `/dev/shm`, and with ext4 on an image in memory. A process holds the
+//! namespace until its input ends, so no mount outlives the test. All this needs root on Linux.
+
+use std::fs;
+use std::io::Read;
+use std::net::Ipv4Addr;
+use std::path::PathBuf;
+use std::process::{Child, Command, Stdio};
+
+use tempfile::TempDir;
+
+use crate::abilities::skip;
+use crate::clock;
+use crate::server::Server;
+
+const MAKE_DISK: &str = "mkdir memory disk && mount -n -t tmpfs memory memory &&
+    mkfs.ext4 -q -b 4096 -m 0 -N 2048 -J size=4 -E lazy_itable_init=0,lazy_journal_init=0 memory/image 2G";
+/// With `commit=600`, ext4 only commits its journal when somebody syncs.
+const MOUNT_DISK: &str = "mount -n -o loop,commit=600 memory/image disk";
+/// Writes back the files in its arguments, as Linux may do at any time. Then it shuts the file system down, with the
+/// ioctl `EXT4_IOC_SHUTDOWN` and the flag `NOLOGFLUSH`. That drops all that has not reached the device.
+const CUT_POWER: &str = r#"
+import ctypes, fcntl, os, struct, sys
+for path in sys.argv[1:]:
+    whole = ctypes.c_int64(0)
+    assert ctypes.CDLL(None).sync_file_range(os.open(path, os.O_RDONLY), whole, whole, 7) == 0
+fcntl.ioctl(os.open("disk", os.O_RDONLY), 0x8004587D, struct.pack("I", 2))
+"#;
+
+pub(crate) struct Machine {
+    holder: Child,
+    folder: TempDir,
+}
+
+impl Machine {
+    /// Sets up a machine. If that is not possible here, the test is reported as skipped.
+    pub(crate) fn for_test() -> Option<Self> {
+        Self::new().inspect_err(|why| skip("a test with a machine of its own", why)).ok()
+    }
+
+    pub(crate) fn new() -> Result<Self, String> {
+        let mut unshare = Command::new("unshare");
+        unshare.args(["--mount", "sh", "-c", "echo && exec cat"]).stdin(Stdio::piped()).stdout(Stdio::piped());
+        let holder = unshare.spawn().map_err(|error| format!("unshare: {error}"))?;
+        let mut machine = Self { holder, folder: tempfile::tempdir().expect("a temporary folder") };
+        let greeting = machine.holder.stdout.as_mut().expect("a pipe").read_exact(&mut [0]);
+        greeting.map_err(|_| "a mount namespace needs root")?;
+        machine.try_run(&format!("{MAKE_DISK} && {MOUNT_DISK}"))?;
+        machine.renew_shm();
+        machine.set_clock(0);
+        Ok(machine)
+    }
+
+    /// From its next start on, the node runs on this machine.
+    pub(crate) fn host(&self, server: &mut Server) {
+        let mut words = vec!["nsenter".to_owned(), self.entrance(), "env".to_owned()];
+        words.extend(clock::set_by(&self.path("clock")).iter().map(|(name, value)| format!("{name}={value}")));
+        server.move_to(Ipv4Addr::LOCALHOST, &words.iter().map(String::as_str).collect::<Vec<_>>());
+        server.add_flag(&format!("--data-dir={}", self.path("disk/data").display()));
+    }
+
+    /// Makes the node's wall clock wrong by `offset_s`. A running node sees that within two seconds.
+    pub(crate) fn set_clock(&self, offset_s: i64) {
+        fs::write(self.path("clock.new"), format!("{offset_s:+}s")).expect("a file for the clock");
+        fs::rename(self.path("clock.new"), self.path("clock")).expect("a file for the clock");
+    }
+
+    /// Gives the machine an empty `/dev/shm`, as a new container has.
+    pub(crate) fn renew_shm(&self) {
+        self.run("mount -n -t tmpfs shm /dev/shm");
+    }
+
+    pub(crate) fn fill_disk(&self) {
+        self.run("! fallocate -l 2G disk/ballast && ! cat /dev/zero > disk/ballast-rest && sync disk/ballast*");
+    }
+
+    pub(crate) fn free_disk(&self) {
+        self.run("rm disk/ballast* && sync disk");
+    }
+
+    /// Cuts the power and boots again. The node must have been killed. Of what it has not synced, only the content of
+    /// the files survives whose paths `is_written_back` chooses.
+    pub(crate) fn cut_power(&self, mut is_written_back: impl FnMut(&str) -> bool) {
+        let files = self.run("find disk/data -type f | sort");
+        let chosen = files.lines().filter(|path| is_written_back(path)).collect::<Vec<_>>().join(" ");
+        self.run(&format!("python3 -S -c '{CUT_POWER}' {chosen} && umount -n disk && {MOUNT_DISK}"));
+        self.renew_shm();
+    }
+
+    /// Runs a shell script that must succeed, and returns its output. The data folder is `disk/data` there.
+    fn run(&self, script: &str) -> String {
+        self.try_run(script).unwrap_or_else(|why| panic!("{why}"))
+    }
+
+    fn try_run(&self, script: &str) -> Result<String, String> {
+        let mut command = Command::new("nsenter");
+        command.args([&self.entrance(), "sh", "-c", &format!("cd \"$0\" || exit; {script}")]).arg(self.folder.path());
+        let output = command.output().map_err(|error| format!("nsenter: {error}"))?;
+        if !output.status.success() {
+            return Err(format!("{script}: {}", String::from_utf8_lossy(&output.stderr)));
+        }
+        Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+    }
+
+    fn entrance(&self) -> String {
+        format!("--mount=/proc/{}/ns/mnt", self.holder.id())
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.folder.path().join(name)
+    }
+}
+
+impl Drop for Machine {
+    fn drop(&mut self) {
+        // Waiting closes the holder's input first.
+        let _ = self.holder.wait();
+    }
+}

@@ -1,0 +1,102 @@
+//! Tests that a single node remembers whom it presumes dead, and never hides a client that is back.
+
+use std::fs;
+use std::time::Duration;
+
+use crate::program::{nacre, succeed};
+use crate::requests::{Requests, instance_target};
+use crate::server::Server;
+use crate::wait::wait_for_value;
+
+const DOWNTIME: &str = "NACRE_RESTORE_MAX_DOWNTIME_MS";
+pub(crate) const LASTING: &str = "metadata=preserved.heart.beat.timeout=600000,preserved.ip.delete.timeout=600000";
+const IP: &str = "127.0.0.9";
+
+/// Registers the instances with the ports 1 to 3.
+pub(crate) fn register_three(server: &Server) {
+    (1..=3).for_each(|port| server.register("s", IP, port, LASTING));
+}
+
+pub(crate) fn beat(server: &Server, port: u16) {
+    server.change("PUT", &format!("/v1/ns/instance/beat?serviceName=s&ip={IP}&port={port}"));
+}
+
+/// Returns the ports of the instances that clients get.
+pub(crate) fn offered(server: &Server) -> Vec<u64> {
+    let hosts = server.fetch("/v1/ns/instance/list?serviceName=s").hosts();
+    let mut ports: Vec<_> = hosts.iter().map(|host| host["port"].as_u64().unwrap()).collect();
+    ports.sort_unstable();
+    ports
+}
+
+/// Returns a node that presumes its three instances dead. Its further downtimes are short.
+fn after_long_downtime() -> Server {
+    let mut server = Server::start(&[]);
+    register_three(&server);
+    server.set_variable(DOWNTIME, "0");
+    server.term_and_restart();
+    server.set_variable(DOWNTIME, "300000");
+    server
+}
+
+#[test]
+fn only_its_own_client_brings_an_instance_back() {
+    for (methods, is_back) in [(&["PATCH", "PUT"][..], false), (&["POST"], true), (&["DELETE", "POST"], true)] {
+        let mut server = after_long_downtime();
+        beat(&server, 1);
+        for method in methods {
+            server.change(method, &instance_target("s", IP, 2, &format!("weight=2&{LASTING}")));
+        }
+        let expected: &[u64] = if is_back { &[1, 2] } else { &[1] };
+        assert_eq!(offered(&server), expected, "{methods:?}");
+        server.crash();
+        assert_eq!(offered(&server), expected, "{methods:?} and a kill");
+        server.kill9();
+        succeed(nacre().args(["store", "compact"]).arg(server.home().join("data")));
+        server.restart();
+        assert_eq!(offered(&server), expected, "{methods:?} and a compaction");
+    }
+}
+
+#[test]
+fn a_note_that_cannot_be_updated_does_not_count() {
+    let mut server = after_long_downtime();
+    let note = server.home().join("data/presumed-dead");
+    let stale = fs::read(&note).unwrap();
+    // The node writes a missing note anew, so it must not look in between.
+    server.signal("STOP");
+    fs::remove_file(&note).and_then(|()| fs::create_dir(&note)).unwrap();
+    server.signal("CONT");
+    beat(&server, 1);
+    server.kill9();
+    fs::remove_dir(&note).and_then(|()| fs::write(&note, stale)).unwrap();
+    server.restart();
+    assert_eq!(offered(&server), [1, 2, 3]);
+}
+
+#[test]
+fn a_note_that_was_removed_is_written_anew() {
+    let mut server = after_long_downtime();
+    let note = server.home().join("data/presumed-dead");
+    fs::remove_file(&note).unwrap();
+    beat(&server, 1);
+    let noted = || fs::read(&note).unwrap_or_default().chunks(8).filter(|cell| *cell != [0; 8]).count();
+    wait_for_value(Duration::from_secs(20), "a new note", 2, noted);
+    // The committer has finished with the note when it answers this.
+    beat(&server, 2);
+    server.crash();
+    assert_eq!(offered(&server), [1, 2]);
+}
+
+/// Such a release may have heard the clients. It leaves the note alone, and writes zeros in place of the tail's flags.
+#[test]
+fn a_note_does_not_count_after_a_run_of_an_earlier_release() {
+    let mut server = after_long_downtime();
+    server.kill9();
+    let path = server.home().join("data/tail");
+    let mut tail = fs::read(&path).unwrap();
+    tail.chunks_mut(512).for_each(|slot| slot[76..80].fill(0));
+    fs::write(path, tail).unwrap();
+    server.restart();
+    assert_eq!(offered(&server), [1, 2, 3]);
+}

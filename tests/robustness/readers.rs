@@ -1,0 +1,241 @@
+//! Plays those who read: they query, subscribe and listen over both transports, and record what they have.
+//!
+//! Each reader is one session. It ends with its first failure, and [`repeat`] begins the next one. A subscriber or
+//! listener only records what it has after a request has shown that its node is still the same process.
+
+use std::io::Read;
+use std::net::UdpSocket;
+use std::thread;
+
+use md5::{Digest, Md5};
+use parking_lot::Mutex;
+use serde_json::{Value, json};
+
+use crate::history::{Act, Answer, Complaint, Setting, Shown, Transport, View};
+use crate::stage::{SERVICE, Stage};
+use crate::transports::{Failure, Grpc, Http, Reply};
+
+/// The pause between two reads of a reader, in ms.
+const PERIOD_MS: u64 = 700;
+/// A 1.x subscriber asks for its list again after this many ms, which renews its subscription.
+const RENEWAL_MS: u64 = 7_000;
+
+pub(crate) type Reader = fn(&Stage<'_>) -> Reply<()>;
+pub(crate) const READERS: [Reader; 4] = [query_by_http, subscribe_by_udp, listen_by_http, follow_by_grpc];
+
+pub(crate) fn repeat(stage: &Stage<'_>, reader: Reader) {
+    while stage.wait(100) {
+        if let Err(Failure::Sent(answer @ (Answer::Refused(_) | Answer::NotFound))) = reader(stage) {
+            stage.complain(stage.now_ms().saturating_sub(PERIOD_MS), Complaint::RefusedRead(format!("{answer:?}")));
+        }
+    }
+}
+
+fn parse(text: &str) -> Value {
+    serde_json::from_str(text).unwrap_or_else(|error| panic!("{error}: {text}"))
+}
+
+/// Records a list. Like the client libraries, a reader leaves out the drained instances.
+fn record_list(stage: &Stage<'_>, from: u64, view: View, hosts: &Value) {
+    let hosts = hosts.as_array().expect("a list of instances");
+    let ports: Vec<_> = hosts.iter().map(|host| host["port"].as_u64()).collect();
+    for subject in stage.instances() {
+        let port = Some(stage.address(subject).port().into());
+        let shown = ports.iter().position(|listed| *listed == port).map(|at| &hosts[at]).map(|host| Shown {
+            version: host["metadata"]["version"].as_str().and_then(|text| text.parse().ok()).unwrap_or(u32::MAX),
+            setting: Setting {
+                weight: host["weight"].as_f64().expect("a weight") as u32,
+                is_enabled: host["enabled"] == true,
+            },
+            is_healthy: host["healthy"] == true,
+        });
+        stage.record(
+            subject,
+            from,
+            Act::Read(view, shown.filter(|shown| shown.setting.is_enabled || view == View::Catalog)),
+        );
+    }
+}
+
+fn record_text(stage: &Stage<'_>, subject: usize, from: u64, view: View, text: Option<&str>) {
+    let version = |text: &str| text.split(' ').next().and_then(|word| word.parse().ok()).unwrap_or(u32::MAX);
+    stage.record(subject, from, Act::Read(view, text.map(|text| Shown::plain(version(text)))));
+}
+
+fn md5(text: Option<&str>) -> String {
+    text.into_iter().flat_map(Md5::digest).map(|byte| format!("{byte:02x}")).collect()
+}
+
+fn if_found(reply: Reply<String>) -> Reply<Option<String>> {
+    if reply == Err(Failure::Sent(Answer::NotFound)) { Ok(None) } else { reply.map(Some) }
+}
+
+fn text_by_http(http: &mut Http, name: impl ToString) -> Reply<Option<String>> {
+    if_found(http.call("GET", "/cs/configs", &[("dataId", name.to_string()), ("group", "G".into())]))
+}
+
+fn text_by_grpc(grpc: &mut Grpc, subject: usize) -> Reply<Option<String>> {
+    let reply = grpc.call("ConfigQueryRequest", json!({"dataId": subject.to_string(), "group": "G"}));
+    if_found(reply.map(|answer| answer["content"].as_str().expect("a text").to_owned()))
+}
+
+fn service() -> (&'static str, String) {
+    ("serviceName", format!("G@@{SERVICE}"))
+}
+
+/// Asks for the list, and records it.
+pub(crate) fn list_by_http(stage: &Stage<'_>, http: &mut Http) -> Reply<()> {
+    let from = stage.now_ms();
+    let list = parse(&http.call("GET", "/ns/instance/list", &[service()])?);
+    record_list(stage, from, View::Query(Transport::Http), &list["hosts"]);
+    Ok(())
+}
+
+fn query_by_http(stage: &Stage<'_>) -> Reply<()> {
+    let mut http = Http::of_library(stage);
+    loop {
+        list_by_http(stage, &mut http)?;
+        let from = stage.now_ms();
+        let page = [service(), ("clusterName", "DEFAULT".into()), ("pageNo", "1".into()), ("pageSize", "99".into())];
+        record_list(stage, from, View::Catalog, &parse(&http.call("GET", "/ns/catalog/instances", &page)?)["list"]);
+        for subject in stage.configurations() {
+            let from = stage.now_ms();
+            record_text(
+                stage,
+                subject,
+                from,
+                View::Query(Transport::Http),
+                text_by_http(&mut http, subject)?.as_deref(),
+            );
+        }
+        let from = stage.now_ms();
+        if let Err(Failure::Sent(Answer::Refused(why))) = http.call("GET", "/console/health/readiness", &[]) {
+            stage.complain(from, Complaint::NotReady(why));
+        }
+        if !stage.wait(PERIOD_MS) {
+            return Ok(());
+        }
+    }
+}
+
+fn subscribe_by_udp(stage: &Stage<'_>) -> Reply<()> {
+    let socket = UdpSocket::bind("127.0.0.1:0").expect("a free port");
+    socket.set_nonblocking(true).expect("an open socket");
+    let port = socket.local_addr().expect("an address").port();
+    let subscription = [service(), ("udpPort", port.to_string()), ("clientIP", "127.0.0.1".into())];
+    let mut http = Http::of_library(stage);
+    loop {
+        let renewal_ms = stage.now_ms() + RENEWAL_MS;
+        let mut list = parse(&http.call("GET", "/ns/instance/list", &subscription)?);
+        while stage.now_ms() < renewal_ms {
+            let from = stage.now_ms();
+            while let Some(pushed) = receive_push(&socket) {
+                if pushed["lastRefTime"].as_u64() >= list["lastRefTime"].as_u64() {
+                    list = pushed;
+                }
+            }
+            http.call("GET", "/console/health/liveness", &[])?;
+            record_list(stage, from, View::Pushed(Transport::Http), &list["hosts"]);
+            if !stage.wait(PERIOD_MS) {
+                return Ok(());
+            }
+        }
+    }
+}
+
+/// Takes the next push that has arrived, acknowledges it, and returns its list.
+fn receive_push(socket: &UdpSocket) -> Option<Value> {
+    let mut datagram = vec![0; 1 << 16];
+    let (length, sender) = socket.recv_from(&mut datagram).ok()?;
+    let mut text = String::new();
+    if flate2::read::GzDecoder::new(&datagram[..length]).read_to_string(&mut text).is_err() {
+        text = String::from_utf8_lossy(&datagram[..length]).into_owned();
+    }
+    let push = parse(&text);
+    let ack = json!({"type": "push-ack", "lastRefTime": push["lastRefTime"].to_string(), "data": ""});
+    // The node may have ended meanwhile.
+    let _ = socket.send_to(ack.to_string().as_bytes(), sender);
+    Some(parse(push["data"].as_str().expect("a list")))
+}
+
+/// One thread waits in long polls, and another records what it has.
+fn listen_by_http(stage: &Stage<'_>) -> Reply<()> {
+    let mut witness = Http::of_library(stage);
+    let fetch = |http: &mut Http| -> Reply<Vec<_>> {
+        stage.configurations().map(|subject| Ok((subject, text_by_http(http, subject)?))).collect()
+    };
+    let texts = Mutex::new(fetch(&mut witness)?);
+    thread::scope(|scope| {
+        let polls = scope.spawn(|| {
+            let mut http = Http::of_library(stage);
+            while stage.wait(0) {
+                let line = |(subject, text): &(usize, Option<String>)| {
+                    format!("{subject}\u{2}G\u{2}{}\u{1}", md5(text.as_deref()))
+                };
+                let known = texts.lock().iter().map(line).collect();
+                if !http.call("POST", "/cs/configs/listener", &[("Listening-Configs", known)])?.trim().is_empty() {
+                    let fetched = fetch(&mut http)?;
+                    *texts.lock() = fetched;
+                }
+            }
+            Ok(())
+        });
+        while stage.wait(PERIOD_MS) && !polls.is_finished() {
+            let from = stage.now_ms();
+            let known = texts.lock().clone();
+            // Applications ask for optional configurations, and must be told that they don't exist.
+            text_by_http(&mut witness, "optional")?;
+            for (subject, text) in known {
+                record_text(stage, subject, from, View::Pushed(Transport::Http), text.as_deref());
+            }
+        }
+        polls.join().expect("the listener doesn't panic")
+    })
+}
+
+/// Fetches a text, and listens for its changes.
+fn listen_by_grpc(grpc: &mut Grpc, subject: usize) -> Reply<Option<String>> {
+    loop {
+        let text = text_by_grpc(grpc, subject)?;
+        let known = json!({"dataId": subject.to_string(), "group": "G", "md5": md5(text.as_deref())});
+        let answer = grpc.call("ConfigBatchListenRequest", json!({"listen": true, "configListenContexts": [known]}))?;
+        if answer["changedConfigs"].as_array().is_none_or(Vec::is_empty) {
+            return Ok(text);
+        }
+    }
+}
+
+/// Queries, subscribes and listens on one connection.
+fn follow_by_grpc(stage: &Stage<'_>) -> Reply<()> {
+    let mut grpc = Grpc::connect(stage)?;
+    let service = json!({"serviceName": SERVICE, "groupName": "G", "subscribe": true, "clusters": ""});
+    let mut list = grpc.call("SubscribeServiceRequest", service.clone())?;
+    let texts = stage.configurations().map(|subject| Ok((subject, listen_by_grpc(&mut grpc, subject)?)));
+    let mut texts = texts.collect::<Reply<Vec<_>>>()?;
+    while stage.wait(0) {
+        let from = stage.now_ms();
+        let queried = grpc.call("ServiceQueryRequest", service.clone())?;
+        record_list(stage, from, View::Query(Transport::Grpc), &queried["serviceInfo"]["hosts"]);
+        record_list(stage, from, View::Pushed(Transport::Grpc), &list["serviceInfo"]["hosts"]);
+        for (subject, text) in &texts {
+            record_text(
+                stage,
+                *subject,
+                from,
+                View::Query(Transport::Grpc),
+                text_by_grpc(&mut grpc, *subject)?.as_deref(),
+            );
+            record_text(stage, *subject, from, View::Pushed(Transport::Grpc), text.as_deref());
+        }
+        for (kind, content) in grpc.listen(PERIOD_MS)? {
+            if kind == "NotifySubscriberRequest" {
+                list = content;
+            } else if let Some((subject, text)) =
+                texts.iter_mut().find(|(subject, _)| content["dataId"] == subject.to_string())
+            {
+                *text = listen_by_grpc(&mut grpc, *subject)?;
+            }
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,161 @@
+//! Answers the judge's questions about the faults: when the node ran, when it could write, and what it may have lost.
+//!
+//! A fault takes effect at some moment of its span. Each answer takes the moment that favours the node.
+
+use crate::history::{Durability, End, Fault, History, MAX_DOWNTIME_MS, Span};
+
+/// The scheduler may delay anything by this many ms. A run with a longer stall is not judged.
+pub(crate) const SLACK_MS: u64 = 500;
+/// A node notices within this many ms that its disk has room again.
+const RECOVERY_MS: u64 = 3_000;
+/// libfaketime shows a step of the clock within this many ms.
+const CLOCK_LAG_MS: u64 = 2_000;
+
+pub(crate) struct Timeline<'h> {
+    history: &'h History,
+    /// The life of each process, from its launch to its end.
+    runs: Vec<Span>,
+    pauses: Vec<Span>,
+    /// The times in which the node was serving for certain, and was not paused.
+    awake: Vec<Span>,
+    /// The times in which a full disk may have kept the node from writing.
+    full: Vec<Span>,
+    /// The part of `awake` that is not in `full`.
+    writable: Vec<Span>,
+}
+
+/// Returns how many ms of `spans` lie `within` a time.
+fn overlap_ms(spans: &[Span], within: Span) -> u64 {
+    spans.iter().map(|span| span.to.min(within.to).saturating_sub(span.from.max(within.from))).sum()
+}
+
+fn without(mut spans: Vec<Span>, holes: &[Span]) -> Vec<Span> {
+    for hole in holes {
+        let sides =
+            |span: Span| [Span::new(span.from, span.to.min(hole.from)), Span::new(span.from.max(hole.to), span.to)];
+        spans = spans.into_iter().flat_map(sides).filter(|span| span.from < span.to).collect();
+    }
+    spans
+}
+
+fn is_launch(fault: Fault) -> bool {
+    matches!(fault, Fault::Start | Fault::FailedStart(_))
+}
+
+/// Pairs each fault that `opens` a state with the next one that `closes` it, or with the end of the run.
+fn pairs(history: &History, opens: fn(Fault) -> bool, closes: fn(Fault) -> bool) -> impl Iterator<Item = (Span, Span)> {
+    let openings = history.faults.iter().enumerate().filter(move |(_, (_, fault))| opens(*fault));
+    openings.map(move |(at, (first, _))| {
+        let closing = history.faults[at..].iter().find(|(_, fault)| closes(*fault));
+        (*first, closing.map_or(Span::new(history.end_ms, history.end_ms), |(last, _)| *last))
+    })
+}
+
+impl<'h> Timeline<'h> {
+    pub(crate) fn of(history: &'h History) -> Self {
+        let outer = |(first, last): (Span, Span)| Span::new(first.from, last.to);
+        let inner = |(first, last): (Span, Span)| Span::new(first.to, last.from);
+        let is_end = |fault| matches!(fault, Fault::End(_));
+        let runs = pairs(history, is_launch, is_end).map(outer).collect();
+        let serving = pairs(history, |fault| fault == Fault::Start, is_end).map(inner).collect();
+        let pauses =
+            || pairs(history, |fault| fault == Fault::Pause, |fault| matches!(fault, Fault::Resume | Fault::End(_)));
+        let awake = without(serving, &pauses().map(outer).collect::<Vec<_>>());
+        let recovered = |full: Span| {
+            let is_over = |to: &u64| overlap_ms(&awake, Span::new(full.to, *to)) >= RECOVERY_MS;
+            Span::new(full.from, (full.to..history.end_ms).step_by(10).find(is_over).unwrap_or(history.end_ms))
+        };
+        let full: Vec<_> = pairs(history, |fault| fault == Fault::FillDisk, |fault| fault == Fault::FreeDisk)
+            .map(outer)
+            .map(recovered)
+            .collect();
+        let writable = without(awake.clone(), &full);
+        Self { history, runs, pauses: pauses().map(inner).collect(), awake, full, writable }
+    }
+
+    pub(crate) fn awake_ms(&self, within: Span) -> u64 {
+        overlap_ms(&self.awake, within)
+    }
+
+    pub(crate) fn writable_ms(&self, within: Span) -> u64 {
+        overlap_ms(&self.writable, within)
+    }
+
+    /// Whether the node was serving throughout this time.
+    pub(crate) fn serves(&self, span: Span) -> bool {
+        self.awake.iter().any(|awake| awake.from <= span.from && span.to < awake.to)
+    }
+
+    pub(crate) fn is_full(&self, span: Span) -> bool {
+        self.full.iter().any(|full| full.touches(span))
+    }
+
+    /// Returns the life of the process that was the latest one at `at_ms`.
+    pub(crate) fn run_at(&self, at_ms: u64) -> Span {
+        *self.runs.iter().rfind(|run| run.from <= at_ms).expect("a history begins with a start")
+    }
+
+    /// Returns the time from which the node has been awake for `awake_ms` until `to`, or the launch of its process.
+    pub(crate) fn back_from(&self, to: u64, mut awake_ms: u64) -> u64 {
+        let launch = self.run_at(to).from;
+        for awake in self.awake.iter().rev().filter(|awake| (launch..to).contains(&awake.from)) {
+            let length = awake.to.min(to) - awake.from;
+            if length >= awake_ms {
+                return awake.to.min(to) - awake_ms;
+            }
+            awake_ms -= length;
+        }
+        launch
+    }
+
+    /// Whether one process may have run for `timeout_ms` within this time.
+    pub(crate) fn may_time_out(&self, silence: Span, timeout_ms: u64) -> bool {
+        self.runs.iter().filter(|run| run.touches(silence)).any(|run| {
+            let both = Span::new(run.from.max(silence.from), run.to.min(silence.to));
+            both.to.saturating_sub(both.from) - overlap_ms(&self.pauses, both) + SLACK_MS >= timeout_ms
+        })
+    }
+
+    /// Whether the durability mode allows the loss of a change that was acknowledged in `change`, up to `until_ms`.
+    pub(crate) fn may_lose(&self, change: Span, until_ms: u64) -> bool {
+        let is_within =
+            |window_ms: u64, fault: Span| self.awake_ms(Span::new(change.to, fault.from)) < window_ms + SLACK_MS;
+        let mut is_stuck = false;
+        let since = Span::new(change.from.saturating_sub(100), until_ms);
+        for (span, fault) in self.history.faults.iter().filter(|(span, _)| span.touches(since)) {
+            is_stuck |= *fault == Fault::FillDisk && is_within(100, *span);
+            let is_lost = match (self.history.durability, fault) {
+                _ if span.to < change.from => false,
+                (Durability::Written, Fault::End(End::PowerCut)) => is_within(1_000, *span),
+                (Durability::Interval, Fault::End(_)) if is_stuck => {
+                    self.writable_ms(Span::new(change.to, span.from)) < 100 + SLACK_MS
+                }
+                (Durability::Interval, Fault::End(End::Kill | End::PowerCut)) => is_within(100, *span),
+                _ => false,
+            };
+            if is_lost {
+                return true;
+            }
+        }
+        false
+    }
+
+    /// Whether a process was launched `within` this time after a downtime that its clock may show as a long one.
+    pub(crate) fn has_long_downtime(&self, within: Span) -> bool {
+        let starts = self.history.faults.iter().filter(|(_, fault)| is_launch(*fault));
+        starts.filter(|(start, _)| start.from > within.from && start.from <= within.to).any(|(start, _)| {
+            // A process that is killed in a pause, or just after it, has had no chance to note its end.
+            let ended_ms = self.awake.iter().rfind(|awake| awake.from < start.from).expect("an earlier run").to;
+            let downtime = Span::new(self.back_from(ended_ms - 1, SLACK_MS / 2), start.to);
+            let steps_s = |until_ms: u64| {
+                let unseen = Span::new(downtime.from.saturating_sub(CLOCK_LAG_MS), until_ms);
+                let faults = self.history.faults.iter().filter(move |(span, _)| span.touches(unseen));
+                faults.filter_map(|(_, fault)| if let Fault::Clock(step_s) = fault { Some(*step_s) } else { None })
+            };
+            // If the clock has gone back, the node judges its downtime once the clock is set.
+            let judged_ms = if steps_s(start.to).any(i64::is_negative) { within.to.max(start.to) } else { start.to };
+            let forward_s: u64 = steps_s(judged_ms).filter_map(|step_s| u64::try_from(step_s).ok()).sum();
+            downtime.to - downtime.from + forward_s * 1_000 > MAX_DOWNTIME_MS
+        })
+    }
+}

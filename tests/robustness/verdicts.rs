@@ -1,0 +1,152 @@
+//! Tests the judge: for each rule, histories that break it, and similar ones that an exception excuses.
+
+use crate::history::Act::{Beat, Died, Launched, Put, Read, Remove, Takeover, Update};
+use crate::history::Answer::{Done, Lost, NotFound, Refused};
+use crate::history::Durability::{Interval, Synced, Written};
+use crate::history::Fault::{Clock, FillDisk, FreeDisk, Pause, Resume, Start};
+use crate::history::Kind::{Configuration, Persistent};
+use crate::history::{
+    Act, Complaint, Durability, End, Fault, History, Kind, Setting, Shown, Span, Subject, Transport, View,
+};
+use crate::judge::Rule::{Goes, Heals, Kept, NoGap, Recovers, StaysGone};
+use crate::judge::{Rule, VIEWS_OF_CLIENTS, judge};
+use crate::schedule::Schedule;
+
+const BEATING: Kind = Kind::Beating { unhealthy_ms: 15_000, timeout_ms: 30_000 };
+const PROBED: Kind = Kind::Connected { timeout_ms: 15_000, is_probed: true };
+const KILL: Fault = Fault::End(End::Kill);
+const CUT: Fault = Fault::End(End::PowerCut);
+const STOP: Fault = Fault::End(End::Stop);
+const LIST: View = View::Query(Transport::Http);
+const THERE: Act = Read(LIST, Some(Shown::plain(1)));
+const UNHEALTHY: Act = Read(LIST, Some(Shown { is_healthy: false, ..Shown::plain(1) }));
+const MISSING: Act = Read(LIST, None);
+const PUSHED: Act = Read(View::Pushed(Transport::Grpc), Some(Shown::plain(1)));
+const DRAIN: Act = Update(Setting { weight: 2, is_enabled: false }, Done);
+
+/// Events with their times in seconds.
+type Timed<'a, T> = &'a [(u64, T)];
+
+/// Returns a history that begins with a start and version 1, and ends with a removal that all readers see. In each
+/// second, the acts come before the faults.
+fn history(kind: Kind, faults: Timed<'_, Fault>, acts: Timed<'_, Act>) -> History {
+    let ending = VIEWS_OF_CLIENTS.map(|view| (99, Read(view, None)));
+    let acts = [&[(1, Put(1, Done))], acts, &[(90, Remove(Done))], &ending].concat();
+    let acts = acts.into_iter().map(|(s, act)| (Span::new(s * 1_000, s * 1_000 + 10), act)).collect();
+    let faults =
+        [(0, Start)].iter().chain(faults).map(|(s, fault)| (Span::new(s * 1_000 + 50, s * 1_000 + 60), *fault));
+    let subjects = vec![Subject { kind, is_healthy: true, acts }];
+    History { durability: Synced, faults: faults.collect(), complaints: Vec::new(), subjects, end_ms: 100_000 }
+}
+
+#[track_caller]
+fn assert_breaks(history: &History, rule: Option<Rule>) {
+    let broken: Vec<_> = judge(history).iter().map(|breach| breach.rule).collect();
+    assert_eq!(broken, Vec::from_iter(rule), "\n{}", history.story(Some(0), history.end_ms));
+}
+
+#[test]
+fn each_rule_is_broken_unless_an_exception_applies() {
+    let no = || Refused(String::new());
+    #[rustfmt::skip]
+    let table: &[(Option<Rule>, Kind, Timed<'_, Fault>, Timed<'_, Act>)] = &[
+        (Some(Kept), Configuration, &[(5, KILL), (6, Start)], &[(4, Put(2, Done)), (7, THERE)]),
+        (None, Configuration, &[(5, KILL), (6, Start)], &[(5, Put(2, Lost)), (7, THERE)]),
+        (Some(Kept), Configuration, &[(3, FillDisk)], &[(4, Remove(no())), (5, MISSING)]),
+        (Some(Kept), Configuration, &[], &[(4, Put(2, Done)), (8, PUSHED)]),
+        (None, Configuration, &[], &[(4, Put(2, Done)), (6, PUSHED)]),
+        (Some(Kept), Persistent, &[(5, STOP), (50, Start)], &[(51, MISSING)]),
+        (Some(Kept), BEATING, &[], &[(4, Remove(Done)), (5, THERE)]),
+        (Some(Kept), BEATING, &[(5, KILL), (50, Start)], &[(51, Beat(NotFound))]),
+        (None, BEATING, &[], &[(51, Beat(NotFound))]),
+        (Some(Kept), PROBED, &[], &[(2, DRAIN), (4, Put(1, Done)), (5, THERE)]),
+        (None, PROBED, &[], &[(2, DRAIN), (3, Died), (4, Put(1, Done)), (5, THERE)]),
+        (None, BEATING, &[], &[(2, DRAIN), (3, MISSING), (4, Put(1, Done)), (5, THERE)]),
+
+        (Some(NoGap), BEATING, &[(5, KILL), (14, Start)], &[(15, MISSING)]),
+        (Some(NoGap), PROBED, &[(5, KILL), (6, Start)], &[(7, UNHEALTHY)]),
+        (None, BEATING, &[(5, KILL), (16, Start)], &[(17, MISSING)]),
+        (None, BEATING, &[(5, KILL), (6, Clock(600)), (7, Start)], &[(8, MISSING)]),
+        (Some(NoGap), BEATING, &[(2, Clock(600)), (6, KILL), (7, Start)], &[(8, MISSING)]),
+        (None, BEATING, &[(5, Pause), (20, KILL), (21, Start)], &[(22, MISSING)]),
+        (Some(NoGap), BEATING, &[(5, Pause), (19, Resume), (20, KILL), (21, Start)], &[(22, MISSING)]),
+        (Some(NoGap), BEATING, &[(2, FillDisk), (3, STOP), (4, Start), (16, STOP), (17, Start)], &[(18, MISSING)]),
+        (Some(NoGap), BEATING, &[(5, KILL), (20, Start), (21, KILL), (22, Start)], &[(21, Beat(Done)), (23, MISSING)]),
+        (None, BEATING, &[(5, KILL), (6, Start)], &[(7, Takeover), (18, MISSING)]),
+        (Some(NoGap), BEATING, &[(5, KILL), (6, Start)], &[(7, Takeover), (9, MISSING)]),
+
+        (Some(Heals), BEATING, &[(5, KILL), (20, Start)], &[(21, Beat(Done)), (22, MISSING)]),
+        (Some(Heals), BEATING, &[], &[(20, Beat(Done)), (21, UNHEALTHY)]),
+        (Some(Heals), BEATING, &[(3, FillDisk)], &[(4, Beat(no()))]),
+        (Some(Heals), PROBED, &[(3, FillDisk)], &[(4, Put(1, no()))]),
+        (None, PROBED, &[(3, FillDisk)], &[(4, Put(2, no()))]),
+
+        (Some(Goes), BEATING, &[], &[(19, THERE)]),
+        (None, BEATING, &[], &[(19, UNHEALTHY)]),
+        (Some(Goes), BEATING, &[], &[(34, UNHEALTHY)]),
+        (None, BEATING, &[(20, KILL), (21, Start)], &[(34, THERE)]),
+        (None, BEATING, &[(5, Pause), (30, Resume)], &[(34, THERE)]),
+        (Some(Goes), PROBED, &[], &[(5, Beat(Done)), (6, Died), (8, THERE)]),
+        (None, PROBED, &[], &[(5, Beat(Done)), (6, Died), (7, Launched), (8, THERE)]),
+
+        (Some(StaysGone), BEATING, &[(5, STOP), (20, Start), (24, KILL), (25, Start)], &[(21, MISSING), (26, THERE)]),
+        (None, BEATING, &[(5, STOP), (20, Start), (22, KILL), (25, Start)], &[(21, MISSING), (26, THERE)]),
+        (None, BEATING, &[(5, STOP), (20, Start)], &[(21, MISSING), (25, Beat(Done)), (26, THERE)]),
+        (Some(StaysGone), BEATING, &[(40, KILL), (41, Start)], &[(33, MISSING), (42, THERE)]),
+        (None, BEATING, &[(9, FillDisk), (40, KILL), (41, Start)], &[(33, MISSING), (42, THERE)]),
+        (Some(StaysGone), BEATING, &[(4, FillDisk), (5, STOP), (20, Start), (24, KILL), (25, Start)], &[(21, MISSING), (26, THERE)]),
+
+        (Some(Recovers), Configuration, &[(3, FillDisk), (5, FreeDisk)], &[(9, Put(2, no()))]),
+        (None, Configuration, &[(3, FillDisk), (5, FreeDisk)], &[(6, Put(2, no()))]),
+    ];
+    for (rule, kind, faults, acts) in table {
+        assert_breaks(&history(*kind, faults, acts), *rule);
+    }
+}
+
+#[test]
+fn each_durability_mode_may_only_lose_its_window() {
+    let table: &[(Durability, Timed<'_, Fault>, bool)] = &[
+        (Synced, &[(5, CUT)], false),
+        (Written, &[(5, KILL)], false),
+        (Written, &[(6, CUT)], true),
+        (Written, &[(7, CUT)], false),
+        (Interval, &[(5, STOP)], false),
+        (Interval, &[(5, KILL)], true),
+        (Interval, &[(6, CUT)], false),
+        (Interval, &[(5, Pause), (8, KILL)], true),
+        (Interval, &[(5, FillDisk), (8, STOP)], true),
+        (Interval, &[(3, FillDisk), (8, STOP)], false),
+    ];
+    for (durability, faults, may_lose) in table {
+        let lossy = history(Configuration, &[faults, &[(9, Start)][..]].concat(), &[(5, Put(2, Done)), (10, THERE)]);
+        assert_breaks(&History { durability: *durability, ..lossy }, (!may_lose).then_some(Kept));
+    }
+}
+
+#[test]
+fn a_node_must_recover_for_all_readers() {
+    let sound = history(Persistent, &[(3, FillDisk), (5, FreeDisk)], &[]);
+    for (at_ms, complaint, rule) in [
+        (4_000, Complaint::NotReady(String::new()), None),
+        (9_000, Complaint::NotReady(String::new()), Some(Recovers)),
+        (4_000, Complaint::RefusedRead(String::new()), Some(Recovers)),
+        (4_000, Complaint::Broken(String::new()), Some(Recovers)),
+    ] {
+        assert_breaks(&History { complaints: vec![(Span::new(at_ms, at_ms), complaint)], ..sound.clone() }, rule);
+    }
+    let mut unanswered = sound.clone();
+    unanswered.subjects[0].acts.pop();
+    assert_breaks(&unanswered, Some(Recovers));
+
+    let mut split = sound;
+    split.subjects[0].acts[1].1 = Remove(Lost);
+    split.subjects[0].acts[5].1 = PUSHED;
+    assert_breaks(&split, Some(Recovers));
+}
+
+#[test]
+fn a_seed_always_gives_the_same_schedule() {
+    assert_eq!(Schedule::of(7), Schedule::of(7));
+    assert_ne!(Schedule::of(7).faults, Schedule::of(8).faults);
+}
