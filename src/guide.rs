@@ -61,6 +61,12 @@ pub mod troubleshooting {}
 #[doc = include_str!("guide/kits.md")]
 pub mod kits {}
 
+/// What holds for a single node when faults overlap, with all exceptions.
+///
+#[doc = include_str!("guide/links.md")]
+#[doc = include_str!("guide/promises.md")]
+pub mod promises {}
+
 /// The durability modes, and what a node does with a full or damaged disk.
 ///
 #[doc = include_str!("guide/links.md")]
