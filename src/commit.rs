@@ -532,7 +532,6 @@ impl Committer {
 
     fn commit(&mut self, mut batch: Batch) {
         self.status.count_batch(batch.len());
-        self.presumptions.precede(batch.steps(), &mut self.store);
         let appended = if self.status.failure().is_some() {
             Err(self.refusal())
         } else if batch.row_count() == 0 {
@@ -557,6 +556,7 @@ impl Committer {
             (Err(error), OnFailure::Memory) if self.store.is_displaced() => Stored::Refused(error),
             (Err(_), OnFailure::Memory) => Stored::InMemory,
         };
+        self.presumptions.precede(batch.accepted_steps(&stored), &mut self.store);
         let now_ms = self.clock.now_ms();
         let recorder = self.feed.as_deref().map(Feed::recorder);
         let Effects { changes, answers, unstored } =

@@ -73,6 +73,13 @@ pub(super) struct Effects {
 }
 
 impl Entry {
+    fn refusal<'s>(&self, stored: &'s Stored) -> Option<&'s Error> {
+        match stored {
+            Stored::Refused(error) if self.needs_store => Some(error),
+            _ => None,
+        }
+    }
+
     fn rows(&self) -> impl Iterator<Item = &Row> {
         self.steps.iter().filter_map(|step| match step {
             Step::Row { row, .. } => Some(row),
@@ -189,8 +196,9 @@ impl Batch {
         self.entries.iter().flat_map(Entry::rows).chain(&self.position)
     }
 
-    pub(super) fn steps(&self) -> impl Iterator<Item = &Step> {
-        self.entries.iter().flat_map(|entry| &entry.steps)
+    /// Iterates over the steps that [`apply`](Self::apply) will carry out.
+    pub(super) fn accepted_steps(&self, stored: &Stored) -> impl Iterator<Item = &Step> {
+        self.entries.iter().filter(|entry| entry.refusal(stored).is_none()).flat_map(|entry| &entry.steps)
     }
 
     /// Lets the commands that need no write succeed although the store is broken. That needs a store that `is_complete`:
@@ -231,10 +239,7 @@ impl Batch {
     ) -> Effects {
         let mut effects = Effects::default();
         for entry in self.entries {
-            let refusal = match stored {
-                Stored::Refused(error) if entry.needs_store => Some(error),
-                _ => None,
-            };
+            let refusal = entry.refusal(stored);
             status.count_command(entry.name, entry.result(refusal.is_some()));
             let outcome = match refusal {
                 Some(error) => entry.outcome.and(Err(error.clone())),

@@ -357,8 +357,15 @@ fn a_refused_registration_leaves_no_service_that_could_not_be_stored() {
 fn a_full_queue_refuses_at_once() {
     let (queue, requests) = sync_channel(1);
     let time = Arc::new(ClusterTime::new(0, 0, 0));
-    let commit =
-        Commit { room: Arc::default(), queue, status: Arc::default(), interceptor: Arc::default(), time, author: None };
+    let commit = Commit {
+        room: Arc::default(),
+        queue,
+        status: Arc::default(),
+        interceptor: Arc::default(),
+        time,
+        last_ending: Ending::Closed,
+        author: None,
+    };
     let beat = || Command::TurnHealthy(first());
     commit.post(beat()).unwrap();
     assert!(matches!(commit.post(beat()), Err(Error::Limit(_))));
@@ -461,6 +468,7 @@ fn a_store_that_is_mended_row_by_row_is_not_stuck() {
     // Delete the files on disk, so that the committer has to write all rows again.
     std::fs::remove_dir_all(dir.path()).unwrap();
     let mut committer = Committer {
+        presumptions: Default::default(),
         registry,
         store,
         clock: AwakeClock::starting_at(1),

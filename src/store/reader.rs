@@ -167,11 +167,13 @@ impl Reader {
                 }
             }
             let whole = assemble_batch(files, copies, window, &mut bytes);
+            // A crash can leave a batch incomplete, but not whole and wrong.
+            let may_be_torn = whole.is_err() && batch > end;
             match whole.and_then(|()| on_batch(batch, &bytes)) {
                 // The valid batches begin with number `begin`. Earlier ones are leftovers that a compaction has
                 // replaced, so an unreadable one doesn't matter.
                 Err(_) if batch < begin => continue,
-                Err(_) if batch > end => break,
+                Err(_) if may_be_torn => break,
                 Err(what) => result.lost.push(LostBatches { first: batch, last: batch, what }),
                 Ok(()) => {}
             }

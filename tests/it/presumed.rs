@@ -45,7 +45,11 @@ fn only_its_own_client_brings_an_instance_back() {
         let mut server = after_long_downtime();
         beat(&server, 1);
         for method in methods {
-            server.change(method, &instance_target("s", IP, 2, &format!("weight=2&{LASTING}")));
+            // From any other sender, a PUT is a registration.
+            let headers = [("User-Agent", "Nacos-Java-Client:v1.4.8")];
+            server
+                .ask_with(method, &instance_target("s", IP, 2, &format!("weight=2&{LASTING}")), &headers)
+                .expect_ok(method);
         }
         let expected: &[u64] = if is_back { &[1, 2] } else { &[1] };
         assert_eq!(offered(&server), expected, "{methods:?}");

@@ -52,6 +52,7 @@ fn a_full_disk_and_a_power_cut_spare_the_presumptions() {
     machine.fill_disk();
     start_at(&machine, &mut server, 3_600);
     beat(&server, 1);
+    server.ask("POST", &instance_target("s", "127.0.0.9", 2, "weight=2")).expect_refusal(500, "no space");
     server.kill9();
     machine.cut_power(|_| false);
     start_at(&machine, &mut server, 3_600);

@@ -118,7 +118,7 @@ impl Presumptions {
         !self.cells.is_empty() && self.cells.contains_key(&hash_of_slot(service, slot))
     }
 
-    /// Clears the cells of the instances that `steps` bring back. Call this before the steps are stored or applied.
+    /// Clears the cells of the instances that `steps` bring back. Call this before the steps are applied.
     pub(in crate::commit) fn precede<'s>(&mut self, steps: impl Iterator<Item = &'s Step>, store: &mut Store) {
         let Some(path) = &self.path else { return };
         let mut cleared = Vec::new();
