@@ -19,13 +19,23 @@ const MAKE_DISK: &str = "mkdir memory disk && mount -n -t tmpfs memory memory &&
     mkfs.ext4 -q -b 4096 -m 0 -N 2048 -J size=4 -E lazy_itable_init=0,lazy_journal_init=0 memory/image 2G";
 /// With `commit=600`, ext4 only commits its journal when somebody syncs.
 const MOUNT_DISK: &str = "mount -n -o loop,commit=600 memory/image disk";
-/// Writes back the files in its arguments, as Linux may do at any time. Then it shuts the file system down, with the
-/// ioctl `EXT4_IOC_SHUTDOWN` and the flag `NOLOGFLUSH`. That drops all that has not reached the device.
-const CUT_POWER: &str = r#"
-import ctypes, fcntl, os, struct, sys
-for path in sys.argv[1:]:
-    whole = ctypes.c_int64(0)
-    assert ctypes.CDLL(None).sync_file_range(os.open(path, os.O_RDONLY), whole, whole, 7) == 0
+/// Does what Linux may do at any time: writes back some pages of some files, and perhaps commits the journal of ext4.
+const WRITE_BACK: &str = r#"
+import ctypes, os, random, sys
+random.seed(sys.argv[1])
+for path in sorted(f"{folder}/{name}" for folder, _, names in os.walk("disk/data") for name in names):
+    share = random.choice([0, 0.5, 1])
+    file = os.open(path, os.O_RDONLY)
+    for at in range(0, os.path.getsize(path), 4096):
+        if random.random() < share:
+            assert ctypes.pythonapi.sync_file_range(file, ctypes.c_int64(at), ctypes.c_int64(4096), 7) == 0
+if random.random() < 0.5:
+    os.utime("disk")
+    os.fsync(os.open("disk", os.O_RDONLY))
+"#;
+/// The ioctl `EXT4_IOC_SHUTDOWN` with the flag `NOLOGFLUSH` drops all that has not reached the device.
+const SHUT_DOWN: &str = r#"
+import fcntl, os, struct
 fcntl.ioctl(os.open("disk", os.O_RDONLY), 0x8004587D, struct.pack("I", 2))
 "#;
 
@@ -72,36 +82,42 @@ impl Machine {
         self.run("mount -n -t tmpfs shm /dev/shm");
     }
 
-    pub(crate) fn fill_disk(&self) {
-        self.run("! fallocate -l 2G disk/ballast && ! cat /dev/zero > disk/ballast-rest && sync disk/ballast*");
+    pub(crate) fn fill_disk(&self, left_kib: u64) {
+        self.run(&format!(
+            "head -c {left_kib}K /dev/zero > disk/spare && ! fallocate -l 2G disk/ballast &&
+             ! cat /dev/zero > disk/ballast-rest && rm disk/spare && sync disk/ballast* disk"
+        ));
     }
 
     pub(crate) fn free_disk(&self) {
         self.run("rm disk/ballast* && sync disk");
     }
 
-    /// Cuts the power and boots again. The node must have been killed. Of what it has not synced, only the content of
-    /// the files survives whose paths `is_written_back` chooses.
-    pub(crate) fn cut_power(&self, mut is_written_back: impl FnMut(&str) -> bool) {
-        let files = self.run("find disk/data -type f | sort");
-        let chosen = files.lines().filter(|path| is_written_back(path)).collect::<Vec<_>>().join(" ");
-        self.run(&format!("python3 -S -c '{CUT_POWER}' {chosen} && umount -n disk && {MOUNT_DISK}"));
+    /// Lets a random part of what the node has not synced reach the disk. The node must have been killed.
+    #[allow(dead_code, reason = "only tests/robustness leaves this to chance")]
+    pub(crate) fn write_back_some(&self, seed: u64) {
+        self.run(&format!("python3 -S -c '{WRITE_BACK}' {seed}"));
+    }
+
+    /// Cuts the power and boots again. The node must have been killed.
+    pub(crate) fn cut_power(&self) {
+        self.run(&format!("python3 -S -c '{SHUT_DOWN}' && umount -n disk && {MOUNT_DISK}"));
         self.renew_shm();
     }
 
-    /// Runs a shell script that must succeed, and returns its output. The data folder is `disk/data` there.
-    fn run(&self, script: &str) -> String {
-        self.try_run(script).unwrap_or_else(|why| panic!("{why}"))
+    /// Runs a shell script that must succeed. The data folder is `disk/data` there.
+    fn run(&self, script: &str) {
+        self.try_run(script).unwrap_or_else(|why| panic!("{why}"));
     }
 
-    fn try_run(&self, script: &str) -> Result<String, String> {
+    fn try_run(&self, script: &str) -> Result<(), String> {
         let mut command = Command::new("nsenter");
         command.args([&self.entrance(), "sh", "-c", &format!("cd \"$0\" || exit; {script}")]).arg(self.folder.path());
         let output = command.output().map_err(|error| format!("nsenter: {error}"))?;
         if !output.status.success() {
             return Err(format!("{script}: {}", String::from_utf8_lossy(&output.stderr)));
         }
-        Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+        Ok(())
     }
 
     fn entrance(&self) -> String {

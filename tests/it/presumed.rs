@@ -10,6 +10,7 @@ use crate::wait::wait_for_value;
 
 const DOWNTIME: &str = "NACRE_RESTORE_MAX_DOWNTIME_MS";
 pub(crate) const LASTING: &str = "metadata=preserved.heart.beat.timeout=600000,preserved.ip.delete.timeout=600000";
+const NOTE: &str = "data/presumed-dead";
 const IP: &str = "127.0.0.9";
 
 /// Registers the instances with the ports 1 to 3.
@@ -27,6 +28,13 @@ pub(crate) fn offered(server: &Server) -> Vec<u64> {
     let mut ports: Vec<_> = hosts.iter().map(|host| host["port"].as_u64().unwrap()).collect();
     ports.sort_unstable();
     ports
+}
+
+/// Waits until the node's note has `count` instances.
+pub(crate) fn wait_for_note(server: &Server, count: usize) {
+    wait_for_value(Duration::from_secs(20), "the noted instances", count, || {
+        fs::read(server.home().join(NOTE)).unwrap_or_default().chunks(8).filter(|cell| *cell != [0; 8]).count()
+    });
 }
 
 /// Returns a node that presumes its three instances dead. Its further downtimes are short.
@@ -65,7 +73,7 @@ fn only_its_own_client_brings_an_instance_back() {
 #[test]
 fn a_note_that_cannot_be_updated_does_not_count() {
     let mut server = after_long_downtime();
-    let note = server.home().join("data/presumed-dead");
+    let note = server.home().join(NOTE);
     let stale = fs::read(&note).unwrap();
     // The node writes a missing note anew, so it must not look in between.
     server.signal("STOP");
@@ -81,11 +89,10 @@ fn a_note_that_cannot_be_updated_does_not_count() {
 #[test]
 fn a_note_that_was_removed_is_written_anew() {
     let mut server = after_long_downtime();
-    let note = server.home().join("data/presumed-dead");
+    let note = server.home().join(NOTE);
     fs::remove_file(&note).unwrap();
     beat(&server, 1);
-    let noted = || fs::read(&note).unwrap_or_default().chunks(8).filter(|cell| *cell != [0; 8]).count();
-    wait_for_value(Duration::from_secs(20), "a new note", 2, noted);
+    wait_for_note(&server, 2);
     // The committer has finished with the note when it answers this.
     beat(&server, 2);
     server.crash();

@@ -37,7 +37,7 @@ fn start_at(machine: &Machine, server: &mut Server, offset_s: i64) {
 #[test]
 fn a_run_on_a_full_disk_is_no_downtime() {
     let Some((machine, mut server)) = start(&[]) else { return };
-    machine.fill_disk();
+    machine.fill_disk(0);
     for offset_s in [200, 400, 600] {
         server.kill9();
         start_at(&machine, &mut server, offset_s);
@@ -49,12 +49,12 @@ fn a_run_on_a_full_disk_is_no_downtime() {
 fn a_full_disk_and_a_power_cut_spare_the_presumptions() {
     let Some((machine, mut server)) = start(&[]) else { return };
     server.kill9();
-    machine.fill_disk();
+    machine.fill_disk(0);
     start_at(&machine, &mut server, 3_600);
     beat(&server, 1);
     server.ask("POST", &instance_target("s", "127.0.0.9", 2, "weight=2")).expect_refusal(500, "no space");
     server.kill9();
-    machine.cut_power(|_| false);
+    machine.cut_power();
     start_at(&machine, &mut server, 3_600);
     assert_eq!(offered(&server), [1]);
 }
@@ -65,7 +65,7 @@ async fn an_unchanged_registration_needs_no_disk() {
     let port = server.enable_grpc();
     server.crash();
     Client::connect(port).await.register("g", "127.0.0.9").await;
-    machine.fill_disk();
+    machine.fill_disk(0);
     for offset_s in [0, 3_600] {
         server.kill9();
         start_at(&machine, &mut server, offset_s);
@@ -81,7 +81,7 @@ async fn an_unchanged_registration_needs_no_disk() {
 #[test]
 fn interval_acknowledges_nothing_that_a_full_disk_cannot_take() {
     let Some((machine, mut server)) = start(&["--durability=interval"]) else { return };
-    machine.fill_disk();
+    machine.fill_disk(0);
     let is_acknowledged =
         |port: &u16| server.try_change("POST", &instance_target("s", "127.0.0.9", *port, LASTING)).is_ok();
     let last = (4..).take_while(is_acknowledged).last().unwrap_or(3);
@@ -112,7 +112,7 @@ fn short_downtimes_between_power_cuts_do_not_add_up() {
             server.term();
         }
         server.kill9();
-        machine.cut_power(|_| false);
+        machine.cut_power();
         start_at(&machine, &mut server, offset_s);
         assert_eq!(offered(&server), [1, 2, 3], "after {offset_s} s");
     }
@@ -130,7 +130,7 @@ fn the_journal_does_not_blame_a_power_cut_on_lack_of_room() {
         now_ms() > until_ms
     });
     server.kill9();
-    machine.cut_power(|_| false);
+    machine.cut_power();
     server.restart();
     server
         .fetch(&format!("/v1/journal/instances?serviceName=s&at={}", until_ms - 1_500))

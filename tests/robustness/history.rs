@@ -33,6 +33,8 @@ pub(crate) enum Durability {
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(crate) enum End {
     Stop,
+    /// A kill follows the signal to stop after so many ms.
+    BrokenStop(u64),
     Kill,
     PowerCut,
 }

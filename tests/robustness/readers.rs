@@ -231,7 +231,7 @@ fn follow_by_grpc(stage: &Stage<'_>) -> Reply<()> {
             if kind == "NotifySubscriberRequest" {
                 list = content;
             } else if let Some((subject, text)) =
-                texts.iter_mut().find(|(subject, _)| content["dataId"] == subject.to_string())
+                texts.iter_mut().find(|(subject, _)| content["dataId"].as_str() == Some(&subject.to_string()))
             {
                 *text = listen_by_grpc(&mut grpc, *subject)?;
             }

@@ -15,7 +15,8 @@ use crate::transports::Http;
 use crate::wait::wait_until;
 use crate::{readers, writers};
 
-const START_TIMEOUT: Duration = Duration::from_secs(20);
+/// A start or a stop that takes longer than this hangs.
+const PATIENCE: Duration = Duration::from_secs(20);
 /// The first fault waits this many ms, so that the set-up is durable in every mode.
 const WARM_UP_MS: u64 = 2_000;
 
@@ -110,7 +111,7 @@ impl Node {
             Fault::Start => {
                 self.server.spawn();
                 // On a full disk, the node serves without being ready.
-                wait_until(START_TIMEOUT, "the first list", || {
+                wait_until(PATIENCE, "the first list", || {
                     readers::list_by_http(stage, &mut Http::of_library(stage)).map_err(|why| format!("{why:?}"))
                 });
             }
@@ -120,15 +121,26 @@ impl Node {
                 stage.history.lock().faults.push((Span::new(from, stage.now_ms()), fault));
                 return self.suffer(stage, Fault::End(End::Kill));
             }
-            Fault::End(End::Stop) => drop(self.server.term()),
+            Fault::End(End::Stop) => {
+                // Like systemd, this also wakes a node that is paused.
+                self.server.signal("TERM");
+                self.server.signal("CONT");
+                self.server.wait_end(PATIENCE);
+            }
+            Fault::End(End::BrokenStop(ms)) => {
+                self.server.signal("TERM");
+                stage.wait(ms);
+                self.server.kill9();
+            }
             Fault::End(End::Kill) => self.server.kill9(),
             Fault::End(End::PowerCut) => {
                 self.server.kill9();
-                self.machine.cut_power(|_| self.rng.bool());
+                self.machine.write_back_some(self.rng.u64(..));
+                self.machine.cut_power();
             }
             Fault::Pause => self.server.signal("STOP"),
             Fault::Resume => self.server.signal("CONT"),
-            Fault::FillDisk => self.machine.fill_disk(),
+            Fault::FillDisk => self.machine.fill_disk(stage.schedule.left_kib),
             Fault::FreeDisk => self.machine.free_disk(),
             Fault::FreshShm => self.machine.renew_shm(),
             Fault::Clock(step_s) => {

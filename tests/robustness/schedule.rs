@@ -31,6 +31,8 @@ pub(crate) struct Schedule {
     pub(crate) compacts: bool,
     /// The longest pause of a publisher or the operator, in ms. A long one lets the store come to rest.
     pub(crate) pace_ms: u64,
+    /// The space that is left when other files fill the disk.
+    pub(crate) left_kib: u64,
     /// Each fault, with the ms to wait before it. In the end, the node runs and its disk has room.
     pub(crate) faults: Vec<(u64, Fault)>,
     pub(crate) roles: Vec<Role>,
@@ -46,6 +48,7 @@ impl Schedule {
             pace_ms: pick(&mut rng, &[1_000, 4_000, 30_000]),
             faults: faults(&mut rng),
             roles: roles(&mut rng),
+            left_kib: pick(&mut rng, &[0, 0, 100, 1_100]),
         }
     }
 }
@@ -83,8 +86,10 @@ fn faults(rng: &mut Rng) -> Vec<(u64, Fault)> {
     let mut is_full = false;
     while faults.iter().map(|(wait_ms, _)| wait_ms).sum::<u64>() < FAULTS_MS {
         let mut choices = match state {
-            State::Up => vec![Fault::End(End::Kill), Fault::End(End::Kill), Fault::End(End::Stop)],
-            State::Paused => vec![Fault::Resume, Fault::Resume, Fault::Resume, Fault::End(End::Kill)],
+            State::Up => [End::Kill, End::Stop, End::BrokenStop(rng.u64(..100))].map(Fault::End).into(),
+            State::Paused => {
+                vec![Fault::Resume, Fault::Resume, Fault::Resume, Fault::End(End::Kill), Fault::End(End::Stop)]
+            }
             State::Down => {
                 vec![Fault::Start, Fault::Start, Fault::Start, Fault::FreshShm, Fault::FailedStart(rng.u64(..250))]
             }

@@ -130,7 +130,7 @@ impl<'h> Timeline<'h> {
                 (Durability::Interval, Fault::End(_)) if is_stuck => {
                     self.writable_ms(Span::new(change.to, span.from)) < 100 + SLACK_MS
                 }
-                (Durability::Interval, Fault::End(End::Kill | End::PowerCut)) => is_within(100, *span),
+                (Durability::Interval, Fault::End(end)) => *end != End::Stop && is_within(100, *span),
                 _ => false,
             };
             if is_lost {
@@ -146,7 +146,13 @@ impl<'h> Timeline<'h> {
         starts.filter(|(start, _)| start.from > within.from && start.from <= within.to).any(|(start, _)| {
             // A process that is killed in a pause, or just after it, has had no chance to note its end.
             let ended_ms = self.awake.iter().rfind(|awake| awake.from < start.from).expect("an earlier run").to;
-            let downtime = Span::new(self.back_from(ended_ms - 1, SLACK_MS / 2), start.to);
+            let stop = self
+                .history
+                .faults
+                .iter()
+                .rfind(|(span, fault)| *fault == Fault::End(End::Stop) && span.from < start.from);
+            let noted_ms = self.back_from(ended_ms - 1, SLACK_MS / 2).max(stop.map_or(0, |(span, _)| span.from));
+            let downtime = Span::new(noted_ms, start.to);
             let steps_s = |until_ms: u64| {
                 let unseen = Span::new(downtime.from.saturating_sub(CLOCK_LAG_MS), until_ms);
                 let faults = self.history.faults.iter().filter(move |(span, _)| span.touches(unseen));

@@ -26,6 +26,8 @@ const DRAIN: Act = Update(Setting { weight: 2, is_enabled: false }, Done);
 
 /// Events with their times in seconds.
 type Timed<'a, T> = &'a [(u64, T)];
+/// The rule that is broken, and what has happened.
+type Row<'a> = (Option<Rule>, Kind, Timed<'a, Fault>, Timed<'a, Act>);
 
 /// Returns a history that begins with a start and version 1, and ends with a removal that all readers see. In each
 /// second, the acts come before the faults.
@@ -49,7 +51,7 @@ fn assert_breaks(history: &History, rule: Option<Rule>) {
 fn each_rule_is_broken_unless_an_exception_applies() {
     let no = || Refused(String::new());
     #[rustfmt::skip]
-    let table: &[(Option<Rule>, Kind, Timed<'_, Fault>, Timed<'_, Act>)] = &[
+    let table: &[Row<'_>] = &[
         (Some(Kept), Configuration, &[(5, KILL), (6, Start)], &[(4, Put(2, Done)), (7, THERE)]),
         (None, Configuration, &[(5, KILL), (6, Start)], &[(5, Put(2, Lost)), (7, THERE)]),
         (Some(Kept), Configuration, &[(3, FillDisk)], &[(4, Remove(no())), (5, MISSING)]),
@@ -69,6 +71,7 @@ fn each_rule_is_broken_unless_an_exception_applies() {
         (None, BEATING, &[(5, KILL), (6, Clock(600)), (7, Start)], &[(8, MISSING)]),
         (Some(NoGap), BEATING, &[(2, Clock(600)), (6, KILL), (7, Start)], &[(8, MISSING)]),
         (None, BEATING, &[(5, Pause), (20, KILL), (21, Start)], &[(22, MISSING)]),
+        (Some(NoGap), BEATING, &[(5, Pause), (20, STOP), (21, Start)], &[(22, MISSING)]),
         (Some(NoGap), BEATING, &[(5, Pause), (19, Resume), (20, KILL), (21, Start)], &[(22, MISSING)]),
         (Some(NoGap), BEATING, &[(2, FillDisk), (3, STOP), (4, Start), (16, STOP), (17, Start)], &[(18, MISSING)]),
         (Some(NoGap), BEATING, &[(5, KILL), (20, Start), (21, KILL), (22, Start)], &[(21, Beat(Done)), (23, MISSING)]),

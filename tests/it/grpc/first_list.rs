@@ -11,6 +11,7 @@ use tokio::time::sleep;
 use super::client::Client;
 use super::{Node, query};
 use crate::clock::{set_by, wrong_by};
+use crate::presumed::wait_for_note;
 use crate::requests::Requests;
 
 const IP: &str = "10.0.0.1";
@@ -139,6 +140,10 @@ async fn play_new_services(is_grpc: bool) {
         assert_eq!(scene.listed(name).await, Listed::Healthy, "{name}, gRPC: {is_grpc}");
     }
     assert_eq!(scene.listed("orders").await, Listed::Dead, "gRPC: {is_grpc}");
+    wait_for_note(&scene.node.server, 1);
+    scene.register("payment", 2, true).await;
+    scene.restart(Restart::Kill).await;
+    assert_eq!(scene.listed("orders").await, Listed::Dead, "after a kill, gRPC: {is_grpc}");
     for (name, port) in [("c", 1), ("orders", 2)] {
         scene.come_back(name, port).await;
         assert_eq!(scene.listed(name).await, Listed::Healthy, "{name}, gRPC: {is_grpc}");
