@@ -1,6 +1,7 @@
 //! Tests that a single node remembers whom it presumes dead, and never hides a client that is back.
 
 use std::fs;
+use std::process::Command;
 use std::time::Duration;
 
 use crate::program::{nacre, succeed};
@@ -110,4 +111,18 @@ fn a_note_does_not_count_after_a_run_of_an_earlier_release() {
     fs::write(path, tail).unwrap();
     server.restart();
     assert_eq!(offered(&server), [1, 2, 3]);
+}
+
+/// The program of commit 70d8fe5 has written this folder. It was killed after a long downtime and one client's return.
+#[test]
+fn a_stored_note_opens_whole() {
+    let archive = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/upgrade/data/presumed/killed.tar.gz");
+    let server = Server::start_with(&[], |home| {
+        succeed(Command::new("tar").args(["-xzf", archive, "-C"]).arg(home));
+    });
+    // That program's clock was in the year 2200, so the downtime is never a long one.
+    assert_eq!(server.assert_undamaged()["downtime_unknown"], true);
+    assert_eq!(offered(&server), [1]);
+    beat(&server, 3);
+    assert_eq!(offered(&server), [1, 3]);
 }
