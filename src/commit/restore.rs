@@ -74,11 +74,13 @@ pub(super) fn restore(
     let noted = Unhealthy::take(registry, &options.store, report.last_alive_ms);
     let mut presumptions = Presumptions::read(registry, &options.store, &mut store);
     let dead = begin(registry, now_ms, |service, slot| {
-        if was_long || presumptions.has(service, slot) { Assumed::Dead } else { noted.of(service, slot) }
+        let assumed = if was_long || presumptions.has(service, slot) { Assumed::Dead } else { noted.of(service, slot) };
+        presumptions.is_behind |= assumed == Assumed::Dead;
+        assumed
     });
     report.unhealthy_until_beat = if was_long { dead } else { 0 };
     // The note comes before the store's next sign of life, after which no start would see this downtime.
-    presumptions.catch_up(registry, &mut store);
+    presumptions.save(registry, &mut store);
     report.rows = registry.row_count() as u64;
     report.subscriptions = registry.subscriptions().count() as u64;
     // Up to here, `skipped_rows` is the number of rows that should be in the store. Subtract the rows that were read,
@@ -133,7 +135,7 @@ pub(super) fn apply(registry: &Registry, row: Row, now_ms: u64) -> u64 {
 /// timeouts start at `now_ms`.
 ///
 /// Returns the number of instances that are only unhealthy because they are presumed dead.
-pub(super) fn begin(registry: &Registry, now_ms: u64, assume: impl Fn(&Service, &Slot) -> Assumed) -> u64 {
+pub(super) fn begin(registry: &Registry, now_ms: u64, mut assume: impl FnMut(&Service, &Slot) -> Assumed) -> u64 {
     registry.begin(now_ms);
     let mut unhealthy = 0;
     for service in registry.services() {

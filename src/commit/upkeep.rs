@@ -93,6 +93,8 @@ impl Committer {
                     instances = self.registry.instance_count(),
                     "a new store has been written; writes work again"
                 );
+                // The folder may have been emptied.
+                self.presumptions.save(&self.registry, &mut self.store);
                 self.status.set_failure(None);
                 self.retry = None;
             }

@@ -12,6 +12,7 @@ use crate::wait::wait_for_value;
 const DOWNTIME: &str = "NACRE_RESTORE_MAX_DOWNTIME_MS";
 pub(crate) const LASTING: &str = "metadata=preserved.heart.beat.timeout=600000,preserved.ip.delete.timeout=600000";
 const NOTE: &str = "data/presumed-dead";
+const PATIENCE: Duration = Duration::from_secs(20);
 const IP: &str = "127.0.0.9";
 
 /// Registers the instances with the ports 1 to 3.
@@ -33,7 +34,7 @@ pub(crate) fn offered(server: &Server) -> Vec<u64> {
 
 /// Waits until the node's note has `count` instances.
 pub(crate) fn wait_for_note(server: &Server, count: usize) {
-    wait_for_value(Duration::from_secs(20), "the noted instances", count, || {
+    wait_for_value(PATIENCE, "the noted instances", count, || {
         fs::read(server.home().join(NOTE)).unwrap_or_default().chunks(8).filter(|cell| *cell != [0; 8]).count()
     });
 }
@@ -76,10 +77,7 @@ fn a_note_that_cannot_be_updated_does_not_count() {
     let mut server = after_long_downtime();
     let note = server.home().join(NOTE);
     let stale = fs::read(&note).unwrap();
-    // The node writes a missing note anew, so it must not look in between.
-    server.signal("STOP");
     fs::remove_file(&note).and_then(|()| fs::create_dir(&note)).unwrap();
-    server.signal("CONT");
     beat(&server, 1);
     server.kill9();
     fs::remove_dir(&note).and_then(|()| fs::write(&note, stale)).unwrap();
@@ -98,6 +96,25 @@ fn a_note_that_was_removed_is_written_anew() {
     beat(&server, 2);
     server.crash();
     assert_eq!(offered(&server), [1, 2]);
+}
+
+#[test]
+fn a_folder_that_was_emptied_gets_the_note_again() {
+    let mut server = after_long_downtime();
+    server.signal("STOP");
+    fs::remove_dir_all(server.home().join("data")).unwrap();
+    server.signal("CONT");
+    wait_for_note(&server, 3);
+    beat(&server, 1);
+    server.crash();
+    assert_eq!(offered(&server), [1]);
+}
+
+#[test]
+fn the_note_grows_ahead_of_its_use() {
+    let server = Server::start(&["--durability=written"]);
+    (1..=513).for_each(|port| server.register("s", IP, port, LASTING));
+    wait_for_value(PATIENCE, "a longer note", 8_192, || server.home().join(NOTE).metadata().unwrap().len());
 }
 
 /// Such a release may have heard the clients. It leaves the note alone, and writes zeros in place of the tail's flags.

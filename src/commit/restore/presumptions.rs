@@ -43,8 +43,10 @@ pub(in crate::commit) struct Presumptions {
     /// `None` if this node keeps no note.
     path: Option<PathBuf>,
     cells: HashMap<u64, Cell>,
+    /// The number of cells that the file had when it was last saved.
+    capacity: usize,
     /// Whether the file may lack an instance that is presumed dead.
-    is_behind: bool,
+    pub(super) is_behind: bool,
     /// Whether the last look has found no noted instance that is still presumed dead.
     has_served: bool,
     looked: Option<Instant>,
@@ -145,14 +147,10 @@ impl Presumptions {
 
     /// Does what is due: adds new presumptions, lets the file grow with the registry, and ends a note that has served.
     pub(in crate::commit) fn look_after(&mut self, registry: &Registry, store: &mut Store, now: Instant) {
-        let Some(path) = &self.path else { return };
         if self.looked.is_none_or(|looked| now >= looked + PAUSE) {
-            // The first instance gets its cell without a pause.
-            self.looked = (registry.instance_count() > 0).then_some(now);
-            if self.is_behind {
-                self.catch_up(registry, store);
-            } else if cells_in(path) < registry.instance_count() {
-                self.write(registry, store);
+            self.looked = Some(now);
+            if self.is_behind || self.capacity < registry.instance_count() {
+                self.save(registry, store);
             }
             let mut slots = self.cells.values().filter_map(|cell| cell.slot.upgrade());
             self.has_served = slots.all(|slot| slot.is_gone() || !slot.is_presumed_dead());
@@ -163,11 +161,8 @@ impl Presumptions {
         }
     }
 
-    /// Notes all instances that are presumed dead now.
-    pub(super) fn catch_up(&mut self, registry: &Registry, store: &mut Store) {
-        if self.path.is_none() {
-            return;
-        }
+    /// Gives a cell to each instance that is presumed dead now.
+    fn gather(&mut self, registry: &Registry) {
         let taken: foldhash::HashSet<_> = self.cells.values().map(|cell| cell.index).collect();
         let mut free = (0..).filter(|index| !taken.contains(index));
         for service in registry.services() {
@@ -176,34 +171,36 @@ impl Presumptions {
                 self.cells.entry(hash_of_slot(&service, slot)).or_insert_with(new).slot = Arc::downgrade(slot);
             }
         }
-        self.is_behind = false;
-        if !self.cells.is_empty() {
-            self.write(registry, store);
-        }
     }
 
-    /// Writes the whole file. After a failure, the next look tries again.
-    fn write(&mut self, registry: &Registry, store: &mut Store) {
-        let Some(path) = &self.path else { return };
-        let needed = self.cells.values().map(|cell| cell.index + 1).fold(registry.instance_count(), usize::max);
-        let mut content = vec![[0; CELL_BYTES]; needed.max(cells_in(path)).max(MIN_CELLS).next_power_of_two()];
+    /// Writes the whole file, unless it is long enough and nothing is noted. After a failure, the next look tries again.
+    pub(in crate::commit) fn save(&mut self, registry: &Registry, store: &mut Store) {
+        let Some(path) = &self.path.clone() else { return };
+        if std::mem::take(&mut self.is_behind) {
+            self.gather(registry);
+        }
+        self.capacity = fs::metadata(path).map_or(0, |file| file.len() as usize / CELL_BYTES);
+        let used = self.cells.values().map(|cell| cell.index + 1).max().unwrap_or_default();
+        let needed = used.max(registry.instance_count()).max(MIN_CELLS).next_power_of_two();
+        if used == 0 && self.capacity >= needed {
+            return;
+        }
+        let mut content = vec![[0; CELL_BYTES]; needed.max(self.capacity)];
         for (hash, cell) in &self.cells {
             if let Some(bytes) = content.get_mut(cell.index) {
                 *bytes = hash.to_le_bytes();
             }
         }
         match update(path, true, |file| file.write_whole_at(content.as_flattened(), 0)).and_then(|()| sync_name(path)) {
-            Ok(()) => store.vouch_for_note(!self.cells.is_empty()),
-            Err(error) if self.cells.is_empty() => tracing::debug!(%error, "{FILE} can't grow in advance"),
+            Ok(()) => {
+                self.capacity = content.len();
+                store.vouch_for_note(used > 0);
+            }
+            Err(error) if used == 0 => tracing::debug!(%error, "{FILE} can't grow in advance"),
             Err(error) => {
                 tracing::warn!(%error, "{FILE} can't be written, so a restart may list dead instances until their timeout");
                 self.is_behind = true;
             }
         }
     }
-}
-
-/// Returns how many cells the file has.
-fn cells_in(path: &Path) -> usize {
-    fs::metadata(path).map_or(0, |file| file.len() as usize / CELL_BYTES)
 }
