@@ -26,8 +26,6 @@ WEIGHTS = {
     # These run Wine. The kits start JVMs under it.
     "systems kits": 2,
     "systems *": 1,
-    # This runs five nodes for each core, and gives no verdict if the machine is busy.
-    "robustness a_single_node*": os.cpu_count() or 1,
     # These run Chromium.
     "console *": 1,
     # These run the stories of three releases at once, each with several JVMs.
@@ -98,8 +96,7 @@ def rust_jobs(programs: dict[str, str]) -> list[Job]:
             continue
         listed = subprocess.run([program, "--list"], stdout=subprocess.PIPE, text=True, check=True).stdout
         for test in (line.removesuffix(": test") for line in listed.splitlines() if line.endswith(": test")):
-            command = [program, "--exact", test, "--nocapture"]
-            jobs.append(Job(f"{name} {test}", command, RUST_LIMIT_S, count_rust, weight=weight_of(f"{name} {test}")))
+            jobs.append(Job(f"{name} {test}", [program, "--exact", test, "--nocapture"], RUST_LIMIT_S, count_rust))
     return jobs
 
 
