@@ -123,6 +123,7 @@ impl Journal {
         let takes_all_kinds = options.max_version >= database::VERSION_WITH_MORE_KINDS;
         let present = notes::Present::of(&registry);
         let entries = describe::start(present.at_ms, restored, &registry);
+        // If the journal ends early, a power cut is the likely cause, unless the disk was already refusing writes.
         let could_write = restored.complete_ms == restored.last_alive_ms;
         let loss = if last_ending == Ending::Vanished && could_write { Why::Downtime } else { Why::Room };
         let start = writer::Start { present, entries, alive_ms: restored.last_alive_ms.unwrap_or_default(), loss };

@@ -344,7 +344,7 @@ impl Store {
         }
     }
 
-    /// Says whether the committer's note of presumptions fits the rows. This is synced at once, and needs no free space.
+    /// Records in the tail whether the next start may trust the file `presumed-dead`. This is synced at once.
     pub(crate) fn vouch_for_note(&mut self, is_valid: bool) {
         self.disk.iter_mut().for_each(|disk| disk.log.set_has_note(is_valid));
     }

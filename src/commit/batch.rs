@@ -201,9 +201,9 @@ impl Batch {
         self.entries.iter().filter(|entry| entry.refusal(stored).is_none()).flat_map(|entry| &entry.steps)
     }
 
-    /// Lets the commands that need no write succeed although the store is broken. That needs a store that `is_complete`:
-    /// a removal, for example, finds nothing to do if an expiry is only in memory. A repeated registration always
-    /// succeeds, because it is a sign of life.
+    /// Lets the commands that need no write succeed although the store is broken. A repeated registration always
+    /// does, because it is a sign of life. Others only do if the disk has all rows (`is_complete`). Otherwise, the removal
+    /// of an instance that has only expired in memory would succeed, and a restart would bring the instance back.
     pub(super) fn spare_unchanged(&mut self, is_complete: bool) {
         let renews = |step: &Step| matches!(step, Step::Renew(_) | Step::NotifyInstance { renew: true, .. });
         for entry in &mut self.entries {

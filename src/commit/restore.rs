@@ -79,7 +79,7 @@ pub(super) fn restore(
         assumed
     });
     report.unhealthy_until_beat = if was_long { dead } else { 0 };
-    // The note comes before the store's next sign of life, after which no start would see this downtime.
+    // Save before the store records that the node is alive. After that, a further start would see a short downtime.
     presumptions.save(registry, &mut store);
     report.rows = registry.row_count() as u64;
     report.subscriptions = registry.subscriptions().count() as u64;

@@ -22,8 +22,8 @@ pub(super) const RETRY_PAUSE: (Duration, Duration) = (Duration::from_millis(200)
 const DEPARTED_PART: u64 = 10;
 
 impl Committer {
-    /// Returns the time until the next call of [`look_after_store`](Self::look_after_store), if it has last `looked`
-    /// then. A sync has its own deadline, because the durability mode promises it.
+    /// Returns the time until the next call of [`look_after_store`](Self::look_after_store), whose last call was at
+    /// `looked`. A sync has its own deadline, because the durability mode promises it.
     pub(super) fn until_upkeep(&self, looked: Instant) -> Duration {
         let until_sync =
             self.store.sync_due_ms().map(|due_ms| Duration::from_millis(due_ms.saturating_sub(wall_now_ms())));

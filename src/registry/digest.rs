@@ -36,6 +36,11 @@ pub fn of_pair(number: u64, digest: u64) -> u64 {
     hash(|hasher| (number, digest).hash(hasher))
 }
 
+/// Hashes the service and the address of an instance. Peers and the file `presumed-dead` rely on the result.
+pub(crate) fn of_key(key: &InstanceKey) -> u64 {
+    of_pair(of_service(&key.service), of_address(&key.cluster, &key.ip, key.port, key.ephemeral))
+}
+
 /// Hashes a stored position in the Raft log. The result travels in [`Fact::age_ms`](crate::model::fact::Fact::age_ms),
 /// so it is larger than any age.
 pub(super) fn of_position(position: Option<&str>) -> u64 {

@@ -96,16 +96,10 @@ impl Leases {
         }
     }
 
-    /// Whether the pulse of a claimant lists the address with this [`hash`].
+    /// Whether the pulse of a claimant lists the address with this [`hash`](digest::of_key).
     pub(super) fn is_shared(&self, hash: impl Fn() -> u64) -> bool {
         self.0.read().values().any(|peer| peer.may_claim() && !peer.shared.is_empty() && peer.shared.contains(&hash()))
     }
-}
-
-/// Returns the number that stands for an address in a pulse.
-fn hash(key: &InstanceKey) -> u64 {
-    let address = digest::of_address(&key.cluster, &key.ip, key.port, key.ephemeral);
-    digest::of_pair(digest::of_service(&key.service), address)
 }
 
 /// Returns the number of the member that the row of a connected client names.
@@ -148,13 +142,13 @@ impl Registry {
     /// Returns the hashes of the addresses that this node holds, and whose rows name another member.
     #[doc(hidden)]
     pub fn shared_addresses(&self) -> Vec<u64> {
-        self.held.foreign(MAX_SHARED, hash)
+        self.held.foreign(MAX_SHARED, digest::of_key)
     }
 
     /// Returns the numbers of the peers that claim an address.
     #[doc(hidden)]
     pub fn claimants(&self, key: &InstanceKey) -> Vec<u32> {
-        let (named, hash) = (self.find(key).and_then(|slot| slot.with(member_of)), hash(key));
+        let (named, hash) = (self.find(key).and_then(|slot| slot.with(member_of)), digest::of_key(key));
         let peers = self.leases.0.read();
         let claims = |number, peer: &Peer| peer.may_claim() && (named == Some(number) || peer.shared.contains(&hash));
         peers.iter().filter(|(number, peer)| claims(**number, peer)).map(|(number, _)| *number).collect()

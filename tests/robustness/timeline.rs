@@ -6,6 +6,9 @@ use crate::history::{Durability, End, Fault, History, MAX_DOWNTIME_MS, Span};
 
 /// The scheduler may delay anything by this many ms. A run with a longer stall is not judged.
 pub(crate) const SLACK_MS: u64 = 500;
+/// The windows that the durability modes `interval` and `written` may lose.
+const INTERVAL_MS: u64 = 100;
+const WRITTEN_MS: u64 = 1_000;
 /// A node notices within this many ms that its disk has room again.
 const RECOVERY_MS: u64 = 3_000;
 /// libfaketime shows a step of the clock within this many ms.
@@ -120,17 +123,18 @@ impl<'h> Timeline<'h> {
     pub(crate) fn may_lose(&self, change: Span, until_ms: u64) -> bool {
         let is_within =
             |window_ms: u64, fault: Span| self.awake_ms(Span::new(change.to, fault.from)) < window_ms + SLACK_MS;
+        // With `interval`, a change stays in memory if the disk fills up within its window.
         let mut is_stuck = false;
-        let since = Span::new(change.from.saturating_sub(100), until_ms);
+        let since = Span::new(change.from.saturating_sub(INTERVAL_MS), until_ms);
         for (span, fault) in self.history.faults.iter().filter(|(span, _)| span.touches(since)) {
-            is_stuck |= *fault == Fault::FillDisk && is_within(100, *span);
+            is_stuck |= *fault == Fault::FillDisk && is_within(INTERVAL_MS, *span);
             let is_lost = match (self.history.durability, fault) {
                 _ if span.to < change.from => false,
-                (Durability::Written, Fault::End(End::PowerCut)) => is_within(1_000, *span),
+                (Durability::Written, Fault::End(End::PowerCut)) => is_within(WRITTEN_MS, *span),
                 (Durability::Interval, Fault::End(_)) if is_stuck => {
-                    self.writable_ms(Span::new(change.to, span.from)) < 100 + SLACK_MS
+                    self.writable_ms(Span::new(change.to, span.from)) < INTERVAL_MS + SLACK_MS
                 }
-                (Durability::Interval, Fault::End(end)) => *end != End::Stop && is_within(100, *span),
+                (Durability::Interval, Fault::End(end)) => *end != End::Stop && is_within(INTERVAL_MS, *span),
                 _ => false,
             };
             if is_lost {

@@ -1,12 +1,12 @@
 //! Lets a single node remember which instances it presumes dead, however its process ends.
 //!
-//! The *note* is a file of cells. Each has the hash of such an instance, or zeros, in eight bytes with the lowest first.
+//! The *note* is a file of cells. Each has the hash of such an instance, or zeros, as a little-endian `u64`.
 //! The file has a cell for every instance in advance, and is only overwritten in place. So it works on a full disk, a
 //! client's return costs one small write, and an interrupted write leaves each cell either old or new.
 //!
 //! **The note never hides a client that is back.** A cell is cleared and synced before its instance is listed again, and
-//! a note that can't be updated is removed. The note only counts while the store's tail vouches for it, which ends
-//! when an earlier release runs in the folder. A member has no note, because its peers may hear the clients.
+//! a note that can't be updated is removed. The note only counts while a flag in the file `tail` is set. Earlier
+//! releases clear that flag when they run. A member has no note, because its peers may hear the clients.
 
 use std::fs::{self, File};
 use std::io;
@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 use foldhash::HashMap;
 
 use crate::commit::resolve::Step;
-use crate::model::{InstanceKey, Row};
+use crate::model::Row;
 use crate::os::files::AtOffset;
 use crate::os::rights::WithMode;
 use crate::os::sync::{sync_content, sync_folder};
@@ -31,7 +31,7 @@ const MIN_CELLS: usize = 512;
 /// New presumptions are written, and the file is looked after, at this interval.
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// One noted instance. Its cell outlasts its expiry, because a crash may still take that.
+/// One noted instance. It keeps its cell when it expires, because a crash can undo an expiry that is not synced yet.
 struct Cell {
     index: usize,
     slot: Weak<Slot>,
@@ -48,19 +48,13 @@ pub(in crate::commit) struct Presumptions {
     /// Whether the file may lack an instance that is presumed dead.
     pub(super) is_behind: bool,
     /// Whether the last look has found no noted instance that is still presumed dead.
-    has_served: bool,
+    is_obsolete: bool,
     looked: Option<Instant>,
 }
 
+/// Returns the same as [`digest::of_key`], without building the key.
 fn hash_of_slot(service: &Service, slot: &Slot) -> u64 {
     digest::of_pair(service.number(), slot.address())
-}
-
-fn hash_of_key(key: &InstanceKey) -> u64 {
-    digest::of_pair(
-        digest::of_service(&key.service),
-        digest::of_address(&key.cluster, &key.ip, key.port, key.ephemeral),
-    )
 }
 
 /// Returns the hash of the instance that clients may get after this step.
@@ -71,12 +65,13 @@ fn offered_by(step: &Step) -> Option<u64> {
         }
         Step::Row { row: Row::Instance(key, Some(instance)), found, .. } if instance.is_listed() => {
             let stays_dead = !instance.healthy && found.slot.as_deref().is_some_and(Slot::is_presumed_dead);
-            (!stays_dead).then(|| hash_of_key(key))
+            (!stays_dead).then(|| digest::of_key(key))
         }
         _ => None,
     }
 }
 
+/// Whether this step takes an instance out of the lists because it is presumed dead.
 fn presumes(step: &Step) -> bool {
     match step {
         Step::SetHealth { slot, healthy: false, .. } => slot.is_presumed_dead(),
@@ -145,7 +140,7 @@ impl Presumptions {
         }
     }
 
-    /// Does what is due: adds new presumptions, lets the file grow with the registry, and ends a note that has served.
+    /// Does what is due: adds new presumptions, lets the file grow with the registry, and ends an obsolete note.
     pub(in crate::commit) fn look_after(&mut self, registry: &Registry, store: &mut Store, now: Instant) {
         if self.looked.is_none_or(|looked| now >= looked + PAUSE) {
             self.looked = Some(now);
@@ -153,9 +148,9 @@ impl Presumptions {
                 self.save(registry, store);
             }
             let mut slots = self.cells.values().filter_map(|cell| cell.slot.upgrade());
-            self.has_served = slots.all(|slot| slot.is_gone() || !slot.is_presumed_dead());
+            self.is_obsolete = slots.all(|slot| slot.is_gone() || !slot.is_presumed_dead());
         }
-        if self.has_served && store.is_synced() {
+        if self.is_obsolete && store.is_synced() {
             self.cells = HashMap::default();
             store.vouch_for_note(false);
         }
@@ -163,6 +158,7 @@ impl Presumptions {
 
     /// Gives a cell to each instance that is presumed dead now.
     fn gather(&mut self, registry: &Registry) {
+        self.is_obsolete = false;
         let taken: foldhash::HashSet<_> = self.cells.values().map(|cell| cell.index).collect();
         let mut free = (0..).filter(|index| !taken.contains(index));
         for service in registry.services() {

@@ -40,7 +40,8 @@ fn silent_from_ms(registry: &Registry) -> u64 {
 
 #[test]
 fn pulses_renew_claim_and_quieten() {
-    let (new, old, sharing) = (|| Working(Some(Vec::new())), || Working(None), || Working(Some(vec![hash(&key())])));
+    let (new, old, sharing) =
+        (|| Working(Some(Vec::new())), || Working(None), || Working(Some(vec![digest::of_key(&key())])));
     // The pulses, from when on the silence counts, the claimants, and whether the member is quiet.
     let cases = [
         (vec![], 1, vec![], false),
@@ -106,7 +107,7 @@ fn a_holder_lists_an_address_while_its_row_names_another_member() {
     registry.held().add(key(), &own);
     for (row, is_listed) in [(own.clone(), false), (instance(NAMED), true), (own, false), (instance(OTHER), true)] {
         put(&registry, row);
-        assert_eq!(registry.shared_addresses() == [hash(&key())], is_listed);
+        assert_eq!(registry.shared_addresses() == [digest::of_key(&key())], is_listed);
     }
     registry.held().remove(&key());
     assert!(registry.shared_addresses().is_empty());

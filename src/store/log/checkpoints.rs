@@ -1,4 +1,4 @@
-//! Keeps the checkpoint in the file `tail` up to date with what the log's owner says about itself.
+//! Updates the times, the row counts and the flags in the file `tail`.
 
 use super::Log;
 use crate::os::pulse::Pulse;
