@@ -46,6 +46,7 @@ pub(super) async fn find_members(config: &mut Config, port: u16) -> Result<Arc<M
         );
     }
     if config.standalone {
+        lookup::warn_if_alone(&own, &named, &config.named_by);
         return Ok(Arc::new(Members::alone(own)));
     }
     warn_if_unlisted(&own, &named, &config.named_by);

@@ -50,6 +50,22 @@ pub(super) fn warn_if_unlisted(own: &Member, named: &[Member], by: &NamedBy) {
     }
 }
 
+/// Warns if a node runs alone although its list has other entries. It has taken them all for itself, because they are
+/// loopback addresses with its own port.
+pub(super) fn warn_if_alone(own: &Member, named: &[Member], by: &NamedBy) {
+    let mut others: Vec<String> = named.iter().map(Member::address).collect();
+    others.retain(|address| *address != own.address() && !own.aliases().contains(address));
+    if !others.is_empty() {
+        tracing::warn!(
+            target: "nacre::cluster",
+            "this node is {} and runs alone, although {by} names {}; a loopback address with this node's port is never \
+             another member, so give the members on one machine the address 127.0.0.1 and different ports",
+            own.address(),
+            others.join(" and ")
+        );
+    }
+}
+
 /// Logs the addresses of all members in the same words as Nacos does.
 pub(super) fn log_members(members: &Members) {
     let all: Vec<String> = members.all().iter().map(Member::address).collect();
@@ -135,6 +151,8 @@ impl MemberLookup {
                     "{source} now names {other}, but this node was started alone and can join a cluster only after a \
                      restart"
                 );
+            } else {
+                warn_if_alone(&self.members.own(), &list.iter().map(member).collect::<Vec<_>>(), &source);
             }
             self.latest.send_replace(list);
             return;
