@@ -6,6 +6,9 @@
 //! An override belongs to one process. Each mark names the registration that the operator saw, and the override knows
 //! when the previous process at this address ended. A mark for an earlier registration is dropped, however late it
 //! arrives.
+//!
+//! A process can be wrongly taken for ended, when another client leaves its address. It has then *outlived* that end.
+//! Its marks name the end as their registration from then on, also those that are still on their way.
 
 use std::collections::BTreeMap;
 
@@ -16,6 +19,9 @@ use super::fact::Stamp;
 
 /// A mark that takes a change back is dropped when another mark is this much younger: a day, as for tombstones.
 const KEEP_US: u64 = 86_400_000_000;
+/// The mark of this key names the latest outlived end. It has no value, so no list shows it, and releases up to 0.4.0
+/// store it and pass it on like that of a key which an operator has reset.
+const OUTLIVED: &str = "nacre.outlived-end";
 
 /// Something that an operator can set.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -107,6 +113,11 @@ pub(crate) struct Override {
     pub(crate) marks: Vec<(Field, Mark)>,
 }
 
+fn outlived(marks: &[(Field, Mark)]) -> Stamp {
+    let ends = marks.iter().filter(|(field, _)| matches!(field, Field::Key(key) if &**key == OUTLIVED));
+    ends.map(|(_, mark)| mark.registration).max().unwrap_or_default()
+}
+
 impl Override {
     /// Iterates over the fields that are overridden now.
     pub(crate) fn values(&self) -> impl Iterator<Item = (&Field, &Value)> {
@@ -144,6 +155,8 @@ impl Override {
         self.since = self.since.max(other.since);
         let mut marks: Vec<_> = self.marks.drain(..).chain(other.marks).collect();
         marks.retain(|(_, mark)| mark.registration >= self.since);
+        let outlived = outlived(&marks);
+        marks.iter_mut().for_each(|(_, mark)| mark.registration = mark.registration.max(outlived));
         marks.sort_by_key(|(_, mark)| mark.rank());
         let oldest_us = marks.last().map_or(0, |(_, mark)| mark.stamp.time_us.saturating_sub(KEEP_US));
         let mut latest = BTreeMap::new();
@@ -159,8 +172,13 @@ impl Override {
 
     /// Keeps the marks of a process that was wrongly taken for ended at `ended`.
     pub(crate) fn outlive(&mut self, ended: Stamp) {
-        self.since = ended;
-        self.marks.iter_mut().for_each(|(_, mark)| mark.registration = ended);
+        let mark = Mark { stamp: ended, registration: ended, value: None };
+        self.join(Self { since: self.since, marks: vec![(Field::Key(OUTLIVED.into()), mark)] });
+    }
+
+    /// Returns the latest end that the process has outlived, or the earliest stamp if there is none.
+    pub(crate) fn outlived(&self) -> Stamp {
+        outlived(&self.marks)
     }
 
     /// Drops what is only needed to agree with other members.

@@ -231,7 +231,10 @@ pub(super) fn join(registry: &Registry, winner: &Instance, loser: &Instance) -> 
     }
     let mut parts = Parts::of(winner)?;
     let before = parts.over.clone();
-    if loser.version.stamp < winner.version.stamp {
+    // An end only parts two processes if a registration has followed it, and no holder has refuted it.
+    let is_void = loser.state() == Some(State::Ended)
+        && (parts.state == State::Ended || parts.over.outlived() >= loser.version.stamp);
+    if loser.version.stamp < winner.version.stamp && !is_void {
         parts.over.join(loser.bequest());
     } else {
         parts.over.join(loser.layers()?.over.clone());
