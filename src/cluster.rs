@@ -32,6 +32,7 @@ pub(crate) mod links;
 pub mod members;
 pub mod message;
 pub mod ownership;
+pub(crate) mod pauses;
 pub mod peer;
 mod spread;
 pub(crate) mod tls;
@@ -107,6 +108,7 @@ pub struct Cluster {
     permits: Arc<Semaphore>,
     on_leave: OnceLock<holders::OnLeave>,
     parcels: spread::Parcels,
+    lookout: OnceLock<Arc<pauses::Lookout>>,
 }
 
 impl Cluster {
@@ -127,6 +129,7 @@ impl Cluster {
             driver: OnceLock::new(),
             on_leave: OnceLock::new(),
             parcels: spread::Parcels::default(),
+            lookout: OnceLock::new(),
             permits: Arc::new(Semaphore::new(MAX_REQUESTS)),
         }
     }
@@ -155,6 +158,11 @@ impl Cluster {
         if !self.members.ownership().is_owner(name) {
             self.changes.add(key());
         }
+    }
+
+    /// Tells all members that the client of an instance is connected to this node, and alive.
+    pub(crate) fn report(&self, key: InstanceKey) {
+        self.changes.add(key);
     }
 
     /// A node that starts without data copies them from a peer. Returns the address of this peer. The result is `None`
@@ -220,10 +228,13 @@ impl Cluster {
     ///
     /// # Errors
     /// [`Error::Limit`] if this node already handles too many requests of peers, or if too many writes are waiting.
-    /// [`Error::Storage`] if the changes can't be stored.
+    /// [`Error::Storage`] if the changes can't be stored. [`Error::Unavailable`] just after a pause of this node.
     pub async fn handle(self: &Arc<Self>, from: Option<&str>, request: Request) -> Result<Answer> {
         if let Request::Sync(message::Sync::Holds { keys, is_leaving }) = request {
             return Ok(self.answer_holds(keys, is_leaving));
+        }
+        if self.is_waking() {
+            return Err(Error::Unavailable(pauses::WAKING.into()));
         }
         if let Request::Sync(message::Sync::Copy(key)) = request {
             return Ok(self.answer_copy(key));
@@ -297,6 +308,9 @@ impl Cluster {
     }
 
     fn tick(self: &Arc<Self>) {
+        if self.is_waking() {
+            return self.core.lock().compare_anew();
+        }
         self.with_core(|core, now| {
             self.changes.pass_to(core, now);
             core.tick(now)

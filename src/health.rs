@@ -30,6 +30,7 @@ use parking_lot::Mutex;
 use crate::commit::Commit;
 use crate::error::{Error, Result};
 use crate::model::InstanceKey;
+use crate::model::age::{BACKLOG_MS, PAUSE_MS};
 use crate::model::clock::AwakeClock;
 use crate::model::settings::Switches;
 use crate::registry::{Before, Change, Registry, Service, Slot};
@@ -256,10 +257,19 @@ impl HealthLoop {
         let mut last = Instant::now();
         while !stop.load(Ordering::Relaxed) {
             std::thread::sleep(Duration::from_millis(TICK_MS));
-            let now = Instant::now();
-            let elapsed_ms = now.duration_since(last).as_millis() as u64;
+            let has_member_paused = self.ask.is_some() && last.elapsed() > Duration::from_millis(PAUSE_MS);
+            if has_member_paused {
+                // Heartbeats and closed connections have waited in the sockets. They are read before the pause is
+                // accounted for, so they date from its beginning, and can't undo an expiry on the peers.
+                self.registry.hearing().begin_waking();
+                std::thread::sleep(Duration::from_millis(BACKLOG_MS));
+            }
+            let elapsed_ms = last.elapsed().as_millis() as u64;
             self.advance(elapsed_ms);
-            // `elapsed_ms` is rounded down to whole milliseconds. So don't set `last` to `now`, because the
+            if has_member_paused {
+                self.registry.hearing().end_waking(self.clock.now_ms());
+            }
+            // `elapsed_ms` is rounded down to whole milliseconds. So don't set `last` to now, because the
             // `AwakeClock` would then lose a fraction of a millisecond each time.
             last += Duration::from_millis(elapsed_ms);
             self.tick();

@@ -1,60 +1,34 @@
-//! Refuses the changes that have waited through a pause of this member, see [`Vigil`].
+//! Refuses the changes that have waited through a pause of this member, see [`Vigil`](crate::model::age::Vigil).
 //!
 //! A single node refuses nothing, because its clients can't have gone elsewhere.
 
 use std::future::poll_fn;
 use std::pin::Pin;
-use std::sync::Arc;
 use std::task::Poll;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use super::{Admitted, App};
+use crate::cluster::pauses::LOOK;
 use crate::error::{Error, Result};
-use crate::model::age::{BACKLOG_MS, Vigil};
+use crate::model::age::BACKLOG_MS;
 
-const LOOK: Duration = Duration::from_millis(100);
 const PAUSED: &str = "this member was paused while the request waited";
 
-/// A [`Vigil`] with its clock.
-pub(super) struct Lookout {
-    began: Instant,
-    vigil: Vigil,
-}
-
-impl Lookout {
-    fn ms(&self, at: Instant) -> u64 {
-        at.saturating_duration_since(self.began).as_millis() as u64
-    }
-}
-
-/// Begins to notice pauses. That takes a thread of its own, so that no amount of work looks like one.
+/// Begins to notice pauses.
 pub(crate) fn start(app: &App) -> Result<()> {
-    if !app.is_member() {
-        return Ok(());
-    }
-    let new = || Arc::new(Lookout { began: Instant::now(), vigil: Vigil::default() });
-    let lookout = Arc::downgrade(app.state().lookout.get_or_init(new));
-    let run = move || {
-        while let Some(lookout) = lookout.upgrade() {
-            lookout.vigil.look(lookout.ms(Instant::now()));
-            std::thread::sleep(LOOK);
-        }
-    };
-    let thread = std::thread::Builder::new().name("pauses".into()).spawn(run);
-    thread.map(drop).map_err(|error| Error::Setup(format!("can't start the thread that notices pauses: {error}")))
+    app.cluster.as_ref().map_or(Ok(()), |cluster| cluster.watch_pauses())
 }
 
 /// Treats a hang like a pause that ends now. Returns how long it takes until new requests count as fresh.
 pub(crate) fn resume(app: &App) -> Duration {
-    let Some(lookout) = app.state().lookout.get() else { return Duration::ZERO };
-    lookout.vigil.resume(lookout.ms(Instant::now()));
+    let Some(cluster) = &app.cluster else { return Duration::ZERO };
+    cluster.end_hang();
     Duration::from_millis(BACKLOG_MS + 1)
 }
 
 /// Whether the request may have waited through a pause.
 pub(crate) fn is_old(app: &App, admitted: &Admitted) -> bool {
-    let (Some(lookout), Some(read)) = (app.state().lookout.get(), admitted.read_at()) else { return false };
-    lookout.ms(read) < lookout.vigil.fresh_from_ms(lookout.ms(Instant::now()))
+    app.cluster.as_ref().zip(admitted.read_at()).is_some_and(|(cluster, read)| cluster.is_old(read))
 }
 
 /// Fails if the request is old. The refusal comes so late that a client which still waits succeeds with its next try.

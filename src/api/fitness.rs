@@ -93,6 +93,7 @@ pub(crate) fn pulse(app: &App) -> Pulse {
         disk: app.commit.room().limits(),
         is_stalled: app.unfit().is_some_and(|unfit| unfit.trouble == Trouble::Stalled),
         shared: Some(app.registry.shared_addresses()),
+        awaits_clients: app.registry.awaits_clients(),
         cannot_store: app.commit.status().failure().is_some() || log_failure(app).is_some(),
     }
 }

@@ -8,7 +8,6 @@ use ipnet::IpNet;
 use parking_lot::RwLock;
 use tokio::sync::Semaphore;
 
-use super::age::Lookout;
 use super::backups::Backups;
 use super::configurations;
 use super::current::Rounds;
@@ -49,8 +48,6 @@ pub(crate) struct NodeState {
     /// What the disks of the members allow. It is `None` on a node without peers.
     pub(super) disks: RwLock<Option<Disks>>,
     pub(crate) given_way: GivenWay,
-    /// This stays empty on a node without peers.
-    pub(super) lookout: OnceLock<Arc<Lookout>>,
     pub(super) rounds: Arc<Rounds>,
     pub(super) searches_of_watches: WorkQueue,
     /// Does the slow work of requests, such as an export or the hashing of a new password.
@@ -89,7 +86,6 @@ impl NodeState {
             unfit: RwLock::default(),
             disks: RwLock::default(),
             given_way: GivenWay::default(),
-            lookout: OnceLock::new(),
             rounds: Arc::default(),
             searches_of_watches: super::watches::queue(),
             slow_answers: WorkQueue::new(

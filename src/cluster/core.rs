@@ -130,7 +130,7 @@ enum Purpose {
 #[derive(Default)]
 struct Peer {
     is_up: bool,
-    /// Counts how often the peer has come up or gone down.
+    /// Counts how often the peer has come up or gone down. A pause of this node raises it too.
     epoch: u32,
     /// When this node last asked the peer whether it is a nacre or a Nacos node, in ms on the monotonic `AwakeClock`.
     asked_ms: Option<u64>,
@@ -197,6 +197,7 @@ impl Core {
     /// Creates the part of a node that decides what the node sends to the other members. `now` is the time at which the
     /// node starts. `has_data` says whether the node has found usable data on its disk.
     pub fn new(settings: Settings, members: Arc<Members>, registry: Arc<Registry>, has_data: bool, now: Now) -> Self {
+        registry.await_clients();
         Self {
             ownership: members.ownership(),
             start: Start::new(has_data),
@@ -238,6 +239,7 @@ impl Core {
         self.ownership = self.members.ownership();
         self.identify(&others, now);
         self.check_start();
+        self.check_clients(now);
         if self.is_serving && now.awake_ms >= self.report_ms {
             self.report_ms = now.awake_ms + self.settings.report_ms;
             self.report_to_next();

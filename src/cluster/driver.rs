@@ -9,7 +9,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
@@ -18,7 +18,8 @@ use tokio::sync::{mpsc, oneshot};
 use super::Cluster;
 use super::core::{Action, Core};
 use super::encoding;
-use super::message::{Answer, Failure, Request};
+use super::message::{Answer, Failure, Request, Sync};
+use super::pauses::WAKING;
 use crate::error::{Error, Result};
 use crate::model::clock::Now;
 use crate::model::command::{Cause, Command, Outcome};
@@ -201,8 +202,23 @@ impl Cluster {
         waiting
     }
 
-    /// Sends a request to the peer at `to` and reads the answer.
+    /// Sends a request to the peer at `to` and reads the answer. Data about instances don't pass a pause of this node.
     pub(super) async fn exchange(self: &Arc<Self>, to: &str, request: Request) -> Result<Answer, Failure> {
+        let has_instances = match request {
+            Request::Sync(Sync::Holds { .. }) | Request::Report(_) | Request::Own | Request::Leave(_) => false,
+            Request::Sync(_) | Request::Nacos(_) => true,
+        };
+        // With a status, the failure doesn't count against the peer.
+        let outdated = || Err(Failure::Status(503, WAKING.to_owned()));
+        let sent = Instant::now();
+        if has_instances && self.is_waking() {
+            return outdated();
+        }
+        let answer = self.send(to, request).await;
+        if has_instances && self.is_old(sent) { outdated() } else { answer }
+    }
+
+    async fn send(self: &Arc<Self>, to: &str, request: Request) -> Result<Answer, Failure> {
         if !matches!(request, Request::Sync(_)) {
             return self.peers.call(to, &request).await;
         }

@@ -39,6 +39,8 @@ pub(crate) struct Pulse {
     /// The hashes of the addresses that its clients share with those of other members. A member that sends this field
     /// takes the pulses of its peers as renewals of their clients' instances (`registry::leases`).
     pub(crate) shared: Option<Vec<u64>>,
+    /// Whether it has instances whose clients it has not heard since its start. Such a pulse renews nothing.
+    pub(crate) awaits_clients: bool,
 }
 
 /// The result of the latest question to a peer.
@@ -142,10 +144,11 @@ impl Links {
     pub(super) fn result(&self, address: &str, own: &str) -> PulseResult {
         match self.get(address) {
             Some(Link::Answers(pulse)) if pulse.cannot_store || pulse.is_stalled => PulseResult::Broken,
-            Some(Link::Answers(pulse)) if pulse.reaches.iter().any(|one| one == own) => {
-                PulseResult::Working(pulse.shared)
+            Some(Link::Answers(pulse)) if pulse.reaches.iter().all(|one| one != own) => {
+                PulseResult::OneWay(pulse.shared)
             }
-            Some(Link::Answers(pulse)) => PulseResult::OneWay(pulse.shared),
+            Some(Link::Answers(pulse)) if pulse.awaits_clients => PulseResult::Awaiting(pulse.shared),
+            Some(Link::Answers(pulse)) => PulseResult::Working(pulse.shared),
             Some(Link::Older) => PulseResult::Missing,
             // A member whose port refuses has usually just ended, and the others have not noticed that yet.
             Some(Link::Silent | Link::Foreign { .. }) if self.detour(address).is_some() => PulseResult::Detour,

@@ -7,7 +7,7 @@
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 
 /// A longer time between two looks is a pause.
-const PAUSE_MS: u64 = 1_000;
+pub(crate) const PAUSE_MS: u64 = 1_000;
 /// The requests that have waited in the sockets are read within this time after a pause.
 pub(crate) const BACKLOG_MS: u64 = 500;
 

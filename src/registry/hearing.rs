@@ -33,6 +33,8 @@ pub(crate) struct Hearing {
     excused_ms: AtomicU64,
     /// When the latest pause ended.
     resumed_ms: AtomicU64,
+    /// When this member had last read all that had waited through a pause, or `u64::MAX` while it does.
+    woken_ms: AtomicU64,
     pauses: RwLock<Vec<Pause>>,
     cut: RwLock<Cut>,
 }
@@ -55,6 +57,25 @@ impl Hearing {
     /// Returns since when this node has listened without any break.
     pub(super) fn unbroken_since_ms(&self) -> u64 {
         self.excused_ms().max(self.resumed_ms.load(Relaxed))
+    }
+
+    /// Notes that this member reads what has waited through a pause. Until [`end_waking`](Self::end_waking), the times
+    /// of its heartbeats are too recent to tell them to a peer.
+    pub(crate) fn begin_waking(&self) {
+        self.woken_ms.store(u64::MAX, Relaxed);
+    }
+
+    pub(crate) fn end_waking(&self, now_ms: u64) {
+        self.woken_ms.store(now_ms, Relaxed);
+    }
+
+    pub(crate) fn is_waking(&self) -> bool {
+        self.woken_ms.load(Relaxed) == u64::MAX
+    }
+
+    /// Whether a sign of life may be older than the latest pause of this member.
+    pub(crate) fn is_stale(&self, heard_ms: u64) -> bool {
+        heard_ms < self.woken_ms.load(Relaxed)
     }
 
     pub(super) fn note_pause(&self, lost_ms: u64, now_ms: u64) {

@@ -4,6 +4,11 @@
 //! member renews it, so members exchange nothing about an instance while it doesn't change. The named member itself
 //! lets the instance expire, and tells the others.
 //!
+//! A member only vouches for clients that it has heard. After its start it *awaits* them, until every row that names it
+//! is heard or gone. Otherwise a member that crashes again and again would keep its dead clients listed everywhere.
+//! A pulse only renews if its member awaits nobody, and both members reach each other directly. Whenever a member can
+//! tell that its pulse renews nothing at a peer, it reports each of its living clients instead.
+//!
 //! Clients of several members may *share* an address, but its row names only one member. The others list the address
 //! in their pulses. A peer *claims* an address if it is in touch and the row names it, or its pulse lists the address.
 //! What a peer claims doesn't go without that peer:
@@ -17,11 +22,12 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use foldhash::HashSet;
 use parking_lot::RwLock;
 
-use super::{Registry, digest};
+use super::{EXPIRY_GRACE_MS, Registry, digest};
 use crate::model::command::Facts;
 use crate::model::fact::Fact;
 use crate::model::parts::State;
@@ -51,6 +57,8 @@ pub enum PulseResult {
     Silent,
     /// The peer is no member any more.
     Left,
+    /// Like `Working`, but the peer awaits some of its clients.
+    Awaiting(Option<Vec<u64>>),
 }
 
 /// What the last pulse of a peer has said about the peer itself.
@@ -69,6 +77,8 @@ enum Kind {
 struct Peer {
     kind: Kind,
     is_in_touch: bool,
+    /// Whether the peer runs, but the direct link fails in at least one direction.
+    is_indirect: bool,
     /// When a pulse last renewed the rows that name this peer, in ms. 0 means never.
     renewed_ms: u64,
     shared: HashSet<u64>,
@@ -80,25 +90,31 @@ impl Peer {
     }
 }
 
-/// The peers that have been asked for their pulses, by their numbers.
 #[derive(Default)]
-pub(super) struct Leases(RwLock<BTreeMap<u32, Peer>>);
+pub(super) struct Leases {
+    /// The peers that have been asked for their pulses, by their numbers.
+    peers: RwLock<BTreeMap<u32, Peer>>,
+    awaits_clients: AtomicBool,
+}
 
 impl Leases {
     pub(super) fn renewed_ms(&self, member: u32) -> u64 {
-        self.0.read().get(&member).map_or(0, |peer| peer.renewed_ms)
+        self.peers.read().get(&member).map_or(0, |peer| peer.renewed_ms)
     }
 
     /// Moves the renewals back by the length of a pause, like the times of heartbeats.
     pub(super) fn set_back(&self, lost_ms: u64) {
-        for peer in self.0.write().values_mut().filter(|peer| peer.renewed_ms > 0) {
+        for peer in self.peers.write().values_mut().filter(|peer| peer.renewed_ms > 0) {
             peer.renewed_ms = peer.renewed_ms.saturating_sub(lost_ms).max(1);
         }
     }
 
     /// Whether the pulse of a claimant lists the address with this [`hash`](digest::of_key).
     pub(super) fn is_shared(&self, hash: impl Fn() -> u64) -> bool {
-        self.0.read().values().any(|peer| peer.may_claim() && !peer.shared.is_empty() && peer.shared.contains(&hash()))
+        self.peers
+            .read()
+            .values()
+            .any(|peer| peer.may_claim() && !peer.shared.is_empty() && peer.shared.contains(&hash()))
     }
 }
 
@@ -111,16 +127,17 @@ impl Registry {
     /// Records the latest request for the pulse of the peer with the number `member`.
     #[doc(hidden)]
     pub fn note_pulse(&self, member: u32, result: PulseResult, now_ms: u64) {
-        let mut peers = self.leases.0.write();
+        let mut peers = self.leases.peers.write();
         let Peer { kind, renewed_ms, .. } = peers.remove(&member).unwrap_or_default();
         peers.retain(|_, peer| peer.kind != Kind::Left || now_ms < peer.renewed_ms + FORMER_MS);
-        let may_renew = matches!(result, PulseResult::Working(_) | PulseResult::Detour);
+        let may_renew = matches!(result, PulseResult::Working(_));
+        let is_indirect = matches!(result, PulseResult::OneWay(_) | PulseResult::Detour);
         let kind = if kind == Kind::Left { Kind::default() } else { kind };
         let (kind, is_in_touch, shared) = match result {
-            PulseResult::Working(Some(shared)) | PulseResult::OneWay(Some(shared)) => {
-                (Kind::CountsPulses, true, shared)
+            PulseResult::Working(shared) | PulseResult::OneWay(shared) | PulseResult::Awaiting(shared) => {
+                let kind = if shared.is_some() { Kind::CountsPulses } else { Kind::NeedsReports };
+                (kind, true, shared.unwrap_or_default())
             }
-            PulseResult::Working(None) | PulseResult::OneWay(None) => (Kind::NeedsReports, true, Vec::new()),
             PulseResult::Broken => (Kind::Broken, true, Vec::new()),
             PulseResult::Detour => (kind, true, Vec::new()),
             PulseResult::Missing => (Kind::NeedsReports, false, Vec::new()),
@@ -128,15 +145,40 @@ impl Registry {
             PulseResult::Left => (Kind::Left, false, Vec::new()),
         };
         // The comparisons of a broken member's services repair nothing, so any row may have ended unnoticed.
-        let renews = may_renew && kind != Kind::Broken && peers.values().all(|peer| peer.kind != Kind::Broken);
+        let renews = may_renew && peers.values().all(|peer| peer.kind != Kind::Broken);
         let renewed_ms = if renews { now_ms } else { renewed_ms };
-        peers.insert(member, Peer { kind, is_in_touch, renewed_ms, shared: shared.into_iter().collect() });
+        peers.insert(member, Peer { kind, is_in_touch, is_indirect, renewed_ms, shared: shared.into_iter().collect() });
     }
 
     /// Whether all peers count pulses, so that they need no reports about connected clients.
     pub(crate) fn is_quiet(&self) -> bool {
-        let peers = self.leases.0.read();
+        let peers = self.leases.peers.read();
         !peers.is_empty() && peers.values().all(|peer| matches!(peer.kind, Kind::CountsPulses | Kind::Left))
+    }
+
+    /// Whether this member has to report its connected clients, because its pulse doesn't renew them at every peer.
+    pub(crate) fn must_report(&self) -> bool {
+        !self.is_quiet() || self.awaits_clients() || self.leases.peers.read().values().any(|peer| peer.is_indirect)
+    }
+
+    pub(crate) fn awaits_clients(&self) -> bool {
+        self.leases.awaits_clients.load(Relaxed)
+    }
+
+    /// Notes that this member has started, and has heard none of its clients yet.
+    pub(crate) fn await_clients(&self) {
+        self.leases.awaits_clients.store(true, Relaxed);
+    }
+
+    /// Ends the wait if every row that names the member `own` is heard or gone. This may look at every instance.
+    pub(crate) fn review_awaited(&self, own: u32, now_ms: u64) {
+        let waited_ms = now_ms.saturating_sub(self.silent_since_ms());
+        // A row only outlasts its time if expiry is switched off, and must not keep the reports going then.
+        let is_awaited =
+            |row: &Instance| member_of(row) == Some(own) && waited_ms <= row.delete_timeout_ms() + 2 * EXPIRY_GRACE_MS;
+        let services = self.services();
+        let awaits = services.iter().any(|one| one.any(|slot| slot.with(is_awaited) && !self.is_heard(one, slot)));
+        self.leases.awaits_clients.store(awaits, Relaxed);
     }
 
     /// Returns the hashes of the addresses that this node holds, and whose rows name another member.
@@ -149,7 +191,7 @@ impl Registry {
     #[doc(hidden)]
     pub fn claimants(&self, key: &InstanceKey) -> Vec<u32> {
         let (named, hash) = (self.find(key).and_then(|slot| slot.with(member_of)), digest::of_key(key));
-        let peers = self.leases.0.read();
+        let peers = self.leases.peers.read();
         let claims = |number, peer: &Peer| peer.may_claim() && (named == Some(number) || peer.shared.contains(&hash));
         peers.iter().filter(|(number, peer)| claims(**number, peer)).map(|(number, _)| *number).collect()
     }

@@ -272,7 +272,7 @@ impl Connected {
         for task in keeper.tick(now_ms, &contacts, heard_ms) {
             match task {
                 Task::Run(command) => self.post(*command),
-                Task::Report(key) => cluster.iter().for_each(|all| all.note_beat(&key.service.name, || key.clone())),
+                Task::Report(key) => cluster.iter().for_each(|all| all.report(key.clone())),
                 Task::Question(connection) => question(connection),
                 Task::Probe(probe) => drop(tokio::spawn(Arc::clone(self).probe(probe))),
                 Task::Ask(key, intent) => asked.push((key, intent)),

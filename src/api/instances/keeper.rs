@@ -412,8 +412,11 @@ impl Keeper {
         }
         self.holds.remove(key);
         self.unopened.remove(key);
-        // The wait for the client begins now, and not with the last heartbeat.
-        if let Some(slot) = self.registry.find(key).filter(|_| self.registry.is_connected(key)) {
+        // The wait for the client begins now, and not with the last heartbeat. That looks like a sign of life, so
+        // it is left out if the peers have given the instance up, and the client has not objected.
+        if let Some(slot) = self.registry.find(key).filter(|_| self.registry.is_connected(key))
+            && self.registry.held().refused_end(key, slot.with(|known| known.version.stamp)).is_none()
+        {
             slot.touch(now_ms);
         }
         self.registry.held().remove(key);

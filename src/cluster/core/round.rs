@@ -135,6 +135,16 @@ impl Core {
         }
     }
 
+    /// Gives up the running comparisons with nacre nodes. The next tick compares all data with each of them.
+    pub(crate) fn compare_anew(&mut self) {
+        for (_, peer) in self.peers.iter_mut().filter(|(to, _)| self.members.is_nacre(to)) {
+            peer.epoch += 1;
+            peer.is_comparing = false;
+            peer.first_comparison = FirstComparison::Pending;
+            peer.compare_ms = 0;
+        }
+    }
+
     fn sums_and_late(&self, share: Share, now: Now) -> (Vec<u64>, Option<Vec<LateInstance>>) {
         let services = self.services_of_share(share);
         (sums(&services), self.late(share, &services, now))

@@ -8,6 +8,11 @@
 use std::sync::Arc;
 
 use super::{Core, Peer};
+use crate::cluster::ownership::hash;
+use crate::model::clock::Now;
+
+/// A node that awaits clients searches for their instances at this interval, in ms.
+const SEARCH_MS: u64 = 1_000;
 
 /// Whenever a peer comes up, this node compares all of its data with those of the peer. This is the state of that
 /// comparison.
@@ -32,11 +37,13 @@ pub(super) struct Start {
     is_over: bool,
     /// The address of the peer from which this node copied its first data.
     loaded_from: Option<Arc<str>>,
+    /// When the next search for awaited clients is due, in ms on the monotonic `AwakeClock`.
+    search_ms: u64,
 }
 
 impl Start {
     pub(super) fn new(has_data: bool) -> Self {
-        Self { has_data, is_over: false, loaded_from: None }
+        Self { has_data, is_over: false, loaded_from: None, search_ms: 0 }
     }
 
     /// Returns true if this node is still starting and has to compare its data with a peer. `comparison` is the state
@@ -74,6 +81,14 @@ impl Core {
     /// node copied nothing.
     pub fn loaded_from(&self) -> Option<Arc<str>> {
         self.start.loaded_from.clone()
+    }
+
+    /// Finds out whether this node can vouch for its clients. Before the start is over, it may lack rows that name it.
+    pub(super) fn check_clients(&mut self, now: Now) {
+        if self.start.is_over && self.registry.awaits_clients() && now.awake_ms >= self.start.search_ms {
+            self.start.search_ms = now.awake_ms + SEARCH_MS;
+            self.registry.review_awaited(hash(&self.members.own().address()), now.awake_ms);
+        }
     }
 
     /// Marks this node as completely started if there is no peer from which it could still get data.

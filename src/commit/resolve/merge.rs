@@ -115,7 +115,11 @@ impl Merger<'_> {
         let mine = known(self.registry, key, &found);
         let heard_ms = reported_ms.max(heard_ms(&found));
         let is_newer = mine.as_ref().is_none_or(|mine| self.is_newer(&fact.instance, mine));
-        let accepted = is_newer.then(|| self.accept(fact, mine.as_deref(), heard_ms)).flatten();
+        let defended = mine.as_deref().filter(|mine| is_newer && self.refuses(fact, mine, heard_ms));
+        if defended.is_some_and(|mine| ends_override(&fact.instance, mine)) {
+            return;
+        }
+        let accepted = (is_newer && defended.is_none()).then(|| self.accept(fact, mine.as_deref(), heard_ms)).flatten();
         let instance = if let Some(version) = accepted {
             let mut theirs = fact.instance.clone();
             if version != theirs.version {
@@ -164,13 +168,16 @@ impl Merger<'_> {
     }
 
     /// Whether this node keeps its copy, because `fact` ends an instance that a connection to this node holds.
-    fn refuses(&self, fact: &Fact, mine: &Instance) -> bool {
+    fn refuses(&self, fact: &Fact, mine: &Instance, heard_ms: u64) -> bool {
         let (held, theirs) = (self.registry.held(), &fact.instance);
         let is_end = match theirs.state() {
             Some(State::Ended) => true,
-            // A holder usually takes an expiry back at once. After a deregistration it waits for a sign of life, because
-            // its connection may be a half-open one of the client that has left.
-            Some(State::Registered) => theirs.version.is_expired() && mine.is_listed() && held.is_left(&fact.key),
+            // A holder usually takes an expiry back at once. After a deregistration or a pause it waits for a sign of
+            // life, because its connection may be a half-open one of a client that has left.
+            Some(State::Registered) => {
+                let is_doubtful = || held.is_left(&fact.key) || self.registry.hearing().is_stale(heard_ms);
+                mine.is_listed() && ((theirs.version.is_expired() && is_doubtful()) || ends_override(theirs, mine))
+            }
             Some(State::Hidden) | None => false,
         };
         // An end must not replace an operator's removal either, because the keeper puts an ended instance back.
@@ -183,9 +190,6 @@ impl Merger<'_> {
     /// other node, this node first checks whether the client may still be alive.
     fn accept(&mut self, fact: &Fact, mine: Option<&Instance>, heard_ms: u64) -> Option<Version> {
         let theirs = fact.instance.version;
-        if mine.is_some_and(|mine| self.refuses(fact, mine)) {
-            return None;
-        }
         if fact.instance.removed || !theirs.is_expired() {
             return Some(theirs);
         }
@@ -237,6 +241,12 @@ impl Merger<'_> {
     fn is_recent(&self, ms: u64, timeout_ms: u64) -> bool {
         ms > 0 && self.now_ms.saturating_sub(ms) <= timeout_ms
     }
+}
+
+/// Whether `theirs` follows an end that `mine` has missed, and that would take an operator's values from it.
+fn ends_override(theirs: &Instance, mine: &Instance) -> bool {
+    let has_values = mine.layers().is_some_and(|layers| layers.over.values().next().is_some());
+    has_values && theirs.layers().is_some_and(|layers| layers.over.since > mine.version.stamp)
 }
 
 /// Returns the time of the client's last heartbeat, in ms on the `AwakeClock` (the clock for heartbeats), or 0 if none

@@ -1,4 +1,4 @@
-use super::PulseResult::{Broken, Detour, Left, Missing, OneWay, Silent, Working};
+use super::PulseResult::{Awaiting, Broken, Detour, Left, Missing, OneWay, Silent, Working};
 use super::*;
 use crate::model::fact::{Stamp, Version};
 use crate::model::lifetime::{ConnectedClient, Lifetime};
@@ -53,7 +53,8 @@ fn pulses_renew_claim_and_quieten() {
         (vec![(NAMED, new()), (NAMED, Silent)], 1_000, vec![], true),
         (vec![(NAMED, new()), (NAMED, Left), (OTHER, new())], 1_000, vec![], true),
         (vec![(NAMED, new()), (NAMED, OneWay(Some(Vec::new())))], 1_000, vec![NAMED], true),
-        (vec![(NAMED, new()), (NAMED, Detour)], 2_000, vec![NAMED], true),
+        (vec![(NAMED, new()), (NAMED, Detour)], 1_000, vec![NAMED], true),
+        (vec![(NAMED, new()), (NAMED, Awaiting(Some(Vec::new())))], 1_000, vec![NAMED], true),
         (vec![(NAMED, new()), (NAMED, Broken), (NAMED, Detour)], 1_000, vec![], false),
         (vec![(NAMED, new()), (OTHER, Broken), (NAMED, new())], 1_000, vec![NAMED], false),
         (vec![(OTHER, Broken), (OTHER, new()), (NAMED, new())], 3_000, vec![NAMED], true),
@@ -65,6 +66,35 @@ fn pulses_renew_claim_and_quieten() {
         let registry = member(&pulses);
         let found = (silent_from_ms(&registry), registry.claimants(&key()), registry.is_quiet());
         assert_eq!(found, (from_ms, claimants, is_quiet), "{pulses:?}");
+    }
+}
+
+#[test]
+fn a_member_reports_its_clients_while_a_running_peer_misses_its_pulse() {
+    let list = || Some(Vec::new());
+    let cases =
+        [(Working(list()), false), (Awaiting(list()), false), (Silent, false), (OneWay(list()), true), (Detour, true)];
+    for (result, reports) in cases {
+        assert_eq!(member(&[(OTHER, OneWay(list())), (OTHER, result.clone())]).must_report(), reports, "{result:?}");
+    }
+}
+
+#[test]
+fn a_member_awaits_its_own_clients_until_they_are_heard_or_overdue() {
+    // The number of the member, when the client was heard, the time of the review, and whether the wait goes on.
+    let cases = [
+        (NAMED, 1, 20_000, true),
+        (OTHER, 1, 20_000, false),
+        (NAMED, 11_000, 20_000, false),
+        (NAMED, 1, 30_000, false),
+    ];
+    for (own, heard_ms, now_ms, awaits) in cases {
+        let registry = member(&[(1, Working(Some(Vec::new())))]);
+        registry.begin(10_000);
+        registry.await_clients();
+        registry.find(&key()).unwrap().touch(heard_ms);
+        registry.review_awaited(own, now_ms);
+        assert_eq!([registry.awaits_clients(), registry.must_report()], [awaits; 2], "{own} {heard_ms} {now_ms}");
     }
 }
 

@@ -98,12 +98,16 @@ impl Keeper {
         for hold in self.holds.values_mut().flatten() {
             hold.unanswered_ms.take_if(|since_ms| heard_ms(hold.connection) >= *since_ms);
         }
-        let is_alive = |hold: &Hold| now_ms < heard_ms(hold.connection) + hold.rhythm(&self.connections).silent_ms();
+        let is_alive = |hold: &Hold| {
+            let heard_ms = heard_ms(hold.connection);
+            now_ms < heard_ms + hold.rhythm(&self.connections).silent_ms()
+                && !self.registry.hearing().is_stale(heard_ms)
+        };
         let alive = self.holds.iter().filter(|(_, holds)| holds.iter().any(is_alive));
         let mut alive: Vec<_> = alive.map(|(key, _)| key.clone()).collect();
         // A seed of the simulation has to give the same tasks in each run.
         alive.sort_unstable();
-        let is_quiet = self.registry.is_quiet();
+        let must_report = self.registry.must_report();
         for key in alive {
             self.review(&key, now_ms);
             let slot = self.registry.find(&key).filter(|slot| slot.with(|known| node_of(known).is_some()));
@@ -111,7 +115,7 @@ impl Keeper {
             if slot.beat(now_ms) == Arrival::Late {
                 self.tasks.push(Task::Run(Command::TurnHealthy(key.clone()).into()));
             }
-            if !is_quiet {
+            if must_report {
                 self.tasks.push(Task::Report(key));
             }
         }
