@@ -36,6 +36,7 @@ pub(crate) mod pauses;
 pub mod peer;
 mod spread;
 pub(crate) mod tls;
+pub(crate) mod transit;
 
 use std::sync::Arc;
 use std::sync::OnceLock;

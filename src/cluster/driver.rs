@@ -17,9 +17,9 @@ use tokio::sync::{mpsc, oneshot};
 
 use super::Cluster;
 use super::core::{Action, Core};
-use super::encoding;
 use super::message::{Answer, Failure, Request, Sync};
 use super::pauses::WAKING;
+use super::{encoding, transit};
 use crate::error::{Error, Result};
 use crate::model::clock::Now;
 use crate::model::command::{Cause, Command, Outcome};
@@ -237,7 +237,7 @@ impl Cluster {
         let (request, body) = encoded.map_err(broken)?;
         let answer = self.peers.exchange(to, &request, body).await?;
         let cluster = self.clone();
-        let decode = move || encoding::decode(cluster.commit.time(), &answer);
+        let decode = move || transit::decode(cluster.commit.time(), &answer);
         tokio::task::spawn_blocking(decode).await.map_err(super::stopping).flatten().map_err(broken)
     }
 }

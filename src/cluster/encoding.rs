@@ -32,13 +32,18 @@ pub fn encode<T: Serialize>(time: &ClusterTime, content: &T) -> Result<Vec<u8>> 
 /// # Errors
 /// [`Error::Input`] if `bytes` are not a message, or if another version of nacre has written them.
 pub fn decode<T: DeserializeOwned>(time: &ClusterTime, bytes: &[u8]) -> Result<T> {
+    decode_with_time(time, bytes).map(|(_, content)| content)
+}
+
+/// Like [`decode`], and also returns the cluster time of the sender in microseconds.
+pub(super) fn decode_with_time<T: DeserializeOwned>(time: &ClusterTime, bytes: &[u8]) -> Result<(u64, T)> {
     let wrong = || Error::Input("the body is not a message of a nacre node with the same protocol version".into());
     let (VERSION, content) = bytes.split_first().map(|(version, rest)| (*version, rest)).ok_or_else(wrong)? else {
         return Err(wrong());
     };
     let (time_us, content): (u64, T) = codec::decode(content, MAX_BYTES).map_err(|_| wrong())?;
     time.see(time_us);
-    Ok(content)
+    Ok((time_us, content))
 }
 
 #[cfg(test)]

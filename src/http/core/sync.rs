@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 use crate::api::App;
 use crate::cluster::message::{Request, Sync};
-use crate::cluster::{Cluster, encoding};
+use crate::cluster::{Cluster, encoding, transit};
 use crate::error::{Error, Result};
 use crate::http::call::{Call, Step};
 use crate::http::ns::distro::sender;
@@ -24,7 +24,7 @@ pub fn answer(call: &Call<'_>) -> Result<Step> {
     let cluster = call.app.cluster.clone().ok_or_else(|| Error::Refused("this node stands alone".into()))?;
     let (app, from, body) = (call.app.clone(), sender(call), call.body.clone());
     let read = move || {
-        let request = encoding::decode::<Sync>(app.commit.time(), &body)?;
+        let request = transit::decode::<Sync>(app.commit.time(), &body)?;
         Ok(Step::Wait(Box::pin(ask(app, cluster, from, request))))
     };
     if call.body.len() <= SHORT_BYTES { read() } else { Ok(Step::Bulk(Box::new(read))) }
