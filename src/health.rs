@@ -263,6 +263,9 @@ impl HealthLoop {
                 // accounted for, so they date from its beginning, and can't undo an expiry on the peers.
                 self.registry.hearing().begin_waking();
                 std::thread::sleep(Duration::from_millis(BACKLOG_MS));
+                while self.registry.hearing().has_backlog() {
+                    std::thread::sleep(Duration::from_millis(TICK_MS));
+                }
             }
             let elapsed_ms = last.elapsed().as_millis() as u64;
             self.advance(elapsed_ms);

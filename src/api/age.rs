@@ -37,6 +37,9 @@ pub(super) async fn check(app: &App, admitted: &Admitted) -> Result<()> {
         return Ok(());
     }
     Box::pin(tokio::time::sleep(Duration::from_millis(BACKLOG_MS) + LOOK)).await;
+    while app.registry.hearing().has_backlog() {
+        Box::pin(tokio::time::sleep(LOOK)).await;
+    }
     Err(Error::Unavailable(format!("{PAUSED}, so nothing was changed; send it again")))
 }
 

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 
 /// A longer time between two looks is a pause.
 pub(crate) const PAUSE_MS: u64 = 1_000;
-/// The requests that have waited in the sockets are read within this time after a pause.
+/// The requests that have waited in the sockets are usually read within this time after a pause.
 pub(crate) const BACKLOG_MS: u64 = 500;
 
 /// Notices the pauses of a process that began at the time 0.
@@ -28,7 +28,12 @@ impl Vigil {
 
     /// Notes the end of a time in which the process has run, but has read nothing from its clients.
     pub(crate) fn resume(&self, now_ms: u64) {
-        self.fresh_from_ms.fetch_max(now_ms + BACKLOG_MS, SeqCst);
+        self.prolong(now_ms + BACKLOG_MS);
+    }
+
+    /// Lets all requests that are read before `until_ms` count as old.
+    pub(crate) fn prolong(&self, until_ms: u64) {
+        self.fresh_from_ms.fetch_max(until_ms, SeqCst);
     }
 
     /// Returns the time before which a request must not have been read if its change is to take effect now.
