@@ -1,7 +1,7 @@
 //! Runs the real program through faults that overlap and repeat, and checks the table in `src/guide/promises.md`.
 //!
 //! ```text
-//!  seed -> schedule -> run: node on its machine, writers, readers -> history -> judge
+//!  seed -> schedule -> run: nodes on their machines, writers, readers -> history -> judge
 //! ```
 //!
 //! A seed fixes the faults and the plans of all clients, but not how their requests interleave. So a failure may need
@@ -28,10 +28,20 @@ mod harness {
     pub(crate) mod server;
     pub(crate) mod wait;
 }
+#[path = "robustness/case.rs"]
+mod case;
+#[path = "robustness/episodes.rs"]
+mod episodes;
+#[path = "robustness/firewall.rs"]
+mod firewall;
 #[path = "robustness/history.rs"]
 mod history;
 #[path = "robustness/judge.rs"]
 mod judge;
+#[path = "robustness/lapses.rs"]
+mod lapses;
+#[path = "robustness/network.rs"]
+mod network;
 #[path = "robustness/readers.rs"]
 mod readers;
 #[path = "robustness/run.rs"]
@@ -40,6 +50,8 @@ mod run;
 mod schedule;
 #[path = "robustness/stage.rs"]
 mod stage;
+#[path = "robustness/starvation.rs"]
+mod starvation;
 #[path = "robustness/timeline.rs"]
 mod timeline;
 #[path = "robustness/transports.rs"]
@@ -50,14 +62,21 @@ mod verdicts;
 mod writers;
 
 use std::ops::Range;
+use std::panic::RefUnwindSafe;
+use std::process::{Command, Stdio};
 use std::thread;
 use std::time::Duration;
 
 use harness::{abilities, client, clock, grpc_client, machine, server, wait};
+use history::History;
 use parking_lot::Mutex;
+use schedule::Schedule;
 
 /// A seed mostly waits, so this many of them share a core.
 const SEEDS_PER_CORE: usize = 5;
+const CLUSTERS_PER_CORE: usize = 2;
+/// This variable names the program of the last release.
+const OLD_PROGRAM: &str = "OLD_PROGRAM";
 /// The first seeds begin at this distance, because the set-up takes most processor time.
 const STAGGER: Duration = Duration::from_millis(700);
 
@@ -70,8 +89,8 @@ enum Verdict {
 }
 
 /// Reads `SEEDS`, which is one seed or a range such as `100..200`.
-fn chosen_seeds() -> Range<u64> {
-    let Ok(text) = std::env::var("SEEDS") else { return 0..10 };
+fn chosen_seeds(usual: Range<u64>) -> Range<u64> {
+    let Ok(text) = std::env::var("SEEDS") else { return usual };
     let number = |part: &str| part.parse::<u64>().expect("SEEDS is a number, or a range such as 100..200");
     let seeds = match text.split_once("..") {
         Some((first, end)) => number(first)..number(end),
@@ -81,39 +100,78 @@ fn chosen_seeds() -> Range<u64> {
     seeds
 }
 
-fn try_seed(seed: u64) -> Verdict {
-    let run = run::play(&schedule::Schedule::of(seed));
-    if run.longest_stall_ms > timeline::SLACK_MS {
-        println!("seed {seed}: starved, because the machine stalled for {} ms", run.longest_stall_ms);
-        return Verdict::Starved;
-    }
-    let breaches = judge::judge(&run.history);
+fn try_schedule(schedule: &Schedule) -> Verdict {
+    let Schedule { seed, nodes, .. } = schedule;
+    let files = format!("{}/robustness-{nodes}-{seed}", env!("CARGO_TARGET_TMPDIR"));
+    let history: History = if std::env::var_os("JUDGE_AGAIN").is_some() {
+        bincode::deserialize(&std::fs::read(format!("{files}.history")).expect("an earlier run")).expect("a history")
+    } else {
+        let run = run::play(schedule, std::env::var(OLD_PROGRAM).ok().as_deref());
+        if let Some(why) = run.starvation {
+            println!("seed {seed}: starved, because {why}");
+            return Verdict::Starved;
+        }
+        std::fs::write(format!("{files}.log"), run.log).expect("a file for the output");
+        std::fs::write(format!("{files}.history"), bincode::serialize(&run.history).unwrap()).expect("a file");
+        run.history
+    };
+    let breaches = judge::judge(&history);
     if breaches.is_empty() {
         println!("seed {seed}: passed");
         return Verdict::Passed;
     }
-    let log = format!("{}/robustness-{seed}.log", env!("CARGO_TARGET_TMPDIR"));
-    std::fs::write(&log, run.log).expect("a file for the node's output");
     for breach in breaches {
-        let story = run.history.story(breach.subject, breach.at_ms);
-        println!("seed {seed}: {breach}\n{story}The node's output is in {log}.\n");
+        let story = history.story(breach.subject, breach.at_ms);
+        println!("seed {seed}: {breach}\n{story}The nodes' output is in {files}.log.\n");
     }
     Verdict::Failed
 }
 
 #[test]
 fn a_single_node_keeps_its_promises() {
-    let seeds = Mutex::new(chosen_seeds());
-    if machine::Machine::for_test().is_none() || clock::wrong_by(3_600).is_none() {
-        return;
+    if machine::Machine::for_test().is_some() && clock::wrong_by(3_600).is_some() {
+        try_seeds(chosen_seeds(0..10), SEEDS_PER_CORE, Schedule::of);
     }
+}
+
+#[test]
+fn three_members_keep_their_promises() {
+    if firewall::is_in_own_network() {
+        firewall::set_up();
+        let has_old = std::env::var_os(OLD_PROGRAM).is_some();
+        try_seeds(chosen_seeds(0..4), CLUSTERS_PER_CORE, |seed| {
+            let schedule = Schedule::of_cluster(seed);
+            Schedule { old_member: schedule.old_member.filter(|_| has_old), ..schedule }
+        });
+    } else if machine::Machine::for_test().is_some() {
+        let old = std::env::var(OLD_PROGRAM).ok().or_else(last_release);
+        firewall::repeat_in_own_network("three_members_keep_their_promises", old.map(|path| (OLD_PROGRAM, path)));
+    }
+}
+
+/// Returns the program of the last release, which `tests/upgrade` builds from the history of the repository.
+fn last_release() -> Option<String> {
+    let mut python = Command::new("python3");
+    python.args(["-B", "-c", "import programs; print(programs.releases()[-1].program())"]);
+    python.current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/upgrade")).stderr(Stdio::inherit());
+    let output = python.output().expect("Python starts");
+    if !output.status.success() {
+        abilities::report_skipped("the last release can't be built, so all members run the current program");
+        return None;
+    }
+    String::from_utf8_lossy(&output.stdout).lines().last().map(str::to_owned)
+}
+
+fn try_seeds(seeds: Range<u64>, per_core: usize, schedule_of: impl Fn(u64) -> Schedule + Sync + RefUnwindSafe) {
+    let seeds = Mutex::new(seeds);
     let next_seed = || seeds.lock().next();
     let verdicts = Mutex::new(Vec::new());
     thread::scope(|scope| {
-        for _ in 0..SEEDS_PER_CORE * thread::available_parallelism().map_or(1, usize::from) {
+        for _ in 0..per_core * thread::available_parallelism().map_or(1, usize::from) {
             scope.spawn(|| {
                 while let Some(seed) = next_seed() {
-                    let verdict = std::panic::catch_unwind(|| try_seed(seed)).unwrap_or(Verdict::Failed);
+                    let verdict =
+                        std::panic::catch_unwind(|| try_schedule(&schedule_of(seed))).unwrap_or(Verdict::Failed);
                     verdicts.lock().push((seed, verdict));
                 }
             });

@@ -63,9 +63,10 @@ impl Machine {
         Ok(machine)
     }
 
-    /// From its next start on, the node runs on this machine.
+    /// From its next start on, the node runs on this machine. Its group has the number of its port, for firewalls.
     pub(crate) fn host(&self, server: &mut Server) {
-        let mut words = vec!["nsenter".to_owned(), self.entrance(), "env".to_owned()];
+        let group = format!("--setgid={}", server.address().port());
+        let mut words = vec!["nsenter".to_owned(), self.entrance(), group, "env".to_owned()];
         words.extend(clock::set_by(&self.path("clock")).iter().map(|(name, value)| format!("{name}={value}")));
         server.move_to(Ipv4Addr::LOCALHOST, &words.iter().map(String::as_str).collect::<Vec<_>>());
         server.add_flag(&format!("--data-dir={}", self.path("disk/data").display()));
@@ -91,6 +92,11 @@ impl Machine {
 
     pub(crate) fn free_disk(&self) {
         self.run("rm disk/ballast* && sync disk");
+    }
+
+    #[allow(dead_code, reason = "only tests/robustness has members on machines")]
+    pub(crate) fn lose_folder(&self) {
+        self.run("rm -r disk/data && sync disk");
     }
 
     /// Lets a random part of what the node has not synced reach the disk. The node must have been killed.

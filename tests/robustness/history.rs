@@ -1,12 +1,16 @@
-//! Defines what a run records: the faults of the node, and what clients have sent and seen.
+//! Defines what a run records: the faults of the nodes, and what clients have sent and seen.
 
 use std::fmt::Write;
 
+use serde::{Deserialize, Serialize};
+
 /// The node's `nacre.restore.max-downtime-ms`.
 pub(crate) const MAX_DOWNTIME_MS: u64 = 10_000;
+/// A member's `nacre.grpc.member-lost-ms`.
+pub(crate) const MEMBER_LOST_MS: u64 = 25_000;
 
 /// The time from a request to its answer, or in which a fault took effect, in ms since the run began.
-#[derive(Debug, Clone, Copy, PartialEq)]
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Span {
     pub(crate) from: u64,
     pub(crate) to: u64,
@@ -20,9 +24,18 @@ impl Span {
     pub(crate) fn touches(self, other: Self) -> bool {
         self.from <= other.to && other.from <= self.to
     }
+
+    pub(crate) fn contains(self, other: Self) -> bool {
+        self.from <= other.from && other.to <= self.to
+    }
+
+    /// Returns this span with an earlier beginning.
+    pub(crate) fn earlier_by(self, ms: u64) -> Self {
+        Self::new(self.from.saturating_sub(ms), self.to)
+    }
 }
 
-#[derive(Debug, Clone, Copy, PartialEq)]
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Durability {
     Synced,
     Written,
@@ -30,7 +43,7 @@ pub(crate) enum Durability {
 }
 
 /// How a process of the node ends.
-#[derive(Debug, Clone, Copy, PartialEq)]
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 pub(crate) enum End {
     Stop,
     /// A kill follows the signal to stop after so many ms.
@@ -40,9 +53,9 @@ pub(crate) enum End {
 }
 
 /// Something that is done to the node or its machine.
-#[derive(Debug, Clone, Copy, PartialEq)]
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Fault {
-    /// The process starts, and the span ends with its first list.
+    /// The process starts, and the span ends with its first answer.
     Start,
     /// The process starts, and is killed after so many ms. It may or may not have served by then.
     FailedStart(u64),
@@ -54,10 +67,14 @@ pub(crate) enum Fault {
     FreshShm,
     /// The wall clock steps by so many seconds.
     Clock(i64),
+    /// The connections that this member makes to that one get no answer. Those in the other direction still work.
+    Cut(usize),
+    Mend(usize),
+    LoseFolder,
 }
 
 /// A sign that the node as a whole is not well.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Complaint {
     NotReady(String),
     RefusedRead(String),
@@ -66,7 +83,7 @@ pub(crate) enum Complaint {
 }
 
 /// What keeps a subject in existence.
-#[derive(Debug, Clone, Copy, PartialEq)]
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Kind {
     /// An instance of a 1.x client. After so many ms without a heartbeat, it is unhealthy, and then it is removed.
     Beating {
@@ -82,7 +99,7 @@ pub(crate) enum Kind {
     Configuration,
 }
 
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Answer {
     Done,
     /// The node doesn't have the instance or the configuration.
@@ -93,7 +110,7 @@ pub(crate) enum Answer {
 }
 
 /// What an operator sets on an instance. Each update has a weight of its own.
-#[derive(Debug, Clone, Copy, PartialEq)]
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Setting {
     pub(crate) weight: u32,
     pub(crate) is_enabled: bool,
@@ -104,7 +121,7 @@ impl Setting {
 }
 
 /// An instance or a configuration as a reader gets it.
-#[derive(Debug, Clone, Copy, PartialEq)]
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Shown {
     /// The number of the process that has registered the instance, or of the published text.
     pub(crate) version: u32,
@@ -118,14 +135,14 @@ impl Shown {
     }
 }
 
-#[derive(Debug, Clone, Copy, PartialEq)]
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Transport {
     Http,
     Grpc,
 }
 
 /// The way in which a reader has got what it shows.
-#[derive(Debug, Clone, Copy, PartialEq)]
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 pub(crate) enum View {
     /// The operator's list, which also has the instances that are drained or presumed dead.
     Catalog,
@@ -135,7 +152,7 @@ pub(crate) enum View {
 }
 
 /// Something that a client or an operator has done with a subject.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Act {
     /// A registration or publication of this version.
     Put(u32, Answer),
@@ -150,38 +167,66 @@ pub(crate) enum Act {
     Launched,
     /// Another service has registered the address of the instance.
     Takeover,
+    /// A second gRPC client, the *guest*, has sent the same registration, or is still connected after that.
+    GuestStays,
+    /// The guest has sent a deregistration.
+    GuestLeaves,
     Read(View, Option<Shown>),
 }
 
+/// An act with its time, and the node that its client was using.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Event {
+    pub(crate) span: Span,
+    pub(crate) node: usize,
+    pub(crate) act: Act,
+}
+
 /// One instance or configuration, with all its acts in the order of their ends.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Subject {
     pub(crate) kind: Kind,
     /// The health with which its client registers it.
     pub(crate) is_healthy: bool,
-    pub(crate) acts: Vec<(Span, Act)>,
+    pub(crate) events: Vec<Event>,
 }
 
-#[derive(Debug, Clone)]
-pub(crate) struct History {
-    pub(crate) durability: Durability,
+/// What has happened to one node.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Node {
     pub(crate) faults: Vec<(Span, Fault)>,
     pub(crate) complaints: Vec<(Span, Complaint)>,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct History {
+    pub(crate) durability: Durability,
+    /// The member that runs the last release.
+    pub(crate) old_member: Option<usize>,
+    pub(crate) nodes: Vec<Node>,
     pub(crate) subjects: Vec<Subject>,
+    /// When all nodes were ready, and the clients began.
+    pub(crate) begin_ms: u64,
     /// When the calm after the faults has ended.
     pub(crate) end_ms: u64,
 }
 
 impl History {
-    /// Tells what has happened to the node and to one subject up to `until_ms`.
+    /// Tells what has happened to the nodes and to one subject up to `until_ms`.
     pub(crate) fn story(&self, subject: Option<usize>, until_ms: u64) -> String {
-        let mut text = format!("  durability {:?}\n", self.durability);
-        let mut lines: Vec<_> = self.faults.iter().map(|(span, fault)| (*span, format!("== {fault:?}"))).collect();
+        let mut text = format!("  durability {:?}, old member: {:?}\n", self.durability, self.old_member);
+        let mut lines = Vec::new();
+        for (number, node) in self.nodes.iter().enumerate() {
+            lines.extend(node.faults.iter().map(|(span, fault)| (*span, format!("node {number} == {fault:?}"))));
+        }
         if let Some(number) = subject {
-            let Subject { kind, is_healthy, acts } = &self.subjects[number];
+            let Subject { kind, is_healthy, events } = &self.subjects[number];
             writeln!(text, "  subject {number}: {kind:?}, registered as healthy: {is_healthy}").unwrap();
-            let news = (0..acts.len()).filter(|at| acts[*at].0.to == until_ms || self.is_news(acts, *at));
-            lines.extend(news.map(|at| (acts[at].0, format!("   {:?}", acts[at].1))));
+            for (at, Event { span, node, act }) in events.iter().enumerate() {
+                if span.to == until_ms || self.is_news(&events[..at], &events[at]) {
+                    lines.push((*span, format!("node {node}    {act:?}")));
+                }
+            }
         }
         lines.sort_by_key(|(span, _)| span.to);
         for (span, line) in lines.iter().filter(|(span, _)| span.from <= until_ms) {
@@ -191,13 +236,12 @@ impl History {
     }
 
     /// Whether an act differs from the previous one of its reader or writer. Writers' acts also count after each fault.
-    fn is_news(&self, acts: &[(Span, Act)], at: usize) -> bool {
-        let view = |act: &Act| if let Act::Read(view, _) = act { Some(*view) } else { None };
-        let (span, act) = &acts[at];
-        let Some((earlier, before)) = acts[..at].iter().rfind(|(_, other)| view(other) == view(act)) else {
-            return true;
-        };
-        let follows_fault = self.faults.iter().any(|(fault, _)| fault.touches(Span::new(earlier.to, span.to)));
-        before != act || (view(act).is_none() && follows_fault)
+    fn is_news(&self, earlier: &[Event], event: &Event) -> bool {
+        let reader = |one: &Event| if let Act::Read(view, _) = one.act { Some((view, one.node)) } else { None };
+        let author = |one: &Event| (reader(one), matches!(one.act, Act::GuestStays | Act::GuestLeaves));
+        let Some(before) = earlier.iter().rfind(|other| author(other) == author(event)) else { return true };
+        let between = Span::new(before.span.to, event.span.to);
+        let follows_fault = self.nodes[event.node].faults.iter().any(|(fault, _)| fault.touches(between));
+        before.act != event.act || before.node != event.node || (reader(event).is_none() && follows_fault)
     }
 }

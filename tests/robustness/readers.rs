@@ -5,6 +5,7 @@
 
 use std::io::Read;
 use std::net::UdpSocket;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::thread;
 
 use md5::{Digest, Md5};
@@ -12,21 +13,29 @@ use parking_lot::Mutex;
 use serde_json::{Value, json};
 
 use crate::history::{Act, Answer, Complaint, Setting, Shown, Transport, View};
-use crate::stage::{SERVICE, Stage};
-use crate::transports::{Failure, Grpc, Http, Reply};
+use crate::stage::{SERVICE, Seat};
+use crate::transports::{Failure, Grpc, Http, PATIENCE, Reply};
 
-/// The pause between two reads of a reader, in ms.
-const PERIOD_MS: u64 = 700;
 /// A 1.x subscriber asks for its list again after this many ms, which renews its subscription.
 const RENEWAL_MS: u64 = 7_000;
 
-pub(crate) type Reader = fn(&Stage<'_>) -> Reply<()>;
-pub(crate) const READERS: [Reader; 4] = [query_by_http, subscribe_by_udp, listen_by_http, follow_by_grpc];
+pub(crate) type Reader = fn(Seat<'_>) -> Reply<()>;
+pub(crate) const READERS: [Reader; 5] =
+    [query_by_http, subscribe_by_udp, listen_by_http, follow_lists_by_grpc, follow_texts];
 
-pub(crate) fn repeat(stage: &Stage<'_>, reader: Reader) {
-    while stage.wait(100) {
-        if let Err(Failure::Sent(answer @ (Answer::Refused(_) | Answer::NotFound))) = reader(stage) {
-            stage.complain(stage.now_ms().saturating_sub(PERIOD_MS), Complaint::RefusedRead(format!("{answer:?}")));
+/// Returns the pause between two reads of a reader. A cluster has three times as many readers.
+fn period_ms(seat: Seat<'_>) -> u64 {
+    if seat.stage.schedule.nodes == 1 { 700 } else { 1_300 }
+}
+
+pub(crate) fn repeat(seat: Seat<'_>, reader: Reader) {
+    while seat.stage.wait(100) {
+        if let Err(Failure::Sent(answer @ (Answer::Refused(_) | Answer::NotFound))) = reader(seat) {
+            seat.complain(
+                seat.stage.now_ms().saturating_sub(period_ms(seat)),
+                Complaint::RefusedRead(format!("{answer:?}")),
+            );
+            seat.stage.wait(period_ms(seat));
         }
     }
 }
@@ -36,11 +45,11 @@ fn parse(text: &str) -> Value {
 }
 
 /// Records a list. Like the client libraries, a reader leaves out the drained instances.
-fn record_list(stage: &Stage<'_>, from: u64, view: View, hosts: &Value) {
+fn record_list(seat: Seat<'_>, from: u64, view: View, hosts: &Value) {
     let hosts = hosts.as_array().expect("a list of instances");
     let ports: Vec<_> = hosts.iter().map(|host| host["port"].as_u64()).collect();
-    for subject in stage.instances() {
-        let port = Some(stage.address(subject).port().into());
+    for subject in seat.stage.instances() {
+        let port = Some(seat.stage.address(subject).port().into());
         let shown = ports.iter().position(|listed| *listed == port).map(|at| &hosts[at]).map(|host| Shown {
             version: host["metadata"]["version"].as_str().and_then(|text| text.parse().ok()).unwrap_or(u32::MAX),
             setting: Setting {
@@ -49,7 +58,7 @@ fn record_list(stage: &Stage<'_>, from: u64, view: View, hosts: &Value) {
             },
             is_healthy: host["healthy"] == true,
         });
-        stage.record(
+        seat.record(
             subject,
             from,
             Act::Read(view, shown.filter(|shown| shown.setting.is_enabled || view == View::Catalog)),
@@ -57,9 +66,9 @@ fn record_list(stage: &Stage<'_>, from: u64, view: View, hosts: &Value) {
     }
 }
 
-fn record_text(stage: &Stage<'_>, subject: usize, from: u64, view: View, text: Option<&str>) {
+fn record_text(seat: Seat<'_>, subject: usize, from: u64, view: View, text: Option<&str>) {
     let version = |text: &str| text.split(' ').next().and_then(|word| word.parse().ok()).unwrap_or(u32::MAX);
-    stage.record(subject, from, Act::Read(view, text.map(|text| Shown::plain(version(text)))));
+    seat.record(subject, from, Act::Read(view, text.map(|text| Shown::plain(version(text)))));
 }
 
 fn md5(text: Option<&str>) -> String {
@@ -84,59 +93,49 @@ fn service() -> (&'static str, String) {
 }
 
 /// Asks for the list, and records it.
-pub(crate) fn list_by_http(stage: &Stage<'_>, http: &mut Http) -> Reply<()> {
-    let from = stage.now_ms();
+pub(crate) fn list_by_http(seat: Seat<'_>, http: &mut Http) -> Reply<()> {
+    let from = seat.stage.now_ms();
     let list = parse(&http.call("GET", "/ns/instance/list", &[service()])?);
-    record_list(stage, from, View::Query(Transport::Http), &list["hosts"]);
+    record_list(seat, from, View::Query(Transport::Http), &list["hosts"]);
     Ok(())
 }
 
-fn query_by_http(stage: &Stage<'_>) -> Reply<()> {
-    let mut http = Http::of_library(stage);
+fn query_by_http(seat: Seat<'_>) -> Reply<()> {
+    let mut http = Http::of_library(seat, PATIENCE);
     loop {
-        list_by_http(stage, &mut http)?;
-        let from = stage.now_ms();
+        list_by_http(seat, &mut http)?;
+        let from = seat.stage.now_ms();
         let page = [service(), ("clusterName", "DEFAULT".into()), ("pageNo", "1".into()), ("pageSize", "99".into())];
-        record_list(stage, from, View::Catalog, &parse(&http.call("GET", "/ns/catalog/instances", &page)?)["list"]);
-        for subject in stage.configurations() {
-            let from = stage.now_ms();
-            record_text(
-                stage,
-                subject,
-                from,
-                View::Query(Transport::Http),
-                text_by_http(&mut http, subject)?.as_deref(),
-            );
-        }
-        let from = stage.now_ms();
+        record_list(seat, from, View::Catalog, &parse(&http.call("GET", "/ns/catalog/instances", &page)?)["list"]);
+        let from = seat.stage.now_ms();
         if let Err(Failure::Sent(Answer::Refused(why))) = http.call("GET", "/console/health/readiness", &[]) {
-            stage.complain(from, Complaint::NotReady(why));
+            seat.complain(from, Complaint::NotReady(why));
         }
-        if !stage.wait(PERIOD_MS) {
+        if !seat.stage.wait(period_ms(seat)) {
             return Ok(());
         }
     }
 }
 
-fn subscribe_by_udp(stage: &Stage<'_>) -> Reply<()> {
+fn subscribe_by_udp(seat: Seat<'_>) -> Reply<()> {
     let socket = UdpSocket::bind("127.0.0.1:0").expect("a free port");
     socket.set_nonblocking(true).expect("an open socket");
     let port = socket.local_addr().expect("an address").port();
     let subscription = [service(), ("udpPort", port.to_string()), ("clientIP", "127.0.0.1".into())];
-    let mut http = Http::of_library(stage);
+    let mut http = Http::of_library(seat, PATIENCE);
     loop {
-        let renewal_ms = stage.now_ms() + RENEWAL_MS;
+        let renewal_ms = seat.stage.now_ms() + RENEWAL_MS;
         let mut list = parse(&http.call("GET", "/ns/instance/list", &subscription)?);
-        while stage.now_ms() < renewal_ms {
-            let from = stage.now_ms();
+        while seat.stage.now_ms() < renewal_ms {
+            let from = seat.stage.now_ms();
             while let Some(pushed) = receive_push(&socket) {
                 if pushed["lastRefTime"].as_u64() >= list["lastRefTime"].as_u64() {
                     list = pushed;
                 }
             }
             http.call("GET", "/console/health/liveness", &[])?;
-            record_list(stage, from, View::Pushed(Transport::Http), &list["hosts"]);
-            if !stage.wait(PERIOD_MS) {
+            record_list(seat, from, View::Pushed(Transport::Http), &list["hosts"]);
+            if !seat.stage.wait(period_ms(seat)) {
                 return Ok(());
             }
         }
@@ -159,16 +158,17 @@ fn receive_push(socket: &UdpSocket) -> Option<Value> {
 }
 
 /// One thread waits in long polls, and another records what it has.
-fn listen_by_http(stage: &Stage<'_>) -> Reply<()> {
-    let mut witness = Http::of_library(stage);
+fn listen_by_http(seat: Seat<'_>) -> Reply<()> {
+    let mut witness = Http::of_library(seat, PATIENCE);
     let fetch = |http: &mut Http| -> Reply<Vec<_>> {
-        stage.configurations().map(|subject| Ok((subject, text_by_http(http, subject)?))).collect()
+        seat.stage.configurations().map(|subject| Ok((subject, text_by_http(http, subject)?))).collect()
     };
     let texts = Mutex::new(fetch(&mut witness)?);
+    let has_failed = AtomicBool::new(false);
     thread::scope(|scope| {
         let polls = scope.spawn(|| {
-            let mut http = Http::of_library(stage);
-            while stage.wait(0) {
+            let mut http = Http::of_library(seat, PATIENCE);
+            while seat.stage.wait(0) && !has_failed.load(Relaxed) {
                 let line = |(subject, text): &(usize, Option<String>)| {
                     format!("{subject}\u{2}G\u{2}{}\u{1}", md5(text.as_deref()))
                 };
@@ -180,13 +180,13 @@ fn listen_by_http(stage: &Stage<'_>) -> Reply<()> {
             }
             Ok(())
         });
-        while stage.wait(PERIOD_MS) && !polls.is_finished() {
-            let from = stage.now_ms();
+        while seat.stage.wait(period_ms(seat)) && !polls.is_finished() {
+            let from = seat.stage.now_ms();
             let known = texts.lock().clone();
             // Applications ask for optional configurations, and must be told that they don't exist.
-            text_by_http(&mut witness, "optional")?;
+            text_by_http(&mut witness, "optional").inspect_err(|_| has_failed.store(true, Relaxed))?;
             for (subject, text) in known {
-                record_text(stage, subject, from, View::Pushed(Transport::Http), text.as_deref());
+                record_text(seat, subject, from, View::Pushed(Transport::Http), text.as_deref());
             }
         }
         polls.join().expect("the listener doesn't panic")
@@ -205,35 +205,41 @@ fn listen_by_grpc(grpc: &mut Grpc, subject: usize) -> Reply<Option<String>> {
     }
 }
 
-/// Queries, subscribes and listens on one connection.
-fn follow_by_grpc(stage: &Stage<'_>) -> Reply<()> {
-    let mut grpc = Grpc::connect(stage)?;
+/// Queries and subscribes on one connection.
+fn follow_lists_by_grpc(seat: Seat<'_>) -> Reply<()> {
+    let mut grpc = Grpc::connect(seat, PATIENCE)?;
     let service = json!({"serviceName": SERVICE, "groupName": "G", "subscribe": true, "clusters": ""});
     let mut list = grpc.call("SubscribeServiceRequest", service.clone())?;
-    let texts = stage.configurations().map(|subject| Ok((subject, listen_by_grpc(&mut grpc, subject)?)));
-    let mut texts = texts.collect::<Reply<Vec<_>>>()?;
-    while stage.wait(0) {
-        let from = stage.now_ms();
+    while seat.stage.wait(0) {
+        let from = seat.stage.now_ms();
         let queried = grpc.call("ServiceQueryRequest", service.clone())?;
-        record_list(stage, from, View::Query(Transport::Grpc), &queried["serviceInfo"]["hosts"]);
-        record_list(stage, from, View::Pushed(Transport::Grpc), &list["serviceInfo"]["hosts"]);
+        record_list(seat, from, View::Query(Transport::Grpc), &queried["serviceInfo"]["hosts"]);
+        record_list(seat, from, View::Pushed(Transport::Grpc), &list["serviceInfo"]["hosts"]);
+        let pushes = grpc.listen(period_ms(seat))?;
+        list = pushes.into_iter().rfind(|(kind, _)| kind == "NotifySubscriberRequest").map_or(list, |(_, list)| list);
+    }
+    Ok(())
+}
+
+/// Listens on one connection, and queries over both transports. A member without a leader may take seconds for that.
+fn follow_texts(seat: Seat<'_>) -> Reply<()> {
+    let mut http = Http::of_library(seat, PATIENCE);
+    let mut grpc = Grpc::connect(seat, PATIENCE)?;
+    let texts = seat.stage.configurations().map(|subject| Ok((subject, listen_by_grpc(&mut grpc, subject)?)));
+    let mut texts = texts.collect::<Reply<Vec<_>>>()?;
+    while seat.stage.wait(0) {
+        let from = seat.stage.now_ms();
         for (subject, text) in &texts {
-            record_text(
-                stage,
-                *subject,
-                from,
-                View::Query(Transport::Grpc),
-                text_by_grpc(&mut grpc, *subject)?.as_deref(),
-            );
-            record_text(stage, *subject, from, View::Pushed(Transport::Grpc), text.as_deref());
+            let record = |view, text: &Option<String>| record_text(seat, *subject, from, view, text.as_deref());
+            record(View::Query(Transport::Http), &text_by_http(&mut http, subject)?);
+            record(View::Query(Transport::Grpc), &text_by_grpc(&mut grpc, *subject)?);
+            record(View::Pushed(Transport::Grpc), text);
         }
-        for (kind, content) in grpc.listen(PERIOD_MS)? {
-            if kind == "NotifySubscriberRequest" {
-                list = content;
-            } else if let Some((subject, text)) =
-                texts.iter_mut().find(|(subject, _)| content["dataId"].as_str() == Some(&subject.to_string()))
-            {
-                *text = listen_by_grpc(&mut grpc, *subject)?;
+        for (_, content) in grpc.listen(period_ms(seat))? {
+            for (subject, text) in &mut texts {
+                if content["dataId"].as_str() == Some(&subject.to_string()) {
+                    *text = listen_by_grpc(&mut grpc, *subject)?;
+                }
             }
         }
     }

@@ -1,19 +1,20 @@
-//! Plays one schedule: starts the node and its clients, and causes the faults.
+//! Plays one schedule: starts the nodes and their clients, and causes the faults.
 
+use std::net::{SocketAddr, TcpListener};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::thread;
 use std::time::Duration;
 
 use fastrand::Rng;
 
-use crate::history::{Complaint, End, Fault, History, MAX_DOWNTIME_MS, Span};
+use crate::history::{Answer, Complaint, End, Fault, History, MAX_DOWNTIME_MS, MEMBER_LOST_MS};
 use crate::machine::Machine;
-use crate::schedule::{CALM_MS, RETURN_MS, Schedule};
-use crate::server::Server;
-use crate::stage::{SERVICE, Stage};
-use crate::transports::Http;
+use crate::schedule::{Habit, Planned, RETURN_MS, Schedule};
+use crate::server::{Server, name_members, settled};
+use crate::stage::{SERVICE, Seat, Stage};
+use crate::transports::{Failure, Http};
 use crate::wait::wait_until;
-use crate::{readers, writers};
+use crate::{firewall, readers, starvation, writers};
 
 /// A start or a stop that takes longer than this hangs.
 const PATIENCE: Duration = Duration::from_secs(20);
@@ -22,13 +23,13 @@ const WARM_UP_MS: u64 = 2_000;
 
 pub(crate) struct Run {
     pub(crate) history: History,
-    /// The longest time for which a thread of the test got no processor, in ms.
-    pub(crate) longest_stall_ms: u64,
-    /// The output of the node.
+    /// Why the run can't be judged.
+    pub(crate) starvation: Option<String>,
+    /// The output of the nodes.
     pub(crate) log: String,
 }
 
-/// The node with its machine.
+/// A node with its machine.
 struct Node {
     server: Server,
     machine: Machine,
@@ -42,84 +43,127 @@ fn properties(schedule: &Schedule) -> String {
         if schedule.compacts { "nacre.store.compact-min-bytes=4096\nnacre.store.compact-factor=2" } else { "" };
     format!(
         "nacre.store.durability={durability}\nnacre.restore.max-downtime-ms={MAX_DOWNTIME_MS}\n\
-         nacre.grpc.return-ms={RETURN_MS}\n{compaction}\n"
+         nacre.grpc.return-ms={RETURN_MS}\nnacre.grpc.member-lost-ms={MEMBER_LOST_MS}\n\
+         nacre.grpc.override-ms=600000\n{compaction}\n"
     )
 }
 
-pub(crate) fn play(schedule: &Schedule) -> Run {
-    let machine = Machine::new().expect("a machine");
-    let mut server = Server::prepared(&[], &properties(schedule));
-    machine.host(&mut server);
-    let stage = &Stage::new(schedule, server.address(), server.enable_grpc());
-    let mut node = Node { server, machine, clock_offset_s: 0, rng: Rng::with_seed(schedule.seed) };
-    node.suffer(stage, Fault::Start);
-    // Without one healthy instance, the protect threshold would show all others as healthy.
-    let anchor = [
-        ("serviceName", format!("G@@{SERVICE}")),
-        ("ip", "127.0.0.1".into()),
-        ("port", stage.http.port().to_string()),
-        ("ephemeral", "false".into()),
-    ];
-    Http::of_operator(stage).call("POST", "/ns/instance", &anchor).expect("a first instance");
-    let longest_stall_ms = thread::scope(|scope| {
-        for subject in 0..schedule.roles.len() {
+/// `old_program` is that of the last release.
+pub(crate) fn play(schedule: &Schedule, old_program: Option<&str>) -> Run {
+    let mut nodes: Vec<_> = (0..schedule.nodes).map(|_| Node::new(schedule)).collect();
+    if let Some(old) = schedule.old_member {
+        nodes[old].server.set_program(old_program.expect("the last release"));
+    }
+    let ports = nodes.iter_mut().map(|node| (node.server.address(), node.server.enable_grpc())).collect();
+    let stage = &Stage::new(schedule, ports);
+    let anchor = set_up(stage, &mut nodes);
+    let starvation = thread::scope(|scope| {
+        for (subject, role) in schedule.roles.iter().enumerate() {
             scope.spawn(move || writers::own(stage, subject));
+            if role.habit == Habit::Sharing && schedule.old_member.is_none() {
+                scope.spawn(move || writers::visit(stage, subject));
+            }
         }
-        for reader in readers::READERS {
-            scope.spawn(move || readers::repeat(stage, reader));
+        for node in 0..schedule.nodes {
+            for reader in readers::READERS {
+                scope.spawn(move || readers::repeat(stage.at(node), reader));
+            }
         }
         scope.spawn(|| writers::operate(stage));
-        let stalls = scope.spawn(|| longest_stall_ms(stage));
-        // The harness panics if the node doesn't start or stop. The other threads have to end then too.
-        if let Err(panic) = catch_unwind(AssertUnwindSafe(|| node.follow(stage))) {
-            stage.complain(stage.now_ms(), Complaint::Broken(panic.downcast_ref().cloned().unwrap_or_default()));
+        scope.spawn(|| {
+            while stage.wait(1_000) {
+                while anchor.accept().is_ok() {}
+            }
+        });
+        let watch = scope.spawn(|| starvation::watch(stage));
+        // The harness panics if a node doesn't start or stop. The other threads have to end then too.
+        if let Err(panic) = catch_unwind(AssertUnwindSafe(|| follow(stage, &mut nodes))) {
+            stage.at(0).complain(stage.now_ms(), Complaint::Broken(panic.downcast_ref().cloned().unwrap_or_default()));
             stage.begin_calm(0);
         }
-        node.server.kill9();
-        stalls.join().expect("a time")
+        nodes.iter_mut().for_each(|node| node.server.kill9());
+        watch.join().expect("the watch doesn't panic")
     });
     let history = stage.history.lock().clone();
-    Run { history, longest_stall_ms, log: node.server.whole_log() }
+    let logs = nodes.iter().enumerate().map(|(number, node)| format!("== node {number}\n{}", node.server.whole_log()));
+    Run { history, starvation, log: logs.collect() }
 }
 
-fn longest_stall_ms(stage: &Stage<'_>) -> u64 {
-    let mut longest_ms = 0;
-    let mut last_ms = stage.now_ms();
-    while stage.wait(50) {
-        let now_ms = stage.now_ms();
-        longest_ms = longest_ms.max(now_ms - last_ms);
-        last_ms = now_ms;
+/// Returns the addresses of all members, or `None` for a single node.
+fn members(nodes: &[Node]) -> Option<Vec<SocketAddr>> {
+    (nodes.len() > 1).then(|| nodes.iter().map(|node| node.server.address()).collect())
+}
+
+/// Starts the nodes. Returns the port of an instance that is always healthy. Without one, the protect threshold would
+/// show all others as healthy.
+fn set_up(stage: &Stage<'_>, nodes: &mut [Node]) -> TcpListener {
+    let members = members(nodes);
+    for (number, node) in nodes.iter_mut().enumerate() {
+        members.iter().for_each(|members| name_members(&node.server, members));
+        node.suffer(stage.at(number), Fault::Start);
     }
-    longest_ms
+    if let Some(members) = members {
+        settled(&members);
+    }
+    let anchor = TcpListener::bind("127.0.0.1:0").expect("a free port");
+    anchor.set_nonblocking(true).expect("an open socket");
+    let instance = [
+        ("serviceName", format!("G@@{SERVICE}")),
+        ("ip", "127.0.0.1".into()),
+        ("port", anchor.local_addr().expect("an address").port().to_string()),
+        ("ephemeral", "false".into()),
+    ];
+    for node in 0..nodes.len() {
+        Http::of_operator(stage.at(node), PATIENCE).call("POST", "/ns/instance", &instance).expect("a first instance");
+    }
+    stage.history.lock().begin_ms = stage.now_ms();
+    anchor
+}
+
+fn follow(stage: &Stage<'_>, nodes: &mut [Node]) {
+    stage.wait(WARM_UP_MS);
+    for Planned { wait_ms, node, fault } in &stage.schedule.faults {
+        stage.wait(*wait_ms);
+        nodes[*node].suffer(stage.at(*node), *fault);
+    }
+    stage.begin_calm(stage.schedule.calm_ms);
+    stage.wait(stage.schedule.calm_ms);
+    if let Some(members) = members(nodes) {
+        settled(&members);
+    }
 }
 
 impl Node {
-    fn follow(&mut self, stage: &Stage<'_>) {
-        stage.wait(WARM_UP_MS);
-        for (wait_ms, fault) in &stage.schedule.faults {
-            stage.wait(*wait_ms);
-            self.suffer(stage, *fault);
-        }
-        stage.begin_calm(CALM_MS);
-        stage.wait(CALM_MS);
+    fn new(schedule: &Schedule) -> Self {
+        let machine = Machine::new().expect("a machine");
+        let mut server = Server::prepared(&[], &properties(schedule));
+        machine.host(&mut server);
+        Self { server, machine, clock_offset_s: 0, rng: Rng::with_seed(schedule.seed) }
     }
 
-    fn suffer(&mut self, stage: &Stage<'_>, fault: Fault) {
+    fn suffer(&mut self, seat: Seat<'_>, fault: Fault) {
+        let stage = seat.stage;
         assert_eq!(self.server.ended(), None, "the node has ended by itself");
         let from = stage.now_ms();
+        let mut has_served = false;
         match fault {
             Fault::Start => {
                 self.server.spawn();
-                // On a full disk, the node serves without being ready.
+                // On a full disk, the node serves without being ready. A member may refuse, if it lacks data.
                 wait_until(PATIENCE, "the first list", || {
-                    readers::list_by_http(stage, &mut Http::of_library(stage)).map_err(|why| format!("{why:?}"))
+                    let reply = readers::list_by_http(seat, &mut Http::of_library(seat, PATIENCE));
+                    has_served = reply.is_ok();
+                    match reply {
+                        Err(Failure::Sent(Answer::Refused(_))) if stage.schedule.nodes > 1 => Ok(()),
+                        reply => reply.map_err(|why| format!("{why:?}")),
+                    }
                 });
             }
             Fault::FailedStart(ms) => {
                 self.server.spawn();
                 stage.wait(ms);
-                stage.history.lock().faults.push((Span::new(from, stage.now_ms()), fault));
-                return self.suffer(stage, Fault::End(End::Kill));
+                seat.record_fault(from, fault);
+                return self.suffer(seat, Fault::End(End::Kill));
             }
             Fault::End(End::Stop) => {
                 // Like systemd, this also wakes a node that is paused.
@@ -143,13 +187,17 @@ impl Node {
             Fault::FillDisk => self.machine.fill_disk(stage.schedule.left_kib),
             Fault::FreeDisk => self.machine.free_disk(),
             Fault::FreshShm => self.machine.renew_shm(),
+            Fault::LoseFolder => self.machine.lose_folder(),
+            Fault::Cut(to) | Fault::Mend(to) => {
+                firewall::set_cut(seat.http.port(), stage.at(to).http.port(), fault == Fault::Cut(to))
+            }
             Fault::Clock(step_s) => {
                 self.clock_offset_s += step_s;
                 self.machine.set_clock(self.clock_offset_s);
             }
         }
-        stage.history.lock().faults.push((Span::new(from, stage.now_ms()), fault));
-        if fault == Fault::Start {
+        seat.record_fault(from, fault);
+        if has_served {
             self.server.assert_undamaged();
         }
     }

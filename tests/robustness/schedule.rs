@@ -1,17 +1,41 @@
-//! Turns a seed into a schedule: the settings of the node, a minute of faults, and the clients.
+//! Turns a seed into a schedule: the settings of the nodes, a minute of faults, and the clients.
 //!
-//! The faults are a random walk, so no combination is written down here. Each seed leaves out some kinds of faults,
+//! The faults of a single node are a random walk, so no combination is written down here. Each seed leaves out some kinds of faults,
 //! which makes the others meet more often.
 
 use fastrand::Rng;
 
+use crate::episodes::{self, MEMBERS};
 use crate::history::{Durability, End, Fault, Kind, MAX_DOWNTIME_MS, Transport};
 
 const FAULTS_MS: u64 = 60_000;
 /// The node's `nacre.grpc.return-ms`.
 pub(crate) const RETURN_MS: u64 = 14_000;
 /// The calm after the faults is longer than every timeout.
-pub(crate) const CALM_MS: u64 = 32_000;
+const CALM_MS: u64 = 32_000;
+/// A member may also stay unfit for a while.
+const CLUSTER_CALM_MS: u64 = 60_000;
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(crate) struct Planned {
+    /// The time since the previous fault.
+    pub(crate) wait_ms: u64,
+    pub(crate) node: usize,
+    pub(crate) fault: Fault,
+}
+
+/// How a client behaves.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(crate) enum Habit {
+    /// It comes and goes, and in a cluster it moves between the members.
+    Restless,
+    /// It only moves if its member fails it.
+    Steady,
+    /// It is steady, and a guest comes and goes at its address.
+    Sharing,
+    /// It dies for good when its member fails it, as if both were on one machine.
+    Doomed,
+}
 
 /// The client that owns one instance or configuration.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -19,6 +43,7 @@ pub(crate) struct Role {
     pub(crate) kind: Kind,
     pub(crate) transport: Transport,
     pub(crate) is_healthy: bool,
+    pub(crate) habit: Habit,
     /// The seed of its own decisions.
     pub(crate) seed: u64,
 }
@@ -26,6 +51,9 @@ pub(crate) struct Role {
 #[derive(Debug, PartialEq)]
 pub(crate) struct Schedule {
     pub(crate) seed: u64,
+    pub(crate) nodes: usize,
+    /// The member that runs the last release.
+    pub(crate) old_member: Option<usize>,
     pub(crate) durability: Durability,
     /// Whether the store is compacted all the time.
     pub(crate) compacts: bool,
@@ -33,8 +61,9 @@ pub(crate) struct Schedule {
     pub(crate) pace_ms: u64,
     /// The space that is left when other files fill the disk.
     pub(crate) left_kib: u64,
-    /// Each fault, with the ms to wait before it. In the end, the node runs and its disk has room.
-    pub(crate) faults: Vec<(u64, Fault)>,
+    /// In the end, all nodes run, reach each other, and have room on their disks.
+    pub(crate) faults: Vec<Planned>,
+    pub(crate) calm_ms: u64,
     pub(crate) roles: Vec<Role>,
 }
 
@@ -43,13 +72,35 @@ impl Schedule {
         let mut rng = Rng::with_seed(seed);
         Self {
             seed,
+            nodes: 1,
+            old_member: None,
+            calm_ms: CALM_MS,
             durability: [Durability::Synced, Durability::Written, Durability::Interval][(seed % 3) as usize],
             compacts: rng.bool(),
             pace_ms: pick(&mut rng, &[1_000, 4_000, 30_000]),
-            faults: faults(&mut rng),
+            faults: faults(&mut rng).into_iter().map(|(wait_ms, fault)| Planned { wait_ms, node: 0, fault }).collect(),
             roles: roles(&mut rng),
             left_kib: pick(&mut rng, &[0, 0, 100, 1_100]),
         }
+    }
+
+    pub(crate) fn of_cluster(seed: u64) -> Self {
+        let mut rng = Rng::with_seed(seed.rotate_left(32));
+        let mut schedule = Self {
+            nodes: MEMBERS,
+            faults: episodes::faults(seed, &mut rng),
+            old_member: (seed % 4 == 3).then(|| rng.usize(..MEMBERS)),
+            durability: Durability::Synced,
+            pace_ms: pick(&mut rng, &[1_000, 4_000]),
+            calm_ms: CLUSTER_CALM_MS,
+            ..Self::of(seed)
+        };
+        // Neighbours in the list begin at different members, so each member gets a client of each habit.
+        for habit in [Habit::Steady, Habit::Sharing, Habit::Doomed].into_iter().flat_map(|habit| [habit; MEMBERS]) {
+            let kind = Kind::Connected { timeout_ms: RETURN_MS, is_probed: false };
+            schedule.roles.push(Role { kind, transport: Transport::Grpc, is_healthy: true, habit, seed: rng.u64(..) });
+        }
+        schedule
     }
 }
 
@@ -69,7 +120,14 @@ fn roles(rng: &mut Rng) -> Vec<Role> {
         (1, Kind::Configuration, Transport::Grpc),
     ];
     let all = cast.into_iter().flat_map(|(count, kind, transport)| vec![(kind, transport); count]);
-    all.map(|(kind, transport)| Role { kind, transport, is_healthy: rng.u8(..5) > 0, seed: rng.u64(..) }).collect()
+    all.map(|(kind, transport)| Role {
+        kind,
+        transport,
+        is_healthy: rng.u8(..5) > 0,
+        habit: Habit::Restless,
+        seed: rng.u64(..),
+    })
+    .collect()
 }
 
 #[derive(Clone, Copy, PartialEq)]
@@ -112,7 +170,7 @@ fn faults(rng: &mut Rng) -> Vec<(u64, Fault)> {
             Fault::Pause => state = State::Paused,
             Fault::End(_) => state = State::Down,
             Fault::FillDisk | Fault::FreeDisk => is_full = !is_full,
-            Fault::FailedStart(_) | Fault::FreshShm | Fault::Clock(_) => {}
+            _ => {}
         }
         faults.push((wait_ms, fault));
     }

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
-use crate::history::{Act, Complaint, History, Kind, Span, Subject};
+use crate::history::{Act, Complaint, Event, Fault, History, Kind, Node, Span, Subject};
 use crate::schedule::Schedule;
 use crate::server::Port;
 
@@ -15,8 +15,8 @@ pub(crate) const SERVICE: &str = "orders";
 
 pub(crate) struct Stage<'s> {
     pub(crate) schedule: &'s Schedule,
-    pub(crate) http: SocketAddr,
-    pub(crate) grpc_port: u16,
+    /// The address for HTTP and the port for gRPC of each node.
+    nodes: Vec<(SocketAddr, u16)>,
     pub(crate) history: Mutex<History>,
     /// The port of each subject, by which readers recognize an instance.
     ports: Vec<Port>,
@@ -26,29 +26,22 @@ pub(crate) struct Stage<'s> {
 }
 
 impl<'s> Stage<'s> {
-    pub(crate) fn new(schedule: &'s Schedule, http: SocketAddr, grpc_port: u16) -> Self {
+    pub(crate) fn new(schedule: &'s Schedule, nodes: Vec<(SocketAddr, u16)>) -> Self {
         let subjects = schedule.roles.iter().map(|role| Subject {
             kind: role.kind,
             is_healthy: role.is_healthy,
-            acts: Vec::new(),
+            events: Vec::new(),
         });
         let history = History {
             durability: schedule.durability,
-            faults: Vec::new(),
-            complaints: Vec::new(),
+            old_member: schedule.old_member,
+            nodes: vec![Node::default(); nodes.len()],
+            begin_ms: 0,
             subjects: subjects.collect(),
             end_ms: 0,
         };
         let ports = schedule.roles.iter().map(|_| Port::reserve()).collect();
-        Self {
-            schedule,
-            http,
-            grpc_port,
-            history: history.into(),
-            ports,
-            began: Instant::now(),
-            end_ms: u64::MAX.into(),
-        }
+        Self { schedule, nodes, history: history.into(), ports, began: Instant::now(), end_ms: u64::MAX.into() }
     }
 
     pub(crate) fn now_ms(&self) -> u64 {
@@ -91,13 +84,37 @@ impl<'s> Stage<'s> {
         (0..self.ports.len()).filter(|subject| self.schedule.roles[*subject].kind == Kind::Configuration)
     }
 
+    pub(crate) fn at(&self, node: usize) -> Seat<'_> {
+        let (http, grpc_port) = self.nodes[node];
+        Seat { stage: self, node, http, grpc_port }
+    }
+}
+
+/// The stage, as seen by somebody who uses one node.
+#[derive(Clone, Copy)]
+pub(crate) struct Seat<'s> {
+    pub(crate) stage: &'s Stage<'s>,
+    pub(crate) node: usize,
+    pub(crate) http: SocketAddr,
+    pub(crate) grpc_port: u16,
+}
+
+impl Seat<'_> {
     /// Records an act that has begun at `from` and ends now.
-    pub(crate) fn record(&self, subject: usize, from: u64, act: Act) {
-        let mut history = self.history.lock();
-        history.subjects[subject].acts.push((Span::new(from, self.now_ms()), act));
+    pub(crate) fn record(self, subject: usize, from: u64, act: Act) {
+        let mut history = self.stage.history.lock();
+        history.subjects[subject].events.push(Event { span: self.since(from), node: self.node, act });
     }
 
-    pub(crate) fn complain(&self, from: u64, complaint: Complaint) {
-        self.history.lock().complaints.push((Span::new(from, self.now_ms()), complaint));
+    pub(crate) fn record_fault(self, from: u64, fault: Fault) {
+        self.stage.history.lock().nodes[self.node].faults.push((self.since(from), fault));
+    }
+
+    pub(crate) fn complain(self, from: u64, complaint: Complaint) {
+        self.stage.history.lock().nodes[self.node].complaints.push((self.since(from), complaint));
+    }
+
+    fn since(self, from: u64) -> Span {
+        Span::new(from, self.stage.now_ms())
     }
 }

@@ -1,4 +1,4 @@
-//! Answers the judge's questions about the faults: when the node ran, when it could write, and what it may have lost.
+//! Answers the judge's questions about the faults of one node: when it ran, when it could write, and what it may have lost.
 //!
 //! A fault takes effect at some moment of its span. Each answer takes the moment that favours the node.
 
@@ -15,7 +15,8 @@ const RECOVERY_MS: u64 = 3_000;
 const CLOCK_LAG_MS: u64 = 2_000;
 
 pub(crate) struct Timeline<'h> {
-    history: &'h History,
+    durability: Durability,
+    faults: &'h [(Span, Fault)],
     /// The life of each process, from its launch to its end.
     runs: Vec<Span>,
     pauses: Vec<Span>,
@@ -25,6 +26,8 @@ pub(crate) struct Timeline<'h> {
     full: Vec<Span>,
     /// The part of `awake` that is not in `full`.
     writable: Vec<Span>,
+    /// For each member, the times in which the way to it may have been cut.
+    cuts: Vec<Vec<Span>>,
 }
 
 /// Returns how many ms of `spans` lie `within` a time.
@@ -46,34 +49,75 @@ fn is_launch(fault: Fault) -> bool {
 }
 
 /// Pairs each fault that `opens` a state with the next one that `closes` it, or with the end of the run.
-fn pairs(history: &History, opens: fn(Fault) -> bool, closes: fn(Fault) -> bool) -> impl Iterator<Item = (Span, Span)> {
-    let openings = history.faults.iter().enumerate().filter(move |(_, (_, fault))| opens(*fault));
+fn pairs(
+    history: &History,
+    node: usize,
+    opens: impl Fn(Fault) -> bool,
+    closes: impl Fn(Fault) -> bool,
+) -> impl Iterator<Item = (Span, Span)> {
+    let faults = &history.nodes[node].faults;
+    let openings = faults.iter().enumerate().filter(move |(_, (_, fault))| opens(*fault));
     openings.map(move |(at, (first, _))| {
-        let closing = history.faults[at..].iter().find(|(_, fault)| closes(*fault));
+        let closing = faults[at..].iter().find(|(_, fault)| closes(*fault));
         (*first, closing.map_or(Span::new(history.end_ms, history.end_ms), |(last, _)| *last))
     })
 }
 
 impl<'h> Timeline<'h> {
-    pub(crate) fn of(history: &'h History) -> Self {
+    pub(crate) fn of(history: &'h History, node: usize) -> Self {
         let outer = |(first, last): (Span, Span)| Span::new(first.from, last.to);
         let inner = |(first, last): (Span, Span)| Span::new(first.to, last.from);
         let is_end = |fault| matches!(fault, Fault::End(_));
-        let runs = pairs(history, is_launch, is_end).map(outer).collect();
-        let serving = pairs(history, |fault| fault == Fault::Start, is_end).map(inner).collect();
-        let pauses =
-            || pairs(history, |fault| fault == Fault::Pause, |fault| matches!(fault, Fault::Resume | Fault::End(_)));
+        let runs = pairs(history, node, is_launch, is_end).map(outer).collect();
+        let serving = pairs(history, node, |fault| fault == Fault::Start, is_end).map(inner).collect();
+        let pauses = || {
+            pairs(history, node, |fault| fault == Fault::Pause, |fault| matches!(fault, Fault::Resume | Fault::End(_)))
+        };
         let awake = without(serving, &pauses().map(outer).collect::<Vec<_>>());
         let recovered = |full: Span| {
             let is_over = |to: &u64| overlap_ms(&awake, Span::new(full.to, *to)) >= RECOVERY_MS;
             Span::new(full.from, (full.to..history.end_ms).step_by(10).find(is_over).unwrap_or(history.end_ms))
         };
-        let full: Vec<_> = pairs(history, |fault| fault == Fault::FillDisk, |fault| fault == Fault::FreeDisk)
+        let full: Vec<_> = pairs(history, node, |fault| fault == Fault::FillDisk, |fault| fault == Fault::FreeDisk)
             .map(outer)
             .map(recovered)
             .collect();
         let writable = without(awake.clone(), &full);
-        Self { history, runs, pauses: pauses().map(inner).collect(), awake, full, writable }
+        let cuts_to =
+            |to| pairs(history, node, move |fault| fault == Fault::Cut(to), move |fault| fault == Fault::Mend(to));
+        let cuts = (0..history.nodes.len()).map(|to| cuts_to(to).map(outer).collect()).collect();
+        Self {
+            durability: history.durability,
+            faults: &history.nodes[node].faults,
+            runs,
+            pauses: pauses().map(inner).collect(),
+            awake,
+            full,
+            writable,
+            cuts,
+        }
+    }
+
+    pub(crate) fn is_cut(&self, to: usize, span: Span) -> bool {
+        self.cuts[to].iter().any(|cut| cut.touches(span))
+    }
+
+    /// Returns the parts of a time in which the node was not paused for certain.
+    pub(crate) fn unpaused(&self, within: Span) -> Vec<Span> {
+        without(vec![within], &self.pauses)
+    }
+
+    pub(crate) fn is_paused(&self, span: Span) -> bool {
+        self.pauses.iter().any(|pause| pause.touches(span))
+    }
+
+    /// Returns when the process that ran at `from` has been awake for `awake_ms` more, or has ended.
+    pub(crate) fn on_from(&self, from: u64, awake_ms: u64) -> u64 {
+        let end_ms = self.run_at(from).to;
+        (from + awake_ms..end_ms)
+            .step_by(100)
+            .find(|to| self.awake_ms(Span::new(from, *to)) >= awake_ms)
+            .unwrap_or(end_ms)
     }
 
     pub(crate) fn awake_ms(&self, within: Span) -> u64 {
@@ -126,9 +170,9 @@ impl<'h> Timeline<'h> {
         // With `interval`, a change stays in memory if the disk fills up within its window.
         let mut is_stuck = false;
         let since = Span::new(change.from.saturating_sub(INTERVAL_MS), until_ms);
-        for (span, fault) in self.history.faults.iter().filter(|(span, _)| span.touches(since)) {
+        for (span, fault) in self.faults.iter().filter(|(span, _)| span.touches(since)) {
             is_stuck |= *fault == Fault::FillDisk && is_within(INTERVAL_MS, *span);
-            let is_lost = match (self.history.durability, fault) {
+            let is_lost = match (self.durability, fault) {
                 _ if span.to < change.from => false,
                 (Durability::Written, Fault::End(End::PowerCut)) => is_within(WRITTEN_MS, *span),
                 (Durability::Interval, Fault::End(_)) if is_stuck => {
@@ -146,20 +190,17 @@ impl<'h> Timeline<'h> {
 
     /// Whether a process was launched `within` this time after a downtime that its clock may show as a long one.
     pub(crate) fn has_long_downtime(&self, within: Span) -> bool {
-        let starts = self.history.faults.iter().filter(|(_, fault)| is_launch(*fault));
+        let starts = self.faults.iter().filter(|(_, fault)| is_launch(*fault));
         starts.filter(|(start, _)| start.from > within.from && start.from <= within.to).any(|(start, _)| {
             // A process that is killed in a pause, or just after it, has had no chance to note its end.
             let ended_ms = self.awake.iter().rfind(|awake| awake.from < start.from).expect("an earlier run").to;
-            let stop = self
-                .history
-                .faults
-                .iter()
-                .rfind(|(span, fault)| *fault == Fault::End(End::Stop) && span.from < start.from);
+            let stop =
+                self.faults.iter().rfind(|(span, fault)| *fault == Fault::End(End::Stop) && span.from < start.from);
             let noted_ms = self.back_from(ended_ms - 1, SLACK_MS / 2).max(stop.map_or(0, |(span, _)| span.from));
             let downtime = Span::new(noted_ms, start.to);
             let steps_s = |until_ms: u64| {
                 let unseen = Span::new(downtime.from.saturating_sub(CLOCK_LAG_MS), until_ms);
-                let faults = self.history.faults.iter().filter(move |(span, _)| span.touches(unseen));
+                let faults = self.faults.iter().filter(move |(span, _)| span.touches(unseen));
                 faults.filter_map(|(_, fault)| if let Fault::Clock(step_s) = fault { Some(*step_s) } else { None })
             };
             // If the clock has gone back, the node judges its downtime once the clock is set.

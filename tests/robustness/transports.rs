@@ -11,12 +11,13 @@ use tokio::time::timeout;
 use crate::client::{self, form};
 use crate::grpc_client;
 use crate::history::Answer;
-use crate::stage::Stage;
+use crate::stage::Seat;
 
 /// A request waits longer than any pause. So a change whose answer is lost can't take effect later.
-const PATIENCE: Duration = Duration::from_secs(120);
-/// Like the Java client, a client gives up its connection if a health check takes longer than this.
-const HEALTH_CHECK_WAIT: Duration = Duration::from_secs(3);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(120);
+/// Like the Java client, a client gives up its connection if a health check takes longer than this. In a cluster, that
+/// goes for all requests about ephemeral instances.
+pub(crate) const SHORT_PATIENCE: Duration = Duration::from_secs(3);
 
 /// Why a request has not succeeded.
 #[derive(Debug, PartialEq)]
@@ -44,13 +45,16 @@ pub(crate) struct Http {
 }
 
 impl Http {
-    pub(crate) fn of_operator(stage: &Stage<'_>) -> Self {
-        Self { client: client::Client::with_timeout(stage.http, PATIENCE), headers: Vec::new() }
+    pub(crate) fn of_operator(seat: Seat<'_>, patience: Duration) -> Self {
+        Self { client: client::Client::with_timeout(seat.http, patience), headers: Vec::new() }
     }
 
-    pub(crate) fn of_library(stage: &Stage<'_>) -> Self {
-        let headers = [("User-Agent", "Nacos-Java-Client:v1.4.8"), ("Long-Pulling-Timeout", "30000")];
-        Self { headers: headers.map(|(name, value)| (name.into(), value.into())).into(), ..Self::of_operator(stage) }
+    pub(crate) fn of_library(seat: Seat<'_>, patience: Duration) -> Self {
+        let headers = [("User-Agent", "Nacos-Java-Client:v1.4.8"), ("Long-Pulling-Timeout", "10000")];
+        Self {
+            headers: headers.map(|(name, value)| (name.into(), value.into())).into(),
+            ..Self::of_operator(seat, patience)
+        }
     }
 
     pub(crate) fn call(&mut self, method: &str, path: &str, pairs: &[(&str, String)]) -> Reply<String> {
@@ -77,18 +81,19 @@ pub(crate) struct Grpc {
 }
 
 impl Grpc {
-    pub(crate) fn connect(stage: &Stage<'_>) -> Reply<Self> {
+    pub(crate) fn connect(seat: Seat<'_>, patience: Duration) -> Reply<Self> {
         let runtime = Builder::new_current_thread().enable_all().build().expect("a runtime");
-        let client = runtime.block_on(async {
-            let socket = TcpStream::connect(("127.0.0.1", stage.grpc_port)).await.ok()?;
+        let connecting = async {
+            let socket = TcpStream::connect(("127.0.0.1", seat.grpc_port)).await.ok()?;
             socket.set_nodelay(true).ok()?;
-            let mut client = grpc_client::Client::try_over(socket, stage.grpc_port).await?;
-            client.patience = PATIENCE;
+            let mut client = grpc_client::Client::try_over(socket, seat.grpc_port).await?;
+            client.patience = patience;
             client.try_request("ServerCheckRequest", json!({})).await.ok()?;
             let introduction = json!({"clientVersion": "Nacos-Java-Client:v2.5.1", "abilityTable": {}});
             client.open_stream(Some(introduction)).await.ok()?;
             client.receive().await.map(|_| client)
-        });
+        };
+        let client = runtime.block_on(async { timeout(patience, connecting).await.ok()? });
         Ok(Self { client: client.ok_or(Failure::Unsent)?, runtime })
     }
 
@@ -97,7 +102,7 @@ impl Grpc {
         let (_, answer) = sent.map_err(|_| Failure::Sent(Answer::Lost))?;
         match answer["errorCode"].as_u64() {
             _ if answer["resultCode"] == 200 => Ok(answer),
-            Some(300) => Err(Failure::Sent(Answer::NotFound)),
+            Some(300) if kind == "ConfigQueryRequest" => Err(Failure::Sent(Answer::NotFound)),
             // The node has ended the connection.
             Some(301) => Err(Failure::Sent(Answer::Lost)),
             _ => Err(Failure::Sent(Answer::Refused(format!(
@@ -109,9 +114,9 @@ impl Grpc {
     }
 
     pub(crate) fn check_health(&mut self) -> Reply<()> {
-        self.client.patience = HEALTH_CHECK_WAIT;
+        let patience = std::mem::replace(&mut self.client.patience, SHORT_PATIENCE);
         let reply = self.call("HealthCheckRequest", json!({}));
-        self.client.patience = PATIENCE;
+        self.client.patience = patience;
         reply.map(drop)
     }
 

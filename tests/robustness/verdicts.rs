@@ -6,7 +6,7 @@ use crate::history::Durability::{Interval, Synced, Written};
 use crate::history::Fault::{Clock, FillDisk, FreeDisk, Pause, Resume, Start};
 use crate::history::Kind::{Configuration, Persistent};
 use crate::history::{
-    Act, Complaint, Durability, End, Fault, History, Kind, Setting, Shown, Span, Subject, Transport, View,
+    Act, Complaint, Durability, End, Event, Fault, History, Kind, Node, Setting, Shown, Span, Subject, Transport, View,
 };
 use crate::judge::Rule::{Goes, Heals, Kept, NoGap, Recovers, StaysGone};
 use crate::judge::{Rule, VIEWS_OF_CLIENTS, judge};
@@ -34,11 +34,13 @@ type Row<'a> = (Option<Rule>, Kind, Timed<'a, Fault>, Timed<'a, Act>);
 fn history(kind: Kind, faults: Timed<'_, Fault>, acts: Timed<'_, Act>) -> History {
     let ending = VIEWS_OF_CLIENTS.map(|view| (99, Read(view, None)));
     let acts = [&[(1, Put(1, Done))], acts, &[(90, Remove(Done))], &ending].concat();
-    let acts = acts.into_iter().map(|(s, act)| (Span::new(s * 1_000, s * 1_000 + 10), act)).collect();
+    let events =
+        acts.into_iter().map(|(s, act)| Event { span: Span::new(s * 1_000, s * 1_000 + 10), node: 0, act }).collect();
     let faults =
         [(0, Start)].iter().chain(faults).map(|(s, fault)| (Span::new(s * 1_000 + 50, s * 1_000 + 60), *fault));
-    let subjects = vec![Subject { kind, is_healthy: true, acts }];
-    History { durability: Synced, faults: faults.collect(), complaints: Vec::new(), subjects, end_ms: 100_000 }
+    let subjects = vec![Subject { kind, is_healthy: true, events }];
+    let nodes = vec![Node { faults: faults.collect(), complaints: Vec::new() }];
+    History { durability: Synced, old_member: None, nodes, subjects, begin_ms: 1_000, end_ms: 100_000 }
 }
 
 #[track_caller]
@@ -136,15 +138,17 @@ fn a_node_must_recover_for_all_readers() {
         (4_000, Complaint::RefusedRead(String::new()), Some(Recovers)),
         (4_000, Complaint::Broken(String::new()), Some(Recovers)),
     ] {
-        assert_breaks(&History { complaints: vec![(Span::new(at_ms, at_ms), complaint)], ..sound.clone() }, rule);
+        let mut troubled = sound.clone();
+        troubled.nodes[0].complaints.push((Span::new(at_ms, at_ms), complaint));
+        assert_breaks(&troubled, rule);
     }
     let mut unanswered = sound.clone();
-    unanswered.subjects[0].acts.pop();
+    unanswered.subjects[0].events.pop();
     assert_breaks(&unanswered, Some(Recovers));
 
     let mut split = sound;
-    split.subjects[0].acts[1].1 = Remove(Lost);
-    split.subjects[0].acts[5].1 = PUSHED;
+    split.subjects[0].events[1].act = Remove(Lost);
+    split.subjects[0].events[5].act = PUSHED;
     assert_breaks(&split, Some(Recovers));
 }
 

@@ -1,0 +1,180 @@
+//! Works out which values a node may show for one subject.
+//!
+//! A subject has three values: whether it exists, its version, and the operator's setting. A read may show the value of
+//! the last write that is certain for its node, or of any later one. A write is uncertain if its answer was lost, if the
+//! durability mode allows its loss, or if it may not have reached that member. An expiry that the silence of a client
+//! permits is an uncertain write too, see `lapses`.
+
+use crate::history::{Act, Answer, Durability, Event, History, Kind, Setting, Span, Subject};
+use crate::network::Network;
+
+/// An act other than a read.
+pub(crate) struct Deed<'h> {
+    pub(crate) span: Span,
+    pub(crate) node: usize,
+    pub(crate) act: &'h Act,
+    /// For each node, the times in which it must know of the act, provided that this has taken effect.
+    known: Vec<Vec<Span>>,
+}
+
+impl Deed<'_> {
+    pub(crate) fn is_known(&self, node: usize, span: Span) -> bool {
+        self.known[node].iter().any(|known| known.contains(span))
+    }
+
+    /// Returns from when on a node must know of the act for good.
+    pub(crate) fn known_from(&self, node: usize) -> u64 {
+        self.known[node].last().filter(|known| known.to == u64::MAX).map_or(u64::MAX, |known| known.from)
+    }
+
+    pub(crate) fn known_to_all_from(&self) -> u64 {
+        (0..self.known.len()).map(|node| self.known_from(node)).max().expect("a node")
+    }
+}
+
+/// What clients and operators have done with one subject.
+pub(crate) struct Case<'h> {
+    history: &'h History,
+    pub(crate) network: &'h Network<'h>,
+    pub(crate) subject: &'h Subject,
+    pub(crate) deeds: Vec<Deed<'h>>,
+}
+
+impl<'h> Case<'h> {
+    pub(crate) fn new(history: &'h History, network: &'h Network<'h>, subject: &'h Subject) -> Self {
+        let is_agreed = matches!(subject.kind, Kind::Persistent | Kind::Configuration);
+        let deed = |Event { span, node, act }: &'h Event| {
+            let has_peer = network.all().any(|peer| peer != *node && network.nodes[peer].serves(*span));
+            let is_copied = is_agreed || (has_peer && matches!(act, Act::Remove(_) | Act::Update(..)));
+            Deed { span: *span, node: *node, act, known: network.knowledge(*node, *span, is_copied) }
+        };
+        let deeds = subject.events.iter().filter(|event| !matches!(event.act, Act::Read(..))).map(deed).collect();
+        Self { history, network, subject, deeds }
+    }
+
+    pub(crate) fn is_connected(&self) -> bool {
+        matches!(self.subject.kind, Kind::Connected { .. })
+    }
+
+    pub(crate) fn is_probed(&self) -> bool {
+        matches!(self.subject.kind, Kind::Connected { is_probed: true, .. })
+    }
+
+    /// Only a gRPC client decides on the health of its instance for good.
+    pub(crate) fn may_be_healthy(&self) -> bool {
+        self.subject.is_healthy || !self.is_connected()
+    }
+
+    /// Returns after how many ms of silence an ephemeral instance is unhealthy, and after how many it is removed.
+    pub(crate) fn timeouts_ms(&self) -> Option<(u64, u64)> {
+        match self.subject.kind {
+            Kind::Beating { unhealthy_ms, timeout_ms } => Some((unhealthy_ms, timeout_ms)),
+            Kind::Connected { timeout_ms, .. } => Some((timeout_ms, timeout_ms)),
+            Kind::Persistent | Kind::Configuration => None,
+        }
+    }
+
+    /// Returns the signs of life that a node has acknowledged.
+    pub(crate) fn signs(&self) -> impl DoubleEndedIterator<Item = &Deed<'h>> {
+        self.deeds.iter().filter(|deed| matches!(deed.act, Act::Put(_, Answer::Done) | Act::Beat(Answer::Done)))
+    }
+
+    /// Returns the acts up to the end of `span` from which a timeout may count.
+    pub(crate) fn renewals(&self, span: Span) -> impl DoubleEndedIterator<Item = &Deed<'h>> {
+        self.deeds.iter().filter(move |deed| match deed.act {
+            _ if deed.span.from > span.to => false,
+            Act::Update(..) => !self.is_connected(),
+            Act::Takeover | Act::Launched => false,
+            _ => true,
+        })
+    }
+
+    /// Returns the times in which a node may have found the port closed: from a death to the next sign of life.
+    fn deaths(&self) -> impl Iterator<Item = Span> {
+        self.deeds.iter().filter(|deed| *deed.act == Act::Died && self.is_probed()).map(|death| {
+            let back = self.signs().find(|sign| sign.span.from > death.span.to);
+            Span::new(death.span.from, back.map_or(u64::MAX, |sign| sign.span.from - 1))
+        })
+    }
+
+    pub(crate) fn existence(&self, node: usize, read: Span) -> Vec<bool> {
+        self.possible(node, read, false, self.deaths().chain(self.expiries(node, read)), |act| match act {
+            Act::Put(_, answer) => Some((true, answer)),
+            Act::GuestStays => Some((true, &Answer::Lost)),
+            Act::Remove(answer) => Some((false, answer)),
+            _ => None,
+        })
+    }
+
+    pub(crate) fn versions(&self, node: usize, read: Span) -> Vec<u32> {
+        self.possible(node, read, 0, [], |act| {
+            if let Act::Put(version, answer) = act { Some((*version, answer)) } else { None }
+        })
+    }
+
+    /// The setting of a gRPC instance lasts as long as its process. Any other ends with the next registration.
+    pub(crate) fn settings(&self, node: usize, read: Span) -> Vec<Setting> {
+        let resets = self.deaths().chain(self.mistaken_ends(read));
+        self.possible(node, read, Setting::REGISTERED, resets, |act| match act {
+            Act::Update(setting, answer) => Some((*setting, answer)),
+            Act::Put(_, answer) if !self.is_connected() => Some((Setting::REGISTERED, answer)),
+            Act::Remove(answer) if self.is_connected() => Some((Setting::REGISTERED, answer)),
+            _ => None,
+        })
+    }
+
+    /// Whether an operator's update may have met an outdated copy on some member, so that `deed` counts for nothing.
+    fn is_crossed(&self, deed: &Deed<'_>, read: Span) -> bool {
+        let is_update = |one: &Deed<'_>| matches!(one.act, Act::Update(_, answer) if *answer != Answer::NotFound);
+        match self.subject.kind {
+            _ if !self.network.is_cluster() => false,
+            // The update writes the whole copy, and so replaces a registration or removal.
+            Kind::Beating { .. } if !is_update(deed) => {
+                let unknown = Span::new(deed.span.from, deed.known_to_all_from().min(read.to));
+                self.deeds.iter().any(|one| is_update(one) && one.span.touches(unknown))
+            }
+            // The update is one of the previous process, and ends with that.
+            Kind::Connected { .. } if is_update(deed) => {
+                let is_end =
+                    |one: &&Deed<'_>| matches!(one.act, Act::Remove(_)) || (*one.act == Act::Died && self.is_probed());
+                self.deeds.iter().filter(is_end).rfind(|end| end.span.from <= deed.span.to).is_some_and(|end| {
+                    !self.signs().any(|sign| sign.span.from >= end.span.to && sign.is_known(deed.node, deed.span))
+                })
+            }
+            _ => false,
+        }
+    }
+
+    /// Returns the values that a `read` at `node` may show. The value begins as `initial`, a node may set it back to
+    /// that during the `resets`, and `written` says what an act writes.
+    fn possible<V: Copy + PartialEq>(
+        &self,
+        node: usize,
+        read: Span,
+        initial: V,
+        resets: impl IntoIterator<Item = Span>,
+        written: impl Fn(&Act) -> Option<(V, &Answer)>,
+    ) -> Vec<V> {
+        let timeline = &self.network.nodes[node];
+        let mut writes: Vec<_> = resets.into_iter().chain([Span::new(0, 0)]).map(|span| (span, initial)).collect();
+        let mut acknowledged = Vec::new();
+        for deed in &self.deeds {
+            let Some((value, answer)) = written(deed.act) else { continue };
+            // A member also refuses a change that it has made, if too few peers have confirmed it.
+            if *answer == Answer::NotFound || (matches!(answer, Answer::Refused(_)) && !self.network.is_cluster()) {
+                continue;
+            }
+            // A repetition changes nothing, so it is only as safe as the first request, which may wait for a full disk.
+            let may_wait = self.history.durability == Durability::Interval
+                && writes.last().is_some_and(|(_, last)| *last == value)
+                && timeline.is_full(deed.span);
+            writes.push((deed.span, value));
+            acknowledged.extend((*answer == Answer::Done && !may_wait).then_some(deed));
+        }
+        let certain = acknowledged.iter().rfind(|deed| {
+            deed.is_known(node, read) && !timeline.may_lose(deed.span, read.to) && !self.is_crossed(deed, read)
+        });
+        let since = Span::new(certain.map_or(0, |deed| deed.span.from), read.to);
+        writes.into_iter().filter(|(span, _)| span.touches(since)).map(|(_, value)| value).collect()
+    }
+}

@@ -1,0 +1,48 @@
+//! Cuts the links between members. The firewall knows a member's packets by the group of its process, so clients still
+//! reach all members. The test runs in a network namespace of its own, and leaves the machine's firewall alone.
+
+use std::process::Command;
+
+use crate::abilities::skip;
+
+/// This variable is set in the namespace.
+const INSIDE: &str = "ROBUSTNESS_IN_OWN_NETWORK";
+
+pub(crate) fn is_in_own_network() -> bool {
+    std::env::var_os(INSIDE).is_some()
+}
+
+/// Runs `test` again in a new network namespace, with further `variables`.
+pub(crate) fn repeat_in_own_network<'v>(test: &str, variables: impl IntoIterator<Item = (&'v str, String)>) {
+    let in_namespace = |script: &str| {
+        let mut command = Command::new("unshare");
+        command.args(["--net", "sh", "-c", &format!("ip link set lo up && {script}"), "sh"]);
+        command
+    };
+    if !in_namespace("nft add table ip trial").output().is_ok_and(|output| output.status.success()) {
+        return skip(test, "a network with a firewall needs root, ip and nft");
+    }
+    let mut command = in_namespace("exec \"$@\"");
+    command.arg(std::env::current_exe().expect("a path of this program")).args(["--exact", test, "--nocapture"]);
+    assert!(command.env(INSIDE, "1").envs(variables).status().expect("unshare starts").success());
+}
+
+/// Creates the rules that all seeds share. Packets vanish on arrival, because the sender would notice an earlier drop.
+pub(crate) fn set_up() {
+    nft("table ip lan {
+        set cuts { type gid . inet_service; }
+        chain leaving { type filter hook output priority 0; meta skgid . tcp dport @cuts meta mark set 1; }
+        chain arriving { type filter hook input priority 0; meta mark 1 drop; }
+    }");
+}
+
+/// Cuts or mends the connections that one member makes to another. The group of a member has the number of its port.
+pub(crate) fn set_cut(from_port: u16, to_port: u16, is_cut: bool) {
+    nft(&format!("{} element ip lan cuts {{ {from_port} . {to_port} }}", if is_cut { "add" } else { "delete" }));
+}
+
+fn nft(script: &str) {
+    assert!(is_in_own_network());
+    let output = Command::new("nft").arg(script).output().expect("nft starts");
+    assert!(output.status.success(), "{script}: {}", String::from_utf8_lossy(&output.stderr));
+}

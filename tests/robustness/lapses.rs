@@ -1,0 +1,138 @@
+//! Works out when a node may have given up on a client, which is called a *lapse*. A single node only may if the client
+//! was silent. A member also may if the signs of life could not reach it.
+
+use crate::case::{Case, Deed};
+use crate::history::{Act, MEMBER_LOST_MS, Span};
+use crate::timeline::SLACK_MS;
+
+/// A member passes a sign of life on within this many ms, and its peers may take it for that much older.
+const REPORT_MS: u64 = 6_000;
+/// A member that doesn't own a service waits at least this many ms before it shows an instance as unhealthy.
+const USUAL_HEALTH_MS: u64 = 15_000;
+/// A member may date a sign of life back if it gets it within this many ms after a pause.
+const WAKING_MS: u64 = 600 + SLACK_MS;
+
+impl Case<'_> {
+    /// Returns the signs of life that count for all members.
+    fn fresh_signs(&self) -> impl DoubleEndedIterator<Item = &Deed<'_>> {
+        let has_waited = |sign: &Deed<'_>| self.network.nodes[sign.node].is_paused(sign.span.earlier_by(WAKING_MS));
+        self.signs().filter(move |sign| !self.network.is_cluster() || !has_waited(sign))
+    }
+
+    /// Returns the last sign of life that must have healed the instance on `node` before a `read`.
+    pub(crate) fn last_sign(&self, node: usize, read: Span) -> Option<&Deed<'_>> {
+        self.fresh_signs().rfind(|sign| {
+            let needs_report = self.network.is_cluster()
+                && matches!(sign.act, Act::Beat(_))
+                && (sign.node != node || self.is_connected());
+            if needs_report {
+                self.is_reported(sign, node) && sign.is_known(node, read.earlier_by(REPORT_MS))
+            } else {
+                sign.is_known(node, read)
+            }
+        })
+    }
+
+    fn is_reported(&self, sign: &Deed<'_>, node: usize) -> bool {
+        self.network.reaches(sign.node, node, Span::new(sign.span.from, sign.span.to + REPORT_MS))
+    }
+
+    /// Returns the times before the end of a `read` in which the instance may have expired on `node`.
+    pub(crate) fn expiries(&self, node: usize, read: Span) -> Vec<Span> {
+        let Some((_, timeout_ms)) = self.timeouts_ms() else { return Vec::new() };
+        if self.network.is_cluster() {
+            let since = Span::new(self.last_sign(node, read).map_or(0, |sign| sign.span.from), read.to);
+            return Vec::from_iter(
+                (self.may_lapse(node, since, timeout_ms) || self.may_go_with_guest(since)).then_some(read),
+            );
+        }
+        let mut silences = Vec::new();
+        let mut signs = self.signs().take_while(|sign| sign.span.from <= read.to).peekable();
+        while let Some(sign) = signs.next() {
+            let next = match signs.peek() {
+                // An acknowledged heartbeat shows that the instance has not expired.
+                Some(Deed { span, act: Act::Beat(_), .. }) if span.to < read.from => continue,
+                Some(next) => next.span,
+                None => Span::new(u64::MAX, read.to),
+            };
+            if self.may_lapse(node, Span::new(sign.span.from, next.to), timeout_ms) {
+                silences.push(Span::new(sign.span.from, next.from - 1));
+            }
+        }
+        silences
+    }
+
+    /// Whether a timeout may have ended on `node` in the time `since` a sign of life.
+    pub(crate) fn may_lapse(&self, node: usize, since: Span, timeout_ms: u64) -> bool {
+        if !self.network.is_cluster() {
+            return self.network.nodes[node].may_time_out(since, timeout_ms);
+        }
+        // The client's own member judges its silence, and `node` judges what arrives there.
+        let mut heard_until = since.from + timeout_ms;
+        // A peer only learns that the heartbeats are in time, and takes the last one for as old as it can be.
+        let reported_ms = if self.is_connected() {
+            MEMBER_LOST_MS
+        } else {
+            timeout_ms.min(timeout_ms.max(USUAL_HEALTH_MS) - REPORT_MS)
+        };
+        let mut told_until = heard_until.min(since.from + reported_ms);
+        for sign in self.fresh_signs().filter(|sign| sign.span.touches(since)) {
+            if sign.span.to + SLACK_MS >= heard_until.min(told_until) {
+                break;
+            }
+            heard_until = sign.span.from + timeout_ms;
+            if sign.node == node {
+                told_until = heard_until;
+            } else if self.is_reported(sign, node) {
+                told_until = sign.span.from + reported_ms;
+            } else if matches!(sign.act, Act::Put(..)) {
+                // The member that the client has left gives up on it, and may reach `node`.
+                told_until = told_until.min(heard_until - REPORT_MS.min(timeout_ms));
+            }
+        }
+        since.to + SLACK_MS >= heard_until.min(told_until)
+    }
+
+    /// Returns until when a member may have vouched for a gRPC client. It stops with its process, or when it gives up.
+    pub(crate) fn vouched_until_ms(&self, read: Span) -> u64 {
+        let until_ms = |node: usize| {
+            let last = self.renewals(read).rfind(|deed| deed.node == node)?;
+            // The connection may have been open until the client's next act.
+            let left_ms = self.renewals(read).find(|next| next.span.from > last.span.to).unwrap_or(last).span.to;
+            let heard = self
+                .renewals(read)
+                .rfind(|deed| deed.node == node && matches!(deed.act, Act::Put(..) | Act::GuestStays))?;
+            let timeline = &self.network.nodes[node];
+            Some(timeline.on_from(left_ms, MEMBER_LOST_MS).min(timeline.run_at(heard.span.to).to))
+        };
+        self.network.all().filter(|_| self.is_connected()).filter_map(until_ms).max().unwrap_or(0)
+    }
+
+    /// Whether the client has held its registration on one connection throughout this time.
+    fn stands(&self, span: Span) -> bool {
+        let mut puts = self.deeds.iter().filter(|deed| matches!(deed.act, Act::Put(..)));
+        let next = self.signs().find(|sign| sign.span.from > span.to);
+        !puts.any(|put| put.span.touches(Span::new(span.from, next.map_or(u64::MAX, |sign| sign.span.to))))
+    }
+
+    /// Whether a member may have removed the address with a guest, unaware of the remaining client.
+    fn may_go_with_guest(&self, since: Span) -> bool {
+        let guests = self.deeds.iter().filter(|deed| matches!(deed.act, Act::GuestStays | Act::GuestLeaves));
+        let mut times =
+            guests.map(|deed| Span::new(deed.span.from, deed.known_to_all_from().saturating_add(MEMBER_LOST_MS)));
+        times.any(|time| time.touches(since)) && !(self.network.is_whole(since) && self.stands(since))
+    }
+
+    /// Returns the times in which a guest's deregistration may have ended the setting, as far as a `read` can tell.
+    /// That only lasts if the remaining client reconnects before all members have learned of the mistake.
+    pub(crate) fn mistaken_ends(&self, read: Span) -> impl Iterator<Item = Span> {
+        self.deeds.iter().filter(|deed| *deed.act == Act::GuestLeaves).filter_map(move |leave| {
+            if self.network.is_whole(leave.span) && self.stands(leave.span) {
+                return None;
+            }
+            let objection = self.signs().find(|sign| sign.span.from > leave.known_to_all_from());
+            let open = Span::new(leave.span.from, objection.map_or(u64::MAX, Deed::known_to_all_from));
+            (open.touches(read) || !self.stands(open)).then_some(open)
+        })
+    }
+}
