@@ -23,13 +23,13 @@ const HEAL_BACKOFF: (Duration, Duration) = (Duration::from_millis(200), Duration
 const WATCH_PAUSE: Duration = Duration::from_secs(1);
 
 /// Writes the Raft log anew if its files vanish. A member of an idle cluster has no write that would notice that, and
-/// would lose its vote and its identity at the next start.
+/// would lose its vote and its identity at the next start. Nor does it have a write that would sync the last entries.
 pub(super) async fn watch(inner: Weak<Inner>) {
     loop {
         tokio::time::sleep(WATCH_PAUSE).await;
         let ledger = inner.upgrade().map(|inner| inner.base.ledger.clone());
         let Some(ledger) = ledger.filter(AsyncLedger::is_on_disk) else { return };
-        if ledger.with_healing(Ledger::check_in_place).await.is_err() {
+        if ledger.with_healing(|log| log.check_in_place().and_then(|()| log.sync())).await.is_err() {
             return;
         }
     }

@@ -193,6 +193,12 @@ impl Ledger {
         self.disk.as_mut().filter(|disk| disk.log.is_writable()).map_or(Ok(()), |disk| disk.log.check_in_place())
     }
 
+    /// Syncs the updates that the durability mode has left unsynced. This fails like a write.
+    pub(crate) fn sync(&mut self) -> Result<(), String> {
+        let log = self.disk.as_mut().map(|disk| &mut disk.log);
+        log.filter(|log| log.is_writable() && log.has_unsynced()).map_or(Ok(()), |log| log.record(true))
+    }
+
     /// Whether the Raft data of this node are stored on disk and not only in memory.
     pub fn is_on_disk(&self) -> bool {
         self.disk.is_some()
@@ -482,6 +488,23 @@ mod tests {
             disk.log.faults().sync.set(true);
             disk.synced_at -= SYNC_INTERVAL;
             assert_eq!(ledger.write(put(1..2)), Err("sync failed as asked".into()), "{durability}");
+        }
+    }
+
+    #[test]
+    fn a_log_at_rest_is_synced_once() {
+        let dir = tempfile::tempdir().unwrap();
+        let mut ledger = Ledger::open(dir.path(), Durability::Written, 0).unwrap();
+        for (index, is_synced_first) in [(1, true), (2, false)] {
+            let disk = ledger.disk.as_mut().unwrap();
+            disk.log.faults().sync.set(false);
+            disk.synced_at += 3_600 * SYNC_INTERVAL;
+            ledger.write(put(index..index + 1)).unwrap();
+            if is_synced_first {
+                ledger.sync().unwrap();
+            }
+            ledger.disk.as_mut().unwrap().log.faults().sync.set(true);
+            assert_eq!(ledger.sync().is_ok(), is_synced_first);
         }
     }
 

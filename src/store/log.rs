@@ -379,6 +379,11 @@ impl Log {
         Ok(())
     }
 
+    /// Whether a batch has been recorded without a sync since the last one with a sync.
+    pub(super) fn has_unsynced(&self) -> bool {
+        self.checkpoint.batch < self.last
+    }
+
     /// See [`Engine::prepare_for_more`].
     pub(super) fn prepare_for_more(&mut self, rows: u64) {
         self.engine.iter_mut().for_each(|engine| engine.prepare_for_more(rows));
