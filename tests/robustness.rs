@@ -58,6 +58,8 @@ mod timeline;
 mod transports;
 #[path = "robustness/verdicts.rs"]
 mod verdicts;
+#[path = "robustness/verdicts_on_members.rs"]
+mod verdicts_on_members;
 #[path = "robustness/writers.rs"]
 mod writers;
 
@@ -107,12 +109,12 @@ fn try_schedule(schedule: &Schedule) -> Verdict {
         bincode::deserialize(&std::fs::read(format!("{files}.history")).expect("an earlier run")).expect("a history")
     } else {
         let run = run::play(schedule, std::env::var(OLD_PROGRAM).ok().as_deref());
+        std::fs::write(format!("{files}.log"), run.log).expect("a file for the output");
+        std::fs::write(format!("{files}.history"), bincode::serialize(&run.history).unwrap()).expect("a file");
         if let Some(why) = run.starvation {
             println!("seed {seed}: starved, because {why}");
             return Verdict::Starved;
         }
-        std::fs::write(format!("{files}.log"), run.log).expect("a file for the output");
-        std::fs::write(format!("{files}.history"), bincode::serialize(&run.history).unwrap()).expect("a file");
         run.history
     };
     let breaches = judge::judge(&history);

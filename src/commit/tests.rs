@@ -4,6 +4,7 @@ mod broken;
 mod ids;
 mod merge;
 mod order;
+mod outlived;
 mod settings;
 mod silence;
 mod subscriptions;

@@ -24,6 +24,7 @@ mod rhythms;
 mod rights;
 mod shared;
 mod spellings;
+mod undead;
 mod watches;
 
 use std::time::{Duration, Instant};

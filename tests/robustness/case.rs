@@ -8,6 +8,9 @@
 use crate::history::{Act, Answer, Durability, Event, History, Kind, Setting, Span, Subject};
 use crate::network::Network;
 
+/// A member carries out a deregistration within this many ms if it still had the connection of a client that has moved.
+const DEFERRAL_MS: u64 = 4_000;
+
 /// An act other than a read.
 pub(crate) struct Deed<'h> {
     pub(crate) span: Span,
@@ -145,6 +148,20 @@ impl<'h> Case<'h> {
         }
     }
 
+    /// Whether `deed` is a deregistration that waits for the member which the client has just left. A fault or the next
+    /// registration may come first.
+    fn is_deferred(&self, deed: &Deed<'_>, read: Span) -> bool {
+        if !self.is_connected() || !matches!(deed.act, Act::Remove(_)) {
+            return false;
+        }
+        let Some(sign) = self.signs().rfind(|sign| sign.span.to <= deed.span.from) else { return false };
+        let wait = Span::new(deed.span.from, deed.span.to + DEFERRAL_MS);
+        let has_moved =
+            sign.node != deed.node && self.network.nodes[sign.node].serves(Span::new(sign.span.from, wait.from));
+        let is_overtaken = || self.deeds.iter().any(|one| matches!(one.act, Act::Put(..)) && one.span.touches(wait));
+        has_moved && (read.from <= wait.to || !self.network.is_whole(wait) || is_overtaken())
+    }
+
     /// Returns the values that a `read` at `node` may show. The value begins as `initial`, a node may set it back to
     /// that during the `resets`, and `written` says what an act writes.
     fn possible<V: Copy + PartialEq>(
@@ -172,7 +189,10 @@ impl<'h> Case<'h> {
             acknowledged.extend((*answer == Answer::Done && !may_wait).then_some(deed));
         }
         let certain = acknowledged.iter().rfind(|deed| {
-            deed.is_known(node, read) && !timeline.may_lose(deed.span, read.to) && !self.is_crossed(deed, read)
+            deed.is_known(node, read)
+                && !timeline.may_lose(deed.span, read.to)
+                && !self.is_crossed(deed, read)
+                && !self.is_deferred(deed, read)
         });
         let since = Span::new(certain.map_or(0, |deed| deed.span.from), read.to);
         writes.into_iter().filter(|(span, _)| span.touches(since)).map(|(_, value)| value).collect()

@@ -224,7 +224,11 @@ impl Trial<'_> {
         // As in Nacos, the registration of a 1.x client leaves the health of a listed instance to the next heartbeat.
         let has_healed = case.is_connected() || matches!(sign.act, Act::Beat(_));
         let must_be_healthy = || has_healed && case.may_be_healthy() && !case.may_lapse(self.node, since, unhealthy_ms);
-        require(shown.is_healthy || !must_be_healthy(), rule, "clients get it as unhealthy")
+        require(
+            shown.is_healthy || !must_be_healthy() || case.may_get_stale_health(since),
+            rule,
+            "clients get it as unhealthy",
+        )
     }
 
     fn goes(&self, read: Span, shown: Shown) -> Check {

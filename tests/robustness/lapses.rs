@@ -93,6 +93,15 @@ impl Case<'_> {
         since.to + SLACK_MS >= heard_until.min(told_until)
     }
 
+    /// Whether a member that has missed heartbeats may have changed the instance, and passed its health on with that.
+    pub(crate) fn may_get_stale_health(&self, since: Span) -> bool {
+        let mut changes = self.deeds.iter().filter(|deed| matches!(deed.act, Act::Put(..) | Act::Update(..)));
+        let is_stale = |deed: &Deed<'_>| {
+            !self.network.is_whole(deed.span) && Span::new(deed.span.from, deed.known_to_all_from()).touches(since)
+        };
+        self.network.is_cluster() && !self.is_connected() && changes.any(is_stale)
+    }
+
     /// Returns until when a member may have vouched for a gRPC client. It stops with its process, or when it gives up.
     pub(crate) fn vouched_until_ms(&self, read: Span) -> u64 {
         let until_ms = |node: usize| {

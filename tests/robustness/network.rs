@@ -9,7 +9,7 @@ use crate::timeline::Timeline;
 pub(crate) const SLICE_MS: u64 = 100;
 /// Members that have been in touch for this many ms have made up for all lost messages.
 pub(crate) const REUNION_MS: u64 = 15_000;
-/// From then on, they have each other's changes within this many ms.
+/// While that is true of all members, they have each other's changes within this many ms.
 pub(crate) const SPREAD_MS: u64 = 2_000;
 /// Members find a way that has opened within this many ms.
 const FINDING_MS: u64 = 8_000;
@@ -98,8 +98,10 @@ impl<'h> Network<'h> {
             let now = Span::new(at_ms, at_ms);
             let knows = |times: &[Span], span| times.iter().any(|time| time.contains(span));
             for learner in self.all() {
-                let tells =
-                    |one: usize| knows(&known[one], now.earlier_by(SPREAD_MS)) && self.are_united(one, learner, now);
+                let tells = |one: usize| {
+                    let lag_ms = if self.is_whole(now) { SPREAD_MS } else { REUNION_MS };
+                    knows(&known[one], now.earlier_by(lag_ms)) && self.are_united(one, learner, now)
+                };
                 if !knows(&known[learner], now) && (self.all().any(tells) || (is_copied && self.is_whole(now))) {
                     known[learner].push(self.until_loss(learner, at_ms));
                 }

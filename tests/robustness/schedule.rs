@@ -91,7 +91,7 @@ impl Schedule {
             faults: episodes::faults(seed, &mut rng),
             old_member: (seed % 4 == 3).then(|| rng.usize(..MEMBERS)),
             durability: Durability::Synced,
-            pace_ms: pick(&mut rng, &[1_000, 4_000]),
+            pace_ms: pick(&mut rng, &[2_500, 6_000]),
             calm_ms: CLUSTER_CALM_MS,
             ..Self::of(seed)
         };

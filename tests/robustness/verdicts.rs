@@ -12,17 +12,17 @@ use crate::judge::Rule::{Goes, Heals, Kept, NoGap, Recovers, StaysGone};
 use crate::judge::{Rule, VIEWS_OF_CLIENTS, judge};
 use crate::schedule::Schedule;
 
-const BEATING: Kind = Kind::Beating { unhealthy_ms: 15_000, timeout_ms: 30_000 };
+pub(crate) const BEATING: Kind = Kind::Beating { unhealthy_ms: 15_000, timeout_ms: 30_000 };
 const PROBED: Kind = Kind::Connected { timeout_ms: 15_000, is_probed: true };
-const KILL: Fault = Fault::End(End::Kill);
+pub(crate) const KILL: Fault = Fault::End(End::Kill);
 const CUT: Fault = Fault::End(End::PowerCut);
 const STOP: Fault = Fault::End(End::Stop);
 const LIST: View = View::Query(Transport::Http);
-const THERE: Act = Read(LIST, Some(Shown::plain(1)));
-const UNHEALTHY: Act = Read(LIST, Some(Shown { is_healthy: false, ..Shown::plain(1) }));
-const MISSING: Act = Read(LIST, None);
+pub(crate) const THERE: Act = Read(LIST, Some(Shown::plain(1)));
+pub(crate) const UNHEALTHY: Act = Read(LIST, Some(Shown { is_healthy: false, ..Shown::plain(1) }));
+pub(crate) const MISSING: Act = Read(LIST, None);
 const PUSHED: Act = Read(View::Pushed(Transport::Grpc), Some(Shown::plain(1)));
-const DRAIN: Act = Update(Setting { weight: 2, is_enabled: false }, Done);
+pub(crate) const DRAIN: Act = Update(Setting { weight: 2, is_enabled: false }, Done);
 
 /// Events with their times in seconds.
 type Timed<'a, T> = &'a [(u64, T)];
@@ -44,7 +44,7 @@ fn history(kind: Kind, faults: Timed<'_, Fault>, acts: Timed<'_, Act>) -> Histor
 }
 
 #[track_caller]
-fn assert_breaks(history: &History, rule: Option<Rule>) {
+pub(crate) fn assert_breaks(history: &History, rule: Option<Rule>) {
     let broken: Vec<_> = judge(history).iter().map(|breach| breach.rule).collect();
     assert_eq!(broken, Vec::from_iter(rule), "\n{}", history.story(Some(0), history.end_ms));
 }
@@ -155,5 +155,6 @@ fn a_node_must_recover_for_all_readers() {
 #[test]
 fn a_seed_always_gives_the_same_schedule() {
     assert_eq!(Schedule::of(7), Schedule::of(7));
+    assert_eq!(Schedule::of_cluster(7), Schedule::of_cluster(7));
     assert_ne!(Schedule::of(7).faults, Schedule::of(8).faults);
 }

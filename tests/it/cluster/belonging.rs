@@ -17,6 +17,21 @@ fn wait_unready(server: &Server, reason: &str) {
 }
 
 #[test]
+fn a_node_that_takes_all_loopback_entries_for_itself_says_that_it_is_alone() {
+    let mut server = Server::prepared(&[], "");
+    let own = server.address();
+    name_members(&server, &[own]);
+    server.restart();
+    let warnings = |server: &Server| server.whole_log().matches("runs alone, although").count();
+    name_members(&server, &[own, ([127, 0, 0, 2], own.port()).into()]);
+    server.wait_for_output(&format!("names 127.0.0.2:{}", own.port()));
+    assert_eq!(warnings(&server), 1, "{}", server.log());
+    server.term_and_restart();
+    server.term();
+    assert!(warnings(&server) > 1, "{}", server.log());
+}
+
+#[test]
 fn new_disks_behind_the_readiness_probe_keep_the_majority() {
     let mut trio = Trio::start("");
     for server in &mut trio.servers {

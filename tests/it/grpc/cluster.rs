@@ -35,6 +35,12 @@ impl Cluster {
         cluster
     }
 
+    pub(super) fn configured(properties: &str) -> Self {
+        let cluster = Self::stopped();
+        cluster.trio.servers.iter().for_each(|server| server.configure(properties));
+        Self { trio: cluster.trio.started(), ..cluster }
+    }
+
     fn stopped() -> Self {
         let mut trio = Trio::stopped("");
         let ports = trio.servers.each_mut().map(Server::enable_grpc);

@@ -1,0 +1,125 @@
+//! An operator's updates cross the end that one member has given an address, while a client of another one holds it.
+
+use super::key_at;
+use crate::commit::direct::carry_out;
+use crate::model::command::{Command, Facts, Patch};
+use crate::model::fact::{Fact, Stamp};
+use crate::model::lifetime::{ConnectedClient, Lifetime};
+use crate::model::{Instance, Metadata};
+use crate::registry::Registry;
+
+const HOLDER: usize = 0;
+
+/// Three members, and the time of their latest command.
+struct Members([Registry; 3], u64);
+
+fn registration(node: usize) -> Instance {
+    let client = ConnectedClient { node: node as u32, return_ms: 15_000, is_reachable: false, registered: None };
+    Instance { lifetime: Lifetime::Connection(Box::new(client)), ..Instance::default() }
+}
+
+impl Members {
+    /// Returns members that all have a registration of the [`HOLDER`].
+    fn new() -> Self {
+        let mut members = Self(Default::default(), 0);
+        for registry in &members.0 {
+            registry.unlisted().keep();
+            registry.allow_layers(true);
+        }
+        members.register(HOLDER);
+        members.compare();
+        members
+    }
+
+    fn run(&mut self, node: usize, command: Command) -> bool {
+        self.1 += 1_000;
+        carry_out(&self.0[node], command, Stamp { time_us: self.1, node: node as u32 }, 1).outcome.is_ok()
+    }
+
+    fn register(&mut self, node: usize) {
+        assert!(self.run(node, Command::Register(key_at("a"), registration(node))));
+    }
+
+    fn end(&mut self, node: usize) {
+        assert!(self.run(node, Command::Exchange { register: Vec::new(), remove: vec![key_at("a")] }));
+    }
+
+    fn update(&mut self, node: usize, name: &str) -> bool {
+        let patch = Patch { metadata: Some(Some(Metadata::from_iter([(name, "1")]))), ..Patch::default() };
+        self.run(node, Command::Patch(super::address_of(&key_at("a")), patch))
+    }
+
+    fn send(&mut self, from: usize, to: usize) {
+        let copy = self.0[from].fact(&key_at("a")).map(|instance| Fact { key: key_at("a"), instance, age_ms: None });
+        self.run(to, Command::Merge(Facts { services: Vec::new(), instances: Vec::from_iter(copy) }));
+    }
+
+    /// Does what the keeper does after a sign of life.
+    fn put_back(&mut self) {
+        let seen = self.0[HOLDER].fact(&key_at("a")).unwrap().version.stamp;
+        if self.0[HOLDER].held().refused_end(&key_at("a"), seen).is_some() {
+            self.run(HOLDER, Command::PutBack(key_at("a"), registration(HOLDER), Some(seen)));
+        }
+    }
+
+    fn compare(&mut self) {
+        for way in 0..27 {
+            self.send(way / 3 % 3, way % 3);
+            self.put_back();
+        }
+    }
+
+    #[track_caller]
+    fn assert_keys(&self, expected: &[String], seed: u64) {
+        for registry in &self.0 {
+            let shown = registry.find(&key_at("a")).unwrap().instance();
+            let mut keys: Vec<_> = shown.metadata.iter().flat_map(Metadata::iter).map(|(key, _)| key).collect();
+            keys.sort_unstable();
+            assert_eq!(keys, expected, "seed {seed}");
+        }
+    }
+
+    fn hold(&self) {
+        self.0[HOLDER].held().add(key_at("a"), &registration(HOLDER));
+        self.0[HOLDER].held().confirm(&key_at("a"));
+    }
+}
+
+#[test]
+fn updates_outlast_refused_ends_in_any_order_and_go_with_a_true_end() {
+    for seed in 0..300 {
+        let mut rng = fastrand::Rng::with_seed(seed);
+        let mut members = Members::new();
+        members.hold();
+        let mut acknowledged = Vec::new();
+        for name in (10..40).map(|step| step.to_string()) {
+            match rng.u8(..9) {
+                0 => members.end(rng.usize(1..3)),
+                1 => members.put_back(),
+                2 | 3 => acknowledged.extend(members.update(rng.usize(..3), &name).then_some(name)),
+                _ => members.send(rng.usize(..3), rng.usize(..3)),
+            }
+        }
+        members.compare();
+        members.assert_keys(&acknowledged, seed);
+
+        members.0[HOLDER].held().remove(&key_at("a"));
+        members.end(HOLDER);
+        members.register(rng.usize(..3));
+        members.compare();
+        members.assert_keys(&[], seed);
+    }
+}
+
+#[test]
+fn a_holder_keeps_its_override_if_one_client_has_left_and_another_has_come() {
+    let mut members = Members::new();
+    members.hold();
+    assert!(members.update(1, "before"));
+    members.compare();
+    members.end(1);
+    members.register(1);
+    assert!(members.update(1, "later"));
+    members.compare();
+    members.assert_keys(&["before".into(), "later".into()], 0);
+}

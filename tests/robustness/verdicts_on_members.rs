@@ -1,0 +1,102 @@
+//! Tests the judge with histories of a cluster, as `verdicts` does for a single node.
+
+use crate::history::Act::{Beat, Died, GuestLeaves, Put, Read, Remove, Update};
+use crate::history::Answer::{Done, Refused};
+use crate::history::Fault::{Cut, LoseFolder, Mend, Pause, Resume, Start};
+use crate::history::Kind::Configuration;
+use crate::history::{Act, Complaint, Durability, Event, Fault, History, Kind, Node, Setting, Span, Subject};
+use crate::judge::Rule::{Goes, Heals, Kept, NoGap, Recovers, StaysGone};
+use crate::judge::{Rule, VIEWS_OF_CLIENTS};
+use crate::verdicts::{BEATING, DRAIN, KILL, MISSING, THERE, UNHEALTHY, assert_breaks};
+
+const GRPC: Kind = Kind::Connected { timeout_ms: 14_000, is_probed: false };
+
+/// Events with their times in seconds, and their members.
+type Timed<'a, T> = &'a [(u64, usize, T)];
+/// The rule that is broken, until which second the client gives signs of life to member 0, and what else has happened.
+type Row<'a> = (Option<Rule>, Kind, u64, Timed<'a, Fault>, Timed<'a, Act>);
+
+/// Returns a history that begins with version 1 at member 0, and ends with a removal that all readers see.
+fn history(kind: Kind, alive_s: u64, faults: Timed<'_, Fault>, acts: Timed<'_, Act>) -> History {
+    let mut acts = [&[(1, 0, Put(1, Done)), (190, 0, Remove(Done))], acts].concat();
+    acts.extend((2..alive_s).step_by(2).map(|s| (s, 0, Beat(Done))));
+    acts.extend((0..3).flat_map(|node| VIEWS_OF_CLIENTS.map(|view| (199, node, Read(view, None)))));
+    acts.sort_by_key(|(s, ..)| *s);
+    let event = |(s, node, act): (u64, usize, Act)| Event { span: Span::new(s * 1_000, s * 1_000 + 10), node, act };
+    let subjects = vec![Subject { kind, is_healthy: true, events: acts.into_iter().map(event).collect() }];
+    let mut nodes = vec![Node { faults: vec![(Span::new(0, 10), Start)], complaints: Vec::new() }; 3];
+    for (s, node, fault) in faults {
+        nodes[*node].faults.push((Span::new(s * 1_000 + 50, s * 1_000 + 60), *fault));
+    }
+    History { durability: Durability::Synced, old_member: None, nodes, subjects, begin_ms: 1_000, end_ms: 200_000 }
+}
+
+/// Cuts these ways from the second 20 to the second 70.
+fn cut(ways: &[(usize, usize)]) -> Vec<(u64, usize, Fault)> {
+    ways.iter().flat_map(|(from, to)| [(20, *from, Cut(*to)), (70, *from, Mend(*to))]).collect()
+}
+
+#[test]
+fn each_rule_is_broken_unless_an_exception_applies() {
+    let apart = &cut(&[(1, 0), (1, 2), (0, 1), (2, 1)])[..];
+    let mute = &cut(&[(1, 0), (1, 2)])[..];
+    let crashes: Vec<_> = (10..70).step_by(8).flat_map(|s| [(s, 0, KILL), (s + 1, 0, Start)]).collect();
+    let wiped = &[(5, 0, KILL), (6, 0, LoseFolder), (7, 0, Start)][..];
+    let paused = &[(20, 1, Pause), (40, 1, Resume)][..];
+    let visit = |leave_s| {
+        [(4, 0, Remove(Done)), (19, 1, MISSING), (22, 0, Put(1, Done)), (leave_s, 0, Remove(Done)), (41, 1, THERE)]
+    };
+    #[rustfmt::skip]
+    let table: &[Row<'_>] = &[
+        (Some(Kept), Configuration, 0, &[], &[(4, 0, Put(2, Done)), (7, 1, THERE)]),
+        (None, Configuration, 0, &[], &[(4, 0, Put(2, Done)), (5, 1, THERE)]),
+        (None, Configuration, 0, apart, &[(30, 0, Put(2, Done)), (84, 1, THERE)]),
+        (Some(Kept), Configuration, 0, apart, &[(30, 0, Put(2, Done)), (86, 1, THERE)]),
+        (Some(Kept), Configuration, 0, wiped, &[(5, 0, Put(2, Done)), (25, 0, THERE)]),
+        (None, BEATING, 0, wiped, &[(5, 0, Put(2, Done)), (25, 0, THERE)]),
+        (Some(Kept), GRPC, 99, wiped, &[(5, 0, DRAIN), (25, 1, THERE)]),
+        (None, BEATING, 30, apart, &[(30, 1, Remove(Refused(String::new()))), (31, 1, MISSING)]),
+        (Some(Kept), BEATING, 69, apart, &[(69, 0, Remove(Done)), (75, 0, THERE)]),
+        (None, BEATING, 69, apart, &[(69, 0, Remove(Done)), (71, 1, Update(Setting::REGISTERED, Done)), (75, 0, THERE)]),
+        (None, GRPC, 9, &[], &[(10, 1, Remove(Done)), (11, 1, THERE)]),
+        (Some(Kept), GRPC, 9, &[], &[(10, 1, Remove(Done)), (15, 1, THERE)]),
+        (Some(Kept), GRPC, 120, apart, &[(5, 0, DRAIN), (31, 1, GuestLeaves), (99, 2, THERE)]),
+        (None, GRPC, 120, apart, &[(5, 0, DRAIN), (31, 1, GuestLeaves), (41, 0, Put(1, Done)), (99, 2, THERE)]),
+
+        (Some(NoGap), GRPC, 99, mute, &[(61, 1, MISSING)]),
+        (None, GRPC, 99, apart, &[(61, 1, MISSING)]),
+        (Some(NoGap), GRPC, 99, apart, &[(31, 1, MISSING)]),
+        (Some(NoGap), GRPC, 99, apart, &[(95, 1, MISSING)]),
+        (Some(NoGap), GRPC, 99, &[], &[(25, 1, GuestLeaves), (31, 1, MISSING)]),
+        (None, GRPC, 99, apart, &[(25, 1, GuestLeaves), (31, 1, MISSING)]),
+
+        (Some(Heals), BEATING, 99, apart, &[(73, 0, UNHEALTHY)]),
+        (None, BEATING, 99, apart, &[(71, 1, Update(Setting::REGISTERED, Done)), (73, 0, UNHEALTHY)]),
+
+        (Some(Goes), GRPC, 9, &[], &[(10, 0, Died), (29, 1, THERE)]),
+        (None, GRPC, 9, &crashes, &[(10, 0, Died), (35, 1, THERE)]),
+        (Some(Goes), GRPC, 9, &crashes, &[(10, 0, Died), (40, 1, THERE)]),
+        (None, GRPC, 9, &crashes, &[(10, 0, Died), (40, 0, THERE)]),
+
+        (Some(StaysGone), GRPC, 9, paused, &[(10, 0, Died), (41, 2, MISSING), (42, 2, THERE)]),
+        (Some(StaysGone), GRPC, 0, paused, &visit(23)),
+        (None, GRPC, 0, paused, &visit(40)),
+    ];
+    for (rule, kind, alive_s, faults, acts) in table {
+        let history = history(*kind, *alive_s, faults, acts);
+        assert_breaks(&history, *rule);
+        assert_breaks(&History { old_member: Some(2), ..history }, rule.filter(|rule| *rule == Kept));
+    }
+}
+
+#[test]
+fn all_members_must_recover() {
+    for (at_ms, rule) in [(10_000, Some(Recovers)), (110_000, None), (125_000, Some(Recovers))] {
+        let mut troubled = history(Configuration, 0, &cut(&[(1, 0), (1, 2)]), &[]);
+        troubled.nodes[1].complaints.push((Span::new(at_ms, at_ms), Complaint::NotReady(String::new())));
+        assert_breaks(&troubled, rule);
+    }
+    let mut unanswered = history(Configuration, 0, &[], &[]);
+    unanswered.subjects[0].events.pop();
+    assert_breaks(&unanswered, Some(Recovers));
+}
