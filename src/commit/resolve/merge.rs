@@ -136,8 +136,20 @@ impl Merger<'_> {
             });
             return self.handle_known(found, reported_ms, is_same.then_some(fact.instance.healthy));
         };
-        let row = Row::Instance(key.clone(), Some(instance));
+        let row = Row::Instance(key.clone(), Some(self.with_own_health(instance, &found, heard_ms)));
         self.steps.push(Step::Row { row, found, source: Source::Peer { heard_ms } });
+    }
+
+    /// An operator's update says nothing about a connected client. So a copy that only brings an override neither ends
+    /// a presumption of this node, nor passes one of its sender on.
+    fn with_own_health(&self, mut copy: Arc<Instance>, found: &Lookup, heard_ms: u64) -> Arc<Instance> {
+        let is_same = |mine: &Instance| mine.version == copy.version && mine.connected_client().is_some();
+        if let Some(slot) = found.slot.as_ref().filter(|slot| copy.is_listed() && slot.with(is_same)) {
+            let is_silent = slot.is_presumed_dead() || slot.with(|mine| !mine.healthy && mine.may_be_healthy());
+            let is_back = copy.healthy && self.is_recent(heard_ms, copy.beat_timeout_ms());
+            Arc::make_mut(&mut copy).healthy = copy.may_be_healthy() && (!is_silent || is_back);
+        }
+        copy
     }
 
     /// Whether the copy `theirs` replaces `mine`. It doesn't if it only lacks marks, whatever the hashes say. Otherwise

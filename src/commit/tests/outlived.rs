@@ -1,4 +1,4 @@
-//! An operator's updates cross the end that one member has given an address, while a client of another one holds it.
+//! An operator's updates travel between members that disagree on whether a connected client is still there.
 
 use super::key_at;
 use crate::commit::direct::carry_out;
@@ -33,7 +33,7 @@ impl Members {
 
     fn run(&mut self, node: usize, command: Command) -> bool {
         self.1 += 1_000;
-        carry_out(&self.0[node], command, Stamp { time_us: self.1, node: node as u32 }, 1).outcome.is_ok()
+        carry_out(&self.0[node], command, Stamp { time_us: self.1, node: node as u32 }, self.1).outcome.is_ok()
     }
 
     fn register(&mut self, node: usize) {
@@ -122,4 +122,17 @@ fn a_holder_keeps_its_override_if_one_client_has_left_and_another_has_come() {
     assert!(members.update(1, "later"));
     members.compare();
     members.assert_keys(&["before".into(), "later".into()], 0);
+}
+
+#[test]
+fn an_update_leaves_each_member_its_own_view_of_the_health() {
+    let mut members = Members::new();
+    members.1 += 60_000;
+    members.run(1, Command::TurnUnhealthy { key: key_at("a"), last_beat_ms: 0 });
+    for step in 0..20 {
+        let from = 1 + step % 2;
+        assert!(members.update(from, &step.to_string()));
+        members.send(from, 3 - from);
+        assert_eq!([1, 2].map(|node| members.0[node].fact(&key_at("a")).unwrap().healthy), [false, true]);
+    }
 }
