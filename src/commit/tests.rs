@@ -1,10 +1,10 @@
 mod account;
 mod agreed;
 mod broken;
+mod connected;
 mod ids;
 mod merge;
 mod order;
-mod outlived;
 mod settings;
 mod silence;
 mod subscriptions;

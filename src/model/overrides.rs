@@ -124,6 +124,11 @@ impl Override {
         self.marks.iter().filter_map(|(field, mark)| Some((field, mark.value.as_ref()?)))
     }
 
+    /// Whether a field is overridden for a process that would have ended at `end`.
+    pub(crate) fn has_values_before(&self, end: Stamp) -> bool {
+        self.marks.iter().any(|(_, mark)| mark.value.is_some() && mark.registration < end)
+    }
+
     /// Returns `entry` with this override on top.
     pub(crate) fn cover(&self, mut entry: Entry) -> Entry {
         let mut keys = Vec::new();

@@ -29,8 +29,8 @@ struct Hold {
     node: u32,
     /// Whether an operator has removed the instance at format level 2, whose tombstones can't say so.
     is_hidden: bool,
-    /// Whether a registration has taken effect. An end that comes before it is that of an earlier process.
-    is_confirmed: bool,
+    /// The stamp with which the first registration has taken effect. An end before it is that of an earlier process.
+    since: Option<Stamp>,
     /// Whether a client has deregistered the instance, and no holder has given a sign of life since.
     is_left: bool,
 }
@@ -84,8 +84,8 @@ impl Held {
     pub(crate) fn add(&self, key: InstanceKey, sent: &Instance) {
         let node = sent.connected_client().map_or(NO_NODE, |client| client.node);
         let mut keys = self.keys.write();
-        let is_confirmed = keys.get(&key).is_some_and(|hold| hold.is_confirmed);
-        keys.insert(key, Hold { node, is_hidden: false, is_confirmed, is_left: false });
+        let since = keys.get(&key).and_then(|hold| hold.since);
+        keys.insert(key, Hold { node, is_hidden: false, since, is_left: false });
     }
 
     pub(crate) fn set_left(&self, key: &InstanceKey, is_left: bool) {
@@ -98,9 +98,14 @@ impl Held {
         self.keys.read().get(key).is_some_and(|hold| hold.is_left)
     }
 
-    pub(crate) fn confirm(&self, key: &InstanceKey) {
+    /// Returns the stamp since which connections to this node have held an instance without a break.
+    pub(crate) fn since(&self, key: &InstanceKey) -> Option<Stamp> {
+        self.keys.read().get(key)?.since
+    }
+
+    pub(crate) fn confirm(&self, key: &InstanceKey, stamp: Stamp) {
         if let Some(hold) = self.keys.write().get_mut(key) {
-            hold.is_confirmed = true;
+            hold.since.get_or_insert(stamp);
         }
     }
 
@@ -119,7 +124,7 @@ impl Held {
     pub(crate) fn refuse_end(&self, key: &InstanceKey, stamp: Stamp) -> bool {
         // The keys stay locked, so that the note can't outlast the hold.
         let keys = self.keys.read();
-        if !keys.get(key).is_some_and(|hold| hold.is_confirmed) {
+        if keys.get(key).is_none_or(|hold| hold.since.is_none()) {
             return false;
         }
         let mut refused = self.refused.lock();

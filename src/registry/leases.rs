@@ -150,6 +150,11 @@ impl Registry {
         peers.insert(member, Peer { kind, is_in_touch, is_indirect, renewed_ms, shared: shared.into_iter().collect() });
     }
 
+    /// Returns when a pulse has last renewed this row, or 0.
+    pub(crate) fn renewed_ms(&self, row: &Instance) -> u64 {
+        member_of(row).map_or(0, |member| self.leases.renewed_ms(member))
+    }
+
     /// Whether all peers count pulses, so that they need no reports about connected clients.
     pub(crate) fn is_quiet(&self) -> bool {
         let peers = self.leases.peers.read();

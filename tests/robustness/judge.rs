@@ -285,7 +285,14 @@ impl Trial<'_> {
         let case = self.case;
         let Some((_, timeout_ms)) = case.timeouts_ms() else { return false };
         let gone = self.absences(view).next().filter(|gone| gone.to < read.from);
-        let Some(gone) = gone.filter(|gone| self.timeline.run_at(read.to).from <= gone.from) else { return false };
+        let Some(gone) = gone else { return false };
+        // A restarted member may get a stale copy, and gives that a whole timeout unless a peer knows better.
+        let run = Span::new(self.timeline.run_at(read.to).from, gone.from);
+        let is_young =
+            self.timeline.awake_ms(run) <= MEMBER_LOST_MS && !case.network.is_whole(Span::new(run.from, run.from));
+        if is_young && !case.network.is_whole(read) {
+            return false;
+        }
         !self.timeline.unpaused(Span::new(gone.from, read.to).earlier_by(SPREAD_MS)).into_iter().any(|awake| {
             let mut peers = case.network.all().filter(|peer| *peer != self.node);
             let last = case.renewals(awake).next_back();

@@ -69,11 +69,14 @@ impl Case<'_> {
         }
         // The client's own member judges its silence, and `node` judges what arrives there.
         let mut heard_until = since.from + timeout_ms;
-        // A peer only learns that the heartbeats are in time, and takes the last one for as old as it can be.
-        let reported_ms = if self.is_connected() {
+        let reported_ms = if !self.is_connected() {
+            // A peer only learns that the heartbeats are in time, and takes the last one for as old as it can be.
+            timeout_ms.min(timeout_ms.max(USUAL_HEALTH_MS) - REPORT_MS)
+        } else if self.network.is_whole(Span::new(since.from, since.from)) {
             MEMBER_LOST_MS
         } else {
-            timeout_ms.min(timeout_ms.max(USUAL_HEALTH_MS) - REPORT_MS)
+            // A third member may have lost the client's member earlier, and pass its expiry on.
+            timeout_ms
         };
         let mut told_until = heard_until.min(since.from + reported_ms);
         for sign in self.fresh_signs().filter(|sign| sign.span.touches(since)) {
@@ -133,7 +136,8 @@ impl Case<'_> {
     }
 
     /// Returns the times in which a guest's deregistration may have ended the setting, as far as a `read` can tell.
-    /// That only lasts if the remaining client reconnects before all members have learned of the mistake.
+    /// That only lasts if the remaining client reconnects before all members have learned of the mistake, or if the
+    /// next guest comes before all members have the setting.
     pub(crate) fn mistaken_ends(&self, read: Span) -> impl Iterator<Item = Span> {
         self.deeds.iter().filter(|deed| *deed.act == Act::GuestLeaves).filter_map(move |leave| {
             if self.network.is_whole(leave.span) && self.stands(leave.span) {
@@ -141,7 +145,15 @@ impl Case<'_> {
             }
             let objection = self.signs().find(|sign| sign.span.from > leave.known_to_all_from());
             let open = Span::new(leave.span.from, objection.map_or(u64::MAX, Deed::known_to_all_from));
-            (open.touches(read) || !self.stands(open)).then_some(open)
+            let is_on_its_way = |one: &Deed<'_>| {
+                matches!(one.act, Act::Update(..)) && Span::new(one.span.from, one.known_to_all_from()).touches(open)
+            };
+            let has_successor = self
+                .deeds
+                .iter()
+                .any(|one| *one.act == Act::GuestStays && (leave.span.to..=open.to).contains(&one.span.from));
+            let is_lasting = !self.stands(open) || (has_successor && self.deeds.iter().any(is_on_its_way));
+            (open.touches(read) || is_lasting).then_some(open)
         })
     }
 }

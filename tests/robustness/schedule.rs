@@ -86,10 +86,14 @@ impl Schedule {
 
     pub(crate) fn of_cluster(seed: u64) -> Self {
         let mut rng = Rng::with_seed(seed.rotate_left(32));
+        let faults = episodes::faults(seed, &mut rng);
+        // On a busy machine, 0.4.0 carries out requests that have waited through its pause.
+        let is_unpaused = |node: &usize| !faults.iter().any(|one| one.node == *node && one.fault == Fault::Pause);
+        let old_member = (0..MEMBERS).find(is_unpaused).filter(|_| seed % 4 == 3);
         let mut schedule = Self {
             nodes: MEMBERS,
-            faults: episodes::faults(seed, &mut rng),
-            old_member: (seed % 4 == 3).then(|| rng.usize(..MEMBERS)),
+            faults,
+            old_member,
             durability: Durability::Synced,
             pace_ms: pick(&mut rng, &[2_500, 6_000]),
             calm_ms: CLUSTER_CALM_MS,

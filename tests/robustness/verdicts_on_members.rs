@@ -1,6 +1,6 @@
 //! Tests the judge with histories of a cluster, as `verdicts` does for a single node.
 
-use crate::history::Act::{Beat, Died, GuestLeaves, Put, Read, Remove, Update};
+use crate::history::Act::{Beat, Died, GuestLeaves, GuestStays, Put, Read, Remove, Update};
 use crate::history::Answer::{Done, Refused};
 use crate::history::Fault::{Cut, LoseFolder, Mend, Pause, Resume, Start};
 use crate::history::Kind::Configuration;
@@ -61,6 +61,8 @@ fn each_rule_is_broken_unless_an_exception_applies() {
         (None, GRPC, 9, &[], &[(10, 1, Remove(Done)), (11, 1, THERE)]),
         (Some(Kept), GRPC, 9, &[], &[(10, 1, Remove(Done)), (15, 1, THERE)]),
         (Some(Kept), GRPC, 120, apart, &[(5, 0, DRAIN), (31, 1, GuestLeaves), (99, 2, THERE)]),
+        (Some(Kept), GRPC, 120, apart, &[(5, 0, DRAIN), (31, 1, GuestLeaves), (33, 1, GuestStays), (99, 2, THERE)]),
+        (None, GRPC, 120, apart, &[(20, 1, DRAIN), (31, 1, GuestLeaves), (33, 1, GuestStays), (99, 2, THERE)]),
         (None, GRPC, 120, apart, &[(5, 0, DRAIN), (31, 1, GuestLeaves), (41, 0, Put(1, Done)), (99, 2, THERE)]),
 
         (Some(NoGap), GRPC, 99, mute, &[(61, 1, MISSING)]),
@@ -80,6 +82,7 @@ fn each_rule_is_broken_unless_an_exception_applies() {
 
         (Some(StaysGone), GRPC, 9, paused, &[(10, 0, Died), (41, 2, MISSING), (42, 2, THERE)]),
         (Some(StaysGone), GRPC, 0, paused, &visit(23)),
+        (None, GRPC, 9, &crashes, &[(10, 0, Died), (44, 0, MISSING), (45, 0, THERE)]),
         (None, GRPC, 0, paused, &visit(40)),
     ];
     for (rule, kind, alive_s, faults, acts) in table {

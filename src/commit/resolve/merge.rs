@@ -115,11 +115,10 @@ impl Merger<'_> {
         let mine = known(self.registry, key, &found);
         let heard_ms = reported_ms.max(heard_ms(&found));
         let is_newer = mine.as_ref().is_none_or(|mine| self.is_newer(&fact.instance, mine));
-        let defended = mine.as_deref().filter(|mine| is_newer && self.refuses(fact, mine, heard_ms));
-        if defended.is_some_and(|mine| ends_override(&fact.instance, mine)) {
+        if mine.as_ref().is_some_and(|mine| self.defends_override(fact, mine)) {
             return;
         }
-        let accepted = (is_newer && defended.is_none()).then(|| self.accept(fact, mine.as_deref(), heard_ms)).flatten();
+        let accepted = is_newer.then(|| self.accept(fact, mine.as_deref(), heard_ms)).flatten();
         let instance = if let Some(version) = accepted {
             let mut theirs = fact.instance.clone();
             if version != theirs.version {
@@ -188,7 +187,7 @@ impl Merger<'_> {
             // life, because its connection may be a half-open one of a client that has left.
             Some(State::Registered) => {
                 let is_doubtful = || held.is_left(&fact.key) || self.registry.hearing().is_stale(heard_ms);
-                mine.is_listed() && ((theirs.version.is_expired() && is_doubtful()) || ends_override(theirs, mine))
+                mine.is_listed() && theirs.version.is_expired() && is_doubtful()
             }
             Some(State::Hidden) | None => false,
         };
@@ -197,11 +196,31 @@ impl Merger<'_> {
         is_end && stands && held.refuse_end(&fact.key, theirs.version.stamp)
     }
 
+    /// Whether this node ignores `fact`, because it tells of an end that would take an operator's values from `mine`,
+    /// although a connection to this node has held the instance throughout. A later registration has followed that
+    /// end, or [`refuses`](Self::refuses) would apply.
+    fn defends_override(&self, fact: &Fact, mine: &Instance) -> bool {
+        let Some(layers) = mine.layers().filter(|_| mine.is_listed()) else { return false };
+        let theirs = &fact.instance;
+        let end = match theirs.state() {
+            Some(State::Ended) if theirs.version.stamp < mine.version.stamp => theirs.version.stamp,
+            Some(State::Ended | State::Registered) => theirs.layers().map(|its| its.over.since).unwrap_or_default(),
+            Some(State::Hidden) | None => return false,
+        };
+        let held = self.registry.held();
+        layers.over.has_values_before(end)
+            && held.since(&fact.key).is_some_and(|since| since < end)
+            && held.refuse_end(&fact.key, theirs.version.stamp.max(mine.version.stamp))
+    }
+
     /// Another node has sent a copy of an instance that is newer than the copy of this node. Returns the version with
     /// which the new copy is stored, or `None` if this node keeps its own copy. If the instance has expired on the
     /// other node, this node first checks whether the client may still be alive.
     fn accept(&mut self, fact: &Fact, mine: Option<&Instance>, heard_ms: u64) -> Option<Version> {
         let theirs = fact.instance.version;
+        if mine.is_some_and(|mine| self.refuses(fact, mine, heard_ms)) {
+            return None;
+        }
         if fact.instance.removed || !theirs.is_expired() {
             return Some(theirs);
         }
@@ -214,9 +233,11 @@ impl Merger<'_> {
         let beats_ms = fact.instance.beat_timeout_ms().max(DEFAULT_BEAT_TIMEOUT_MS) / 4 * 3;
         let wait_ms = if fact.instance.connected_client().is_some() { timeout_ms } else { timeout_ms.min(beats_ms) };
         let is_young = self.is_recent(self.registry.silent_since_ms(), wait_ms);
-        if is_young && !fact.is_verdict() && mine.is_some_and(Instance::is_listed) {
-            // This node hasn't been running long enough to know whether the client still sends heartbeats. So store the
-            // received copy, but not as expired. An odd `mark` means that an instance has expired, so subtract 1.
+        let is_renewed = self.is_recent(self.registry.renewed_ms(&fact.instance), wait_ms);
+        if (is_young || is_renewed) && !fact.is_verdict() && mine.is_some_and(Instance::is_listed) {
+            // This node hasn't been running long enough to know whether the client still sends heartbeats, or the
+            // client's member has just vouched for it. So store the received copy, but not as expired. An odd `mark`
+            // means that an instance has expired, so subtract 1.
             let version = Version { mark: theirs.mark - 1, ..theirs };
             return mine.is_some_and(|mine| version > mine.version).then_some(version);
         }
@@ -253,12 +274,6 @@ impl Merger<'_> {
     fn is_recent(&self, ms: u64, timeout_ms: u64) -> bool {
         ms > 0 && self.now_ms.saturating_sub(ms) <= timeout_ms
     }
-}
-
-/// Whether `theirs` follows an end that `mine` has missed, and that would take an operator's values from it.
-fn ends_override(theirs: &Instance, mine: &Instance) -> bool {
-    let has_values = mine.layers().is_some_and(|layers| layers.over.values().next().is_some());
-    has_values && theirs.layers().is_some_and(|layers| layers.over.since > mine.version.stamp)
 }
 
 /// Returns the time of the client's last heartbeat, in ms on the `AwakeClock` (the clock for heartbeats), or 0 if none

@@ -20,7 +20,7 @@ fn wait_for_count(servers: &[Server], count: usize) {
     for server in servers {
         wait_until(Duration::from_secs(60), "the list", || {
             let listed = addresses(server);
-            require(listed.len() == count, &listed.join(" "))
+            require(listed.len() == count, listed.join(" "))
         });
     }
 }
@@ -67,6 +67,6 @@ async fn nothing_that_has_waited_through_a_pause_brings_an_instance_back() {
         peers.iter().for_each(|peer| assert_eq!(addresses(peer), [LIVING]));
         let listed = addresses(paused);
         assert!(listed[0] == LIVING && !listed.contains(&"127.9.0.5".to_owned()), "{listed:?}");
-        require(listed == [LIVING], &listed.join(" "))
+        require(listed == [LIVING], listed.join(" "))
     });
 }

@@ -80,8 +80,9 @@ impl Keeper {
         let Some(hold) = self.holds.get_mut(&key).into_iter().flatten().find(|hold| hold.number == number) else {
             return;
         };
-        self.registry.held().confirm(&key);
-        if let Some(known) = self.registry.find(&key).map(|slot| slot.instance()) {
+        let known = self.registry.fact(&key);
+        self.registry.held().confirm(&key, known.as_ref().map(|known| known.version.stamp).unwrap_or_default());
+        if let Some(known) = known.filter(|known| known.is_listed()) {
             // Usually the registry has the same, and one copy serves both.
             if known == hold.sent && node_of(&known) == node_of(&hold.sent) {
                 hold.sent = known;

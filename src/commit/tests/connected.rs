@@ -1,4 +1,4 @@
-//! An operator's updates travel between members that disagree on whether a connected client is still there.
+//! Copies travel between members that disagree on whether a connected client is still there.
 
 use super::key_at;
 use crate::commit::direct::carry_out;
@@ -6,7 +6,7 @@ use crate::model::command::{Command, Facts, Patch};
 use crate::model::fact::{Fact, Stamp};
 use crate::model::lifetime::{ConnectedClient, Lifetime};
 use crate::model::{Instance, Metadata};
-use crate::registry::Registry;
+use crate::registry::{PulseResult, Registry};
 
 const HOLDER: usize = 0;
 
@@ -81,7 +81,7 @@ impl Members {
 
     fn hold(&self) {
         self.0[HOLDER].held().add(key_at("a"), &registration(HOLDER));
-        self.0[HOLDER].held().confirm(&key_at("a"));
+        self.0[HOLDER].held().confirm(&key_at("a"), self.0[HOLDER].fact(&key_at("a")).unwrap().version.stamp);
     }
 }
 
@@ -112,16 +112,36 @@ fn updates_outlast_refused_ends_in_any_order_and_go_with_a_true_end() {
 }
 
 #[test]
-fn a_holder_keeps_its_override_if_one_client_has_left_and_another_has_come() {
+fn a_holder_keeps_its_override_while_other_clients_come_and_go() {
+    for seed in 0..300 {
+        let mut rng = fastrand::Rng::with_seed(seed);
+        let mut members = Members::new();
+        members.hold();
+        assert!(members.update(1, "drain"));
+        members.compare();
+        for _ in 0..20 {
+            match rng.u8(..8) {
+                0 => members.end(rng.usize(1..3)),
+                1 => members.put_back(),
+                2 => members.register(rng.usize(..3)),
+                _ => members.send(rng.usize(..3), rng.usize(..3)),
+            }
+        }
+        members.compare();
+        members.assert_keys(&["drain".into()], seed);
+    }
+}
+
+#[test]
+fn a_new_process_loses_what_it_has_inherited_when_the_end_of_the_old_one_arrives() {
     let mut members = Members::new();
-    members.hold();
-    assert!(members.update(1, "before"));
+    assert!(members.update(1, "drain"));
     members.compare();
     members.end(1);
-    members.register(1);
-    assert!(members.update(1, "later"));
+    members.register(HOLDER);
+    members.hold();
     members.compare();
-    members.assert_keys(&["before".into(), "later".into()], 0);
+    members.assert_keys(&[], 0);
 }
 
 #[test]
@@ -134,5 +154,17 @@ fn an_update_leaves_each_member_its_own_view_of_the_health() {
         assert!(members.update(from, &step.to_string()));
         members.send(from, 3 - from);
         assert_eq!([1, 2].map(|node| members.0[node].fact(&key_at("a")).unwrap().healthy), [false, true]);
+    }
+}
+
+#[test]
+fn a_recent_pulse_outweighs_the_expiry_on_a_third_member() {
+    for (ago_ms, stays) in [(4_000, true), (20_000, false)] {
+        let mut members = Members::new();
+        members.1 += 200_000;
+        members.run(1, Command::Expire { key: key_at("a"), last_beat_ms: 0 });
+        members.0[2].note_pulse(HOLDER as u32, PulseResult::Working(None), members.1 - ago_ms);
+        members.send(1, 2);
+        assert_eq!(members.0[2].find(&key_at("a")).is_some(), stays);
     }
 }
