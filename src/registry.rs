@@ -379,8 +379,7 @@ impl Registry {
     /// That is its last sign of life plus the pauses of this process since then, and never before its start. For the
     /// client of another member, the last pulse of that member counts too.
     pub fn silent_from_ms(&self, service: &Service, slot: &Slot) -> u64 {
-        let member = slot.with(leases::member_of);
-        let renewed_ms = member.map_or(0, |member| self.leases.renewed_ms(member));
+        let renewed_ms = slot.with(|row| self.renewed_ms(row));
         self.hearing.silent_from_ms(service.heard_ms(slot).max(renewed_ms))
     }
 

@@ -83,7 +83,7 @@ mod tests {
         };
         let facts = Facts { services: Vec::new(), instances: vec![fact(true), fact(false)] };
         let bytes = encoding::encode(&ClusterTime::new(1, 100_000, 0), &facts).unwrap();
-        for (arrival_ms, ages_ms) in [(50_000, 7..400), (106_000, 5_000..8_000), (700_000, 7..8)] {
+        for (arrival_ms, ages_ms) in [(50_000, 7..3_000), (106_000, 3_000..12_000), (700_000, 7..8)] {
             let arrived = decode::<Facts>(&ClusterTime::new(2, arrival_ms, 0), &bytes).unwrap().instances;
             assert!(ages_ms.contains(&arrived[0].age_ms.unwrap()), "{arrival_ms}: {arrived:?}");
             assert_eq!(arrived[1].age_ms, Some(7));

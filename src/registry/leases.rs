@@ -98,10 +98,6 @@ pub(super) struct Leases {
 }
 
 impl Leases {
-    pub(super) fn renewed_ms(&self, member: u32) -> u64 {
-        self.peers.read().get(&member).map_or(0, |peer| peer.renewed_ms)
-    }
-
     /// Moves the renewals back by the length of a pause, like the times of heartbeats.
     pub(super) fn set_back(&self, lost_ms: u64) {
         for peer in self.peers.write().values_mut().filter(|peer| peer.renewed_ms > 0) {
@@ -152,7 +148,7 @@ impl Registry {
 
     /// Returns when a pulse has last renewed this row, or 0.
     pub(crate) fn renewed_ms(&self, row: &Instance) -> u64 {
-        member_of(row).map_or(0, |member| self.leases.renewed_ms(member))
+        member_of(row).and_then(|member| Some(self.leases.peers.read().get(&member)?.renewed_ms)).unwrap_or(0)
     }
 
     /// Whether all peers count pulses, so that they need no reports about connected clients.

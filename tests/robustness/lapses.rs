@@ -137,7 +137,7 @@ impl Case<'_> {
 
     /// Returns the times in which a guest's deregistration may have ended the setting, as far as a `read` can tell.
     /// That only lasts if the remaining client reconnects before all members have learned of the mistake, or if the
-    /// next guest comes before all members have the setting.
+    /// next guest comes before that client's member has the setting.
     pub(crate) fn mistaken_ends(&self, read: Span) -> impl Iterator<Item = Span> {
         self.deeds.iter().filter(|deed| *deed.act == Act::GuestLeaves).filter_map(move |leave| {
             if self.network.is_whole(leave.span) && self.stands(leave.span) {
@@ -145,8 +145,12 @@ impl Case<'_> {
             }
             let objection = self.signs().find(|sign| sign.span.from > leave.known_to_all_from());
             let open = Span::new(leave.span.from, objection.map_or(u64::MAX, Deed::known_to_all_from));
+            let holder =
+                self.signs().rfind(|sign| sign.span.from <= leave.span.to).map_or(leave.node, |sign| sign.node);
             let is_on_its_way = |one: &Deed<'_>| {
-                matches!(one.act, Act::Update(..)) && Span::new(one.span.from, one.known_to_all_from()).touches(open)
+                matches!(one.act, Act::Update(..))
+                    && one.node != holder
+                    && Span::new(one.span.from, one.known_from(holder)).touches(open)
             };
             let has_successor = self
                 .deeds

@@ -10,7 +10,8 @@
 //! - The other node reports that it has expired, but this node has received a recent heartbeat. This node then gives the
 //!   instance a new version and sends it to all members of the cluster.
 //! - The other node reports that its client has left, but a connection to this node holds it. The keeper of that
-//!   connection gives it a new version when the client has shown that it is alive.
+//!   connection gives it a new version when the client has shown that it is alive. The same goes for an end
+//!   that would only take the override.
 
 use std::cmp::Ordering;
 use std::collections::{HashMap, HashSet};
