@@ -70,12 +70,14 @@ impl Cluster {
         let new = || Arc::new(Lookout { began: Instant::now(), vigil: Vigil::default() });
         let lookout = Arc::downgrade(self.lookout.get_or_init(new));
         let runtime = Handle::current().metrics();
-        let registry = self.registry.clone();
+        let registry = Arc::downgrade(&self.registry);
         let run = move || {
             while let Some(lookout) = lookout.upgrade() {
                 let before_ms = lookout.look();
                 std::thread::sleep(LOOK);
-                if lookout.look() > before_ms + PAUSE_MS {
+                if lookout.look() > before_ms + PAUSE_MS
+                    && let Some(registry) = registry.upgrade()
+                {
                     lookout.outlast_backlog(&runtime, &registry);
                 }
             }
