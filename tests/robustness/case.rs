@@ -136,6 +136,7 @@ impl<'h> Case<'h> {
                 let unknown = Span::new(deed.span.from, deed.known_to_all_from().min(read.to));
                 self.deeds.iter().any(|one| is_update(one) && one.span.touches(unknown))
             }
+            Kind::Connected { .. } if is_update(deed) && self.may_end_on_its_way(deed, read) => true,
             // The update is one of the previous process, and ends with that.
             Kind::Connected { .. } if is_update(deed) => {
                 let is_end =

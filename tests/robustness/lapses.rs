@@ -135,29 +135,29 @@ impl Case<'_> {
         times.any(|time| time.touches(since)) && !(self.network.is_whole(since) && self.stands(since))
     }
 
-    /// Returns the times in which a guest's deregistration may have ended the setting, as far as a `read` can tell.
-    /// That only lasts if the remaining client reconnects before all members have learned of the mistake, or if the
-    /// next guest comes before that client's member has the setting.
-    pub(crate) fn mistaken_ends(&self, read: Span) -> impl Iterator<Item = Span> {
-        self.deeds.iter().filter(|deed| *deed.act == Act::GuestLeaves).filter_map(move |leave| {
-            if self.network.is_whole(leave.span) && self.stands(leave.span) {
-                return None;
-            }
+    /// Returns the times from each deregistration of a guest that may have ended the address, until all members must
+    /// have learned of that mistake.
+    fn mistakes(&self) -> impl Iterator<Item = Span> {
+        let leaves = self.deeds.iter().filter(|deed| *deed.act == Act::GuestLeaves);
+        leaves.filter(|leave| !self.network.is_whole(leave.span) || !self.stands(leave.span)).map(|leave| {
             let objection = self.signs().find(|sign| sign.span.from > leave.known_to_all_from());
-            let open = Span::new(leave.span.from, objection.map_or(u64::MAX, Deed::known_to_all_from));
-            let holder =
-                self.signs().rfind(|sign| sign.span.from <= leave.span.to).map_or(leave.node, |sign| sign.node);
-            let is_on_its_way = |one: &Deed<'_>| {
-                matches!(one.act, Act::Update(..))
-                    && one.node != holder
-                    && Span::new(one.span.from, one.known_from(holder)).touches(open)
-            };
-            let has_successor = self
-                .deeds
-                .iter()
-                .any(|one| *one.act == Act::GuestStays && (leave.span.to..=open.to).contains(&one.span.from));
-            let is_lasting = !self.stands(open) || (has_successor && self.deeds.iter().any(is_on_its_way));
-            (open.touches(read) || is_lasting).then_some(open)
+            Span::new(leave.span.from, objection.map_or(u64::MAX, Deed::known_to_all_from))
+        })
+    }
+
+    /// Returns the mistakes that may have ended the setting for a `read`. One only lasts if the client reconnects in it.
+    pub(crate) fn mistaken_ends(&self, read: Span) -> impl Iterator<Item = Span> {
+        self.mistakes().filter(move |mistake| mistake.touches(read) || !self.stands(*mistake))
+    }
+
+    /// Whether the next guest may have come during a mistake, before the member of the remaining client had `update`.
+    pub(crate) fn may_end_on_its_way(&self, update: &Deed<'_>, read: Span) -> bool {
+        self.mistakes().filter(|mistake| mistake.from <= read.to).any(|mistake| {
+            let holder = self.signs().rfind(|sign| sign.span.from <= mistake.from).map(|sign| sign.node);
+            let lacks =
+                |node| node != update.node && Span::new(update.span.from, update.known_from(node)).touches(mistake);
+            let mut guests = self.deeds.iter().filter(|deed| *deed.act == Act::GuestStays);
+            holder.is_some_and(lacks) && guests.any(|guest| (mistake.from..=mistake.to).contains(&guest.span.from))
         })
     }
 }
