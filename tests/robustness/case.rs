@@ -37,7 +37,7 @@ impl Deed<'_> {
 
 /// What clients and operators have done with one subject.
 pub(crate) struct Case<'h> {
-    history: &'h History,
+    pub(crate) history: &'h History,
     pub(crate) network: &'h Network<'h>,
     pub(crate) subject: &'h Subject,
     pub(crate) deeds: Vec<Deed<'h>>,
@@ -126,9 +126,19 @@ impl<'h> Case<'h> {
         })
     }
 
+    /// During a fault, a change also fails if too few peers have confirmed it. A member that has forwarded it then tries
+    /// itself, and may not know the instance.
+    fn may_take_effect(&self, deed: &Deed<'_>, answer: &Answer) -> bool {
+        match answer {
+            Answer::Done | Answer::Lost => true,
+            Answer::Refused(_) => self.network.is_cluster(),
+            Answer::NotFound => self.network.is_cluster() && !self.network.is_whole(deed.span),
+        }
+    }
+
     /// Whether an operator's update may have met an outdated copy on some member, so that `deed` counts for nothing.
     fn is_crossed(&self, deed: &Deed<'_>, read: Span) -> bool {
-        let is_update = |one: &Deed<'_>| matches!(one.act, Act::Update(_, answer) if *answer != Answer::NotFound);
+        let is_update = |one: &Deed<'_>| matches!(one.act, Act::Update(_, answer) if self.may_take_effect(one, answer));
         match self.subject.kind {
             _ if !self.network.is_cluster() => false,
             // The update writes the whole copy, and so replaces a registration or removal.
@@ -178,8 +188,7 @@ impl<'h> Case<'h> {
         let mut acknowledged = Vec::new();
         for deed in &self.deeds {
             let Some((value, answer)) = written(deed.act) else { continue };
-            // A member also refuses a change that it has made, if too few peers have confirmed it.
-            if *answer == Answer::NotFound || (matches!(answer, Answer::Refused(_)) && !self.network.is_cluster()) {
+            if !self.may_take_effect(deed, answer) {
                 continue;
             }
             // A repetition changes nothing, so it is only as safe as the first request, which may wait for a full disk.

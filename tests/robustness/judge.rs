@@ -218,6 +218,14 @@ impl Trial<'_> {
         if is_taken_over || self.timeline.has_long_downtime(since) {
             return Ok(());
         }
+        // A member can't tell a peer's unhealthy registration from an update, which leaves a presumption.
+        let is_unhealthy_anyway = !case.subject.is_healthy && matches!(sign.act, Act::Put(..));
+        if case.network.is_cluster()
+            && is_unhealthy_anyway
+            && self.timeline.run_at(read.to).from > case.history.begin_ms
+        {
+            return Ok(());
+        }
         let is_own = sign.node == self.node && self.timeline.run_at(read.to).from <= sign.span.to;
         let rule = if is_own { Rule::Heals } else { Rule::NoGap };
         let shown = shown.ok_or((rule, "clients don't get it"))?;

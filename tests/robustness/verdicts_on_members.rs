@@ -1,7 +1,7 @@
 //! Tests the judge with histories of a cluster, as `verdicts` does for a single node.
 
 use crate::history::Act::{Beat, Died, GuestLeaves, GuestStays, Put, Read, Remove, Update};
-use crate::history::Answer::{Done, Refused};
+use crate::history::Answer::{Done, NotFound, Refused};
 use crate::history::Fault::{Cut, LoseFolder, Mend, Pause, Resume, Start};
 use crate::history::Kind::Configuration;
 use crate::history::{Act, Complaint, Durability, Event, Fault, History, Kind, Node, Setting, Span, Subject};
@@ -56,6 +56,7 @@ fn each_rule_is_broken_unless_an_exception_applies() {
         (None, BEATING, 0, wiped, &[(5, 0, Put(2, Done)), (25, 0, THERE)]),
         (Some(Kept), GRPC, 99, wiped, &[(5, 0, DRAIN), (25, 1, THERE)]),
         (None, BEATING, 30, apart, &[(30, 1, Remove(Refused(String::new()))), (31, 1, MISSING)]),
+        (None, BEATING, 99, apart, &[(71, 1, Update(Setting { weight: 2, is_enabled: false }, NotFound)), (73, 0, MISSING)]),
         (Some(Kept), BEATING, 69, apart, &[(69, 0, Remove(Done)), (75, 0, THERE)]),
         (None, BEATING, 69, apart, &[(69, 0, Remove(Done)), (71, 1, Update(Setting::REGISTERED, Done)), (75, 0, THERE)]),
         (None, GRPC, 9, &[], &[(10, 1, Remove(Done)), (11, 1, THERE)]),
@@ -72,6 +73,8 @@ fn each_rule_is_broken_unless_an_exception_applies() {
         (Some(NoGap), GRPC, 99, &[], &[(25, 1, GuestLeaves), (31, 1, MISSING)]),
         (None, GRPC, 99, apart, &[(25, 1, GuestLeaves), (31, 1, MISSING)]),
 
+        (Some(Heals), BEATING, 30, apart, &[(31, 1, Beat(Done)), (32, 1, MISSING)]),
+        (None, BEATING, 0, apart, &[(69, 0, Put(1, Done)), (71, 1, Beat(Done)), (72, 1, MISSING)]),
         (Some(Heals), BEATING, 99, apart, &[(73, 0, UNHEALTHY)]),
         (None, BEATING, 99, apart, &[(71, 1, Update(Setting::REGISTERED, Done)), (73, 0, UNHEALTHY)]),
 
@@ -90,6 +93,15 @@ fn each_rule_is_broken_unless_an_exception_applies() {
         assert_breaks(&history, *rule);
         assert_breaks(&History { old_member: Some(2), ..history }, rule.filter(|rule| *rule == Kept));
     }
+}
+
+#[test]
+fn only_an_unhealthy_registration_may_leave_a_presumption() {
+    let mut restarted =
+        history(BEATING, 0, &[(5, 1, KILL), (20, 1, Start)], &[(22, 1, Put(2, Done)), (23, 1, MISSING)]);
+    assert_breaks(&restarted, Some(Heals));
+    restarted.subjects[0].is_healthy = false;
+    assert_breaks(&restarted, None);
 }
 
 #[test]
