@@ -134,7 +134,9 @@ impl Expiry {
         }
         let mut next = signs.silent_from_ms.saturating_add(timeouts.healthy_ms.min(timeouts.listed_ms));
         // A pulse doesn't say whether the client of a restored instance is back, and no peer will report that unasked.
-        if signs.member.is_some_and(|node| self.is_peer(node)) && !registry.is_heard(service, slot) {
+        if signs.member.is_some_and(|node| self.is_peer(node))
+            && (slot.is_presumed_dead() || !registry.is_heard(service, slot))
+        {
             return Action::Ask(next.saturating_add(1).min(now_ms + ASK_AGAIN_MS));
         }
         if !healthy {

@@ -219,7 +219,7 @@ impl Trial<'_> {
             return Ok(());
         }
         // A member can't tell a peer's unhealthy registration from an update, which leaves a presumption.
-        let is_unhealthy_anyway = !case.subject.is_healthy && matches!(sign.act, Act::Put(..));
+        let is_unhealthy_anyway = !case.subject.is_healthy && !case.is_connected() && matches!(sign.act, Act::Put(..));
         if case.network.is_cluster()
             && is_unhealthy_anyway
             && self.timeline.run_at(read.to).from > case.history.begin_ms
@@ -301,10 +301,12 @@ impl Trial<'_> {
         if is_young && !case.network.is_whole(read) {
             return false;
         }
+        // A peer that was cut off has given the client the wait of a lost member.
+        let wait_ms = if case.network.is_whole(read) { timeout_ms } else { MEMBER_LOST_MS };
         !self.timeline.unpaused(Span::new(gone.from, read.to).earlier_by(SPREAD_MS)).into_iter().any(|awake| {
             let mut peers = case.network.all().filter(|peer| *peer != self.node);
             let last = case.renewals(awake).next_back();
-            last.is_some_and(|last| last.span.to + timeout_ms + GRACE_MS >= awake.from)
+            last.is_some_and(|last| last.span.to + wait_ms + GRACE_MS >= awake.from)
                 && peers.any(|peer| case.existence(peer, awake).contains(&true))
         })
     }

@@ -86,6 +86,7 @@ fn each_rule_is_broken_unless_an_exception_applies() {
         (Some(StaysGone), GRPC, 9, paused, &[(10, 0, Died), (41, 2, MISSING), (42, 2, THERE)]),
         (Some(StaysGone), GRPC, 0, paused, &visit(23)),
         (None, GRPC, 9, &crashes, &[(10, 0, Died), (44, 0, MISSING), (45, 0, THERE)]),
+        (None, GRPC, 51, apart, &[(52, 0, Died), (70, 1, MISSING), (72, 1, THERE)]),
         (None, GRPC, 0, paused, &visit(40)),
     ];
     for (rule, kind, alive_s, faults, acts) in table {

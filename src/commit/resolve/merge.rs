@@ -136,8 +136,17 @@ impl Merger<'_> {
             });
             return self.handle_known(found, reported_ms, is_same.then_some(fact.instance.healthy));
         };
+        let revival = self.revival(&found, &instance, reported_ms);
         let row = Row::Instance(key.clone(), Some(self.with_own_health(instance, &found, heard_ms)));
         self.steps.push(Step::Row { row, found, source: Source::Peer { heard_ms } });
+        self.steps.extend(revival);
+    }
+
+    /// No report of good health will come for an instance that its client or an operator has declared unhealthy. So a
+    /// sign of life alone ends its presumption.
+    fn revival(&self, found: &Lookup, instance: &Instance, heard_ms: u64) -> Option<Step> {
+        let is_back = instance.is_listed() && self.is_recent(heard_ms, instance.beat_timeout_ms());
+        Step::revive(found).filter(|_| is_back && !instance.may_be_healthy())
     }
 
     /// An operator's update says nothing about a connected client. So a copy that only brings an override neither ends
@@ -253,10 +262,7 @@ impl Merger<'_> {
     fn handle_known(&mut self, found: Lookup, reported_ms: u64, health: Option<bool>) {
         let Some(slot) = found.slot.clone() else { return };
         let (heard_ms, timeout_ms) = (reported_ms.max(heard_ms(&found)), slot.with(Instance::beat_timeout_ms));
-        // No report of good health will come for an instance that its client or an operator has declared unhealthy.
-        if !slot.with(Instance::may_be_healthy) && self.is_recent(heard_ms, timeout_ms) {
-            self.steps.extend(Step::revive(&found));
-        }
+        self.steps.extend(self.revival(&found, &slot.instance(), heard_ms));
         if reported_ms >= slot.last_beat_ms() + SAME_BEAT_MS {
             self.steps.push(Step::RecordBeat(slot, reported_ms));
         }

@@ -168,3 +168,16 @@ fn a_recent_pulse_outweighs_the_expiry_on_a_third_member() {
         assert_eq!(members.0[2].find(&key_at("a")).is_some(), stays);
     }
 }
+
+#[test]
+fn an_unhealthy_registration_through_a_peer_ends_a_presumption() {
+    let mut members = Members::new();
+    let slot = members.0[1].find(&key_at("a")).unwrap();
+    assert!(slot.presume_dead(0));
+    for (age_ms, is_presumed_dead) in [(None, true), (Some(0), false)] {
+        members.run(HOLDER, Command::Register(key_at("a"), Instance { healthy: false, ..registration(HOLDER) }));
+        let copy = Fact { key: key_at("a"), instance: members.0[HOLDER].fact(&key_at("a")).unwrap(), age_ms };
+        members.run(1, Command::Merge(Facts { services: Vec::new(), instances: vec![copy] }));
+        assert_eq!(slot.is_presumed_dead(), is_presumed_dead);
+    }
+}
