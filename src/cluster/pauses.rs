@@ -2,10 +2,11 @@
 //!
 //! A peer's message may list an instance that has left since, and its ages of heartbeats lack the pause. So for half a
 //! second the member is *waking*: it serves clients, but neither takes nor sends data about instances. Meanwhile, the
-//! module `health` dates the clients' waiting signs of life. Then the member compares all its data with every peer.
+//! module `health` dates the waiting heartbeats back to the beginning of the pause. Then the member compares all its
+//! data with every peer.
 //!
 //! A long pause or a busy machine can leave more than half a second of work. So the member stays waking until each
-//! thread that serves connections has run out of work.
+//! thread that serves connections has run out of work, but for at most five seconds.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -41,7 +42,7 @@ impl Lookout {
         now_ms
     }
 
-    /// Returns when requests count as fresh after a pause. That is put off while the `runtime` is busy.
+    /// Blocks after a pause until new requests count as fresh. That takes longer while the `runtime` is busy.
     fn outlast_backlog(&self, runtime: &RuntimeMetrics, registry: &Registry) {
         let woken = Instant::now();
         // The counter of a thread grows when it begins and ends a rest, so it is odd during one.

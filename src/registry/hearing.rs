@@ -33,7 +33,7 @@ pub(crate) struct Hearing {
     excused_ms: AtomicU64,
     /// When the latest pause ended.
     resumed_ms: AtomicU64,
-    /// When this member had last read all that had waited through a pause, or `u64::MAX` while it does.
+    /// When this member finished reading the backlog of its latest pause, or `u64::MAX` while it is still reading.
     woken_ms: AtomicU64,
     /// Whether requests that have waited through a pause may still be unread.
     has_backlog: AtomicBool,

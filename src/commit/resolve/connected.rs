@@ -231,7 +231,8 @@ pub(super) fn join(registry: &Registry, winner: &Instance, loser: &Instance) -> 
     }
     let mut parts = Parts::of(winner)?;
     let before = parts.over.clone();
-    // An end only parts two processes if a registration has followed it, and no holder has refuted it.
+    // An end drops the override for the registration that follows it. It drops nothing if the winner is an end too, or
+    // if the client has turned out to be alive.
     let is_void = loser.state() == Some(State::Ended)
         && (parts.state == State::Ended || parts.over.outlived() >= loser.version.stamp);
     if loser.version.stamp < winner.version.stamp && !is_void {
