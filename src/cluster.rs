@@ -109,7 +109,6 @@ pub struct Cluster {
     permits: Arc<Semaphore>,
     on_leave: OnceLock<holders::OnLeave>,
     parcels: spread::Parcels,
-    lookout: OnceLock<Arc<pauses::Lookout>>,
 }
 
 impl Cluster {
@@ -130,7 +129,6 @@ impl Cluster {
             driver: OnceLock::new(),
             on_leave: OnceLock::new(),
             parcels: spread::Parcels::default(),
-            lookout: OnceLock::new(),
             permits: Arc::new(Semaphore::new(MAX_REQUESTS)),
         }
     }

@@ -58,6 +58,7 @@ pub(crate) mod feed;
 mod footprint;
 mod ids;
 mod logging;
+pub(crate) mod lookout;
 mod moment;
 mod resolve;
 mod restore;
@@ -184,6 +185,7 @@ pub struct Commit {
     interceptor: Arc<OnceLock<Interceptor>>,
     time: Arc<ClusterTime>,
     room: Arc<Room>,
+    pub(crate) lookout: Arc<lookout::Lookout>,
     /// How the run before this one has ended.
     pub(crate) last_ending: Ending,
     author: Author,
@@ -411,7 +413,8 @@ pub(crate) fn start_feeding(
     }
     let thread = std::thread::Builder::new().name("commit".into()).spawn(move || committer.run());
     let thread = thread.map_err(|e| Error::Setup(format!("can't start the committer thread: {e}")))?;
-    let commit = Commit { queue, status, interceptor: Arc::default(), time, room, last_ending, author: None };
+    let lookout = Arc::default();
+    let commit = Commit { queue, status, interceptor: Arc::default(), time, room, lookout, last_ending, author: None };
     Ok(Started { commit, thread, restored, stats })
 }
 

@@ -30,7 +30,7 @@ use parking_lot::Mutex;
 use crate::commit::Commit;
 use crate::error::{Error, Result};
 use crate::model::InstanceKey;
-use crate::model::age::{BACKLOG_MS, PAUSE_MS};
+use crate::model::age::PAUSE_MS;
 use crate::model::clock::AwakeClock;
 use crate::model::settings::Switches;
 use crate::registry::{Before, Change, Registry, Service, Slot};
@@ -257,13 +257,13 @@ impl HealthLoop {
         let mut last = Instant::now();
         while !stop.load(Ordering::Relaxed) {
             std::thread::sleep(Duration::from_millis(TICK_MS));
-            let has_member_paused = self.ask.is_some() && last.elapsed() > Duration::from_millis(PAUSE_MS);
+            let lookout = &self.commit.lookout;
+            let has_member_paused = last.elapsed() > Duration::from_millis(PAUSE_MS) && lookout.is_old(last);
             if has_member_paused {
                 // Heartbeats and closed connections have waited in the sockets. They are read before the pause is
                 // accounted for, so they date from its beginning, and can't undo an expiry on the peers.
                 self.registry.hearing().begin_waking();
-                std::thread::sleep(Duration::from_millis(BACKLOG_MS));
-                while self.registry.hearing().has_backlog() {
+                while lookout.has_backlog() {
                     std::thread::sleep(Duration::from_millis(TICK_MS));
                 }
             }

@@ -21,14 +21,16 @@ pub(crate) fn start(app: &App) -> Result<()> {
 
 /// Treats a hang like a pause that ends now. Returns how long it takes until new requests count as fresh.
 pub(crate) fn resume(app: &App) -> Duration {
-    let Some(cluster) = &app.cluster else { return Duration::ZERO };
-    cluster.end_hang();
+    if app.cluster.is_none() {
+        return Duration::ZERO;
+    }
+    app.commit.lookout.expect_backlog(Duration::from_millis(BACKLOG_MS));
     Duration::from_millis(BACKLOG_MS + 1)
 }
 
 /// Whether the request may have waited through a pause.
 pub(crate) fn is_old(app: &App, admitted: &Admitted) -> bool {
-    app.cluster.as_ref().zip(admitted.read_at()).is_some_and(|(cluster, read)| cluster.is_old(read))
+    admitted.read_at().is_some_and(|read| app.commit.lookout.is_old(read))
 }
 
 /// Fails if the request is old. The refusal comes so late that a client which still waits succeeds with its next try.
@@ -37,7 +39,7 @@ pub(super) async fn check(app: &App, admitted: &Admitted) -> Result<()> {
         return Ok(());
     }
     Box::pin(tokio::time::sleep(Duration::from_millis(BACKLOG_MS) + LOOK)).await;
-    while app.registry.hearing().has_backlog() {
+    while app.commit.lookout.has_backlog() {
         Box::pin(tokio::time::sleep(LOOK)).await;
     }
     Err(Error::Unavailable(format!("{PAUSED}, so nothing was changed; send it again")))

@@ -215,7 +215,7 @@ impl Cluster {
             return outdated();
         }
         let answer = self.send(to, request).await;
-        if has_instances && self.is_old(sent) { outdated() } else { answer }
+        if has_instances && self.commit.lookout.is_old(sent) { outdated() } else { answer }
     }
 
     async fn send(self: &Arc<Self>, to: &str, request: Request) -> Result<Answer, Failure> {

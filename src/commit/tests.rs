@@ -359,6 +359,7 @@ fn a_full_queue_refuses_at_once() {
     let (queue, requests) = sync_channel(1);
     let time = Arc::new(ClusterTime::new(0, 0, 0));
     let commit = Commit {
+        lookout: Arc::default(),
         room: Arc::default(),
         queue,
         status: Arc::default(),

@@ -1,5 +1,4 @@
-//! Decides whether a request may have waited through a pause of the process. The caller passes the times, in ms of a
-//! clock that goes on during a pause.
+//! Decides whether a request may have waited through a pause of the process.
 //!
 //! The sender of such a request may have given up, repeated it at another member, and taken it back there. Nothing in the
 //! request says when it was sent, so all that are read before the end of a pause, or just after it, count as old.
@@ -11,7 +10,8 @@ pub(crate) const PAUSE_MS: u64 = 1_000;
 /// The requests that have waited in the sockets are usually read within this time after a pause.
 pub(crate) const BACKLOG_MS: u64 = 500;
 
-/// Notices the pauses of a process that began at the time 0.
+/// Notices the pauses of a process that began at the time 0. The caller passes the times, in ms of a clock that goes
+/// on during a pause.
 #[derive(Debug, Default)]
 pub struct Vigil {
     looked_ms: AtomicU64,
@@ -24,11 +24,6 @@ impl Vigil {
     pub fn look(&self, now_ms: u64) {
         self.fresh_from_ms.fetch_max(self.fresh_from_ms(now_ms), SeqCst);
         self.looked_ms.store(now_ms, SeqCst);
-    }
-
-    /// Notes the end of a time in which the process has run, but has read nothing from its clients.
-    pub(crate) fn resume(&self, now_ms: u64) {
-        self.prolong(now_ms + BACKLOG_MS);
     }
 
     /// Lets all requests that are read before `until_ms` count as old.

@@ -6,7 +6,7 @@
 //! | was paused | the length of the pause on top |
 //! | is [cut off](Cut) | the wait of a lost member's client, unless it has sent heartbeats here since |
 
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use parking_lot::RwLock;
 
@@ -35,8 +35,6 @@ pub(crate) struct Hearing {
     resumed_ms: AtomicU64,
     /// When this member finished reading the backlog of its latest pause, or `u64::MAX` while it is still reading.
     woken_ms: AtomicU64,
-    /// Whether requests that have waited through a pause may still be unread.
-    has_backlog: AtomicBool,
     pauses: RwLock<Vec<Pause>>,
     cut: RwLock<Cut>,
 }
@@ -73,14 +71,6 @@ impl Hearing {
 
     pub(crate) fn is_waking(&self) -> bool {
         self.woken_ms.load(Relaxed) == u64::MAX
-    }
-
-    pub(crate) fn set_backlog(&self, has_backlog: bool) {
-        self.has_backlog.store(has_backlog, Relaxed);
-    }
-
-    pub(crate) fn has_backlog(&self) -> bool {
-        self.has_backlog.load(Relaxed)
     }
 
     /// Whether a sign of life may be older than the latest pause of this member.
