@@ -115,7 +115,11 @@ pub(crate) struct Override {
 
 fn outlived(marks: &[(Field, Mark)]) -> Stamp {
     let ends = marks.iter().filter(|(field, _)| matches!(field, Field::Key(key) if &**key == OUTLIVED));
-    ends.map(|(_, mark)| mark.registration).max().unwrap_or_default()
+    // An operator may use that key too, but always after the registration that the mark names.
+    ends.filter(|(_, mark)| mark.stamp <= mark.registration)
+        .map(|(_, mark)| mark.registration)
+        .max()
+        .unwrap_or_default()
 }
 
 impl Override {
