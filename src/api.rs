@@ -86,7 +86,11 @@ async fn change_for(quorum: Quorum, app: &App, admitted: &Admitted, command: Com
     let mut changed = unrepeated::of(app, &command);
     let outcome = match &app.consensus {
         Some(group) if group.is_agreed(&command) => {
-            age::until_old(app, admitted, Box::pin(group.run_by(command, admitted.author(app)))).await?
+            let outcome = age::until_old(app, admitted, Box::pin(group.run_by(command, admitted.author(app)))).await?;
+            if let Some(forwarded) = admitted.forwarded() {
+                forwarded.note_agreement();
+            }
+            outcome
         }
         Some(_) | None => app.run_by(command, admitted.stamp(), admitted.author(app)).await?,
     };

@@ -39,6 +39,8 @@ pub struct Admitted {
     stamp: Option<Stamp>,
     /// This is set if another nacre member has forwarded the request.
     forwarded: Option<Forwarded>,
+    /// Whether this node has forwarded the request, and got no answer.
+    has_lost_answer: bool,
     /// Whether a service that the request creates must have a name that Nacos 1.x allows.
     has_names_of_1x: bool,
 }
@@ -54,7 +56,17 @@ enum Who {
 
 impl Admitted {
     fn new(who: Who, area: Area, standing: Standing) -> Self {
-        Self { who, area, standing, address: None, read_at: None, stamp: None, forwarded: None, has_names_of_1x: false }
+        Self {
+            who,
+            area,
+            standing,
+            address: None,
+            read_at: None,
+            stamp: None,
+            forwarded: None,
+            has_lost_answer: false,
+            has_names_of_1x: false,
+        }
     }
 
     /// Returns the proof for what the node does by itself, after it has found itself current. The journal shows
@@ -115,6 +127,14 @@ impl Admitted {
 
     pub(crate) fn forwarded(&self) -> Option<&Forwarded> {
         self.forwarded.as_ref()
+    }
+
+    pub(super) fn note_lost_answer(&mut self) {
+        self.has_lost_answer = true;
+    }
+
+    pub(super) fn has_lost_answer(&self) -> bool {
+        self.has_lost_answer
     }
 
     pub(super) fn address(&self) -> Option<IpAddr> {

@@ -27,6 +27,7 @@ use crate::cluster::ownership::Owner;
 pub(crate) use crate::cluster::peer::query::Query;
 pub(crate) use crate::cluster::peer::{Bounds, Incoming, Outgoing, REQUEST_SOURCE};
 use crate::consensus::Consensus;
+use crate::error::{Error, Result};
 use crate::model::command::Facts;
 use crate::model::fact::Stamp;
 use crate::model::member::State;
@@ -81,6 +82,8 @@ pub(crate) struct Receipt {
     pub(crate) facts: Bytes,
     /// The last entry of the Raft log that the owner has applied.
     pub(crate) applied_index: Option<u64>,
+    /// Whether the change is one of the entries up to that one, so that the `facts` don't bring it.
+    pub(crate) is_agreed: bool,
 }
 
 /// Says which node handles a request.
@@ -94,7 +97,13 @@ pub(crate) enum Destination {
 /// Collects the instances that a forwarded request is about, for its [`Receipt`]. All clones share one list, so the
 /// sender also learns their state if the use case fails.
 #[derive(Debug, Clone)]
-pub(crate) struct Forwarded(Arc<(ServiceKey, Mutex<Vec<InstanceKey>>)>);
+pub(crate) struct Forwarded(Arc<(ServiceKey, Mutex<Effects>)>);
+
+#[derive(Debug, Default)]
+struct Effects {
+    instances: Vec<InstanceKey>,
+    is_agreed: bool,
+}
 
 impl PartialEq for Forwarded {
     fn eq(&self, other: &Self) -> bool {
@@ -106,16 +115,22 @@ impl Eq for Forwarded {}
 
 impl Forwarded {
     pub(super) fn note(&self, keys: &[InstanceKey]) {
-        let (_, instances) = &*self.0;
-        instances.lock().extend_from_slice(keys);
+        let (_, effects) = &*self.0;
+        effects.lock().instances.extend_from_slice(keys);
+    }
+
+    pub(super) fn note_agreement(&self) {
+        let (_, effects) = &*self.0;
+        effects.lock().is_agreed = true;
     }
 
     pub(crate) fn receipt(&self, app: &App) -> Receipt {
-        let (service, instances) = &*self.0;
-        let facts = app.cluster.as_ref().map(|cluster| cluster.facts(service, &instances.lock())).unwrap_or_default();
+        let (service, effects) = &*self.0;
+        let effects = effects.lock();
+        let facts = app.cluster.as_ref().map(|cluster| cluster.facts(service, &effects.instances)).unwrap_or_default();
         // If the encoding fails, the sender gets the changes a little later by replication.
         let facts = encoding::encode(app.commit.time(), &facts).unwrap_or_default();
-        Receipt { facts: facts.into(), applied_index: applied_index(app) }
+        Receipt { facts: facts.into(), applied_index: applied_index(app), is_agreed: effects.is_agreed }
     }
 }
 
@@ -207,32 +222,53 @@ fn arrive(app: &App, admitted: &mut Admitted, request: &Request<'_>) -> Option<u
 /// Sends a request to the owner of its service, and returns the answer for the client. Returns `None` if this node has
 /// to handle the request itself, which `encode` and `decode` can demand too.
 ///
-/// `encode` gets no marks for a Nacos node, and `decode` is told whether the answer is that of a nacre node.
+/// `lacking` is the instance of a heartbeat, if this node doesn't list it. `encode` gets no marks for a Nacos node, and
+/// `decode` is told whether the answer is that of a nacre node.
 pub(crate) async fn forward<T>(
     app: &App,
-    admitted: &Admitted,
+    admitted: &mut Admitted,
     request: &Request<'_>,
+    lacking: Option<InstanceKey>,
     encode: impl Fn(Option<Marks>) -> Option<Outgoing>,
-    decode: impl FnOnce(Incoming, bool) -> Option<(T, Option<Receipt>)>,
-) -> Option<T> {
-    let (answer, owner, is_nacre) = send(app, admitted, request.service, encode).await?;
-    let (answer, receipt) = decode(answer, is_nacre)?;
-    let (Some(receipt), Some(cluster)) = (receipt, &app.cluster) else { return Some(answer) };
-    if let (Some(group), Some(index)) = (request.shared_log(app), receipt.applied_index) {
-        group.wait_for(index, SETTLE).await;
+    decode: impl FnOnce(Incoming, bool) -> (Option<T>, Option<Receipt>),
+) -> Result<Option<T>> {
+    let Some((answer, owner, is_nacre)) = send(app, admitted, request.service, encode).await else { return Ok(None) };
+    let (answer, receipt) = decode(answer, is_nacre);
+    let (Some(receipt), Some(cluster)) = (receipt, &app.cluster) else { return Ok(answer) };
+    if let (Some(_), Some(group), Some(index)) = (&answer, &app.consensus, receipt.applied_index) {
+        if receipt.is_agreed {
+            Box::pin(group.show_forwarded(index)).await?;
+        } else if request.shared_log(app).is_some() {
+            group.wait_for(index, SETTLE).await;
+        }
     }
-    if let Ok(facts) = encoding::decode::<Facts>(app.commit.time(), &receipt.facts) {
-        // The owner has stored the change, so the client gets its answer in any case. An error here only means that
-        // this node has not stored the change yet.
+    // An owner that leaves a request to this node may have made the change, and failed to tell a majority.
+    if let Ok(facts) = encoding::decode::<Facts>(app.commit.time(), &receipt.facts)
+        && (answer.is_some() || !facts.instances.is_empty())
+    {
+        // An error here only means that this node has not stored the change yet.
         let _ = cluster.merge_from(&owner, facts).await;
     }
-    Some(answer)
+    if let Some(key) = lacking.filter(|key| answer.is_some() && app.registry.find(key).is_none()) {
+        Box::pin(cluster.adopt(&owner, key)).await;
+    }
+    Ok(answer)
+}
+
+/// Returns the error that the client gets if this node has failed to handle a request itself. An owner whose answer was
+/// lost may have known the instance, so a refusal would wrongly say that nothing has changed.
+pub(crate) fn qualify(admitted: Option<&Admitted>, error: Error) -> Error {
+    if admitted.is_some_and(Admitted::has_lost_answer) && error.is_refusal() {
+        let doubt = "the owner of the service hasn't answered, so the change may have taken effect";
+        return Error::Unavailable(format!("{doubt}; this member says: {}", error.message()));
+    }
+    error
 }
 
 /// Returns the answer of the member that owns `service`, its address, and whether it is a nacre node.
 async fn send(
     app: &App,
-    admitted: &Admitted,
+    admitted: &mut Admitted,
     service: &str,
     encode: impl Fn(Option<Marks>) -> Option<Outgoing>,
 ) -> Option<(Incoming, Arc<str>, bool)> {
@@ -259,6 +295,7 @@ async fn send(
         };
         tracing::debug!(to = &**owner, service, %failure, "could not forward a request to the owner of its service");
         if failure != Failure::Refused {
+            admitted.note_lost_answer();
             members.note_failure(owner, app.clock.now_ms());
             return None;
         }

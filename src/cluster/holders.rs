@@ -103,7 +103,8 @@ impl Cluster {
     }
 
     /// Fetches the latest copies of an instance that an operator is about to change. A connected client registers through
-    /// any member, and a deploy script can be faster than the replication.
+    /// any member, and a deploy script can be faster than the replication. Other instances are only fetched if this
+    /// node lacks them.
     pub(crate) async fn refresh(self: &Arc<Self>, key: InstanceKey) {
         let known =
             self.registry.find(&key).or_else(|| self.registry.find(&InstanceKey { ephemeral: false, ..key.clone() }));
@@ -113,21 +114,37 @@ impl Cluster {
         let mut calls = JoinSet::new();
         // Only members of level 3 have a pulse.
         for to in self.peers().links.reached() {
-            let (cluster, request) = (self.clone(), Request::Sync(Sync::Copy(key.clone())));
-            calls.spawn(async move {
-                let Ok(Answer::Facts(facts)) = cluster.exchange(&to, request).await else { return Ok(()) };
-                cluster.merge_from(&to, facts).await
-            });
+            calls.spawn(self.clone().fetch(to.to_string(), key.clone()));
         }
         // Without an answer, the change applies to the copy of this node.
         let _ = timeout(PATIENCE, calls.join_all()).await;
+    }
+
+    /// Gets an instance whose heartbeat the member at `owner` has acknowledged, and which this node doesn't list.
+    pub(crate) async fn adopt(self: &Arc<Self>, owner: &str, key: InstanceKey) {
+        let own = self.facts(&key.service, std::slice::from_ref(&key));
+        let calls = async {
+            // An expiry on this node outranks the owner's copy, until the owner has seen it and taken it back.
+            if own.instances.is_empty() || self.exchange(owner, Request::Sync(Sync::Change(own))).await.is_ok() {
+                self.clone().fetch(owner.to_owned(), key).await;
+            }
+        };
+        // Without an answer, the next heartbeat or comparison brings the instance.
+        let _ = timeout(PATIENCE, calls).await;
+    }
+
+    async fn fetch(self: Arc<Self>, from: String, key: InstanceKey) {
+        if let Ok(Answer::Facts(facts)) = self.exchange(&from, Request::Sync(Sync::Copy(key))).await {
+            // If the copy can't be stored now, the next comparison brings it again.
+            let _ = self.merge_from(&from, facts).await;
+        }
     }
 
     /// Answers [`Sync::Copy`].
     pub(super) fn answer_copy(&self, key: InstanceKey) -> Answer {
         let key = self.registry.key_for_change(key);
         let mut instances = self.facts(&key.service, std::slice::from_ref(&key)).instances;
-        instances.retain(|fact| fact.instance.connected_client().is_some());
+        instances.retain(|fact| fact.key.ephemeral);
         Answer::Facts(Facts { services: Vec::new(), instances })
     }
 

@@ -87,8 +87,8 @@ pub enum Sync {
         /// Whether a client has deregistered them through the sender.
         is_leaving: bool,
     },
-    /// Asks for the receiver's copy of the instance of a connected client. This needs format level 3. Answer:
-    /// [`Answer::Facts`].
+    /// Asks for the receiver's copy of an ephemeral instance. This needs format level 3, and releases up to 0.4.0 only
+    /// answer for connected clients. Answer: [`Answer::Facts`].
     Copy(InstanceKey),
 }
 

@@ -132,11 +132,7 @@ impl Consensus {
             match self.ask_leader(Request::Propose(command.clone()), deadline).await {
                 Response::Agreed(outcome, index) => {
                     one_more(&inner.proposals.agreed);
-                    tokio::select! {
-                        biased;
-                        () = inner.until_stuck() => {}
-                        applied = self.applied(index, deadline) => applied.map_err(|why| unknown(&why))?,
-                    }
+                    self.show(index, deadline).await?;
                     if must_delete && outcome == CommandOutcome::Exists {
                         return Err(Refusal::ServiceInUse.about(""));
                     }
@@ -221,6 +217,20 @@ impl Consensus {
             )));
         }
         self.inner.require_level(command.level())
+    }
+
+    /// Waits until this node shows an agreed change, so that its client finds it here. A node that can't store never will.
+    async fn show(&self, index: u64, deadline: Instant) -> Result<()> {
+        tokio::select! {
+            biased;
+            () = self.inner.until_stuck() => Ok(()),
+            applied = self.applied(index, deadline) => applied.map_err(|why| unknown(&why)),
+        }
+    }
+
+    /// Like [`show`](Self::show), for a change that another member has proposed for a client of this node.
+    pub(crate) async fn show_forwarded(&self, index: u64) -> Result<()> {
+        self.show(index, Instant::now() + Duration::from_millis(self.inner.options.write_timeout_ms)).await
     }
 
     /// Waits until this node has applied the log entry with this index, but not longer than `limit`. A client that has

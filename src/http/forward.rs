@@ -25,6 +25,7 @@ use crate::api::Admitted;
 use crate::api::forwarding::{
     self, Bounds, Destination, Incoming, Marks, Outgoing, Purpose, Query, REQUEST_SOURCE, Receipt, Request, Sender,
 };
+use crate::error::Result;
 use crate::model::clock::LATEST_US;
 use crate::model::fact::Stamp;
 
@@ -51,6 +52,8 @@ const STAMP: HeaderName = HeaderName::from_static("nacre-stamp");
 /// the new state of the instances that the request has changed. The header gives the length of the second part in
 /// bytes.
 const FACTS: HeaderName = HeaderName::from_static("nacre-facts");
+/// A header in the answer to a forwarded request whose change has gone through the Raft log.
+const AGREED: HeaderName = HeaderName::from_static("nacre-agreed");
 /// Parameters that describe how the other parameters are encoded. This node always encodes a forwarded request as
 /// UTF-8, so it replaces these two.
 const READING: [&str; 2] = ["encoding", "nofix"];
@@ -89,27 +92,25 @@ const NOT_OF_REQUEST: [HeaderName; 18] = [
 
 /// Returns the answer of the member that owns the service, or `None` if this node has to handle the request itself.
 /// `admitted` learns when and through which node the request came into the cluster.
-pub(super) async fn ask_owner(call: &Call<'_>, admitted: &mut Admitted) -> Option<Reply> {
+pub(super) async fn ask_owner(call: &Call<'_>, admitted: &mut Admitted) -> Result<Option<Reply>> {
     if instance::may_be_update(call) && !is_from_nacre_node(call) {
         Box::pin(forwarding::refresh(call.app, admitted, || instance::addressed(call).ok())).await;
     }
     let find_service = match call.route.executor {
-        Executor::Any => return None,
+        Executor::Any => return Ok(None),
         Executor::Owner(find_service) | Executor::OwnerIfEphemeral(find_service) => find_service,
     };
     // If the service name is missing or invalid, the handler on this node answers with the right error.
-    let service = find_service(call).ok()?;
+    let Ok(service) = find_service(call) else { return Ok(None) };
     let request = described(call, &service);
     match forwarding::destination(call.app, admitted, call.switches, &request, || instance::addressed(call).ok()).await
     {
-        Destination::Here => None,
-        Destination::Sender => Some(Reply::misdirected(call.peer, call.path)),
+        Destination::Here => Ok(None),
+        Destination::Sender => Ok(Some(Reply::misdirected(call.peer, call.path))),
         Destination::Owner => {
-            if call.is_beat() {
-                instance::hear(call, find_service);
-            }
+            let lacking = if call.is_beat() { instance::hear(call, find_service) } else { None };
             let (encode, decode) = (|marks| outgoing(call, marks), |answer, is_nacre| decoded(call, answer, is_nacre));
-            Box::pin(forwarding::forward(call.app, admitted, &request, encode, decode)).await
+            Box::pin(forwarding::forward(call.app, admitted, &request, lacking, encode, decode)).await
         }
     }
 }
@@ -149,18 +150,18 @@ fn is_from_nacre_node(call: &Call<'_>) -> bool {
     call.headers.contains_key(CLIENT_AGENT) && call.agent_text().contains(SERVER)
 }
 
-/// Returns the owner's answer for the client, and the receipt of a nacre node. Returns `None` if the owner has not
-/// handled the request.
-fn decoded(call: &Call<'_>, answer: Incoming, is_nacre: bool) -> Option<(Reply, Option<Receipt>)> {
-    if was_not_handled(&answer) || (is_nacre && is_unknown(call, &answer)) {
-        return None;
-    }
+/// Returns the owner's answer for the client, unless the owner has left the request to this node, and the receipt of a
+/// nacre node.
+fn decoded(call: &Call<'_>, answer: Incoming, is_nacre: bool) -> (Option<Reply>, Option<Receipt>) {
+    let is_handled = !was_not_handled(&answer);
     if !is_nacre {
-        return Some((Reply::forwarded(answer.status, answer.body), None));
+        return (is_handled.then(|| Reply::forwarded(answer.status, answer.body)), None);
     }
     let (body, facts) = split(&answer);
-    let reply = Reply::of_owner(answer.status, answer.headers.get(CONTENT_TYPE), body);
-    Some((reply, Some(Receipt { facts, applied_index: applied_index(&answer.headers) })))
+    let reply = (is_handled && !is_unknown(call, &answer))
+        .then(|| Reply::of_owner(answer.status, answer.headers.get(CONTENT_TYPE), body));
+    let is_agreed = answer.headers.contains_key(AGREED);
+    (reply, Some(Receipt { facts, applied_index: applied_index(&answer.headers), is_agreed }))
 }
 
 /// Whether `answer` says that the owner of the service doesn't know the instance that has sent a heartbeat. The owner
@@ -195,8 +196,9 @@ fn applied_index(headers: &HeaderMap) -> Option<u64> {
 }
 
 /// Appends the receipt to the answer to a forwarded request.
-pub(super) fn with_receipt(reply: Reply, Receipt { facts, applied_index }: Receipt) -> Reply {
+pub(super) fn with_receipt(reply: Reply, Receipt { facts, applied_index, is_agreed }: Receipt) -> Reply {
     let reply = reply.followed_by(&facts).with_header((FACTS, facts.len().into()));
+    let reply = if is_agreed { reply.with_header((AGREED, 1.into())) } else { reply };
     match applied_index {
         Some(index) => reply.with_header((APPLIED_INDEX, index.into())),
         None => reply,

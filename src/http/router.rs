@@ -38,7 +38,7 @@ use crate::api::admit::{Admitted, FORBIDDEN, needed_right};
 use crate::api::answered::Counter;
 use crate::api::current::Standing;
 use crate::api::state::SLOW_ANSWERS_WAITING;
-use crate::api::{self, App};
+use crate::api::{self, App, forwarding};
 use crate::auth::access::{Access, PEER};
 #[doc(hidden)]
 pub use crate::console::routes::traffic;
@@ -260,7 +260,7 @@ impl Router {
             return Ok(Step::Answer(reply));
         }
         if app.is_member() {
-            if let Some(reply) = forward::ask_owner(&call, admitted).await {
+            if let Some(reply) = forward::ask_owner(&call, admitted).await? {
                 return Ok(Step::Answer(reply));
             }
             // The use case needs the stamp that the request has just got.
@@ -281,7 +281,8 @@ impl Router {
         head: &Parts,
     ) -> Reply {
         let forwarded = admitted.as_ref().and_then(Admitted::forwarded);
-        let mut result = self.take_steps(step, conn, route).await;
+        let mut result =
+            self.take_steps(step, conn, route).await.map_err(|error| forwarding::qualify(admitted.as_ref(), error));
         if is_stale(route, admitted) {
             result = availability::mark_stale(route, result);
         }

@@ -49,7 +49,10 @@ impl<'h> Case<'h> {
         let deed = |Event { span, node, act }: &'h Event| {
             let has_peer = network.all().any(|peer| peer != *node && network.nodes[peer].serves(*span));
             let is_copied = is_agreed || (has_peer && matches!(act, Act::Remove(_) | Act::Update(..)));
-            Deed { span: *span, node: *node, act, known: network.knowledge(*node, *span, is_copied) }
+            // A member that can't store passes a change on. With 0.4.0, a lagging member doesn't wait for its own update.
+            let may_lag = history.old_member.is_some() && is_agreed && matches!(act, Act::Update(..));
+            let is_passed_on = network.is_cluster() && (network.nodes[*node].is_full(*span) || may_lag);
+            Deed { span: *span, node: *node, act, known: network.knowledge(*node, *span, is_copied, is_passed_on) }
         };
         let deeds = subject.events.iter().filter(|event| !matches!(event.act, Act::Read(..))).map(deed).collect();
         Self { history, network, subject, deeds }
@@ -126,19 +129,18 @@ impl<'h> Case<'h> {
         })
     }
 
-    /// During a fault, a change also fails if too few peers have confirmed it. A member that has forwarded it then tries
-    /// itself, and may not know the instance.
-    fn may_take_effect(&self, deed: &Deed<'_>, answer: &Answer) -> bool {
+    /// During a fault, a change also fails if too few peers have confirmed it.
+    fn may_take_effect(&self, answer: &Answer) -> bool {
         match answer {
             Answer::Done | Answer::Lost => true,
             Answer::Refused(_) => self.network.is_cluster(),
-            Answer::NotFound => self.network.is_cluster() && !self.network.is_whole(deed.span),
+            Answer::NotFound => false,
         }
     }
 
     /// Whether an operator's update may have met an outdated copy on some member, so that `deed` counts for nothing.
     fn is_crossed(&self, deed: &Deed<'_>, read: Span) -> bool {
-        let is_update = |one: &Deed<'_>| matches!(one.act, Act::Update(_, answer) if self.may_take_effect(one, answer));
+        let is_update = |one: &Deed<'_>| matches!(one.act, Act::Update(_, answer) if self.may_take_effect(answer));
         match self.subject.kind {
             _ if !self.network.is_cluster() => false,
             // The update writes the whole copy, and so replaces a registration or removal.
@@ -188,7 +190,7 @@ impl<'h> Case<'h> {
         let mut acknowledged = Vec::new();
         for deed in &self.deeds {
             let Some((value, answer)) = written(deed.act) else { continue };
-            if !self.may_take_effect(deed, answer) {
+            if !self.may_take_effect(answer) {
                 continue;
             }
             // A repetition changes nothing, so it is only as safe as the first request, which may wait for a full disk.

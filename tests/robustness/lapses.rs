@@ -25,14 +25,7 @@ impl Case<'_> {
             let needs_report = self.network.is_cluster()
                 && matches!(sign.act, Act::Beat(_))
                 && (sign.node != node || self.is_connected());
-            // A member forwards a heartbeat to the service's owner, so it may acknowledge one for an instance that it lacks.
-            let is_beat_in_fault =
-                self.network.is_cluster() && matches!(sign.act, Act::Beat(_)) && !self.network.is_whole(sign.span);
-            let registration =
-                || self.signs().rfind(|put| matches!(put.act, Act::Put(..)) && put.span.to <= sign.span.from);
-            if is_beat_in_fault && registration().is_some_and(|put| !put.is_known(node, read)) {
-                false
-            } else if needs_report {
+            if needs_report {
                 self.is_reported(sign, node) && sign.is_known(node, read.earlier_by(REPORT_MS))
             } else {
                 sign.is_known(node, read)

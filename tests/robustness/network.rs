@@ -88,11 +88,9 @@ impl<'h> Network<'h> {
     }
 
     /// Returns for each member the times in which it must know of a change that `node` has acknowledged in `change`.
-    /// `is_copied` says whether a peer had the change by then.
-    pub(crate) fn knowledge(&self, node: usize, change: Span, is_copied: bool) -> Vec<Vec<Span>> {
+    /// `is_copied` says whether a peer had the change by then, and `is_passed_on` whether only a peer may have had it.
+    pub(crate) fn knowledge(&self, node: usize, change: Span, is_copied: bool, is_passed_on: bool) -> Vec<Vec<Span>> {
         let mut known = vec![Vec::new(); self.nodes.len()];
-        // A member that can't store has passed the change on to one that can.
-        let is_passed_on = self.is_cluster() && self.nodes[node].is_full(change);
         known[node].extend((!is_passed_on).then(|| self.until_loss(node, change.to + 1)));
         for at_ms in (change.to + SPREAD_MS..self.history.end_ms).step_by(SLICE_MS as usize) {
             let now = Span::new(at_ms, at_ms);

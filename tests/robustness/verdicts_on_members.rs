@@ -3,7 +3,7 @@
 use crate::history::Act::{Beat, Died, GuestLeaves, GuestStays, Put, Read, Remove, Update};
 use crate::history::Answer::{Done, NotFound, Refused};
 use crate::history::Fault::{Cut, LoseFolder, Mend, Pause, Resume, Start};
-use crate::history::Kind::Configuration;
+use crate::history::Kind::{Configuration, Persistent};
 use crate::history::{Act, Complaint, Durability, Event, Fault, History, Kind, Node, Setting, Span, Subject};
 use crate::judge::Rule::{Goes, Heals, Kept, NoGap, Recovers, StaysGone};
 use crate::judge::{Rule, VIEWS_OF_CLIENTS};
@@ -56,7 +56,7 @@ fn each_rule_is_broken_unless_an_exception_applies() {
         (None, BEATING, 0, wiped, &[(5, 0, Put(2, Done)), (25, 0, THERE)]),
         (Some(Kept), GRPC, 99, wiped, &[(5, 0, DRAIN), (25, 1, THERE)]),
         (None, BEATING, 30, apart, &[(30, 1, Remove(Refused(String::new()))), (31, 1, MISSING)]),
-        (None, BEATING, 99, apart, &[(71, 1, Update(Setting { weight: 2, is_enabled: false }, NotFound)), (73, 0, MISSING)]),
+        (Some(Heals), BEATING, 99, apart, &[(71, 1, Update(Setting { weight: 2, is_enabled: false }, NotFound)), (73, 0, MISSING)]),
         (Some(Kept), BEATING, 69, apart, &[(69, 0, Remove(Done)), (75, 0, THERE)]),
         (None, BEATING, 69, apart, &[(69, 0, Remove(Done)), (71, 1, Update(Setting::REGISTERED, Done)), (75, 0, THERE)]),
         (None, GRPC, 9, &[], &[(10, 1, Remove(Done)), (11, 1, THERE)]),
@@ -74,7 +74,7 @@ fn each_rule_is_broken_unless_an_exception_applies() {
         (None, GRPC, 99, apart, &[(25, 1, GuestLeaves), (31, 1, MISSING)]),
 
         (Some(Heals), BEATING, 30, apart, &[(31, 1, Beat(Done)), (32, 1, MISSING)]),
-        (None, BEATING, 0, apart, &[(69, 0, Put(1, Done)), (71, 1, Beat(Done)), (72, 1, MISSING)]),
+        (Some(Heals), BEATING, 0, apart, &[(69, 0, Put(1, Done)), (71, 1, Beat(Done)), (72, 1, MISSING)]),
         (Some(Heals), BEATING, 99, apart, &[(73, 0, UNHEALTHY)]),
         (None, BEATING, 99, apart, &[(71, 1, Update(Setting::REGISTERED, Done)), (73, 0, UNHEALTHY)]),
 
@@ -103,6 +103,13 @@ fn only_an_unhealthy_registration_may_leave_a_presumption() {
     assert_breaks(&restarted, Some(Heals));
     restarted.subjects[0].is_healthy = false;
     assert_breaks(&restarted, None);
+}
+
+#[test]
+fn a_member_shows_the_update_that_it_has_acknowledged() {
+    let lagging = history(Persistent, 0, &cut(&[(0, 1), (2, 1)]), &[(24, 1, DRAIN), (25, 1, THERE)]);
+    assert_breaks(&lagging, Some(Kept));
+    assert_breaks(&History { old_member: Some(2), ..lagging }, None);
 }
 
 #[test]

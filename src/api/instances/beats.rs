@@ -8,8 +8,8 @@ use std::sync::Arc;
 use super::meant::{Choice, Place, Search, key_at, listed};
 use crate::api::{self, Admitted, App};
 use crate::error::Result;
-use crate::model::InstanceKey;
 use crate::model::command::Command;
+use crate::model::{InstanceKey, ServiceKey};
 use crate::registry::{Arrival, Registry, Service, Slot};
 
 /// The instance of a heartbeat that has been recorded.
@@ -69,13 +69,25 @@ pub(crate) async fn heal(app: &App, admitted: &Admitted, key: InstanceKey) -> Re
 }
 
 /// Records a heartbeat that this node forwards to the owner of the service. So this node knows that the client is alive,
-/// even if the owner fails before it has replicated the heartbeat.
-pub(crate) fn hear(app: &App, _: &Admitted, (namespace, name): (&str, &str), place: Place<'_>, search: Search) {
-    let Some(service) = app.registry.service(namespace, name) else { return };
+/// even if the owner fails before it has replicated the heartbeat. Returns the instance's key if this node lacks it.
+pub(crate) fn hear(
+    app: &App,
+    _: &Admitted,
+    (namespace, name): (&str, &str),
+    place: Place<'_>,
+    search: Search,
+) -> Option<InstanceKey> {
     let (cluster, ip, port) = place;
-    let slot = service.find(cluster, ip, port, true).or_else(|| target(&app.registry, &service, place, search));
-    if let Some(slot) = slot.filter(|slot| record_beat(slot, app.clock.now_ms()) == Some(true)) {
-        // A full queue does no harm, because the owner makes the instance healthy as well and replicates that.
-        let _ = app.commit.post(Command::TurnHealthy(slot.key(service.key())));
-    }
+    let heard = app.registry.service(namespace, name).and_then(|service| {
+        let slot = service.find(cluster, ip, port, true).or_else(|| target(&app.registry, &service, place, search))?;
+        if record_beat(&slot, app.clock.now_ms())? {
+            // A full queue does no harm, because the owner makes the instance healthy as well and replicates that.
+            let _ = app.commit.post(Command::TurnHealthy(slot.key(service.key())));
+        }
+        Some(())
+    });
+    heard.is_none().then(|| {
+        let service = ServiceKey::new(namespace, name);
+        InstanceKey { service, cluster: cluster.into(), ip: ip.into(), port, ephemeral: true }
+    })
 }

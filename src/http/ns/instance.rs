@@ -263,15 +263,14 @@ fn beat_target<'c>(
     Ok(BeatTarget { full, named, ip, port, cluster })
 }
 
-/// Records a heartbeat that this node forwards to the owner of the service. So this node knows that the client is
-/// alive, even if the owner fails before it has replicated the heartbeat.
+/// Records a heartbeat that this node forwards, see [`instances::beats::hear`].
 pub(in crate::http) fn hear<'c>(
     call: &'c Call<'_>,
     service: impl FnOnce(&'c Call<'_>) -> Result<RequestedService<'c>>,
-) {
-    let Ok(BeatTarget { named, ip, port, cluster, .. }) = beat_target(call, service) else { return };
-    let Ok(admitted) = call.admitted() else { return };
-    instances::beats::hear(call.app, &admitted, (named.namespace, &named.name), (&cluster, &ip, port), call.search());
+) -> Option<InstanceKey> {
+    let BeatTarget { named, ip, port, cluster, .. } = beat_target(call, service).ok()?;
+    let admitted = call.admitted().ok()?;
+    instances::beats::hear(call.app, &admitted, (named.namespace, &named.name), (&cluster, &ip, port), call.search())
 }
 
 /// Returns the time between two heartbeats in ms, for instances whose metadata set no other time. An operator can

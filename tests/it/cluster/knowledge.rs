@@ -4,7 +4,8 @@ use std::thread;
 use std::time::Duration;
 
 use super::raft::leader;
-use super::trio::{Trio, owned_by};
+use super::trio::{Trio, healthy, owned_by};
+use crate::abilities::lacks_loopback_network;
 use crate::requests::{Requests, read_rest, send_raw};
 
 fn instance_of(owner: usize) -> String {
@@ -29,6 +30,49 @@ fn changes_that_have_waited_through_a_pause_are_refused_and_can_be_repeated() {
         assert_ne!(trio.servers[1].fetch(&format!("/v1/{path}")).status, 200, "{path}");
     }
     assert_eq!(paused.ask("POST", &format!("/v1/{}", instance_of(0))).text(), "ok");
+}
+
+#[test]
+fn a_member_lists_the_instance_whose_heartbeat_it_has_acknowledged() {
+    let trio = Trio::start("");
+    for round in 0..20 {
+        let place = format!("serviceName={}&ip=127.0.0.1&port=1", owned_by(0, 3, &format!("beat-{round}")));
+        trio.servers[0].change("POST", &format!("/v1/ns/instance?{place}"));
+        let answer = trio.servers[1].ask("PUT", &format!("/v1/ns/instance/beat?{place}")).text();
+        assert!(answer.contains("10200"), "{answer}");
+        assert_eq!(trio.servers[1].fetch(&format!("/v1/ns/instance?{place}")).status, 200, "round {round}");
+    }
+}
+
+#[test]
+fn a_change_that_the_owner_may_have_made_is_not_refused_as_unknown() {
+    let trio = Trio::start("");
+    let update = || trio.servers[1].ask("PATCH", &format!("/v1/{}&weight=2", instance_of(0)));
+    assert_eq!(update().status, 400);
+    trio.servers[0].signal("STOP");
+    thread::sleep(Duration::from_millis(50));
+    let answer = update();
+    assert!(answer.status == 503 && answer.text().contains("may have taken effect"), "{}", answer.text());
+    assert_eq!(update().status, 400, "a silent owner gets no further request");
+}
+
+#[test]
+fn a_member_that_the_leader_cannot_reach_acknowledges_no_persistent_change() {
+    if lacks_loopback_network() {
+        return;
+    }
+    let mut trio = Trio::start("");
+    let hidden = (leader(&trio, &[0, 1, 2]) + 1) % 3;
+    let instance = format!("/v1/{}", instance_of((hidden + 1) % 3));
+    trio.servers[hidden].change("POST", &format!("{instance}&ephemeral=false"));
+    trio.kill9(&[hidden]);
+    trio.hide(hidden);
+    trio.servers[hidden].spawn();
+    crate::wait::wait_until(Duration::from_secs(20), "the hidden member sees its peers", || {
+        healthy(trio.addresses()[hidden]).filter(|members| members.len() == 3).map(drop).ok_or_else(String::new)
+    });
+    let answer = trio.servers[hidden].ask("PATCH", &format!("{instance}&weight=2"));
+    assert!(answer.status >= 500, "{}", answer.text());
 }
 
 #[test]
