@@ -3,9 +3,9 @@
 use std::thread;
 use std::time::Duration;
 
+use super::lan::{self, Lan};
 use super::raft::leader;
-use super::trio::{Trio, healthy, owned_by};
-use crate::abilities::lacks_loopback_network;
+use super::trio::{Trio, owned_by};
 use crate::requests::{Requests, read_rest, send_raw};
 
 fn instance_of(owner: usize) -> String {
@@ -58,20 +58,18 @@ fn a_change_that_the_owner_may_have_made_is_not_refused_as_unknown() {
 
 #[test]
 fn a_member_that_the_leader_cannot_reach_acknowledges_no_persistent_change() {
-    if lacks_loopback_network() {
-        return;
+    const TEST: &str = "cluster::knowledge::a_member_that_the_leader_cannot_reach_acknowledges_no_persistent_change";
+    if lan::scene().is_none() {
+        return lan::run(TEST, &["deaf"]);
     }
-    let mut trio = Trio::start("");
-    let hidden = (leader(&trio, &[0, 1, 2]) + 1) % 3;
-    let instance = format!("/v1/{}", instance_of((hidden + 1) % 3));
-    trio.servers[hidden].change("POST", &format!("{instance}&ephemeral=false"));
-    trio.kill9(&[hidden]);
-    trio.hide(hidden);
-    trio.servers[hidden].spawn();
-    crate::wait::wait_until(Duration::from_secs(20), "the hidden member sees its peers", || {
-        healthy(trio.addresses()[hidden]).filter(|members| members.len() == 3).map(drop).ok_or_else(String::new)
-    });
-    let answer = trio.servers[hidden].ask("PATCH", &format!("{instance}&weight=2"));
+    let lan = Lan::start("");
+    let deaf = (leader(&lan.trio, &[0, 1, 2]) + 1) % 3;
+    let member = &lan.trio.servers[deaf];
+    let instance = format!("/v1/{}", instance_of((deaf + 1) % 3));
+    member.change("POST", &format!("{instance}&ephemeral=false"));
+    member.change("PATCH", &format!("{instance}&weight=2"));
+    lan.block_port(deaf);
+    let answer = member.ask("PATCH", &format!("{instance}&weight=3"));
     assert!(answer.status >= 500, "{}", answer.text());
 }
 

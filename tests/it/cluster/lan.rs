@@ -179,6 +179,14 @@ impl Lan {
         }
     }
 
+    /// Stops the requests of the peers to a node. Its own requests still get their answers.
+    pub(crate) fn block_port(&self, node: usize) {
+        let port = self.trio.addresses()[node].port();
+        for holder in [1, 2].map(|step| &self.holders[(node + step) % 3]) {
+            holder.ip(&format!("rule add to {} ipproto tcp dport {port} blackhole", address(node)));
+        }
+    }
+
     /// Limits the traffic to a node to this many kilobits per second. `None` removes the limit.
     pub(crate) fn limit_rate(&self, to: usize, kbit: Option<u32>) {
         let arguments = match kbit {
