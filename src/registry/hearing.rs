@@ -103,6 +103,11 @@ impl Hearing {
         *self.cut.write() = cut;
     }
 
+    /// Returns when the latest cut ends or has ended, or 0 if there was none.
+    pub(super) fn cut_until_ms(&self) -> u64 {
+        self.cut.read().until_ms
+    }
+
     /// Returns since when this member has been cut off, if it is.
     pub(crate) fn cut_since_ms(&self, now_ms: u64) -> Option<u64> {
         let cut = *self.cut.read();

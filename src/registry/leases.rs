@@ -173,8 +173,9 @@ impl Registry {
 
     /// Ends the wait if every row that names the member `own` is heard or gone. This may look at every instance.
     pub(crate) fn review_awaited(&self, own: u32, now_ms: u64) {
-        let waited_ms = now_ms.saturating_sub(self.silent_since_ms());
-        // A row only outlasts its time if expiry is switched off, and must not keep the reports going then.
+        // A cut-off member keeps its rows beyond their time, so that time counts from the end of the cut.
+        let waited_ms = now_ms.saturating_sub(self.silent_since_ms().max(self.hearing.cut_until_ms()));
+        // A row that outlasts it, because expiry is switched off, must not keep the reports going.
         let is_awaited =
             |row: &Instance| member_of(row) == Some(own) && waited_ms <= row.delete_timeout_ms() + 2 * EXPIRY_GRACE_MS;
         let services = self.services();

@@ -99,6 +99,17 @@ fn a_member_awaits_its_own_clients_until_they_are_heard_or_overdue() {
 }
 
 #[test]
+fn a_member_awaits_the_clients_that_it_keeps_because_of_a_cut() {
+    let registry = member(&[]);
+    registry.begin(10_000);
+    registry.hearing().note_cut(crate::registry::Cut { since_ms: 12_000, until_ms: 60_000 });
+    for (now_ms, awaits) in [(50_000, true), (70_000, true), (80_000, false)] {
+        registry.review_awaited(NAMED, now_ms);
+        assert_eq!(registry.awaits_clients(), awaits, "{now_ms}");
+    }
+}
+
+#[test]
 fn a_pause_adds_only_its_length() {
     let registry = member(&[]);
     registry.note_pulse(NAMED, Working(None), 100_000);
