@@ -82,7 +82,7 @@ pub(crate) struct Receipt {
     pub(crate) facts: Bytes,
     /// The last entry of the Raft log that the owner has applied.
     pub(crate) applied_index: Option<u64>,
-    /// Whether the change is one of the entries up to that one, so that the `facts` don't bring it.
+    /// Whether the change has gone through the Raft log. The sender then only shows it once it reaches `applied_index`.
     pub(crate) is_agreed: bool,
 }
 

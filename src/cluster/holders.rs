@@ -1,4 +1,4 @@
-//! Asks the other members what they know of the instances of connected clients.
+//! Asks the other members about single ephemeral instances: who holds one, and what its latest copy is.
 //!
 //! Two clients may register the same address through different members. So a member asks before it removes an instance
 //! whose own client has left. A member that doesn't answer counts as holding what it claims (`registry::leases`). If it

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use crate::model::age::Vigil;
 
-/// A [`Vigil`] on the monotonic clock. It begins with its first look, so on a single node nothing is ever old.
+/// A [`Vigil`] on the monotonic clock. Nothing counts as old before the first look, and a single node never looks.
 #[derive(Debug, Default)]
 pub(crate) struct Lookout {
     began: OnceLock<Instant>,

@@ -115,7 +115,7 @@ pub(crate) struct Override {
 
 fn outlived(marks: &[(Field, Mark)]) -> Stamp {
     let ends = marks.iter().filter(|(field, _)| matches!(field, Field::Key(key) if &**key == OUTLIVED));
-    // An operator may use that key too, but always after the registration that the mark names.
+    // An operator may set that key too. Such a mark is stamped later than its registration, unlike one from `outlive`.
     ends.filter(|(_, mark)| mark.stamp <= mark.registration)
         .map(|(_, mark)| mark.registration)
         .max()

@@ -173,9 +173,9 @@ impl Registry {
 
     /// Ends the wait if every row that names the member `own` is heard or gone. This may look at every instance.
     pub(crate) fn review_awaited(&self, own: u32, now_ms: u64) {
-        // A cut-off member keeps its rows beyond their time, so that time counts from the end of the cut.
+        // A cut-off member keeps rows beyond their timeout, so the wait counts from the end of the cut.
         let waited_ms = now_ms.saturating_sub(self.silent_since_ms().max(self.hearing.cut_until_ms()));
-        // A row that outlasts it, because expiry is switched off, must not keep the reports going.
+        // The wait has a limit, because an unheard row stays for ever if expiry is switched off.
         let is_awaited =
             |row: &Instance| member_of(row) == Some(own) && waited_ms <= row.delete_timeout_ms() + 2 * EXPIRY_GRACE_MS;
         let services = self.services();
