@@ -35,7 +35,11 @@ impl Pulse {
 
     /// Whether the file at `path` has a pulse, for whichever state.
     pub(crate) fn exists(path: &Path) -> bool {
-        trusted_place(path).is_some()
+        let Some(place) = trusted_place(path) else { return false };
+        // A new file may get the number of a removed one, whose killed process has left a pulse behind.
+        let written = fs::metadata(place).and_then(|pulse| pulse.modified());
+        let created = fs::metadata(path).and_then(|file| file.created());
+        written.ok().zip(created.ok()).is_none_or(|(written, created)| written >= created)
     }
 
     /// Returns the last time that was noted for exactly this `state` of the file at `path`.
@@ -119,6 +123,22 @@ mod tests {
         assert_eq!(Pulse::read(path, b"a"), Some(8));
         drop(pulse);
         assert!(!place.exists());
+    }
+
+    #[test]
+    fn the_pulse_of_an_earlier_file_with_the_same_number_does_not_count() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let created = file.as_file().metadata().unwrap().created();
+        let mut pulse = Pulse::default();
+        if crate::os::skips_without(
+            "pulses and times of creation",
+            created.is_err() || !pulse.write(file.path(), b"", 0),
+        ) {
+            return;
+        }
+        assert!(Pulse::exists(file.path()));
+        pulse.0.as_ref().unwrap().0.set_modified(created.unwrap() - Duration::from_secs(1)).unwrap();
+        assert!(!Pulse::exists(file.path()));
     }
 
     #[test]
