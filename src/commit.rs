@@ -83,8 +83,8 @@ use crate::model::fact::Stamp;
 use crate::registry::{Change, Registry, RowCursor};
 /// Counters of reads and writes on disk.
 pub use crate::store::StoreStats;
-use crate::store::{self, Progress, RestoreReport, Store};
-pub(crate) use crate::store::{Ending, claim, replace_file, room};
+use crate::store::budget::Room;
+use crate::store::{self, Ending, Progress, RestoreReport, Store};
 use answers::Waiter;
 pub(crate) use answers::take_outcomes_together;
 pub(crate) use author::Author;
@@ -93,7 +93,6 @@ pub(crate) use date::{clock_error_s, compare_clocks, date_ms, date_us};
 use feed::Feed;
 use resolve::Visible;
 pub(crate) use restore::Ephemeral;
-use room::Room;
 pub use status::Status;
 pub use time::ClusterTime;
 

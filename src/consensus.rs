@@ -33,7 +33,7 @@
 #![allow(clippy::result_large_err, reason = "the error types of openraft are large")]
 
 mod alone;
-mod async_ledger;
+mod async_raft_log;
 mod election;
 mod entry;
 mod group;
@@ -69,10 +69,10 @@ use crate::commit::wall_now_ms;
 use crate::error::{Error, Result};
 use crate::model::command::Command;
 use crate::registry::Registry;
-use crate::store::ledger::{self, Ledger};
-use crate::store::room::Room;
+use crate::store::budget::Room;
+use crate::store::raft_log::{self, Ledger};
 pub use alone::go_on_alone;
-use async_ledger::AsyncLedger;
+use async_raft_log::AsyncLedger;
 use log::Log;
 pub use log::check_format;
 pub use message::GROUP;
@@ -276,7 +276,7 @@ impl Consensus {
         let consensus = Self { inner: Arc::new(inner) };
         consensus.inner.wake.notify_one();
         tokio::spawn(membership::run(consensus.clone()));
-        tokio::spawn(async_ledger::watch(Arc::downgrade(&consensus.inner)));
+        tokio::spawn(async_raft_log::watch(Arc::downgrade(&consensus.inner)));
         tokio::spawn(election::run(consensus.inner.clone()));
         let pause = Duration::from_millis(consensus.inner.options.heartbeat_ms / 2);
         tokio::spawn(snapshot::schedule::limit_log(Arc::downgrade(&consensus.inner), pause));
@@ -498,7 +498,7 @@ fn open(options: &Options, registry: &Registry) -> Result<Ledger> {
         return Ok(ledger);
     }
     drop(ledger);
-    let aside = ledger::move_aside(&options.dir, "without-rows", wall_now_ms())?;
+    let aside = raft_log::move_aside(&options.dir, "without-rows", wall_now_ms())?;
     tracing::error!(moved_aside = ?aside, "the data of the Raft log are lost; this node joins its group as a new node");
     open()
 }

@@ -40,14 +40,14 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use crate::commit::Ending;
 use crate::commit::feed::Feed;
-use crate::commit::room::Room;
 use crate::error::{Error, Result};
 use crate::model::ServiceKey;
 use crate::model::journal::{Entry, Kind, Loss, Setback, Why};
 use crate::model::restart::RestoreReport;
 use crate::registry::Registry;
+use crate::store::Ending;
+use crate::store::budget::Room;
 pub(crate) use database::Database;
 pub(crate) use entries::{Filter, MAX_PAGE, Page, Visible};
 pub(crate) use lists::{Host, Look, Past, Timeline};

@@ -155,7 +155,7 @@
 /// - An older change never replaces a later one. No instance is removed merely because another node doesn't mention it.
 /// - Data of every earlier release are read. Data of a later one stop the start and stay untouched (`model::format`).
 /// - Only a current node tells a listener of a change, or says that agreed data don't exist (`api::current`).
-/// - The disk always has room for the next compaction (`store::room`).
+/// - The disk always has room for the next compaction (`store::budget`).
 /// - The journal holds up no request, and says so where it doesn't know the past (`journal`).
 /// - Damaged data are always reported, and kept until an operator removes them.
 ///

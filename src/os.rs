@@ -21,16 +21,17 @@
 //!
 //! | Windows refuses to | the mend | the check |
 //! |---|---|---|
-//! | read a file that another handle has locked | [`locks`] leaves no file locked | a test of `store::engine` |
+//! | read a file that another handle has locked | [`locks`] leaves no file locked | a test of `store::wal::sled` |
 //! | rename a folder with an open file in it | [`names::rename`] waits until it is closed | debug builds refuse it too |
 //! | shorten a file through a handle that appends | [`files::truncate`] opens its own | `tests/tidy.rs` |
 
 pub(crate) mod files;
+pub(crate) mod liveness;
 pub(crate) mod locks;
+pub(crate) mod mount;
 pub(crate) mod names;
 pub(crate) mod network;
 pub(crate) mod process;
-pub(crate) mod pulse;
 pub(crate) mod rights;
 pub(crate) mod signals;
 pub(crate) mod sync;

@@ -28,31 +28,26 @@
 //! `spec/reliability.md`, sections 0 and 3, has the measurements behind these rules.
 
 mod alive;
-pub(crate) mod claim;
+pub(crate) mod budget;
 pub mod codec;
-mod compaction;
-mod engine;
-mod folder;
+pub(crate) mod datadir;
 mod format1;
-pub mod ledger;
-mod lock;
-mod log;
-pub(crate) mod mount;
-mod newest;
 mod options;
-mod pending;
-mod reader;
-mod record;
-mod replay;
+pub(crate) mod raft_log;
 mod report;
-pub(crate) mod room;
-mod runway;
-mod tail;
+mod targets;
 #[cfg(test)]
 mod tests;
 pub mod tools;
 pub(crate) mod upgrade;
-mod weighing;
+mod wal;
+
+/// The released names of the items of `raft_log`.
+#[doc(hidden)]
+pub mod ledger {
+    #[doc(hidden)]
+    pub use super::raft_log::{Content, Ledger, LedgerUpdate, Shared, Snapshot, move_aside, name_beside};
+}
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -62,22 +57,22 @@ use std::time::Instant;
 
 use crate::error::{Error, Result};
 use crate::model::Row;
-use compaction::Compactor;
-use log::Log;
-use pending::Pending;
-use replay::Replay;
-use room::Room;
+use budget::Room;
+use wal::Log;
+use wal::compaction::Compactor;
+use wal::pending::Pending;
+use wal::replay::Replay;
 
 pub use crate::model::restart::RestoreReport;
 pub(crate) use alive::{Ending, MAX_REST_MS};
 pub use codec::check_size;
-pub(crate) use engine::wait_until_closed;
-pub use folder::replace_file;
-pub(crate) use folder::{KEY_FILE, SERIES_FILE, utc};
-pub(crate) use lock::is_locked;
-pub(crate) use log::of_later_level;
+pub(crate) use datadir::lock::is_locked;
+pub use datadir::replace_file;
+pub(crate) use datadir::{KEY_FILE, SERIES_FILE, utc};
 pub use options::{COMPACT_FACTOR, COMPACT_MIN_BYTES, Durability, INTERVAL_MS, Options};
 pub use report::{Progress, StoreStats};
+pub(crate) use wal::of_later_level;
+pub(crate) use wal::sled::wait_until_closed;
 
 /// The folder of the Raft log, inside the data folder. Only members of a cluster have it.
 pub(crate) const LEDGER_FOLDER: &str = "protocol/raft/naming_persistent_service";
@@ -192,7 +187,7 @@ impl Store {
         }
         let started = Instant::now();
         let old_damage = upgrade::run(&options.dir, progress)?;
-        let checkpoint = log::last_checkpoint(&options.dir);
+        let checkpoint = wal::last_checkpoint(&options.dir);
         let expected_rows = checkpoint.map(|checkpoint| checkpoint.rows);
         let skip_replaced =
             checkpoint.is_some_and(|checkpoint| checkpoint.logged_rows / REPLACED_ROWS_FACTOR > checkpoint.rows);

@@ -47,9 +47,9 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
     ("commit", &["store", "registry", "telemetry"]),
     ("health", &["registry", "commit", "telemetry"]),
     ("push", &["registry", "commit", "wire"]),
-    ("cluster", &["registry", "commit", "wire", "push::list", "store::codec"]),
+    ("cluster", &["registry", "commit", "wire", "push::list", "store::budget", "store::codec"]),
     ("consensus", &["commit", "registry", "store", "cluster::members", "cluster::message"]),
-    ("journal", &["registry", "commit"]),
+    ("journal", &["registry", "commit", "store::budget", "store::datadir", "store::Ending"]),
     ("backup", &["store", "commit", "consensus"]),
     ("webhook", &["settings"]),
     ("import", &["wire", "store::tools"]),
@@ -71,6 +71,8 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
             "journal",
             "backup",
             "import",
+            "store::budget",
+            "store::datadir",
             "webhook",
         ],
     ),
@@ -103,7 +105,7 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
     ),
     ("cli", &["settings", "webhook", "node", "telemetry", "store::tools"]),
     ("cli::serve", &["settings", "node", "telemetry", "api::App", "store::Progress"]),
-    ("cli::migrate", &["settings", "wire", "registry", "store::tools", "telemetry::progress"]),
+    ("cli::migrate", &["settings", "wire", "registry", "store::datadir", "store::tools", "telemetry::progress"]),
     ("cli::configs", &["settings", "wire", "import"]),
     ("cli::journal", &["settings", "journal"]),
     // The tools that measure a server share next to nothing with it.
@@ -120,7 +122,7 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
 
 /// Crates that only certain modules may use.
 const CRATE_USERS: &[(&str, &[&str])] = &[
-    ("sled", &["store::engine"]),
+    ("sled", &["store::wal::sled"]),
     ("bincode", &["store::codec"]),
     ("hyper", &["auth", "api::traffic", "console", "http", "grpc", "cluster::peer", "health::checks::http", "cli"]),
     ("hyper_util", &["http", "grpc", "cluster::peer", "health::checks::http", "cli"]),

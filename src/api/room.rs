@@ -1,4 +1,4 @@
-//! Keeps what clients store within the room on the disks (see `store::room`).
+//! Keeps what clients store within the room on the disks (see `store::budget`).
 //!
 //! A cluster is only short of room if a majority of its members is. Any other member's shortage is its own: it becomes
 //! unfit when its disk is full, and the others go on.
@@ -17,12 +17,12 @@ use super::App;
 use super::state::NodeState;
 use crate::cluster::links::Link;
 use crate::commit;
-pub(crate) use crate::commit::room::Survey;
-use crate::commit::room::{Bound, Fullness, NO_COMPACTION, Room, strain, with_advice};
 use crate::error::{Error, Result};
 use crate::model::MAX_ROW_BYTES;
 use crate::model::command::Command;
 use crate::settings::OnFailure;
+pub(crate) use crate::store::budget::Survey;
+use crate::store::budget::{Bound, Fullness, NO_COMPACTION, Room, strain, with_advice};
 pub(super) use majority::{Disk, Disks};
 
 /// How long a publication waits in all for copies that only keep the folder small.

@@ -15,12 +15,12 @@ use std::time::{Duration, Instant};
 use super::series::{Backup, Files, OtherSeries, Series, outdated};
 use super::{Export, Options};
 use crate::os::files::{Identity, Space, uncache};
+use crate::os::mount::{self, Mount};
 use crate::os::names;
 use crate::os::rights::{WithMode, check_writable};
 use crate::os::sync::{if_supported, sync_file, sync_folder};
 use crate::store::SERIES_FILE;
-use crate::store::mount::{self, Mount};
-use crate::store::room::Room;
+use crate::store::budget::Room;
 use crate::store::tools::{Bytes, check_importable};
 
 /// The name of an unfinished backup is its own between these two texts.

@@ -8,7 +8,7 @@ use crate::model::Row;
 use crate::model::fixtures::{role_row, setting_row};
 use crate::model::settings::{Setting, SettingKey};
 use crate::os::files::change_time;
-use crate::store::room::Room;
+use crate::store::budget::Room;
 use crate::store::{self, SERIES_FILE, Store};
 
 const HOUR: u64 = 3_600_000;

@@ -10,8 +10,8 @@ use std::time::{Duration, Instant};
 use parking_lot::RwLock;
 use serde::{Deserialize, Serialize};
 
-use crate::commit::room::DiskLimits;
 use crate::registry::PulseResult;
+use crate::store::budget::DiskLimits;
 
 /// What a member says about itself. Later releases may add fields.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

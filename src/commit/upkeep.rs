@@ -2,11 +2,11 @@
 
 use std::time::{Duration, Instant};
 
-use super::room::{self, Bound, Live, strain};
 use super::{Committer, wall_now_ms};
 use crate::error::Result;
 use crate::model::Row;
 use crate::registry::RowCursor;
+use crate::store::budget::{self, Bound, Live, strain};
 
 /// Interval at which the committer looks after the store.
 const HOUSEKEEPING: Duration = Duration::from_millis(100);
@@ -40,7 +40,7 @@ impl Committer {
     }
 
     pub(super) fn note_failure(&mut self, reason: &str) {
-        let reason = room::with_advice(reason);
+        let reason = budget::with_advice(reason);
         tracing::error!(reason, "the store has failed and takes no writes until it is replaced");
         self.status.set_failure(Some(&reason));
         self.status.count_failure();
@@ -100,7 +100,7 @@ impl Committer {
             }
             Err(error) => {
                 tracing::warn!(%error, "the failed store could not be replaced yet");
-                self.status.set_failure(Some(&room::with_advice(error.message())));
+                self.status.set_failure(Some(&budget::with_advice(error.message())));
                 let pause = (pause * 2).min(RETRY_PAUSE.1);
                 self.retry = Some((Instant::now() + pause, pause));
             }

@@ -15,7 +15,7 @@ use super::log::{ID, LINEAGE, State, VOTE, check_format, json, record};
 use super::types::{Entry, Fault, Id, Position};
 use super::{FOLDER, wall_now_ms};
 use crate::error::{Error, Result};
-use crate::store::ledger::{Ledger, LedgerUpdate};
+use crate::store::raft_log::{Ledger, LedgerUpdate};
 use crate::store::{Durability, upgrade};
 
 /// Makes a stopped node the only voter of a new Raft group, which succeeds the node's old group. `data` is the data

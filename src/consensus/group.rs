@@ -19,7 +19,7 @@ use openraft::raft::AppendEntriesRequest;
 use openraft::{BasicNode, CommittedLeaderId, EntryPayload};
 use serde::{Deserialize, Serialize};
 
-use super::async_ledger::AsyncLedger;
+use super::async_raft_log::AsyncLedger;
 use super::log::{Beginning, ID, json, record};
 use super::message::{GroupStatus, Request, Response};
 use super::state_machine;
@@ -27,7 +27,7 @@ use super::types::{Config, Entry, Fault, Id, Position, Raft};
 use super::{GROUP, Inner};
 use crate::error::{Error, Result};
 use crate::store::Durability;
-use crate::store::ledger::LedgerUpdate;
+use crate::store::raft_log::LedgerUpdate;
 
 /// Time limit for asking another member which Raft group it belongs to.
 pub(super) const ASK_LIMIT: Duration = Duration::from_secs(1);

@@ -14,14 +14,14 @@ use parking_lot::RwLock;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::async_ledger::AsyncLedger;
+use super::async_raft_log::AsyncLedger;
 use super::entry::{CommandList, EncodedCommand, commands_in};
 use super::group::Lineage;
 use super::types::{Config, Entry, Fault, Id, Position, read_fault, write_fault};
 use crate::error::{Error, Result};
 use crate::model::format::{self, Level};
-use crate::store::ledger::{self, Content, LedgerUpdate, Shared};
 use crate::store::of_later_level;
+use crate::store::raft_log::{self, Content, LedgerUpdate, Shared};
 
 /// Names of the values that are stored beside the Raft log entries: the number of this node, its vote, the lineage that
 /// identifies its group, and a position. All entries up to that position have been deleted, because the snapshot
@@ -122,7 +122,7 @@ fn unreadable(what: &str, fault: &serde_json::Error) -> Error {
 /// [`Error::Setup`] if the log or its snapshot has data of a later format level.
 pub fn check_format(data: &Path) -> Result<()> {
     let dir = data.join(super::FOLDER);
-    let state = State::read(&ledger::peek(&dir)?)?;
+    let state = State::read(&raft_log::peek(&dir)?)?;
     let is_readable = |entry: Entry| commands_in([&entry]).all(|command| command.command().is_ok());
     if !state.entries.values().all(|held| held.decode().is_ok_and(is_readable)) {
         return Err(of_later_level(&dir, "it has a command of an unknown kind"));

@@ -22,8 +22,8 @@ use parking_lot::Mutex;
 
 use super::log::json;
 use super::types::{Config, Fault, Id, Position, read_fault, write_fault};
-use crate::store::ledger::snapshot::{Body, Draft, Sink, SnapshotStore};
-use crate::store::room::{CopyTurn, Room};
+use crate::store::budget::{CopyTurn, Room};
+use crate::store::raft_log::snapshot::{Body, Draft, Sink, SnapshotStore};
 #[cfg(test)]
 pub(super) use arrival::Taken;
 use arrival::{Arrival, Slot};

@@ -23,7 +23,7 @@ use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 
-use super::async_ledger::AsyncLedger;
+use super::async_raft_log::AsyncLedger;
 use super::entry::{CommandOutcome, EncodedCommand};
 use super::snapshot::{Kept, Meta, Stream};
 use super::types::{Config, Entry, Fault, Membership, Position, read_fault, write_fault};
@@ -36,10 +36,10 @@ use crate::model::kind::RowKind;
 use crate::model::settings::{Setting, SettingKey};
 use crate::model::{Row, RowKey};
 use crate::registry::Registry;
-use crate::store::ledger::snapshot::{PIECE_BYTES, rest_after};
-use crate::store::room::CopyTurn;
+use crate::store::budget::CopyTurn;
+use crate::store::raft_log::snapshot::{PIECE_BYTES, rest_after};
 use crate::store::tools::export_rows;
-use crate::store::{codec, ledger};
+use crate::store::{codec, raft_log};
 
 /// This is stored in place of the position in the log while a snapshot is being installed.
 const INSTALLING: &str = "installing";
@@ -282,7 +282,7 @@ impl StateMachine {
     /// rows to a file, which an operator can import later.
     async fn keep_replaced(&self, rows: Vec<Row>) {
         let count = rows.len();
-        let file = ledger::name_beside(&self.dir, "replaced", wall_now_ms());
+        let file = raft_log::name_beside(&self.dir, "replaced", wall_now_ms());
         let writing = {
             let file = file.clone();
             move || export_rows(rows, &file)

@@ -7,13 +7,14 @@ use openraft::EntryPayload;
 use super::log::{ID, record};
 use super::snapshot::Meta;
 use super::types::{Entry, Id};
-use crate::store::ledger::{self, snapshot::SnapshotStore};
+use crate::store::raft_log;
+use crate::store::raft_log::snapshot::SnapshotStore;
 
 /// Returns the address of this node in its stored group, and those of all its members. A log that can't be read has no
 /// group here, because the start reports that when it opens the log.
 pub(crate) fn stored_group(data: &Path) -> Option<(String, Vec<String>)> {
     let dir = data.join(super::FOLDER);
-    let content = ledger::peek(&dir).ok()?;
+    let content = raft_log::peek(&dir).ok()?;
     let id: Id = record(&content, ID).ok()??;
     let in_log = content.entries.values().rev().find_map(|json| {
         let entry: Entry = serde_json::from_slice(json).ok()?;

@@ -9,11 +9,11 @@ use std::io;
 use std::path::Path;
 
 use super::database::{FILE, Marks};
-use crate::commit::claim;
-use crate::commit::room::JOURNAL_FILES;
 use crate::os::files::AtOffset;
-use crate::os::pulse::Pulse;
+use crate::os::liveness::Pulse;
 use crate::os::rights::WithMode;
+use crate::store::budget::JOURNAL_FILES;
+use crate::store::datadir::fence;
 
 const ALIVE_FILE: &str = JOURNAL_FILES[1];
 
@@ -28,7 +28,7 @@ pub(super) struct Alive {
 impl Alive {
     /// Notes the time of `marks` for the journal in `dir`. `store_ms` is the time that the store has on the disk.
     pub(super) fn note(&mut self, dir: &Path, marks: &Marks, store_ms: u64) -> io::Result<()> {
-        claim::check(dir)?;
+        fence::check(dir)?;
         let state = marks.state_name();
         let has_pulse = self.pulse.write(&dir.join(FILE), state.as_bytes(), marks.until_ms);
         if self.store_ms.replace(store_ms) == Some(store_ms) && has_pulse {

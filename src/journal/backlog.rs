@@ -21,9 +21,9 @@ use serde::{Deserialize, Serialize};
 
 use super::database::Marks;
 use super::lists::{Look, Place};
-use crate::commit::room::JOURNAL_FILES;
 use crate::model::journal::Entry;
 use crate::os::rights::WithMode;
+use crate::store::budget::JOURNAL_FILES;
 
 pub(super) const FILE: &str = JOURNAL_FILES[6];
 /// A step or a line takes about this many bytes besides its texts.

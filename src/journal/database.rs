@@ -19,11 +19,11 @@ use super::describe::SUMMARIES;
 use super::files;
 use super::laps::Laps;
 use super::{Memo, alive};
-use crate::commit::claim;
-use crate::commit::room::JOURNAL_FILES;
 use crate::model::journal::Entry;
 use crate::os::files::{AtOffset, Identity};
 use crate::os::rights::WithMode;
+use crate::store::budget::JOURNAL_FILES;
+use crate::store::datadir::fence;
 pub(super) use transactions::is_held;
 
 pub(super) const FILE: &str = JOURNAL_FILES[0];
@@ -174,7 +174,7 @@ impl Database {
     pub(super) fn open(dir: Option<&Path>) -> Result<Self> {
         let connection = match dir {
             Some(dir) => {
-                claim::check(dir).map_err(|error| failure(rusqlite::ffi::SQLITE_AUTH, error.to_string()))?;
+                fence::check(dir).map_err(|error| failure(rusqlite::ffi::SQLITE_AUTH, error.to_string()))?;
                 // SQLite gives its other files the rights of this one.
                 let created = OpenOptions::new().append(true).create(true).with_mode(0o640).open(dir.join(FILE));
                 drop(created.map_err(|error| failure(rusqlite::ffi::SQLITE_CANTOPEN, error.to_string()))?);
@@ -214,7 +214,7 @@ impl Database {
     /// Fails if the file has gone, or if another store or another journal has taken its place.
     pub(super) fn check_place(&self) -> Result<()> {
         let Some(Place { dir, identity, .. }) = &self.place else { return Ok(()) };
-        claim::check(dir).map_err(|error| failure(rusqlite::ffi::SQLITE_AUTH, error.to_string()))?;
+        fence::check(dir).map_err(|error| failure(rusqlite::ffi::SQLITE_AUTH, error.to_string()))?;
         if files::identity(dir) == *identity {
             return Ok(());
         }
@@ -254,7 +254,7 @@ impl Database {
 
     /// Opens a journal that this node can't write, unless that would map a file.
     pub(super) fn open_to_pack(dir: &Path) -> Option<Self> {
-        (!has_wal(dir) && claim::check(dir).is_ok()).then(|| Self::open_to_read(dir).ok())?
+        (!has_wal(dir) && fence::check(dir).is_ok()).then(|| Self::open_to_read(dir).ok())?
     }
 
     fn with_marks(connection: Connection, dir: Option<&Path>) -> Result<Self> {

@@ -5,11 +5,11 @@ use std::io::{self, Write};
 use std::path::Path;
 
 use super::database::{DAMAGED_FILE, Database, FILE, is_passing};
-use crate::commit::claim;
-use crate::commit::room::JOURNAL_FILES;
 use crate::os::files::Identity;
 use crate::os::names;
 use crate::os::sync::sync_file;
+use crate::store::budget::JOURNAL_FILES;
+use crate::store::datadir::fence;
 
 const PROBE_FILE: &str = "journal.db-probe";
 /// This is more than opening a journal writes.
@@ -30,7 +30,7 @@ pub(super) fn is_at_fault(dir: &Path) -> bool {
 }
 
 fn probe(dir: &Path) -> io::Result<()> {
-    claim::check(dir)?;
+    fence::check(dir)?;
     let mut file = File::create(dir.join(PROBE_FILE))?;
     fs::remove_file(dir.join(PROBE_FILE))?;
     // SQLite has four files open at once, and the process may be near its limit.
@@ -45,7 +45,7 @@ pub(super) fn set_aside(dir: &Path) -> bool {
     let remove = |name: &str| fs::remove_file(dir.join(name)).or_else(|_| fs::remove_dir(dir.join(name))).is_ok();
     let rename = || names::rename(&dir.join(FILE), &dir.join(DAMAGED_FILE)).is_ok();
     // A folder and a file don't replace each other.
-    claim::check(dir).is_ok()
+    fence::check(dir).is_ok()
         && (!is_there(FILE) || rename() || (remove(DAMAGED_FILE) && rename()))
         && JOURNAL_FILES.iter().all(|name| *name == DAMAGED_FILE || !is_there(name) || remove(name))
 }

@@ -16,10 +16,11 @@ use super::database::{Database, FILE};
 use super::notes::{self, Present};
 use super::{Memo, Options, Shared, describe};
 use crate::commit::feed::{Note, Taken};
-use crate::commit::room::Room;
-use crate::commit::{claim, clock_error_s, date_ms, wall_now_ms};
+use crate::commit::{clock_error_s, date_ms, wall_now_ms};
 use crate::model::journal::{Action, Entry, Kind, Subject, Why};
 use crate::registry::Registry;
+use crate::store::budget::Room;
+use crate::store::datadir::fence;
 use commits::{Haste, Pace};
 use stand_in::Fault;
 use upkeep::Upkeep;
@@ -105,7 +106,7 @@ impl Writer {
         jobs: &Receiver<Job>,
     ) {
         // The journal still writes to the folder after the store has closed.
-        let _claims = options.dir.as_deref().map(claim::covering);
+        let _claims = options.dir.as_deref().map(fence::covering);
         let (database, failure) = match Database::open(options.dir.as_deref()) {
             Ok(database) => (Ok(database), None),
             Err(error) => (Database::open(None), Some(error)),

@@ -20,7 +20,8 @@ use crate::model::encoding;
 use crate::os::rights;
 use crate::settings::Parsed;
 use crate::settings::{Config, Secret};
-use crate::store::{KEY_FILE, claim, replace_file};
+use crate::store::datadir::fence;
+use crate::store::{KEY_FILE, replace_file};
 
 const KEY_BYTES: usize = 32;
 /// A password with fewer characters than this causes a warning.
@@ -90,10 +91,10 @@ fn load_or_create_key(data_dir: &Path) -> Result<Vec<u8>> {
     let fault = |what: &str| Error::Setup(format!("the token key in {}: {what}", path.display()));
     match File::open(&path) {
         // An operator may have put another key there since the start.
-        Ok(file) => read_key(file, &path).inspect(|_| claim::note_file(&path)).map_err(|what| fault(&what)),
+        Ok(file) => read_key(file, &path).inspect(|_| fence::note_file(&path)).map_err(|what| fault(&what)),
         Err(error) if error.kind() == ErrorKind::NotFound => {
             let key = password::random::<KEY_BYTES>()?;
-            let written = claim::check(data_dir)
+            let written = fence::check(data_dir)
                 .and_then(|()| fs::create_dir_all(data_dir))
                 .and_then(|()| replace_file(&path, |file| writeln!(file, "{}", STANDARD.encode(key))));
             written.map_err(|error| fault(&with_remedy(&error, data_dir)))?;

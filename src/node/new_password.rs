@@ -19,7 +19,8 @@ use crate::model::command::Command;
 use crate::os::rights::{Account, runs_as_root};
 use crate::settings::Parsed;
 use crate::settings::{Config, Durability};
-use crate::store::{claim, replace_file, tools};
+use crate::store::datadir::fence;
+use crate::store::{replace_file, tools};
 
 /// The names of the files with new passwords begin with this text, which is followed by the time of the command. Each
 /// file contains a hash of the password, a space, and the name of the user.
@@ -73,7 +74,7 @@ pub(super) async fn apply(config: &Parsed, app: &App) {
         return;
     }
     for path in waiting(&config.data_dir) {
-        if let Err(error) = claim::check(&path) {
+        if let Err(error) = fence::check(&path) {
             return tracing::error!(%error, "the password of nacre user passwd can't be stored yet");
         }
         match read(&path) {

@@ -25,7 +25,8 @@ use crate::cluster::peer::{Bounds, Outgoing};
 use crate::model::format;
 use crate::model::member::Member;
 use crate::settings::Parsed;
-use crate::store::{claim, replace_file};
+use crate::store::datadir::fence;
+use crate::store::replace_file;
 use crate::wire::json;
 
 /// The file in the data folder that has the loans.
@@ -70,8 +71,8 @@ impl Stored {
         if let Err(error) = replace_file(&data_dir.join(FILE), |file| file.write_all(&json::to_vec(self))) {
             tracing::warn!(%error, "{FILE} can't be written; after a restart, the members have to lend their keys again");
             // The old file might vouch for a key that has been replaced.
-            if claim::check(data_dir).and_then(|()| std::fs::remove_file(data_dir.join(FILE))).is_ok() {
-                claim::note_file(&data_dir.join(FILE));
+            if fence::check(data_dir).and_then(|()| std::fs::remove_file(data_dir.join(FILE))).is_ok() {
+                fence::note_file(&data_dir.join(FILE));
             }
         }
     }

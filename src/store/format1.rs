@@ -21,10 +21,11 @@ use std::fs::{self, File};
 use std::io;
 use std::path::Path;
 
-use super::folder::{Current, DB_FILE, Folder};
-use super::log::LogReport;
-use super::tail::Checkpoint;
-use super::{codec, engine};
+use super::codec;
+use super::datadir::tail::Checkpoint;
+use super::datadir::{Current, DB_FILE, Folder};
+use super::wal::LogReport;
+use super::wal::sled::read_pairs;
 use crate::error::{Error, Result};
 use crate::model::Row;
 
@@ -126,7 +127,7 @@ pub(super) fn read(dir: &Path, scratch: &Path, on_row: &mut OnRow<'_>) -> Result
 }
 
 fn unreadable(dir: &Path, why: &str) -> Error {
-    let advice = if super::room::is_lack_of_space(why) {
+    let advice = if super::budget::is_lack_of_space(why) {
         "Free some space and try again"
     } else {
         "If they are damaged, start the release that wrote them once, which saves what it can"
@@ -156,7 +157,7 @@ fn read_copy(
         let copy = tempfile::tempdir_in(scratch).and_then(|to| copy(&from, to.path(), with_snapshot).map(|()| to));
         let copy = copy.map_err(|error| unreadable(dir, &format!("no copy in {}: {error}", scratch.display())))?;
         let mut has_opened = false;
-        result = engine::read_pairs(copy.path(), |key, value| {
+        result = read_pairs(copy.path(), |key, value| {
             has_opened = true;
             on_pair(key, value)
         });

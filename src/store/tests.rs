@@ -1,9 +1,9 @@
 //! Tests of the store. They call the methods that the committer calls in a running node.
 
-mod claim;
 mod compaction;
 mod damage;
 mod failure;
+mod fence;
 mod format;
 mod kill;
 mod levels;

@@ -18,12 +18,12 @@ use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
-use super::folder::{Folder, KEY_FILE, free_name, replace_file};
+use super::datadir::lock::Lock;
+use super::datadir::{Folder, KEY_FILE, free_name, replace_file};
 use super::format1::raft::{self, OldLedger};
 use super::format1::{self, SIDECAR};
-use super::ledger::Ledger;
-use super::lock::Lock;
-use super::log::{Log, LogReport};
+use super::raft_log::Ledger;
+use super::wal::{Log, LogReport};
 use super::{COPY_BATCH_BYTES, Durability, Progress, codec};
 use crate::error::{Error, Result};
 use crate::model::Row;

@@ -5,11 +5,11 @@
 use std::collections::HashMap;
 
 use crate::api::{App, backups};
-use crate::commit::room::{Fullness, NO_COMPACTION, with_advice};
 use crate::commit::{clock_error_s, date_ms};
 use crate::journal::{Journal, Memo};
 use crate::model::journal::{Action, Entry, Kind, Subject};
 use crate::model::member::State;
+use crate::store::budget::{Fullness, NO_COMPACTION, with_advice};
 
 /// The topic of the memos that name the open troubles.
 pub(super) const TOPIC: &str = "trouble";

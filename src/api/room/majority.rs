@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::commit::room::{DiskLimits, Fullness};
+use crate::store::budget::{DiskLimits, Fullness};
 
 /// The disk of one member.
 #[derive(Debug, Clone)]

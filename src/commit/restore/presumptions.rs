@@ -22,7 +22,8 @@ use crate::os::files::AtOffset;
 use crate::os::rights::WithMode;
 use crate::os::sync::{sync_content, sync_folder};
 use crate::registry::{Registry, Service, Slot, digest};
-use crate::store::{Options, Store, claim};
+use crate::store::datadir::fence;
+use crate::store::{Options, Store};
 
 const FILE: &str = "presumed-dead";
 const CELL_BYTES: usize = 8;
@@ -82,7 +83,7 @@ fn presumes(step: &Step) -> bool {
 
 /// Opens the file, lets `write` change it, and syncs it.
 fn update(path: &Path, may_create: bool, write: impl FnOnce(&File) -> io::Result<()>) -> io::Result<()> {
-    claim::check(path)?;
+    fence::check(path)?;
     let file = File::options().write(true).create(may_create).truncate(false).with_mode(0o640).open(path)?;
     write(&file)?;
     sync_content(&file)
@@ -134,7 +135,7 @@ impl Presumptions {
         if let Err(error) = update(path, false, clear) {
             // Either of these two steps is enough, and a failing disk may allow only one.
             store.vouch_for_note(false);
-            let removed = claim::check(path).and_then(|()| fs::remove_file(path)).and_then(|()| sync_name(path));
+            let removed = fence::check(path).and_then(|()| fs::remove_file(path)).and_then(|()| sync_name(path));
             tracing::warn!(%error, ?removed, "{FILE} can't be updated, so it doesn't count until it is written anew");
             self.is_behind = true;
         }

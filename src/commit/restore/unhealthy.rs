@@ -14,7 +14,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{Assumed, note_path};
 use crate::registry::{Registry, Service, Slot};
-use crate::store::{Options, claim, replace_file};
+use crate::store::datadir::fence;
+use crate::store::{Options, replace_file};
 
 const FILE: &str = "unhealthy.json";
 
@@ -50,7 +51,7 @@ impl Unhealthy {
     /// Reads and removes the file. It only counts if the store was last in use at `alive_ms`.
     pub(super) fn take(registry: &Registry, options: &Options, alive_ms: Option<u64>) -> Self {
         let Some(path) = note_path(registry, options, FILE) else { return Self::default() };
-        let read = claim::check(&path).and_then(|()| fs::read(&path)).and_then(|bytes| {
+        let read = fence::check(&path).and_then(|()| fs::read(&path)).and_then(|bytes| {
             // A file that stays does no harm, because the time of the store moves on.
             let _ = fs::remove_file(&path);
             Ok(serde_json::from_slice::<Self>(&bytes)?)

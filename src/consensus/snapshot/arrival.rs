@@ -1,6 +1,6 @@
 //! Receives a snapshot from the leader, and writes its pieces straight into the file that will be kept.
 //!
-//! An arriving snapshot is a copy in the sense of `store::room`, so it holds the turn from its first piece to the end of
+//! An arriving snapshot is a copy in the sense of `store::budget`, so it holds the turn from its first piece to the end of
 //! its installation. The leader repeats pieces that this node doesn't take yet. openraft's own receiver can't be used,
 //! because it keeps an abandoned snapshot for ever.
 
@@ -18,8 +18,8 @@ use super::{Snapshots, Stream};
 use crate::consensus::log::json;
 use crate::consensus::message::Response;
 use crate::consensus::types::Config;
-use crate::store::ledger::snapshot::{Draft, SnapshotStore};
-use crate::store::room::{CopyTurn, Room};
+use crate::store::budget::{CopyTurn, Room};
+use crate::store::raft_log::snapshot::{Draft, SnapshotStore};
 
 /// Pause between two checks whether an arriving snapshot has to be given up.
 const CHECK: Duration = Duration::from_millis(100);

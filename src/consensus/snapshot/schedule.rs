@@ -2,7 +2,7 @@
 //!
 //! A snapshot writes all data, so it has to wait until the log has grown by a fixed share of the previous snapshot.
 //! The bytes written for snapshots then grow with the changes, and not with the data. The share can't be large, because
-//! the log is kept in memory. On a small disk, the allowance of the log can ask for a snapshot earlier (`store::room`).
+//! the log is kept in memory. On a small disk, the allowance of the log can ask for a snapshot earlier (`store::budget`).
 
 use std::sync::Weak;
 use std::sync::atomic::Ordering;
@@ -11,7 +11,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::consensus::{Inner, Options};
-use crate::store::room::Bound;
+use crate::store::budget::Bound;
 
 /// A snapshot is at most this many times as large as the log entries that justify the next one.
 const SNAPSHOT_FACTOR: u64 = 3;

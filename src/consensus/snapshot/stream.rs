@@ -10,7 +10,7 @@ use tokio::io::{AsyncRead, AsyncSeek, AsyncWrite, ReadBuf};
 use tokio::task::JoinHandle;
 
 use super::arrival::Arrival;
-use crate::store::ledger::snapshot::Body;
+use crate::store::raft_log::snapshot::Body;
 
 /// A read that another thread is carrying out, if there is one.
 type Pending = Option<JoinHandle<io::Result<Vec<u8>>>>;

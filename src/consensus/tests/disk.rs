@@ -23,7 +23,7 @@ impl Disk {
     pub(super) fn new(id: Id) -> Self {
         let mut ledger = Ledger::open(Path::new(""), Durability::Off, 0).unwrap();
         let records = vec![(ID, json(&id).unwrap())];
-        ledger.write(crate::store::ledger::LedgerUpdate { records, ..Default::default() }).unwrap();
+        ledger.write(crate::store::raft_log::LedgerUpdate { records, ..Default::default() }).unwrap();
         Self { ledger: Some(ledger), registry: Arc::default() }
     }
 }

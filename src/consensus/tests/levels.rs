@@ -8,7 +8,7 @@ use crate::consensus::entry::{CommandList, CommandOutcome, EncodedCommand};
 use crate::consensus::types::{Entry, Position};
 use crate::model::format::{BASE, KNOWN};
 use crate::model::member::{Extend, FORMAT_LEVEL};
-use crate::store::ledger::{LedgerUpdate, Snapshot};
+use crate::store::raft_log::{LedgerUpdate, Snapshot};
 
 fn unreadable_commands() -> [EncodedCommand; 4] {
     let mut later = EncodedCommand::of(&register(9)).unwrap().0;

@@ -16,7 +16,7 @@ use crate::consensus::group::Lineage;
 use crate::model::fact::Stamp;
 use crate::model::format::KNOWN;
 use crate::model::member::FORMAT_LEVEL;
-use crate::store::ledger::LedgerUpdate;
+use crate::store::raft_log::LedgerUpdate;
 
 /// Maximum virtual time for any operation while a majority is available.
 const LIMIT: Duration = Duration::from_secs(60);

@@ -100,7 +100,7 @@ async fn no_command_of_an_entry_is_applied_twice() {
 
 #[tokio::test]
 async fn a_write_waits_until_the_disk_works_again() {
-    use crate::store::ledger::LedgerUpdate;
+    use crate::store::raft_log::LedgerUpdate;
     let dir = tempfile::tempdir().unwrap();
     let mut ledger = Ledger::open(dir.path(), Durability::Synced, 0).unwrap();
     ledger.break_disk();

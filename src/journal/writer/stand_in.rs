@@ -6,10 +6,11 @@ use std::time::{Duration, Instant};
 use rusqlite::Result;
 
 use super::{Pace, Writer};
-use crate::commit::{claim, date_ms};
+use crate::commit::date_ms;
 use crate::journal::database::{Baggage, Database, FILE, is_damage};
 use crate::journal::{describe, files};
 use crate::model::journal::{Action, Entry};
+use crate::store::datadir::fence;
 
 /// A file that could not be written is tried again after this time.
 const RETRY: Duration = Duration::from_secs(10);
@@ -54,7 +55,7 @@ impl Writer {
 
     /// Leaves the database. Any statement may be the first to notice that its file has lost its place.
     pub(super) fn fail(&mut self, reason: &str, fault: Fault) {
-        let is_removed = |dir: &Path| claim::check(dir).is_ok() && dir.join(FILE).try_exists().is_ok_and(|is| !is);
+        let is_removed = |dir: &Path| fence::check(dir).is_ok() && dir.join(FILE).try_exists().is_ok_and(|is| !is);
         let stored_id = self.database.backlog.stored.last_id;
         let moved_after = stored_id - MOVED_ENTRIES;
         let (reason, fault, after_id) = match self.database.check_place() {

@@ -12,10 +12,10 @@ use rusqlite::Result;
 
 use super::{MAX_PORTION_BYTES, Writer};
 use crate::commit::date_ms;
-use crate::commit::room::JOURNAL_FILES;
 use crate::journal::database::{DAMAGED_FILE, Database};
 use crate::journal::describe;
 use crate::journal::trim::Sweep;
+use crate::store::budget::JOURNAL_FILES;
 
 const SIZE_CHECK: Duration = Duration::from_secs(1);
 /// Each of these checks stores the run time, even on a node at rest.

@@ -4,12 +4,12 @@ use super::{NodeMetrics, count_instances, flag, load};
 use crate::api::room::Quota;
 use crate::cluster::Cluster;
 use crate::cluster::figures::Calls;
-use crate::commit::room::Fullness;
 use crate::health::checks::params::CheckType;
 use crate::http::console::NACOS_VERSION;
 use crate::model::format;
 use crate::model::member::State;
 use crate::model::release::{COMMIT, VERSION};
+use crate::store::budget::Fullness;
 use crate::telemetry::page::Page;
 use crate::wire::member::state_word;
 

@@ -17,8 +17,8 @@ use super::{decode, read_copy, take, unreadable, unseal};
 use crate::error::Result;
 use crate::model::{Instance, InstanceKey, format};
 use crate::store::codec;
-use crate::store::folder::{Current, Folder};
-use crate::store::ledger::{LedgerUpdate, Snapshot};
+use crate::store::datadir::{Current, Folder};
+use crate::store::raft_log::{LedgerUpdate, Snapshot};
 
 /// The folder of the Raft log inside the data folder.
 pub(in crate::store) const FOLDER: &str = "protocol/raft/naming_persistent_service";

@@ -1,8 +1,8 @@
 //! Tests of compactions, which rewrite the log without outdated rows. Rows may change while a compaction runs.
 
 use super::*;
-use crate::store::compaction::MAX_GENERATIONS;
-use crate::store::room::{Live, on_disk};
+use crate::store::budget::{Live, on_disk};
+use crate::store::wal::compaction::MAX_GENERATIONS;
 
 /// Runs a whole compaction, which rewrites the log without outdated rows. `content` are the rows that the node holds in
 /// memory, and `change` is called after each step.

@@ -129,7 +129,7 @@ fn other_layouts_and_versions_are_refused_and_left_alone() {
     let of_version = |name: &str, version: u8| {
         let dir = dir.path().join(name);
         filled(&dir, &[instance("a", 1, 1.0)]);
-        let record = record::encode(version, 2, b"something else").unwrap().remove(0);
+        let record = wal::record::encode(version, 2, b"something else").unwrap().remove(0);
         // A damaged record must not hide the intact one behind it.
         edit(&dir.join("store-000001/db"), |bytes| bytes.extend(record[..record.len() - 1].iter().chain(&record)));
         fs::remove_file(dir.join("lock")).unwrap();
@@ -198,8 +198,8 @@ fn no_damage_goes_undetected_and_everything_readable_is_served() {
             let of = |content: &Content| {
                 content.keys().filter(|key| matches!(key, RowKey::Instance(key) if *key.service.name == *name)).count()
             };
-            let records =
-                memchr::memmem::find_iter(&bytes, &record::MAGIC).filter_map(|at| record::decode(&bytes[at..]));
+            let records = memchr::memmem::find_iter(&bytes, &wal::record::MAGIC)
+                .filter_map(|at| wal::record::decode(&bytes[at..]));
             let heads: Vec<_> = records.map(|(head, _)| head).filter(|head| head.batch == service + 1).collect();
             let has = |part| heads.iter().any(|head| head.part == part);
             let is_there = heads.first().is_some_and(|head| (0..head.parts).all(has));

@@ -1,7 +1,7 @@
 //! Tests of the log alone: which batches are valid after failures and power cuts.
 
 use super::*;
-use crate::store::log::LogReport;
+use crate::store::wal::LogReport;
 
 /// Opens the log in `dir` and makes it writable. Also returns the batches that it contained.
 fn begin(dir: &Path) -> (Log, LogReport, BTreeMap<u64, String>) {
@@ -10,7 +10,7 @@ fn begin(dir: &Path) -> (Log, LogReport, BTreeMap<u64, String>) {
         batches.insert(batch, String::from_utf8_lossy(bytes).into_owned());
         Ok(())
     };
-    let (mut log, found) = Log::open(dir, |folder| log::read(folder, &mut take)).unwrap();
+    let (mut log, found) = Log::open(dir, |folder| wal::read(folder, &mut take)).unwrap();
     log.begin_generation().unwrap();
     (log, found, batches)
 }

@@ -62,7 +62,7 @@ fn verify_says_what_is_wrong_with_the_folder_and_with_a_batch() {
     assert!(tools::verify(&job(dir.path())).unwrap().is_sound());
     fn flip_a_bit(dir: &Path) {
         edit(&dir.join("store-000001/db"), |bytes| {
-            let mark = memchr::memmem::find(bytes, &record::MAGIC).unwrap();
+            let mark = memchr::memmem::find(bytes, &wal::record::MAGIC).unwrap();
             bytes[mark + 40] ^= 1;
         });
     }

@@ -11,7 +11,8 @@ use super::{Job, behind};
 use crate::error::{Error, Result};
 use crate::model::configuration::{Record, RecordKey};
 use crate::model::{Row, format};
-use crate::store::{KEY_FILE, claim, replace_file};
+use crate::store::datadir::fence;
+use crate::store::{KEY_FILE, replace_file};
 
 const MISSING_KEY: &str = "the export lacks the key of the tokens, so a restore locks running clients out";
 
@@ -78,10 +79,10 @@ pub(super) fn token_key(dir: &Path) -> Result<Option<String>> {
 
 /// Like [`token_key`], for a running node whose folder may be away or hold another store.
 fn key_of_node(dir: &Path) -> Result<Option<String>> {
-    if claim::check(dir).is_ok() {
+    if fence::check(dir).is_ok() {
         return token_key(dir);
     }
-    let own = claim::read_own(&dir.join(KEY_FILE)).map_err(|error| Error::Storage(error.to_string()))?;
+    let own = fence::read_own(&dir.join(KEY_FILE)).map_err(|error| Error::Storage(error.to_string()))?;
     Ok(own.map(|bytes| String::from_utf8_lossy(&bytes).trim().to_owned()))
 }
 

@@ -15,7 +15,7 @@ use super::{Job, nacos};
 use crate::error::{Error, Result, one_line};
 use crate::model::Row;
 use crate::model::kind::RowKind;
-use crate::store::log::{self, Log};
+use crate::store::wal::{self, Log};
 use crate::store::{KEY_FILE, LEDGER_FOLDER, codec, format1, replace_file, upgrade};
 
 /// The result of [`import`]: where the rows came from and how many were stored.
@@ -95,7 +95,7 @@ impl Target {
             }
             Ok(())
         };
-        let (log, found) = Log::open(&job.dir, |folder| log::read(folder, &mut on_batch))?;
+        let (log, found) = Log::open(&job.dir, |folder| wal::read(folder, &mut on_batch))?;
         check_sound(&found.damage)?;
         let alive_ms =
             found.checkpoint.map(|checkpoint| checkpoint.alive_ms).filter(|ms| *ms > 0 && stored.count() > 0);

@@ -14,7 +14,7 @@ use super::{Bytes, Job, reading};
 use crate::error::Result;
 use crate::model::{RowKey, ServiceKey};
 use crate::store::codec;
-use crate::store::folder::Folder;
+use crate::store::datadir::Folder;
 
 /// The result of [`inspect`]: what the data folder of a node contains, how large the data are, and whether they are
 /// damaged. It can be printed as text or serialized as JSON.
@@ -113,7 +113,7 @@ fn service_of(key: &RowKey) -> Option<&ServiceKey> {
 
 /// Returns the size of a file, or of all files in a folder. A missing file has size 0.
 pub(super) fn bytes_of(path: &Path) -> u64 {
-    crate::store::folder::sum_of_files(path, fs::Metadata::len)
+    crate::store::datadir::sum_of_files(path, fs::Metadata::len)
 }
 
 impl fmt::Display for Inspection {

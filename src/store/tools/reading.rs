@@ -9,9 +9,9 @@ use super::kind::{Counts, count};
 use crate::error::{Error, Result};
 use crate::model::settings::SettingKey;
 use crate::model::{Row, RowKey};
-use crate::store::folder::Folder;
-use crate::store::lock::Lock;
-use crate::store::log::{self, LogReport};
+use crate::store::datadir::Folder;
+use crate::store::datadir::lock::Lock;
+use crate::store::wal::{self, LogReport};
 use crate::store::{codec, format1, upgrade};
 
 /// A running node may move data within a file while a command such as `nacre store verify` reads the file. The command
@@ -80,7 +80,7 @@ pub(super) fn read(job: &Job<'_>) -> Result<StoreContent> {
     loop {
         left -= 1;
         let (mut rows, mut batch, mut read_rows) = (Rows::default(), Vec::new(), 0);
-        let expected = log::last_checkpoint(&job.dir).map(|checkpoint| checkpoint.rows);
+        let expected = wal::last_checkpoint(&job.dir).map(|checkpoint| checkpoint.rows);
         let mut take = |row| {
             rows.apply(row);
             read_rows += 1;
@@ -96,7 +96,7 @@ pub(super) fn read(job: &Job<'_>) -> Result<StoreContent> {
                 found => found?,
             }
         } else {
-            log::read(&folder, &mut |_, bytes| {
+            wal::read(&folder, &mut |_, bytes| {
                 batch.clear();
                 codec::read(bytes, &mut batch)?;
                 batch.drain(..).try_for_each(&mut take)

@@ -29,11 +29,11 @@ use crate::os::files::open_to_sync;
 use crate::os::rights::{self, WithMode};
 use crate::os::sync::{sync_file, sync_folder};
 use crate::os::{locks, names};
-use crate::store::folder::{CURRENT, Current, Folder};
-use crate::store::ledger::{self, Ledger};
-use crate::store::lock::Lock;
-use crate::store::reader::Reader;
-use crate::store::{Durability, LEDGER_FOLDER, Options, Store, log};
+use crate::store::datadir::lock::Lock;
+use crate::store::datadir::{CURRENT, Current, Folder};
+use crate::store::raft_log::{self, Ledger};
+use crate::store::wal::reader::Reader;
+use crate::store::{Durability, LEDGER_FOLDER, Options, Store, wal};
 
 /// The name of a copy begins with this text.
 const COPY: &str = "nacre-compact-";
@@ -158,8 +158,8 @@ fn write_copy(job: &Job<'_>, copy: &Path) -> io::Result<()> {
 
 /// Writes the ledger in `from` without its outdated entries to `to`. Its snapshot is compact, and stays where it is.
 fn write_ledger(job: &Job<'_>, from: &Path, to: &Path) -> io::Result<()> {
-    let content = ledger::peek(from).map_err(io::Error::other)?;
-    let found = log::read(&Folder::at(from), &mut |_, _| Ok(())).map_err(io::Error::other)?;
+    let content = raft_log::peek(from).map_err(io::Error::other)?;
+    let found = wal::read(&Folder::at(from), &mut |_, _| Ok(())).map_err(io::Error::other)?;
     if content.records.is_empty() || !found.damage.is_empty() {
         // The next start keeps a damaged ledger for examination, and begins a new one.
         return Ok(());
@@ -190,7 +190,7 @@ fn wait_until_closed(folder: &Folder) -> io::Result<()> {
 /// Fails unless the disk of `dir` has room for the compacted logs in `copy`, once its old logs are removed.
 fn check_fit(dir: &Path, copy: &Path) -> io::Result<()> {
     let needed = log_bytes(copy, copy) + SPARE_BYTES;
-    let room = log_bytes(dir, copy) + log::free_bytes(dir).map_err(io::Error::other)?;
+    let room = log_bytes(dir, copy) + wal::free_bytes(dir).map_err(io::Error::other)?;
     if needed <= room {
         return Ok(());
     }
@@ -214,7 +214,7 @@ fn finish(job: &Job<'_>, copy: &Path, id: u64) -> io::Result<u64> {
             folder.remove(first)?;
         }
     }
-    ledger::snapshot::remove_unfinished(&dir.join(LEDGER_FOLDER));
+    raft_log::snapshot::remove_unfinished(&dir.join(LEDGER_FOLDER));
     for log in logs(copy) {
         let (from, to) = (Folder::at(&copy.join(log)), Folder::at(&dir.join(log)));
         copy_log(job, &from, &to, &if log.is_empty() { marker.clone() } else { to.path().join(CURRENT) })?;
@@ -224,7 +224,7 @@ fn finish(job: &Job<'_>, copy: &Path, id: u64) -> io::Result<u64> {
     (job.progress)("finishing", 0, None);
     names::rename(&marker, &dir.join(CURRENT))?;
     sync_folder(dir)?;
-    Ok(log::last_checkpoint(dir).unwrap_or_default().rows)
+    Ok(wal::last_checkpoint(dir).unwrap_or_default().rows)
 }
 
 /// Copies a log durably into a folder without generations. `current` is the file that takes the content of `CURRENT`.
@@ -262,7 +262,7 @@ fn copy_log(job: &Job<'_>, from: &Folder, to: &Folder, current: &Path) -> io::Re
 /// Fails unless `folder` has all batches that the log in `copy` should have.
 fn read_back(folder: &Folder, copy: &Folder) -> io::Result<()> {
     let damaged = |what: &dyn std::fmt::Debug| io::Error::other(format!("a log is not whole: {what:?}"));
-    let (Current::Names(begin), Some(end)) = (copy.current(), log::last_checkpoint(copy.path())) else {
+    let (Current::Names(begin), Some(end)) = (copy.current(), wal::last_checkpoint(copy.path())) else {
         return Err(damaged(&copy.path()));
     };
     let sources: Vec<_> = generations(folder)?.into_iter().map(|first| folder.source(first)).collect();

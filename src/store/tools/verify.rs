@@ -9,7 +9,7 @@ use super::texts::TextCheck;
 use super::{Job, incoming, reading};
 use crate::error::{Error, Result, one_line};
 use crate::store::format1;
-use crate::store::reader::LostBatches;
+use crate::store::wal::reader::LostBatches;
 
 /// The command `nacre store verify` lists at most this many damaged places in the stored data.
 const MAX_PLACES: usize = 100;

@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::process::Command;
 
 use super::*;
-use crate::store::ledger::{self, Content};
+use crate::store::raft_log::{self, Content};
 use crate::store::tests::job;
 use crate::store::tools;
 
@@ -38,7 +38,7 @@ fn rows(dir: &Path) -> Vec<String> {
 }
 
 fn raft_log(dir: &Path) -> Content {
-    ledger::peek(&dir.join(raft::FOLDER)).unwrap()
+    raft_log::peek(&dir.join(raft::FOLDER)).unwrap()
 }
 
 #[test]

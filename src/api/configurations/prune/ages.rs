@@ -11,9 +11,9 @@ use std::io::{ErrorKind, Write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use crate::commit::replace_file;
 use crate::model::configuration::Key;
 use crate::registry::Configurations;
+use crate::store::datadir::replace_file;
 
 const FILE: &str = "history.ages";
 const DAY_S: u64 = 86_400;

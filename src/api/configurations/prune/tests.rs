@@ -14,13 +14,13 @@ use super::ages::Ages;
 use super::rules::{Node, Pruner, Reason, expire};
 use crate::api::room::{Disk, Disks, Quota};
 use crate::commit::direct::carry_out_agreed;
-use crate::commit::room::{DiskLimits, Fullness};
 use crate::error::Result;
 use crate::model::Metadata;
 use crate::model::command::Command;
 use crate::model::configuration::{Condition, ConfigurationChange, Content, Draft, Key, Kind, Signature, Text};
 use crate::registry::Registry;
 use crate::settings::ConfigurationSettings;
+use crate::store::budget::{DiskLimits, Fullness};
 
 const DAY_S: u64 = 86_400;
 const SETTINGS: ConfigurationSettings = ConfigurationSettings { quota_bytes: 120_000, history_days: 3 };

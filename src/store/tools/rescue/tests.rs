@@ -6,8 +6,8 @@ use tempfile::TempDir;
 use super::*;
 use crate::model::Row;
 use crate::model::fixtures::role_row;
-use crate::store::ledger::{Content, LedgerUpdate, Snapshot};
-use crate::store::tail::Checkpoint;
+use crate::store::datadir::tail::Checkpoint;
+use crate::store::raft_log::{Content, LedgerUpdate, Snapshot};
 use crate::store::tests::{image, job};
 use crate::store::tools::{compact, compact_with_scratch};
 
@@ -45,10 +45,10 @@ fn member() -> TempDir {
 fn content(data: &Path) -> (Vec<Row>, [u64; 3], Content, Vec<u8>) {
     let (store, ledger) = (reading::read(&job(data)).unwrap(), data.join(LEDGER_FOLDER));
     assert!(store.found.damage.is_empty(), "{:?}", store.found.damage);
-    assert!(log::read(&Folder::at(&ledger), &mut |_, _| Ok(())).unwrap().damage.is_empty());
+    assert!(wal::read(&Folder::at(&ledger), &mut |_, _| Ok(())).unwrap().damage.is_empty());
     let Checkpoint { alive_ms, complete_ms, ahead_ms, .. } = store.found.checkpoint.unwrap();
     let (rows, snapshot) = (store.rows.0.into_values().collect(), fs::read(ledger.join("snapshot")).unwrap());
-    (rows, [alive_ms, complete_ms, ahead_ms], ledger::peek(&ledger).unwrap(), snapshot)
+    (rows, [alive_ms, complete_ms, ahead_ms], raft_log::peek(&ledger).unwrap(), snapshot)
 }
 
 /// Rescues the data in `home`, and returns what a kill would have left at each step.
@@ -77,7 +77,7 @@ fn after_a_kill_at_any_step_no_node_starts_on_a_part_and_the_same_command_finish
                 assert!(refusal.message().contains("Run `nacre store compact "), "step {step}: {refusal}");
             }
             // This is all that a release without rescues does. None of those runs on Windows.
-            let read = log::read(&Folder::at(&data), &mut |_, _| Ok(()));
+            let read = wal::read(&Folder::at(&data), &mut |_, _| Ok(()));
             assert!(cfg!(windows) || matches!(read, Err(Error::Setup(_))), "step {step}");
         } else {
             assert!(content(&data) == expected, "step {step}");

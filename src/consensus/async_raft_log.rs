@@ -1,0 +1,138 @@
+//! Lets asynchronous code use the [`Ledger`], which keeps the Raft log on disk.
+//!
+//! All operations of the ledger block until the disk has finished, so they run on separate threads. When a write fails,
+//! the whole ledger is written to a new file. This is repeated until it succeeds, and the caller of the write waits
+//! meanwhile.
+
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+
+use super::Inner;
+use super::snapshot::Snapshots;
+use super::types::{Fault, write_fault};
+use crate::model::format::{self, Level};
+use crate::store::budget::{self, Room};
+use crate::store::raft_log::{Content, Ledger, LedgerUpdate};
+
+/// Operators filter by this released target.
+const LOG: &str = "nacre::consensus::async_ledger";
+
+/// Shortest and longest pause between two attempts to write the Raft log to a new file after a failure.
+const HEAL_BACKOFF: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(2));
+
+/// The pause between two looks at the files of the Raft log.
+const WATCH_PAUSE: Duration = Duration::from_secs(1);
+
+/// Writes the Raft log anew if its files vanish. A member of an idle cluster has no write that would notice that, and
+/// would lose its vote and its identity at the next start. Nor does it have a write that would sync the last entries.
+pub(super) async fn watch(inner: Weak<Inner>) {
+    loop {
+        tokio::time::sleep(WATCH_PAUSE).await;
+        let ledger = inner.upgrade().map(|inner| inner.base.ledger.clone());
+        let Some(ledger) = ledger.filter(AsyncLedger::is_on_disk) else { return };
+        if ledger.with_healing(|log| log.check_in_place().and_then(|()| log.sync())).await.is_err() {
+            return;
+        }
+    }
+}
+
+/// The [`Ledger`], which keeps the Raft log on disk, for use from asynchronous code. Clones share the same ledger. All
+/// operations fail after it has been closed.
+#[derive(Clone)]
+pub(super) struct AsyncLedger {
+    ledger: Arc<Mutex<Option<Ledger>>>,
+    snapshots: Arc<Snapshots>,
+    /// Why the log can't be written at present.
+    failure: Arc<Mutex<Option<Arc<str>>>>,
+    is_on_disk: bool,
+}
+
+impl AsyncLedger {
+    pub(super) fn new(ledger: Ledger, room: Arc<Room>) -> Self {
+        let is_on_disk = ledger.is_on_disk();
+        let snapshots = Arc::new(Snapshots::new(ledger.snapshots().clone(), room));
+        Self { ledger: Arc::new(Mutex::new(Some(ledger))), snapshots, failure: Arc::default(), is_on_disk }
+    }
+
+    pub(super) fn failure(&self) -> Option<Arc<str>> {
+        self.failure.lock().clone()
+    }
+
+    pub(super) fn room(&self) -> &Room {
+        &self.snapshots.room
+    }
+
+    pub(super) fn is_on_disk(&self) -> bool {
+        self.is_on_disk
+    }
+
+    async fn with<T: Send + 'static>(&self, work: impl FnOnce(&mut Ledger) -> T + Send + 'static) -> Result<T, Fault> {
+        let ledger = self.ledger.clone();
+        let work = move || ledger.lock().as_mut().map(work);
+        let done = if self.is_on_disk { tokio::task::spawn_blocking(work).await.map_err(write_fault)? } else { work() };
+        done.ok_or_else(|| write_fault("the Raft log is closed"))
+    }
+
+    /// Writes Raft log entries and records, and returns when they are on disk. A record is a small named value, such as
+    /// this node's vote.
+    pub(super) async fn write(&self, writing: LedgerUpdate) -> Result<(), Fault> {
+        self.write_at(format::BASE, writing).await
+    }
+
+    /// Like [`write`](Self::write), for entries that only a program with this format level can read.
+    pub(super) async fn write_at(&self, level: Level, writing: LedgerUpdate) -> Result<(), Fault> {
+        let write = move |ledger: &mut Ledger| {
+            ledger.raise_level(level);
+            ledger.write(writing)
+        };
+        self.with_healing(write).await
+    }
+
+    /// Runs `work`. If that fails, writes the whole log anew until it succeeds.
+    async fn with_healing(
+        &self,
+        work: impl FnOnce(&mut Ledger) -> Result<(), String> + Send + 'static,
+    ) -> Result<(), Fault> {
+        let Err(reason) = self.with(work).await? else { return Ok(()) };
+        let reason = budget::with_advice(&reason);
+        *self.failure.lock() = Some(reason.as_str().into());
+        tracing::error!(target: LOG, reason, "can't write the Raft log; this node takes no part in its group until that works");
+        let mut pause = HEAL_BACKOFF.0;
+        loop {
+            tokio::time::sleep(pause).await;
+            match self.with(Ledger::rewrite).await? {
+                Ok(()) => break,
+                Err(reason) => tracing::warn!(target: LOG, reason, "still can't write the Raft log"),
+            }
+            pause = (pause * 2).min(HEAL_BACKOFF.1);
+        }
+        *self.failure.lock() = None;
+        tracing::warn!(target: LOG, "the Raft log can be written again");
+        Ok(())
+    }
+
+    pub(super) fn snapshots(&self) -> &Snapshots {
+        &self.snapshots
+    }
+
+    /// Returns a copy of the Raft log and of the values that are stored beside it, such as this node's vote.
+    pub(super) async fn content(&self) -> Result<Content, Fault> {
+        self.with(|ledger| ledger.content().clone()).await
+    }
+
+    /// Closes the files of the Raft log, and waits until the log can be opened again.
+    pub(super) async fn close(&self) {
+        self.snapshots.give_up_arrival().await;
+        let ledger = self.clone();
+        // This only fails if closing the Raft log panics. Nothing more can be done then, so ignore the error.
+        let _ = tokio::task::spawn_blocking(move || drop(ledger.take())).await;
+    }
+
+    /// Takes the open Raft log out of this handle. After that, neither the handle nor its clones can be used. Returns
+    /// `None` if the log has been closed before.
+    pub(super) fn take(&self) -> Option<Ledger> {
+        self.ledger.lock().take()
+    }
+}

@@ -1,0 +1,139 @@
+//! Finds the generations of a log, and reads and writes the file `CURRENT`.
+//!
+//! A *generation* is one sled database, in a folder that is named after its first batch. The log consists of the
+//! generation that `CURRENT` names and all later ones. Earlier generations are leftovers of a compaction.
+
+use std::fs::{self, File};
+use std::io::{self, Write};
+use std::path::PathBuf;
+
+use super::{ASIDE, CURRENT, CURRENT_NEW, DB_FILE, Folder, GENERATION, explained, fence, free_name, parse, utc};
+use crate::error::{Error, Result};
+use crate::os::files::open_folder;
+use crate::os::names;
+use crate::os::sync::{sync_file, sync_folder};
+use crate::store::targets;
+
+/// The content of the file `CURRENT`. It names the folder with which the log begins, such as `store-000058`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::store) enum Current {
+    Missing,
+    Unreadable,
+    Names(u64),
+}
+
+/// A data file of the log. `first` is the number of the first batch in it. A batch is a group of data that were written
+/// together.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(in crate::store) struct Source {
+    pub(in crate::store) first: u64,
+    pub(in crate::store) path: PathBuf,
+}
+
+impl Folder {
+    /// Returns the path of the file `tail`. It holds the number of the last batch (group of rows) that was stored
+    /// completely.
+    pub(in crate::store) fn tail(&self) -> PathBuf {
+        self.dir.join("tail")
+    }
+
+    /// The log is stored in several folders, which are named after the number of their first batch. Returns the name of
+    /// the folder that begins with batch `first`, for example `store-000058`.
+    pub(in crate::store) fn name(first: u64) -> String {
+        format!("{GENERATION}{first:06}")
+    }
+
+    /// Returns the path of the log folder that begins with batch number `first`, for example `data/store-000058`.
+    pub(in crate::store) fn generation(&self, first: u64) -> PathBuf {
+        self.dir.join(Self::name(first))
+    }
+
+    /// The log is stored in folders with names such as `store-000058`, where 58 is the number of the first batch in the
+    /// folder. Returns these numbers in ascending order.
+    pub(in crate::store) fn generations(&self) -> Result<Vec<u64>> {
+        let unreadable = |error| {
+            Error::Setup(format!(
+                "the data folder {} can't be read: {}",
+                self.dir.display(),
+                explained(&error, &self.dir)
+            ))
+        };
+        let entries = match fs::read_dir(&self.dir) {
+            Ok(entries) => entries,
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
+            Err(error) => return Err(unreadable(error)),
+        };
+        let mut found: Vec<u64> = entries.filter_map(|entry| parse(entry.ok()?.file_name().to_str()?)).collect();
+        found.sort_unstable();
+        Ok(found)
+    }
+
+    /// Returns the data file of the log folder that begins with batch number `first`. For batch 58, its path is
+    /// `data/store-000058/db`.
+    pub(in crate::store) fn source(&self, first: u64) -> Source {
+        Source { first, path: self.generation(first).join(DB_FILE) }
+    }
+
+    /// Returns all data files of the log, the oldest one first.
+    pub(in crate::store) fn sources(&self) -> Result<Vec<Source>> {
+        Ok(self.generations()?.into_iter().map(|first| self.source(first)).collect())
+    }
+
+    /// Returns the total size of the log's data files in bytes.
+    pub(in crate::store) fn file_bytes(&self) -> u64 {
+        let sources = self.sources().unwrap_or_default();
+        sources.iter().map(|source| fs::metadata(&source.path).map_or(0, |file| file.len())).sum()
+    }
+
+    /// Reads the file `CURRENT`.
+    pub(in crate::store) fn current(&self) -> Current {
+        match fs::read_to_string(self.dir.join(CURRENT)) {
+            Ok(text) => text.strip_suffix('\n').and_then(parse).map_or(Current::Unreadable, Current::Names),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Current::Missing,
+            Err(_) => Current::Unreadable,
+        }
+    }
+
+    /// Notes in the file `CURRENT` that the log now begins with batch number `first`, and returns when this is on disk.
+    /// Folders with earlier batches are ignored from then on. After an error the log begins where it did before.
+    pub(in crate::store) fn set_current(&self, first: u64) -> io::Result<()> {
+        fence::check(&self.dir)?;
+        let new = self.dir.join(CURRENT_NEW);
+        let mut file = File::create(&new)?;
+        writeln!(file, "{}", Self::name(first))?;
+        sync_file(&file)?;
+        drop(file);
+        let dir = open_folder(&self.dir)?;
+        fence::check(&self.dir)?;
+        names::rename(&new, &self.dir.join(CURRENT))?;
+        if let Err(error) = sync_file(&dir) {
+            tracing::warn!(target: targets::DATADIR, "{} can't be synced: {error}", self.dir.display());
+        }
+        Ok(())
+    }
+
+    /// Removes the log folder that begins with batch number `first`, for example `data/store-000058`, if it exists.
+    pub(in crate::store) fn remove(&self, first: u64) -> io::Result<()> {
+        match names::remove_folder(&self.generation(first)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            other => other,
+        }
+    }
+
+    /// Renames a damaged folder of the log, so that people can examine it later. Returns the new path.
+    pub(in crate::store) fn move_aside(&self, first: u64, wall_now_ms: u64) -> io::Result<PathBuf> {
+        let aside = free_name(&self.dir, &format!("{ASIDE}{}-{}", utc(wall_now_ms), Self::name(first)));
+        names::rename(&self.generation(first), &aside)?;
+        sync_folder(&self.dir)?;
+        Ok(aside)
+    }
+
+    /// Returns the paths of all damaged folders that earlier starts have renamed and kept for examination.
+    pub(in crate::store) fn damaged_generations(&self) -> Vec<PathBuf> {
+        let entries = fs::read_dir(&self.dir).into_iter().flatten().filter_map(Result::ok);
+        let is_aside = |entry: &fs::DirEntry| entry.file_name().to_string_lossy().starts_with(ASIDE);
+        let mut found: Vec<PathBuf> = entries.filter(is_aside).map(|entry| entry.path()).collect();
+        found.sort();
+        found
+    }
+}

@@ -1,0 +1,59 @@
+//! Locks a data folder, so that only one process at a time can write to it.
+
+use std::fs::File;
+use std::io::Read;
+use std::path::Path;
+
+use super::unusable;
+use crate::error::{Error, Result};
+use crate::os::files::is_same_file;
+use crate::os::locks::{self, LockedFile};
+
+const NAME: &str = "lock";
+
+/// The lock on a data folder. It is released when this value is dropped, and by the operating system when the process
+/// dies.
+#[derive(Debug)]
+pub(in crate::store) struct Lock(Option<LockedFile>);
+
+/// Whether a process has locked the data folder `dir`.
+pub(crate) fn is_locked(dir: &Path) -> bool {
+    Lock::is_held(dir)
+}
+
+impl Lock {
+    /// Locks the folder `dir`. If another process holds the lock, the error names that process.
+    pub(in crate::store) fn take(dir: &Path) -> Result<Self> {
+        let path = dir.join(NAME);
+        let Some(mut file) = LockedFile::take(&path).map_err(|error| unusable(dir, &error))? else {
+            let mut holder = String::new();
+            // The process ID is only used in the error message, so a failure to read it doesn't matter.
+            let _ = File::open(&path).and_then(|file| file.take(20).read_to_string(&mut holder));
+            let holder = holder.trim();
+            let holder = if holder.is_empty() { String::new() } else { format!(" (process {holder})") };
+            return Err(Error::Setup(format!(
+                "the data folder {} is in use by another process{holder}",
+                dir.display()
+            )));
+        };
+        // Write the ID of this process to the lock file. Other processes show the ID in their error message when they
+        // find the folder locked. The write may fail on a full disk, which does no harm.
+        let _ = file.fill(&format!("{}\n", std::process::id()));
+        Ok(Self(Some(file)))
+    }
+
+    pub(in crate::store) fn release(&mut self) {
+        self.0 = None;
+    }
+
+    /// Whether a process has locked the folder `dir`. This check changes nothing.
+    pub(in crate::store) fn is_held(dir: &Path) -> bool {
+        locks::is_locked(&dir.join(NAME))
+    }
+
+    /// Whether the locked file still exists in `dir`. It doesn't when somebody has removed the folder or mounted
+    /// another disk over it.
+    pub(in crate::store) fn is_in_place(&self, dir: &Path) -> bool {
+        self.0.as_ref().is_some_and(|locked| is_same_file(locked.file(), &dir.join(NAME)))
+    }
+}

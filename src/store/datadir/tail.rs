@@ -1,0 +1,239 @@
+//! Records in the file `tail` which batch of a log was synced last, and when the node was last alive.
+//!
+//! A log that has lost its last batches looks like a shorter log without damage. To detect such a loss, nacre writes
+//! the number of each batch to this file. It only does so after the batch is on disk, because the system may write this
+//! file back first. A power cut would then look like damage.
+//!
+//! The file has two slots of 80 bytes, which are written alternately. If a crash interrupts a write, the other slot is
+//! still valid. The file never grows, so it can be written even when the disk is full. Between the slots lies the
+//! *signature* of the run that has opened the file. It only serves that run to recognize its files after a remount.
+//!
+//! A node at rest seldom writes the file. In between, a [`Pulse`] says for how long the newer slot has stayed true.
+
+use std::fs::{File, OpenOptions};
+use std::io;
+use std::path::Path;
+
+use parking_lot::Mutex;
+
+use crate::os::files::{AtOffset, is_same_file};
+use crate::os::liveness::Pulse;
+use crate::os::sync::{sync_content, sync_file, sync_folder};
+
+const MAGIC: &[u8; 8] = b"NACRETL2";
+const SLOT_BYTES: usize = 80;
+/// The file `tail` has two slots of 80 bytes, which are written alternately. This is the distance between their
+/// beginnings in bytes. The slots are in different disk sectors of 512 bytes, so an interrupted write damages only one
+/// of them.
+const SLOT_DISTANCE: u64 = 512;
+const SIGNATURE_AT: u64 = 256;
+/// These letters follow the checksum of a slot if their flags are set. Releases up to 0.4.0 ignore them and write zeros.
+const RUNNING: u8 = b'R';
+const HAS_NOTE: u8 = b'N';
+
+/// The content of the file `tail`. It says where the log ends and when the node was last running.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(in crate::store) struct Checkpoint {
+    /// Number of the last batch (group of rows) that was stored completely.
+    pub(in crate::store) batch: u64,
+    /// After a restart or a failed write, the log continues in a new file. This is the number of the first batch in
+    /// that file. The older files may contain failed batches with this number or a higher one, which are ignored.
+    pub(in crate::store) cut: u64,
+    /// Number of rows that the node held in memory when this checkpoint was written. The next start uses the number
+    /// only as an estimate.
+    pub(in crate::store) rows: u64,
+    /// Number of rows in the log, including outdated ones that later rows replace. It may be off by the rows of one
+    /// batch.
+    pub(in crate::store) logged_rows: u64,
+    /// When the node last noted that it was running, in Unix milliseconds.
+    pub(in crate::store) alive_ms: u64,
+    /// The last time at which the disk contained all rows of the node, in Unix milliseconds. While writes to the disk
+    /// fail, this time stays the same.
+    pub(in crate::store) complete_ms: u64,
+    /// All nodes of a cluster share a clock. This is the number of milliseconds by which the shared clock was ahead of
+    /// this machine's clock when this checkpoint was written.
+    pub(in crate::store) ahead_ms: u64,
+    /// Whether the node ran on after `alive_ms`, instead of closing the store.
+    pub(in crate::store) is_running: bool,
+    /// See [`Store::vouch_for_note`](super::Store::vouch_for_note).
+    pub(in crate::store) has_note: bool,
+}
+
+/// The result of reading the file `tail`, which says where the log ends.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::store) enum TailState {
+    Missing,
+    Unreadable,
+    Valid(Checkpoint),
+}
+
+/// The open file `tail`, which says where the log ends.
+#[derive(Debug)]
+pub(in crate::store) struct Tail {
+    file: File,
+    written: Mutex<Written>,
+}
+
+/// What this process has written to the tail.
+#[derive(Debug)]
+struct Written {
+    /// The content of each slot. It is unknown after an error, because the disk may then show an earlier one.
+    slots: [Option<(u64, Checkpoint)>; 2],
+    /// Number of times that the file was written. The file has two slots, which are written alternately, and each write
+    /// also stores this number in its slot. So the slot with the higher number is the newer one.
+    count: u64,
+    pulse: Pulse,
+}
+
+impl Tail {
+    /// Reads the file `tail` at `path`, which says where the log ends. The file contains the last two versions of this
+    /// information, and the newer one is returned.
+    pub(in crate::store) fn read(path: &Path) -> TailState {
+        match File::open(path) {
+            // An empty file is left behind when the very first start is interrupted.
+            Ok(file) if file.metadata().is_ok_and(|file| file.len() == 0) => TailState::Missing,
+            Ok(file) => newest(&file).map_or(TailState::Unreadable, |(count, checkpoint)| {
+                let later = Pulse::read(path, &slot_body(count, &checkpoint));
+                TailState::Valid(later.map_or(checkpoint, |ms| Checkpoint {
+                    alive_ms: ms,
+                    complete_ms: ms,
+                    ..checkpoint
+                }))
+            }),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => TailState::Missing,
+            Err(_) => TailState::Unreadable,
+        }
+    }
+
+    /// Opens or creates the file `tail` at `path` and writes `checkpoint` to it. The file holds two copies, so that one
+    /// of them remains valid when a write is interrupted. Returns when both copies are on disk.
+    pub(in crate::store) fn open(path: &Path, checkpoint: &Checkpoint) -> io::Result<Self> {
+        let file = OpenOptions::new().read(true).write(true).create(true).truncate(false).open(path)?;
+        let written =
+            Written { slots: [None; 2], count: newest(&file).map_or(0, |(count, _)| count), pulse: Pulse::default() };
+        let tail = Self { file, written: Mutex::new(written) };
+        tail.write(checkpoint)?;
+        tail.write(checkpoint)?;
+        sync_file(&tail.file)?;
+        path.parent().map_or(Ok(()), sync_folder)?;
+        Ok(tail)
+    }
+
+    pub(in crate::store) fn sign(&self, signature: u128) -> io::Result<()> {
+        self.file.write_whole_at(&signature.to_le_bytes(), SIGNATURE_AT)
+    }
+
+    /// Returns the signature in the file at `path`.
+    pub(super) fn signature(path: &Path) -> Option<u128> {
+        let mut bytes = [0; 16];
+        File::open(path).ok()?.read_all_at(&mut bytes, SIGNATURE_AT).ok()?;
+        Some(u128::from_le_bytes(bytes))
+    }
+
+    /// Writes `checkpoint` to the older one of the two slots in the file, without waiting for the disk. A file that
+    /// [is overwritten](Self::is_overwritten) stays as it is.
+    pub(in crate::store) fn write(&self, checkpoint: &Checkpoint) -> io::Result<()> {
+        if self.is_overwritten() {
+            return Ok(());
+        }
+        let mut written = self.written.lock();
+        written.count += 1;
+        let Written { slots: [even, odd], count, .. } = &mut *written;
+        let (slot, at) = if count.is_multiple_of(2) { (even, 0) } else { (odd, SLOT_DISTANCE) };
+        let result = self.file.write_whole_at(&encode(*count, checkpoint), at);
+        *slot = result.is_ok().then_some((*count, *checkpoint));
+        result
+    }
+
+    /// Notes that the last checkpoint is still true and complete at `now_ms`, without writing to the file, whose path is
+    /// `path`. Returns `false` if that is not possible.
+    pub(in crate::store) fn prolong(&self, path: &Path, now_ms: u64) -> bool {
+        let mut written = self.written.lock();
+        let last = written.slots.into_iter().flatten().find(|(count, _)| *count == written.count);
+        last.is_some_and(|(count, checkpoint)| written.pulse.write(path, &slot_body(count, &checkpoint), now_ms))
+    }
+
+    /// Writes a pulse that prolongs no checkpoint. If the next start finds it, the machine has not gone down.
+    pub(in crate::store) fn begin_pulse(&self, path: &Path) {
+        self.written.lock().pulse.write(path, &[], 0);
+    }
+
+    /// Waits until everything that was written to the file is on disk.
+    pub(in crate::store) fn sync(&self) -> io::Result<()> {
+        sync_content(&self.file).inspect_err(|_| self.written.lock().slots = [None; 2])
+    }
+
+    /// Whether `path` leads to this file.
+    pub(in crate::store) fn is_at(&self, path: &Path) -> bool {
+        is_same_file(&self.file, path)
+    }
+
+    /// Whether the tail of another store has been copied into this file. Mere damage doesn't count.
+    pub(in crate::store) fn is_overwritten(&self) -> bool {
+        let written = self.written.lock();
+        let mut pairs = written.slots.into_iter().zip(slots(&self.file));
+        drop(written);
+        // The checksum doesn't cover the flags, so damage can change them.
+        let checked = |(count, checkpoint)| (count, Checkpoint { is_running: false, has_note: false, ..checkpoint });
+        // A disk that has lost a write also shows other content, but then it fails the sync.
+        pairs.any(|(own, found)| own.zip(found).is_some_and(|(own, found)| checked(own) != checked(found)))
+            && self.sync().is_ok()
+    }
+}
+
+/// Reads both slots with one system call, because every batch does this.
+fn slots(file: &File) -> [Option<(u64, Checkpoint)>; 2] {
+    let mut both = [0; SLOT_DISTANCE as usize + SLOT_BYTES];
+    let is_whole = file.read_all_at(&mut both, 0).is_ok();
+    [0, SLOT_DISTANCE].map(|at| {
+        let slot = both.get_mut(at as usize..)?.first_chunk_mut()?;
+        if !is_whole {
+            // The file is cut off or has a bad sector, which may have spared this slot.
+            file.read_all_at(slot, at).ok()?;
+        }
+        decode(slot)
+    })
+}
+
+fn newest(file: &File) -> Option<(u64, Checkpoint)> {
+    slots(file).into_iter().flatten().max_by_key(|(count, _)| *count)
+}
+
+fn slot_body(count: u64, checkpoint: &Checkpoint) -> Vec<u8> {
+    let mut slot = MAGIC.to_vec();
+    let Checkpoint { batch, cut, rows, logged_rows, alive_ms, complete_ms, ahead_ms, .. } = *checkpoint;
+    for number in [count, batch, cut, rows, logged_rows, alive_ms, complete_ms, ahead_ms] {
+        slot.extend(number.to_be_bytes());
+    }
+    slot
+}
+
+fn encode(count: u64, checkpoint: &Checkpoint) -> Vec<u8> {
+    let mut slot = slot_body(count, checkpoint);
+    slot.extend(crc32fast::hash(&slot).to_be_bytes());
+    slot.extend([RUNNING * u8::from(checkpoint.is_running), HAS_NOTE * u8::from(checkpoint.has_note)]);
+    slot.resize(SLOT_BYTES, 0);
+    slot
+}
+
+fn decode(slot: &[u8; SLOT_BYTES]) -> Option<(u64, Checkpoint)> {
+    let (body, rest) = slot.split_first_chunk::<72>()?;
+    let (crc, flags) = rest.split_first_chunk::<4>()?;
+    if crc32fast::hash(body) != u32::from_be_bytes(*crc) {
+        return None;
+    }
+    let mut numbers = body.strip_prefix(MAGIC)?.as_chunks::<8>().0.iter().map(|chunk| u64::from_be_bytes(*chunk));
+    let count = numbers.next()?;
+    let checkpoint = Checkpoint {
+        batch: numbers.next()?,
+        cut: numbers.next()?,
+        rows: numbers.next()?,
+        logged_rows: numbers.next()?,
+        alive_ms: numbers.next()?,
+        complete_ms: numbers.next()?,
+        ahead_ms: numbers.next()?,
+        is_running: flags.first() == Some(&RUNNING),
+        has_note: flags.get(1) == Some(&HAS_NOTE),
+    };
+    Some((count, checkpoint))
+}

@@ -1,0 +1,380 @@
+//! Keeps numbered batches in an append-only log on disk. A batch is a run of bytes, and the log doesn't know what the
+//! bytes mean. There are two such logs, each in a folder of its own: one holds the rows of the registry, the other one
+//! belongs to Raft.
+//!
+//! The log consists of *generations*. A generation is one sled database, and its folder is named after the number of
+//! its first batch. Only one process ever writes to a generation, and later processes only read it. A new generation
+//! begins at every start, after every failed write, and for every compaction:
+//!
+//! ```text
+//!  store-000001        store-000058        store-000103
+//!  batches 1..57       batches 58..102     batches 103..          <- written now
+//!  ^ CURRENT                                          ^ tail
+//! ```
+//!
+//! The file `CURRENT` names the first generation of the log, and the file `tail` holds the number of the last
+//! synced batch. Two rules decide which batches count after a crash:
+//!
+//! 1. **A batch counts only in the generation where its number belongs.** A refused batch may have reached the disk
+//!    nevertheless. The next generation reuses its number, which makes the leftover invalid. Until then the tail says
+//!    where the valid batches end.
+//! 2. **All batches from `CURRENT` to `tail` must be readable.** A missing one is reported as damage. Batches after the
+//!    tail may not have reached the disk. They are used up to the first gap.
+//!
+//! A compaction begins a new generation, copies everything that is still valid to it, verifies the copy, and then calls
+//! [`Log::drop_older`]. The older generations stay valid until then, so an interrupted compaction does no harm.
+
+mod append;
+mod checkpoints;
+pub(super) mod compaction;
+mod draft;
+pub(super) mod newest;
+pub(super) mod pending;
+pub(super) mod reader;
+mod reading;
+pub(super) mod record;
+mod remount;
+pub(super) mod replay;
+pub(super) mod sled;
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use self::sled::Engine;
+use super::datadir::fence::{self, Claim};
+use super::datadir::lock::Lock;
+use super::datadir::tail::{Checkpoint, Tail};
+use super::datadir::{Current, Folder, explained, unusable};
+use super::{format1, targets};
+use crate::error::Result;
+use crate::model::format::{self, Level};
+use crate::os::files::{Space, open_to_sync};
+use crate::os::names;
+use crate::os::sync::sync_content;
+use reader::Reader;
+pub(crate) use reading::of_later_level;
+pub(super) use reading::{Generations, LogReport, last_checkpoint, read};
+
+/// A new file of the log is only begun when the disk has at least this many free bytes. With less space, one of the
+/// next writes would fail anyway.
+const MIN_FREE_BYTES: u64 = 1 << 20;
+/// This empty file shows that the log has held configurations, even if damage has taken every record that says so.
+pub(super) const CONFIGURATIONS_MARK: &str = "has-configurations";
+
+/// While a compaction is unfinished, this file holds the number of its first batch. It only saves work: the data are
+/// complete with any number, and without the file.
+const COPY_MARK: &str = "compacting";
+
+/// The condition of the log's older files, to which nothing is written any more.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum OlderGenerations {
+    Sound,
+    /// A sync has failed or the folder had vanished. Data that look stored may therefore be missing on the disk.
+    Doubtful,
+    /// Some of the stored data are missing or unreadable. The damaged files are kept, so that people can examine them.
+    Damaged,
+}
+
+/// A log to which batches (groups of rows that are stored together) can be written. Errors are plain texts. After an
+/// error the log refuses all batches until [`begin_generation`](Self::begin_generation) succeeds.
+#[derive(Debug)]
+pub(super) struct Log {
+    folder: Folder,
+    /// The database to which batches are written. It is `None` until [`begin_generation`](Self::begin_generation) is
+    /// called, and again after a failure.
+    engine: Option<Engine>,
+    /// Number of the first batch in the folder to which the log writes now. A batch is a group of data that are written
+    /// together. The folder is named after this number, for example `store-000058`.
+    first: u64,
+    /// Batches of data are numbered. This is the number that the next one will get.
+    next: u64,
+    /// Number of the last batch that is certain to have reached the operating system.
+    last: u64,
+    /// The format level with which new records are marked. It never falls.
+    level: Level,
+    older: OlderGenerations,
+    tail: Option<Arc<Tail>>,
+    checkpoint: Checkpoint,
+    /// The checkpoint that [`note_alive`](Self::note_alive) has written last.
+    noted: Checkpoint,
+    synced_tail: u64,
+    claim: Arc<Claim>,
+    /// The size of all generations when [`make_way`](Self::make_way) last read them.
+    examined_bytes: u64,
+    lock: Lock,
+}
+
+impl Log {
+    /// Locks the folder and calls `read_all`, which should read the log with the function [`read`]. The log accepts no
+    /// batches until [`begin_generation`](Self::begin_generation) is called.
+    ///
+    /// # Errors
+    /// [`Error::Setup`](crate::error::Error::Setup) when the folder can't be used, another process has locked it, or
+    /// another version of nacre wrote it. The files are left unchanged.
+    pub(super) fn open(dir: &Path, read_all: impl FnOnce(&Folder) -> Result<LogReport>) -> Result<(Self, LogReport)> {
+        let folder = Folder::at(dir);
+        folder.create()?;
+        let lock = Lock::take(dir)?;
+        let claim = names::finish_interrupted(dir)
+            .and_then(|()| Claim::take(&folder))
+            .map_err(|error| unusable(dir, &error))?;
+        let found = read_all(&folder)?;
+        draft::remove_abandoned(&folder);
+        if found.created || !found.damage.is_empty() {
+            folder.end_series();
+        }
+        let checkpoint = found.checkpoint.unwrap_or_default();
+        let last = found.last.max(checkpoint.batch);
+        let older = if found.lost.is_empty() { OlderGenerations::Sound } else { OlderGenerations::Damaged };
+        let log = Self {
+            folder,
+            engine: None,
+            first: last + 1,
+            next: last + 1,
+            last,
+            level: found.level.max(format::BASE),
+            older,
+            tail: None,
+            checkpoint: Checkpoint { batch: last, cut: last + 1, ..checkpoint },
+            noted: Checkpoint::default(),
+            synced_tail: last,
+            claim,
+            examined_bytes: 0,
+            lock,
+        };
+        Ok((log, found))
+    }
+
+    /// Begins a new generation, which is a new folder with an empty database. The log accepts batches from then on.
+    /// This is necessary after each start and after each failure. It fails while another store is in the folder, or
+    /// its disk is away.
+    pub(super) fn begin_generation(&mut self) -> Result<(), String> {
+        if self.engine.take().is_some_and(|engine| engine.sync().is_err()) {
+            self.mark_doubtful();
+        }
+        self.follow_remount().map_err(|error| error.to_string())?;
+        self.claim.renew().inspect_err(|_| self.make_way()).map_err(|error| error.to_string())?;
+        if !self.lock.is_in_place(self.folder.path()) {
+            self.mark_doubtful();
+            // After a remount, the path may lead to the very file that is locked.
+            self.lock.release();
+            self.lock = Lock::take(self.folder.path()).map_err(|error| error.message().to_owned())?;
+        }
+        if self.tail.take_if(|tail| !tail.is_at(&self.folder.tail())).is_some() {
+            self.mark_doubtful();
+        }
+        // An earlier process may have been killed before its last batches were on disk, so that only the operating
+        // system has them. Sync them now, before newer batches follow.
+        self.sync_older().map_err(|error| {
+            self.mark_doubtful();
+            format!("the log can't be synced: {error}")
+        })?;
+        // A sound tail needs no space, and has to get the time even if no generation can begin. A damaged one stays until
+        // the damage can be stored.
+        if last_checkpoint(self.folder.path()).is_some() {
+            self.open_tail()?;
+        }
+        let free = free_bytes(self.folder.path())?;
+        if free < MIN_FREE_BYTES {
+            return Err(format!("no space left on the device: {free} bytes are free"));
+        }
+        self.remove_stale_generations().map_err(|error| self.unwritable("a generation", &error))?;
+        let create = || Engine::create(&self.folder.generation(self.next)).map_err(std::io::Error::other);
+        let engine = self.claim.change(self.next, create).map_err(|error| error.to_string())?;
+        engine.insert_marker(format1::later_schema())?;
+        self.open_tail()?;
+        if !matches!(self.folder.current(), Current::Names(_)) && self.older != OlderGenerations::Doubtful {
+            let oldest = self.folder.generations().unwrap_or_default().first().copied().unwrap_or(self.next);
+            self.folder.set_current(oldest).map_err(|error| self.unwritable("CURRENT", &error))?;
+        }
+        self.first = self.next;
+        self.engine = Some(engine);
+        Ok(())
+    }
+
+    fn open_tail(&mut self) -> Result<(), String> {
+        if self.tail.is_none() {
+            self.tail =
+                Some(self.claim.open_tail(&self.checkpoint).map_err(|error| self.unwritable("the tail", &error))?);
+        }
+        Ok(())
+    }
+
+    fn unwritable(&self, what: &str, error: &std::io::Error) -> String {
+        format!("{what} can't be written: {}", explained(error, self.folder.path()))
+    }
+
+    /// Whether the disk is so full that one of the next writes will fail.
+    pub(super) fn lacks_space(&self) -> bool {
+        free_bytes(self.folder.path()).is_ok_and(|free| free < MIN_FREE_BYTES)
+    }
+
+    /// Removes folders that an interrupted start or compaction has left behind, because new folders will need their
+    /// names. Some of these folders may contain intact data that can't be used, because earlier data are missing. Such
+    /// a folder is renamed instead, so that people can recover the data.
+    fn remove_stale_generations(&self) -> std::io::Result<()> {
+        for later in self.folder.generations().unwrap_or_default().into_iter().filter(|first| *first >= self.next) {
+            let reader = Reader::scan(&[self.folder.source(later)], 0);
+            if reader.is_ok_and(|mut reader| reader.last() <= self.next) {
+                self.remove(later)?;
+            } else {
+                let aside = self.move_aside(later, self.checkpoint.alive_ms)?;
+                let aside = aside.display();
+                tracing::error!(target: targets::WAL, moved_aside = %aside, "some batches follow a lost one, so they are kept but not used");
+            }
+        }
+        Ok(())
+    }
+
+    fn remove(&self, first: u64) -> std::io::Result<()> {
+        self.claim.change(first, || self.folder.remove(first))
+    }
+
+    fn move_aside(&self, first: u64, wall_now_ms: u64) -> std::io::Result<PathBuf> {
+        self.claim.change(first, || self.folder.move_aside(first, wall_now_ms))
+    }
+
+    fn sync_older(&self) -> std::io::Result<()> {
+        let sources = self.folder.sources().unwrap_or_default();
+        sources
+            .iter()
+            .filter(|source| source.path.exists())
+            .try_for_each(|source| sync_content(&open_to_sync(&source.path)?))
+    }
+
+    /// Whether the log accepts batches. After a failed write it doesn't, until
+    /// [`begin_generation`](Self::begin_generation) has succeeded.
+    pub(super) fn is_writable(&self) -> bool {
+        self.engine.is_some()
+    }
+
+    /// Notes that the older files of the log may have lost some data. [`needs_copy`](Self::needs_copy) then returns
+    /// true.
+    pub(super) fn mark_doubtful(&mut self) {
+        self.older = self.older.max(OlderGenerations::Doubtful);
+    }
+
+    /// Lets tests make the next write or sync fail.
+    #[cfg(test)]
+    pub(super) fn faults(&self) -> &self::sled::InjectedFaults {
+        &self.engine.as_ref().unwrap().faults
+    }
+
+    /// Makes the log behave as after a failed write.
+    #[cfg(test)]
+    pub(super) fn fail(&mut self) {
+        let _ = self.close_on_error(Err("failed as asked".to_owned()));
+    }
+
+    /// Whether the older files of the log may have lost some data. If so, the caller must write all data again to the
+    /// newest file.
+    pub(super) fn needs_copy(&self) -> bool {
+        self.older != OlderGenerations::Sound
+    }
+
+    /// Marks all further records with at least `level`, so that releases which don't know this level refuse the log.
+    /// Call this before data of that level are appended.
+    pub(super) fn raise_level(&mut self, level: Level) {
+        if self.level < format::CONFIGURATIONS && level >= format::CONFIGURATIONS && self.has_folder() {
+            let path = self.folder.path().join(CONFIGURATIONS_MARK);
+            match std::fs::File::create(&path) {
+                Ok(_) => fence::note_file(&path),
+                Err(error) => {
+                    tracing::warn!(target: targets::WAL, %error, "the file {CONFIGURATIONS_MARK} can't be created")
+                }
+            }
+        }
+        self.level = self.level.max(level);
+    }
+
+    pub(super) fn level(&self) -> Level {
+        self.level
+    }
+
+    /// Returns a handle for the newest generation. Batches that are written after this call don't belong to it.
+    pub(super) fn written_generation(&self) -> Generations {
+        self.generations_from(self.first)
+    }
+
+    /// Returns a handle for the generation that begins with the batch `first`, and for all later ones.
+    pub(super) fn generations_from(&self, first: u64) -> Generations {
+        let mut sources = self.folder.sources().unwrap_or_default();
+        sources.retain(|source| source.first >= first);
+        Generations { sources, first, last: self.last }
+    }
+
+    /// Begins the generation of a compaction, and returns the number of its first batch.
+    pub(super) fn begin_copy(&mut self) -> Result<u64, String> {
+        self.begin_generation()?;
+        if let Err(error) = std::fs::write(self.folder.path().join(COPY_MARK), format!("{}\n", self.first)) {
+            tracing::warn!(target: targets::WAL, %error, "the file {COPY_MARK} can't be written");
+        }
+        Ok(self.first)
+    }
+
+    /// Returns the generations of a compaction that is running or was interrupted.
+    pub(super) fn unfinished_copy(&self) -> Option<Generations> {
+        let first: u64 = std::fs::read_to_string(self.folder.path().join(COPY_MARK)).ok()?.trim().parse().ok()?;
+        let follows = matches!(self.folder.current(), Current::Names(current) if current < first);
+        (follows && self.folder.generation(first).exists()).then(|| self.generations_from(first))
+    }
+
+    /// Lets the next compaction begin anew.
+    pub(super) fn forget_copy(&self) {
+        if !self.has_folder() {
+            return;
+        }
+        // The file is usually missing. If it can't be removed, a later compaction checks its generations again.
+        let _ = std::fs::remove_file(self.folder.path().join(COPY_MARK));
+    }
+
+    /// Makes the log begin with batch `first` and removes all older folders, because the newest one has a copy of all
+    /// valid data. Damaged folders are renamed and not removed, and their new paths are returned. It does no harm if an
+    /// old folder can't be removed, because newer rows replace its rows.
+    ///
+    /// # Errors
+    /// The reason why the file `CURRENT` can't be written. Nothing has been removed then.
+    pub(super) fn drop_older(&mut self, first: u64, wall_now_ms: u64) -> Result<Vec<PathBuf>, String> {
+        // The older folders will be removed now, so the newest folder will have the only copy of the data. First sync
+        // the file `tail`, which holds the number of the last batch. If this copy loses batches, the next start then
+        // notices it.
+        self.sync_tail();
+        self.folder.set_current(first).map_err(|error| format!("CURRENT can't be written: {error}"))?;
+        self.forget_copy();
+        let mut aside = Vec::new();
+        for older in self.folder.generations().unwrap_or_default().into_iter().filter(|older| *older < first) {
+            let gone = match self.older {
+                OlderGenerations::Damaged => self.move_aside(older, wall_now_ms).map(|path| aside.push(path)),
+                OlderGenerations::Sound | OlderGenerations::Doubtful => self.remove(older),
+            };
+            if let Err(error) = gone {
+                // This folder remains, so keep the newer ones too. They may record that some rows in this folder were
+                // removed. Without these records, the next start would restore the removed rows.
+                tracing::warn!(target: targets::WAL, "{} is no longer needed but can't be removed: {error}", Folder::name(older));
+                break;
+            }
+        }
+        self.older = OlderGenerations::Sound;
+        Ok(aside)
+    }
+
+    /// Gives up the newest folder of the log and all batches in it. This is called when the valid data couldn't be
+    /// copied to it. The older folders then remain in use.
+    pub(super) fn abandon_generation(&mut self) {
+        self.engine = None;
+        self.last = self.first - 1;
+        self.checkpoint.batch = self.checkpoint.batch.min(self.last);
+        self.discard_uncertain();
+    }
+
+    /// Returns the total size of the log's files in bytes, and the number of folders in which they are.
+    pub(super) fn size(&self) -> (u64, usize) {
+        (self.folder.file_bytes(), self.folder.generations().map_or(0, |generations| generations.len()))
+    }
+}
+
+/// Returns the free space on the disk of `dir` in bytes.
+pub(super) fn free_bytes(dir: &Path) -> Result<u64, String> {
+    let found = Space::of(dir).map_err(|error| format!("the free space can't be determined: {error}"))?;
+    Ok(found.free_bytes)
+}

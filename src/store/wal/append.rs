@@ -1,0 +1,112 @@
+//! Appends batches to the newest generation, and makes them durable.
+//!
+//! ```text
+//!  append: in sled's buffer -> flush: survives a kill -> record: survives a power cut, and the tail has its number
+//! ```
+//!
+//! Any error closes the generation, because nobody knows then which of its last batches are on the disk.
+
+use super::sled::Engine;
+use super::{Log, record};
+use crate::store::datadir::Folder;
+use crate::store::targets;
+
+impl Log {
+    /// Adds `batches` to the buffer of the database: either all of them or none. A crash can lose them until
+    /// [`flush`](Self::flush) or [`record`](Self::record) has been called.
+    pub(in crate::store) fn append<'b>(&mut self, batches: impl IntoIterator<Item = &'b [u8]>) -> Result<(), String> {
+        // A copy onto the folder may have filled the open file of the engine with the batches of another store.
+        if self.tail.as_ref().is_some_and(|tail| tail.is_overwritten()) {
+            self.check_in_place()?;
+        }
+        let (mut records, mut next) = (Vec::new(), self.next);
+        for batch in batches {
+            records.extend(record::encode(self.level, next, batch).ok_or("the batch is too large")?);
+            next += 1;
+        }
+        let inserted = self.engine()?.insert(records);
+        self.close_on_error(inserted)?;
+        self.next = next;
+        Ok(())
+    }
+
+    /// Hands all batches to the operating system, so that they survive if this process is killed.
+    pub(in crate::store) fn flush(&mut self) -> Result<(), String> {
+        let flushed = self.engine()?.flush();
+        self.close_on_error(flushed)?;
+        self.last = self.next - 1;
+        Ok(())
+    }
+
+    /// Hands all added batches to the operating system, and checks that their file is still in its place. If
+    /// `is_synced` is true, also waits until they are on disk, and writes the number of the last one to the file `tail`.
+    /// The next start then notices if one is missing.
+    pub(in crate::store) fn record(&mut self, is_synced: bool) -> Result<(), String> {
+        let engine = self.engine()?;
+        let settled = engine.flush().and_then(|()| if is_synced { engine.sync() } else { Ok(()) });
+        self.close_on_error(settled)?;
+        if !self.engine()?.is_in_place() {
+            self.check_in_place()?;
+        }
+        self.last = self.next - 1;
+        if is_synced {
+            self.checkpoint.batch = self.last;
+            self.write_checkpoint();
+        }
+        Ok(())
+    }
+
+    /// The file `tail` says where the log ends. Returns true if more data have been written since the last update of
+    /// `tail`.
+    pub(in crate::store) fn has_unrecorded_batches(&self) -> bool {
+        self.checkpoint.batch + 1 < self.next
+    }
+
+    /// Whether a batch has been recorded without a sync since the last one with a sync.
+    pub(in crate::store) fn has_unsynced(&self) -> bool {
+        self.checkpoint.batch < self.last
+    }
+
+    /// See [`Engine::prepare_for_more`].
+    pub(in crate::store) fn prepare_for_more(&mut self, rows: u64) {
+        self.engine.iter_mut().for_each(|engine| engine.prepare_for_more(rows));
+    }
+
+    pub(super) fn engine(&self) -> Result<&Engine, String> {
+        self.engine.as_ref().ok_or_else(|| "an earlier write has failed".to_owned())
+    }
+
+    /// Closes the database if `result` is an error. Nobody knows then which of the last batches are on disk. So all
+    /// batches since the last successful flush become invalid.
+    pub(super) fn close_on_error(&mut self, result: Result<(), String>) -> Result<(), String> {
+        if result.is_err()
+            && let Some(engine) = self.engine.take()
+        {
+            // After a failed write, earlier data may be missing on the disk too. Another sync shows whether they are
+            // there. If the sync fails, `mark_doubtful` makes the store write all its data again.
+            if engine.sync().is_err() || !engine.is_in_place() {
+                self.mark_doubtful();
+            }
+            // Windows may not remove a generation that is open.
+            drop(engine);
+            self.discard_uncertain();
+        }
+        result
+    }
+
+    /// Gives up all batches (pieces of data) that may not have reached the operating system. The next batches get the
+    /// same numbers. The next start then ignores the older batches with these numbers.
+    pub(super) fn discard_uncertain(&mut self) {
+        self.next = self.last + 1;
+        self.checkpoint.cut = self.next;
+        self.write_checkpoint();
+        self.sync_checkpoint();
+        // Remove the newest folder of the log if it contains no valid data.
+        if self.first == self.next
+            && self.has_folder()
+            && let Err(error) = self.remove(self.first)
+        {
+            tracing::warn!(target: targets::WAL, "{} is unused but can't be removed: {error}", Folder::name(self.first));
+        }
+    }
+}

@@ -1,0 +1,122 @@
+//! Adds any number of rows to a log, all or none, without holding them in memory.
+//!
+//! The rows go to a *draft*, a generation in a folder whose name no reader looks for. When the draft is complete and has
+//! been read back, one rename makes it the next generation. Its batches count from that moment, because batches after
+//! the tail are used up to the first gap.
+
+use std::io;
+use std::path::PathBuf;
+
+use super::sled::Engine;
+use super::{Generations, Log, record};
+use crate::model::Row;
+use crate::model::format::Level;
+use crate::os::names;
+use crate::os::sync::sync_folder;
+use crate::store::datadir::{DB_FILE, Folder, Source};
+use crate::store::{COPY_BATCH_BYTES, codec, format1, targets};
+
+const FOLDER: &str = "import.unfinished";
+
+/// Rows that are no part of the log yet. Dropping the draft removes them.
+pub(in crate::store) struct Draft {
+    engine: Engine,
+    place: Place,
+    /// The numbers of the first batch and of the one that is being filled.
+    first: u64,
+    next: u64,
+    batch: Vec<u8>,
+    level: Level,
+    rows: u64,
+}
+
+/// The folder of a draft.
+struct Place(PathBuf);
+
+impl Drop for Place {
+    fn drop(&mut self) {
+        // If the folder stays, the next process that opens the log removes it.
+        let _ = names::remove_folder(&self.0);
+    }
+}
+
+/// Removes the draft of a process that was killed. The caller holds the lock of `folder`.
+pub(super) fn remove_abandoned(folder: &Folder) {
+    match names::remove_folder(&folder.path().join(FOLDER)) {
+        Ok(()) => {
+            tracing::warn!(target: targets::DRAFT, "an import into the data folder was interrupted, so none of its rows is there")
+        }
+        Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+        Err(error) => {
+            tracing::warn!(target: targets::DRAFT, %error, "an import was interrupted, and its folder {FOLDER} can't be removed")
+        }
+    }
+}
+
+impl Draft {
+    pub(in crate::store) fn push(&mut self, row: &Row) -> Result<(), String> {
+        codec::push(&mut self.batch, row).map_err(|error| error.message().to_owned())?;
+        self.level = self.level.max(row.level());
+        self.rows += 1;
+        if self.batch.len() < COPY_BATCH_BYTES { Ok(()) } else { self.end_batch() }
+    }
+
+    fn end_batch(&mut self) -> Result<(), String> {
+        if !self.batch.is_empty() {
+            self.engine.insert(record::encode(self.level, self.next, &self.batch).ok_or("the batch is too large")?)?;
+            self.next += 1;
+            self.batch.clear();
+        }
+        Ok(())
+    }
+
+    /// Brings all rows to the disk, and reads them back.
+    fn settle(&mut self) -> Result<(), String> {
+        self.end_batch()?;
+        self.engine.flush()?;
+        self.engine.sync()?;
+        let sources = vec![Source { first: self.first, path: self.place.0.join(DB_FILE) }];
+        Generations { sources, first: self.first, last: self.next - 1 }.verify()
+    }
+}
+
+impl Log {
+    /// Begins a draft. The log must get no other batches until it has adopted the draft.
+    pub(in crate::store) fn begin_draft(&self) -> Result<Draft, String> {
+        let place = Place(self.folder.path().join(FOLDER));
+        let engine = Engine::create(&place.0)?;
+        engine.insert_marker(format1::later_schema())?;
+        Ok(Draft { engine, place, first: self.next, next: self.next, batch: Vec::new(), level: self.level, rows: 0 })
+    }
+
+    /// Appends `draft`. The log then has this many valid `rows`, of a node that last ran at `alive_ms`. `prepare` runs
+    /// when nothing but the rename is left to do. After an error, the log has none of the new rows.
+    pub(in crate::store) fn adopt(
+        &mut self,
+        mut draft: Draft,
+        (rows, alive_ms): (u64, u64),
+        prepare: impl FnOnce() -> Result<(), String>,
+    ) -> Result<(), String> {
+        draft.settle()?;
+        // Windows renames no folder with an open file in it.
+        drop(draft.engine);
+        // A start right after the rename must know how old the instances are.
+        (self.checkpoint.alive_ms, self.checkpoint.complete_ms) = (alive_ms, alive_ms);
+        // This writes CURRENT and the tail of a new log, and frees the name of the next generation.
+        self.begin_generation()?;
+        self.abandon_generation();
+        self.raise_level(draft.level);
+        prepare()?;
+        let (from, to) = (&draft.place.0, self.folder.generation(draft.first));
+        let rename = || {
+            names::rename(from, &to)?;
+            sync_folder(self.folder.path()).inspect_err(|_| drop(names::rename(&to, from)))
+        };
+        self.claim.change(draft.first, rename).map_err(|error| format!("{FOLDER} can't be renamed: {error}"))?;
+        (self.next, self.last) = (draft.next, draft.next - 1);
+        self.checkpoint.batch = self.last;
+        self.note_alive(rows, self.checkpoint.logged_rows + draft.rows, alive_ms, true);
+        self.sync_tail();
+        Ok(())
+    }
+}

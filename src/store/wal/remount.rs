@@ -1,0 +1,71 @@
+//! Reacts when the folder of a log is emptied, unmounted, mounted again or taken by another store.
+//!
+//! The fence of the folder tells these cases apart. The log adds what only its batches can show: whether a disk that
+//! is back has all of them, and whether another store is whole without them.
+
+use super::{Generations, Log, last_checkpoint};
+use crate::store::datadir::{Current, Folder, fence};
+use crate::store::targets;
+
+impl Log {
+    /// Fails when somebody has removed or replaced the files to which the log writes, or added those of another store.
+    pub(in crate::store) fn check_in_place(&mut self) -> Result<(), String> {
+        let (is_in_place, dir) = (self.engine()?.is_in_place(), self.folder.path());
+        let place = match fence::check(dir) {
+            Ok(()) if is_in_place => return Ok(()),
+            Ok(()) => Err(fence::vanished(dir)),
+            Err(error) => Err(error.to_string()),
+        };
+        self.mark_doubtful();
+        self.close_on_error(place)
+    }
+
+    /// Claims the folder again if its disk is back under another device number. It must have exactly the batches of this
+    /// log, because an earlier snapshot or the work of another node must stay untouched.
+    pub(super) fn follow_remount(&mut self) -> std::io::Result<()> {
+        let (true, Current::Names(first)) = (self.claim.may_be_remounted(), self.folder.current()) else {
+            return Ok(());
+        };
+        let has_no_more = last_checkpoint(self.folder.path()).is_some_and(|end| end.batch <= self.last);
+        if has_no_more && self.generations_from(first).verify().is_ok() { self.claim.take_again() } else { Ok(()) }
+    }
+
+    /// Renames this log's own generations if another store has been copied onto them and is whole without them. At the
+    /// next start, they would hide its batches with the same numbers.
+    pub(in crate::store) fn make_way(&mut self) {
+        let (leftovers, bytes) = (self.claim.leftovers(), self.folder.file_bytes());
+        let (Current::Names(first), Some(end)) = (self.folder.current(), last_checkpoint(self.folder.path())) else {
+            return;
+        };
+        // A copy that is under way may bring CURRENT last.
+        let is_begun = !leftovers.is_empty() && !leftovers.contains(&first);
+        if !is_begun || std::mem::replace(&mut self.examined_bytes, bytes) == bytes {
+            return;
+        }
+        let mut other = Generations { last: end.batch, ..self.generations_from(first) };
+        other.sources.retain(|source| !leftovers.contains(&source.first));
+        if other.verify().is_ok() {
+            self.engine = None;
+            for own in leftovers {
+                let move_aside = || self.folder.move_aside(own, self.checkpoint.alive_ms);
+                let moved_aside = self.claim.change_among_others(own, move_aside);
+                tracing::warn!(target: targets::WAL, ?moved_aside, "this node's own {} makes way for the other store", Folder::name(own));
+            }
+        }
+    }
+
+    /// Whether the log may change the files in its folder.
+    pub(super) fn has_folder(&self) -> bool {
+        fence::check(self.folder.path()).is_ok()
+    }
+
+    /// Whether another store is in the folder.
+    pub(in crate::store) fn is_displaced(&self) -> bool {
+        self.claim.check_alone().is_err()
+    }
+
+    /// Whether the path of the folder leads to another file system than that of the log.
+    pub(in crate::store) fn is_away(&self) -> bool {
+        self.claim.is_away()
+    }
+}
