@@ -121,7 +121,7 @@ impl Timer {
 
     fn run(&self, commit: &Commit, is_member: bool, is_new: bool, stop: &Receiver<()>) {
         let (every_ms, retry_ms) = (self.options.every_ms, self.options.every_ms.min(RETRY_MS));
-        let mut rounds = Rounds::new(&self.options, commit.room(), is_new.then(date_ms));
+        let mut rounds = Rounds::new(&self.options, commit.budget(), is_new.then(date_ms));
         let mut outcome = rounds.begin(date_ms()).map(Some);
         loop {
             self.publish(&rounds, &outcome);

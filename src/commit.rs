@@ -83,7 +83,7 @@ use crate::model::fact::Stamp;
 use crate::registry::{Change, Registry, RowCursor};
 /// Counters of reads and writes on disk.
 pub use crate::store::StoreStats;
-use crate::store::budget::Room;
+use crate::store::budget::DiskBudget;
 use crate::store::{self, Ending, Progress, RestoreReport, Store};
 use answers::Waiter;
 pub(crate) use answers::take_outcomes_together;
@@ -183,7 +183,7 @@ pub struct Commit {
     status: Arc<Status>,
     interceptor: Arc<OnceLock<Interceptor>>,
     time: Arc<ClusterTime>,
-    room: Arc<Room>,
+    budget: Arc<DiskBudget>,
     pub(crate) lookout: Arc<lookout::Lookout>,
     /// How the run before this one has ended.
     pub(crate) last_ending: Ending,
@@ -306,8 +306,8 @@ impl Commit {
     }
 
     /// Returns what the committer knows about the room on the disk.
-    pub(crate) fn room(&self) -> &Arc<Room> {
-        &self.room
+    pub(crate) fn budget(&self) -> &Arc<DiskBudget> {
+        &self.budget
     }
 
     /// Stops the thread that carries out all changes, after it has carried out the commands in the queue. The thread
@@ -390,7 +390,7 @@ pub(crate) fn start_feeding(
     let time = Arc::new(time);
     let (queue, requests) = sync_channel(options.queue_len);
     let status = Arc::new(Status::default());
-    let (stats, room) = (store.stats(), store.room().clone());
+    let (stats, budget) = (store.stats(), store.budget().clone());
     let last_ending = store.last_ending();
     let mut committer = Committer {
         registry,
@@ -413,7 +413,8 @@ pub(crate) fn start_feeding(
     let thread = std::thread::Builder::new().name("commit".into()).spawn(move || committer.run());
     let thread = thread.map_err(|e| Error::Setup(format!("can't start the committer thread: {e}")))?;
     let lookout = Arc::default();
-    let commit = Commit { queue, status, interceptor: Arc::default(), time, room, lookout, last_ending, author: None };
+    let commit =
+        Commit { queue, status, interceptor: Arc::default(), time, budget, lookout, last_ending, author: None };
     Ok(Started { commit, thread, restored, stats })
 }
 

@@ -69,10 +69,10 @@ use crate::commit::wall_now_ms;
 use crate::error::{Error, Result};
 use crate::model::command::Command;
 use crate::registry::Registry;
-use crate::store::budget::Room;
-use crate::store::raft_log::{self, Ledger};
+use crate::store::budget::DiskBudget;
+use crate::store::raft_log::{self, RaftLog};
 pub use alone::go_on_alone;
-use async_raft_log::AsyncLedger;
+use async_raft_log::AsyncRaftLog;
 use log::Log;
 pub use log::check_format;
 pub use message::GROUP;
@@ -89,7 +89,7 @@ pub(crate) use stored::stored_group;
 use types::{Id, Raft};
 
 /// Folder of the Raft log inside the data folder. Nacos uses the same name.
-pub const FOLDER: &str = crate::store::LEDGER_FOLDER;
+pub const FOLDER: &str = crate::store::RAFT_LOG_FOLDER;
 /// Maximum size in bytes of a message between members of the Raft group. A message contains up to about 4 MiB of log
 /// entries in Base64, or one part of a snapshot.
 pub const MAX_MESSAGE_BYTES: usize = 8 * 1024 * 1024;
@@ -173,7 +173,7 @@ struct Base {
     apply: Arc<dyn Apply>,
     outcomes: outcomes::Outcomes,
     registry: Arc<Registry>,
-    ledger: AsyncLedger,
+    raft_log: AsyncRaftLog,
     network: Network,
     config: Arc<openraft::Config>,
     dir: PathBuf,
@@ -209,9 +209,9 @@ impl Consensus {
         Self::start_in(Arc::default(), options, apply, registry, members, transport).await
     }
 
-    /// Like [`start`](Self::start), but the log and the snapshots share the `room` on the disk with the store.
+    /// Like [`start`](Self::start), but the log and the snapshots share the `budget` on the disk with the store.
     pub(crate) async fn start_in(
-        room: Arc<Room>,
+        budget: Arc<DiskBudget>,
         options: Options,
         apply: Arc<dyn Apply>,
         registry: Arc<Registry>,
@@ -225,29 +225,29 @@ impl Consensus {
             let (options, registry) = (options.clone(), registry.clone());
             move || open(&options, &registry)
         };
-        let ledger = tokio::task::spawn_blocking(opening).await;
-        let ledger = ledger.map_err(|fault| Error::Setup(format!("can't open the Raft log: {fault}")))??;
-        Self::start_on(ledger, room, options, apply, registry, members, transport).await
+        let raft_log = tokio::task::spawn_blocking(opening).await;
+        let raft_log = raft_log.map_err(|fault| Error::Setup(format!("can't open the Raft log: {fault}")))??;
+        Self::start_on(raft_log, budget, options, apply, registry, members, transport).await
     }
 
     async fn start_on(
-        ledger: Ledger,
-        room: Arc<Room>,
+        raft_log: RaftLog,
+        budget: Arc<DiskBudget>,
         options: Options,
         apply: Arc<dyn Apply>,
         registry: Arc<Registry>,
         members: Arc<Members>,
         transport: Arc<dyn Transport>,
     ) -> Result<Option<Self>> {
-        if members.is_alone() && Log::holds_nothing(ledger.content())? {
+        if members.is_alone() && Log::holds_nothing(raft_log.content())? {
             return Ok(None);
         }
-        let ledger = AsyncLedger::new(ledger, room);
-        let id = group::identity(&ledger).await?;
+        let raft_log = AsyncRaftLog::new(raft_log, budget);
+        let id = group::identity(&raft_log).await?;
         let network = Network::new(transport, members.clone(), id, Duration::from_millis(options.heartbeat_ms));
         let config = Arc::new(raft_config(&options)?);
         let outcomes = outcomes::Outcomes::default();
-        let base = Base { id, apply, outcomes, registry, ledger, network, config, dir: options.dir.clone() };
+        let base = Base { id, apply, outcomes, registry, raft_log, network, config, dir: options.dir.clone() };
         let running = base.run(options.rows_may_be_missing).await?;
         let (writer, writings) = mpsc::channel(WAITING);
         members.set_identity(running.cluster_identity());
@@ -337,7 +337,7 @@ impl Consensus {
 
     /// Returns why this node can't write its Raft log at present.
     pub(crate) fn log_failure(&self) -> Option<Arc<str>> {
-        self.inner.base.ledger.failure()
+        self.inner.base.raft_log.failure()
     }
 
     /// Returns whether the group has a leader, or has lost it so recently that a command waits for the next one.
@@ -418,7 +418,7 @@ impl Consensus {
             inner.may_be_succeeded.store(true, Ordering::Release);
             inner.wake.notify_one();
         }
-        let room = inner.base.ledger.room();
+        let budget = inner.base.raft_log.budget();
         match envelope.request {
             Request::GroupStatus => Response::GroupStatus(inner.group_status().await),
             _ if envelope.lineage != lineage => Response::AnotherGroup,
@@ -426,7 +426,7 @@ impl Consensus {
             // openraft stands still, and its queue of messages has no limit.
             _ if inner.condition.log_hangs.load(Ordering::Relaxed) => Response::Closed,
             // The leader sends the entries again. Heartbeats go on meanwhile.
-            Request::Append(request) if !request.entries.is_empty() && (room.is_overrun() || room.sits_out()) => {
+            Request::Append(request) if !request.entries.is_empty() && (budget.is_overrun() || budget.sits_out()) => {
                 Response::Closed
             }
             Request::Vote(_) if inner.is_copy(&envelope.from, envelope.id).await => Response::AnotherGroup,
@@ -438,7 +438,7 @@ impl Consensus {
             Request::Vote(request) => Response::Vote(raft.vote(request).await),
             Request::Snapshot(piece) => {
                 let patience = Duration::from_millis(inner.options.snapshot_timeout_ms);
-                inner.base.ledger.snapshots().answer(&raft, piece, patience).await
+                inner.base.raft_log.snapshots().answer(&raft, piece, patience).await
             }
             request => self.lead(request).await,
         }
@@ -468,7 +468,7 @@ impl Consensus {
         self.inner.wake.notify_one();
         let ending = async {
             self.inner.running.write().await.end().await;
-            self.inner.base.ledger.close().await;
+            self.inner.base.raft_log.close().await;
         };
         if tokio::time::timeout(CLOSE_LIMIT, ending).await.is_err() {
             tracing::warn!("closing the Raft log takes too long; giving up");
@@ -490,14 +490,14 @@ impl Consensus {
 /// Opens the Raft log. The log only contains the latest changes, and the rows in the store are the result of the
 /// earlier ones. If these rows are lost and there is no snapshot of them, the log is useless. It is then moved to
 /// another folder, and the node joins the Raft group as a new node.
-fn open(options: &Options, registry: &Registry) -> Result<Ledger> {
-    let open = || Ledger::open(&options.dir, options.durability, wall_now_ms());
-    let ledger = open()?;
+fn open(options: &Options, registry: &Registry) -> Result<RaftLog> {
+    let open = || RaftLog::open(&options.dir, options.durability, wall_now_ms());
+    let raft_log = open()?;
     let has_rows = !options.rows_may_be_missing && state_machine::has_position(registry);
-    if has_rows || !matches!(ledger.snapshots().open(), Ok(None)) || Log::holds_nothing(ledger.content())? {
-        return Ok(ledger);
+    if has_rows || !matches!(raft_log.snapshots().open(), Ok(None)) || Log::holds_nothing(raft_log.content())? {
+        return Ok(raft_log);
     }
-    drop(ledger);
+    drop(raft_log);
     let aside = raft_log::move_aside(&options.dir, "without-rows", wall_now_ms())?;
     tracing::error!(moved_aside = ?aside, "the data of the Raft log are lost; this node joins its group as a new node");
     open()
@@ -507,8 +507,8 @@ impl Base {
     /// Starts an instance of openraft that continues with the log on disk.
     async fn run(&self, rows_may_be_missing: bool) -> Result<Running> {
         let setup = |what: String| Error::Setup(format!("can't open the Raft log: {what}"));
-        let content = self.ledger.content().await.map_err(|fault| setup(fault.to_string()))?;
-        let log = Log::open(self.ledger.clone(), &content)?;
+        let content = self.raft_log.content().await.map_err(|fault| setup(fault.to_string()))?;
+        let log = Log::open(self.raft_log.clone(), &content)?;
         log.resign(self.id);
         self.outcomes.forget();
         let network = self.network.with(log.lineage());

@@ -47,7 +47,7 @@ use crate::model::journal::{Entry, Kind, Loss, Setback, Why};
 use crate::model::restart::RestoreReport;
 use crate::registry::Registry;
 use crate::store::Ending;
-use crate::store::budget::Room;
+use crate::store::budget::DiskBudget;
 pub(crate) use database::Database;
 pub(crate) use entries::{Filter, MAX_PAGE, Page, Visible};
 pub(crate) use lists::{Host, Look, Past, Timeline};
@@ -113,7 +113,7 @@ impl Journal {
     /// Starts the journal's thread. Call this right after the `registry` was `restored`, before anything changes it.
     pub(crate) fn start(
         options: Options,
-        (registry, room, feed): (Arc<Registry>, Arc<Room>, Arc<Feed>),
+        (registry, budget, feed): (Arc<Registry>, Arc<DiskBudget>, Arc<Feed>),
         restored: &RestoreReport,
         last_ending: Ending,
     ) -> Result<Self> {
@@ -128,7 +128,7 @@ impl Journal {
         let loss = if last_ending == Ending::Vanished && could_write { Why::Downtime } else { Why::Room };
         let start = writer::Start { present, entries, alive_ms: restored.last_alive_ms.unwrap_or_default(), loss };
         let shared_with_thread = shared.clone();
-        let run = move || Writer::run(options, (registry, room, shared_with_thread), start, &waiting);
+        let run = move || Writer::run(options, (registry, budget, shared_with_thread), start, &waiting);
         let thread = std::thread::Builder::new().name("journal".into()).spawn(run);
         *shared.thread.lock() =
             Some(thread.map_err(|error| Error::Setup(format!("can't start the journal: {error}")))?);

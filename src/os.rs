@@ -11,7 +11,8 @@
 //! | [`locks`] | the lock of a folder, and that of sled |
 //! | [`rights`] | modes and owners |
 //! | [`process`] | this process, its parent and children, and the figures of Linux about them |
-//! | [`pulse`] | a time that survives a kill without a write to the disk |
+//! | [`liveness`] | a time that survives a kill without a write to the disk |
+//! | [`mount`] | the file system that a path leads to |
 //! | [`signals`] | requests to stop and to reload |
 //! | [`network`] | ports, the name of the host, and the errors of sockets |
 //! | [`systemd`] | messages to the service manager |

@@ -15,7 +15,7 @@
 //! start notices that this batch is missing.
 //!
 //! Later rows replace earlier ones with the same key, so the log grows while the registry doesn't. It is therefore
-//! rewritten from time to time (`compaction`), and the disk always keeps the room for that (`room`).
+//! rewritten from time to time (`compaction`), and the disk always keeps the room for that (`budget`).
 //!
 //! [`Store`] belongs to the committer's thread, and its methods block on the disk. Four rules always hold:
 //!
@@ -23,7 +23,7 @@
 //! - After a failed write nobody knows what is on disk. The store then refuses writes until [`Store::start_generation`]
 //!   has begun a new file.
 //! - Damage is reported, and the damaged files are kept. Only the rows of damaged batches are lost.
-//! - Another store that appears in the folder stays untouched (`claim`), and so does a bare mount point (`mount`).
+//! - Another store that appears in the folder stays untouched (`fence`), and so does a bare mount point (`mount`).
 //!
 //! `spec/reliability.md`, sections 0 and 3, has the measurements behind these rules.
 
@@ -46,7 +46,9 @@ mod wal;
 #[doc(hidden)]
 pub mod ledger {
     #[doc(hidden)]
-    pub use super::raft_log::{Content, Ledger, LedgerUpdate, Shared, Snapshot, move_aside, name_beside};
+    pub use super::raft_log::{
+        Content, RaftLog as Ledger, RaftLogUpdate as LedgerUpdate, Shared, Snapshot, move_aside, name_beside,
+    };
 }
 
 use std::path::PathBuf;
@@ -57,8 +59,8 @@ use std::time::Instant;
 
 use crate::error::{Error, Result};
 use crate::model::Row;
-use budget::Room;
-use wal::Log;
+use budget::DiskBudget;
+use wal::Wal;
 use wal::compaction::Compactor;
 use wal::pending::Pending;
 use wal::replay::Replay;
@@ -75,7 +77,7 @@ pub(crate) use wal::of_later_level;
 pub(crate) use wal::sled::wait_until_closed;
 
 /// The folder of the Raft log, inside the data folder. Only members of a cluster have it.
-pub(crate) const LEDGER_FOLDER: &str = "protocol/raft/naming_persistent_service";
+pub(crate) const RAFT_LOG_FOLDER: &str = "protocol/raft/naming_persistent_service";
 
 /// A starting node decodes the rows in its log. If the total number of rows is more than this many times the number of
 /// valid rows, the node first searches the log for the valid rows. Then it decodes only these, which saves time.
@@ -95,7 +97,7 @@ const COPY_BATCH_BYTES: usize = 6_000;
 pub struct Store {
     options: Options,
     stats: Arc<StoreStats>,
-    room: Arc<Room>,
+    budget: Arc<DiskBudget>,
     /// `None` with [`Durability::Off`], which stores nothing.
     disk: Option<Disk>,
 }
@@ -103,7 +105,7 @@ pub struct Store {
 /// The state of a store that writes to disk. It doesn't exist with [`Durability::Off`].
 #[derive(Debug)]
 struct Disk {
-    log: Log,
+    log: Wal,
     pending: Pending,
     /// Number and size of all rows in the log, including outdated ones that later rows have replaced.
     totals: RowTotals,
@@ -183,7 +185,7 @@ impl Store {
         let stats = Arc::new(StoreStats::default());
         if options.durability == Durability::Off {
             let report = RestoreReport { created: true, ..RestoreReport::default() };
-            return Ok((Self { options, stats, room: Arc::default(), disk: None }, report));
+            return Ok((Self { options, stats, budget: Arc::default(), disk: None }, report));
         }
         let started = Instant::now();
         let old_damage = upgrade::run(&options.dir, progress)?;
@@ -196,7 +198,7 @@ impl Store {
             let dir = &options.dir;
             let reading = scope.spawn(move || {
                 let mut replay = Replay::new(sender);
-                let opened = Log::open(dir, |folder| replay.run(folder, skip_replaced));
+                let opened = Wal::open(dir, |folder| replay.run(folder, skip_replaced));
                 opened.map(|(log, found)| (log, found, replay.totals, replay.last_batch))
             });
             for group in decoded {
@@ -238,7 +240,7 @@ impl Store {
             synced_alive_ms: 0,
             wall_now_ms,
         };
-        Ok((Self { options, stats, room: Arc::new(Room::unmeasured()), disk: Some(disk) }, report))
+        Ok((Self { options, stats, budget: Arc::new(DiskBudget::unmeasured()), disk: Some(disk) }, report))
     }
 
     /// Begins a new generation of the log, which is a new folder with an empty database. The store then accepts writes.
@@ -382,7 +384,7 @@ impl Store {
                 disk.log.sync_tail();
             }
             self.stats.file_bytes.store(disk.log.size().0, Relaxed);
-            if self.room.survey().is_none() {
+            if self.budget.survey().is_none() {
                 self.stats.row_bytes.store(disk.totals.row_bytes(), Relaxed);
             }
         }
@@ -411,8 +413,8 @@ impl Store {
         self.stats.clone()
     }
 
-    pub(crate) fn room(&self) -> &Arc<Room> {
-        &self.room
+    pub(crate) fn budget(&self) -> &Arc<DiskBudget> {
+        &self.budget
     }
 }
 
@@ -431,7 +433,7 @@ impl Disk {
         }))?;
         let bytes = self.pending.byte_count() - bytes_before;
         self.totals.add(self.pending.rows() - rows_before, bytes);
-        self.compactor.weighing.appended += bytes.saturating_sub(of_configurations) as u64;
+        self.compactor.estimate.appended += bytes.saturating_sub(of_configurations) as u64;
         Ok(())
     }
 
@@ -466,7 +468,7 @@ impl Disk {
             self.last_sync_ms = self.wall_now_ms;
             if self.has_unsynced() {
                 self.write(WriteLevel::Synced, stats)?;
-                // The batch counts as one row, because a runway only saves bytes for small batches.
+                // The batch counts as one row, because a preallocation only saves bytes for small batches.
                 self.log.prepare_for_more(1);
             }
         } else if options.durability != Durability::Interval && self.pending.rows() > 0 {

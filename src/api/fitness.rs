@@ -90,7 +90,7 @@ pub(crate) fn pulse(app: &App) -> Pulse {
         applied: group.and_then(|group| group.applied),
         reaches,
         clock_ms: Some(wall_now_ms()),
-        disk: app.commit.room().limits(),
+        disk: app.commit.budget().limits(),
         is_stalled: app.unfit().is_some_and(|unfit| unfit.trouble == Trouble::Stalled),
         shared: Some(app.registry.shared_addresses()),
         awaits_clients: app.registry.awaits_clients(),
@@ -120,7 +120,7 @@ pub(crate) fn start(app: &Arc<App>) {
                 compare_clocks(&cluster.peers().links.clocks_ms(), signs.links.len() + 1);
             }
             let has_straggler = signs.links.iter().flatten().filter_map(Link::pulse).any(|pulse| pulse.is_catching_up);
-            app.commit.room().has_straggler.store(has_straggler, Relaxed);
+            app.commit.budget().has_straggler.store(has_straggler, Relaxed);
             let unfit = judge.look(&signs, looks * LOOK_MS);
             let before = std::mem::replace(&mut *app.state().unfit.write(), unfit.clone());
             let serious = |unfit: Option<Unfit>| Some(unfit?.trouble).filter(|trouble| *trouble != Trouble::Starting);

@@ -22,7 +22,7 @@ use crate::model::MAX_ROW_BYTES;
 use crate::model::command::Command;
 use crate::settings::OnFailure;
 pub(crate) use crate::store::budget::Survey;
-use crate::store::budget::{Bound, Fullness, NO_COMPACTION, Room, strain, with_advice};
+use crate::store::budget::{Bound, DiskBudget, Fullness, NO_COMPACTION, strain, with_advice};
 pub(super) use majority::{Disk, Disks};
 
 /// How long a publication waits in all for copies that only keep the folder small.
@@ -57,8 +57,8 @@ pub(crate) struct Quota {
 }
 
 impl Quota {
-    pub(crate) fn new(state: &NodeState, room: &Room) -> Self {
-        Self::within(state.configurations.settings.quota_bytes, &disks(state, room), room.live().others)
+    pub(crate) fn new(state: &NodeState, budget: &DiskBudget) -> Self {
+        Self::within(state.configurations.settings.quota_bytes, &disks(state, budget), budget.live().others)
     }
 
     /// Returns what `disks` leave of the `setting` beside so many bytes of other rows.
@@ -73,19 +73,19 @@ impl Quota {
     }
 }
 
-fn own_disk(room: &Room) -> Option<Disk> {
-    room.limits().map(|limits| Disk { limits, member: None })
+fn own_disk(budget: &DiskBudget) -> Option<Disk> {
+    budget.limits().map(|limits| Disk { limits, member: None })
 }
 
-fn disks(state: &NodeState, room: &Room) -> Disks {
-    state.disks.read().clone().unwrap_or_else(|| Disks::alone(own_disk(room)))
+fn disks(state: &NodeState, budget: &DiskBudget) -> Disks {
+    state.disks.read().clone().unwrap_or_else(|| Disks::alone(own_disk(budget)))
 }
 
 /// Works out what the disks of the members allow. Requests read the result, so call this several times a second.
 pub(super) fn compare_disks(app: &App) {
     let Some(cluster) = &app.cluster else { return };
-    let (links, others, room) = (&cluster.peers().links, app.members.others(), app.commit.room());
-    let (mut present, mut able) = (vec![own_disk(room)], 0);
+    let (links, others, budget) = (&cluster.peers().links, app.members.others(), app.commit.budget());
+    let (mut present, mut able) = (vec![own_disk(budget)], 0);
     for address in others.iter().map(|member| member.address()) {
         let (limits, is_able) = match links.get(&address) {
             Some(Link::Answers(pulse)) => (pulse.disk, !pulse.cannot_store),
@@ -96,19 +96,19 @@ pub(super) fn compare_disks(app: &App) {
         present.push(limits.map(|limits| Disk { limits, member: Some(address.into()) }));
         able += usize::from(is_able);
     }
-    room.is_dispensable.store(refuses(app) && able * 2 > others.len() + 1, Relaxed);
+    budget.is_dispensable.store(refuses(app) && able * 2 > others.len() + 1, Relaxed);
     *app.state().disks.write() = (!others.is_empty()).then(|| Disks::of_cluster(present, others.len() + 1));
 }
 
 /// Returns why this member can't keep up with its peers, if its disk is full.
 pub(super) fn lack_of_member(app: &App) -> Option<Arc<str>> {
-    let is_full = app.state().disks.read().is_some() && app.commit.room().fullness() == Fullness::Full;
+    let is_full = app.state().disks.read().is_some() && app.commit.budget().fullness() == Fullness::Full;
     (is_full && refuses(app)).then(|| with_advice(NO_COMPACTION).into())
 }
 
 impl App {
     pub(crate) fn quota(&self) -> Quota {
-        Quota::new(self.state(), self.commit.room())
+        Quota::new(self.state(), self.commit.budget())
     }
 }
 
@@ -122,12 +122,12 @@ pub(crate) struct StoreView {
 }
 
 pub(crate) fn store_view(app: &App) -> StoreView {
-    let (status, room) = (app.commit.status(), app.commit.room());
+    let (status, budget) = (app.commit.status(), app.commit.budget());
     StoreView {
         failure: status.failure(),
         rows: app.registry.row_count(),
         queued_writes: status.queue_len(),
-        survey: room.survey(),
+        survey: budget.survey(),
     }
 }
 
@@ -149,11 +149,11 @@ pub(crate) fn warn_if_small(app: &App, dir: &Path) {
 /// Fails if `command` adds so much to instances or services that a compaction might no longer fit. The room between the
 /// planned size and the largest one is reserved for them, however large the configurations are.
 pub(super) fn check_growth(app: &App, command: &Command) -> Result<()> {
-    let room = app.commit.room();
-    let (Disks { limiting, tight }, live) = (disks(app.state(), room), room.live());
+    let budget = app.commit.budget();
+    let (Disks { limiting, tight }, live) = (disks(app.state(), budget), budget.live());
     // Ephemeral instances need no majority. So while none can store, only the disk of this member counts.
-    let is_tight = tight.is_some() && room.fullness() != Fullness::Fits;
-    let limiting = if tight.is_some() { own_disk(room).filter(|_| !is_tight) } else { limiting };
+    let is_tight = tight.is_some() && budget.fullness() != Fullness::Fits;
+    let limiting = if tight.is_some() { own_disk(budget).filter(|_| !is_tight) } else { limiting };
     let is_over = |Disk { limits, .. }: &Disk, bytes: u64| {
         live.others.saturating_add(bytes) > limits.most.saturating_sub(limits.planned.min(live.texts + live.history))
     };
@@ -167,7 +167,8 @@ pub(super) fn check_growth(app: &App, command: &Command) -> Result<()> {
         return Ok(());
     }
     // Without any space, the committer gives the answer. Its failure also fails the readiness probe.
-    let is_up_to_store = app.commit.status().failure().is_some() || room.survey().is_some_and(|own| own.is_exhausted());
+    let is_up_to_store =
+        app.commit.status().failure().is_some() || budget.survey().is_some_and(|own| own.is_exhausted());
     let why = match (commit::growth(&app.registry, command), limiting) {
         (bytes, _) if bytes == 0 || is_up_to_store => return Ok(()),
         (_, None) => format!("the store takes no new instances or services: {}", with_advice(NO_COMPACTION)),
@@ -189,14 +190,14 @@ fn refuses(app: &App) -> bool {
 
 /// Lets a member that is catching up gain on a large publication.
 pub(super) async fn yield_to_stragglers(app: &App) {
-    if app.commit.room().has_straggler.load(Relaxed) {
+    if app.commit.budget().has_straggler.load(Relaxed) {
         sleep(STRAGGLER_PAUSE).await;
     }
 }
 
 /// Fails if no majority has the space for a publication. It `grows` if it adds to the current texts.
 fn check_publication(app: &App, grows: bool) -> Result<()> {
-    let Some(disk) = disks(app.state(), app.commit.room()).tight else { return Ok(()) };
+    let Some(disk) = disks(app.state(), app.commit.budget()).tight else { return Ok(()) };
     if refuses(app) && app.commit.status().failure().is_none() && (grows || disk.limits.fullness == Fullness::Full) {
         return Err(refusal(app, &with_advice(&format!("{NO_COMPACTION} on the disk of {}", disk.owner()))));
     }
@@ -206,16 +207,16 @@ fn check_publication(app: &App, grows: bool) -> Result<()> {
 /// Waits until the copies have caught up, so that the next command of a publication fits. The publication has waited
 /// long enough for a small folder at `patient_until`.
 pub(super) async fn wait_for_room(app: &App, patient_until: Instant, grows: bool) -> Result<()> {
-    let (room, began) = (app.commit.room(), Instant::now());
+    let (budget, began) = (app.commit.budget(), Instant::now());
     let mut last_busy = began;
     loop {
         check_publication(app, grows)?;
         let bound = if Instant::now() < patient_until { Bound::Data } else { Bound::Disk };
-        let can_copy = room.fullness() == Fullness::Fits && app.commit.status().failure().is_none();
-        if !can_copy || room.strain(bound) < strain::WAIT {
+        let can_copy = budget.fullness() == Fullness::Fits && app.commit.status().failure().is_none();
+        if !can_copy || budget.strain(bound) < strain::WAIT {
             return Ok(());
         }
-        if room.will_free() {
+        if budget.will_free() {
             last_busy = Instant::now();
         }
         if last_busy.elapsed() >= IDLE_WAIT || began.elapsed() >= LONG_WAIT {

@@ -20,7 +20,7 @@ use crate::os::names;
 use crate::os::rights::{WithMode, check_writable};
 use crate::os::sync::{if_supported, sync_file, sync_folder};
 use crate::store::SERIES_FILE;
-use crate::store::budget::Room;
+use crate::store::budget::DiskBudget;
 use crate::store::tools::{Bytes, check_importable};
 
 /// The name of an unfinished backup is its own between these two texts.
@@ -31,7 +31,7 @@ const SYNC_BYTES: usize = 4 << 20;
 /// What the timer remembers from one round to the next.
 pub(super) struct Rounds<'a> {
     options: &'a Options,
-    room: &'a Room,
+    budget: &'a DiskBudget,
     series: Series,
     /// Whether the data folder lacks the latest state of the series.
     is_unsaved: bool,
@@ -47,11 +47,11 @@ pub(super) struct Rounds<'a> {
 
 impl<'a> Rounds<'a> {
     /// Continues the series of the data folder, or begins one. `created_ms` is the date of a store that is new.
-    pub(super) fn new(options: &'a Options, room: &'a Room, created_ms: Option<u64>) -> Self {
+    pub(super) fn new(options: &'a Options, budget: &'a DiskBudget, created_ms: Option<u64>) -> Self {
         let series = options.data_dir.as_deref().and_then(Series::load).unwrap_or_else(|| Series::new(created_ms));
         Self {
             options,
-            room,
+            budget,
             series,
             is_unsaved: false,
             backups: Vec::new(),
@@ -266,11 +266,11 @@ impl<'a> Rounds<'a> {
             return Ok(());
         };
         let free = disk.free_bytes;
-        while self.room.awaits_first_survey() {
+        while self.budget.awaits_first_survey() {
             std::thread::sleep(Duration::from_millis(10));
         }
         let taken = self.backups.iter().map(|backup| backup.bytes).sum();
-        let (left, what) = match self.room.survey().filter(|_| self.is_on_data_disk()) {
+        let (left, what) = match self.budget.survey().filter(|_| self.is_on_data_disk()) {
             Some(survey) => (survey.left_for_backups(free, taken), "the disk of the data can spare"),
             None => (free, "its disk has"),
         };

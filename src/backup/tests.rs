@@ -8,7 +8,7 @@ use crate::model::Row;
 use crate::model::fixtures::{role_row, setting_row};
 use crate::model::settings::{Setting, SettingKey};
 use crate::os::files::change_time;
-use crate::store::budget::Room;
+use crate::store::budget::DiskBudget;
 use crate::store::{self, SERIES_FILE, Store};
 
 const HOUR: u64 = 3_600_000;
@@ -26,7 +26,7 @@ fn round(options: &Options, version: u64) -> Result<(), String> {
 }
 
 fn run(options: &Options, rows: Vec<Row>, now_ms: u64) -> Result<(), String> {
-    Rounds::new(options, &Room::default(), None).run(&Export::of_node(rows, false, None), now_ms)
+    Rounds::new(options, &DiskBudget::default(), None).run(&Export::of_node(rows, false, None), now_ms)
 }
 
 /// Returns a stored service. A backup that has this row twice can't be imported.
@@ -185,10 +185,10 @@ fn compressed_backups_stay_and_keep_their_series() {
 
 #[test]
 fn other_series_are_named_until_they_grow() {
-    let (home, room) = (tempfile::tempdir().unwrap(), Room::default());
+    let (home, budget) = (tempfile::tempdir().unwrap(), DiskBudget::default());
     let [own, gone, peer] = ["own", "gone", "peer"].map(|data| options(home.path(), data));
     [(&gone, 1), (&gone, 2), (&peer, 3), (&own, 4)].iter().for_each(|(node, version)| round(node, *version).unwrap());
-    let mut rounds = Rounds::new(&own, &room, None);
+    let mut rounds = Rounds::new(&own, &budget, None);
     rounds.begin(MIDNIGHT).unwrap();
     assert_eq!(rounds.idle_series().len(), 2);
     round(&peer, 5).unwrap();
@@ -216,9 +216,9 @@ fn members_share_a_folder_and_a_renamed_backup_stays() {
 
 #[test]
 fn the_interval_goes_on_across_restarts() {
-    let (home, room) = (tempfile::tempdir().unwrap(), Room::default());
+    let (home, budget) = (tempfile::tempdir().unwrap(), DiskBudget::default());
     let (options, older) = (options(home.path(), "data"), options(home.path(), "older"));
-    let wait = |options, created_ms, now_ms| Rounds::new(options, &room, created_ms).begin(now_ms).unwrap();
+    let wait = |options, created_ms, now_ms| Rounds::new(options, &budget, created_ms).begin(now_ms).unwrap();
     assert_eq!(wait(&older, None, MIDNIGHT), 0, "data without a backup get one at once");
     assert_eq!(wait(&options, Some(MIDNIGHT), MIDNIGHT), HOUR);
     assert_eq!(wait(&options, None, MIDNIGHT + 5), HOUR - 5);
@@ -230,9 +230,9 @@ fn the_interval_goes_on_across_restarts() {
 
 #[test]
 fn a_round_that_does_not_end_makes_the_backup_overdue() {
-    let (home, clock, room) = (tempfile::tempdir().unwrap(), AwakeClock::starting_at(0), Room::default());
+    let (home, clock, budget) = (tempfile::tempdir().unwrap(), AwakeClock::starting_at(0), DiskBudget::default());
     let timer = Timer::new(options(home.path(), "data"), clock.clone());
-    let rounds = Rounds::new(&timer.options, &room, None);
+    let rounds = Rounds::new(&timer.options, &budget, None);
     timer.publish(&rounds, &Ok(Some(HOUR)));
     clock.advance(2 * HOUR);
     assert_eq!(timer.trouble(), None);

@@ -360,7 +360,7 @@ fn a_full_queue_refuses_at_once() {
     let time = Arc::new(ClusterTime::new(0, 0, 0));
     let commit = Commit {
         lookout: Arc::default(),
-        room: Arc::default(),
+        budget: Arc::default(),
         queue,
         status: Arc::default(),
         interceptor: Arc::default(),

@@ -32,9 +32,9 @@ impl Committer {
 
     fn pause(&self) -> Duration {
         match self.store.is_compacting() {
-            true if self.store.room().strain(Bound::Data) >= strain::WAIT => COMPACTION_PAUSE.1,
+            true if self.store.budget().strain(Bound::Data) >= strain::WAIT => COMPACTION_PAUSE.1,
             true => COMPACTION_PAUSE.0,
-            false if self.store.room().awaits_first_survey() => FIRST_SURVEY_PAUSE,
+            false if self.store.budget().awaits_first_survey() => FIRST_SURVEY_PAUSE,
             false => HOUSEKEEPING,
         }
     }
@@ -53,7 +53,7 @@ impl Committer {
         self.take_step(now);
         while self.store.is_compacting()
             && self.retry.is_none()
-            && self.store.room().survey().is_some_and(|survey| !survey.can_compact())
+            && self.store.budget().survey().is_some_and(|survey| !survey.can_compact())
         {
             std::thread::sleep(COMPACTION_PAUSE.1);
             self.status.count_turn();
@@ -113,13 +113,13 @@ impl Committer {
             return false;
         }
         let (registry, usage) = (self.registry.clone(), self.registry.configurations().usage());
-        if let Some(limits) = self.store.room().limits() {
+        if let Some(limits) = self.store.budget().limits() {
             registry.unlisted().limit_disk(usize::try_from(limits.planned / DEPARTED_PART).unwrap_or(usize::MAX));
         }
         let (rows, others) = (registry.row_count() as u64, registry.other_row_count() as u64);
         let live = Live { texts: usage.text_bytes() as u64, history: usage.history_bytes as u64, others: 0 };
         let walk = move |each: &mut dyn FnMut(Row)| registry.other_rows().for_each(each);
-        self.store.weigh(live, others, walk) && self.store.is_compaction_due(|| rows)
+        self.store.estimate_live(live, others, walk) && self.store.is_compaction_due(|| rows)
     }
 
     /// Copies some more rows if a compaction is running or `is_due`.

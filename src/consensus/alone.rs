@@ -15,7 +15,7 @@ use super::log::{ID, LINEAGE, State, VOTE, check_format, json, record};
 use super::types::{Entry, Fault, Id, Position};
 use super::{FOLDER, wall_now_ms};
 use crate::error::{Error, Result};
-use crate::store::raft_log::{Ledger, LedgerUpdate};
+use crate::store::raft_log::{RaftLog, RaftLogUpdate};
 use crate::store::{Durability, upgrade};
 
 /// Makes a stopped node the only voter of a new Raft group, which succeeds the node's old group. `data` is the data
@@ -33,8 +33,8 @@ pub fn go_on_alone(data: &Path) -> Result<String> {
     }
     check_format(data)?;
     upgrade::run(data, &|_| {})?;
-    let mut ledger = Ledger::open(&dir, Durability::Synced, wall_now_ms())?;
-    let last = succeed(&mut ledger)?.ok_or_else(none)?;
+    let mut raft_log = RaftLog::open(&dir, Durability::Synced, wall_now_ms())?;
+    let last = succeed(&mut raft_log)?.ok_or_else(none)?;
     Ok(format!(
         "this node goes on alone with all data up to entry {} of term {}; start it now\n\
          other members join it when they come back; persistent data that only they have are lost\n",
@@ -44,9 +44,9 @@ pub fn go_on_alone(data: &Path) -> Result<String> {
 
 /// Changes the Raft log so that it belongs to a new group whose only voter is this node. Returns the position of the
 /// last entry before this change, or `None` if the log is empty.
-pub(super) fn succeed(ledger: &mut Ledger) -> Result<Option<Position>> {
-    let state = State::read(ledger.content())?;
-    let (Some(id), Some(last)) = (record::<Id>(ledger.content(), ID)?, state.last()) else { return Ok(None) };
+pub(super) fn succeed(raft_log: &mut RaftLog) -> Result<Option<Position>> {
+    let state = State::read(raft_log.content())?;
+    let (Some(id), Some(last)) = (record::<Id>(raft_log.content(), ID)?, state.last()) else { return Ok(None) };
     let term = state.vote.map_or(0, |vote| vote.leader_id.term).max(last.leader_id.term) + 1;
     let log_id = Position::new(CommittedLeaderId::new(term, id), last.index + 1);
     // The address of this node stays blank here. The node fills it in when it starts.
@@ -58,7 +58,7 @@ pub(super) fn succeed(ledger: &mut Ledger) -> Result<Option<Position>> {
         (VOTE, json(&Vote::new(term, id)).map_err(failed)?),
     ];
     let put = vec![(log_id.index, json(&entry).map_err(failed)?)];
-    let written = ledger.write(LedgerUpdate { put, records, ..LedgerUpdate::default() });
+    let written = raft_log.write(RaftLogUpdate { put, records, ..RaftLogUpdate::default() });
     written.map_err(|reason| Error::Setup(format!("can't write the Raft log: {reason}")))?;
     Ok(Some(last))
 }

@@ -1,7 +1,7 @@
-//! Lets asynchronous code use the [`Ledger`], which keeps the Raft log on disk.
+//! Lets asynchronous code use the [`RaftLog`] on disk.
 //!
-//! All operations of the ledger block until the disk has finished, so they run on separate threads. When a write fails,
-//! the whole ledger is written to a new file. This is repeated until it succeeds, and the caller of the write waits
+//! All operations of the Raft log block until the disk has finished, so they run on separate threads. When a write fails,
+//! the whole Raft log is written to a new file. This is repeated until it succeeds, and the caller of the write waits
 //! meanwhile.
 
 use std::sync::{Arc, Weak};
@@ -13,8 +13,8 @@ use super::Inner;
 use super::snapshot::Snapshots;
 use super::types::{Fault, write_fault};
 use crate::model::format::{self, Level};
-use crate::store::budget::{self, Room};
-use crate::store::raft_log::{Content, Ledger, LedgerUpdate};
+use crate::store::budget::{self, DiskBudget};
+use crate::store::raft_log::{Content, RaftLog, RaftLogUpdate};
 
 /// Operators filter by this released target.
 const LOG: &str = "nacre::consensus::async_ledger";
@@ -30,62 +30,62 @@ const WATCH_PAUSE: Duration = Duration::from_secs(1);
 pub(super) async fn watch(inner: Weak<Inner>) {
     loop {
         tokio::time::sleep(WATCH_PAUSE).await;
-        let ledger = inner.upgrade().map(|inner| inner.base.ledger.clone());
-        let Some(ledger) = ledger.filter(AsyncLedger::is_on_disk) else { return };
-        if ledger.with_healing(|log| log.check_in_place().and_then(|()| log.sync())).await.is_err() {
+        let raft_log = inner.upgrade().map(|inner| inner.base.raft_log.clone());
+        let Some(raft_log) = raft_log.filter(AsyncRaftLog::is_on_disk) else { return };
+        if raft_log.with_healing(|log| log.check_in_place().and_then(|()| log.sync())).await.is_err() {
             return;
         }
     }
 }
 
-/// The [`Ledger`], which keeps the Raft log on disk, for use from asynchronous code. Clones share the same ledger. All
+/// The [`RaftLog`] on disk, for use from asynchronous code. Clones share the same Raft log. All
 /// operations fail after it has been closed.
 #[derive(Clone)]
-pub(super) struct AsyncLedger {
-    ledger: Arc<Mutex<Option<Ledger>>>,
+pub(super) struct AsyncRaftLog {
+    raft_log: Arc<Mutex<Option<RaftLog>>>,
     snapshots: Arc<Snapshots>,
     /// Why the log can't be written at present.
     failure: Arc<Mutex<Option<Arc<str>>>>,
     is_on_disk: bool,
 }
 
-impl AsyncLedger {
-    pub(super) fn new(ledger: Ledger, room: Arc<Room>) -> Self {
-        let is_on_disk = ledger.is_on_disk();
-        let snapshots = Arc::new(Snapshots::new(ledger.snapshots().clone(), room));
-        Self { ledger: Arc::new(Mutex::new(Some(ledger))), snapshots, failure: Arc::default(), is_on_disk }
+impl AsyncRaftLog {
+    pub(super) fn new(raft_log: RaftLog, budget: Arc<DiskBudget>) -> Self {
+        let is_on_disk = raft_log.is_on_disk();
+        let snapshots = Arc::new(Snapshots::new(raft_log.snapshots().clone(), budget));
+        Self { raft_log: Arc::new(Mutex::new(Some(raft_log))), snapshots, failure: Arc::default(), is_on_disk }
     }
 
     pub(super) fn failure(&self) -> Option<Arc<str>> {
         self.failure.lock().clone()
     }
 
-    pub(super) fn room(&self) -> &Room {
-        &self.snapshots.room
+    pub(super) fn budget(&self) -> &DiskBudget {
+        &self.snapshots.budget
     }
 
     pub(super) fn is_on_disk(&self) -> bool {
         self.is_on_disk
     }
 
-    async fn with<T: Send + 'static>(&self, work: impl FnOnce(&mut Ledger) -> T + Send + 'static) -> Result<T, Fault> {
-        let ledger = self.ledger.clone();
-        let work = move || ledger.lock().as_mut().map(work);
+    async fn with<T: Send + 'static>(&self, work: impl FnOnce(&mut RaftLog) -> T + Send + 'static) -> Result<T, Fault> {
+        let raft_log = self.raft_log.clone();
+        let work = move || raft_log.lock().as_mut().map(work);
         let done = if self.is_on_disk { tokio::task::spawn_blocking(work).await.map_err(write_fault)? } else { work() };
         done.ok_or_else(|| write_fault("the Raft log is closed"))
     }
 
     /// Writes Raft log entries and records, and returns when they are on disk. A record is a small named value, such as
     /// this node's vote.
-    pub(super) async fn write(&self, writing: LedgerUpdate) -> Result<(), Fault> {
+    pub(super) async fn write(&self, writing: RaftLogUpdate) -> Result<(), Fault> {
         self.write_at(format::BASE, writing).await
     }
 
     /// Like [`write`](Self::write), for entries that only a program with this format level can read.
-    pub(super) async fn write_at(&self, level: Level, writing: LedgerUpdate) -> Result<(), Fault> {
-        let write = move |ledger: &mut Ledger| {
-            ledger.raise_level(level);
-            ledger.write(writing)
+    pub(super) async fn write_at(&self, level: Level, writing: RaftLogUpdate) -> Result<(), Fault> {
+        let write = move |raft_log: &mut RaftLog| {
+            raft_log.raise_level(level);
+            raft_log.write(writing)
         };
         self.with_healing(write).await
     }
@@ -93,7 +93,7 @@ impl AsyncLedger {
     /// Runs `work`. If that fails, writes the whole log anew until it succeeds.
     async fn with_healing(
         &self,
-        work: impl FnOnce(&mut Ledger) -> Result<(), String> + Send + 'static,
+        work: impl FnOnce(&mut RaftLog) -> Result<(), String> + Send + 'static,
     ) -> Result<(), Fault> {
         let Err(reason) = self.with(work).await? else { return Ok(()) };
         let reason = budget::with_advice(&reason);
@@ -102,7 +102,7 @@ impl AsyncLedger {
         let mut pause = HEAL_BACKOFF.0;
         loop {
             tokio::time::sleep(pause).await;
-            match self.with(Ledger::rewrite).await? {
+            match self.with(RaftLog::rewrite).await? {
                 Ok(()) => break,
                 Err(reason) => tracing::warn!(target: LOG, reason, "still can't write the Raft log"),
             }
@@ -119,20 +119,20 @@ impl AsyncLedger {
 
     /// Returns a copy of the Raft log and of the values that are stored beside it, such as this node's vote.
     pub(super) async fn content(&self) -> Result<Content, Fault> {
-        self.with(|ledger| ledger.content().clone()).await
+        self.with(|raft_log| raft_log.content().clone()).await
     }
 
     /// Closes the files of the Raft log, and waits until the log can be opened again.
     pub(super) async fn close(&self) {
         self.snapshots.give_up_arrival().await;
-        let ledger = self.clone();
+        let raft_log = self.clone();
         // This only fails if closing the Raft log panics. Nothing more can be done then, so ignore the error.
-        let _ = tokio::task::spawn_blocking(move || drop(ledger.take())).await;
+        let _ = tokio::task::spawn_blocking(move || drop(raft_log.take())).await;
     }
 
     /// Takes the open Raft log out of this handle. After that, neither the handle nor its clones can be used. Returns
     /// `None` if the log has been closed before.
-    pub(super) fn take(&self) -> Option<Ledger> {
-        self.ledger.lock().take()
+    pub(super) fn take(&self) -> Option<RaftLog> {
+        self.raft_log.lock().take()
     }
 }

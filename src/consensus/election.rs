@@ -143,7 +143,7 @@ impl Running {
 impl Inner {
     /// Returns whether both the Raft log and the store of this node can be written.
     pub(super) fn can_store(&self) -> bool {
-        !self.condition.is_stuck() && !self.base.apply.has_failed() && !self.base.ledger.room().sits_out()
+        !self.condition.is_stuck() && !self.base.apply.has_failed() && !self.base.raft_log.budget().sits_out()
     }
 
     /// Returns whether this node is a working leader, or has heard one so recently that it would refuse to vote.

@@ -19,7 +19,7 @@ use openraft::raft::AppendEntriesRequest;
 use openraft::{BasicNode, CommittedLeaderId, EntryPayload};
 use serde::{Deserialize, Serialize};
 
-use super::async_raft_log::AsyncLedger;
+use super::async_raft_log::AsyncRaftLog;
 use super::log::{Beginning, ID, json, record};
 use super::message::{GroupStatus, Request, Response};
 use super::state_machine;
@@ -27,7 +27,7 @@ use super::types::{Config, Entry, Fault, Id, Position, Raft};
 use super::{GROUP, Inner};
 use crate::error::{Error, Result};
 use crate::store::Durability;
-use crate::store::raft_log::LedgerUpdate;
+use crate::store::raft_log::RaftLogUpdate;
 
 /// Time limit for asking another member which Raft group it belongs to.
 pub(super) const ASK_LIMIT: Duration = Duration::from_secs(1);
@@ -55,14 +55,14 @@ impl Lineage {
 /// Returns the random number that identifies this node in the Raft group. It is created at the first start and stored
 /// together with the Raft log. If the log gets lost, the node gets a new number. It doesn't know any more how it has
 /// voted, so it must not vote as the same member again.
-pub(super) async fn identity(ledger: &AsyncLedger) -> Result<Id> {
+pub(super) async fn identity(raft_log: &AsyncRaftLog) -> Result<Id> {
     let setup = |fault: Fault| Error::Setup(format!("can't use the Raft log: {fault}"));
-    if let Some(id) = record(&ledger.content().await.map_err(setup)?, ID)? {
+    if let Some(id) = record(&raft_log.content().await.map_err(setup)?, ID)? {
         return Ok(id);
     }
     let id = random()?;
     let records = vec![(ID, json(&id).map_err(setup)?)];
-    ledger.write(LedgerUpdate { records, ..LedgerUpdate::default() }).await.map_err(setup)?;
+    raft_log.write(RaftLogUpdate { records, ..RaftLogUpdate::default() }).await.map_err(setup)?;
     Ok(id)
 }
 

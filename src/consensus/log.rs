@@ -14,14 +14,14 @@ use parking_lot::RwLock;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::async_raft_log::AsyncLedger;
+use super::async_raft_log::AsyncRaftLog;
 use super::entry::{CommandList, EncodedCommand, commands_in};
 use super::group::Lineage;
 use super::types::{Config, Entry, Fault, Id, Position, read_fault, write_fault};
 use crate::error::{Error, Result};
 use crate::model::format::{self, Level};
 use crate::store::of_later_level;
-use crate::store::raft_log::{self, Content, LedgerUpdate, Shared};
+use crate::store::raft_log::{self, Content, RaftLogUpdate, Shared};
 
 /// Names of the values that are stored beside the Raft log entries: the number of this node, its vote, the lineage that
 /// identifies its group, and a position. All entries up to that position have been deleted, because the snapshot
@@ -36,7 +36,7 @@ const READ_BYTES: usize = 256 * 1024;
 /// The Raft log. Clones share the same log.
 #[derive(Clone)]
 pub(super) struct Log {
-    ledger: AsyncLedger,
+    raft_log: AsyncRaftLog,
     state: Arc<RwLock<State>>,
     writes: Arc<Writes>,
 }
@@ -49,7 +49,7 @@ struct Writes {
     begun: AtomicU64,
 }
 
-/// An entry of the log. It shares its bytes with the ledger and is decoded when it is read, so it takes memory once.
+/// An entry of the log. It shares its bytes with the stored log and is decoded when it is read, so it takes memory once.
 #[derive(Debug)]
 struct Held {
     position: Position,
@@ -73,7 +73,7 @@ fn hold(entries: &[Entry]) -> Result<BTreeMap<u64, Held>, Fault> {
     entries.iter().map(|entry| Ok((entry.log_id.index, Held::new(entry, json(entry)?)))).collect()
 }
 
-fn for_ledger(entries: &BTreeMap<u64, Held>) -> Vec<(u64, Shared)> {
+fn for_raft_log(entries: &BTreeMap<u64, Held>) -> Vec<(u64, Shared)> {
     entries.iter().map(|(index, held)| (*index, held.json.clone())).collect()
 }
 
@@ -158,8 +158,8 @@ impl Log {
     ///
     /// # Errors
     /// [`Error::Setup`] if it was written by an incompatible version.
-    pub(super) fn open(ledger: AsyncLedger, content: &Content) -> Result<Self> {
-        Ok(Self { ledger, state: Arc::new(RwLock::new(State::read(content)?)), writes: Arc::default() })
+    pub(super) fn open(raft_log: AsyncRaftLog, content: &Content) -> Result<Self> {
+        Ok(Self { raft_log, state: Arc::new(RwLock::new(State::read(content)?)), writes: Arc::default() })
     }
 
     /// Makes sure that the node `own` leads only after a new election. openraft would let a restarted leader go on in its
@@ -172,10 +172,10 @@ impl Log {
         }
     }
 
-    async fn write(&self, level: Level, update: LedgerUpdate) -> Result<(), Fault> {
+    async fn write(&self, level: Level, update: RaftLogUpdate) -> Result<(), Fault> {
         let _busy = self.writes.busy.lock().await;
         self.writes.begun.fetch_add(1, Ordering::Relaxed);
-        self.ledger.write_at(level, update).await
+        self.raft_log.write_at(level, update).await
     }
 
     /// Returns the serial number of the write that is under way, if there is one.
@@ -219,8 +219,8 @@ impl Log {
         let (purged, entry) = first.unzip();
         let records = vec![(LINEAGE, json(&lineage)?), (PURGED, json(&purged)?), (VOTE, json(&None::<Vote<Id>>)?)];
         let entries = hold(entry.as_slice())?;
-        let put = for_ledger(&entries);
-        self.write(format::BASE, LedgerUpdate { remove: Some((0, u64::MAX)), put, records }).await?;
+        let put = for_raft_log(&entries);
+        self.write(format::BASE, RaftLogUpdate { remove: Some((0, u64::MAX)), put, records }).await?;
         *self.state.write() = State { lineage, entries, vote: None, purged };
         Ok(())
     }
@@ -235,14 +235,15 @@ impl Log {
         if let Some(position) = &purged {
             records.push((PURGED, json(position)?));
         }
-        self.write(format::BASE, LedgerUpdate { remove: Some((from, to)), records, ..LedgerUpdate::default() }).await?;
+        self.write(format::BASE, RaftLogUpdate { remove: Some((from, to)), records, ..RaftLogUpdate::default() })
+            .await?;
         let removed: Vec<_> = {
             let mut state = self.state.write();
             state.purged = purged.or(state.purged);
             state.entries.extract_if(from..to, |_, _| true).collect()
         };
         // Freeing much memory would hold up the requests that share this thread.
-        self.ledger.snapshots().run(move || drop(removed)).await
+        self.raft_log.snapshots().run(move || drop(removed)).await
     }
 }
 
@@ -287,7 +288,7 @@ impl RaftLogStorage<Config> for Log {
     }
 
     async fn save_vote(&mut self, vote: &Vote<Id>) -> Result<(), Fault> {
-        self.write(format::BASE, LedgerUpdate { records: vec![(VOTE, json(vote)?)], ..LedgerUpdate::default() })
+        self.write(format::BASE, RaftLogUpdate { records: vec![(VOTE, json(vote)?)], ..RaftLogUpdate::default() })
             .await?;
         self.state.write().vote = Some(*vote);
         Ok(())
@@ -304,9 +305,9 @@ impl RaftLogStorage<Config> for Log {
     {
         let entries: Vec<Entry> = entries.into_iter().collect();
         let held = hold(&entries)?;
-        let put = for_ledger(&held);
+        let put = for_raft_log(&held);
         let level = commands_in(&entries).map(EncodedCommand::level).max().unwrap_or_default();
-        self.write(level, LedgerUpdate { put, ..LedgerUpdate::default() }).await?;
+        self.write(level, RaftLogUpdate { put, ..RaftLogUpdate::default() }).await?;
         self.state.write().entries.extend(held);
         callback.log_io_completed(Ok(()));
         Ok(())
@@ -317,7 +318,7 @@ impl RaftLogStorage<Config> for Log {
     }
 
     async fn purge(&mut self, upto: Position) -> Result<(), Fault> {
-        self.ledger.snapshots().wait_until_stored(upto).await?;
+        self.raft_log.snapshots().wait_until_stored(upto).await?;
         let upto = self.state.read().purged.map_or(upto, |purged| purged.max(upto));
         self.remove(0, upto.index.saturating_add(1), Some(upto)).await
     }

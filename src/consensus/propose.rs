@@ -288,7 +288,7 @@ pub(super) async fn write(inner: Weak<super::Inner>, mut writings: mpsc::Receive
         };
         let Some(first) = first else { return };
         let Some(inner) = inner.upgrade() else { return };
-        while inner.base.ledger.room().is_overrun() {
+        while inner.base.raft_log.budget().is_overrun() {
             tokio::time::sleep(LOOK).await;
         }
         let (mut bytes, mut together) = (first.command.0.len(), vec![first]);

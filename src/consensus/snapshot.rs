@@ -22,7 +22,7 @@ use parking_lot::Mutex;
 
 use super::log::json;
 use super::types::{Config, Fault, Id, Position, read_fault, write_fault};
-use crate::store::budget::{CopyTurn, Room};
+use crate::store::budget::{CopyTurn, DiskBudget};
 use crate::store::raft_log::snapshot::{Body, Draft, Sink, SnapshotStore};
 #[cfg(test)]
 pub(super) use arrival::Taken;
@@ -52,7 +52,7 @@ pub(super) struct Snapshots {
     store: SnapshotStore,
     /// The snapshot stays open, because openraft asks for it again and again while a member is unreachable.
     latest: Mutex<Option<Kept>>,
-    pub(super) room: Arc<Room>,
+    pub(super) budget: Arc<DiskBudget>,
     /// The snapshot whose pieces are arriving from the leader.
     arriving: Slot,
     /// This lives until the snapshot that has last been handed to openraft is stored or given up.
@@ -60,8 +60,8 @@ pub(super) struct Snapshots {
 }
 
 impl Snapshots {
-    pub(super) fn new(store: SnapshotStore, room: Arc<Room>) -> Self {
-        Self { store, latest: Mutex::default(), room, arriving: Slot::default(), handed_over: Mutex::default() }
+    pub(super) fn new(store: SnapshotStore, budget: Arc<DiskBudget>) -> Self {
+        Self { store, latest: Mutex::default(), budget, arriving: Slot::default(), handed_over: Mutex::default() }
     }
 
     /// Runs `work` on a thread that may block, if the snapshots are on disk.
@@ -80,7 +80,7 @@ impl Snapshots {
             Some((head, body)) => Some(Kept { meta: serde_json::from_slice(&head).map_err(read_fault)?, body }),
             None => None,
         };
-        kept.iter().for_each(|kept| kept.body.count_in(&self.room));
+        kept.iter().for_each(|kept| kept.body.count_in(&self.budget));
         self.latest.lock().clone_from(&kept);
         *self.handed_over.lock() = None;
         Ok(kept)
@@ -103,7 +103,7 @@ impl Snapshots {
         meta: Meta,
         fill: impl FnOnce(&mut Sink<'_>) -> io::Result<()> + Send + 'static,
     ) -> Result<(Kept, CopyTurn), Fault> {
-        let (turn, store, head) = (self.room.turn().await, self.store.clone(), json(&meta)?);
+        let (turn, store, head) = (self.budget.turn().await, self.store.clone(), json(&meta)?);
         Ok((self.keep(meta, move || store.save(&head, fill)).await?, turn))
     }
 
@@ -125,7 +125,7 @@ impl Snapshots {
         // Even without a disk, encoding many rows takes long enough to delay Raft's heartbeats.
         let saved = tokio::task::spawn_blocking(save).await.map_err(write_fault)?;
         let body = saved.map_err(|error| write_fault(format!("the snapshot can't be written: {error}")))?;
-        body.count_in(&self.room);
+        body.count_in(&self.budget);
         let kept = Kept { meta, body };
         let previous = self.latest.lock().replace(kept.clone());
         // Closing the replaced file frees its space, which waits for the disk.

@@ -23,7 +23,7 @@ use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 
-use super::async_raft_log::AsyncLedger;
+use super::async_raft_log::AsyncRaftLog;
 use super::entry::{CommandOutcome, EncodedCommand};
 use super::snapshot::{Kept, Meta, Stream};
 use super::types::{Config, Entry, Fault, Membership, Position, read_fault, write_fault};
@@ -138,7 +138,7 @@ pub(super) struct StateMachine {
     apply: Arc<dyn Apply>,
     outcomes: super::outcomes::Outcomes,
     registry: Arc<Registry>,
-    ledger: AsyncLedger,
+    raft_log: AsyncRaftLog,
     applied: Applied,
     dir: PathBuf,
     /// Everything that may write to the disk for this Raft instance has a clone of this value. When all clones have
@@ -193,13 +193,13 @@ impl StateMachine {
         log_is_empty: bool,
         rows_may_be_missing: bool,
     ) -> Result<Self, Fault> {
-        let Base { apply, registry, ledger, dir, .. } = base;
+        let Base { apply, registry, raft_log, dir, .. } = base;
         let applied = stored(registry).unwrap_or_default();
         let mut machine = Self {
             apply: apply.clone(),
             outcomes: base.outcomes.clone(),
             registry: registry.clone(),
-            ledger: ledger.clone(),
+            raft_log: raft_log.clone(),
             applied,
             dir: dir.clone(),
             alive,
@@ -207,17 +207,17 @@ impl StateMachine {
         if log_is_empty {
             // The Raft log is new. If there is still a snapshot or a log position on disk, it belongs to the previous
             // log. So delete both.
-            machine.ledger.snapshots().forget().await?;
+            machine.raft_log.snapshots().forget().await?;
             machine.applied = Applied::default();
             if registry.settings().agreed().is_some() {
                 machine.carry_out(Command::Nothing).await?.await.map_err(write_fault)?;
             }
             return Ok(machine);
         }
-        let Some(kept) = ledger.snapshots().load().await? else { return Ok(machine) };
+        let Some(kept) = raft_log.snapshots().load().await? else { return Ok(machine) };
         if rows_may_be_missing || machine.applied.last < kept.meta.last_log_id {
             tracing::warn!(upto = ?kept.meta.last_log_id, "restoring persistent data from the latest snapshot");
-            machine.install(kept, ledger.room().turn().await).await?;
+            machine.install(kept, raft_log.budget().turn().await).await?;
         }
         Ok(machine)
     }
@@ -227,12 +227,12 @@ impl StateMachine {
     }
 
     async fn install(&mut self, Kept { meta, body }: Kept, turn: CopyTurn) -> Result<(), Fault> {
-        let (snapshots, registry) = (self.ledger.snapshots(), self.registry.clone());
-        let _installing = snapshots.room.install(turn);
+        let (snapshots, registry) = (self.raft_log.snapshots(), self.registry.clone());
+        let _installing = snapshots.budget.install(turn);
         let before = snapshots.run(move || registry.agreed_rows()).await?;
         tracing::info!(before = before.len(), bytes = body.size(), upto = ?meta.last_log_id, "installing a snapshot of the persistent data");
         let is_repeated = self.registry.settings().agreed().as_deref() == Some(INSTALLING);
-        if self.applied.last.is_none() && !is_repeated && !before.is_empty() && self.ledger.is_on_disk() {
+        if self.applied.last.is_none() && !is_repeated && !before.is_empty() && self.raft_log.is_on_disk() {
             self.keep_replaced(before.clone()).await;
         }
         // Rows without a position are those of a node that joins, unless an import has only voided the position.
@@ -379,8 +379,8 @@ impl RaftStateMachine<Config> for StateMachine {
 
     async fn get_snapshot_builder(&mut self) -> Builder {
         let registry = self.registry.clone();
-        let rows = self.ledger.snapshots().run(move || registry.agreed_rows()).await;
-        Builder { rows, applied: self.applied.clone(), ledger: self.ledger.clone(), _alive: self.alive.clone() }
+        let rows = self.raft_log.snapshots().run(move || registry.agreed_rows()).await;
+        Builder { rows, applied: self.applied.clone(), raft_log: self.raft_log.clone(), _alive: self.alive.clone() }
     }
 
     async fn begin_receiving_snapshot(&mut self) -> Result<Box<Stream>, Fault> {
@@ -390,12 +390,12 @@ impl RaftStateMachine<Config> for StateMachine {
     async fn install_snapshot(&mut self, meta: &Meta, snapshot: Box<Stream>) -> Result<(), Fault> {
         // Store the snapshot before installing its rows. Otherwise, after a crash, the stored snapshot could be older
         // than the rows, and the log doesn't contain the entries between the two.
-        let (kept, turn) = self.ledger.snapshots().accept(meta.clone(), *snapshot).await?;
+        let (kept, turn) = self.raft_log.snapshots().accept(meta.clone(), *snapshot).await?;
         self.install(kept, turn).await
     }
 
     async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot<Config>>, Fault> {
-        Ok(self.ledger.snapshots().latest().map(Kept::for_raft))
+        Ok(self.raft_log.snapshots().latest().map(Kept::for_raft))
     }
 }
 
@@ -403,7 +403,7 @@ impl RaftStateMachine<Config> for StateMachine {
 pub(super) struct Builder {
     rows: Result<Vec<Row>, Fault>,
     applied: Applied,
-    ledger: AsyncLedger,
+    raft_log: AsyncRaftLog,
     _alive: Arc<()>,
 }
 
@@ -415,7 +415,7 @@ impl RaftSnapshotBuilder<Config> for Builder {
         // makes their ids different.
         let snapshot_id = format!("{}-{:016x}", last.map_or(0, |last| last.index), fastrand::u64(..));
         let meta = Meta { last_log_id: last, last_membership: membership, snapshot_id };
-        let keeping = self.ledger.snapshots().make(meta, move |sink| {
+        let keeping = self.raft_log.snapshots().make(meta, move |sink| {
             codec::pack_in_pieces(&rows).try_for_each(|piece| sink(&piece.map_err(io::Error::other)?))
         });
         let (kept, _) = keeping.await?;

@@ -1,8 +1,8 @@
 //! Notes the time up to which a journal is complete, while it has nothing else to write.
 //!
-//! After a kill, the gap begins at that time. It goes to a [`Pulse`], and to a small file beside the database whenever
+//! After a kill, the gap begins at that time. It goes to a [`LivenessMark`], and to a small file beside the database whenever
 //! the store has noted its own time on the disk. So both files share one commit of the file system, and a start that has
-//! no pulses can still compare them.
+//! no liveness marks can still compare them.
 
 use std::fs::{self, OpenOptions};
 use std::io;
@@ -10,7 +10,7 @@ use std::path::Path;
 
 use super::database::{FILE, Marks};
 use crate::os::files::AtOffset;
-use crate::os::liveness::Pulse;
+use crate::os::liveness::LivenessMark;
 use crate::os::rights::WithMode;
 use crate::store::budget::JOURNAL_FILES;
 use crate::store::datadir::fence;
@@ -20,7 +20,7 @@ const ALIVE_FILE: &str = JOURNAL_FILES[1];
 /// Writes the notes.
 #[derive(Default)]
 pub(super) struct Alive {
-    pulse: Pulse,
+    liveness_mark: LivenessMark,
     /// The store's time when the file was last written.
     store_ms: Option<u64>,
 }
@@ -30,8 +30,8 @@ impl Alive {
     pub(super) fn note(&mut self, dir: &Path, marks: &Marks, store_ms: u64) -> io::Result<()> {
         fence::check(dir)?;
         let state = marks.state_name();
-        let has_pulse = self.pulse.write(&dir.join(FILE), state.as_bytes(), marks.until_ms);
-        if self.store_ms.replace(store_ms) == Some(store_ms) && has_pulse {
+        let has_liveness_mark = self.liveness_mark.write(&dir.join(FILE), state.as_bytes(), marks.until_ms);
+        if self.store_ms.replace(store_ms) == Some(store_ms) && has_liveness_mark {
             return Ok(());
         }
         let file =
@@ -45,10 +45,10 @@ pub(super) fn read(dir: &Path, marks: &Marks) -> Option<u64> {
     let state = marks.state_name();
     let text = fs::read_to_string(dir.join(ALIVE_FILE)).unwrap_or_default();
     let on_disk = text.strip_prefix(&state).and_then(|time| time.trim().parse().ok());
-    on_disk.max(pulse_ms(dir, marks))
+    on_disk.max(liveness_mark_ms(dir, marks))
 }
 
-/// Returns the time of the pulse alone. If there is one, no transaction after these `marks` has been lost.
-pub(super) fn pulse_ms(dir: &Path, marks: &Marks) -> Option<u64> {
-    Pulse::read(&dir.join(FILE), marks.state_name().as_bytes())
+/// Returns the time of the liveness mark alone. If there is one, no transaction after these `marks` has been lost.
+pub(super) fn liveness_mark_ms(dir: &Path, marks: &Marks) -> Option<u64> {
+    LivenessMark::read(&dir.join(FILE), marks.state_name().as_bytes())
 }

@@ -19,7 +19,7 @@ use crate::commit::feed::{Note, Taken};
 use crate::commit::{clock_error_s, date_ms, wall_now_ms};
 use crate::model::journal::{Action, Entry, Kind, Subject, Why};
 use crate::registry::Registry;
-use crate::store::budget::Room;
+use crate::store::budget::DiskBudget;
 use crate::store::datadir::fence;
 use commits::{Haste, Pace};
 use stand_in::Fault;
@@ -73,7 +73,7 @@ struct Batch {
 pub(super) struct Writer {
     options: Options,
     registry: Arc<Registry>,
-    room: Arc<Room>,
+    budget: Arc<DiskBudget>,
     shared: Arc<Shared>,
     database: Database,
     /// When the file is tried again, while a database in memory stands in for it.
@@ -101,7 +101,7 @@ impl Writer {
     /// Writes the journal until the node stops.
     pub(super) fn run(
         options: Options,
-        (registry, room, shared): (Arc<Registry>, Arc<Room>, Arc<Shared>),
+        (registry, budget, shared): (Arc<Registry>, Arc<DiskBudget>, Arc<Shared>),
         start: Start,
         jobs: &Receiver<Job>,
     ) {
@@ -120,7 +120,7 @@ impl Writer {
         let mut writer = Self {
             options,
             registry,
-            room,
+            budget,
             shared,
             upkeep: Upkeep::new(&database),
             database,
@@ -197,7 +197,7 @@ impl Writer {
     fn begin(&mut self, Start { mut present, mut entries, alive_ms, loss }: Start) {
         // Wait until the disk has been measured. Before that, lists of any size seem to fit, and writing them could use
         // up the free space that the store needs for a compaction.
-        while self.room.awaits_first_survey() {
+        while self.budget.awaits_first_survey() {
             std::thread::sleep(Duration::from_millis(1));
         }
         self.apply_backlog();
@@ -205,7 +205,8 @@ impl Writer {
         // An import also makes the store newer than the journal, so a journal that ends with a stop counts as whole.
         let last = self.database.entries_after(self.database.marks.last_id - 1, 1).unwrap_or_default();
         let is_cut_off = last.first().is_some_and(|(entry, _)| entry.action != Action::Stopped);
-        if is_cut_off && self.file_dir().is_some_and(|dir| alive::pulse_ms(dir, &self.database.marks).is_none()) {
+        if is_cut_off && self.file_dir().is_some_and(|dir| alive::liveness_mark_ms(dir, &self.database.marks).is_none())
+        {
             self.database.marks.last_id += LOST_IDS;
             self.database.backlog.stored.last_id += LOST_IDS;
         }
@@ -369,7 +370,7 @@ impl Writer {
     }
 
     fn lists_bytes(&self) -> u64 {
-        self.room.live().others.max(self.registry.instance_count() as u64 * INSTANCE_BYTES)
+        self.budget.live().others.max(self.registry.instance_count() as u64 * INSTANCE_BYTES)
     }
 
     /// Begins a gap in all lists where the present database ends.

@@ -56,8 +56,8 @@ pub(super) async fn start(
     let target = [&config.context_path, "/v1/core/raft"].concat();
     let transport = Arc::new(PeerTransport { peers: cluster.map(|cluster| cluster.peers().clone()), target });
     let SharedState { registry, members, commit, .. } = shared.clone();
-    let (room, apply) = (commit.room().clone(), Arc::new(commit.clone()));
-    let group = Consensus::start_in(room, options, apply, registry, members, transport).await?;
+    let (budget, apply) = (commit.budget().clone(), Arc::new(commit.clone()));
+    let group = Consensus::start_in(budget, options, apply, registry, members, transport).await?;
     if let Some(group) = &group {
         route_own_commands(&commit, group, Handle::current());
     }

@@ -99,7 +99,7 @@ pub(super) fn start_journal(
     started: &Started,
     feed: Arc<Feed>,
 ) -> Result<Journal> {
-    let (parts, restored) = ((registry.clone(), started.commit.room().clone(), feed), &started.restored);
+    let (parts, restored) = ((registry.clone(), started.commit.budget().clone(), feed), &started.restored);
     let JournalSettings { on_disk, retention_days, max_bytes, max_version, max_delay_ms, .. } = config.added.journal;
     let dir = data_dir(config).filter(|_| on_disk);
     Journal::start(

@@ -1,7 +1,7 @@
 //! Notes that the node is alive, so that the next start knows how long it was down.
 //!
-//! The time goes to the tail every second. A store at rest spares its disk, and only writes a pulse in memory. A reboot
-//! or a new container takes the pulse, and a power cut also takes what the tail has not synced. So the time is synced
+//! The time goes to the tail every second. A store at rest spares its disk, and only writes a liveness mark in memory. A reboot
+//! or a new container takes the liveness mark, and a power cut also takes what the tail has not synced. So the time is synced
 //! at a longer interval too, and a start gives the node the benefit of that much doubt.
 
 use super::{CHECK_INTERVAL_MS, Disk, Store, has_passed};
@@ -19,7 +19,7 @@ pub(crate) enum Ending {
     Closed,
     /// The process has died, but its machine has kept all that it wrote.
     Killed,
-    /// The process has died, and its pulse is gone. The power may have failed.
+    /// The process has died, and its liveness mark is gone. The power may have failed.
     Vanished,
 }
 
@@ -64,7 +64,7 @@ impl Disk {
         if must_sync || !self.log.note_rest(rows, self.wall_now_ms) {
             self.log.mark_running(true);
             self.log.note_alive(rows, self.totals.rows, self.wall_now_ms, self.log.is_writable());
-            self.log.begin_pulse();
+            self.log.begin_liveness_mark();
         }
         if must_sync {
             self.synced_alive_ms = self.wall_now_ms;

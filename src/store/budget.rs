@@ -1,11 +1,11 @@
-//! Keeps the room on the disk that the next compaction needs.
+//! The disk budget keeps the space free that the next compaction needs.
 //!
 //! A node rewrites its data from time to time: a compaction copies the live rows of the store, and a member copies its
-//! agreed rows into a snapshot. Each *copy* needs free space before it frees any. [`Room`] is what the store, Raft and
+//! agreed rows into a snapshot. Each *copy* needs free space before it frees any. [`DiskBudget`] is what the store, Raft and
 //! the use cases know of that space. The committer measures the data folder in a [`Survey`], and all others read it.
 //!
 //! Outdated rows and Raft log entries have an allowance. A copy begins when half of it is used, and publications wait
-//! while the copies are behind. All else is a limit for growth, see [`DiskLimits`]. Nothing is removed for lack of room,
+//! while the copies are behind. All else is a limit for growth, see [`DiskLimits`]. Nothing is removed for lack of space,
 //! because other programs change the free space.
 //!
 //! Only one copy is made at a time, so all use the same free space. A snapshot that arrives from the leader is one too.
@@ -49,9 +49,9 @@ pub(crate) const NO_COMPACTION: &str = "there is no space left for a compaction"
 /// The right to make a copy.
 pub(crate) type CopyTurn = OwnedMutexGuard<()>;
 
-/// The room on the disk of one data folder. Without a survey, nothing is limited.
+/// The space on the disk of one data folder, and who may use it. Without a survey, nothing is limited.
 #[derive(Debug, Default)]
-pub(crate) struct Room {
+pub(crate) struct DiskBudget {
     state: Mutex<State>,
     /// This is false if the node stores nothing. Then no survey is ever made.
     is_on_disk: bool,
@@ -81,8 +81,8 @@ struct State {
     settled: Live,
 }
 
-impl Room {
-    /// Returns the room of a store on disk, whose first survey will show whether a compaction is due.
+impl DiskBudget {
+    /// Returns the budget of a store on disk, whose first survey will show whether a compaction is due.
     pub(super) fn unmeasured() -> Self {
         Self { is_on_disk: true, is_compaction_next: true.into(), ..Self::default() }
     }
@@ -172,7 +172,7 @@ impl Room {
     }
 
     /// Notes that a snapshot is being installed until the result is dropped. Old and new rows are both live meanwhile,
-    /// so they don't count against the limits, and a compaction would need twice its room.
+    /// so they don't count against the limits, and a compaction would need twice its space.
     pub(crate) fn install(&self, turn: CopyTurn) -> (CopyTurn, Arc<()>) {
         (turn, self.installing.clone())
     }

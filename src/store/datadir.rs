@@ -29,7 +29,7 @@ use std::sync::OnceLock;
 
 use jiff::Timestamp;
 
-use super::{LEDGER_FOLDER, targets};
+use super::{RAFT_LOG_FOLDER, targets};
 use crate::error::{Error, Result, with_remedy};
 pub(crate) use crate::model::account::KEY_FILE;
 use crate::os::names;
@@ -53,13 +53,13 @@ const STICKY: u32 = 0o1000;
 /// The path of a folder for stored data: either the rows of the registry or the data of Raft. The folder may not exist
 /// yet.
 #[derive(Debug, Clone)]
-pub(super) struct Folder {
+pub(super) struct DataDir {
     dir: PathBuf,
     /// This is set once the log has said that the folder can't be closed.
     warned: OnceLock<()>,
 }
 
-impl Folder {
+impl DataDir {
     pub(super) fn at(dir: &Path) -> Self {
         Self { dir: dir.to_owned(), warned: OnceLock::new() }
     }
@@ -106,7 +106,7 @@ pub(super) fn unusable(dir: &Path, error: &io::Error) -> Error {
 
 /// Describes an `error` in the folder of a log. The remedy covers the whole data folder, unless others share that.
 pub(super) fn explained(error: &io::Error, dir: &Path) -> String {
-    let data = dir.ancestors().find(|above| above.join(LEDGER_FOLDER) == dir).unwrap_or(dir);
+    let data = dir.ancestors().find(|above| above.join(RAFT_LOG_FOLDER) == dir).unwrap_or(dir);
     let is_shared =
         fs::metadata(data).ok().and_then(|found| rights::mode(&found)).is_some_and(|mode| mode & STICKY != 0);
     if is_shared { error.to_string() } else { with_remedy(error, data) }

@@ -23,8 +23,8 @@ use std::path::Path;
 
 use super::codec;
 use super::datadir::tail::Checkpoint;
-use super::datadir::{Current, DB_FILE, Folder};
-use super::wal::LogReport;
+use super::datadir::{Current, DB_FILE, DataDir};
+use super::wal::WalReport;
 use super::wal::sled::read_pairs;
 use crate::error::{Error, Result};
 use crate::model::Row;
@@ -42,7 +42,7 @@ pub(super) type OnRow<'a> = dyn FnMut(Row) -> Result<(), String> + 'a;
 
 /// Whether `dir` holds a store of format 1. One that has lost its sidecar is recognized by its schema.
 pub(super) fn is_in(dir: &Path) -> bool {
-    let folder = Folder::at(dir);
+    let folder = DataDir::at(dir);
     let has_schema = |bytes: Vec<u8>| memchr::memmem::find(&bytes, &schema_value(SCHEMA)).is_some();
     let newest = || folder.sources().ok()?.pop();
     dir.join(SIDECAR).exists()
@@ -101,7 +101,7 @@ pub(super) fn sidecar(dir: &Path) -> Option<(u64, Checkpoint)> {
 ///
 /// # Errors
 /// [`Error::Setup`] when the copy can't be made, sled can't read it, or `on_row` fails.
-pub(super) fn read(dir: &Path, scratch: &Path, on_row: &mut OnRow<'_>) -> Result<LogReport> {
+pub(super) fn read(dir: &Path, scratch: &Path, on_row: &mut OnRow<'_>) -> Result<WalReport> {
     // Read the sidecar first, so that a running node has written every batch that it mentions.
     let (generation, checkpoint) = sidecar(dir).unzip();
     let mut replay = Replay::default();
@@ -110,7 +110,7 @@ pub(super) fn read(dir: &Path, scratch: &Path, on_row: &mut OnRow<'_>) -> Result
         return Err(unreadable(dir, "it is damaged, and no row can be read"));
     }
     let mut damage = Vec::new();
-    if !matches!(Folder::at(dir).current(), Current::Names(_)) {
+    if !matches!(DataDir::at(dir).current(), Current::Names(_)) {
         damage.push("CURRENT is missing or unreadable".to_owned());
     }
     match replay.base.map(|(rows, position)| rows + replay.position.saturating_sub(position)) {
@@ -123,7 +123,7 @@ pub(super) fn read(dir: &Path, scratch: &Path, on_row: &mut OnRow<'_>) -> Result
         Some(Checkpoint { batch, .. }) => damage.push(format!("batches {} to {batch}: missing", replay.batch + 1)),
         None => damage.push("the sidecar is unreadable, so missing batches at the end can't be noticed".to_owned()),
     }
-    Ok(LogReport { damage, checkpoint, last: replay.batch, level: 1, ..LogReport::default() })
+    Ok(WalReport { damage, checkpoint, last: replay.batch, level: 1, ..WalReport::default() })
 }
 
 fn unreadable(dir: &Path, why: &str) -> Error {
@@ -146,7 +146,7 @@ fn read_copy(
     scratch: &Path,
     mut on_pair: impl FnMut(&[u8], &[u8]) -> Result<(), String>,
 ) -> Result<()> {
-    let folder = Folder::at(dir);
+    let folder = DataDir::at(dir);
     let all = folder.generations()?;
     let current = if let Current::Names(generation) = folder.current() { Some(generation) } else { None };
     let generation = [current, fallback, all.last().copied()].into_iter().flatten().find(|one| all.contains(one));

@@ -1,12 +1,12 @@
 //! Stores the Raft log of a node on disk, together with one snapshot and a few named records such as the node's vote.
-//! Together they are called the ledger. This file only stores bytes, and the module `consensus` knows what they mean.
+//! This file only stores bytes, and the module `consensus` knows what they mean.
 //!
-//! The ledger uses a log in a folder of its own, so damage to the other data of the node doesn't affect
+//! The Raft log is a write-ahead log in a folder of its own, so damage to the other data of the node doesn't affect
 //! it. Everything except the snapshot is also kept in memory, which keeps recovery simple: after a failed write, the
-//! whole content is written to a new file and the older files are removed. A ledger that grows continues in a new file
+//! whole content is written to a new file and the older files are removed. A Raft log that grows continues in a new file
 //! every few MiB, and removes an older one when Raft has deleted all its entries.
 //!
-//! When any part of a ledger is damaged, the whole ledger is renamed and replaced by an empty one. The node then joins
+//! When any part of a Raft log is damaged, the whole Raft log is renamed and replaced by an empty one. The node then joins
 //! the Raft group as a new member with a new ID. With its old ID it could vote twice in the same election, because the
 //! record of its first vote may be lost.
 
@@ -18,16 +18,16 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::datadir::{Folder, fence, free_name, utc};
+use super::datadir::{DataDir, fence, free_name, utc};
 use super::options::Durability;
-use super::wal::{self, Log};
+use super::wal::{self, Wal};
 use super::{codec, targets};
 use crate::error::{Error, Result};
 use crate::model::format::Level;
 use crate::os::names;
 use snapshot::{SNAPSHOT, SnapshotStore};
 
-/// The ledger continues in a new file when the newest one has this many bytes, and a quarter of what the others have.
+/// The Raft log continues in a new file when the newest one has this many bytes, and a quarter of what the others have.
 const ROLL_BYTES: u64 = if cfg!(test) { 1 << 20 } else { 4 << 20 };
 /// About how many bytes a batch takes in a file beside its content.
 const BATCH_BYTES: usize = 200;
@@ -53,7 +53,7 @@ pub struct Content {
 /// Changes to the stored Raft data of this node. They are written as one batch, so either all of them become durable or
 /// none.
 #[derive(Debug, Clone, Default)]
-pub struct LedgerUpdate {
+pub struct RaftLogUpdate {
     /// The range of log entries to remove: the first index, and the index after the last one. `(4, 9)` removes the
     /// entries 4 to 8. This happens before the entries in `put` are inserted.
     pub remove: Option<(u64, u64)>,
@@ -63,7 +63,7 @@ pub struct LedgerUpdate {
     pub records: Vec<(&'static str, Shared)>,
 }
 
-/// The form in which a [`LedgerUpdate`] is stored: the range of Raft log entries to remove, the new log entries, and
+/// The form in which a [`RaftLogUpdate`] is stored: the range of Raft log entries to remove, the new log entries, and
 /// other named values, such as this member's vote.
 type Stored = (Option<(u64, u64)>, Vec<(u64, Shared)>, Vec<(String, Shared)>);
 
@@ -76,9 +76,9 @@ pub struct Snapshot {
     pub body: Vec<u8>,
 }
 
-/// An open ledger, which stores the Raft log entries and votes of this node. Its methods wait for the disk.
+/// An open Raft log, which stores the entries and votes of this node. Its methods wait for the disk.
 #[derive(Debug)]
-pub struct Ledger {
+pub struct RaftLog {
     content: Content,
     snapshots: SnapshotStore,
     disk: Option<Disk>,
@@ -86,7 +86,7 @@ pub struct Ledger {
 
 #[derive(Debug)]
 struct Disk {
-    log: Log,
+    log: Wal,
     is_synced: bool,
     synced_at: Instant,
     /// Updates that couldn't be written to disk. The next attempt writes them to a new file first, and then a copy of
@@ -108,15 +108,15 @@ struct OlderFile {
     bytes: u64,
 }
 
-impl Ledger {
-    /// Opens the ledger in the folder `dir` or creates an empty one. A damaged ledger is renamed and replaced by an
-    /// empty one, which is logged as an error. With [`Durability::Off`] the ledger exists only in memory.
+impl RaftLog {
+    /// Opens the Raft log in the folder `dir` or creates an empty one. A damaged Raft log is renamed and replaced by an
+    /// empty one, which is logged as an error. With [`Durability::Off`] the Raft log exists only in memory.
     ///
-    /// If the disk can't be written now, the ledger is returned nevertheless, and [`has_failed`](Self::has_failed) is
+    /// If the disk can't be written now, the Raft log is returned nevertheless, and [`has_failed`](Self::has_failed) is
     /// true.
     ///
     /// # Errors
-    /// [`Error::Setup`] when the folder can't be used or another version of nacre wrote the ledger. The files are left
+    /// [`Error::Setup`] when the folder can't be used or another version of nacre wrote the Raft log. The files are left
     /// unchanged.
     pub fn open(dir: &Path, durability: Durability, wall_now_ms: u64) -> Result<Self> {
         if durability == Durability::Off {
@@ -141,11 +141,11 @@ impl Ledger {
         let bytes: u64 = content.entries.values().map(|entry| entry.len() as u64).sum();
         let is_long = bytes > ROLL_BYTES.max(newest_bytes / 2);
         let opened = if is_long { disk.roll(&content) } else { disk.rewrite(&content) };
-        let ledger = Self { content, snapshots: SnapshotStore::Folder(dir.to_owned()), disk: Some(disk) };
+        let raft_log = Self { content, snapshots: SnapshotStore::Folder(dir.to_owned()), disk: Some(disk) };
         if let Err(reason) = opened {
             tracing::error!(target: targets::RAFT_LOG, "{} can't be written: {reason}", dir.display());
         }
-        Ok(ledger)
+        Ok(raft_log)
     }
 
     /// Returns the stored Raft log entries and other Raft values, such as this member's vote.
@@ -166,7 +166,7 @@ impl Ledger {
     /// # Errors
     /// The reason why the write failed. No later update becomes durable before [`rewrite`](Self::rewrite) has
     /// succeeded.
-    pub fn write(&mut self, update: LedgerUpdate) -> Result<(), String> {
+    pub fn write(&mut self, update: RaftLogUpdate) -> Result<(), String> {
         let has_records = !update.records.is_empty();
         let removed = update.remove;
         let records = update.records.into_iter().map(|(name, record)| (name.to_owned(), record)).collect();
@@ -252,7 +252,7 @@ pub fn name_beside(dir: &Path, why: &str, wall_now_ms: u64) -> PathBuf {
     free_name(dir.parent().unwrap_or(Path::new("")), &format!("{name}.{why}-{}", utc(wall_now_ms)))
 }
 
-/// Renames the folder `dir`, so that the next [`Ledger::open`] creates an empty ledger. Returns the new path, or `None`
+/// Renames the folder `dir`, so that the next [`RaftLog::open`] creates an empty Raft log. Returns the new path, or `None`
 /// when the folder doesn't exist. [`name_beside`] chooses the new name.
 ///
 /// # Errors
@@ -266,7 +266,7 @@ pub fn move_aside(dir: &Path, why: &str, wall_now_ms: u64) -> Result<Option<Path
     }
 }
 
-/// Returns what can be read of the ledger in `dir`, and changes nothing. A ledger of format 1 looks empty.
+/// Returns what can be read of the Raft log in `dir`, and changes nothing. A Raft log of format 1 looks empty.
 ///
 /// # Errors
 /// [`Error::Setup`] when the files can't be read, or when they or the snapshot have a later format level.
@@ -275,7 +275,7 @@ pub(crate) fn peek(dir: &Path) -> Result<Content> {
     if !dir.is_dir() {
         return Ok(content);
     }
-    content.replay(&Folder::at(dir))?;
+    content.replay(&DataDir::at(dir))?;
     match SnapshotStore::Folder(dir.to_owned()).open() {
         Ok(Some((_, body))) if body.is_of_later_level() => {
             Err(wal::of_later_level(dir, "its snapshot has rows of an unknown kind"))
@@ -286,10 +286,10 @@ pub(crate) fn peek(dir: &Path) -> Result<Content> {
 
 /// Reads the stored Raft data in the folder `dir`. Returns the open log, its content, and a description of the damage
 /// if there is any.
-fn read(dir: &Path) -> Result<(Log, Content, Option<String>)> {
+fn read(dir: &Path) -> Result<(Wal, Content, Option<String>)> {
     fence::check(dir).map_err(|error| Error::Setup(error.to_string()))?;
     let mut content = Content::default();
-    let (log, found) = Log::open(dir, |folder| content.replay(folder))?;
+    let (log, found) = Wal::open(dir, |folder| content.replay(folder))?;
     let damage = (!found.damage.is_empty()).then(|| found.damage.join("; "));
     let gap = content.entries.keys().zip(content.entries.keys().skip(1)).find(|(one, next)| **one + 1 != **next);
     let gap = gap.map(|(one, next)| format!("the entries between {one} and {next} are missing"));
@@ -297,7 +297,7 @@ fn read(dir: &Path) -> Result<(Log, Content, Option<String>)> {
 }
 
 impl Content {
-    fn replay(&mut self, folder: &Folder) -> Result<wal::LogReport> {
+    fn replay(&mut self, folder: &DataDir) -> Result<wal::WalReport> {
         wal::read(folder, &mut |_, bytes| {
             self.apply(codec::decode(bytes, MAX_BYTES).map_err(|error| error.message().to_owned())?);
             Ok(())
@@ -406,32 +406,32 @@ mod tests {
 
     use super::*;
 
-    fn ledger(dir: &Path) -> Ledger {
-        Ledger::open(dir, Durability::Synced, 1_790_000_000_000).unwrap()
+    fn raft_log(dir: &Path) -> RaftLog {
+        RaftLog::open(dir, Durability::Synced, 1_790_000_000_000).unwrap()
     }
 
-    fn put(numbers: std::ops::Range<u64>) -> LedgerUpdate {
+    fn put(numbers: std::ops::Range<u64>) -> RaftLogUpdate {
         let entry = |number: u64| (number, format!("entry {number}").into_bytes().into());
-        LedgerUpdate { put: numbers.map(entry).collect(), ..LedgerUpdate::default() }
+        RaftLogUpdate { put: numbers.map(entry).collect(), ..RaftLogUpdate::default() }
     }
 
-    fn numbers(ledger: &Ledger) -> Vec<u64> {
-        ledger.content().entries.keys().copied().collect()
+    fn numbers(raft_log: &RaftLog) -> Vec<u64> {
+        raft_log.content().entries.keys().copied().collect()
     }
 
     #[test]
     fn what_is_written_is_there_after_an_open() {
         let dir = tempfile::tempdir().unwrap();
         let at = dir.path().join("a/b");
-        let mut first = ledger(&at);
+        let mut first = raft_log(&at);
         first.write(put(1..6)).unwrap();
-        first.write(LedgerUpdate { remove: Some((4, 9)), records: vec![("vote", [7].into())], ..put(4..5) }).unwrap();
-        first.write(LedgerUpdate { remove: Some((0, 2)), ..LedgerUpdate::default() }).unwrap();
+        first.write(RaftLogUpdate { remove: Some((4, 9)), records: vec![("vote", [7].into())], ..put(4..5) }).unwrap();
+        first.write(RaftLogUpdate { remove: Some((0, 2)), ..RaftLogUpdate::default() }).unwrap();
         let snapshot = Snapshot { head: b"head".to_vec(), body: vec![1; 300_000] };
         first.save_snapshot(snapshot.clone()).unwrap();
         let content = first.content().clone();
         drop(first);
-        let again = ledger(&at);
+        let again = raft_log(&at);
         assert_eq!((again.content(), numbers(&again)), (&content, vec![2, 3, 4]));
         assert_eq!(again.content().records.get("vote").map(|value| value.to_vec()), Some(vec![7]));
         assert_eq!(again.snapshot(), Ok(Some(snapshot)));
@@ -440,42 +440,42 @@ mod tests {
     #[test]
     fn deleted_entries_free_their_files_and_the_others_stay() {
         let dir = tempfile::tempdir().unwrap();
-        let mut ledger = ledger(dir.path());
-        ledger.write(LedgerUpdate { records: vec![("vote", [7].into())], ..LedgerUpdate::default() }).unwrap();
+        let mut raft_log = raft_log(dir.path());
+        raft_log.write(RaftLogUpdate { records: vec![("vote", [7].into())], ..RaftLogUpdate::default() }).unwrap();
         for index in 0..60_u64 {
             let (put, remove) = (vec![(index, vec![1; 100_000].into())], Some((0, index.saturating_sub(3))));
-            ledger.write(LedgerUpdate { put, remove, ..LedgerUpdate::default() }).unwrap();
+            raft_log.write(RaftLogUpdate { put, remove, ..RaftLogUpdate::default() }).unwrap();
         }
-        let (content, (bytes, files)) = (ledger.content().clone(), ledger.disk.as_ref().unwrap().log.size());
+        let (content, (bytes, files)) = (raft_log.content().clone(), raft_log.disk.as_ref().unwrap().log.size());
         assert!(bytes < 6_000_000 && files <= 2, "{bytes} bytes in {files} files");
-        drop(ledger);
-        assert!(*self::ledger(dir.path()).content() == content);
+        drop(raft_log);
+        assert!(*self::raft_log(dir.path()).content() == content);
     }
 
     #[test]
     fn a_long_log_is_not_copied_at_a_start_and_a_new_log_frees_it() {
         let dir = tempfile::tempdir().unwrap();
-        let entry = |index| LedgerUpdate { put: vec![(index, vec![1; 200_000].into())], ..LedgerUpdate::default() };
-        let mut first = ledger(dir.path());
+        let entry = |index| RaftLogUpdate { put: vec![(index, vec![1; 200_000].into())], ..RaftLogUpdate::default() };
+        let mut first = raft_log(dir.path());
         (1_000..1_020).for_each(|index| first.write(entry(index)).unwrap());
         let oldest = file(dir.path());
         drop(first);
-        let mut again = ledger(dir.path());
+        let mut again = raft_log(dir.path());
         assert!(oldest.exists() && numbers(&again).len() == 20);
-        again.write(LedgerUpdate { remove: Some((0, u64::MAX)), ..entry(1) }).unwrap();
+        again.write(RaftLogUpdate { remove: Some((0, u64::MAX)), ..entry(1) }).unwrap();
         assert!(!oldest.exists());
         drop(again);
-        assert_eq!(numbers(&ledger(dir.path())), [1]);
+        assert_eq!(numbers(&raft_log(dir.path())), [1]);
     }
 
     #[test]
     fn a_vote_waits_for_the_disk_in_every_mode() {
         for durability in [Durability::Synced, Durability::Written, Durability::Interval] {
             let dir = tempfile::tempdir().unwrap();
-            let mut ledger = Ledger::open(dir.path(), durability, 0).unwrap();
-            ledger.disk.as_ref().unwrap().log.faults().sync.set(true);
-            let vote = LedgerUpdate { records: vec![("vote", [7].into())], ..LedgerUpdate::default() };
-            assert_eq!(ledger.write(vote), Err("sync failed as asked".into()), "{durability}");
+            let mut raft_log = RaftLog::open(dir.path(), durability, 0).unwrap();
+            raft_log.disk.as_ref().unwrap().log.faults().sync.set(true);
+            let vote = RaftLogUpdate { records: vec![("vote", [7].into())], ..RaftLogUpdate::default() };
+            assert_eq!(raft_log.write(vote), Err("sync failed as asked".into()), "{durability}");
         }
     }
 
@@ -483,35 +483,35 @@ mod tests {
     fn a_failing_disk_is_soon_noticed_in_every_mode() {
         for durability in [Durability::Written, Durability::Interval] {
             let dir = tempfile::tempdir().unwrap();
-            let mut ledger = Ledger::open(dir.path(), durability, 0).unwrap();
-            let disk = ledger.disk.as_mut().unwrap();
+            let mut raft_log = RaftLog::open(dir.path(), durability, 0).unwrap();
+            let disk = raft_log.disk.as_mut().unwrap();
             disk.log.faults().sync.set(true);
             disk.synced_at -= SYNC_INTERVAL;
-            assert_eq!(ledger.write(put(1..2)), Err("sync failed as asked".into()), "{durability}");
+            assert_eq!(raft_log.write(put(1..2)), Err("sync failed as asked".into()), "{durability}");
         }
     }
 
     #[test]
     fn a_log_at_rest_is_synced_once() {
         let dir = tempfile::tempdir().unwrap();
-        let mut ledger = Ledger::open(dir.path(), Durability::Written, 0).unwrap();
+        let mut raft_log = RaftLog::open(dir.path(), Durability::Written, 0).unwrap();
         for (index, is_synced_first) in [(1, true), (2, false)] {
-            let disk = ledger.disk.as_mut().unwrap();
+            let disk = raft_log.disk.as_mut().unwrap();
             disk.log.faults().sync.set(false);
             disk.synced_at += 3_600 * SYNC_INTERVAL;
-            ledger.write(put(index..index + 1)).unwrap();
+            raft_log.write(put(index..index + 1)).unwrap();
             if is_synced_first {
-                ledger.sync().unwrap();
+                raft_log.sync().unwrap();
             }
-            ledger.disk.as_mut().unwrap().log.faults().sync.set(true);
-            assert_eq!(ledger.sync().is_ok(), is_synced_first);
+            raft_log.disk.as_mut().unwrap().log.faults().sync.set(true);
+            assert_eq!(raft_log.sync().is_ok(), is_synced_first);
         }
     }
 
     #[test]
     fn a_failed_write_is_healed_from_memory() {
         let dir = tempfile::tempdir().unwrap();
-        let mut first = ledger(dir.path());
+        let mut first = raft_log(dir.path());
         first.write(put(1..3)).unwrap();
         first.break_disk();
         assert!(first.write(put(3..4)).is_err());
@@ -519,7 +519,7 @@ mod tests {
         first.rewrite().unwrap();
         first.write(put(5..6)).unwrap();
         drop(first);
-        assert_eq!(numbers(&ledger(dir.path())), [1, 2, 3, 4, 5]);
+        assert_eq!(numbers(&raft_log(dir.path())), [1, 2, 3, 4, 5]);
     }
 
     /// Raft log entries are removed while the disk can't be written. Later, a rewrite stores the remaining entries in a
@@ -528,16 +528,16 @@ mod tests {
     #[test]
     fn what_a_failed_write_removed_does_not_come_back_with_an_older_file() {
         let dir = tempfile::tempdir().unwrap();
-        let mut first = ledger(dir.path());
+        let mut first = raft_log(dir.path());
         first.write(put(1..9)).unwrap();
         first.break_disk();
-        assert!(first.write(LedgerUpdate { remove: Some((4, 9)), ..LedgerUpdate::default() }).is_err());
+        assert!(first.write(RaftLogUpdate { remove: Some((4, 9)), ..RaftLogUpdate::default() }).is_err());
         let (older, kept) = (file(dir.path()), fs::read(file(dir.path())).unwrap());
         first.rewrite().unwrap();
         drop(first);
         fs::create_dir(older.parent().unwrap()).unwrap();
         fs::write(older, kept).unwrap();
-        assert_eq!(numbers(&ledger(dir.path())), [1, 2, 3]);
+        assert_eq!(numbers(&raft_log(dir.path())), [1, 2, 3]);
     }
 
     /// Returns the path of the file with the Raft data. It is in the folder that the file `CURRENT` names.
@@ -546,17 +546,17 @@ mod tests {
     }
 
     #[test]
-    fn a_ledger_with_damage_is_moved_aside_also_when_only_its_end_is_gone() {
+    fn a_raft_log_with_damage_is_moved_aside_also_when_only_its_end_is_gone() {
         let dir = tempfile::tempdir().unwrap();
         let at = dir.path().join("group");
-        let mut first = ledger(&at);
+        let mut first = raft_log(&at);
         first.write(put(1..3)).unwrap();
         let before = fs::read(file(&at)).unwrap();
         first.write(put(3..4)).unwrap();
         let path = file(&at);
         drop(first);
         fs::write(path, before).unwrap();
-        assert!(numbers(&ledger(&at)).is_empty());
+        assert!(numbers(&raft_log(&at)).is_empty());
         let names: Vec<String> =
             fs::read_dir(dir.path()).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
         assert!(names.iter().any(|name| name.starts_with("group.damaged-2026")), "{names:?}");
@@ -565,7 +565,7 @@ mod tests {
     #[test]
     fn a_damaged_snapshot_is_none() {
         let dir = tempfile::tempdir().unwrap();
-        let mut first = ledger(dir.path());
+        let mut first = raft_log(dir.path());
         first.save_snapshot(Snapshot { head: vec![1], body: vec![2; 100] }).unwrap();
         let path = dir.path().join(SNAPSHOT);
         let mut bytes = fs::read(&path).unwrap();

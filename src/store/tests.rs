@@ -99,7 +99,7 @@ fn tick(store: &mut Store, now_ms: u64) {
     store.tick(now_ms, || 0).unwrap();
 }
 
-fn log_of(store: &Store) -> &Log {
+fn log_of(store: &Store) -> &Wal {
     &store.disk.as_ref().unwrap().log
 }
 

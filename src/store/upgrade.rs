@@ -19,11 +19,11 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use super::datadir::lock::Lock;
-use super::datadir::{Folder, KEY_FILE, free_name, replace_file};
-use super::format1::raft::{self, OldLedger};
+use super::datadir::{DataDir, KEY_FILE, free_name, replace_file};
+use super::format1::raft::{self, OldRaftLog};
 use super::format1::{self, SIDECAR};
-use super::raft_log::Ledger;
-use super::wal::{Log, LogReport};
+use super::raft_log::RaftLog;
+use super::wal::{Wal, WalReport};
 use super::{COPY_BATCH_BYTES, Durability, Progress, codec};
 use crate::error::{Error, Result};
 use crate::model::Row;
@@ -128,10 +128,10 @@ fn unless_missing(result: io::Result<()>) -> io::Result<()> {
 /// Carries out step 1.
 fn prepare(dir: &Path, progress: &dyn Fn(Progress)) -> Result<Vec<String>> {
     clear(dir).and_then(|()| fs::create_dir_all(dir.join(COPY))).map_err(|error| failed(dir, error))?;
-    let ledger = raft::read(dir, &dir.join(COPY))?;
-    let damage = write_store(dir, ledger.as_ref(), progress)?;
-    if let Some(ledger) = ledger {
-        write_ledger(&dir.join(NEW).join(raft::FOLDER), ledger).map_err(|why| failed(dir, why))?;
+    let raft_log = raft::read(dir, &dir.join(COPY))?;
+    let damage = write_store(dir, raft_log.as_ref(), progress)?;
+    if let Some(raft_log) = raft_log {
+        write_raft_log(&dir.join(NEW).join(raft::FOLDER), raft_log).map_err(|why| failed(dir, why))?;
     }
     let finish = || {
         names::remove_folder(&dir.join(COPY))?;
@@ -145,8 +145,8 @@ fn prepare(dir: &Path, progress: &dyn Fn(Progress)) -> Result<Vec<String>> {
 }
 
 /// Copies the old rows to a new log as they are read, so the memory doesn't grow with their number.
-fn write_store(dir: &Path, ledger: Option<&OldLedger>, progress: &dyn Fn(Progress)) -> Result<Vec<String>> {
-    let (mut log, _) = Log::open(&dir.join(NEW), |_| Ok(LogReport::default()))?;
+fn write_store(dir: &Path, raft_log: Option<&OldRaftLog>, progress: &dyn Fn(Progress)) -> Result<Vec<String>> {
+    let (mut log, _) = Wal::open(&dir.join(NEW), |_| Ok(WalReport::default()))?;
     log.begin_generation().map_err(|why| failed(dir, why))?;
     let expected_rows = format1::sidecar(dir).map(|(_, checkpoint)| checkpoint.rows);
     let (mut batch, mut rows, mut position) = (Vec::new(), 0, None);
@@ -169,7 +169,7 @@ fn write_store(dir: &Path, ledger: Option<&OldLedger>, progress: &dyn Fn(Progres
     })?;
     // A damaged store gets no position, so that Raft restores its rows from the snapshot and the log.
     if let Some(Setting::RaftPosition(text)) = position.as_deref()
-        && ledger.is_some_and(|ledger| ledger.has_position(text))
+        && raft_log.is_some_and(|raft_log| raft_log.has_position(text))
         && found.damage.is_empty()
     {
         codec::push(&mut batch, &Row::Setting(SettingKey::RaftPosition, position))?;
@@ -181,21 +181,21 @@ fn write_store(dir: &Path, ledger: Option<&OldLedger>, progress: &dyn Fn(Progres
     Ok(found.damage)
 }
 
-fn write_ledger(dir: &Path, old: OldLedger) -> Result<(), String> {
-    let mut ledger = Ledger::open(dir, Durability::Synced, 0).map_err(|error| error.to_string())?;
-    ledger.write(old.content)?;
+fn write_raft_log(dir: &Path, old: OldRaftLog) -> Result<(), String> {
+    let mut raft_log = RaftLog::open(dir, Durability::Synced, 0).map_err(|error| error.to_string())?;
+    raft_log.write(old.content)?;
     // This reads the entries back from the disk.
-    ledger.rewrite()?;
-    old.snapshot.map_or(Ok(()), |snapshot| ledger.save_snapshot(snapshot))
+    raft_log.rewrite()?;
+    old.snapshot.map_or(Ok(()), |snapshot| raft_log.save_snapshot(snapshot))
 }
 
 /// Carries out those of the steps 2 to 4 that are left. Returns the folder with the old files.
 fn swap(dir: &Path) -> io::Result<PathBuf> {
     let (old, mut kept) = (dir.join(OLD), dir.join(KEPT));
     if old.exists() {
-        let generations = Folder::at(dir).generations().map_err(io::Error::other)?;
+        let generations = DataDir::at(dir).generations().map_err(io::Error::other)?;
         let names = [SIDECAR, "CURRENT", "protocol"].map(str::to_owned);
-        for name in names.into_iter().chain(generations.into_iter().map(Folder::name)) {
+        for name in names.into_iter().chain(generations.into_iter().map(DataDir::name)) {
             unless_missing(move_durably(&dir.join(&name), &old.join(&name)))?;
         }
         // Both formats use the same file for the key of the tokens, so the kept folder gets a copy.

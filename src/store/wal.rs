@@ -22,7 +22,7 @@
 //!    tail may not have reached the disk. They are used up to the first gap.
 //!
 //! A compaction begins a new generation, copies everything that is still valid to it, verifies the copy, and then calls
-//! [`Log::drop_older`]. The older generations stay valid until then, so an interrupted compaction does no harm.
+//! [`Wal::drop_older`]. The older generations stay valid until then, so an interrupted compaction does no harm.
 
 mod append;
 mod checkpoints;
@@ -41,10 +41,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use self::sled::Engine;
-use super::datadir::fence::{self, Claim};
+use super::datadir::fence::{self, Fence};
 use super::datadir::lock::Lock;
 use super::datadir::tail::{Checkpoint, Tail};
-use super::datadir::{Current, Folder, explained, unusable};
+use super::datadir::{Current, DataDir, explained, unusable};
 use super::{format1, targets};
 use crate::error::Result;
 use crate::model::format::{self, Level};
@@ -53,7 +53,7 @@ use crate::os::names;
 use crate::os::sync::sync_content;
 use reader::Reader;
 pub(crate) use reading::of_later_level;
-pub(super) use reading::{Generations, LogReport, last_checkpoint, read};
+pub(super) use reading::{Generations, WalReport, last_checkpoint, read};
 
 /// A new file of the log is only begun when the disk has at least this many free bytes. With less space, one of the
 /// next writes would fail anyway.
@@ -78,8 +78,8 @@ enum OlderGenerations {
 /// A log to which batches (groups of rows that are stored together) can be written. Errors are plain texts. After an
 /// error the log refuses all batches until [`begin_generation`](Self::begin_generation) succeeds.
 #[derive(Debug)]
-pub(super) struct Log {
-    folder: Folder,
+pub(super) struct Wal {
+    folder: DataDir,
     /// The database to which batches are written. It is `None` until [`begin_generation`](Self::begin_generation) is
     /// called, and again after a failure.
     engine: Option<Engine>,
@@ -98,25 +98,25 @@ pub(super) struct Log {
     /// The checkpoint that [`note_alive`](Self::note_alive) has written last.
     noted: Checkpoint,
     synced_tail: u64,
-    claim: Arc<Claim>,
+    fence: Arc<Fence>,
     /// The size of all generations when [`make_way`](Self::make_way) last read them.
     examined_bytes: u64,
     lock: Lock,
 }
 
-impl Log {
+impl Wal {
     /// Locks the folder and calls `read_all`, which should read the log with the function [`read`]. The log accepts no
     /// batches until [`begin_generation`](Self::begin_generation) is called.
     ///
     /// # Errors
     /// [`Error::Setup`](crate::error::Error::Setup) when the folder can't be used, another process has locked it, or
     /// another version of nacre wrote it. The files are left unchanged.
-    pub(super) fn open(dir: &Path, read_all: impl FnOnce(&Folder) -> Result<LogReport>) -> Result<(Self, LogReport)> {
-        let folder = Folder::at(dir);
+    pub(super) fn open(dir: &Path, read_all: impl FnOnce(&DataDir) -> Result<WalReport>) -> Result<(Self, WalReport)> {
+        let folder = DataDir::at(dir);
         folder.create()?;
         let lock = Lock::take(dir)?;
-        let claim = names::finish_interrupted(dir)
-            .and_then(|()| Claim::take(&folder))
+        let fence = names::finish_interrupted(dir)
+            .and_then(|()| Fence::take(&folder))
             .map_err(|error| unusable(dir, &error))?;
         let found = read_all(&folder)?;
         draft::remove_abandoned(&folder);
@@ -138,7 +138,7 @@ impl Log {
             checkpoint: Checkpoint { batch: last, cut: last + 1, ..checkpoint },
             noted: Checkpoint::default(),
             synced_tail: last,
-            claim,
+            fence,
             examined_bytes: 0,
             lock,
         };
@@ -153,7 +153,7 @@ impl Log {
             self.mark_doubtful();
         }
         self.follow_remount().map_err(|error| error.to_string())?;
-        self.claim.renew().inspect_err(|_| self.make_way()).map_err(|error| error.to_string())?;
+        self.fence.renew().inspect_err(|_| self.make_way()).map_err(|error| error.to_string())?;
         if !self.lock.is_in_place(self.folder.path()) {
             self.mark_doubtful();
             // After a remount, the path may lead to the very file that is locked.
@@ -180,7 +180,7 @@ impl Log {
         }
         self.remove_stale_generations().map_err(|error| self.unwritable("a generation", &error))?;
         let create = || Engine::create(&self.folder.generation(self.next)).map_err(std::io::Error::other);
-        let engine = self.claim.change(self.next, create).map_err(|error| error.to_string())?;
+        let engine = self.fence.change(self.next, create).map_err(|error| error.to_string())?;
         engine.insert_marker(format1::later_schema())?;
         self.open_tail()?;
         if !matches!(self.folder.current(), Current::Names(_)) && self.older != OlderGenerations::Doubtful {
@@ -195,7 +195,7 @@ impl Log {
     fn open_tail(&mut self) -> Result<(), String> {
         if self.tail.is_none() {
             self.tail =
-                Some(self.claim.open_tail(&self.checkpoint).map_err(|error| self.unwritable("the tail", &error))?);
+                Some(self.fence.open_tail(&self.checkpoint).map_err(|error| self.unwritable("the tail", &error))?);
         }
         Ok(())
     }
@@ -227,11 +227,11 @@ impl Log {
     }
 
     fn remove(&self, first: u64) -> std::io::Result<()> {
-        self.claim.change(first, || self.folder.remove(first))
+        self.fence.change(first, || self.folder.remove(first))
     }
 
     fn move_aside(&self, first: u64, wall_now_ms: u64) -> std::io::Result<PathBuf> {
-        self.claim.change(first, || self.folder.move_aside(first, wall_now_ms))
+        self.fence.change(first, || self.folder.move_aside(first, wall_now_ms))
     }
 
     fn sync_older(&self) -> std::io::Result<()> {
@@ -350,7 +350,7 @@ impl Log {
             if let Err(error) = gone {
                 // This folder remains, so keep the newer ones too. They may record that some rows in this folder were
                 // removed. Without these records, the next start would restore the removed rows.
-                tracing::warn!(target: targets::WAL, "{} is no longer needed but can't be removed: {error}", Folder::name(older));
+                tracing::warn!(target: targets::WAL, "{} is no longer needed but can't be removed: {error}", DataDir::name(older));
                 break;
             }
         }

@@ -88,7 +88,7 @@ pub(crate) async fn run(app: Arc<App>, dir: Option<PathBuf>) {
         let count = move || {
             let overdue =
                 ages.overdue(node.registry.configurations(), || began.elapsed(), node.settings().history_days);
-            if node.commit.room().fullness() == Fullness::Fits {
+            if node.commit.budget().fullness() == Fullness::Fits {
                 ages.store_if_due();
             }
             (ages, overdue)

@@ -28,7 +28,7 @@ const TROUBLES: [(&str, u64, Condition); 8] = [
     ("member", 10, down),
     ("clock", 1, wrong_clock),
     ("disk", 0, |app| {
-        (app.commit.room().fullness() != Fullness::Fits).then(|| of_node(app, &with_advice(NO_COMPACTION)))
+        (app.commit.budget().fullness() != Fullness::Fits).then(|| of_node(app, &with_advice(NO_COMPACTION)))
     }),
     ("backup", 0, |app| Some(of_node(app, &backups::timer(app)?.trouble()?))),
     ("quota", 1, |app| {

@@ -190,13 +190,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_pulse_that_stops_is_seen_and_may_come_back() {
+    fn a_counter_that_stops_is_seen_and_may_come_back() {
         let (start, patience) = (Instant::now(), Duration::from_secs(2));
         let at = |seconds| start + Duration::from_secs(seconds);
-        let mut pulse = StallDetector::new(7);
+        let mut detector = StallDetector::new(7);
         let looks = [(7, 100, true), (7, 102, true), (7, 103, false), (8, 104, true), (8, 106, true), (8, 107, false)];
         for (count, seconds, alive) in looks {
-            assert_eq!(pulse.is_alive(count, at(seconds), patience), alive, "{count} at {seconds}");
+            assert_eq!(detector.is_alive(count, at(seconds), patience), alive, "{count} at {seconds}");
         }
     }
 
@@ -204,10 +204,10 @@ mod tests {
     /// check happens 3 ms late. Returns the longest time in milliseconds without a watchdog message to systemd.
     fn longest_silence_ms(limit: Duration, still_ms: u64, moves_ms: u64) -> u64 {
         let (start, (every, patience)) = (Instant::now(), watchdog_times(limit));
-        let (mut pulse, mut at_ms, mut told_ms, mut longest) = (StallDetector::new(0), 0, 0, 0);
+        let (mut detector, mut at_ms, mut told_ms, mut longest) = (StallDetector::new(0), 0, 0, 0);
         while at_ms < moves_ms + 1_000_000 {
             let turns = if (still_ms..moves_ms).contains(&at_ms) { still_ms } else { at_ms } / 100;
-            if pulse.is_alive(turns, start + Duration::from_millis(at_ms), patience) {
+            if detector.is_alive(turns, start + Duration::from_millis(at_ms), patience) {
                 longest = longest.max(at_ms - told_ms);
                 told_ms = at_ms;
             }

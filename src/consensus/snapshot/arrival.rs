@@ -18,7 +18,7 @@ use super::{Snapshots, Stream};
 use crate::consensus::log::json;
 use crate::consensus::message::Response;
 use crate::consensus::types::Config;
-use crate::store::budget::{CopyTurn, Room};
+use crate::store::budget::{CopyTurn, DiskBudget};
 use crate::store::raft_log::snapshot::{Draft, SnapshotStore};
 
 /// Pause between two checks whether an arriving snapshot has to be given up.
@@ -67,12 +67,12 @@ impl Snapshots {
 
     pub(in crate::consensus) async fn take(&self, piece: Piece, patience: Duration) -> Taken {
         let mut slot = self.arriving.clone().lock_owned().await;
-        let (store, room, is_idle) = (self.store.clone(), self.room.clone(), slot.is_none());
+        let (store, budget, is_idle) = (self.store.clone(), self.budget.clone(), slot.is_none());
         if is_idle {
-            tokio::spawn(watch(Arc::downgrade(&self.arriving), room.clone(), patience));
+            tokio::spawn(watch(Arc::downgrade(&self.arriving), budget.clone(), patience));
         }
         // The lock goes with the work, which goes on if this request is cancelled.
-        let written = self.run(move || write(&mut slot, &piece, &store, &room).inspect_err(|_| *slot = None)).await;
+        let written = self.run(move || write(&mut slot, &piece, &store, &budget).inspect_err(|_| *slot = None)).await;
         let taken = written.map_err(io::Error::other).flatten().unwrap_or_else(|error| {
             tracing::warn!(%error, "a snapshot from the leader can't be received");
             Taken::NotNow
@@ -89,13 +89,13 @@ impl Snapshots {
     }
 }
 
-fn write(slot: &mut Option<Arrival>, piece: &Piece, store: &SnapshotStore, room: &Room) -> io::Result<Taken> {
+fn write(slot: &mut Option<Arrival>, piece: &Piece, store: &SnapshotStore, budget: &DiskBudget) -> io::Result<Taken> {
     let mut arrival = match slot.take_if(|arrival| arrival.id == piece.meta.snapshot_id) {
         Some(arrival) => arrival,
         None if piece.offset > 0 => return Ok(Taken::NotNow),
         None => {
             *slot = None;
-            let Some(turn) = room.try_turn_for_snapshot() else { return Ok(Taken::NotNow) };
+            let Some(turn) = budget.try_turn_for_snapshot() else { return Ok(Taken::NotNow) };
             let draft = store.draft(&json(&piece.meta).map_err(io::Error::other)?)?;
             Arrival { draft, turn, alive: Arc::default(), id: piece.meta.snapshot_id.clone(), heard: Instant::now() }
         }
@@ -104,7 +104,7 @@ fn write(slot: &mut Option<Arrival>, piece: &Piece, store: &SnapshotStore, room:
     let Some(known) = arrival.draft.body().size().checked_sub(piece.offset) else { return Ok(Taken::NotNow) };
     let new = piece.data.get(known as usize..).unwrap_or_default();
     let size = arrival.draft.body().size() + new.len() as u64;
-    if arrival.draft.free_bytes().is_some_and(|free| !room.can_receive(size, free.saturating_sub(new.len() as u64))) {
+    if arrival.draft.free_bytes().is_some_and(|free| !budget.can_receive(size, free.saturating_sub(new.len() as u64))) {
         return Err(io::Error::other("the disk has no space left for it"));
     }
     arrival.draft.append(new)?;
@@ -118,12 +118,12 @@ fn write(slot: &mut Option<Arrival>, piece: &Piece, store: &SnapshotStore, room:
 
 /// Gives up the arriving snapshot when the leader is silent, or when the store can't wait for the turn any longer.
 /// Ends when none is arriving.
-async fn watch(slot: Weak<Mutex<Option<Arrival>>>, room: Arc<Room>, patience: Duration) {
+async fn watch(slot: Weak<Mutex<Option<Arrival>>>, budget: Arc<DiskBudget>, patience: Duration) {
     loop {
         sleep(CHECK).await;
         let Some(slot) = slot.upgrade() else { return };
         let mut slot = slot.lock().await;
-        if slot.take_if(|arrival| arrival.heard.elapsed() > patience || room.is_compaction_urgent()).is_some() {
+        if slot.take_if(|arrival| arrival.heard.elapsed() > patience || budget.is_compaction_urgent()).is_some() {
             tracing::warn!("a snapshot from the leader takes too long, and has been given up");
         }
         if slot.is_none() {

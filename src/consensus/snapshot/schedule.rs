@@ -36,10 +36,10 @@ pub(in crate::consensus) async fn limit_log(inner: Weak<Inner>, pause: Duration)
         let Some(inner) = inner.upgrade().filter(|inner| !inner.stopped.load(Ordering::Acquire)) else { return };
         let (options, metrics) = (&inner.options, inner.metrics().await);
         let is_late = snapshot_at.elapsed() >= Duration::from_millis(options.snapshot_interval_ms);
-        let (room, survey) = (inner.base.ledger.room(), inner.base.ledger.room().survey());
+        let (budget, survey) = (inner.base.raft_log.budget(), inner.base.raft_log.budget().survey());
         let is_possible =
-            room.try_turn_for_snapshot().is_some() && survey.is_none_or(|survey| survey.can_make_snapshot());
-        let is_patient = room.has_straggler.load(Ordering::Relaxed) && metrics.current_leader == Some(metrics.id);
+            budget.try_turn_for_snapshot().is_some() && survey.is_none_or(|survey| survey.can_make_snapshot());
+        let is_patient = budget.has_straggler.load(Ordering::Relaxed) && metrics.current_leader == Some(metrics.id);
         let is_outdated = survey.is_some_and(|survey| survey.is_snapshot_outdated());
         let allowance = survey.map_or(u64::MAX, |survey| survey.log_allowance(Bound::Data));
         let state = Some((
@@ -52,10 +52,10 @@ pub(in crate::consensus) async fn limit_log(inner: Weak<Inner>, pause: Duration)
         if std::mem::replace(&mut checked, state) == state {
             continue;
         }
-        let kept = inner.base.ledger.snapshots().latest();
+        let kept = inner.base.raft_log.snapshots().latest();
         let (upto, snapshot_bytes) = kept.map_or((None, 0), |kept| (kept.meta.last_log_id, kept.body.size()));
         let mut sizes = inner.running.read().await.log.sizes();
-        room.log_bytes.store(on_disk(&sizes), Ordering::Relaxed);
+        budget.log_bytes.store(on_disk(&sizes), Ordering::Relaxed);
         sizes.retain(|(index, _)| metrics.last_applied.is_some_and(|applied| *index <= applied.index));
         let contained = sizes.partition_point(|(index, _)| upto.is_some_and(|upto| *index <= upto.index));
         let (old, new) = sizes.split_at(contained);

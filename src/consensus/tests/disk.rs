@@ -15,16 +15,16 @@ use crate::model::settings::{Setting, SettingKey};
 
 /// The data of a node that survive when it is killed.
 pub(super) struct Disk {
-    pub(super) ledger: Option<Ledger>,
+    pub(super) raft_log: Option<RaftLog>,
     pub(super) registry: Arc<Registry>,
 }
 
 impl Disk {
     pub(super) fn new(id: Id) -> Self {
-        let mut ledger = Ledger::open(Path::new(""), Durability::Off, 0).unwrap();
+        let mut raft_log = RaftLog::open(Path::new(""), Durability::Off, 0).unwrap();
         let records = vec![(ID, json(&id).unwrap())];
-        ledger.write(crate::store::raft_log::LedgerUpdate { records, ..Default::default() }).unwrap();
-        Self { ledger: Some(ledger), registry: Arc::default() }
+        raft_log.write(crate::store::raft_log::RaftLogUpdate { records, ..Default::default() }).unwrap();
+        Self { raft_log: Some(raft_log), registry: Arc::default() }
     }
 }
 

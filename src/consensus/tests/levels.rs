@@ -8,7 +8,7 @@ use crate::consensus::entry::{CommandList, CommandOutcome, EncodedCommand};
 use crate::consensus::types::{Entry, Position};
 use crate::model::format::{BASE, KNOWN};
 use crate::model::member::{Extend, FORMAT_LEVEL};
-use crate::store::raft_log::{LedgerUpdate, Snapshot};
+use crate::store::raft_log::{RaftLogUpdate, Snapshot};
 
 fn unreadable_commands() -> [EncodedCommand; 4] {
     let mut later = EncodedCommand::of(&register(9)).unwrap().0;
@@ -54,19 +54,19 @@ fn a_follower_stores_no_command_that_it_cannot_decode() {
 
 #[test]
 fn later_data_in_the_raft_log_stop_the_start() {
-    let assert_stops = |write: &dyn Fn(&mut Ledger) -> Result<(), String>| {
+    let assert_stops = |write: &dyn Fn(&mut RaftLog) -> Result<(), String>| {
         let dir = tempfile::tempdir().unwrap();
-        write(&mut Ledger::open(&dir.path().join(FOLDER), Durability::Synced, 0).unwrap()).unwrap();
+        write(&mut RaftLog::open(&dir.path().join(FOLDER), Durability::Synced, 0).unwrap()).unwrap();
         assert!(check_format(dir.path()).unwrap_err().message().contains("use a later nacre"));
     };
     for command in unreadable_commands() {
         let put = vec![(1, log::json(&entry_with(vec![command])).unwrap())];
-        assert_stops(&|ledger| ledger.write(LedgerUpdate { put: put.clone(), ..LedgerUpdate::default() }));
+        assert_stops(&|raft_log| raft_log.write(RaftLogUpdate { put: put.clone(), ..RaftLogUpdate::default() }));
     }
-    assert_stops(&|ledger| ledger.save_snapshot(Snapshot { head: Vec::new(), body: vec![KNOWN + 1] }));
-    assert_stops(&|ledger| {
-        ledger.raise_level(KNOWN + 1);
-        ledger.write(LedgerUpdate::default())
+    assert_stops(&|raft_log| raft_log.save_snapshot(Snapshot { head: Vec::new(), body: vec![KNOWN + 1] }));
+    assert_stops(&|raft_log| {
+        raft_log.raise_level(KNOWN + 1);
+        raft_log.write(RaftLogUpdate::default())
     });
 }
 

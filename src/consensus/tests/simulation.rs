@@ -16,7 +16,7 @@ use crate::consensus::group::Lineage;
 use crate::model::fact::Stamp;
 use crate::model::format::KNOWN;
 use crate::model::member::FORMAT_LEVEL;
-use crate::store::raft_log::LedgerUpdate;
+use crate::store::raft_log::RaftLogUpdate;
 
 /// Maximum virtual time for any operation while a majority is available.
 const LIMIT: Duration = Duration::from_secs(60);
@@ -224,9 +224,9 @@ impl World {
             disk.registry = registry.clone();
             group = Consensus::start(options, apply, registry, members.clone(), wire).await.unwrap();
             committer = Some((commit, thread));
-        } else if !members.is_alone() || !Log::holds_nothing(disk.ledger.as_ref().unwrap().content()).unwrap() {
-            let (ledger, apply, registry) = (disk.ledger.take().unwrap(), Arc::new(direct), disk.registry.clone());
-            group = Consensus::start_on(ledger, Arc::default(), options, apply, registry, members.clone(), wire)
+        } else if !members.is_alone() || !Log::holds_nothing(disk.raft_log.as_ref().unwrap().content()).unwrap() {
+            let (raft_log, apply, registry) = (disk.raft_log.take().unwrap(), Arc::new(direct), disk.registry.clone());
+            group = Consensus::start_on(raft_log, Arc::default(), options, apply, registry, members.clone(), wire)
                 .await
                 .unwrap();
         }
@@ -267,7 +267,7 @@ impl World {
         let address = self.address(node);
         self.wires.nodes.lock().remove(&address);
         if let Some(group) = process.group {
-            self.disks.get_mut(&node).unwrap().ledger = group.inner.base.ledger.take().map(Ledger::detached);
+            self.disks.get_mut(&node).unwrap().raft_log = group.inner.base.raft_log.take().map(RaftLog::detached);
             tokio::spawn(async move { group.stop().await });
         }
     }
@@ -319,8 +319,8 @@ impl World {
 
     /// Runs the operator's command that lets a stopped node continue alone.
     pub(super) fn let_go_on_alone(&mut self, node: usize) {
-        let ledger = self.disks.get_mut(&node).unwrap().ledger.as_mut().unwrap();
-        assert!(succeed(ledger).unwrap().is_some());
+        let raft_log = self.disks.get_mut(&node).unwrap().raft_log.as_mut().unwrap();
+        assert!(succeed(raft_log).unwrap().is_some());
     }
 
     /// Cuts off `nodes` from the other nodes.
@@ -338,12 +338,12 @@ impl World {
     }
 
     pub(super) async fn copy_disk(&self, node: usize) -> Disk {
-        let content = self.group(node).inner.base.ledger.content().await.unwrap();
+        let content = self.group(node).inner.base.raft_log.content().await.unwrap();
         let names = ["id", "vote", "lineage", "purged"];
         let records = names.map(|name| (name, content.records[name].clone())).to_vec();
         let mut copy = Disk::new(0);
-        let update = LedgerUpdate { records, put: content.entries.into_iter().collect(), remove: None };
-        copy.ledger.as_mut().unwrap().write(update).unwrap();
+        let update = RaftLogUpdate { records, put: content.entries.into_iter().collect(), remove: None };
+        copy.raft_log.as_mut().unwrap().write(update).unwrap();
         for row in self.disks[&node].registry.rows() {
             copy.registry.apply(row, 0, false);
         }

@@ -30,21 +30,21 @@ impl Apply for Mortal {
     }
 }
 
-fn node_with(ledger: Ledger) -> Base {
+fn node_with(raft_log: RaftLog) -> Base {
     let direct = Direct::default();
-    storage::base(direct.registry.clone(), direct, ledger)
+    storage::base(direct.registry.clone(), direct, raft_log)
 }
 
 fn node() -> Base {
-    node_with(Ledger::open(Path::new(""), Durability::Off, 0).unwrap())
+    node_with(RaftLog::open(Path::new(""), Durability::Off, 0).unwrap())
 }
 
 /// Creates a node whose snapshots are real files in the returned folder.
 fn node_on_disk() -> (tempfile::TempDir, Base) {
     let home = tempfile::tempdir().unwrap();
     let dir = home.path().join("raft");
-    let ledger = Ledger::open(&dir, Durability::Written, 0).unwrap();
-    (home, Base { dir, ..node_with(ledger) })
+    let raft_log = RaftLog::open(&dir, Durability::Written, 0).unwrap();
+    (home, Base { dir, ..node_with(raft_log) })
 }
 
 async fn machine(base: &Base) -> StateMachine {
@@ -67,7 +67,7 @@ fn piece(index: u64, offset: usize, data: &[u8], done: bool) -> InstallSnapshotR
 }
 
 async fn take(base: &Base, piece: InstallSnapshotRequest<Config>) -> Taken {
-    base.ledger.snapshots().take(piece, PATIENCE).await
+    base.raft_log.snapshots().take(piece, PATIENCE).await
 }
 
 async fn install_in(base: &Base, machine: &mut StateMachine, index: u64, bytes: &[u8]) -> Result<(), Fault> {
@@ -92,22 +92,22 @@ fn has_draft(base: &Base) -> bool {
 #[tokio::test(start_paused = true)]
 async fn an_arriving_snapshot_takes_turns_with_other_copies() {
     let (_home, base) = node_on_disk();
-    let (room, first) = (base.ledger.room(), || piece(1, 0, b"abc", false));
-    let turn = room.turn().await;
+    let (budget, first) = (base.raft_log.budget(), || piece(1, 0, b"abc", false));
+    let turn = budget.turn().await;
     assert!(matches!(take(&base, first()).await, Taken::NotNow) && !has_draft(&base));
     drop(turn);
     assert!(matches!(take(&base, first()).await, Taken::Written) && has_draft(&base));
-    assert!(room.try_turn_for_snapshot().is_none());
+    assert!(budget.try_turn_for_snapshot().is_none());
     assert!(matches!(take(&base, piece(2, 3, b"d", false)).await, Taken::NotNow));
     install(&base, 2, &codec::pack(&rows(0..3)).unwrap()).await.unwrap();
-    assert!(room.try_turn_for_snapshot().is_some() && !has_draft(&base));
+    assert!(budget.try_turn_for_snapshot().is_some() && !has_draft(&base));
 }
 
 #[tokio::test(start_paused = true)]
 async fn an_abandoned_snapshot_frees_its_file_and_its_turn() {
     let (_home, base) = node_on_disk();
-    base.ledger.snapshots().take(piece(1, 0, b"abc", false), Duration::ZERO).await;
-    until("a free turn", || base.ledger.room().try_turn_for_snapshot().is_some()).await;
+    base.raft_log.snapshots().take(piece(1, 0, b"abc", false), Duration::ZERO).await;
+    until("a free turn", || base.raft_log.budget().try_turn_for_snapshot().is_some()).await;
     assert!(!has_draft(&base) && matches!(take(&base, piece(1, 3, b"d", false)).await, Taken::NotNow));
 }
 
@@ -146,13 +146,13 @@ async fn a_damaged_snapshot_is_not_kept() {
     let mut bytes = codec::pack(&rows(0..30)).unwrap();
     bytes[250_000] ^= 1;
     assert!(matches!(take(&base, piece(2, 0, &bytes, true)).await, Taken::NotNow));
-    assert!(!has_draft(&base) && base.ledger.snapshots().latest().is_none());
+    assert!(!has_draft(&base) && base.raft_log.snapshots().latest().is_none());
 }
 
 #[tokio::test(start_paused = true)]
 async fn the_log_stays_if_a_received_snapshot_is_not_stored() {
     let base = node();
-    let mut log = Log::open(base.ledger.clone(), &base.ledger.content().await.unwrap()).unwrap();
+    let mut log = Log::open(base.raft_log.clone(), &base.raft_log.content().await.unwrap()).unwrap();
     take(&base, piece(2, 0, &codec::pack(&rows(0..30)).unwrap(), true)).await;
     log.purge(position(2)).await.unwrap_err();
     assert!(log.last().is_none() && base.registry.agreed_rows().is_empty());

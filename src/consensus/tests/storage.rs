@@ -22,7 +22,7 @@ impl Drop for Guard {
 }
 
 /// Creates the environment of a Raft instance. Its network reaches no other nodes.
-pub(super) fn base(registry: Arc<Registry>, apply: impl Apply, ledger: Ledger) -> Base {
+pub(super) fn base(registry: Arc<Registry>, apply: impl Apply, raft_log: RaftLog) -> Base {
     let transport = Arc::new(Wire(Arc::default(), address(1)));
     let network = Network::new(transport, Arc::new(Members::alone(member(1))), 1, Duration::ZERO);
     let config = Arc::new(raft_config(&Options::new("")).unwrap());
@@ -31,7 +31,7 @@ pub(super) fn base(registry: Arc<Registry>, apply: impl Apply, ledger: Ledger) -
         outcomes: Default::default(),
         apply: Arc::new(apply),
         registry,
-        ledger: AsyncLedger::new(ledger, Arc::default()),
+        raft_log: AsyncRaftLog::new(raft_log, Arc::default()),
         network,
         config,
         dir: "".into(),
@@ -42,10 +42,10 @@ impl StoreBuilder<Config, Log, StateMachine, Guard> for Builder {
     async fn build(&self) -> Result<(Guard, Log, StateMachine), StorageError<Id>> {
         let dir = tempfile::tempdir().unwrap();
         let (registry, commit, _) = start_store(&dir.path().join("data"), Durability::Off);
-        let ledger = Ledger::open(&dir.path().join("raft"), self.0, 0).unwrap();
-        let content = ledger.content().clone();
-        let base = base(registry, commit.clone(), ledger);
-        let log = Log::open(base.ledger.clone(), &content).unwrap();
+        let raft_log = RaftLog::open(&dir.path().join("raft"), self.0, 0).unwrap();
+        let content = raft_log.content().clone();
+        let base = base(registry, commit.clone(), raft_log);
+        let log = Log::open(base.raft_log.clone(), &content).unwrap();
         let machine = StateMachine::open(&base, Arc::default(), true, false).await.unwrap();
         Ok((Guard { commit, _dir: dir }, log, machine))
     }
@@ -69,7 +69,7 @@ async fn no_command_of_an_entry_is_applied_twice() {
 
     let dir = tempfile::tempdir().unwrap();
     let (registry, commit, _) = start_store(&dir.path().join("data"), Durability::Off);
-    let base = base(registry.clone(), commit.clone(), Ledger::open(dir.path(), Durability::Off, 0).unwrap());
+    let base = base(registry.clone(), commit.clone(), RaftLog::open(dir.path(), Durability::Off, 0).unwrap());
     let open = || StateMachine::open(&base, Arc::default(), false, false);
     let grant = Command::Account(AccountChange::Grant { role: "r".into(), user: "u".into() });
     let add = Command::Account(AccountChange::AddUser { user: "u".into(), hash: PasswordHash("h".into()) });
@@ -100,18 +100,18 @@ async fn no_command_of_an_entry_is_applied_twice() {
 
 #[tokio::test]
 async fn a_write_waits_until_the_disk_works_again() {
-    use crate::store::raft_log::LedgerUpdate;
+    use crate::store::raft_log::RaftLogUpdate;
     let dir = tempfile::tempdir().unwrap();
-    let mut ledger = Ledger::open(dir.path(), Durability::Synced, 0).unwrap();
-    ledger.break_disk();
-    let ledger = AsyncLedger::new(ledger, Arc::default());
-    let put = |number: u64| LedgerUpdate { put: vec![(number, [7].into())], ..LedgerUpdate::default() };
+    let mut raft_log = RaftLog::open(dir.path(), Durability::Synced, 0).unwrap();
+    raft_log.break_disk();
+    let raft_log = AsyncRaftLog::new(raft_log, Arc::default());
+    let put = |number: u64| RaftLogUpdate { put: vec![(number, [7].into())], ..RaftLogUpdate::default() };
     let since = Instant::now();
-    ledger.write(put(1)).await.unwrap();
+    raft_log.write(put(1)).await.unwrap();
     assert!(since.elapsed() > Duration::from_millis(150), "it was healed before it was said to be written");
-    ledger.write(put(2)).await.unwrap();
-    ledger.close().await;
-    assert!(ledger.write(put(3)).await.is_err(), "closed");
-    let again = Ledger::open(dir.path(), Durability::Synced, 0).unwrap();
+    raft_log.write(put(2)).await.unwrap();
+    raft_log.close().await;
+    assert!(raft_log.write(put(3)).await.is_err(), "closed");
+    let again = RaftLog::open(dir.path(), Durability::Synced, 0).unwrap();
     assert_eq!(again.content().entries.keys().copied().collect::<Vec<_>>(), [1, 2]);
 }

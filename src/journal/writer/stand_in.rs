@@ -105,7 +105,7 @@ impl Writer {
     pub(super) fn return_to_file(&mut self) {
         self.retry = Some(Instant::now() + RETRY);
         // On a disk that is nearly full, the store needs the little space more, and the journal would fail again at once.
-        let is_nearly_full = self.room.survey().is_some_and(|survey| survey.is_nearly_full());
+        let is_nearly_full = self.budget.survey().is_some_and(|survey| survey.is_nearly_full());
         let Some(dir) = self.options.dir.clone().filter(|_| !is_nearly_full) else { return };
         let baggage = Baggage { new_after: Some(self.file_last_id), ..self.database.pack(0) };
         let begun_ms = self.database.marks.begun_ms;

@@ -101,7 +101,7 @@ impl Writer {
     /// Returns what the setting allows, and what the disk does.
     fn limits(&self) -> (u64, u64) {
         match self.file_dir() {
-            Some(_) => (self.options.max_bytes, self.room.left_for_journal().max(LEAST_BYTES)),
+            Some(_) => (self.options.max_bytes, self.budget.left_for_journal().max(LEAST_BYTES)),
             None => (self.options.max_bytes.min(MEMORY_BYTES), MEMORY_BYTES),
         }
     }

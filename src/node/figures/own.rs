@@ -66,8 +66,8 @@ fn store(metrics: &NodeMetrics, page: &mut Page) {
 }
 
 fn disk(metrics: &NodeMetrics, page: &mut Page) {
-    let (room, given_way) = (metrics.commit.room(), &metrics.state.given_way);
-    let survey = room.survey().unwrap_or_default();
+    let (budget, given_way) = (metrics.commit.budget(), &metrics.state.given_way);
+    let survey = budget.survey().unwrap_or_default();
     page.gauge("nacre_disk_capacity_bytes", "The node's own files plus the free space.").count(&[], survey.capacity());
     page.gauge("nacre_disk_used_bytes", "The node's own files: its data, and damaged files that it keeps.")
         .count(&[("kind", "data")], survey.used)
@@ -75,7 +75,7 @@ fn disk(metrics: &NodeMetrics, page: &mut Page) {
     page.gauge("nacre_disk_needed_bytes", "The capacity that the node needs without any history.")
         .count(&[], survey.capacity_for(survey.live.texts + survey.live.others) + survey.kept + survey.journal);
     page.gauge("nacre_disk_too_full", "1 while the disk is too full for a compaction, otherwise 0.")
-        .put(&[], flag(room.fullness() != Fullness::Fits));
+        .put(&[], flag(budget.fullness() != Fullness::Fits));
     page.counter("nacre_disk_removed_damaged_bytes_total", "Always 0, because only an operator removes damaged files.")
         .count(&[], 0);
     page.counter("nacre_disk_given_way_total", "What was removed or refused because of the quota or the disk.")
@@ -87,7 +87,7 @@ fn disk(metrics: &NodeMetrics, page: &mut Page) {
 fn configurations(metrics: &NodeMetrics, page: &mut Page) {
     let (table, listeners) = (metrics.registry.configurations(), metrics.push.listeners());
     let (usage, setting) = (table.usage(), metrics.state.configurations.settings.quota_bytes);
-    let quota = Quota::new(&metrics.state, metrics.commit.room()).bytes;
+    let quota = Quota::new(&metrics.state, metrics.commit.budget()).bytes;
     page.gauge("nacre_configurations", "Current texts, beta texts, other variants and entries of the history.")
         .count(&[("kind", "current")], usage.current as u64)
         .count(&[("kind", "beta")], usage.betas as u64)

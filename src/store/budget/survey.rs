@@ -150,7 +150,7 @@ impl Survey {
     }
 
     /// Returns how many of the `free` bytes a backup on this disk may take, if the others have `taken` so many. Backups
-    /// get at most half of the disk, and leave room for a compaction and for the live data to double.
+    /// get at most half of the disk, and leave space for a compaction and for the live data to double.
     pub(crate) fn left_for_backups(&self, free: u64, taken: u64) -> u64 {
         let (live, half) = (self.live.all(), free.saturating_add(self.used + taken) / 2);
         let needed = self.capacity_for(2 * live).saturating_sub(self.used).max(2 * on_disk(live)) + 2 * LEAST_BYTES;

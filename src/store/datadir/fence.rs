@@ -26,10 +26,10 @@ use std::sync::{Arc, Weak};
 use parking_lot::Mutex;
 
 use super::tail::{Checkpoint, Tail};
-use super::{CURRENT, Folder, KEY_FILE};
+use super::{CURRENT, DataDir, KEY_FILE};
 use crate::os::files::{self, is_same_file, open_folder};
 use crate::os::mount::{self, Mount};
-use crate::store::LEDGER_FOLDER;
+use crate::store::RAFT_LOG_FOLDER;
 use crate::store::budget::JOURNAL_FILES;
 use companions::Companions;
 pub(crate) use companions::{note_file, read_own};
@@ -38,12 +38,12 @@ pub(crate) use companions::{note_file, read_own};
 const MAX_OPEN: usize = 16;
 
 /// The claims of this process.
-static CLAIMS: Mutex<Vec<Weak<Claim>>> = Mutex::new(Vec::new());
+static FENCES: Mutex<Vec<Weak<Fence>>> = Mutex::new(Vec::new());
 
 /// The files that a log has read or written.
 #[derive(Debug)]
-pub(crate) struct Claim {
-    folder: Folder,
+pub(crate) struct Fence {
+    folder: DataDir,
     own: Mutex<Own>,
     companions: Companions,
     /// The random number with which this run signs the tail.
@@ -67,18 +67,18 @@ struct Generation {
 }
 
 impl Generation {
-    fn open(folder: &Folder, first: u64) -> Option<Self> {
+    fn open(folder: &DataDir, first: u64) -> Option<Self> {
         Some(Self { file: File::open(folder.source(first).path).ok()?, conf_changed: conf_changed(folder, first) })
     }
 }
 
 /// Returns when the settings of sled in a generation were changed. sled writes them once, so a later time shows a copy.
-fn conf_changed(folder: &Folder, first: u64) -> Option<(i64, i64)> {
+fn conf_changed(folder: &DataDir, first: u64) -> Option<(i64, i64)> {
     files::change_time(&folder.generation(first).join("conf"))
 }
 
 impl Own {
-    fn open(folder: &Folder) -> io::Result<Self> {
+    fn open(folder: &DataDir) -> io::Result<Self> {
         let dir = open_folder(folder.path())?;
         let newest_first = folder.generations().map_err(io::Error::other)?.into_iter().rev().enumerate();
         let generations = newest_first
@@ -93,16 +93,16 @@ impl Own {
 }
 
 /// Returns the claims on `path` and on the folders above it. They hold for as long as somebody keeps them.
-pub(crate) fn covering(path: &Path) -> Vec<Arc<Claim>> {
-    CLAIMS.lock().iter().filter_map(Weak::upgrade).filter(|claim| path.starts_with(claim.folder.path())).collect()
+pub(crate) fn covering(path: &Path) -> Vec<Arc<Fence>> {
+    FENCES.lock().iter().filter_map(Weak::upgrade).filter(|fence| path.starts_with(fence.folder.path())).collect()
 }
 
 /// Fails if `path` is in the folder of a log, and that folder has vanished, is away or holds another store.
 pub(crate) fn check(path: &Path) -> io::Result<()> {
-    covering(path).iter().try_for_each(|claim| {
-        claim.check_usable()?;
-        let dir = claim.folder.path();
-        if is_same_file(&claim.own.lock().dir, dir) { Ok(()) } else { Err(io::Error::other(vanished(dir))) }
+    covering(path).iter().try_for_each(|fence| {
+        fence.check_usable()?;
+        let dir = fence.folder.path();
+        if is_same_file(&fence.own.lock().dir, dir) { Ok(()) } else { Err(io::Error::other(vanished(dir))) }
     })
 }
 
@@ -111,16 +111,16 @@ pub(in crate::store) fn vanished(dir: &Path) -> String {
     format!("{} has vanished or was replaced", dir.display())
 }
 
-impl Claim {
+impl Fence {
     /// Claims what is in `folder` now. The caller holds its lock, and is about to read it.
-    pub(in crate::store) fn take(folder: &Folder) -> io::Result<Arc<Self>> {
+    pub(in crate::store) fn take(folder: &DataDir) -> io::Result<Arc<Self>> {
         let (own, signature) = (Mutex::new(Own::open(folder)?), uuid::Uuid::new_v4().as_u128());
-        let claim = Arc::new(Self { folder: folder.clone(), own, companions: Companions::default(), signature });
-        claim.companions.open_all(folder.path());
-        let mut claims = CLAIMS.lock();
-        claims.retain(|earlier| earlier.strong_count() > 0);
-        claims.push(Arc::downgrade(&claim));
-        Ok(claim)
+        let fence = Arc::new(Self { folder: folder.clone(), own, companions: Companions::default(), signature });
+        fence.companions.open_all(folder.path());
+        let mut fences = FENCES.lock();
+        fences.retain(|earlier| earlier.strong_count() > 0);
+        fences.push(Arc::downgrade(&fence));
+        Ok(fence)
     }
 
     /// Whether the path of the folder leads to another file system than the one with the claimed files.
@@ -177,11 +177,11 @@ impl Claim {
             None => true,
         };
         if let Some(first) = folder.generations().unwrap_or_default().into_iter().find(is_foreign) {
-            return Some(Folder::name(first));
+            return Some(DataDir::name(first));
         }
         if is_other_folder {
             // A copy that is under way may have begun with any file.
-            let mut names = [CURRENT, "tail", KEY_FILE, LEDGER_FOLDER].into_iter().chain(JOURNAL_FILES);
+            let mut names = [CURRENT, "tail", KEY_FILE, RAFT_LOG_FOLDER].into_iter().chain(JOURNAL_FILES);
             return names.find(|name| folder.path().join(name).exists()).map(str::to_owned);
         }
         own.has_foreign_tail(&folder.tail()).then(|| "tail".to_owned())

@@ -7,7 +7,7 @@ use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::PathBuf;
 
-use super::{ASIDE, CURRENT, CURRENT_NEW, DB_FILE, Folder, GENERATION, explained, fence, free_name, parse, utc};
+use super::{ASIDE, CURRENT, CURRENT_NEW, DB_FILE, DataDir, GENERATION, explained, fence, free_name, parse, utc};
 use crate::error::{Error, Result};
 use crate::os::files::open_folder;
 use crate::os::names;
@@ -30,7 +30,7 @@ pub(in crate::store) struct Source {
     pub(in crate::store) path: PathBuf,
 }
 
-impl Folder {
+impl DataDir {
     /// Returns the path of the file `tail`. It holds the number of the last batch (group of rows) that was stored
     /// completely.
     pub(in crate::store) fn tail(&self) -> PathBuf {

@@ -8,7 +8,7 @@
 //! still valid. The file never grows, so it can be written even when the disk is full. Between the slots lies the
 //! *signature* of the run that has opened the file. It only serves that run to recognize its files after a remount.
 //!
-//! A node at rest seldom writes the file. In between, a [`Pulse`] says for how long the newer slot has stayed true.
+//! A node at rest seldom writes the file. In between, a [`LivenessMark`] says for how long the newer slot has stayed true.
 
 use std::fs::{File, OpenOptions};
 use std::io;
@@ -17,7 +17,7 @@ use std::path::Path;
 use parking_lot::Mutex;
 
 use crate::os::files::{AtOffset, is_same_file};
-use crate::os::liveness::Pulse;
+use crate::os::liveness::LivenessMark;
 use crate::os::sync::{sync_content, sync_file, sync_folder};
 
 const MAGIC: &[u8; 8] = b"NACRETL2";
@@ -82,7 +82,7 @@ struct Written {
     /// Number of times that the file was written. The file has two slots, which are written alternately, and each write
     /// also stores this number in its slot. So the slot with the higher number is the newer one.
     count: u64,
-    pulse: Pulse,
+    liveness_mark: LivenessMark,
 }
 
 impl Tail {
@@ -93,7 +93,7 @@ impl Tail {
             // An empty file is left behind when the very first start is interrupted.
             Ok(file) if file.metadata().is_ok_and(|file| file.len() == 0) => TailState::Missing,
             Ok(file) => newest(&file).map_or(TailState::Unreadable, |(count, checkpoint)| {
-                let later = Pulse::read(path, &slot_body(count, &checkpoint));
+                let later = LivenessMark::read(path, &slot_body(count, &checkpoint));
                 TailState::Valid(later.map_or(checkpoint, |ms| Checkpoint {
                     alive_ms: ms,
                     complete_ms: ms,
@@ -109,8 +109,11 @@ impl Tail {
     /// of them remains valid when a write is interrupted. Returns when both copies are on disk.
     pub(in crate::store) fn open(path: &Path, checkpoint: &Checkpoint) -> io::Result<Self> {
         let file = OpenOptions::new().read(true).write(true).create(true).truncate(false).open(path)?;
-        let written =
-            Written { slots: [None; 2], count: newest(&file).map_or(0, |(count, _)| count), pulse: Pulse::default() };
+        let written = Written {
+            slots: [None; 2],
+            count: newest(&file).map_or(0, |(count, _)| count),
+            liveness_mark: LivenessMark::default(),
+        };
         let tail = Self { file, written: Mutex::new(written) };
         tail.write(checkpoint)?;
         tail.write(checkpoint)?;
@@ -150,12 +153,14 @@ impl Tail {
     pub(in crate::store) fn prolong(&self, path: &Path, now_ms: u64) -> bool {
         let mut written = self.written.lock();
         let last = written.slots.into_iter().flatten().find(|(count, _)| *count == written.count);
-        last.is_some_and(|(count, checkpoint)| written.pulse.write(path, &slot_body(count, &checkpoint), now_ms))
+        last.is_some_and(|(count, checkpoint)| {
+            written.liveness_mark.write(path, &slot_body(count, &checkpoint), now_ms)
+        })
     }
 
-    /// Writes a pulse that prolongs no checkpoint. If the next start finds it, the machine has not gone down.
-    pub(in crate::store) fn begin_pulse(&self, path: &Path) {
-        self.written.lock().pulse.write(path, &[], 0);
+    /// Writes a liveness mark that prolongs no checkpoint. If the next start finds it, the machine has not gone down.
+    pub(in crate::store) fn begin_liveness_mark(&self, path: &Path) {
+        self.written.lock().liveness_mark.write(path, &[], 0);
     }
 
     /// Waits until everything that was written to the file is on disk.

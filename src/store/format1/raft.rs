@@ -17,30 +17,30 @@ use super::{decode, read_copy, take, unreadable, unseal};
 use crate::error::Result;
 use crate::model::{Instance, InstanceKey, format};
 use crate::store::codec;
-use crate::store::datadir::{Current, Folder};
-use crate::store::raft_log::{LedgerUpdate, Snapshot};
+use crate::store::datadir::{Current, DataDir};
+use crate::store::raft_log::{RaftLogUpdate, Snapshot};
 
 /// The folder of the Raft log inside the data folder.
 pub(in crate::store) const FOLDER: &str = "protocol/raft/naming_persistent_service";
 
 /// The translated Raft data of one member.
 #[derive(Default)]
-pub(in crate::store) struct OldLedger {
-    pub(in crate::store) content: LedgerUpdate,
+pub(in crate::store) struct OldRaftLog {
+    pub(in crate::store) content: RaftLogUpdate,
     pub(in crate::store) snapshot: Option<Snapshot>,
     /// The number of the member.
     id: Option<u64>,
 }
 
 /// Reads the Raft log in the data folder `data`, or returns `None` if there is none. A copy is made in `scratch`.
-pub(in crate::store) fn read(data: &Path, scratch: &Path) -> Result<Option<OldLedger>> {
+pub(in crate::store) fn read(data: &Path, scratch: &Path) -> Result<Option<OldRaftLog>> {
     let dir = data.join(FOLDER);
-    if Folder::at(&dir).current() == Current::Missing {
+    if DataDir::at(&dir).current() == Current::Missing {
         return Ok(None);
     }
-    let mut ledger = OldLedger::default();
-    read_copy(&dir, None, scratch, |key, value| ledger.add(key, value).ok_or_else(|| "an entry is damaged".into()))?;
-    if ledger.id.is_none() {
+    let mut raft_log = OldRaftLog::default();
+    read_copy(&dir, None, scratch, |key, value| raft_log.add(key, value).ok_or_else(|| "an entry is damaged".into()))?;
+    if raft_log.id.is_none() {
         tracing::error!(
             "the Raft log in {} is empty or damaged; this node joins its group as a new node",
             dir.display()
@@ -49,18 +49,18 @@ pub(in crate::store) fn read(data: &Path, scratch: &Path) -> Result<Option<OldLe
     }
     match fs::read(dir.join("snapshot")) {
         Ok(bytes) => {
-            ledger.snapshot = snapshot(&bytes);
-            if ledger.snapshot.is_none() {
+            raft_log.snapshot = snapshot(&bytes);
+            if raft_log.snapshot.is_none() {
                 tracing::error!("the snapshot in {} is damaged; it is not used", dir.display());
             }
         }
         Err(error) if error.kind() == ErrorKind::NotFound => {}
         Err(error) => return Err(unreadable(&dir, &format!("its snapshot can't be read: {error}"))),
     }
-    Ok(Some(ledger))
+    Ok(Some(raft_log))
 }
 
-impl OldLedger {
+impl OldRaftLog {
     /// Whether a position from the store refers to this log. Format 1 keeps the position when it gives up a log.
     pub(in crate::store) fn has_position(&self, position: &str) -> bool {
         serde_json::from_str::<Value>(position).is_ok_and(|json| json.get("id").and_then(Value::as_u64) == self.id)
@@ -68,7 +68,7 @@ impl OldLedger {
 
     fn add(&mut self, key: &[u8], value: &[u8]) -> Option<()> {
         let (_, _, json) = unseal(key, value)?;
-        let LedgerUpdate { put, records, .. } = &mut self.content;
+        let RaftLogUpdate { put, records, .. } = &mut self.content;
         match key {
             [b'e', index @ ..] => put.push((u64::from_be_bytes(index.try_into().ok()?), entry(json)?.into())),
             b"rid" => {

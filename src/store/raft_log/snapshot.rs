@@ -1,4 +1,4 @@
-//! Stores the snapshot of a ledger, and reads and writes it in pieces, so that it never has to fit into memory.
+//! Stores the snapshot of a Raft log, and reads and writes it in pieces, so that it never has to fit into memory.
 //!
 //! ```text
 //!  file:  version (1 byte) | length of the head (8) | head | body | checksum (4)
@@ -23,7 +23,7 @@ use crate::model::{MAX_ROW_BYTES, Row};
 use crate::os::files::AtOffset;
 use crate::os::names;
 use crate::os::sync::sync_folder;
-use crate::store::budget::Room;
+use crate::store::budget::DiskBudget;
 use crate::store::datadir::fence;
 use crate::store::{codec, targets};
 pub(crate) use draft::Draft;
@@ -56,7 +56,7 @@ pub(in crate::store) fn remove_unfinished(dir: &Path) {
 pub(crate) type Sink<'s> = dyn FnMut(&[u8]) -> io::Result<()> + 's;
 type HeadAndBody = (Vec<u8>, Body);
 
-/// The place where a ledger keeps its snapshot. It can be used while the ledger is busy, by one writer at a time.
+/// The place where a Raft log keeps its snapshot. It can be used while the Raft log is busy, by one writer at a time.
 #[derive(Debug, Clone)]
 pub(crate) enum SnapshotStore {
     Memory(Arc<Mutex<Option<HeadAndBody>>>),
@@ -150,10 +150,10 @@ impl Body {
         self.size
     }
 
-    /// Lets `room` count the file of this body, also while it has no name.
-    pub(crate) fn count_in(&self, room: &Room) {
+    /// Lets `budget` count the file of this body, also while it has no name.
+    pub(crate) fn count_in(&self, budget: &DiskBudget) {
         if let Medium::File(file) = &self.medium {
-            room.watch(file);
+            budget.watch(file);
         }
     }
 

@@ -209,7 +209,7 @@ fn rows_that_change_often_do_not_hide_the_size_of_the_others() {
         valid.push(changes[0].clone());
         tick(&mut store, NOW_MS);
         let all = |rows: Vec<Row>| move |each: &mut dyn FnMut(Row)| rows.into_iter().for_each(each);
-        while !store.weigh(Live::default(), valid.len() as u64, all(valid.clone())) {
+        while !store.estimate_live(Live::default(), valid.len() as u64, all(valid.clone())) {
             std::thread::yield_now();
         }
         assert_eq!(store.is_compaction_due(|| valid.len() as u64), is_due, "{:?}", log_of(&store).size());

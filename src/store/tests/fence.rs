@@ -1,7 +1,7 @@
 //! Tests of a store in whose folder another one appears.
 
 use super::*;
-use crate::store::raft_log::{self, Ledger, LedgerUpdate, Snapshot};
+use crate::store::raft_log::{self, RaftLog, RaftLogUpdate, Snapshot};
 
 /// Brings the files of the first folder into the second one.
 type Arrive = fn(&Path, &Path);
@@ -22,8 +22,8 @@ const ARRIVALS: [(&str, Arrive); 4] = [
     ("copied onto the open files", copy_dir),
 ];
 
-fn vote(number: u8) -> LedgerUpdate {
-    LedgerUpdate { records: vec![("vote", [number].into())], ..LedgerUpdate::default() }
+fn vote(number: u8) -> RaftLogUpdate {
+    RaftLogUpdate { records: vec![("vote", [number].into())], ..RaftLogUpdate::default() }
 }
 
 fn snapshot(number: u8) -> Snapshot {
@@ -31,17 +31,17 @@ fn snapshot(number: u8) -> Snapshot {
 }
 
 /// Opens the files of a member that has `rows`.
-fn member(dir: &Path, rows: &[Row]) -> (Store, Ledger) {
+fn member(dir: &Path, rows: &[Row]) -> (Store, RaftLog) {
     let mut store = open(dir).store;
-    let mut ledger = Ledger::open(&dir.join(LEDGER_FOLDER), Durability::Synced, NOW_MS).unwrap();
+    let mut raft_log = RaftLog::open(&dir.join(RAFT_LOG_FOLDER), Durability::Synced, NOW_MS).unwrap();
     for (row, number) in rows.iter().zip(0..) {
         store.append([row]).unwrap();
-        ledger.write(vote(number)).unwrap();
-        ledger.save_snapshot(snapshot(number)).unwrap();
+        raft_log.write(vote(number)).unwrap();
+        raft_log.save_snapshot(snapshot(number)).unwrap();
     }
     replace_file(&dir.join(KEY_FILE), |file| std::io::Write::write_all(file, rows.len().to_string().as_bytes()))
         .unwrap();
-    (store, ledger)
+    (store, raft_log)
 }
 
 #[test]
@@ -55,17 +55,17 @@ fn nothing_changes_a_file_of_another_store() {
     for (name, arrive) in ARRIVALS {
         let dir = tempfile::tempdir().unwrap();
         let data = dir.path().join("data");
-        let (mut store, mut ledger) = member(&data, &ours);
-        let draft = ledger.snapshots().draft(b"begun earlier").unwrap();
+        let (mut store, mut raft_log) = member(&data, &ours);
+        let draft = raft_log.snapshots().draft(b"begun earlier").unwrap();
         arrive(other.path(), &data);
         let before = bytes_in(&data);
         let refusals = [
-            ledger.write(vote(9)).unwrap_err(),
-            ledger.rewrite().unwrap_err(),
+            raft_log.write(vote(9)).unwrap_err(),
+            raft_log.rewrite().unwrap_err(),
             draft.finish().unwrap_err().to_string(),
-            ledger.save_snapshot(snapshot(9)).unwrap_err(),
-            ledger.remove_snapshot().unwrap_err(),
-            raft_log::move_aside(&data.join(LEDGER_FOLDER), "damaged", NOW_MS).unwrap_err().to_string(),
+            raft_log.save_snapshot(snapshot(9)).unwrap_err(),
+            raft_log.remove_snapshot().unwrap_err(),
+            raft_log::move_aside(&data.join(RAFT_LOG_FOLDER), "damaged", NOW_MS).unwrap_err().to_string(),
             replace_file(&data.join(KEY_FILE), |_| Ok(())).unwrap_err().to_string(),
             store.append(&ours).unwrap_err().to_string(),
             store.start_generation(&mut ours.iter().cloned()).unwrap_err().to_string(),
@@ -73,7 +73,7 @@ fn nothing_changes_a_file_of_another_store() {
         refusals.iter().for_each(|reason| assert!(reason.contains("another store"), "{name}: {reason}"));
         tick(&mut store, NOW_MS + 5_000);
         assert!(store.close(1, NOW_MS + 6_000).is_err(), "{name}");
-        drop(ledger);
+        drop(raft_log);
         assert!(bytes_in(&data) == before, "{name}");
         assert_eq!(reopen(&data), (content_of(&theirs), None), "{name}");
     }
@@ -108,18 +108,18 @@ fn an_idle_store_notices_the_other_one_and_recovers_when_it_goes() {
     }
     let (dir, ours) = (tempfile::tempdir().unwrap(), [instance("ours", 1, 1.0)]);
     let (data, covered) = (dir.path().join("data"), dir.path().join("covered"));
-    let (mut store, mut ledger) = member(&data, &ours);
+    let (mut store, mut raft_log) = member(&data, &ours);
     fs::rename(&data, &covered).unwrap();
     fs::create_dir(&data).unwrap();
     fs::write(data.join(KEY_FILE), "the first file of a slow copy").unwrap();
     assert!(store.tick(NOW_MS + 5_000, || 1).is_err() && store.is_displaced());
-    assert!(store.start_generation(&mut ours.iter().cloned()).is_err() && ledger.rewrite().is_err());
+    assert!(store.start_generation(&mut ours.iter().cloned()).is_err() && raft_log.rewrite().is_err());
     assert_eq!(names_in(&data), [KEY_FILE]);
     fs::remove_dir_all(&data).unwrap();
     fs::rename(&covered, &data).unwrap();
     store.start_generation(&mut ours.iter().cloned()).unwrap();
-    ledger.rewrite().unwrap();
-    drop((store, ledger));
+    raft_log.rewrite().unwrap();
+    drop((store, raft_log));
     assert_eq!(open(&data).content, content_of(&ours));
 }
 
@@ -139,15 +139,15 @@ fn lost_and_unrelated_files_are_no_other_store() {
     for (case, change) in changes.into_iter().enumerate() {
         let (dir, ours) = (tempfile::tempdir().unwrap(), [instance("ours", 1, 1.0)]);
         let data = dir.path().join("data");
-        let (mut store, mut ledger) = member(&data, &ours);
+        let (mut store, mut raft_log) = member(&data, &ours);
         change(&data).unwrap();
         // The Raft log may be the first to try, and its files must not look like those of another store then.
-        let _ = ledger.rewrite();
+        let _ = raft_log.rewrite();
         store.start_generation(&mut ours.iter().cloned()).unwrap();
-        ledger.rewrite().unwrap();
-        assert_eq!(ledger.snapshot(), Ok(Some(snapshot(0))), "case {case}");
+        raft_log.rewrite().unwrap();
+        assert_eq!(raft_log.snapshot(), Ok(Some(snapshot(0))), "case {case}");
         assert_eq!(fs::read_to_string(data.join(KEY_FILE)).unwrap(), "1", "case {case}");
-        drop((store, ledger));
+        drop((store, raft_log));
         assert_eq!(reopen(&data), (content_of(&ours), None), "case {case}");
     }
 }

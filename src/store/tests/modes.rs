@@ -40,7 +40,7 @@ fn later_changes_do_not_put_off_the_sync_of_an_earlier_one() {
 fn a_start_knows_how_the_last_run_has_ended() {
     let (dir, mut store) = store_with(Durability::Synced, &[]);
     tick(&mut store, NOW_MS);
-    // A copy has no pulse, like a folder in a new container.
+    // A copy has no liveness mark, like a folder in a new container.
     let left = image(dir.path());
     for _ in 0..2 {
         assert_eq!(open(left.path()).store.last_ending(), Ending::Vanished, "also after a start that noted nothing");

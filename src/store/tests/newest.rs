@@ -8,7 +8,7 @@ use super::*;
 /// Replays the whole log in order and returns the resulting rows and the damage.
 fn replayed(dir: &Path) -> (Content, Vec<String>) {
     let mut content = Content::new();
-    let found = wal::read(&datadir::Folder::at(dir), &mut |_, bytes| {
+    let found = wal::read(&datadir::DataDir::at(dir), &mut |_, bytes| {
         let mut rows = Vec::new();
         codec::read(bytes, &mut rows)?;
         apply(&mut content, &rows);

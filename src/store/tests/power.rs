@@ -1,16 +1,16 @@
 //! Tests of the log alone: which batches are valid after failures and power cuts.
 
 use super::*;
-use crate::store::wal::LogReport;
+use crate::store::wal::WalReport;
 
 /// Opens the log in `dir` and makes it writable. Also returns the batches that it contained.
-fn begin(dir: &Path) -> (Log, LogReport, BTreeMap<u64, String>) {
+fn begin(dir: &Path) -> (Wal, WalReport, BTreeMap<u64, String>) {
     let mut batches = BTreeMap::new();
     let mut take = |batch, bytes: &[u8]| {
         batches.insert(batch, String::from_utf8_lossy(bytes).into_owned());
         Ok(())
     };
-    let (mut log, found) = Log::open(dir, |folder| wal::read(folder, &mut take)).unwrap();
+    let (mut log, found) = Wal::open(dir, |folder| wal::read(folder, &mut take)).unwrap();
     log.begin_generation().unwrap();
     (log, found, batches)
 }
@@ -22,13 +22,13 @@ fn texts(dir: &Path) -> Vec<String> {
     batches.into_values().collect()
 }
 
-fn settle(log: &mut Log, batch: &str) {
+fn settle(log: &mut Wal, batch: &str) {
     log.append([batch.as_bytes()]).unwrap();
     log.record(true).unwrap();
 }
 
 /// Creates a log in a temporary folder, in which these `batches` are durable.
-fn log_with(batches: &[&str]) -> (TempDir, Log) {
+fn log_with(batches: &[&str]) -> (TempDir, Wal) {
     let dir = tempfile::tempdir().unwrap();
     let (mut log, ..) = begin(dir.path());
     batches.iter().for_each(|batch| settle(&mut log, batch));

@@ -218,19 +218,19 @@ proptest! {
 
 #[test]
 fn zeros_ahead_of_the_records_are_no_damage_and_lose_nothing() {
-    if crate::os::skips_without("a runway", !crate::os::files::APPENDS_ATOMICALLY) {
+    if crate::os::skips_without("a preallocation", !crate::os::files::APPENDS_ATOMICALLY) {
         return;
     }
     let (dir, mut store) = store_with(Durability::Synced, &[]);
     let mut rows = Vec::new();
     let ends_in_zeros = || fs::read(dir.path().join("store-000001/db")).unwrap().ends_with(&[0; 16 << 10]);
-    for runways in 1..=3 {
+    for preallocations in 1..=3 {
         for wanted in [false, true] {
             while ends_in_zeros() != wanted {
                 let batch: Vec<Row> = (0..100).map(|port| instance(&format!("s{}", rows.len()), port, 1.0)).collect();
                 store.append(&batch).unwrap();
                 rows.extend(batch);
-                assert!(rows.len() < 50_000, "there is no runway number {runways}");
+                assert!(rows.len() < 50_000, "there is no preallocation number {preallocations}");
             }
         }
     }

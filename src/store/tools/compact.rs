@@ -7,10 +7,10 @@ use super::reading::{Rows, check_sound, wall_now_ms};
 use super::{Bytes, Job, reading, rescue};
 use crate::error::{Error, Result};
 use crate::store::budget::on_disk;
-use crate::store::datadir::Folder;
+use crate::store::datadir::DataDir;
 use crate::store::datadir::lock::Lock;
 use crate::store::datadir::tail::{Checkpoint, Tail};
-use crate::store::{LEDGER_FOLDER, Options, Store, codec, format1, wal};
+use crate::store::{Options, RAFT_LOG_FOLDER, Store, codec, format1, wal};
 
 /// The result of [`compact`]: how many rows there are, and the size of the files before and after.
 #[derive(Debug, Clone)]
@@ -63,14 +63,14 @@ fn has_room(job: &Job<'_>) -> Result<bool> {
     let content = reading::read(job)?;
     check_sound(&content.found.damage)?;
     let row_bytes: usize = content.rows.0.values().map(codec::size).sum();
-    let needed = on_disk(row_bytes as u64) + Folder::at(&job.dir.join(LEDGER_FOLDER)).file_bytes();
+    let needed = on_disk(row_bytes as u64) + DataDir::at(&job.dir.join(RAFT_LOG_FOLDER)).file_bytes();
     // A folder of format 1 is converted in place, and keeps its old files.
     Ok(format1::is_in(&job.dir) || wal::free_bytes(&job.dir).map_err(Error::Setup)? > needed + rescue::SPARE_BYTES)
 }
 
 fn in_place(job: &Job<'_>) -> Result<Compacted> {
     let (store, rows) = open(job)?;
-    let (folder, all) = (Folder::at(&job.dir), rows.len());
+    let (folder, all) = (DataDir::at(&job.dir), rows.len());
     let before_bytes = folder.file_bytes();
     rewrite(job, store, rows, &job.dir, wal::last_checkpoint(&job.dir).unwrap_or_default())?;
     Ok(Compacted { rows: all, before_bytes, after_bytes: folder.file_bytes() })
@@ -87,7 +87,7 @@ pub(super) fn rewrite(job: &Job<'_>, mut store: Store, rows: Rows, dir: &Path, o
     let Checkpoint { alive_ms, complete_ms, ahead_ms, is_running, has_note, .. } = old;
     store.close(all, alive_ms)?;
     let _lock = Lock::take(dir)?;
-    let tail = Folder::at(dir).tail();
+    let tail = DataDir::at(dir).tail();
     let failed = |why: &dyn fmt::Display| Error::Storage(format!("{} can't be written: {why}", tail.display()));
     let closed = wal::last_checkpoint(dir).ok_or_else(|| failed(&"it is unreadable"))?;
     Tail::open(&tail, &Checkpoint { complete_ms, ahead_ms, is_running, has_note, ..closed })

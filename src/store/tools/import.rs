@@ -15,8 +15,8 @@ use super::{Job, nacos};
 use crate::error::{Error, Result, one_line};
 use crate::model::Row;
 use crate::model::kind::RowKind;
-use crate::store::wal::{self, Log};
-use crate::store::{KEY_FILE, LEDGER_FOLDER, codec, format1, replace_file, upgrade};
+use crate::store::wal::{self, Wal};
+use crate::store::{KEY_FILE, RAFT_LOG_FOLDER, codec, format1, replace_file, upgrade};
 
 /// The result of [`import`]: where the rows came from and how many were stored.
 #[derive(Debug, Clone)]
@@ -73,7 +73,7 @@ pub fn import(job: &Job<'_>, from: Option<&Path>, merge: bool) -> Result<Importe
 
 /// A locked and sound store that is about to get rows.
 struct Target {
-    log: Log,
+    log: Wal,
     stored: Index,
     /// When a node last ran on the stored rows, in Unix ms.
     alive_ms: Option<u64>,
@@ -95,7 +95,7 @@ impl Target {
             }
             Ok(())
         };
-        let (log, found) = Log::open(&job.dir, |folder| wal::read(folder, &mut on_batch))?;
+        let (log, found) = Wal::open(&job.dir, |folder| wal::read(folder, &mut on_batch))?;
         check_sound(&found.damage)?;
         let alive_ms =
             found.checkpoint.map(|checkpoint| checkpoint.alive_ms).filter(|ms| *ms > 0 && stored.count() > 0);
@@ -170,7 +170,7 @@ pub(crate) fn check_vacant(job: &Job<'_>) -> Result<()> {
     }
     let has_rows = content.is_some_and(|content| !content.rows.0.is_empty() || !content.found.damage.is_empty());
     // The Raft log of a member would replace the new rows. Nacos has a folder of the same name.
-    if has_rows || job.dir.join(LEDGER_FOLDER).exists() { Err(occupied(job)) } else { Ok(()) }
+    if has_rows || job.dir.join(RAFT_LOG_FOLDER).exists() { Err(occupied(job)) } else { Ok(()) }
 }
 
 fn occupied(job: &Job<'_>) -> Error {
@@ -210,7 +210,7 @@ fn check_mergeable(job: &Job<'_>, rows: u64, merge: bool) -> Result<()> {
 
 /// Fails if the folder has a Raft log and there are `changes` of agreed rows. The next start would undo them.
 fn check_member(job: &Job<'_>, changes: u64) -> Result<()> {
-    if changes == 0 || !job.dir.join(LEDGER_FOLDER).exists() {
+    if changes == 0 || !job.dir.join(RAFT_LOG_FOLDER).exists() {
         return Ok(());
     }
     Err(Error::Setup(format!(

@@ -14,7 +14,7 @@ use super::{Bytes, Job, reading};
 use crate::error::Result;
 use crate::model::{RowKey, ServiceKey};
 use crate::store::codec;
-use crate::store::datadir::Folder;
+use crate::store::datadir::DataDir;
 
 /// The result of [`inspect`]: what the data folder of a node contains, how large the data are, and whether they are
 /// damaged. It can be printed as text or serialized as JSON.
@@ -65,7 +65,7 @@ struct WallTime {
 /// [`Error::Setup`](crate::error::Error::Setup) when there is no store or another version of nacre wrote it.
 pub fn inspect(job: &Job<'_>) -> Result<Inspection> {
     let reading = reading::read(job)?;
-    let folder = Folder::at(&job.dir);
+    let folder = DataDir::at(&job.dir);
     let named_size = |path: &Path| NamedSize {
         name: path.file_name().unwrap_or_default().to_string_lossy().into_owned(),
         bytes: bytes_of(path),

@@ -9,9 +9,9 @@ use super::kind::{Counts, count};
 use crate::error::{Error, Result};
 use crate::model::settings::SettingKey;
 use crate::model::{Row, RowKey};
-use crate::store::datadir::Folder;
+use crate::store::datadir::DataDir;
 use crate::store::datadir::lock::Lock;
-use crate::store::wal::{self, LogReport};
+use crate::store::wal::{self, WalReport};
 use crate::store::{codec, format1, upgrade};
 
 /// A running node may move data within a file while a command such as `nacre store verify` reads the file. The command
@@ -54,7 +54,7 @@ impl Rows {
 #[derive(Debug)]
 pub(super) struct StoreContent {
     pub(super) rows: Rows,
-    pub(super) found: LogReport,
+    pub(super) found: WalReport,
     /// True while a node is running on the data folder.
     pub(super) is_in_use: bool,
 }
@@ -65,7 +65,7 @@ pub(super) struct StoreContent {
 /// # Errors
 /// [`Error::Setup`] when there is no store or another version of nacre wrote it.
 pub(super) fn read(job: &Job<'_>) -> Result<StoreContent> {
-    let (folder, dir) = (Folder::at(&job.dir), job.dir.display());
+    let (folder, dir) = (DataDir::at(&job.dir), job.dir.display());
     if !job.dir.is_dir() {
         return Err(Error::Setup(format!("{dir} is not a folder")));
     }

@@ -1,6 +1,6 @@
 //! Compacts a data folder whose disk has no room for a copy, with the help of a scratch folder on another disk.
 //!
-//! A data folder has up to two logs: the store, and the ledger of a member. A *rescue* replaces both:
+//! A data folder has up to two logs: the store, and the Raft log of a member. A *rescue* replaces both:
 //!
 //! ```text
 //!  1. write the compacted logs to SCRATCH/nacre-compact-ID.new, and drop the .new
@@ -30,10 +30,10 @@ use crate::os::rights::{self, WithMode};
 use crate::os::sync::{sync_file, sync_folder};
 use crate::os::{locks, names};
 use crate::store::datadir::lock::Lock;
-use crate::store::datadir::{CURRENT, Current, Folder};
-use crate::store::raft_log::{self, Ledger};
+use crate::store::datadir::{CURRENT, Current, DataDir};
+use crate::store::raft_log::{self, RaftLog};
 use crate::store::wal::reader::Reader;
-use crate::store::{Durability, LEDGER_FOLDER, Options, Store, wal};
+use crate::store::{Durability, Options, RAFT_LOG_FOLDER, Store, wal};
 
 /// The name of a copy begins with this text.
 const COPY: &str = "nacre-compact-";
@@ -50,7 +50,7 @@ const CLOSE_PATIENCE: Duration = Duration::from_secs(60);
 
 /// Returns the id of the rescue that was interrupted in `dir`, if there is one.
 pub(super) fn interrupted(dir: &Path) -> Option<u64> {
-    let folder = Folder::at(dir);
+    let folder = DataDir::at(dir);
     folder.generations().ok()?.pop().filter(|id| *id >= FIRST_ID && folder.generation(*id).is_file())
 }
 
@@ -88,18 +88,18 @@ pub(super) fn run(job: &Job<'_>, scratch: &Path) -> Result<Compacted> {
 
 /// Returns the paths of the logs that `data` has, relative to it.
 fn logs(data: &Path) -> impl Iterator<Item = &'static str> + use<> {
-    std::iter::once("").chain(data.join(LEDGER_FOLDER).is_dir().then_some(LEDGER_FOLDER))
+    std::iter::once("").chain(data.join(RAFT_LOG_FOLDER).is_dir().then_some(RAFT_LOG_FOLDER))
 }
 
 /// Returns the numbers of the generations in `folder`, without a marker.
-fn generations(folder: &Folder) -> io::Result<Vec<u64>> {
+fn generations(folder: &DataDir) -> io::Result<Vec<u64>> {
     Ok(folder.generations().map_err(io::Error::other)?.into_iter().filter(|first| *first < FIRST_ID).collect())
 }
 
 /// Returns the size in `data` of those logs that `like` has.
 fn log_bytes(data: &Path, like: &Path) -> u64 {
     let mut bytes = 0;
-    for folder in logs(like).map(|log| Folder::at(&data.join(log))) {
+    for folder in logs(like).map(|log| DataDir::at(&data.join(log))) {
         let firsts = generations(&folder).unwrap_or_default();
         bytes += firsts.into_iter().map(|first| bytes_of(&folder.generation(first))).sum::<u64>();
     }
@@ -123,7 +123,7 @@ pub(super) fn remove_unused(scratch: &Path) {
 fn begin(job: &Job<'_>, scratch: &Path) -> Result<u64> {
     let id = fastrand::u64(FIRST_ID..);
     let copy = scratch.join(format!("{COPY}{id}"));
-    let (unused, marker) = (copy.with_extension(UNUSED), Folder::at(&job.dir).generation(id));
+    let (unused, marker) = (copy.with_extension(UNUSED), DataDir::at(&job.dir).generation(id));
     let prepare = || -> io::Result<()> {
         DirBuilder::new().with_mode(0o700).create(&unused)?;
         let lock = Lock::take(&unused).map_err(io::Error::other)?;
@@ -152,27 +152,27 @@ fn write_copy(job: &Job<'_>, copy: &Path) -> io::Result<()> {
         rewrite(job, store, content.rows, copy, content.found.checkpoint.unwrap_or_default())
     };
     write_store().map_err(io::Error::other)?;
-    write_ledger(job, &job.dir.join(LEDGER_FOLDER), &copy.join(LEDGER_FOLDER))?;
-    logs(copy).try_for_each(|log| wait_until_closed(&Folder::at(&copy.join(log))))
+    write_raft_log(job, &job.dir.join(RAFT_LOG_FOLDER), &copy.join(RAFT_LOG_FOLDER))?;
+    logs(copy).try_for_each(|log| wait_until_closed(&DataDir::at(&copy.join(log))))
 }
 
-/// Writes the ledger in `from` without its outdated entries to `to`. Its snapshot is compact, and stays where it is.
-fn write_ledger(job: &Job<'_>, from: &Path, to: &Path) -> io::Result<()> {
+/// Writes the Raft log in `from` without its outdated entries to `to`. Its snapshot is compact, and stays where it is.
+fn write_raft_log(job: &Job<'_>, from: &Path, to: &Path) -> io::Result<()> {
     let content = raft_log::peek(from).map_err(io::Error::other)?;
-    let found = wal::read(&Folder::at(from), &mut |_, _| Ok(())).map_err(io::Error::other)?;
+    let found = wal::read(&DataDir::at(from), &mut |_, _| Ok(())).map_err(io::Error::other)?;
     if content.records.is_empty() || !found.damage.is_empty() {
-        // The next start keeps a damaged ledger for examination, and begins a new one.
+        // The next start keeps a damaged Raft log for examination, and begins a new one.
         return Ok(());
     }
-    Folder::at(to).create().map_err(io::Error::other)?;
-    copy_log(job, &Folder::at(from), &Folder::at(to), &to.join(CURRENT))?;
-    let mut ledger = Ledger::open(to, Durability::Synced, 0).map_err(io::Error::other)?;
-    ledger.rewrite().map_err(io::Error::other)?;
-    if *ledger.content() == content { Ok(()) } else { Err(io::Error::other("the copy of the Raft log differs")) }
+    DataDir::at(to).create().map_err(io::Error::other)?;
+    copy_log(job, &DataDir::at(from), &DataDir::at(to), &to.join(CURRENT))?;
+    let mut raft_log = RaftLog::open(to, Durability::Synced, 0).map_err(io::Error::other)?;
+    raft_log.rewrite().map_err(io::Error::other)?;
+    if *raft_log.content() == content { Ok(()) } else { Err(io::Error::other("the copy of the Raft log differs")) }
 }
 
 /// The engine closes its file on a thread of its own. Until then it may move pages in it.
-fn wait_until_closed(folder: &Folder) -> io::Result<()> {
+fn wait_until_closed(folder: &DataDir) -> io::Result<()> {
     let since = Instant::now();
     crate::store::wait_until_closed(folder.path(), CLOSE_PATIENCE);
     for source in folder.sources().map_err(io::Error::other)? {
@@ -203,20 +203,20 @@ fn check_fit(dir: &Path, copy: &Path) -> io::Result<()> {
 
 /// Carries out the steps 3 and 4, except for the removal of the copy. Returns the number of rows.
 fn finish(job: &Job<'_>, copy: &Path, id: u64) -> io::Result<u64> {
-    let (dir, marker) = (&job.dir, Folder::at(&job.dir).generation(id));
+    let (dir, marker) = (&job.dir, DataDir::at(&job.dir).generation(id));
     // The marker must be on disk before anything is removed.
     sync_folder(dir)?;
-    logs(copy).try_for_each(|log| read_back(&Folder::at(&copy.join(log)), &Folder::at(&copy.join(log))))?;
+    logs(copy).try_for_each(|log| read_back(&DataDir::at(&copy.join(log)), &DataDir::at(&copy.join(log))))?;
     let owner = Owner::of(dir);
-    for folder in logs(copy).map(|log| Folder::at(&dir.join(log))) {
+    for folder in logs(copy).map(|log| DataDir::at(&dir.join(log))) {
         for first in generations(&folder)? {
             (job.progress)("removing the old files", 0, None);
             folder.remove(first)?;
         }
     }
-    raft_log::snapshot::remove_unfinished(&dir.join(LEDGER_FOLDER));
+    raft_log::snapshot::remove_unfinished(&dir.join(RAFT_LOG_FOLDER));
     for log in logs(copy) {
-        let (from, to) = (Folder::at(&copy.join(log)), Folder::at(&dir.join(log)));
+        let (from, to) = (DataDir::at(&copy.join(log)), DataDir::at(&dir.join(log)));
         copy_log(job, &from, &to, &if log.is_empty() { marker.clone() } else { to.path().join(CURRENT) })?;
         read_back(&to, &from)?;
     }
@@ -228,7 +228,7 @@ fn finish(job: &Job<'_>, copy: &Path, id: u64) -> io::Result<u64> {
 }
 
 /// Copies a log durably into a folder without generations. `current` is the file that takes the content of `CURRENT`.
-fn copy_log(job: &Job<'_>, from: &Folder, to: &Folder, current: &Path) -> io::Result<()> {
+fn copy_log(job: &Job<'_>, from: &DataDir, to: &DataDir, current: &Path) -> io::Result<()> {
     // Files that exist are overwritten and so keep their modes. New ones get the mode of the tail.
     let copy_file = |from: &Path, to: &Path| {
         let mut file = File::create(to)?;
@@ -260,7 +260,7 @@ fn copy_log(job: &Job<'_>, from: &Folder, to: &Folder, current: &Path) -> io::Re
 }
 
 /// Fails unless `folder` has all batches that the log in `copy` should have.
-fn read_back(folder: &Folder, copy: &Folder) -> io::Result<()> {
+fn read_back(folder: &DataDir, copy: &DataDir) -> io::Result<()> {
     let damaged = |what: &dyn std::fmt::Debug| io::Error::other(format!("a log is not whole: {what:?}"));
     let (Current::Names(begin), Some(end)) = (copy.current(), wal::last_checkpoint(copy.path())) else {
         return Err(damaged(&copy.path()));

@@ -7,11 +7,11 @@
 //! Any error closes the generation, because nobody knows then which of its last batches are on the disk.
 
 use super::sled::Engine;
-use super::{Log, record};
-use crate::store::datadir::Folder;
+use super::{Wal, record};
+use crate::store::datadir::DataDir;
 use crate::store::targets;
 
-impl Log {
+impl Wal {
     /// Adds `batches` to the buffer of the database: either all of them or none. A crash can lose them until
     /// [`flush`](Self::flush) or [`record`](Self::record) has been called.
     pub(in crate::store) fn append<'b>(&mut self, batches: impl IntoIterator<Item = &'b [u8]>) -> Result<(), String> {
@@ -106,7 +106,7 @@ impl Log {
             && self.has_folder()
             && let Err(error) = self.remove(self.first)
         {
-            tracing::warn!(target: targets::WAL, "{} is unused but can't be removed: {error}", Folder::name(self.first));
+            tracing::warn!(target: targets::WAL, "{} is unused but can't be removed: {error}", DataDir::name(self.first));
         }
     }
 }

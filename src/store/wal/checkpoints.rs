@@ -1,19 +1,19 @@
 //! Updates the times, the row counts and the flags in the file `tail`.
 
-use super::Log;
-use crate::os::liveness::Pulse;
+use super::Wal;
+use crate::os::liveness::LivenessMark;
 use crate::store::datadir::tail::Checkpoint;
 use crate::store::{Ending, targets};
 
 /// Two readings of the same lead of the cluster's clock differ by up to this many ms.
 const LEAD_JITTER_MS: u64 = 10;
 
-impl Log {
+impl Wal {
     /// Returns how the last run has ended. Call this before anything is noted.
     pub(in crate::store) fn last_ending(&self) -> Ending {
         match self.checkpoint.is_running {
             false => Ending::Closed,
-            true if Pulse::exists(&self.folder.tail()) => Ending::Killed,
+            true if LivenessMark::exists(&self.folder.tail()) => Ending::Killed,
             true => Ending::Vanished,
         }
     }
@@ -23,8 +23,8 @@ impl Log {
         self.checkpoint.is_running = is_running;
     }
 
-    pub(in crate::store) fn begin_pulse(&self) {
-        self.tail.iter().for_each(|tail| tail.begin_pulse(&self.folder.tail()));
+    pub(in crate::store) fn begin_liveness_mark(&self) {
+        self.tail.iter().for_each(|tail| tail.begin_liveness_mark(&self.folder.tail()));
     }
 
     pub(in crate::store) fn has_note(&self) -> bool {

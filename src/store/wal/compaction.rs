@@ -3,7 +3,7 @@
 //! A compaction begins a new generation. The committer copies the rows of the registry to it, a few in each turn and
 //! between other writes. Another thread reads the copy back, and then all older generations are removed.
 //!
-//! The disk only has room for one copy (see `room`). So a compaction that a kill or a failure has interrupted is
+//! The disk only has room for one copy (see `budget`). So a compaction that a kill or a failure has interrupted is
 //! continued: rows whose keys are in its generations already are left out. That is safe, because every change since its
 //! beginning was appended to these generations too.
 
@@ -14,7 +14,7 @@ use super::Generations;
 use super::newest::Newest;
 use crate::error::{Error, Result};
 use crate::model::Row;
-use crate::store::budget::estimate::{OtherRows, Weighing};
+use crate::store::budget::estimate::{Estimate, OtherRows};
 use crate::store::budget::{Bound, CopyTurn, Live, Survey, strain};
 use crate::store::{
     CHECK_INTERVAL_MS, COMPACT_FACTOR, COMPACT_MIN_BYTES, COPY_BATCH_BYTES, Disk, Options, RowTotals, Store,
@@ -39,7 +39,7 @@ pub(in crate::store) const MAX_GENERATIONS: usize = 8;
 /// What the store remembers in order to compact its log.
 #[derive(Debug, Default)]
 pub(in crate::store) struct Compactor {
-    pub(in crate::store) weighing: Weighing,
+    pub(in crate::store) estimate: Estimate,
     /// The size of the live rows, if the committer reports it.
     live: Option<Live>,
     phase: Option<Phase>,
@@ -90,17 +90,17 @@ impl Store {
     /// Whether the next call of [`is_compaction_due`](Self::is_compaction_due) would measure the folder.
     pub(crate) fn is_check_due(&self) -> bool {
         self.disk.as_ref().is_some_and(|disk| {
-            let Compactor { checked, check_after, weighing, .. } = &disk.compactor;
-            has_passed(checked.0, check_after.0, disk.wall_now_ms) || disk.has_grown() || weighing.is_running()
+            let Compactor { checked, check_after, estimate, .. } = &disk.compactor;
+            has_passed(checked.0, check_after.0, disk.wall_now_ms) || disk.has_grown() || estimate.is_running()
         })
     }
 
     /// Updates the size of the live rows. `live` has that of the configurations, and there are `count` other `rows`.
     /// Returns false while the size is still unknown.
-    pub(crate) fn weigh(&mut self, live: Live, count: u64, rows: impl OtherRows) -> bool {
+    pub(crate) fn estimate_live(&mut self, live: Live, count: u64, rows: impl OtherRows) -> bool {
         let Some(Disk { compactor, .. }) = &mut self.disk else { return false };
-        let is_near_limit = self.room.limits().is_some_and(|limits| self.room.live().others > limits.planned / 2);
-        let others = compactor.weighing.advance(count, if is_near_limit { 16 } else { 4 }, rows);
+        let is_near_limit = self.budget.limits().is_some_and(|limits| self.budget.live().others > limits.planned / 2);
+        let others = compactor.estimate.advance(count, if is_near_limit { 16 } else { 4 }, rows);
         compactor.live = others.map(|others| Live { others, ..live });
         others.is_some()
     }
@@ -119,12 +119,12 @@ impl Store {
         survey.is_lavish = compact_min_bytes > COMPACT_MIN_BYTES || compact_factor > COMPACT_FACTOR;
         (survey.store, survey.copy) = (store, disk.log.unfinished_copy().map_or(0, |copy| copy.file_bytes()));
         // The size of another disk says nothing about the room for the data.
-        let last = self.room.survey().filter(|_| disk.log.is_away());
-        let survey = last.unwrap_or_else(|| self.room.measure(&self.options.dir, survey));
+        let last = self.budget.survey().filter(|_| disk.log.is_away());
+        let survey = last.unwrap_or_else(|| self.budget.measure(&self.options.dir, survey));
         self.stats.row_bytes.store(survey.live.all() / rows.max(1), Relaxed);
 
         let compactor = &mut disk.compactor;
-        let is_short = self.room.strain(Bound::Data) >= strain::COMPACT;
+        let is_short = self.budget.strain(Bound::Data) >= strain::COMPACT;
         let interval_ms = if is_short { SHORT_CHECK_INTERVAL_MS } else { CHECK_INTERVAL_MS };
         compactor.checked = (now_ms, disk.totals.bytes);
         compactor.check_after = (interval_ms, survey.store_allowance(Bound::Data) / CHECK_PART);
@@ -134,11 +134,11 @@ impl Store {
         let is_needed = survey.copy > 0 || survey.store_strain(Bound::Data) >= strain::COMPACT;
         let is_possible = disk.log.is_writable() && survey.can_compact() && is_over(compactor.failed_ms);
         let is_due = compactor.phase.is_none() && is_possible && (is_wanted || is_needed);
-        self.room.is_compaction_next.store(is_due, Relaxed);
+        self.budget.is_compaction_next.store(is_due, Relaxed);
         if !is_due {
             return false;
         }
-        compactor.turn = compactor.turn.take().or_else(|| self.room.try_turn());
+        compactor.turn = compactor.turn.take().or_else(|| self.budget.try_turn());
         compactor.turn.is_some()
     }
 

@@ -8,12 +8,12 @@ use std::io;
 use std::path::PathBuf;
 
 use super::sled::Engine;
-use super::{Generations, Log, record};
+use super::{Generations, Wal, record};
 use crate::model::Row;
 use crate::model::format::Level;
 use crate::os::names;
 use crate::os::sync::sync_folder;
-use crate::store::datadir::{DB_FILE, Folder, Source};
+use crate::store::datadir::{DB_FILE, DataDir, Source};
 use crate::store::{COPY_BATCH_BYTES, codec, format1, targets};
 
 const FOLDER: &str = "import.unfinished";
@@ -41,7 +41,7 @@ impl Drop for Place {
 }
 
 /// Removes the draft of a process that was killed. The caller holds the lock of `folder`.
-pub(super) fn remove_abandoned(folder: &Folder) {
+pub(super) fn remove_abandoned(folder: &DataDir) {
     match names::remove_folder(&folder.path().join(FOLDER)) {
         Ok(()) => {
             tracing::warn!(target: targets::DRAFT, "an import into the data folder was interrupted, so none of its rows is there")
@@ -80,7 +80,7 @@ impl Draft {
     }
 }
 
-impl Log {
+impl Wal {
     /// Begins a draft. The log must get no other batches until it has adopted the draft.
     pub(in crate::store) fn begin_draft(&self) -> Result<Draft, String> {
         let place = Place(self.folder.path().join(FOLDER));
@@ -112,7 +112,7 @@ impl Log {
             names::rename(from, &to)?;
             sync_folder(self.folder.path()).inspect_err(|_| drop(names::rename(&to, from)))
         };
-        self.claim.change(draft.first, rename).map_err(|error| format!("{FOLDER} can't be renamed: {error}"))?;
+        self.fence.change(draft.first, rename).map_err(|error| format!("{FOLDER} can't be renamed: {error}"))?;
         (self.next, self.last) = (draft.next, draft.next - 1);
         self.checkpoint.batch = self.last;
         self.note_alive(rows, self.checkpoint.logged_rows + draft.rows, alive_ms, true);

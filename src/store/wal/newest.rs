@@ -14,7 +14,7 @@ use foldhash::quality::RandomState;
 
 use super::Generations;
 use crate::error::Result;
-use crate::store::datadir::Folder;
+use crate::store::datadir::DataDir;
 use crate::store::{codec, wal};
 
 /// For each key, the number of the last batch that contains a row with this key. This takes 24 bytes per key, whatever
@@ -30,7 +30,7 @@ pub(super) struct Newest {
 impl Newest {
     /// Reads the log in `folder`. For each key, remembers the number of the last batch (group of rows) that contains a
     /// row with this key.
-    pub(in crate::store) fn find(folder: &Folder) -> Result<Self> {
+    pub(in crate::store) fn find(folder: &DataDir) -> Result<Self> {
         let mut newest = Self::default();
         wal::read(folder, &mut |batch, bytes| newest.note(batch, bytes))?;
         Ok(newest)

@@ -8,7 +8,7 @@ use crate::error::{Error, Result};
 use crate::model::format::{self, Level};
 use crate::store::codec;
 use crate::store::datadir::tail::{Checkpoint, Tail, TailState};
-use crate::store::datadir::{Current, Folder, Source, explained};
+use crate::store::datadir::{Current, DataDir, Source, explained};
 
 /// sled may move data within a file while nacre reads the file to verify it. One reading can therefore miss a batch
 /// that is there. So the file is read up to this many times, until one reading finds all batches.
@@ -18,7 +18,7 @@ const MAX_DESCRIBED: usize = 5;
 
 /// The result of reading a log: what it contains and what is damaged.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(in crate::store) struct LogReport {
+pub(in crate::store) struct WalReport {
     /// True when the folder contained no log, so that a new one was created.
     pub(in crate::store) created: bool,
     /// Descriptions of everything that is damaged or missing, one sentence each.
@@ -37,7 +37,7 @@ pub(in crate::store) struct LogReport {
 /// Returns the content of the file `tail` in `dir`, which says where the log should end. Returns `None` when this file
 /// is missing or unreadable.
 pub(in crate::store) fn last_checkpoint(dir: &Path) -> Option<Checkpoint> {
-    match Tail::read(&Folder::at(dir).tail()) {
+    match Tail::read(&DataDir::at(dir).tail()) {
         TailState::Valid(checkpoint) => Some(checkpoint),
         TailState::Missing | TailState::Unreadable => None,
     }
@@ -48,7 +48,7 @@ pub(in crate::store) fn last_checkpoint(dir: &Path) -> Option<Checkpoint> {
 ///
 /// # Errors
 /// [`Error::Setup`] when the files can't be read or were written by another version of nacre.
-pub(in crate::store) fn read(folder: &Folder, on_batch: &mut OnBatch<'_>) -> Result<LogReport> {
+pub(in crate::store) fn read(folder: &DataDir, on_batch: &mut OnBatch<'_>) -> Result<WalReport> {
     // Read the file `tail` before the batches. A running node writes a batch first and its number to `tail` afterwards,
     // so every batch that `tail` mentions is complete by now.
     let tail = Tail::read(&folder.tail());
@@ -64,7 +64,7 @@ pub(in crate::store) fn read(folder: &Folder, on_batch: &mut OnBatch<'_>) -> Res
         let created = tail != TailState::Unreadable;
         let damage = if created { Vec::new() } else { vec!["the log is missing, only its tail is left".to_owned()] };
         let level = marked_level(folder, &damage);
-        return Ok(LogReport { created, damage, checkpoint, level, ..LogReport::default() });
+        return Ok(WalReport { created, damage, checkpoint, level, ..WalReport::default() });
     }
     let mut damage = Vec::new();
     let oldest = sources.first().map_or(1, |source| source.first);
@@ -93,15 +93,15 @@ pub(in crate::store) fn read(folder: &Folder, on_batch: &mut OnBatch<'_>) -> Res
         damage.push(format!("and {} more gaps", result.lost.len() - MAX_DESCRIBED));
     }
     let level = reader.level.max(marked_level(folder, &damage));
-    Ok(LogReport { created: false, damage, lost: result.lost, checkpoint, last: result.last, level })
+    Ok(WalReport { created: false, damage, lost: result.lost, checkpoint, last: result.last, level })
 }
 
 /// Returns the level that a damaged log had at least, although none of its readable records may show that.
-fn marked_level(folder: &Folder, damage: &[String]) -> Level {
+fn marked_level(folder: &DataDir, damage: &[String]) -> Level {
     if !damage.is_empty() && folder.path().join(CONFIGURATIONS_MARK).exists() { format::CONFIGURATIONS } else { 0 }
 }
 
-fn refusal(folder: &Folder, why: ReadError) -> Error {
+fn refusal(folder: &DataDir, why: ReadError) -> Error {
     match why {
         ReadError::Version(version) if version < format::BASE => Error::Setup(format!(
             "{} was written by an older nacre that was never released (its batches have version {version}). It is \

@@ -3,11 +3,11 @@
 //! The fence of the folder tells these cases apart. The log adds what only its batches can show: whether a disk that
 //! is back has all of them, and whether another store is whole without them.
 
-use super::{Generations, Log, last_checkpoint};
-use crate::store::datadir::{Current, Folder, fence};
+use super::{Generations, Wal, last_checkpoint};
+use crate::store::datadir::{Current, DataDir, fence};
 use crate::store::targets;
 
-impl Log {
+impl Wal {
     /// Fails when somebody has removed or replaced the files to which the log writes, or added those of another store.
     pub(in crate::store) fn check_in_place(&mut self) -> Result<(), String> {
         let (is_in_place, dir) = (self.engine()?.is_in_place(), self.folder.path());
@@ -23,17 +23,17 @@ impl Log {
     /// Claims the folder again if its disk is back under another device number. It must have exactly the batches of this
     /// log, because an earlier snapshot or the work of another node must stay untouched.
     pub(super) fn follow_remount(&mut self) -> std::io::Result<()> {
-        let (true, Current::Names(first)) = (self.claim.may_be_remounted(), self.folder.current()) else {
+        let (true, Current::Names(first)) = (self.fence.may_be_remounted(), self.folder.current()) else {
             return Ok(());
         };
         let has_no_more = last_checkpoint(self.folder.path()).is_some_and(|end| end.batch <= self.last);
-        if has_no_more && self.generations_from(first).verify().is_ok() { self.claim.take_again() } else { Ok(()) }
+        if has_no_more && self.generations_from(first).verify().is_ok() { self.fence.take_again() } else { Ok(()) }
     }
 
     /// Renames this log's own generations if another store has been copied onto them and is whole without them. At the
     /// next start, they would hide its batches with the same numbers.
     pub(in crate::store) fn make_way(&mut self) {
-        let (leftovers, bytes) = (self.claim.leftovers(), self.folder.file_bytes());
+        let (leftovers, bytes) = (self.fence.leftovers(), self.folder.file_bytes());
         let (Current::Names(first), Some(end)) = (self.folder.current(), last_checkpoint(self.folder.path())) else {
             return;
         };
@@ -48,8 +48,8 @@ impl Log {
             self.engine = None;
             for own in leftovers {
                 let move_aside = || self.folder.move_aside(own, self.checkpoint.alive_ms);
-                let moved_aside = self.claim.change_among_others(own, move_aside);
-                tracing::warn!(target: targets::WAL, ?moved_aside, "this node's own {} makes way for the other store", Folder::name(own));
+                let moved_aside = self.fence.change_among_others(own, move_aside);
+                tracing::warn!(target: targets::WAL, ?moved_aside, "this node's own {} makes way for the other store", DataDir::name(own));
             }
         }
     }
@@ -61,11 +61,11 @@ impl Log {
 
     /// Whether another store is in the folder.
     pub(in crate::store) fn is_displaced(&self) -> bool {
-        self.claim.check_alone().is_err()
+        self.fence.check_alone().is_err()
     }
 
     /// Whether the path of the folder leads to another file system than that of the log.
     pub(in crate::store) fn is_away(&self) -> bool {
-        self.claim.is_away()
+        self.fence.is_away()
     }
 }

@@ -6,11 +6,11 @@
 
 use std::sync::mpsc::SyncSender;
 
-use super::LogReport;
+use super::WalReport;
 use super::newest::Newest;
 use crate::error::Result;
 use crate::model::Row;
-use crate::store::datadir::Folder;
+use crate::store::datadir::DataDir;
 use crate::store::{RowTotals, codec, wal};
 
 /// The rows of the log are decoded on one thread and applied on another one. They are sent from one thread to the other
@@ -36,7 +36,7 @@ impl Replay {
 
     /// Reads the log in `folder` and sends its rows in order to the thread that applies them. If `skip_replaced` is
     /// true, rows that a later row replaces are left out.
-    pub(in crate::store) fn run(&mut self, folder: &Folder, skip_replaced: bool) -> Result<LogReport> {
+    pub(in crate::store) fn run(&mut self, folder: &DataDir, skip_replaced: bool) -> Result<WalReport> {
         if skip_replaced {
             let newest = Newest::find(folder)?;
             let report = self.read(folder, Some(&newest))?;
@@ -51,7 +51,7 @@ impl Replay {
         self.read(folder, None)
     }
 
-    fn read(&mut self, folder: &Folder, newest: Option<&Newest>) -> Result<LogReport> {
+    fn read(&mut self, folder: &DataDir, newest: Option<&Newest>) -> Result<WalReport> {
         let report = wal::read(folder, &mut |batch, bytes| self.add_batch(batch, bytes, newest))?;
         self.send();
         Ok(report)

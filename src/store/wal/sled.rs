@@ -45,7 +45,7 @@ use crate::os::{locks, names};
 use crate::store::datadir::{DB_FILE, explained};
 use crate::store::targets;
 use naps::Naps;
-use preallocation::Runway;
+use preallocation::Preallocation;
 use syncer::Syncer;
 
 /// Size of sled's page cache in bytes. nacre never reads a page twice, so the cache only has to hold the pages that are
@@ -79,7 +79,7 @@ pub(in crate::store) struct Engine {
     /// Number of bytes that flushes have written since the last sync. For small records, most of them are sled's own.
     unsynced_bytes: Cell<usize>,
     has_failed_sync: Cell<bool>,
-    runway: Runway,
+    preallocation: Preallocation,
     naps: Naps,
     #[cfg(test)]
     pub(in crate::store) faults: InjectedFaults,
@@ -127,7 +127,7 @@ impl Engine {
             buffered_bytes: Cell::new(0),
             unsynced_bytes: Cell::new(0),
             has_failed_sync: Cell::new(false),
-            runway: Runway::default(),
+            preallocation: Preallocation::default(),
             naps: Naps::default(),
             #[cfg(test)]
             faults: InjectedFaults::default(),
@@ -204,7 +204,7 @@ impl Engine {
     /// Appends zeros to the file when needed, so that later syncs are faster (see [`preallocation`]). Call this after
     /// each synced write, with the number of its `rows`.
     pub(in crate::store) fn prepare_for_more(&mut self, rows: u64) {
-        if let Err(error) = self.runway.extend(&self.file, &self.path, rows) {
+        if let Err(error) = self.preallocation.extend(&self.file, &self.path, rows) {
             tracing::debug!(target: targets::SLED, %error, "the file of the store can't grow ahead of its records");
         }
     }

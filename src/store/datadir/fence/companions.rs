@@ -70,16 +70,16 @@ fn copy(file: &File, to: &mut impl Write) -> io::Result<()> {
 
 /// Notes that the node has written or removed the file at `path`, which may be a companion.
 pub(crate) fn note_file(path: &Path) {
-    for claim in covering(path) {
-        if NAMES.iter().any(|name| claim.folder.path().join(name) == path) {
-            claim.companions.open(path.to_owned());
+    for fence in covering(path) {
+        if NAMES.iter().any(|name| fence.folder.path().join(name) == path) {
+            fence.companions.open(path.to_owned());
         }
     }
 }
 
 /// Returns the content of the node's own companion at `path`, wherever that path leads now.
 pub(crate) fn read_own(path: &Path) -> io::Result<Option<Vec<u8>>> {
-    let file = covering(path).iter().find_map(|claim| claim.companions.0.lock().get(path).cloned());
+    let file = covering(path).iter().find_map(|fence| fence.companions.0.lock().get(path).cloned());
     let mut bytes = Vec::new();
     file.map(|file| copy(&file, &mut bytes).map(|()| bytes)).transpose()
 }

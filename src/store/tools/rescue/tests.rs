@@ -7,7 +7,7 @@ use super::*;
 use crate::model::Row;
 use crate::model::fixtures::role_row;
 use crate::store::datadir::tail::Checkpoint;
-use crate::store::raft_log::{Content, LedgerUpdate, Snapshot};
+use crate::store::raft_log::{Content, RaftLogUpdate, Snapshot};
 use crate::store::tests::{image, job};
 use crate::store::tools::{compact, compact_with_scratch};
 
@@ -31,24 +31,24 @@ fn member() -> TempDir {
         store.disk.as_mut().unwrap().log.fail();
         store.tick(9_000, || 50).unwrap();
     }
-    let mut ledger = Ledger::open(&data.join(LEDGER_FOLDER), Durability::Synced, 0).unwrap();
+    let mut raft_log = RaftLog::open(&data.join(RAFT_LOG_FOLDER), Durability::Synced, 0).unwrap();
     let put = (0..9).map(|index| (index, vec![1; 1_000].into())).collect();
-    ledger.write(LedgerUpdate { put, records: vec![("vote", [7].into())], remove: None }).unwrap();
-    ledger.write(LedgerUpdate { remove: Some((0, 5)), ..LedgerUpdate::default() }).unwrap();
-    ledger.save_snapshot(Snapshot { head: vec![1], body: vec![2; 100] }).unwrap();
-    drop(ledger);
-    logs(&data).for_each(|log| wait_until_closed(&Folder::at(&data.join(log))).unwrap());
+    raft_log.write(RaftLogUpdate { put, records: vec![("vote", [7].into())], remove: None }).unwrap();
+    raft_log.write(RaftLogUpdate { remove: Some((0, 5)), ..RaftLogUpdate::default() }).unwrap();
+    raft_log.save_snapshot(Snapshot { head: vec![1], body: vec![2; 100] }).unwrap();
+    drop(raft_log);
+    logs(&data).for_each(|log| wait_until_closed(&DataDir::at(&data.join(log))).unwrap());
     home
 }
 
 /// Returns everything that a rescue must keep.
 fn content(data: &Path) -> (Vec<Row>, [u64; 3], Content, Vec<u8>) {
-    let (store, ledger) = (reading::read(&job(data)).unwrap(), data.join(LEDGER_FOLDER));
+    let (store, raft_log) = (reading::read(&job(data)).unwrap(), data.join(RAFT_LOG_FOLDER));
     assert!(store.found.damage.is_empty(), "{:?}", store.found.damage);
-    assert!(wal::read(&Folder::at(&ledger), &mut |_, _| Ok(())).unwrap().damage.is_empty());
+    assert!(wal::read(&DataDir::at(&raft_log), &mut |_, _| Ok(())).unwrap().damage.is_empty());
     let Checkpoint { alive_ms, complete_ms, ahead_ms, .. } = store.found.checkpoint.unwrap();
-    let (rows, snapshot) = (store.rows.0.into_values().collect(), fs::read(ledger.join("snapshot")).unwrap());
-    (rows, [alive_ms, complete_ms, ahead_ms], raft_log::peek(&ledger).unwrap(), snapshot)
+    let (rows, snapshot) = (store.rows.0.into_values().collect(), fs::read(raft_log.join("snapshot")).unwrap());
+    (rows, [alive_ms, complete_ms, ahead_ms], raft_log::peek(&raft_log).unwrap(), snapshot)
 }
 
 /// Rescues the data in `home`, and returns what a kill would have left at each step.
@@ -77,7 +77,7 @@ fn after_a_kill_at_any_step_no_node_starts_on_a_part_and_the_same_command_finish
                 assert!(refusal.message().contains("Run `nacre store compact "), "step {step}: {refusal}");
             }
             // This is all that a release without rescues does. None of those runs on Windows.
-            let read = wal::read(&Folder::at(&data), &mut |_, _| Ok(()));
+            let read = wal::read(&DataDir::at(&data), &mut |_, _| Ok(()));
             assert!(cfg!(windows) || matches!(read, Err(Error::Setup(_))), "step {step}");
         } else {
             assert!(content(&data) == expected, "step {step}");
