@@ -89,7 +89,7 @@ pub(crate) use stored::stored_group;
 use types::{Id, Raft};
 
 /// Folder of the Raft log inside the data folder. Nacos uses the same name.
-pub const FOLDER: &str = crate::store::RAFT_LOG_FOLDER;
+pub const FOLDER: &str = crate::store::datadir::layout::RAFT_LOG.as_str();
 /// Maximum size in bytes of a message between members of the Raft group. A message contains up to about 4 MiB of log
 /// entries in Base64, or one part of a snapshot.
 pub const MAX_MESSAGE_BYTES: usize = 8 * 1024 * 1024;

@@ -70,14 +70,11 @@ pub(crate) use alive::{Ending, MAX_REST_MS};
 pub use codec::check_size;
 pub(crate) use datadir::lock::is_locked;
 pub use datadir::replace_file;
-pub(crate) use datadir::{KEY_FILE, SERIES_FILE, utc};
+pub(crate) use datadir::utc;
 pub use options::{COMPACT_FACTOR, COMPACT_MIN_BYTES, Durability, INTERVAL_MS, Options};
 pub use report::{Progress, StoreStats};
 pub(crate) use wal::of_later_level;
 pub(crate) use wal::sled::wait_until_closed;
-
-/// The folder of the Raft log, inside the data folder. Only members of a cluster have it.
-pub(crate) const RAFT_LOG_FOLDER: &str = "protocol/raft/naming_persistent_service";
 
 /// A starting node decodes the rows in its log. If the total number of rows is more than this many times the number of
 /// valid rows, the node first searches the log for the valid rows. Then it decodes only these, which saves time.

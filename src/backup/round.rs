@@ -19,8 +19,8 @@ use crate::os::mount::{self, Mount};
 use crate::os::names;
 use crate::os::rights::{WithMode, check_writable};
 use crate::os::sync::{if_supported, sync_file, sync_folder};
-use crate::store::SERIES_FILE;
 use crate::store::budget::DiskBudget;
+use crate::store::datadir::layout::BACKUP_SERIES;
 use crate::store::tools::{Bytes, check_importable};
 
 /// The name of an unfinished backup is its own between these two texts.
@@ -143,7 +143,7 @@ impl<'a> Rounds<'a> {
 
     /// Notes the series again if the data folder was written anew, or could not be written.
     pub(super) fn keep_saved(&mut self) {
-        if self.is_unsaved || self.options.data_dir.as_ref().is_some_and(|dir| !dir.join(SERIES_FILE).exists()) {
+        if self.is_unsaved || self.options.data_dir.as_ref().is_some_and(|dir| !dir.join(BACKUP_SERIES).exists()) {
             // The store reports why its folder can't be written.
             let _ = self.try_to_save();
         }

@@ -28,14 +28,14 @@ use jiff::tz::TimeZone;
 use serde::{Deserialize, Serialize};
 
 use crate::os::files::{Identity, change_time};
-use crate::store::{SERIES_FILE, replace_file, utc};
+use crate::store::datadir::DataDir;
+use crate::store::datadir::layout::{BACKUP_MARK, BACKUP_SERIES};
+use crate::store::utc;
 
 /// The last backup of a day is kept until this many other days have followed it. Only days with a backup count, so
 /// neither a downtime nor a jump of the clock uses them up.
 const DAYS: usize = 30;
 const DAY_MS: u64 = 86_400_000;
-/// An empty file in the data folder. No copy can keep its time of change, but a remount does.
-pub(super) const MARK_FILE: &str = "backup-series.mark";
 /// A data folder remembers this many paused series.
 const MAX_PAUSED: usize = 8;
 
@@ -97,8 +97,9 @@ fn parse(file_name: &str) -> Option<(u64, Backup)> {
     (name(id, backup) == file_name).then_some((id, backup))
 }
 
+/// Returns when the empty mark in the data folder was changed. No copy can keep that time, but a remount does.
 fn mark_changed(data_dir: &Path) -> Option<(i64, i64)> {
-    change_time(&data_dir.join(MARK_FILE))
+    change_time(&data_dir.join(BACKUP_MARK))
 }
 
 impl Series {
@@ -108,7 +109,7 @@ impl Series {
     }
 
     pub(super) fn load(data_dir: &Path) -> Option<Self> {
-        let file = File::open(data_dir.join(SERIES_FILE)).ok()?;
+        let file = File::open(data_dir.join(BACKUP_SERIES)).ok()?;
         let inode = Identity::of(&file).ok()?.number;
         let series: Self = serde_json::from_reader(io::BufReader::new(file)).ok()?;
         let has_same_mark = series.mark_changed.is_some() && series.mark_changed == mark_changed(data_dir);
@@ -117,9 +118,9 @@ impl Series {
 
     pub(super) fn save(&self, data_dir: &Path) -> io::Result<()> {
         if mark_changed(data_dir).is_none() {
-            replace_file(&data_dir.join(MARK_FILE), |_| Ok(()))?;
+            DataDir::at(data_dir).replace(BACKUP_MARK, |_| Ok(()))?;
         }
-        replace_file(&data_dir.join(SERIES_FILE), |file| {
+        DataDir::at(data_dir).replace(BACKUP_SERIES, |file| {
             let bound =
                 Self { inode: Identity::of(file)?.number, mark_changed: mark_changed(data_dir), ..self.clone() };
             file.write_all(&serde_json::to_vec(&bound)?)

@@ -2,14 +2,15 @@
 
 use std::fs;
 
-use super::series::{Backup, MARK_FILE, outdated};
+use super::series::{Backup, outdated};
 use super::*;
 use crate::model::Row;
 use crate::model::fixtures::{role_row, setting_row};
 use crate::model::settings::{Setting, SettingKey};
 use crate::os::files::change_time;
 use crate::store::budget::DiskBudget;
-use crate::store::{self, SERIES_FILE, Store};
+use crate::store::datadir::layout::{BACKUP_MARK, BACKUP_SERIES};
+use crate::store::{self, Store};
 
 const HOUR: u64 = 3_600_000;
 const DAY: u64 = 24 * HOUR;
@@ -126,12 +127,12 @@ fn a_folder_that_may_lack_the_data_leaves_the_earlier_backups_alone() {
         ("empty", |data| fs::rename(data, data.with_extension("old")).unwrap(), &[1, 2, 4, 5]),
         ("without a store", |data| fs::remove_file(data.join("CURRENT")).unwrap(), &[1, 2, 4, 5]),
         ("damaged", |data| fs::write(data.join("tail"), "x").unwrap(), &[1, 2, 4, 5]),
-        ("set back", |data| fs::rename(data.join("earlier"), data.join(SERIES_FILE)).unwrap(), &[1, 2, 4, 5]),
-        ("with new inodes", |data| copy_in_place(&data.join(SERIES_FILE)), renumbered),
-        ("with new times", |data| copy_in_place(&data.join(MARK_FILE)), &[4, 5]),
+        ("set back", |data| fs::rename(data.join("earlier"), data.join(BACKUP_SERIES)).unwrap(), &[1, 2, 4, 5]),
+        ("with new inodes", |data| copy_in_place(&data.join(BACKUP_SERIES)), renumbered),
+        ("with new times", |data| copy_in_place(&data.join(BACKUP_MARK)), &[4, 5]),
         (
             "copied",
-            |data| [SERIES_FILE, MARK_FILE].iter().for_each(|name| copy_in_place(&data.join(name))),
+            |data| [BACKUP_SERIES, BACKUP_MARK].iter().for_each(|name| copy_in_place(&data.join(name))),
             &[1, 2, 4, 5],
         ),
     ];
@@ -140,7 +141,7 @@ fn a_folder_that_may_lack_the_data_leaves_the_earlier_backups_alone() {
         let (options, data) = (options(home.path(), "data"), home.path().join("data"));
         start(&data);
         round(&options, 1).unwrap();
-        fs::hard_link(data.join(SERIES_FILE), data.join("earlier")).unwrap();
+        fs::hard_link(data.join(BACKUP_SERIES), data.join("earlier")).unwrap();
         round(&options, 2).unwrap();
         fate(&data);
         start(&data);
@@ -153,7 +154,7 @@ fn a_folder_that_may_lack_the_data_leaves_the_earlier_backups_alone() {
 fn a_series_goes_on_after_a_late_mount_unless_a_clone_has_continued_it() {
     for (has_clone, expected) in [(false, &[6, 7][..]), (true, &[2, 3, 6, 7])] {
         let home = tempfile::tempdir().unwrap();
-        let (options, series) = (options(home.path(), "data"), home.path().join("data").join(SERIES_FILE));
+        let (options, series) = (options(home.path(), "data"), home.path().join("data").join(BACKUP_SERIES));
         (1..=2).for_each(|version| round(&options, version).unwrap());
         if has_clone {
             fs::hard_link(&series, series.with_extension("own")).unwrap();

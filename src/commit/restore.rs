@@ -4,7 +4,6 @@ mod forget;
 mod presumptions;
 mod unhealthy;
 
-use std::path::PathBuf;
 use std::sync::Arc;
 
 use super::time::ClusterTime;
@@ -13,6 +12,7 @@ use crate::error::{Error, Result};
 use crate::model::configuration::{Record, RecordKey};
 use crate::model::{Instance, Row, format};
 use crate::registry::{Registry, Service, Slot};
+use crate::store::datadir::DataDir;
 use crate::store::{self, Durability, Progress, RestoreReport, Store};
 pub(super) use presumptions::Presumptions;
 pub(super) use unhealthy::Unhealthy;
@@ -43,9 +43,9 @@ pub(super) enum Assumed {
     Dead,
 }
 
-/// Returns the path of a file in which a node notes the health of instances. Only a single node with a store has any.
-fn note_path(registry: &Registry, options: &store::Options, name: &str) -> Option<PathBuf> {
-    (options.durability != Durability::Off && !registry.unlisted().is_kept()).then(|| options.dir.join(name))
+/// Returns the folder in which a node notes the health of instances. Only a single node with a store has one.
+fn notes_dir(registry: &Registry, options: &store::Options) -> Option<DataDir> {
+    (options.durability != Durability::Off && !registry.unlisted().is_kept()).then(|| DataDir::at(&options.dir))
 }
 
 /// Opens the store on disk and fills the empty `registry` with its rows. `now_ms` is the current time of the

@@ -7,6 +7,7 @@ use openraft::EntryPayload;
 use super::log::{ID, record};
 use super::snapshot::Meta;
 use super::types::{Entry, Id};
+use crate::store::datadir::DataDir;
 use crate::store::raft_log;
 use crate::store::raft_log::snapshot::SnapshotStore;
 
@@ -23,7 +24,7 @@ pub(crate) fn stored_group(data: &Path) -> Option<(String, Vec<String>)> {
         group.get_node(&id).is_some().then_some(group)
     });
     let group = in_log.or_else(|| {
-        let (head, _) = SnapshotStore::Folder(dir).open().ok()??;
+        let (head, _) = SnapshotStore::Folder(DataDir::at(&dir)).open().ok()??;
         Some(serde_json::from_slice::<Meta>(&head).ok()?.last_membership.membership().clone())
     })?;
     Some((group.get_node(&id)?.addr.clone(), group.nodes().map(|(_, node)| node.addr.clone()).collect()))

@@ -13,7 +13,7 @@
 mod tests;
 
 use std::borrow::Cow;
-use std::fs::{self, OpenOptions};
+use std::fs;
 use std::io::{self, Write};
 use std::path::Path;
 
@@ -23,9 +23,9 @@ use super::database::Marks;
 use super::lists::{Look, Place};
 use crate::model::journal::Entry;
 use crate::os::rights::WithMode;
-use crate::store::budget::JOURNAL_FILES;
+use crate::store::datadir::DataDir;
+use crate::store::datadir::layout::JOURNAL_BACKLOG;
 
-pub(super) const FILE: &str = JOURNAL_FILES[6];
 /// A step or a line takes about this many bytes besides its texts.
 pub(super) const STEP_BYTES: u64 = 220;
 
@@ -84,7 +84,7 @@ impl Backlog {
     /// Reads what follows `marks` from the data folder `dir`.
     pub(super) fn read(dir: &Path, marks: Marks) -> Self {
         let mut backlog = Self::after(marks);
-        let text = fs::read(dir.join(FILE)).unwrap_or_default();
+        let text = fs::read(dir.join(JOURNAL_BACKLOG)).unwrap_or_default();
         for line in text.split(|byte| *byte == b'\n') {
             let Some(line) = decode(line).filter(|line| line.after == backlog.stored.state_name()) else { break };
             backlog.steps.extend(line.steps.into_owned());
@@ -100,7 +100,7 @@ impl Backlog {
             && !self.is_closed
             && let Err(error) = self.write_line(dir, marks)
         {
-            tracing::debug!(%error, "{FILE} can't be written, so the journal commits at once");
+            tracing::debug!(%error, "{JOURNAL_BACKLOG} can't be written, so the journal commits at once");
             self.is_closed = true;
         }
         marks.transactions == self.stored.transactions
@@ -110,7 +110,8 @@ impl Backlog {
         let steps = self.steps.get(self.written..).unwrap_or_default().into();
         let json = serde_json::to_string(&Line { after: self.stored.state_name(), marks, steps })?;
         let is_first = self.stored.transactions == self.committed;
-        let mut file = OpenOptions::new().append(true).create_new(is_first).with_mode(0o640).open(dir.join(FILE))?;
+        let mut file = DataDir::at(dir)
+            .open(JOURNAL_BACKLOG, |options| options.append(true).create_new(is_first).with_mode(0o640))?;
         file.write_all(format!("{:08x} {json}\n", crc32fast::hash(json.as_bytes())).as_bytes())?;
         self.written = self.steps.len();
         self.stored = marks;

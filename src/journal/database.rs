@@ -6,7 +6,7 @@
 
 mod transactions;
 
-use std::fs::{self, OpenOptions};
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -22,14 +22,10 @@ use super::{Memo, alive};
 use crate::model::journal::Entry;
 use crate::os::files::{AtOffset, Identity};
 use crate::os::rights::WithMode;
-use crate::store::budget::JOURNAL_FILES;
-use crate::store::datadir::fence;
+use crate::store::datadir::DataDir;
+use crate::store::datadir::layout::{JOURNAL, JOURNAL_SHM, JOURNAL_WAL};
 pub(super) use transactions::is_held;
 
-pub(super) const FILE: &str = JOURNAL_FILES[0];
-pub(super) const DAMAGED_FILE: &str = JOURNAL_FILES[2];
-const WAL_FILE: &str = JOURNAL_FILES[3];
-const WAL_INDEX_FILE: &str = JOURNAL_FILES[4];
 /// Opening the file, beginning a transaction and the last attempt to commit wait this long for other programs.
 pub(super) const READER_WAIT: Duration = Duration::from_secs(1);
 /// The version of new tables. A file with an unknown one stays untouched.
@@ -164,6 +160,11 @@ pub(super) fn unsigned(row: &Row<'_>, column: usize) -> Result<u64> {
     row.get::<_, i64>(column).map(|number| number.max(0) as u64)
 }
 
+/// Returns the path of the journal in `dir`, if that folder is still the node's own.
+pub(super) fn checked_path(dir: &Path) -> Result<PathBuf> {
+    DataDir::at(dir).checked_path(JOURNAL).map_err(|error| failure(rusqlite::ffi::SQLITE_AUTH, error.to_string()))
+}
+
 /// Returns a time or a number as SQLite can store it.
 pub(super) fn signed(number: u64) -> i64 {
     i64::try_from(number).unwrap_or(i64::MAX)
@@ -174,14 +175,12 @@ impl Database {
     pub(super) fn open(dir: Option<&Path>) -> Result<Self> {
         let connection = match dir {
             Some(dir) => {
-                fence::check(dir).map_err(|error| failure(rusqlite::ffi::SQLITE_AUTH, error.to_string()))?;
+                let path = checked_path(dir)?;
                 // SQLite gives its other files the rights of this one.
-                let created = OpenOptions::new().append(true).create(true).with_mode(0o640).open(dir.join(FILE));
+                let created =
+                    DataDir::at(dir).open(JOURNAL, |options| options.append(true).create(true).with_mode(0o640));
                 drop(created.map_err(|error| failure(rusqlite::ffi::SQLITE_CANTOPEN, error.to_string()))?);
-                Connection::open_with_flags(
-                    dir.join(FILE),
-                    OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_NO_MUTEX,
-                )?
+                Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_NO_MUTEX)?
             }
             None => Connection::open_in_memory()?,
         };
@@ -198,7 +197,7 @@ impl Database {
              PRAGMA temp_store = MEMORY;",
         )?;
         // Only a kill leaves this file, and it does no harm if it stays.
-        dir.inspect(|dir| _ = fs::remove_file(dir.join(WAL_INDEX_FILE)));
+        dir.inspect(|dir| _ = DataDir::at(dir).remove(JOURNAL_SHM));
         if is_new {
             connection.execute_batch(&format!("BEGIN; {TABLES} PRAGMA user_version = {VERSION}; COMMIT;"))?;
         }
@@ -214,7 +213,7 @@ impl Database {
     /// Fails if the file has gone, or if another store or another journal has taken its place.
     pub(super) fn check_place(&self) -> Result<()> {
         let Some(Place { dir, identity, .. }) = &self.place else { return Ok(()) };
-        fence::check(dir).map_err(|error| failure(rusqlite::ffi::SQLITE_AUTH, error.to_string()))?;
+        checked_path(dir)?;
         if files::identity(dir) == *identity {
             return Ok(());
         }
@@ -234,8 +233,9 @@ impl Database {
         // SQLite would create a write-ahead log that is missing, and fail if the folder takes no file.
         // Byte 18 of the header is 2 if the database uses such a log.
         let mut version = [0];
-        let has_wal_form = fs::File::open(dir.join(FILE)).and_then(|file| file.read_all_at(&mut version, 18)).is_ok()
-            && version == [2];
+        let has_wal_form =
+            fs::File::open(dir.join(JOURNAL)).and_then(|file| file.read_all_at(&mut version, 18)).is_ok()
+                && version == [2];
         let is_closed = has_wal_form && !has_wal(dir);
         let open = |access| {
             let connection = connect(dir, is_closed, access)?;
@@ -254,7 +254,7 @@ impl Database {
 
     /// Opens a journal that this node can't write, unless that would map a file.
     pub(super) fn open_to_pack(dir: &Path) -> Option<Self> {
-        (!has_wal(dir) && fence::check(dir).is_ok()).then(|| Self::open_to_read(dir).ok())?
+        (!has_wal(dir) && checked_path(dir).is_ok()).then(|| Self::open_to_read(dir).ok())?
     }
 
     fn with_marks(connection: Connection, dir: Option<&Path>) -> Result<Self> {
@@ -385,7 +385,7 @@ impl Database {
 }
 
 fn connect(dir: &Path, is_immutable: bool, access: OpenFlags) -> Result<Connection> {
-    let path = fs::canonicalize(dir.join(FILE));
+    let path = fs::canonicalize(dir.join(JOURNAL));
     let path = path.map_err(|error| failure(rusqlite::ffi::SQLITE_CANTOPEN, error.to_string()))?;
     let path =
         percent_encoding::percent_encode(path.as_os_str().as_encoded_bytes(), percent_encoding::NON_ALPHANUMERIC);
@@ -394,7 +394,7 @@ fn connect(dir: &Path, is_immutable: bool, access: OpenFlags) -> Result<Connecti
 }
 
 fn has_wal(dir: &Path) -> bool {
-    fs::metadata(dir.join(WAL_FILE)).is_ok_and(|log| log.len() > 0)
+    fs::metadata(dir.join(JOURNAL_WAL)).is_ok_and(|log| log.len() > 0)
 }
 
 /// Whether the tables have yet to be made. Fails for those of a later release.

@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use rusqlite::Result;
 
 use super::alive::{self, Alive};
-use super::database::{Database, FILE};
+use super::database::Database;
 use super::notes::{self, Present};
 use super::{Memo, Options, Shared, describe};
 use crate::commit::feed::{Note, Taken};
@@ -20,7 +20,8 @@ use crate::commit::{clock_error_s, date_ms, wall_now_ms};
 use crate::model::journal::{Action, Entry, Kind, Subject, Why};
 use crate::registry::Registry;
 use crate::store::budget::DiskBudget;
-use crate::store::datadir::fence;
+use crate::store::datadir::DataDir;
+use crate::store::datadir::layout::JOURNAL;
 use commits::{Haste, Pace};
 use stand_in::Fault;
 use upkeep::Upkeep;
@@ -106,7 +107,7 @@ impl Writer {
         jobs: &Receiver<Job>,
     ) {
         // The journal still writes to the folder after the store has closed.
-        let _claims = options.dir.as_deref().map(fence::covering);
+        let _held = options.dir.as_deref().map(|dir| DataDir::at(dir).hold());
         let (database, failure) = match Database::open(options.dir.as_deref()) {
             Ok(database) => (Ok(database), None),
             Err(error) => (Database::open(None), Some(error)),
@@ -211,8 +212,10 @@ impl Writer {
             self.database.backlog.stored.last_id += LOST_IDS;
         }
         if is_cut_off && (ended_ms + OUTLIVED_MS..present.at_ms).contains(&alive_ms) {
-            let detail =
-                format!("{FILE} ends {} s before the store, so entries may be missing", (alive_ms - ended_ms) / 1_000);
+            let detail = format!(
+                "{JOURNAL} ends {} s before the store, so entries may be missing",
+                (alive_ms - ended_ms) / 1_000
+            );
             entries.insert(0, Entry { cause: Some(loss), ..describe::dropped(ended_ms, detail) });
             self.change(|database| database.skip_to(alive_ms, loss));
         }

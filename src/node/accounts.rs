@@ -1,6 +1,6 @@
 //! Prepares authentication: loads the key that signs login tokens, and creates the first administrator.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, ErrorKind, Write};
 use std::path::Path;
 use std::sync::Arc;
@@ -20,8 +20,8 @@ use crate::model::encoding;
 use crate::os::rights;
 use crate::settings::Parsed;
 use crate::settings::{Config, Secret};
-use crate::store::datadir::fence;
-use crate::store::{KEY_FILE, replace_file};
+use crate::store::datadir::DataDir;
+use crate::store::datadir::layout::TOKEN_KEY;
 
 const KEY_BYTES: usize = 32;
 /// A password with fewer characters than this causes a warning.
@@ -87,16 +87,17 @@ pub(super) fn identity(config: &Config) -> Option<(String, String)> {
 /// Reads the key for signing login tokens from the data folder. If there is none, a new key is generated and stored in
 /// a file that only the current user can read.
 fn load_or_create_key(data_dir: &Path) -> Result<Vec<u8>> {
-    let path = data_dir.join(KEY_FILE);
+    let dir = DataDir::at(data_dir);
+    let path = data_dir.join(TOKEN_KEY);
     let fault = |what: &str| Error::Setup(format!("the token key in {}: {what}", path.display()));
     match File::open(&path) {
         // An operator may have put another key there since the start.
-        Ok(file) => read_key(file, &path).inspect(|_| fence::note_file(&path)).map_err(|what| fault(&what)),
+        Ok(file) => read_key(file, &path).inspect(|_| dir.adopt(TOKEN_KEY)).map_err(|what| fault(&what)),
         Err(error) if error.kind() == ErrorKind::NotFound => {
             let key = password::random::<KEY_BYTES>()?;
-            let written = fence::check(data_dir)
-                .and_then(|()| fs::create_dir_all(data_dir))
-                .and_then(|()| replace_file(&path, |file| writeln!(file, "{}", STANDARD.encode(key))));
+            let written = dir
+                .create_if_missing()
+                .and_then(|()| dir.replace(TOKEN_KEY, |file| writeln!(file, "{}", STANDARD.encode(key))));
             written.map_err(|error| fault(&with_remedy(&error, data_dir)))?;
             Ok(key.to_vec())
         }
@@ -106,7 +107,7 @@ fn load_or_create_key(data_dir: &Path) -> Result<Vec<u8>> {
 
 /// Returns the key that this node has once generated, if it can be read.
 pub(super) fn stored_key(data_dir: &Path) -> Option<Vec<u8>> {
-    decode_key(File::open(data_dir.join(KEY_FILE)).ok()?).ok()
+    decode_key(File::open(data_dir.join(TOKEN_KEY)).ok()?).ok()
 }
 
 fn read_key(file: File, path: &Path) -> Result<Vec<u8>, String> {
@@ -242,6 +243,8 @@ fn warn_about_weak_password(given: Option<&str>, stored: Option<String>) {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     #[test]
@@ -250,7 +253,7 @@ mod tests {
         let data = home.path().join("data");
         let key = load_or_create_key(&data).unwrap();
         assert_eq!((key.len(), load_or_create_key(&data).unwrap()), (KEY_BYTES, key.clone()));
-        let path = data.join(KEY_FILE);
+        let path = data.join(TOKEN_KEY);
         assert!(rights::mode(&fs::metadata(&path).unwrap()).is_none_or(|mode| mode & 0o777 == 0o600));
         fs::remove_file(&path).unwrap();
         fs::write(path.with_extension("key.new"), "left behind").unwrap();
@@ -261,9 +264,9 @@ mod tests {
     fn a_file_that_is_no_key_stops_the_start() {
         let home = tempfile::tempdir().unwrap();
         for text in ["", "abc", "AAAA", "\u{0}"] {
-            fs::write(home.path().join(KEY_FILE), text).unwrap();
+            fs::write(home.path().join(TOKEN_KEY), text).unwrap();
             let error = load_or_create_key(home.path()).unwrap_err();
-            assert!(matches!(&error, Error::Setup(text) if text.contains(KEY_FILE)), "{error}");
+            assert!(matches!(&error, Error::Setup(text) if text.contains("token.key")), "{error}");
         }
     }
 }

@@ -7,7 +7,6 @@
 //! server. Only a node without a stored list gives up when there is no answer.
 
 use std::io::Write;
-use std::path::PathBuf;
 use std::time::Duration;
 
 use tokio::sync::mpsc;
@@ -16,7 +15,8 @@ use super::lookup::MemberList;
 use crate::cluster::peer::{Bounds, Outgoing, ask_outsider};
 use crate::error::{Error, Result};
 use crate::settings::{self, Config, Member};
-use crate::store::replace_file;
+use crate::store::datadir::DataDir;
+use crate::store::datadir::layout::LAST_MEMBERS;
 
 /// The running node requests the member list from the address server at this interval.
 const POLL: Duration = Duration::from_secs(5);
@@ -29,20 +29,18 @@ const BOUNDS: Bounds =
     Bounds { connect: Duration::from_secs(2), total: Duration::from_secs(3), max_answer_bytes: 1 << 20 };
 /// HTTP status of a successful answer.
 const OK: u16 = 200;
-/// The last member list is stored in this file in the data folder. The file has the format of cluster.conf.
-const LAST_LIST: &str = "members.last";
 
-/// The HTTP server from which this node gets the list of cluster members, and the path of the file in which the last
-/// received list is stored.
+/// The HTTP server from which this node gets the list of cluster members, and the folder in which the last
+/// received list is stored, in the format of cluster.conf.
 #[derive(Clone)]
 pub(super) struct AddressServer {
     settings: settings::AddressServer,
-    last_list: PathBuf,
+    dir: DataDir,
 }
 
 impl AddressServer {
     pub(super) fn of(config: &Config) -> Self {
-        Self { settings: config.address_server.clone(), last_list: config.data_dir.join(LAST_LIST) }
+        Self { settings: config.address_server.clone(), dir: DataDir::at(&config.data_dir) }
     }
 
     /// Returns the members with which the node starts. If the address server returns no members, the list from an
@@ -51,7 +49,8 @@ impl AddressServer {
     /// # Errors
     /// [`Error::Setup`] when no list from an earlier run is stored either.
     pub(super) async fn ask_at_start(&self) -> Result<Vec<Member>> {
-        let last = settings::read_members(&self.last_list).ok().flatten().filter(|list| !list.is_empty());
+        let last =
+            settings::read_members(&self.dir.path().join(LAST_MEMBERS)).ok().flatten().filter(|list| !list.is_empty());
         let Some(last) = last else { return self.ask_patiently().await };
         let fault = match self.ask().await {
             Ok(list) if !list.is_empty() => return Ok(list),
@@ -134,7 +133,7 @@ impl AddressServer {
             return;
         }
         let text: String = list.iter().map(|member| format!("{member}\n")).collect();
-        let written = replace_file(&self.last_list, |file| file.write_all(text.as_bytes()));
+        let written = self.dir.replace(LAST_MEMBERS, |file| file.write_all(text.as_bytes()));
         if let Err(error) = written {
             tracing::warn!(target: "nacre::cluster", %error, "the list of members can't be stored for the next start");
         }

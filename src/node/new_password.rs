@@ -7,7 +7,7 @@
 
 use std::fs;
 use std::io::{self, Write};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::{Duration, UNIX_EPOCH};
 
 use super::accounts;
@@ -19,12 +19,10 @@ use crate::model::command::Command;
 use crate::os::rights::{Account, runs_as_root};
 use crate::settings::Parsed;
 use crate::settings::{Config, Durability};
-use crate::store::datadir::fence;
-use crate::store::{replace_file, tools};
+use crate::store::datadir::DataDir;
+use crate::store::datadir::layout::NEW_PASSWORD;
+use crate::store::tools;
 
-/// The names of the files with new passwords begin with this text, which is followed by the time of the command. Each
-/// file contains a hash of the password, a space, and the name of the user.
-const FILE: &str = "new-password";
 /// A file that is older than this is ignored. While authentication is off, a new password could otherwise wait for
 /// months, and then replace a password that was set later.
 const VALID_FOR: Duration = Duration::from_hours(24);
@@ -52,9 +50,10 @@ pub fn set_password(data_dir: &Path, user: &str, password: &str) -> Result<Strin
     let password = if password.is_empty() { accounts::random_password()? } else { password.to_owned() };
     let PasswordHash(hash) = password::hash(&password)?;
     let now_ns = UNIX_EPOCH.elapsed().unwrap_or_default().as_nanos();
-    let path = data_dir.join(format!("{FILE}-{now_ns:020}-{}", std::process::id()));
+    let name = NEW_PASSWORD.with(format!("-{now_ns:020}-{}", std::process::id()));
+    let path = data_dir.join(&name);
     let written = fs::metadata(data_dir).and_then(|folder| {
-        replace_file(&path, |file| {
+        DataDir::at(data_dir).replace(&name, |file| {
             // This command may run as root, and the node as another user. So give the new file to the owner of the data
             // folder. Otherwise the node couldn't read the new password.
             if let Some(owner) = Account::of_file(&folder).filter(|_| runs_as_root()) {
@@ -73,10 +72,13 @@ pub(super) async fn apply(config: &Parsed, app: &App) {
     if !config.has_logins() {
         return;
     }
-    for path in waiting(&config.data_dir) {
-        if let Err(error) = fence::check(&path) {
-            return tracing::error!(%error, "the password of nacre user passwd can't be stored yet");
-        }
+    let dir = DataDir::at(&config.data_dir);
+    // A file with an extension is still being written.
+    for name in dir.find(NEW_PASSWORD).into_iter().filter(|name| name.as_ref().extension().is_none()) {
+        let path = match dir.checked_path(&name) {
+            Ok(path) => path,
+            Err(error) => return tracing::error!(%error, "the password of nacre user passwd can't be stored yet"),
+        };
         match read(&path) {
             Ok(Some(change)) => match app.run(Command::Account(change)).await {
                 Ok(_) => tracing::info!("the password that nacre user passwd has set is now valid"),
@@ -91,22 +93,13 @@ pub(super) async fn apply(config: &Parsed, app: &App) {
                 continue;
             }
         }
-        if let Err(error) = fs::remove_file(&path) {
+        if let Err(error) = dir.remove(&name) {
             tracing::error!(%error, path = %path.display(), "the file with the new password can't be removed");
         }
     }
 }
 
-/// Returns the files with new passwords, the oldest first. A file with an extension is still being written.
-fn waiting(data_dir: &Path) -> Vec<PathBuf> {
-    let entries = fs::read_dir(data_dir).into_iter().flatten().flatten();
-    let named = entries.filter(|entry| entry.file_name().to_string_lossy().starts_with(FILE));
-    let mut paths: Vec<PathBuf> = named.map(|entry| entry.path()).filter(|path| path.extension().is_none()).collect();
-    paths.sort();
-    paths
-}
-
-/// Reads the change of the password from the file. Returns `None` if the file is too old.
+/// Reads a file, which has the hash of a password, a space and the user. Returns `None` if the file is too old.
 fn read(path: &Path) -> io::Result<Option<AccountChange>> {
     let age = fs::metadata(path)?.modified()?.elapsed().unwrap_or_default();
     let text = fs::read_to_string(path)?;

@@ -25,12 +25,10 @@ use crate::cluster::peer::{Bounds, Outgoing};
 use crate::model::format;
 use crate::model::member::Member;
 use crate::settings::Parsed;
-use crate::store::datadir::fence;
-use crate::store::replace_file;
+use crate::store::datadir::DataDir;
+use crate::store::datadir::layout::TOKEN_LOANS;
 use crate::wire::json;
 
-/// The file in the data folder that has the loans.
-const FILE: &str = "token.loans";
 /// The lender of a key that is configured but doesn't sign. The other members probably sign with it.
 const SETTINGS: &str = "settings";
 /// The end of a loan moves in steps of this many seconds, so that the file is seldom written.
@@ -60,20 +58,19 @@ impl Stored {
     }
 
     fn read(data_dir: &Path) -> Option<Self> {
-        let read = std::fs::read(data_dir.join(FILE)).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?));
+        let read = DataDir::at(data_dir).read(TOKEN_LOANS).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?));
         if let Some(error) = read.as_ref().err().filter(|error| error.kind() != ErrorKind::NotFound) {
-            tracing::warn!(kind = %error.kind(), "{FILE} can't be read; the members have to lend their keys again");
+            tracing::warn!(kind = %error.kind(), "{TOKEN_LOANS} can't be read; the members have to lend their keys again");
         }
         read.ok()
     }
 
     fn write(&self, data_dir: &Path) {
-        if let Err(error) = replace_file(&data_dir.join(FILE), |file| file.write_all(&json::to_vec(self))) {
-            tracing::warn!(%error, "{FILE} can't be written; after a restart, the members have to lend their keys again");
+        let dir = DataDir::at(data_dir);
+        if let Err(error) = dir.replace(TOKEN_LOANS, |file| file.write_all(&json::to_vec(self))) {
+            tracing::warn!(%error, "{TOKEN_LOANS} can't be written; after a restart, the members have to lend their keys again");
             // The old file might vouch for a key that has been replaced.
-            if fence::check(data_dir).and_then(|()| std::fs::remove_file(data_dir.join(FILE))).is_ok() {
-                fence::note_file(&data_dir.join(FILE));
-            }
+            let _ = dir.remove(TOKEN_LOANS);
         }
     }
 }

@@ -32,18 +32,6 @@ pub(crate) use survey::{Bound, DiskLimits, Fullness, Live, Survey, strain};
 /// This many bytes stand for "no limit". Sums and percentages of them still fit into 64 bits.
 const UNLIMITED: u64 = 1 << 50;
 
-/// The files of the journal in the data folder: its database, the time up to which it is complete, a damaged database,
-/// the companions that SQLite makes, and its backlog.
-pub(crate) const JOURNAL_FILES: [&str; 7] = [
-    "journal.db",
-    "journal.db-alive",
-    "journal.db-damaged",
-    "journal.db-wal",
-    "journal.db-shm",
-    "journal.db-journal",
-    "journal.db-backlog",
-];
-
 pub(crate) const NO_COMPACTION: &str = "there is no space left for a compaction";
 
 /// The right to make a copy.

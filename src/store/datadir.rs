@@ -1,66 +1,57 @@
-//! Finds, renames and removes the files of a log. The folder of a log contains these files:
+//! Owns the data folder. Every other module of a running node changes files there through a [`DataDir`].
 //!
-//! | name | content |
-//! |---|---|
-//! | `store-NNNNNN/` | a *generation*: one sled database with the batches from number `NNNNNN` on |
-//! | `CURRENT` | one line with the name of the generation where the log begins |
-//! | `tail` | the number of the last acknowledged batch, see [`super::tail`] |
-//! | `lock` | a file that is locked while a process writes to the folder; it contains the process ID |
-//! | `damaged-<UTC time>-store-NNNNNN/` | a damaged generation, which nacre keeps for examination |
-//! | `compacting` | the first batch of an unfinished compaction, see [`super::compaction`] |
-//! | `import.unfinished/` | the rows of a running import, which are no part of the log yet |
-//! | `format-1/`, `upgrade/` | the files from before an upgrade, and those of a running one, see [`super::upgrade`] |
+//! ```text
+//!  owner of a file -> DataDir -> fence: is this still our folder, on our disk? -> file system
+//!                       |
+//!                     layout: all names, and how each is treated
+//! ```
 //!
-//! The log consists of the generation named in `CURRENT` and all later ones, ordered by number. Earlier generations are
-//! leftovers of a compaction.
+//! A disk can be unmounted while a node runs, and another store can appear at the same path. So each method that changes
+//! a file asks the [`fence`] first, and fails without a trace if the folder is no longer the node's own. sled and SQLite
+//! open their files themselves, and get paths that have just been checked.
 //!
 //! The files hold the texts of configurations and the hashes of passwords, so the folder is closed to other users.
 
-pub(crate) mod fence;
+pub(super) mod fence;
 mod generations;
+pub(crate) mod layout;
 pub(super) mod lock;
 pub(super) mod tail;
+#[cfg(test)]
+mod tests;
 
 use std::ffi::OsString;
-use std::fs::{self, File};
+use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
 use jiff::Timestamp;
 
-use super::{RAFT_LOG_FOLDER, targets};
+use super::targets;
 use crate::error::{Error, Result, with_remedy};
-pub(crate) use crate::model::account::KEY_FILE;
 use crate::os::names;
 use crate::os::rights::{self, WithMode};
 use crate::os::sync::{sync_file, sync_folder};
 pub(super) use generations::{Current, Source};
+use layout::{DRAFT, Name, RAFT_LOG, Size, TABLE};
 
-pub(super) const CURRENT: &str = "CURRENT";
-/// The file that says which backups are those of this store, so that the node may remove them.
-pub(crate) const SERIES_FILE: &str = "backup-series";
-const CURRENT_NEW: &str = "CURRENT.new";
-const GENERATION: &str = "store-";
-const ASIDE: &str = "damaged-";
-/// Name of sled's data file. The log is stored in several folders, and each of them contains one such file.
-pub(super) const DB_FILE: &str = "db";
 /// The bits of a mode that give rights to users who are neither the owner nor in the group.
 const OTHERS: u32 = 0o007;
 /// The bit of a mode that marks a folder which all users share, such as `/tmp`.
 const STICKY: u32 = 0o1000;
 
-/// The path of a folder for stored data: either the rows of the registry or the data of Raft. The folder may not exist
-/// yet.
+/// A data folder, or the folder of the Raft log in it. It may not exist yet. All values with the same path are behind the
+/// same fence, for as long as a log is open there.
 #[derive(Debug, Clone)]
-pub(super) struct DataDir {
+pub(crate) struct DataDir {
     dir: PathBuf,
     /// This is set once the log has said that the folder can't be closed.
     warned: OnceLock<()>,
 }
 
 impl DataDir {
-    pub(super) fn at(dir: &Path) -> Self {
+    pub(crate) fn at(dir: &Path) -> Self {
         Self { dir: dir.to_owned(), warned: OnceLock::new() }
     }
 
@@ -73,7 +64,9 @@ impl DataDir {
         // A mounted volume often belongs to another user, and the node must run on it all the same.
         if let Err(error) = close_to_others(&self.dir) {
             let folder = self.dir.display();
-            self.warned.get_or_init(|| tracing::warn!(target: targets::DATADIR, %folder, %error, "the data folder stays open to other users"));
+            self.warned.get_or_init(|| {
+                tracing::warn!(target: targets::DATADIR, %folder, %error, "the data folder stays open to other users");
+            });
         }
         if is_new {
             // Sync the parent folders too, so that the new folder still exists after a power cut. Errors are ignored,
@@ -84,18 +77,109 @@ impl DataDir {
     }
 
     /// Returns the path of the data folder.
-    pub(super) fn path(&self) -> &Path {
+    pub(crate) fn path(&self) -> &Path {
         &self.dir
     }
 
-    /// Disowns the backups so far, because they may have data that the log lacks.
-    pub(super) fn end_series(&self) {
-        match fs::remove_file(self.dir.join(SERIES_FILE)) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => {
-                tracing::warn!(target: targets::DATADIR, %error, "the file {SERIES_FILE} can't be removed")
-            }
-            _ => {}
+    /// Creates the folder for a node that has no store, and leaves its rights as they are.
+    pub(crate) fn create_if_missing(&self) -> io::Result<()> {
+        self.check()?;
+        fs::create_dir_all(&self.dir)
+    }
+
+    /// Fails if the folder has vanished, is away or holds another store.
+    pub(super) fn check(&self) -> io::Result<()> {
+        fence::check(&self.dir)
+    }
+
+    /// Keeps the fence up until the result is dropped, for a writer that outlasts the store.
+    pub(crate) fn hold(&self) -> impl Send + use<> {
+        fence::covering(&self.dir)
+    }
+
+    /// Returns the path of `name` for immediate use, if the folder is still the node's own.
+    pub(crate) fn checked_path(&self, name: &Name) -> io::Result<PathBuf> {
+        self.check().map(|()| self.dir.join(name))
+    }
+
+    pub(crate) fn read(&self, name: &Name) -> io::Result<Vec<u8>> {
+        fs::read(self.checked_path(name)?)
+    }
+
+    /// Reads the node's own version of a file that is put back, wherever its path leads now.
+    pub(super) fn read_own(&self, name: &Name) -> io::Result<Option<Vec<u8>>> {
+        fence::read_own(&self.dir.join(name))
+    }
+
+    /// Makes the present file the one that is put back, although an operator may have written it.
+    pub(crate) fn adopt(&self, name: &Name) {
+        fence::note_file(&self.dir.join(name));
+    }
+
+    /// Opens a file that is changed in place, with the options that `choose` sets.
+    pub(crate) fn open(
+        &self,
+        name: &Name,
+        choose: impl FnOnce(&mut OpenOptions) -> &mut OpenOptions,
+    ) -> io::Result<File> {
+        choose(&mut File::options()).open(self.checked_path(name)?).inspect(|_| self.adopt(name))
+    }
+
+    /// Creates or empties a file.
+    pub(crate) fn create_file(&self, name: &Name) -> io::Result<File> {
+        self.open(name, |options| options.write(true).create(true).truncate(true))
+    }
+
+    /// Writes a file durably, so that a crash leaves the old content or the new one. See [`replace_file`].
+    pub(crate) fn replace<T>(&self, name: &Name, write: impl FnOnce(&mut File) -> io::Result<T>) -> io::Result<T> {
+        replace_file(&self.dir.join(name), write)
+    }
+
+    pub(crate) fn rename(&self, from: &Name, to: &Name) -> io::Result<()> {
+        names::rename(&self.checked_path(from)?, &self.dir.join(to)).inspect(|()| self.adopt(to))
+    }
+
+    /// Removes a file, which is then not put back either.
+    pub(crate) fn remove(&self, name: &Name) -> io::Result<()> {
+        names::remove_file(&self.checked_path(name)?).inspect(|()| self.adopt(name))
+    }
+
+    pub(crate) fn remove_empty_folder(&self, name: &Name) -> io::Result<()> {
+        fs::remove_dir(self.checked_path(name)?)
+    }
+
+    /// Removes a folder with all that is in it.
+    pub(super) fn remove_folder(&self, name: &Name) -> io::Result<()> {
+        names::remove_folder(&self.checked_path(name)?)
+    }
+
+    /// Gives the whole folder another path.
+    pub(super) fn move_to(&self, path: &Path) -> io::Result<()> {
+        self.check()?;
+        names::rename(&self.dir, path)
+    }
+
+    /// Waits until the names in the folder are on the disk.
+    pub(crate) fn sync(&self) -> io::Result<()> {
+        sync_folder(&self.dir)
+    }
+
+    /// Returns the existing names that equal or fit `name`, in order. They may be those of another store.
+    pub(crate) fn find(&self, name: &Name) -> Vec<Name> {
+        if !name.is_pattern() {
+            return fs::symlink_metadata(self.dir.join(name)).map(|_| vec![name.clone()]).unwrap_or_default();
         }
+        let above = name.as_str().trim_end_matches(|c| c != '/');
+        let entries = fs::read_dir(self.dir.join(above)).into_iter().flatten().flatten();
+        let mut found: Vec<Name> =
+            entries.filter_map(|entry| name.matching([above, entry.file_name().to_str()?].concat())).collect();
+        found.sort();
+        found
+    }
+
+    /// Returns the existing names that count for `size`.
+    pub(crate) fn counting_for(&self, size: Size) -> impl Iterator<Item = Name> {
+        TABLE.iter().filter(move |kind| kind.size == size).flat_map(|kind| self.find(kind.name))
     }
 }
 
@@ -106,7 +190,7 @@ pub(super) fn unusable(dir: &Path, error: &io::Error) -> Error {
 
 /// Describes an `error` in the folder of a log. The remedy covers the whole data folder, unless others share that.
 pub(super) fn explained(error: &io::Error, dir: &Path) -> String {
-    let data = dir.ancestors().find(|above| above.join(RAFT_LOG_FOLDER) == dir).unwrap_or(dir);
+    let data = dir.ancestors().find(|above| above.join(RAFT_LOG) == dir).unwrap_or(dir);
     let is_shared =
         fs::metadata(data).ok().and_then(|found| rights::mode(&found)).is_some_and(|mode| mode & STICKY != 0);
     if is_shared { error.to_string() } else { with_remedy(error, data) }
@@ -122,11 +206,6 @@ fn close_to_others(dir: &Path) -> io::Result<()> {
     rights::set_mode(dir, mode & !OTHERS)
 }
 
-fn parse(name: &str) -> Option<u64> {
-    let digits = name.strip_prefix(GENERATION)?;
-    (digits.len() >= 6 && digits.bytes().all(|b| b.is_ascii_digit())).then(|| digits.parse().ok())?
-}
-
 /// Returns an unused path in `dir`. It ends with `name`, or with a name such as `NAME-2` if `name` is already taken.
 pub(super) fn free_name(dir: &Path, name: &str) -> PathBuf {
     let numbered = (2..).map(|number| dir.join(format!("{name}-{number}")));
@@ -140,7 +219,7 @@ pub(super) fn free_name(dir: &Path, name: &str) -> PathBuf {
 pub fn replace_file<T>(path: &Path, write: impl FnOnce(&mut File) -> io::Result<T>) -> io::Result<T> {
     fence::check(path)?;
     let mut new: OsString = path.as_os_str().to_owned();
-    new.push(".new");
+    new.push(DRAFT.with("").as_str());
     match fs::remove_file(&new) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
         _ => {}

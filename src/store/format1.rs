@@ -22,8 +22,9 @@ use std::io;
 use std::path::Path;
 
 use super::codec;
+use super::datadir::layout::DB_FILE;
 use super::datadir::tail::Checkpoint;
-use super::datadir::{Current, DB_FILE, DataDir};
+use super::datadir::{Current, DataDir};
 use super::wal::WalReport;
 use super::wal::sled::read_pairs;
 use crate::error::{Error, Result};

@@ -18,14 +18,14 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::datadir::{DataDir, fence, free_name, utc};
+use super::datadir::layout::SNAPSHOT;
+use super::datadir::{DataDir, free_name, utc};
 use super::options::Durability;
 use super::wal::{self, Wal};
 use super::{codec, targets};
 use crate::error::{Error, Result};
 use crate::model::format::Level;
-use crate::os::names;
-use snapshot::{SNAPSHOT, SnapshotStore};
+use snapshot::SnapshotStore;
 
 /// The Raft log continues in a new file when the newest one has this many bytes, and a quarter of what the others have.
 const ROLL_BYTES: u64 = if cfg!(test) { 1 << 20 } else { 4 << 20 };
@@ -133,7 +133,7 @@ impl RaftLog {
             tracing::error!(target: targets::RAFT_LOG, moved_aside = ?aside, "{} was damaged: {damage}", dir.display());
             (log, content, _) = read(dir)?;
         }
-        snapshot::remove_unfinished(dir);
+        snapshot::remove_unfinished(&DataDir::at(dir));
         let (is_synced, newest_bytes) = (durability == Durability::Synced, log.size().0);
         let synced_at = Instant::now();
         let mut disk = Disk { log, is_synced, synced_at, unwritten: Vec::new(), older: VecDeque::new(), newest_bytes };
@@ -141,7 +141,7 @@ impl RaftLog {
         let bytes: u64 = content.entries.values().map(|entry| entry.len() as u64).sum();
         let is_long = bytes > ROLL_BYTES.max(newest_bytes / 2);
         let opened = if is_long { disk.roll(&content) } else { disk.rewrite(&content) };
-        let raft_log = Self { content, snapshots: SnapshotStore::Folder(dir.to_owned()), disk: Some(disk) };
+        let raft_log = Self { content, snapshots: SnapshotStore::Folder(DataDir::at(dir)), disk: Some(disk) };
         if let Err(reason) = opened {
             tracing::error!(target: targets::RAFT_LOG, "{} can't be written: {reason}", dir.display());
         }
@@ -259,7 +259,7 @@ pub fn name_beside(dir: &Path, why: &str, wall_now_ms: u64) -> PathBuf {
 /// [`Error::Setup`] when the folder can't be renamed.
 pub fn move_aside(dir: &Path, why: &str, wall_now_ms: u64) -> Result<Option<PathBuf>> {
     let aside = name_beside(dir, why, wall_now_ms);
-    match fence::check(dir).and_then(|()| names::rename(dir, &aside)) {
+    match DataDir::at(dir).move_to(&aside) {
         Ok(()) => Ok(Some(aside)),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
         Err(error) => Err(Error::Setup(format!("{} can't be moved aside: {error}", dir.display()))),
@@ -276,7 +276,7 @@ pub(crate) fn peek(dir: &Path) -> Result<Content> {
         return Ok(content);
     }
     content.replay(&DataDir::at(dir))?;
-    match SnapshotStore::Folder(dir.to_owned()).open() {
+    match SnapshotStore::Folder(DataDir::at(dir)).open() {
         Ok(Some((_, body))) if body.is_of_later_level() => {
             Err(wal::of_later_level(dir, "its snapshot has rows of an unknown kind"))
         }
@@ -287,7 +287,7 @@ pub(crate) fn peek(dir: &Path) -> Result<Content> {
 /// Reads the stored Raft data in the folder `dir`. Returns the open log, its content, and a description of the damage
 /// if there is any.
 fn read(dir: &Path) -> Result<(Wal, Content, Option<String>)> {
-    fence::check(dir).map_err(|error| Error::Setup(error.to_string()))?;
+    DataDir::at(dir).check().map_err(|error| Error::Setup(error.to_string()))?;
     let mut content = Content::default();
     let (log, found) = Wal::open(dir, |folder| content.replay(folder))?;
     let damage = (!found.damage.is_empty()).then(|| found.damage.join("; "));

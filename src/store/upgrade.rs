@@ -18,8 +18,9 @@ use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
+use super::datadir::layout::{self, CURRENT, FORMAT_1, LOCK, RAFT_LOG, TOKEN_KEY, UPGRADE};
 use super::datadir::lock::Lock;
-use super::datadir::{DataDir, KEY_FILE, free_name, replace_file};
+use super::datadir::{DataDir, free_name, replace_file};
 use super::format1::raft::{self, OldRaftLog};
 use super::format1::{self, SIDECAR};
 use super::raft_log::RaftLog;
@@ -31,12 +32,10 @@ use crate::model::settings::{Setting, SettingKey};
 use crate::os::names;
 use crate::os::sync::sync_folder;
 
-const WORK: &str = "upgrade";
 const NEW: &str = "upgrade/new";
 const COPY: &str = "upgrade/copy";
 const READY: &str = "upgrade/ready";
 const OLD: &str = "upgrade/old";
-const KEPT: &str = "format-1";
 /// The progress is logged after this many rows.
 const ROWS_PER_LINE: u64 = 100_000;
 
@@ -81,7 +80,7 @@ fn check_undisturbed(dir: &Path) -> Result<()> {
     if !dir.join(READY).exists() || old.exists() && !old.join(SIDECAR).exists() {
         return Ok(());
     }
-    let (kept, work) = (if old.exists() { old } else { dir.join(KEPT) }, dir.join(WORK));
+    let (kept, work) = (if old.exists() { old } else { dir.join(FORMAT_1.with("")) }, dir.join(UPGRADE));
     Err(Error::Setup(format!(
         "the old program was started in the middle of an upgrade and has not found all its files. Move everything in {} back \
          to {}, in place of what has the same name. Then remove {} and start again",
@@ -93,11 +92,11 @@ fn check_undisturbed(dir: &Path) -> Result<()> {
 
 /// The kept folder has no lock file until a node has run on it.
 fn warn_if_gone_back(dir: &Path) {
-    if dir.join(KEPT).join("lock").exists() {
+    if dir.join(FORMAT_1.with("")).join(LOCK).exists() {
         tracing::warn!(
             "a node has run on {} since the upgrade, and this node doesn't have the changes of that time. To go on with \
              those, use that folder as the data folder; otherwise remove it",
-            dir.join(KEPT).display()
+            dir.join(FORMAT_1.with("")).display()
         );
     }
 }
@@ -116,9 +115,9 @@ fn clear(dir: &Path) -> io::Result<()> {
     }
     // If this folder isn't empty, it holds old files, which are never removed.
     if unless_missing(fs::remove_dir(dir.join(OLD))).is_err() {
-        names::rename(&dir.join(OLD), &free_name(dir, KEPT))?;
+        names::rename(&dir.join(OLD), &free_name(dir, FORMAT_1.with("").as_str()))?;
     }
-    unless_missing(fs::remove_dir(dir.join(WORK)))
+    unless_missing(fs::remove_dir(dir.join(UPGRADE)))
 }
 
 fn unless_missing(result: io::Result<()>) -> io::Result<()> {
@@ -131,12 +130,12 @@ fn prepare(dir: &Path, progress: &dyn Fn(Progress)) -> Result<Vec<String>> {
     let raft_log = raft::read(dir, &dir.join(COPY))?;
     let damage = write_store(dir, raft_log.as_ref(), progress)?;
     if let Some(raft_log) = raft_log {
-        write_raft_log(&dir.join(NEW).join(raft::FOLDER), raft_log).map_err(|why| failed(dir, why))?;
+        write_raft_log(&dir.join(NEW).join(RAFT_LOG), raft_log).map_err(|why| failed(dir, why))?;
     }
     let finish = || {
         names::remove_folder(&dir.join(COPY))?;
         // The data folder has its own lock, which this process holds.
-        fs::remove_file(dir.join(NEW).join("lock"))?;
+        fs::remove_file(dir.join(NEW).join(LOCK))?;
         fs::create_dir(dir.join(OLD))?;
         move_durably(&dir.join(NEW), &dir.join(READY))
     };
@@ -191,17 +190,18 @@ fn write_raft_log(dir: &Path, old: OldRaftLog) -> Result<(), String> {
 
 /// Carries out those of the steps 2 to 4 that are left. Returns the folder with the old files.
 fn swap(dir: &Path) -> io::Result<PathBuf> {
-    let (old, mut kept) = (dir.join(OLD), dir.join(KEPT));
+    let (old, mut kept) = (dir.join(OLD), dir.join(FORMAT_1.with("")));
     if old.exists() {
         let generations = DataDir::at(dir).generations().map_err(io::Error::other)?;
-        let names = [SIDECAR, "CURRENT", "protocol"].map(str::to_owned);
-        for name in names.into_iter().chain(generations.into_iter().map(DataDir::name)) {
+        let names = [SIDECAR, CURRENT.as_str(), "protocol"].map(str::to_owned);
+        for name in names.into_iter().chain(generations.into_iter().map(|first| layout::generation(first).to_string()))
+        {
             unless_missing(move_durably(&dir.join(&name), &old.join(&name)))?;
         }
         // Both formats use the same file for the key of the tokens, so the kept folder gets a copy.
-        let key = fs::read(dir.join(KEY_FILE));
-        unless_missing(key.and_then(|key| replace_file(&old.join(KEY_FILE), |file| file.write_all(&key))))?;
-        kept = free_name(dir, KEPT);
+        let key = fs::read(dir.join(TOKEN_KEY));
+        unless_missing(key.and_then(|key| replace_file(&old.join(TOKEN_KEY), |file| file.write_all(&key))))?;
+        kept = free_name(dir, FORMAT_1.with("").as_str());
         move_durably(&old, &kept)?;
     }
     for entry in fs::read_dir(dir.join(READY))?.collect::<io::Result<Vec<_>>>()? {

@@ -37,11 +37,13 @@ mod remount;
 pub(super) mod replay;
 pub(super) mod sled;
 
+use std::io::{ErrorKind, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use self::sled::Engine;
-use super::datadir::fence::{self, Fence};
+use super::datadir::fence::Fence;
+use super::datadir::layout::{self, BACKUP_SERIES, CONFIGURATIONS_MARK, COPY_MARK};
 use super::datadir::lock::Lock;
 use super::datadir::tail::{Checkpoint, Tail};
 use super::datadir::{Current, DataDir, explained, unusable};
@@ -58,12 +60,6 @@ pub(super) use reading::{Generations, WalReport, last_checkpoint, read};
 /// A new file of the log is only begun when the disk has at least this many free bytes. With less space, one of the
 /// next writes would fail anyway.
 const MIN_FREE_BYTES: u64 = 1 << 20;
-/// This empty file shows that the log has held configurations, even if damage has taken every record that says so.
-pub(super) const CONFIGURATIONS_MARK: &str = "has-configurations";
-
-/// While a compaction is unfinished, this file holds the number of its first batch. It only saves work: the data are
-/// complete with any number, and without the file.
-const COPY_MARK: &str = "compacting";
 
 /// The condition of the log's older files, to which nothing is written any more.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -121,7 +117,7 @@ impl Wal {
         let found = read_all(&folder)?;
         draft::remove_abandoned(&folder);
         if found.created || !found.damage.is_empty() {
-            folder.end_series();
+            end_series(&folder);
         }
         let checkpoint = found.checkpoint.unwrap_or_default();
         let last = found.last.max(checkpoint.batch);
@@ -179,8 +175,7 @@ impl Wal {
             return Err(format!("no space left on the device: {free} bytes are free"));
         }
         self.remove_stale_generations().map_err(|error| self.unwritable("a generation", &error))?;
-        let create = || Engine::create(&self.folder.generation(self.next)).map_err(std::io::Error::other);
-        let engine = self.fence.change(self.next, create).map_err(|error| error.to_string())?;
+        let engine = self.fence.create(self.next, Engine::create).map_err(|error| error.to_string())??;
         engine.insert_marker(format1::later_schema())?;
         self.open_tail()?;
         if !matches!(self.folder.current(), Current::Names(_)) && self.older != OlderGenerations::Doubtful {
@@ -216,22 +211,14 @@ impl Wal {
         for later in self.folder.generations().unwrap_or_default().into_iter().filter(|first| *first >= self.next) {
             let reader = Reader::scan(&[self.folder.source(later)], 0);
             if reader.is_ok_and(|mut reader| reader.last() <= self.next) {
-                self.remove(later)?;
+                self.fence.remove(later)?;
             } else {
-                let aside = self.move_aside(later, self.checkpoint.alive_ms)?;
+                let aside = self.fence.move_aside(later, self.checkpoint.alive_ms)?;
                 let aside = aside.display();
                 tracing::error!(target: targets::WAL, moved_aside = %aside, "some batches follow a lost one, so they are kept but not used");
             }
         }
         Ok(())
-    }
-
-    fn remove(&self, first: u64) -> std::io::Result<()> {
-        self.fence.change(first, || self.folder.remove(first))
-    }
-
-    fn move_aside(&self, first: u64, wall_now_ms: u64) -> std::io::Result<PathBuf> {
-        self.fence.change(first, || self.folder.move_aside(first, wall_now_ms))
     }
 
     fn sync_older(&self) -> std::io::Result<()> {
@@ -275,14 +262,12 @@ impl Wal {
     /// Marks all further records with at least `level`, so that releases which don't know this level refuse the log.
     /// Call this before data of that level are appended.
     pub(super) fn raise_level(&mut self, level: Level) {
-        if self.level < format::CONFIGURATIONS && level >= format::CONFIGURATIONS && self.has_folder() {
-            let path = self.folder.path().join(CONFIGURATIONS_MARK);
-            match std::fs::File::create(&path) {
-                Ok(_) => fence::note_file(&path),
-                Err(error) => {
-                    tracing::warn!(target: targets::WAL, %error, "the file {CONFIGURATIONS_MARK} can't be created")
-                }
-            }
+        if self.level < format::CONFIGURATIONS
+            && level >= format::CONFIGURATIONS
+            && self.has_folder()
+            && let Err(error) = self.folder.create_file(CONFIGURATIONS_MARK)
+        {
+            tracing::warn!(target: targets::WAL, %error, "the file {CONFIGURATIONS_MARK} can't be created");
         }
         self.level = self.level.max(level);
     }
@@ -306,7 +291,9 @@ impl Wal {
     /// Begins the generation of a compaction, and returns the number of its first batch.
     pub(super) fn begin_copy(&mut self) -> Result<u64, String> {
         self.begin_generation()?;
-        if let Err(error) = std::fs::write(self.folder.path().join(COPY_MARK), format!("{}\n", self.first)) {
+        // The mark only saves work: the data are complete with any number in it, and without it.
+        let line = format!("{}\n", self.first);
+        if let Err(error) = self.folder.create_file(COPY_MARK).and_then(|mut file| file.write_all(line.as_bytes())) {
             tracing::warn!(target: targets::WAL, %error, "the file {COPY_MARK} can't be written");
         }
         Ok(self.first)
@@ -321,11 +308,8 @@ impl Wal {
 
     /// Lets the next compaction begin anew.
     pub(super) fn forget_copy(&self) {
-        if !self.has_folder() {
-            return;
-        }
         // The file is usually missing. If it can't be removed, a later compaction checks its generations again.
-        let _ = std::fs::remove_file(self.folder.path().join(COPY_MARK));
+        let _ = self.folder.remove(COPY_MARK);
     }
 
     /// Makes the log begin with batch `first` and removes all older folders, because the newest one has a copy of all
@@ -344,13 +328,13 @@ impl Wal {
         let mut aside = Vec::new();
         for older in self.folder.generations().unwrap_or_default().into_iter().filter(|older| *older < first) {
             let gone = match self.older {
-                OlderGenerations::Damaged => self.move_aside(older, wall_now_ms).map(|path| aside.push(path)),
-                OlderGenerations::Sound | OlderGenerations::Doubtful => self.remove(older),
+                OlderGenerations::Damaged => self.fence.move_aside(older, wall_now_ms).map(|path| aside.push(path)),
+                OlderGenerations::Sound | OlderGenerations::Doubtful => self.fence.remove(older),
             };
             if let Err(error) = gone {
                 // This folder remains, so keep the newer ones too. They may record that some rows in this folder were
                 // removed. Without these records, the next start would restore the removed rows.
-                tracing::warn!(target: targets::WAL, "{} is no longer needed but can't be removed: {error}", DataDir::name(older));
+                tracing::warn!(target: targets::WAL, "{} is no longer needed but can't be removed: {error}", layout::generation(older));
                 break;
             }
         }
@@ -370,6 +354,15 @@ impl Wal {
     /// Returns the total size of the log's files in bytes, and the number of folders in which they are.
     pub(super) fn size(&self) -> (u64, usize) {
         (self.folder.file_bytes(), self.folder.generations().map_or(0, |generations| generations.len()))
+    }
+}
+
+/// Disowns the backups so far, because they may have data that the log lacks.
+fn end_series(folder: &DataDir) {
+    if let Err(error) = folder.remove(BACKUP_SERIES)
+        && error.kind() != ErrorKind::NotFound
+    {
+        tracing::warn!(target: targets::DATADIR, %error, "the file {BACKUP_SERIES} can't be removed");
     }
 }
 

@@ -21,10 +21,8 @@ use crate::model::configuration::RecordKey;
 use crate::model::kind::RowKind;
 use crate::model::settings::{Setting, SettingKey};
 use crate::model::{Instance, Row};
-use crate::os::sync::sync_file;
-
-/// The file in the data folder that has the fingerprints of the copy.
-const FILE: &str = "migrated.json";
+use crate::store::datadir::DataDir;
+use crate::store::datadir::layout::MIGRATED;
 
 /// For the name of each kind, the checksums of its things by their names.
 #[derive(Default, Serialize, Deserialize)]
@@ -45,7 +43,7 @@ impl Fingerprints {
     }
 
     pub(super) fn read(dir: &Path) -> Result<Self> {
-        let path = dir.join(FILE);
+        let path = dir.join(MIGRATED);
         let read = fs::read(&path).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?));
         read.map_err(|error| {
             Error::Setup(format!("there is no copy to verify, because {} can't be read: {error}", path.display()))
@@ -53,11 +51,7 @@ impl Fingerprints {
     }
 
     pub(super) fn write(&self, dir: &Path) -> io::Result<()> {
-        let mut file = tempfile::NamedTempFile::new_in(dir)?;
-        file.write_all(&serde_json::to_vec(self)?)?;
-        sync_file(file.as_file())?;
-        file.persist(dir.join(FILE))?;
-        Ok(())
+        DataDir::at(dir).replace(MIGRATED, |file| file.write_all(&serde_json::to_vec(self)?))
     }
 
     /// Returns a line for each thing of this kind that is different in `later`.

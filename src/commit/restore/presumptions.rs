@@ -10,7 +10,6 @@
 
 use std::fs::{self, File};
 use std::io;
-use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
@@ -20,12 +19,12 @@ use crate::commit::resolve::Step;
 use crate::model::Row;
 use crate::os::files::AtOffset;
 use crate::os::rights::WithMode;
-use crate::os::sync::{sync_content, sync_folder};
+use crate::os::sync::sync_content;
 use crate::registry::{Registry, Service, Slot, digest};
-use crate::store::datadir::fence;
+use crate::store::datadir::DataDir;
+use crate::store::datadir::layout::PRESUMED_DEAD;
 use crate::store::{Options, Store};
 
-const FILE: &str = "presumed-dead";
 const CELL_BYTES: usize = 8;
 /// The file has at least this many cells, which fill one block.
 const MIN_CELLS: usize = 512;
@@ -42,7 +41,7 @@ struct Cell {
 #[derive(Default)]
 pub(in crate::commit) struct Presumptions {
     /// `None` if this node keeps no note.
-    path: Option<PathBuf>,
+    dir: Option<DataDir>,
     cells: HashMap<u64, Cell>,
     /// The number of cells that the file had when it was last saved.
     capacity: usize,
@@ -82,29 +81,25 @@ fn presumes(step: &Step) -> bool {
 }
 
 /// Opens the file, lets `write` change it, and syncs it.
-fn update(path: &Path, may_create: bool, write: impl FnOnce(&File) -> io::Result<()>) -> io::Result<()> {
-    fence::check(path)?;
-    let file = File::options().write(true).create(may_create).truncate(false).with_mode(0o640).open(path)?;
+fn update(dir: &DataDir, may_create: bool, write: impl FnOnce(&File) -> io::Result<()>) -> io::Result<()> {
+    let file =
+        dir.open(PRESUMED_DEAD, |options| options.write(true).create(may_create).truncate(false).with_mode(0o640))?;
     write(&file)?;
     sync_content(&file)
-}
-
-fn sync_name(path: &Path) -> io::Result<()> {
-    path.parent().map_or(Ok(()), sync_folder)
 }
 
 impl Presumptions {
     /// Reads the note that the last run has left.
     pub(super) fn read(registry: &Registry, options: &Options, store: &mut Store) -> Self {
-        let mut note = Self { path: super::note_path(registry, options, FILE), ..Self::default() };
-        match note.path.as_ref().filter(|_| store.vouches_for_note()).map(fs::read) {
+        let mut note = Self { dir: super::notes_dir(registry, options), ..Self::default() };
+        match note.dir.as_ref().filter(|_| store.vouches_for_note()).map(|dir| dir.read(PRESUMED_DEAD)) {
             Some(Ok(bytes)) => {
                 let hashes = bytes.as_chunks::<CELL_BYTES>().0.iter().map(|cell| u64::from_le_bytes(*cell));
                 let noted = hashes.enumerate().filter(|(_, hash)| *hash != 0);
                 note.cells = noted.map(|(index, hash)| (hash, Cell { index, slot: Weak::new() })).collect();
             }
             Some(Err(error)) => {
-                tracing::warn!(%error, "{FILE} can't be read, so dead instances may be listed until their timeout")
+                tracing::warn!(%error, "{PRESUMED_DEAD} can't be read, so dead instances may be listed until their timeout")
             }
             None => {}
         }
@@ -118,7 +113,7 @@ impl Presumptions {
 
     /// Clears the cells of the instances that `steps` bring back. Call this before the steps are applied.
     pub(in crate::commit) fn precede<'s>(&mut self, steps: impl Iterator<Item = &'s Step>, store: &mut Store) {
-        let Some(path) = &self.path else { return };
+        let Some(dir) = &self.dir else { return };
         let mut cleared = Vec::new();
         for step in steps {
             self.is_behind |= presumes(step);
@@ -132,11 +127,11 @@ impl Presumptions {
         let clear = |file: &File| {
             cleared.iter().try_for_each(|cell| file.write_whole_at(&[0; CELL_BYTES], (cell.index * CELL_BYTES) as u64))
         };
-        if let Err(error) = update(path, false, clear) {
+        if let Err(error) = update(dir, false, clear) {
             // Either of these two steps is enough, and a failing disk may allow only one.
             store.vouch_for_note(false);
-            let removed = fence::check(path).and_then(|()| fs::remove_file(path)).and_then(|()| sync_name(path));
-            tracing::warn!(%error, ?removed, "{FILE} can't be updated, so it doesn't count until it is written anew");
+            let removed = dir.remove(PRESUMED_DEAD).and_then(|()| dir.sync());
+            tracing::warn!(%error, ?removed, "{PRESUMED_DEAD} can't be updated, so it doesn't count until it is written anew");
             self.is_behind = true;
         }
     }
@@ -172,11 +167,11 @@ impl Presumptions {
 
     /// Writes the whole file, unless it is long enough and nothing is noted. After a failure, the next look tries again.
     pub(in crate::commit) fn save(&mut self, registry: &Registry, store: &mut Store) {
-        let Some(path) = &self.path.clone() else { return };
+        let Some(dir) = &self.dir.clone() else { return };
         if std::mem::take(&mut self.is_behind) {
             self.gather(registry);
         }
-        self.capacity = fs::metadata(path).map_or(0, |file| file.len() as usize / CELL_BYTES);
+        self.capacity = fs::metadata(dir.path().join(PRESUMED_DEAD)).map_or(0, |file| file.len() as usize / CELL_BYTES);
         let used = self.cells.values().map(|cell| cell.index + 1).max().unwrap_or_default();
         let needed = used.max(registry.instance_count()).max(MIN_CELLS).next_power_of_two();
         if used == 0 && self.capacity >= needed {
@@ -188,14 +183,14 @@ impl Presumptions {
                 *bytes = hash.to_le_bytes();
             }
         }
-        match update(path, true, |file| file.write_whole_at(content.as_flattened(), 0)).and_then(|()| sync_name(path)) {
+        match update(dir, true, |file| file.write_whole_at(content.as_flattened(), 0)).and_then(|()| dir.sync()) {
             Ok(()) => {
                 self.capacity = content.len();
                 store.vouch_for_note(used > 0);
             }
-            Err(error) if used == 0 => tracing::debug!(%error, "{FILE} can't grow in advance"),
+            Err(error) if used == 0 => tracing::debug!(%error, "{PRESUMED_DEAD} can't grow in advance"),
             Err(error) => {
-                tracing::warn!(%error, "{FILE} can't be written, so a restart may list dead instances until their timeout");
+                tracing::warn!(%error, "{PRESUMED_DEAD} can't be written, so a restart may list dead instances until their timeout");
                 self.is_behind = true;
             }
         }

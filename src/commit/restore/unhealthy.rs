@@ -7,17 +7,14 @@
 //! start without it is like one after a kill.
 
 use std::collections::BTreeSet;
-use std::fs;
 use std::io::{ErrorKind, Write};
 
 use serde::{Deserialize, Serialize};
 
-use super::{Assumed, note_path};
+use super::{Assumed, notes_dir};
 use crate::registry::{Registry, Service, Slot};
-use crate::store::datadir::fence;
-use crate::store::{Options, replace_file};
-
-const FILE: &str = "unhealthy.json";
+use crate::store::Options;
+use crate::store::datadir::layout::UNHEALTHY;
 
 /// The instances that were unhealthy at a stop, by the hashes under which members compare them.
 #[derive(Default, Serialize, Deserialize)]
@@ -32,7 +29,7 @@ pub(in crate::commit) struct Unhealthy {
 impl Unhealthy {
     /// Writes the file for a store that is about to be closed with the time `stopped_ms`.
     pub(in crate::commit) fn write(registry: &Registry, options: &Options, stopped_ms: u64) {
-        let Some(path) = note_path(registry, options, FILE) else { return };
+        let Some(dir) = notes_dir(registry, options) else { return };
         let mut note = Self { stopped_ms, ..Self::default() };
         for service in registry.services() {
             for slot in service.slots().iter().filter(|slot| slot.is_ephemeral() && !slot.with(|known| known.healthy)) {
@@ -42,22 +39,22 @@ impl Unhealthy {
             }
         }
         if !note.instances.is_empty()
-            && let Err(error) = replace_file(&path, |file| file.write_all(&serde_json::to_vec(&note)?))
+            && let Err(error) = dir.replace(UNHEALTHY, |file| file.write_all(&serde_json::to_vec(&note)?))
         {
-            tracing::warn!(%error, "{FILE} can't be written, so unhealthy instances are healthy at the next start");
+            tracing::warn!(%error, "{UNHEALTHY} can't be written, so unhealthy instances are healthy at the next start");
         }
     }
 
     /// Reads and removes the file. It only counts if the store was last in use at `alive_ms`.
     pub(super) fn take(registry: &Registry, options: &Options, alive_ms: Option<u64>) -> Self {
-        let Some(path) = note_path(registry, options, FILE) else { return Self::default() };
-        let read = fence::check(&path).and_then(|()| fs::read(&path)).and_then(|bytes| {
+        let Some(dir) = notes_dir(registry, options) else { return Self::default() };
+        let read = dir.read(UNHEALTHY).and_then(|bytes| {
             // A file that stays does no harm, because the time of the store moves on.
-            let _ = fs::remove_file(&path);
+            let _ = dir.remove(UNHEALTHY);
             Ok(serde_json::from_slice::<Self>(&bytes)?)
         });
         if let Some(error) = read.as_ref().err().filter(|error| error.kind() != ErrorKind::NotFound) {
-            tracing::warn!(%error, "{FILE} can't be read, so unhealthy instances are healthy until their timeout");
+            tracing::warn!(%error, "{UNHEALTHY} can't be read, so unhealthy instances are healthy until their timeout");
         }
         read.ok().filter(|note| Some(note.stopped_ms) == alive_ms).unwrap_or_default()
     }

@@ -7,10 +7,12 @@ use std::time::Duration;
 
 use rusqlite::{ErrorCode, Result};
 
-use super::{Database, FILE, READER_WAIT, failure};
-use crate::journal::backlog::{self, Backlog, STEP_BYTES, Step};
+use super::{Database, READER_WAIT, failure};
+use crate::journal::backlog::{Backlog, STEP_BYTES, Step};
 use crate::model::ServiceKey;
 use crate::os::files::change_time;
+use crate::store::datadir::DataDir;
+use crate::store::datadir::layout::{JOURNAL, JOURNAL_BACKLOG};
 
 /// Whether `error` says that another program has locked the file.
 pub(in crate::journal) fn is_held(error: &rusqlite::Error) -> bool {
@@ -80,7 +82,7 @@ impl Database {
             return Err(failure(rusqlite::ffi::SQLITE_IOERR, "an earlier error has undone the last changes".into()));
         }
         self.run("BEGIN IMMEDIATE", [])?;
-        self.place.iter_mut().for_each(|place| place.changed = change_time(&place.dir.join(FILE)));
+        self.place.iter_mut().for_each(|place| place.changed = change_time(&place.dir.join(JOURNAL)));
         // While another program reads, SQLite keeps the changed pages in memory. It would wait before each of them.
         let patience = self.connection.busy_timeout(Duration::ZERO);
         let backlog = std::mem::take(&mut self.backlog);
@@ -108,7 +110,7 @@ impl Database {
     pub(in crate::journal) fn commit(&mut self, patience: Duration) -> Result<()> {
         self.check_place()?;
         // The changed pages don't fit a file that somebody has overwritten since they were read.
-        if self.place.as_ref().is_some_and(|place| place.changed != change_time(&place.dir.join(FILE))) {
+        if self.place.as_ref().is_some_and(|place| place.changed != change_time(&place.dir.join(JOURNAL))) {
             self.release();
         }
         self.begin()?;
@@ -119,7 +121,7 @@ impl Database {
         committed?;
         self.backlog = Backlog::after(self.marks);
         // A file that stays does no harm, because it follows an earlier state.
-        self.place.iter().for_each(|place| _ = std::fs::remove_file(place.dir.join(backlog::FILE)));
+        self.place.iter().for_each(|place| _ = DataDir::at(&place.dir).remove(JOURNAL_BACKLOG));
         Ok(())
     }
 

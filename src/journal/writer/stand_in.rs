@@ -7,10 +7,10 @@ use rusqlite::Result;
 
 use super::{Pace, Writer};
 use crate::commit::date_ms;
-use crate::journal::database::{Baggage, Database, FILE, is_damage};
+use crate::journal::database::{Baggage, Database, checked_path, is_damage};
 use crate::journal::{describe, files};
 use crate::model::journal::{Action, Entry};
-use crate::store::datadir::fence;
+use crate::store::datadir::layout::JOURNAL;
 
 /// A file that could not be written is tried again after this time.
 const RETRY: Duration = Duration::from_secs(10);
@@ -55,7 +55,7 @@ impl Writer {
 
     /// Leaves the database. Any statement may be the first to notice that its file has lost its place.
     pub(super) fn fail(&mut self, reason: &str, fault: Fault) {
-        let is_removed = |dir: &Path| fence::check(dir).is_ok() && dir.join(FILE).try_exists().is_ok_and(|is| !is);
+        let is_removed = |dir: &Path| checked_path(dir).is_ok_and(|path| path.try_exists().is_ok_and(|is| !is));
         let stored_id = self.database.backlog.stored.last_id;
         let moved_after = stored_id - MOVED_ENTRIES;
         let (reason, fault, after_id) = match self.database.check_place() {
@@ -77,7 +77,7 @@ impl Writer {
         }
         (self.retry, self.file_last_id) = (Some(Instant::now() + RETRY), baggage.stored_id);
         self.shared.condition.lock().failure = Some(reason.to_owned());
-        self.tell_trouble(format!("the journal is kept in memory, because {FILE} can't be written: {reason}"));
+        self.tell_trouble(format!("the journal is kept in memory, because {JOURNAL} can't be written: {reason}"));
     }
 
     fn tell_of_new_file(&self, reason: &str) {
@@ -122,7 +122,7 @@ impl Writer {
         if dropped > 0 {
             self.tell(describe::dropped(
                 begun_ms,
-                format!("{dropped} entries were dropped while {FILE} could not be written"),
+                format!("{dropped} entries were dropped while {JOURNAL} could not be written"),
             ));
         }
         self.tell(Entry { action: Action::Ended, ..describe::trouble(date_ms(), "journal", String::new()) });

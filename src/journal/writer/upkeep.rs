@@ -12,10 +12,11 @@ use rusqlite::Result;
 
 use super::{MAX_PORTION_BYTES, Writer};
 use crate::commit::date_ms;
-use crate::journal::database::{DAMAGED_FILE, Database};
+use crate::journal::database::Database;
 use crate::journal::describe;
 use crate::journal::trim::Sweep;
-use crate::store::budget::JOURNAL_FILES;
+use crate::store::datadir::DataDir;
+use crate::store::datadir::layout::{JOURNAL_DAMAGED, Name, Size};
 
 const SIZE_CHECK: Duration = Duration::from_secs(1);
 /// Each of these checks stores the run time, even on a node at rest.
@@ -164,14 +165,17 @@ impl Writer {
 
     fn check_size(&mut self) -> Result<bool> {
         let ((used, file), has_lists) = self.measure()?;
-        let size_of = |name| {
+        let size_of = |name: &Name| {
             let found = self.file_dir().and_then(|dir| fs::metadata(dir.join(name)).ok());
             found.filter(fs::Metadata::is_file).map_or(0, |file| file.len())
         };
         let (of_setting, of_disk) = self.limits();
-        let damaged = size_of(DAMAGED_FILE);
+        let of_files: u64 = self
+            .file_dir()
+            .map_or(0, |dir| DataDir::at(dir).counting_for(Size::Journal).map(|name| size_of(&name)).sum());
+        let damaged = size_of(JOURNAL_DAMAGED);
         let mut condition = self.shared.condition.lock();
-        condition.bytes = JOURNAL_FILES.into_iter().map(size_of).sum::<u64>().max(file);
+        condition.bytes = of_files.max(file);
         condition.limit_bytes = self.limit_bytes();
         drop(condition);
         if self.must_give_up_lists() && has_lists {
@@ -203,9 +207,14 @@ impl Writer {
         } else if self.limits().0 < self.options.max_bytes {
             setting = format!("the limit of {MEMORY_BYTES} bytes for a journal in memory");
         }
-        if damaged > 0 && self.file_dir().is_some_and(|dir| fs::remove_file(dir.join(DAMAGED_FILE)).is_ok()) {
+        if damaged > 0 && self.file_dir().is_some_and(|dir| DataDir::at(dir).remove(JOURNAL_DAMAGED).is_ok()) {
             self.upkeep.held_bytes += damaged;
-            self.tell(describe::erasure(date_ms(), "journal", &format!("{damaged} bytes of {DAMAGED_FILE}"), &setting));
+            self.tell(describe::erasure(
+                date_ms(),
+                "journal",
+                &format!("{damaged} bytes of {JOURNAL_DAMAGED}"),
+                &setting,
+            ));
         } else if let Some(sweep) = self.database.transaction(|database| database.give_way(bytes))? {
             self.upkeep.sweep = Some((sweep, setting));
         } else if Instant::now() >= self.lists_from {

@@ -1,7 +1,7 @@
 //! Tells a node's own files from those of another store that appears in its folder, as after a late mount or a copy.
 //!
-//! A node only replaces or removes files that it has read or written itself. So each open log has a *claim*, which
-//! keeps these files open and compares them with what their paths lead to now:
+//! A node only replaces or removes files that it has read or written itself. So each open log has a *fence*, which
+//! *claims* these files by keeping them open, and compares them with what their paths lead to now:
 //!
 //! | the path of | leads to | finding |
 //! |---|---|---|
@@ -12,37 +12,37 @@
 //! | a generation | one that the log has neither read nor begun | another store |
 //! | the tail | another file, or a checkpoint that the log has not written | another store |
 //!
-//! Like the lock of its folder, a claim holds for the whole process: whoever changes a file below a data folder by its
-//! path calls [`check`] first. No finding is remembered, so the node recovers when the other store goes away.
+//! Like the lock of its folder, a fence holds for the whole process, and for all folders below its own. Every
+//! [`DataDir`] there calls [`check`] before a change. No finding is remembered, so the node recovers when the other store goes away.
 
 mod companions;
 
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
 
+use super::DataDir;
+use super::layout::{self, Name, TABLE, TAIL};
 use super::tail::{Checkpoint, Tail};
-use super::{CURRENT, DataDir, KEY_FILE};
 use crate::os::files::{self, is_same_file, open_folder};
 use crate::os::mount::{self, Mount};
-use crate::store::RAFT_LOG_FOLDER;
-use crate::store::budget::JOURNAL_FILES;
+use crate::os::names;
 use companions::Companions;
-pub(crate) use companions::{note_file, read_own};
+pub(super) use companions::{note_file, read_own};
 
 /// A start keeps at most this many generations open. It knows older ones by their names.
 const MAX_OPEN: usize = 16;
 
-/// The claims of this process.
+/// The fences of this process.
 static FENCES: Mutex<Vec<Weak<Fence>>> = Mutex::new(Vec::new());
 
 /// The files that a log has read or written.
 #[derive(Debug)]
-pub(crate) struct Fence {
+pub(in crate::store) struct Fence {
     folder: DataDir,
     own: Mutex<Own>,
     companions: Companions,
@@ -92,13 +92,13 @@ impl Own {
     }
 }
 
-/// Returns the claims on `path` and on the folders above it. They hold for as long as somebody keeps them.
-pub(crate) fn covering(path: &Path) -> Vec<Arc<Fence>> {
+/// Returns the fences around `path` and around the folders above it. They hold for as long as somebody keeps them.
+pub(super) fn covering(path: &Path) -> Vec<Arc<Fence>> {
     FENCES.lock().iter().filter_map(Weak::upgrade).filter(|fence| path.starts_with(fence.folder.path())).collect()
 }
 
 /// Fails if `path` is in the folder of a log, and that folder has vanished, is away or holds another store.
-pub(crate) fn check(path: &Path) -> io::Result<()> {
+pub(super) fn check(path: &Path) -> io::Result<()> {
     covering(path).iter().try_for_each(|fence| {
         fence.check_usable()?;
         let dir = fence.folder.path();
@@ -166,7 +166,7 @@ impl Fence {
     }
 
     /// Returns the name of a file that belongs to another store.
-    fn foreign_file(&self) -> Option<String> {
+    fn foreign_file(&self) -> Option<Name> {
         let (own, folder) = (self.own.lock(), &self.folder);
         // The second look keeps a file that is just being removed from counting as replaced.
         let is_replaced = |file: &File, path: &Path| !is_same_file(file, path) && path.exists();
@@ -177,14 +177,13 @@ impl Fence {
             None => true,
         };
         if let Some(first) = folder.generations().unwrap_or_default().into_iter().find(is_foreign) {
-            return Some(DataDir::name(first));
+            return Some(layout::generation(first));
         }
         if is_other_folder {
             // A copy that is under way may have begun with any file.
-            let mut names = [CURRENT, "tail", KEY_FILE, RAFT_LOG_FOLDER].into_iter().chain(JOURNAL_FILES);
-            return names.find(|name| folder.path().join(name).exists()).map(str::to_owned);
+            return TABLE.iter().filter(|kind| kind.marks_store).find_map(|kind| folder.find(kind.name).pop());
         }
-        own.has_foreign_tail(&folder.tail()).then(|| "tail".to_owned())
+        own.has_foreign_tail(&folder.tail()).then(|| TAIL.clone())
     }
 
     /// Returns the log's own generations that are left among those of a store that was copied onto them.
@@ -215,18 +214,43 @@ impl Fence {
         Ok(())
     }
 
+    /// Lets `create` make the generation `first` at the path that it gets.
+    pub(in crate::store) fn create<T>(&self, first: u64, create: impl FnOnce(&Path) -> T) -> io::Result<T> {
+        self.change(first, || Ok(create(&self.folder.generation(first))))
+    }
+
+    /// Durably makes the folder `draft` the generation `first`. After an error, it has its old name.
+    pub(in crate::store) fn promote(&self, draft: &Name, first: u64) -> io::Result<()> {
+        let from = self.folder.path().join(draft);
+        self.create(first, |to| {
+            names::rename(&from, to)?;
+            self.folder.sync().inspect_err(|_| drop(names::rename(to, &from)))
+        })?
+    }
+
+    pub(in crate::store) fn remove(&self, first: u64) -> io::Result<()> {
+        self.change(first, || self.folder.remove_generation(first))
+    }
+
+    /// Keeps a generation for examination, and returns its new path.
+    pub(in crate::store) fn move_aside(&self, first: u64, wall_now_ms: u64) -> io::Result<PathBuf> {
+        check(self.folder.path())?;
+        self.move_leftover_aside(first, wall_now_ms)
+    }
+
+    /// Does the same for one of the [`leftovers`](Self::leftovers), although another store is in the folder.
+    pub(in crate::store) fn move_leftover_aside(&self, first: u64, wall_now_ms: u64) -> io::Result<PathBuf> {
+        self.change_among_others(first, || self.folder.move_aside(first, wall_now_ms))
+    }
+
     /// Runs `change`, which creates, renames or removes the generation `first`, and claims what it leaves.
-    pub(in crate::store) fn change<T>(&self, first: u64, change: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
+    fn change<T>(&self, first: u64, change: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
         check(self.folder.path())?;
         self.change_among_others(first, change)
     }
 
-    /// Does the same as [`change`](Self::change) for one of the [`leftovers`](Self::leftovers).
-    pub(in crate::store) fn change_among_others<T>(
-        &self,
-        first: u64,
-        change: impl FnOnce() -> io::Result<T>,
-    ) -> io::Result<T> {
+    /// Does the same as [`change`](Self::change) without a check of the folder.
+    fn change_among_others<T>(&self, first: u64, change: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
         let before = self.own.lock().generations.insert(first, None);
         drop(before);
         let changed = change();

@@ -3,11 +3,12 @@
 //! A *generation* is one sled database, in a folder that is named after its first batch. The log consists of the
 //! generation that `CURRENT` names and all later ones. Earlier generations are leftovers of a compaction.
 
-use std::fs::{self, File};
+use std::fs;
 use std::io::{self, Write};
 use std::path::PathBuf;
 
-use super::{ASIDE, CURRENT, CURRENT_NEW, DB_FILE, DataDir, GENERATION, explained, fence, free_name, parse, utc};
+use super::layout::{self, CURRENT, DAMAGED_GENERATION, DB_FILE, DRAFT, TAIL};
+use super::{DataDir, explained, free_name, utc};
 use crate::error::{Error, Result};
 use crate::os::files::open_folder;
 use crate::os::names;
@@ -34,18 +35,12 @@ impl DataDir {
     /// Returns the path of the file `tail`. It holds the number of the last batch (group of rows) that was stored
     /// completely.
     pub(in crate::store) fn tail(&self) -> PathBuf {
-        self.dir.join("tail")
-    }
-
-    /// The log is stored in several folders, which are named after the number of their first batch. Returns the name of
-    /// the folder that begins with batch `first`, for example `store-000058`.
-    pub(in crate::store) fn name(first: u64) -> String {
-        format!("{GENERATION}{first:06}")
+        self.dir.join(TAIL)
     }
 
     /// Returns the path of the log folder that begins with batch number `first`, for example `data/store-000058`.
     pub(in crate::store) fn generation(&self, first: u64) -> PathBuf {
-        self.dir.join(Self::name(first))
+        self.dir.join(layout::generation(first))
     }
 
     /// The log is stored in folders with names such as `store-000058`, where 58 is the number of the first batch in the
@@ -63,7 +58,8 @@ impl DataDir {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
             Err(error) => return Err(unreadable(error)),
         };
-        let mut found: Vec<u64> = entries.filter_map(|entry| parse(entry.ok()?.file_name().to_str()?)).collect();
+        let mut found: Vec<u64> =
+            entries.filter_map(|entry| layout::first_batch(entry.ok()?.file_name().to_str()?)).collect();
         found.sort_unstable();
         Ok(found)
     }
@@ -88,7 +84,9 @@ impl DataDir {
     /// Reads the file `CURRENT`.
     pub(in crate::store) fn current(&self) -> Current {
         match fs::read_to_string(self.dir.join(CURRENT)) {
-            Ok(text) => text.strip_suffix('\n').and_then(parse).map_or(Current::Unreadable, Current::Names),
+            Ok(text) => {
+                text.strip_suffix('\n').and_then(layout::first_batch).map_or(Current::Unreadable, Current::Names)
+            }
             Err(error) if error.kind() == io::ErrorKind::NotFound => Current::Missing,
             Err(_) => Current::Unreadable,
         }
@@ -97,23 +95,21 @@ impl DataDir {
     /// Notes in the file `CURRENT` that the log now begins with batch number `first`, and returns when this is on disk.
     /// Folders with earlier batches are ignored from then on. After an error the log begins where it did before.
     pub(in crate::store) fn set_current(&self, first: u64) -> io::Result<()> {
-        fence::check(&self.dir)?;
-        let new = self.dir.join(CURRENT_NEW);
-        let mut file = File::create(&new)?;
-        writeln!(file, "{}", Self::name(first))?;
+        let new = DRAFT.with(CURRENT);
+        let mut file = self.create_file(&new)?;
+        writeln!(file, "{}", layout::generation(first))?;
         sync_file(&file)?;
         drop(file);
         let dir = open_folder(&self.dir)?;
-        fence::check(&self.dir)?;
-        names::rename(&new, &self.dir.join(CURRENT))?;
+        self.rename(&new, CURRENT)?;
         if let Err(error) = sync_file(&dir) {
             tracing::warn!(target: targets::DATADIR, "{} can't be synced: {error}", self.dir.display());
         }
         Ok(())
     }
 
-    /// Removes the log folder that begins with batch number `first`, for example `data/store-000058`, if it exists.
-    pub(in crate::store) fn remove(&self, first: u64) -> io::Result<()> {
+    /// Removes a generation, if it exists. An open log asks its fence to do that.
+    pub(in crate::store) fn remove_generation(&self, first: u64) -> io::Result<()> {
         match names::remove_folder(&self.generation(first)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
             other => other,
@@ -121,8 +117,9 @@ impl DataDir {
     }
 
     /// Renames a damaged folder of the log, so that people can examine it later. Returns the new path.
-    pub(in crate::store) fn move_aside(&self, first: u64, wall_now_ms: u64) -> io::Result<PathBuf> {
-        let aside = free_name(&self.dir, &format!("{ASIDE}{}-{}", utc(wall_now_ms), Self::name(first)));
+    pub(super) fn move_aside(&self, first: u64, wall_now_ms: u64) -> io::Result<PathBuf> {
+        let name = DAMAGED_GENERATION.with(format!("{}-{}", utc(wall_now_ms), layout::generation(first)));
+        let aside = free_name(&self.dir, name.as_str());
         names::rename(&self.generation(first), &aside)?;
         sync_folder(&self.dir)?;
         Ok(aside)
@@ -130,10 +127,6 @@ impl DataDir {
 
     /// Returns the paths of all damaged folders that earlier starts have renamed and kept for examination.
     pub(in crate::store) fn damaged_generations(&self) -> Vec<PathBuf> {
-        let entries = fs::read_dir(&self.dir).into_iter().flatten().filter_map(Result::ok);
-        let is_aside = |entry: &fs::DirEntry| entry.file_name().to_string_lossy().starts_with(ASIDE);
-        let mut found: Vec<PathBuf> = entries.filter(is_aside).map(|entry| entry.path()).collect();
-        found.sort();
-        found
+        self.find(DAMAGED_GENERATION).iter().map(|name| self.dir.join(name)).collect()
     }
 }

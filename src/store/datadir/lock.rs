@@ -4,12 +4,11 @@ use std::fs::File;
 use std::io::Read;
 use std::path::Path;
 
+use super::layout::LOCK;
 use super::unusable;
 use crate::error::{Error, Result};
 use crate::os::files::is_same_file;
 use crate::os::locks::{self, LockedFile};
-
-const NAME: &str = "lock";
 
 /// The lock on a data folder. It is released when this value is dropped, and by the operating system when the process
 /// dies.
@@ -24,7 +23,7 @@ pub(crate) fn is_locked(dir: &Path) -> bool {
 impl Lock {
     /// Locks the folder `dir`. If another process holds the lock, the error names that process.
     pub(in crate::store) fn take(dir: &Path) -> Result<Self> {
-        let path = dir.join(NAME);
+        let path = dir.join(LOCK);
         let Some(mut file) = LockedFile::take(&path).map_err(|error| unusable(dir, &error))? else {
             let mut holder = String::new();
             // The process ID is only used in the error message, so a failure to read it doesn't matter.
@@ -48,12 +47,12 @@ impl Lock {
 
     /// Whether a process has locked the folder `dir`. This check changes nothing.
     pub(in crate::store) fn is_held(dir: &Path) -> bool {
-        locks::is_locked(&dir.join(NAME))
+        locks::is_locked(&dir.join(LOCK))
     }
 
     /// Whether the locked file still exists in `dir`. It doesn't when somebody has removed the folder or mounted
     /// another disk over it.
     pub(in crate::store) fn is_in_place(&self, dir: &Path) -> bool {
-        self.0.as_ref().is_some_and(|locked| is_same_file(locked.file(), &dir.join(NAME)))
+        self.0.as_ref().is_some_and(|locked| is_same_file(locked.file(), &dir.join(LOCK)))
     }
 }

@@ -17,11 +17,9 @@ use super::{decode, read_copy, take, unreadable, unseal};
 use crate::error::Result;
 use crate::model::{Instance, InstanceKey, format};
 use crate::store::codec;
+use crate::store::datadir::layout::RAFT_LOG;
 use crate::store::datadir::{Current, DataDir};
 use crate::store::raft_log::{RaftLogUpdate, Snapshot};
-
-/// The folder of the Raft log inside the data folder.
-pub(in crate::store) const FOLDER: &str = "protocol/raft/naming_persistent_service";
 
 /// The translated Raft data of one member.
 #[derive(Default)]
@@ -34,7 +32,7 @@ pub(in crate::store) struct OldRaftLog {
 
 /// Reads the Raft log in the data folder `data`, or returns `None` if there is none. A copy is made in `scratch`.
 pub(in crate::store) fn read(data: &Path, scratch: &Path) -> Result<Option<OldRaftLog>> {
-    let dir = data.join(FOLDER);
+    let dir = data.join(RAFT_LOG);
     if DataDir::at(&dir).current() == Current::Missing {
         return Ok(None);
     }

@@ -12,7 +12,6 @@ mod draft;
 
 use std::fs::File;
 use std::io::{self, ErrorKind};
-use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,16 +20,12 @@ use parking_lot::Mutex;
 use crate::model::format::{self, Level};
 use crate::model::{MAX_ROW_BYTES, Row};
 use crate::os::files::AtOffset;
-use crate::os::names;
-use crate::os::sync::sync_folder;
 use crate::store::budget::DiskBudget;
-use crate::store::datadir::fence;
+use crate::store::datadir::DataDir;
+use crate::store::datadir::layout::{DRAFT, SNAPSHOT};
 use crate::store::{codec, targets};
 pub(crate) use draft::Draft;
 
-pub(in crate::store) const SNAPSHOT: &str = "snapshot";
-/// The file has this name until it is complete.
-const UNFINISHED: &str = "snapshot.new";
 /// Version of the format of the snapshot file.
 const VERSION: u8 = 1;
 /// The head begins after the version and its own length.
@@ -47,9 +42,9 @@ pub(crate) fn rest_after(took: Duration) -> Duration {
 }
 
 /// Removes the part of a snapshot that a killed node has left in `dir`.
-pub(in crate::store) fn remove_unfinished(dir: &Path) {
+pub(in crate::store) fn remove_unfinished(dir: &DataDir) {
     // The file is usually missing, and the next snapshot replaces it in any case.
-    let _ = fence::check(dir).and_then(|()| names::remove_file(&dir.join(UNFINISHED)));
+    let _ = dir.remove(&DRAFT.with(SNAPSHOT));
 }
 
 /// Takes the next bytes of a body that is being stored.
@@ -60,7 +55,7 @@ type HeadAndBody = (Vec<u8>, Body);
 #[derive(Debug, Clone)]
 pub(crate) enum SnapshotStore {
     Memory(Arc<Mutex<Option<HeadAndBody>>>),
-    Folder(PathBuf),
+    Folder(DataDir),
 }
 
 impl SnapshotStore {
@@ -74,7 +69,7 @@ impl SnapshotStore {
     /// Verifies and opens the snapshot. A damaged snapshot counts as missing, which is logged as an error.
     pub(crate) fn open(&self) -> io::Result<Option<HeadAndBody>> {
         let path = match self {
-            Self::Folder(dir) => fence::check(dir).map(|()| dir.join(SNAPSHOT))?,
+            Self::Folder(dir) => dir.checked_path(SNAPSHOT)?,
             Self::Memory(kept) => return Ok(kept.lock().clone()),
         };
         match File::open(&path).and_then(Body::of).and_then(|file| file.verify().and_then(|()| file.split_file())) {
@@ -91,11 +86,9 @@ impl SnapshotStore {
     pub(crate) fn remove(&self) -> io::Result<()> {
         match self {
             Self::Memory(kept) => *kept.lock() = None,
-            Self::Folder(dir) => match fence::check(dir).and_then(|()| names::remove_file(&dir.join(SNAPSHOT))) {
+            Self::Folder(dir) => match dir.remove(SNAPSHOT) {
                 Err(error) if error.kind() == ErrorKind::NotFound => {}
-                removed => {
-                    removed.inspect(|()| fence::note_file(&dir.join(SNAPSHOT))).and_then(|()| sync_folder(dir))?
-                }
+                removed => removed.and_then(|()| dir.sync())?,
             },
         }
         Ok(())

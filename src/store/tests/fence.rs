@@ -1,6 +1,7 @@
 //! Tests of a store in whose folder another one appears.
 
 use super::*;
+use crate::store::datadir::layout::{RAFT_LOG, TOKEN_KEY};
 use crate::store::raft_log::{self, RaftLog, RaftLogUpdate, Snapshot};
 
 /// Brings the files of the first folder into the second one.
@@ -33,13 +34,13 @@ fn snapshot(number: u8) -> Snapshot {
 /// Opens the files of a member that has `rows`.
 fn member(dir: &Path, rows: &[Row]) -> (Store, RaftLog) {
     let mut store = open(dir).store;
-    let mut raft_log = RaftLog::open(&dir.join(RAFT_LOG_FOLDER), Durability::Synced, NOW_MS).unwrap();
+    let mut raft_log = RaftLog::open(&dir.join(RAFT_LOG), Durability::Synced, NOW_MS).unwrap();
     for (row, number) in rows.iter().zip(0..) {
         store.append([row]).unwrap();
         raft_log.write(vote(number)).unwrap();
         raft_log.save_snapshot(snapshot(number)).unwrap();
     }
-    replace_file(&dir.join(KEY_FILE), |file| std::io::Write::write_all(file, rows.len().to_string().as_bytes()))
+    replace_file(&dir.join(TOKEN_KEY), |file| std::io::Write::write_all(file, rows.len().to_string().as_bytes()))
         .unwrap();
     (store, raft_log)
 }
@@ -65,8 +66,8 @@ fn nothing_changes_a_file_of_another_store() {
             draft.finish().unwrap_err().to_string(),
             raft_log.save_snapshot(snapshot(9)).unwrap_err(),
             raft_log.remove_snapshot().unwrap_err(),
-            raft_log::move_aside(&data.join(RAFT_LOG_FOLDER), "damaged", NOW_MS).unwrap_err().to_string(),
-            replace_file(&data.join(KEY_FILE), |_| Ok(())).unwrap_err().to_string(),
+            raft_log::move_aside(&data.join(RAFT_LOG), "damaged", NOW_MS).unwrap_err().to_string(),
+            replace_file(&data.join(TOKEN_KEY), |_| Ok(())).unwrap_err().to_string(),
             store.append(&ours).unwrap_err().to_string(),
             store.start_generation(&mut ours.iter().cloned()).unwrap_err().to_string(),
         ];
@@ -111,10 +112,10 @@ fn an_idle_store_notices_the_other_one_and_recovers_when_it_goes() {
     let (mut store, mut raft_log) = member(&data, &ours);
     fs::rename(&data, &covered).unwrap();
     fs::create_dir(&data).unwrap();
-    fs::write(data.join(KEY_FILE), "the first file of a slow copy").unwrap();
+    fs::write(data.join(TOKEN_KEY), "the first file of a slow copy").unwrap();
     assert!(store.tick(NOW_MS + 5_000, || 1).is_err() && store.is_displaced());
     assert!(store.start_generation(&mut ours.iter().cloned()).is_err() && raft_log.rewrite().is_err());
-    assert_eq!(names_in(&data), [KEY_FILE]);
+    assert_eq!(names_in(&data), ["token.key"]);
     fs::remove_dir_all(&data).unwrap();
     fs::rename(&covered, &data).unwrap();
     store.start_generation(&mut ours.iter().cloned()).unwrap();
@@ -146,7 +147,7 @@ fn lost_and_unrelated_files_are_no_other_store() {
         store.start_generation(&mut ours.iter().cloned()).unwrap();
         raft_log.rewrite().unwrap();
         assert_eq!(raft_log.snapshot(), Ok(Some(snapshot(0))), "case {case}");
-        assert_eq!(fs::read_to_string(data.join(KEY_FILE)).unwrap(), "1", "case {case}");
+        assert_eq!(fs::read_to_string(data.join(TOKEN_KEY)).unwrap(), "1", "case {case}");
         drop((store, raft_log));
         assert_eq!(reopen(&data), (content_of(&ours), None), "case {case}");
     }

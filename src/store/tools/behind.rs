@@ -12,11 +12,11 @@ use serde_json::Value;
 use super::reading::StoreContent;
 use crate::model::Row;
 use crate::model::settings::Setting;
-use crate::store::RAFT_LOG_FOLDER;
+use crate::store::datadir::layout::RAFT_LOG;
 
 /// Returns the note for a backup of `content`, which was read from `dir`. A node without other members gets none.
 pub(super) fn note(dir: &Path, content: &StoreContent) -> Option<String> {
-    let mut note = of_member(content.rows.0.values()).filter(|_| dir.join(RAFT_LOG_FOLDER).exists())?;
+    let mut note = of_member(content.rows.0.values()).filter(|_| dir.join(RAFT_LOG).exists())?;
     let checkpoint = content.found.checkpoint.unwrap_or_default();
     let complete = i64::try_from(checkpoint.complete_ms).ok().filter(|ms| *ms > 0);
     if let Some(time) = complete.and_then(|ms| Timestamp::from_millisecond(ms).ok()) {

@@ -8,9 +8,10 @@ use super::{Bytes, Job, reading, rescue};
 use crate::error::{Error, Result};
 use crate::store::budget::on_disk;
 use crate::store::datadir::DataDir;
+use crate::store::datadir::layout::RAFT_LOG;
 use crate::store::datadir::lock::Lock;
 use crate::store::datadir::tail::{Checkpoint, Tail};
-use crate::store::{Options, RAFT_LOG_FOLDER, Store, codec, format1, wal};
+use crate::store::{Options, Store, codec, format1, wal};
 
 /// The result of [`compact`]: how many rows there are, and the size of the files before and after.
 #[derive(Debug, Clone)]
@@ -63,7 +64,7 @@ fn has_room(job: &Job<'_>) -> Result<bool> {
     let content = reading::read(job)?;
     check_sound(&content.found.damage)?;
     let row_bytes: usize = content.rows.0.values().map(codec::size).sum();
-    let needed = on_disk(row_bytes as u64) + DataDir::at(&job.dir.join(RAFT_LOG_FOLDER)).file_bytes();
+    let needed = on_disk(row_bytes as u64) + DataDir::at(&job.dir.join(RAFT_LOG)).file_bytes();
     // A folder of format 1 is converted in place, and keeps its old files.
     Ok(format1::is_in(&job.dir) || wal::free_bytes(&job.dir).map_err(Error::Setup)? > needed + rescue::SPARE_BYTES)
 }

@@ -11,8 +11,9 @@ use super::{Job, behind};
 use crate::error::{Error, Result};
 use crate::model::configuration::{Record, RecordKey};
 use crate::model::{Row, format};
-use crate::store::datadir::fence;
-use crate::store::{KEY_FILE, replace_file};
+use crate::store::datadir::DataDir;
+use crate::store::datadir::layout::TOKEN_KEY;
+use crate::store::replace_file;
 
 const MISSING_KEY: &str = "the export lacks the key of the tokens, so a restore locks running clients out";
 
@@ -69,7 +70,7 @@ pub fn export(job: &Job<'_>, to: Option<&Path>, despite_damage: bool) -> Result<
 
 /// Returns the content of the file with the generated key for tokens, or `None` if `dir` has no such file.
 pub(super) fn token_key(dir: &Path) -> Result<Option<String>> {
-    let path = dir.join(KEY_FILE);
+    let path = dir.join(TOKEN_KEY);
     match fs::read_to_string(&path) {
         Ok(text) => Ok(Some(text.trim().to_owned())),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
@@ -79,10 +80,10 @@ pub(super) fn token_key(dir: &Path) -> Result<Option<String>> {
 
 /// Like [`token_key`], for a running node whose folder may be away or hold another store.
 fn key_of_node(dir: &Path) -> Result<Option<String>> {
-    if fence::check(dir).is_ok() {
+    if DataDir::at(dir).check().is_ok() {
         return token_key(dir);
     }
-    let own = fence::read_own(&dir.join(KEY_FILE)).map_err(|error| Error::Storage(error.to_string()))?;
+    let own = DataDir::at(dir).read_own(TOKEN_KEY).map_err(|error| Error::Storage(error.to_string()))?;
     Ok(own.map(|bytes| String::from_utf8_lossy(&bytes).trim().to_owned()))
 }
 

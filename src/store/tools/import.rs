@@ -15,8 +15,10 @@ use super::{Job, nacos};
 use crate::error::{Error, Result, one_line};
 use crate::model::Row;
 use crate::model::kind::RowKind;
+use crate::store::datadir::DataDir;
+use crate::store::datadir::layout::{LOCK, RAFT_LOG, TOKEN_KEY};
 use crate::store::wal::{self, Wal};
-use crate::store::{KEY_FILE, RAFT_LOG_FOLDER, codec, format1, replace_file, upgrade};
+use crate::store::{codec, format1, upgrade};
 
 /// The result of [`import`]: where the rows came from and how many were stored.
 #[derive(Debug, Clone)]
@@ -111,7 +113,7 @@ impl Target {
         let added = self.write(job, read);
         if added.is_err() && self.is_new_folder {
             // A folder without rows does no harm if it stays. Windows may not remove it while the lock is open.
-            let unlocked = fs::remove_file(job.dir.join("lock"));
+            let unlocked = fs::remove_file(job.dir.join(LOCK));
             drop(self);
             let _ = unlocked.and_then(|()| fs::remove_dir(&job.dir));
         }
@@ -170,7 +172,7 @@ pub(crate) fn check_vacant(job: &Job<'_>) -> Result<()> {
     }
     let has_rows = content.is_some_and(|content| !content.rows.0.is_empty() || !content.found.damage.is_empty());
     // The Raft log of a member would replace the new rows. Nacos has a folder of the same name.
-    if has_rows || job.dir.join(RAFT_LOG_FOLDER).exists() { Err(occupied(job)) } else { Ok(()) }
+    if has_rows || job.dir.join(RAFT_LOG).exists() { Err(occupied(job)) } else { Ok(()) }
 }
 
 fn occupied(job: &Job<'_>) -> Error {
@@ -194,8 +196,8 @@ fn restore_key(dir: &Path, key: &str, is_empty: bool) -> Result<bool> {
     if !is_empty && let Some(own) = token_key(dir)? {
         return Ok(own == key);
     }
-    let path = dir.join(KEY_FILE);
-    let written = replace_file(&path, |file| writeln!(file, "{key}"));
+    let path = dir.join(TOKEN_KEY);
+    let written = DataDir::at(dir).replace(TOKEN_KEY, |file| writeln!(file, "{key}"));
     written.map(|()| true).map_err(|error| Error::Storage(format!("{} can't be written: {error}", path.display())))
 }
 
@@ -210,7 +212,7 @@ fn check_mergeable(job: &Job<'_>, rows: u64, merge: bool) -> Result<()> {
 
 /// Fails if the folder has a Raft log and there are `changes` of agreed rows. The next start would undo them.
 fn check_member(job: &Job<'_>, changes: u64) -> Result<()> {
-    if changes == 0 || !job.dir.join(RAFT_LOG_FOLDER).exists() {
+    if changes == 0 || !job.dir.join(RAFT_LOG).exists() {
         return Ok(());
     }
     Err(Error::Setup(format!(

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use crate::error::{Error, Result};
 use crate::os::rights::{Account, runs_as_root};
+use crate::store::datadir::layout::LOCK;
 
 /// The user and the group that own a data folder.
 pub struct Owner {
@@ -22,7 +23,7 @@ impl Owner {
     pub fn of(dir: &Path) -> Option<Self> {
         let path = std::path::absolute(dir).ok()?;
         let of_folder = Account::of_file(&path.ancestors().find_map(|folder| fs::metadata(folder).ok())?)?;
-        let of_lock = fs::symlink_metadata(dir.join("lock")).ok().and_then(|lock| Account::of_file(&lock));
+        let of_lock = fs::symlink_metadata(dir.join(LOCK)).ok().and_then(|lock| Account::of_file(&lock));
         let guest = of_lock.filter(|of_lock| of_folder.is_root() && !of_lock.is_root());
         let account = guest.unwrap_or(of_folder);
         runs_as_root().then(|| Self { dir: dir.to_owned(), account, is_guest: guest.is_some() })

@@ -29,11 +29,12 @@ use crate::os::files::open_to_sync;
 use crate::os::rights::{self, WithMode};
 use crate::os::sync::{sync_file, sync_folder};
 use crate::os::{locks, names};
+use crate::store::datadir::layout::{CURRENT, RAFT_LOG};
 use crate::store::datadir::lock::Lock;
-use crate::store::datadir::{CURRENT, Current, DataDir};
+use crate::store::datadir::{Current, DataDir};
 use crate::store::raft_log::{self, RaftLog};
 use crate::store::wal::reader::Reader;
-use crate::store::{Durability, Options, RAFT_LOG_FOLDER, Store, wal};
+use crate::store::{Durability, Options, Store, wal};
 
 /// The name of a copy begins with this text.
 const COPY: &str = "nacre-compact-";
@@ -88,7 +89,7 @@ pub(super) fn run(job: &Job<'_>, scratch: &Path) -> Result<Compacted> {
 
 /// Returns the paths of the logs that `data` has, relative to it.
 fn logs(data: &Path) -> impl Iterator<Item = &'static str> + use<> {
-    std::iter::once("").chain(data.join(RAFT_LOG_FOLDER).is_dir().then_some(RAFT_LOG_FOLDER))
+    std::iter::once("").chain(data.join(RAFT_LOG).is_dir().then_some(RAFT_LOG.as_str()))
 }
 
 /// Returns the numbers of the generations in `folder`, without a marker.
@@ -152,7 +153,7 @@ fn write_copy(job: &Job<'_>, copy: &Path) -> io::Result<()> {
         rewrite(job, store, content.rows, copy, content.found.checkpoint.unwrap_or_default())
     };
     write_store().map_err(io::Error::other)?;
-    write_raft_log(job, &job.dir.join(RAFT_LOG_FOLDER), &copy.join(RAFT_LOG_FOLDER))?;
+    write_raft_log(job, &job.dir.join(RAFT_LOG), &copy.join(RAFT_LOG))?;
     logs(copy).try_for_each(|log| wait_until_closed(&DataDir::at(&copy.join(log))))
 }
 
@@ -211,10 +212,10 @@ fn finish(job: &Job<'_>, copy: &Path, id: u64) -> io::Result<u64> {
     for folder in logs(copy).map(|log| DataDir::at(&dir.join(log))) {
         for first in generations(&folder)? {
             (job.progress)("removing the old files", 0, None);
-            folder.remove(first)?;
+            folder.remove_generation(first)?;
         }
     }
-    raft_log::snapshot::remove_unfinished(&dir.join(RAFT_LOG_FOLDER));
+    raft_log::snapshot::remove_unfinished(&DataDir::at(&dir.join(RAFT_LOG)));
     for log in logs(copy) {
         let (from, to) = (DataDir::at(&copy.join(log)), DataDir::at(&dir.join(log)));
         copy_log(job, &from, &to, &if log.is_empty() { marker.clone() } else { to.path().join(CURRENT) })?;

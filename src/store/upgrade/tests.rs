@@ -4,6 +4,7 @@ use std::cell::Cell;
 use std::process::Command;
 
 use super::*;
+use crate::store::datadir::layout::RAFT_LOG;
 use crate::store::raft_log::{self, Content};
 use crate::store::tests::job;
 use crate::store::tools;
@@ -38,7 +39,7 @@ fn rows(dir: &Path) -> Vec<String> {
 }
 
 fn raft_log(dir: &Path) -> Content {
-    raft_log::peek(&dir.join(raft::FOLDER)).unwrap()
+    raft_log::peek(&dir.join(RAFT_LOG)).unwrap()
 }
 
 #[test]
@@ -57,9 +58,9 @@ fn an_interruption_at_any_step_loses_nothing() {
         let first = run(dir, &|_| {});
         MOVES_LEFT.set(usize::MAX);
         assert_eq!(run(dir, &|_| {}), Ok(Vec::new()), "after {moves} moves");
-        assert!(rows(dir) == expected && rows(&dir.join(KEPT)) == expected, "after {moves} moves");
+        assert!(rows(dir) == expected && rows(&dir.join("format-1")) == expected, "after {moves} moves");
         assert!(raft_log(dir) == raft_log(whole.path()), "after {moves} moves");
-        assert!(!format1::is_in(dir) && !dir.join(WORK).exists());
+        assert!(!format1::is_in(dir) && !dir.join(UPGRADE).exists());
         if first.is_ok() {
             assert!(moves > 5);
             break;
@@ -88,7 +89,7 @@ fn a_folder_in_use_is_not_converted() {
     let dir = old_member();
     let _lock = Lock::take(dir.path()).unwrap();
     assert!(run(dir.path(), &|_| {}).unwrap_err().message().contains("in use"));
-    assert!(format1::is_in(dir.path()) && !dir.path().join(WORK).exists());
+    assert!(format1::is_in(dir.path()) && !dir.path().join(UPGRADE).exists());
 }
 
 #[test]

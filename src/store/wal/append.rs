@@ -8,7 +8,7 @@
 
 use super::sled::Engine;
 use super::{Wal, record};
-use crate::store::datadir::DataDir;
+use crate::store::datadir::layout;
 use crate::store::targets;
 
 impl Wal {
@@ -104,9 +104,9 @@ impl Wal {
         // Remove the newest folder of the log if it contains no valid data.
         if self.first == self.next
             && self.has_folder()
-            && let Err(error) = self.remove(self.first)
+            && let Err(error) = self.fence.remove(self.first)
         {
-            tracing::warn!(target: targets::WAL, "{} is unused but can't be removed: {error}", DataDir::name(self.first));
+            tracing::warn!(target: targets::WAL, "{} is unused but can't be removed: {error}", layout::generation(self.first));
         }
     }
 }

@@ -5,18 +5,14 @@
 //! the tail are used up to the first gap.
 
 use std::io;
-use std::path::PathBuf;
 
 use super::sled::Engine;
 use super::{Generations, Wal, record};
 use crate::model::Row;
 use crate::model::format::Level;
-use crate::os::names;
-use crate::os::sync::sync_folder;
-use crate::store::datadir::{DB_FILE, DataDir, Source};
+use crate::store::datadir::layout::{DB_FILE, IMPORT};
+use crate::store::datadir::{DataDir, Source};
 use crate::store::{COPY_BATCH_BYTES, codec, format1, targets};
-
-const FOLDER: &str = "import.unfinished";
 
 /// Rows that are no part of the log yet. Dropping the draft removes them.
 pub(in crate::store) struct Draft {
@@ -30,25 +26,25 @@ pub(in crate::store) struct Draft {
     rows: u64,
 }
 
-/// The folder of a draft.
-struct Place(PathBuf);
+/// The data folder that has the draft.
+struct Place(DataDir);
 
 impl Drop for Place {
     fn drop(&mut self) {
         // If the folder stays, the next process that opens the log removes it.
-        let _ = names::remove_folder(&self.0);
+        let _ = self.0.remove_folder(IMPORT);
     }
 }
 
 /// Removes the draft of a process that was killed. The caller holds the lock of `folder`.
 pub(super) fn remove_abandoned(folder: &DataDir) {
-    match names::remove_folder(&folder.path().join(FOLDER)) {
+    match folder.remove_folder(IMPORT) {
         Ok(()) => {
             tracing::warn!(target: targets::DRAFT, "an import into the data folder was interrupted, so none of its rows is there")
         }
         Err(error) if error.kind() == io::ErrorKind::NotFound => {}
         Err(error) => {
-            tracing::warn!(target: targets::DRAFT, %error, "an import was interrupted, and its folder {FOLDER} can't be removed")
+            tracing::warn!(target: targets::DRAFT, %error, "an import was interrupted, and its folder {IMPORT} can't be removed")
         }
     }
 }
@@ -75,7 +71,7 @@ impl Draft {
         self.end_batch()?;
         self.engine.flush()?;
         self.engine.sync()?;
-        let sources = vec![Source { first: self.first, path: self.place.0.join(DB_FILE) }];
+        let sources = vec![Source { first: self.first, path: self.place.0.path().join(IMPORT).join(DB_FILE) }];
         Generations { sources, first: self.first, last: self.next - 1 }.verify()
     }
 }
@@ -83,8 +79,8 @@ impl Draft {
 impl Wal {
     /// Begins a draft. The log must get no other batches until it has adopted the draft.
     pub(in crate::store) fn begin_draft(&self) -> Result<Draft, String> {
-        let place = Place(self.folder.path().join(FOLDER));
-        let engine = Engine::create(&place.0)?;
+        let place = Place(self.folder.clone());
+        let engine = Engine::create(&self.folder.checked_path(IMPORT).map_err(|error| error.to_string())?)?;
         engine.insert_marker(format1::later_schema())?;
         Ok(Draft { engine, place, first: self.next, next: self.next, batch: Vec::new(), level: self.level, rows: 0 })
     }
@@ -107,12 +103,7 @@ impl Wal {
         self.abandon_generation();
         self.raise_level(draft.level);
         prepare()?;
-        let (from, to) = (&draft.place.0, self.folder.generation(draft.first));
-        let rename = || {
-            names::rename(from, &to)?;
-            sync_folder(self.folder.path()).inspect_err(|_| drop(names::rename(&to, from)))
-        };
-        self.fence.change(draft.first, rename).map_err(|error| format!("{FOLDER} can't be renamed: {error}"))?;
+        self.fence.promote(IMPORT, draft.first).map_err(|error| format!("{IMPORT} can't be renamed: {error}"))?;
         (self.next, self.last) = (draft.next, draft.next - 1);
         self.checkpoint.batch = self.last;
         self.note_alive(rows, self.checkpoint.logged_rows + draft.rows, alive_ms, true);

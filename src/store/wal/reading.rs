@@ -2,11 +2,11 @@
 
 use std::path::Path;
 
-use super::CONFIGURATIONS_MARK;
 use super::reader::{LostBatches, OnBatch, ReadError, Reader};
 use crate::error::{Error, Result};
 use crate::model::format::{self, Level};
 use crate::store::codec;
+use crate::store::datadir::layout::CONFIGURATIONS_MARK;
 use crate::store::datadir::tail::{Checkpoint, Tail, TailState};
 use crate::store::datadir::{Current, DataDir, Source, explained};
 

@@ -4,14 +4,14 @@
 //! is back has all of them, and whether another store is whole without them.
 
 use super::{Generations, Wal, last_checkpoint};
-use crate::store::datadir::{Current, DataDir, fence};
+use crate::store::datadir::{Current, fence, layout};
 use crate::store::targets;
 
 impl Wal {
     /// Fails when somebody has removed or replaced the files to which the log writes, or added those of another store.
     pub(in crate::store) fn check_in_place(&mut self) -> Result<(), String> {
         let (is_in_place, dir) = (self.engine()?.is_in_place(), self.folder.path());
-        let place = match fence::check(dir) {
+        let place = match self.folder.check() {
             Ok(()) if is_in_place => return Ok(()),
             Ok(()) => Err(fence::vanished(dir)),
             Err(error) => Err(error.to_string()),
@@ -47,16 +47,15 @@ impl Wal {
         if other.verify().is_ok() {
             self.engine = None;
             for own in leftovers {
-                let move_aside = || self.folder.move_aside(own, self.checkpoint.alive_ms);
-                let moved_aside = self.fence.change_among_others(own, move_aside);
-                tracing::warn!(target: targets::WAL, ?moved_aside, "this node's own {} makes way for the other store", DataDir::name(own));
+                let moved_aside = self.fence.move_leftover_aside(own, self.checkpoint.alive_ms);
+                tracing::warn!(target: targets::WAL, ?moved_aside, "this node's own {} makes way for the other store", layout::generation(own));
             }
         }
     }
 
     /// Whether the log may change the files in its folder.
     pub(super) fn has_folder(&self) -> bool {
-        fence::check(self.folder.path()).is_ok()
+        self.folder.check().is_ok()
     }
 
     /// Whether another store is in the folder.

@@ -6,16 +6,15 @@
 //! The file has 16 bytes for each entry: the hash and the age in seconds. A CRC-32 of them follows. All are little-endian.
 
 use std::collections::HashSet;
-use std::fs;
 use std::io::{ErrorKind, Write};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use crate::model::configuration::Key;
 use crate::registry::Configurations;
-use crate::store::datadir::replace_file;
+use crate::store::datadir::DataDir;
+use crate::store::datadir::layout::HISTORY_AGES;
 
-const FILE: &str = "history.ages";
 const DAY_S: u64 = 86_400;
 /// The file is written so rarely that this many entries go to the disk in a second, but at least once an hour.
 const ENTRIES_PER_S: u64 = 10;
@@ -25,7 +24,7 @@ const REST_PAUSE_S: u64 = 1_800;
 
 /// The ages of the entries. Times are in seconds since the start of the node.
 pub(super) struct Ages {
-    path: Option<PathBuf>,
+    dir: Option<DataDir>,
     /// The hash of each entry with its age at `counted_s`, in order. It is `None` until the file has been read.
     ages: Option<Vec<(u64, u64)>>,
     counted_s: u64,
@@ -35,7 +34,7 @@ pub(super) struct Ages {
 
 impl Ages {
     pub(super) fn new(dir: Option<PathBuf>) -> Self {
-        Self { path: dir.map(|dir| dir.join(FILE)), ages: None, counted_s: 0, stored: (0, 0) }
+        Self { dir: dir.as_deref().map(DataDir::at), ages: None, counted_s: 0, stored: (0, 0) }
     }
 
     /// Counts on to the `run_time`, and returns the entries that are `days` old. This visits the whole history.
@@ -46,7 +45,7 @@ impl Ages {
         days: u64,
     ) -> Vec<(Key, u64)> {
         let known = self.ages.take().unwrap_or_else(|| {
-            let stored = self.path.as_deref().map(read).unwrap_or_default();
+            let stored = self.dir.as_ref().map(read).unwrap_or_default();
             self.stored.1 = stored.len();
             stored
         });
@@ -72,7 +71,7 @@ impl Ages {
     }
 
     pub(super) fn store_if_due(&mut self) {
-        let (Some(path), Some(ages), (stored_s, stored)) = (&self.path, &self.ages, self.stored) else { return };
+        let (Some(dir), Some(ages), (stored_s, stored)) = (&self.dir, &self.ages, self.stored) else { return };
         let aged = ages.iter().filter(|(_, age_s)| *age_s > 0).count();
         // The first write of a run doesn't wait, or a node that restarts often would keep its history for ever.
         let shortest_s = if aged == stored && stored_s > 0 { REST_PAUSE_S } else { 1 };
@@ -83,17 +82,19 @@ impl Ages {
         let mut bytes: Vec<u8> =
             ages.iter().flat_map(|(hash, age_s)| [*hash, *age_s]).flat_map(u64::to_le_bytes).collect();
         bytes.extend(crc32fast::hash(&bytes).to_le_bytes());
-        match replace_file(path, |file| file.write_all(&bytes)) {
+        match dir.replace(HISTORY_AGES, |file| file.write_all(&bytes)) {
             Ok(()) => self.stored = (self.counted_s, aged),
-            Err(error) => tracing::warn!(%error, "{FILE} can't be written, so a restart keeps the history longer"),
+            Err(error) => {
+                tracing::warn!(%error, "{HISTORY_AGES} can't be written, so a restart keeps the history longer")
+            }
         }
     }
 }
 
-fn read(path: &Path) -> Vec<(u64, u64)> {
-    let read = fs::read(path).and_then(|bytes| decode(&bytes).ok_or_else(|| ErrorKind::InvalidData.into()));
+fn read(dir: &DataDir) -> Vec<(u64, u64)> {
+    let read = dir.read(HISTORY_AGES).and_then(|bytes| decode(&bytes).ok_or_else(|| ErrorKind::InvalidData.into()));
     if let Some(error) = read.as_ref().err().filter(|error| error.kind() != ErrorKind::NotFound) {
-        tracing::warn!(%error, "{FILE} can't be read, so the retention of the history begins anew");
+        tracing::warn!(%error, "{HISTORY_AGES} can't be read, so the retention of the history begins anew");
     }
     read.unwrap_or_default()
 }
@@ -118,7 +119,7 @@ mod tests {
             let entries = [0, 40].into_iter().filter_map(|since| Some((since, minute.checked_sub(since)? * 60)));
             ages.ages = Some(entries.collect());
             ages.store_if_due();
-            fs::remove_file(folder.path().join(FILE)).is_ok()
+            std::fs::remove_file(folder.path().join(HISTORY_AGES)).is_ok()
         };
         assert_eq!((0..80).filter(is_written).collect::<Vec<_>>(), [1, 31, 41, 71]);
     }

@@ -13,21 +13,9 @@ use parking_lot::Mutex;
 
 use super::covering;
 use crate::os::files::AtOffset;
-use crate::store::datadir::{KEY_FILE, replace_file};
-use crate::store::raft_log::snapshot::SNAPSHOT;
-use crate::store::wal::CONFIGURATIONS_MARK;
+use crate::store::datadir::layout::{Name, TABLE};
+use crate::store::datadir::replace_file;
 
-/// The journal and the series of the backups are missing here, because their own threads write them anew.
-const NAMES: [&str; 8] = [
-    KEY_FILE,
-    CONFIGURATIONS_MARK,
-    SNAPSHOT,
-    "token.loans",
-    "member-levels.json",
-    "members.last",
-    "history.ages",
-    "migrated.json",
-];
 const PIECE_BYTES: usize = 64 << 10;
 
 /// The companions of one log, by their paths.
@@ -37,7 +25,7 @@ pub(super) struct Companions(Mutex<BTreeMap<PathBuf, Arc<File>>>);
 impl Companions {
     /// Opens the companions that are in `dir` now.
     pub(super) fn open_all(&self, dir: &Path) {
-        NAMES.iter().for_each(|name| self.open(dir.join(name)));
+        names().for_each(|name| self.open(dir.join(name)));
     }
 
     fn open(&self, path: PathBuf) {
@@ -58,6 +46,10 @@ impl Companions {
     }
 }
 
+fn names() -> impl Iterator<Item = &'static Name> {
+    TABLE.iter().filter(|kind| kind.is_put_back).map(|kind| kind.name)
+}
+
 fn copy(file: &File, to: &mut impl Write) -> io::Result<()> {
     let (mut piece, mut at) = (vec![0; PIECE_BYTES], 0);
     loop {
@@ -69,16 +61,16 @@ fn copy(file: &File, to: &mut impl Write) -> io::Result<()> {
 }
 
 /// Notes that the node has written or removed the file at `path`, which may be a companion.
-pub(crate) fn note_file(path: &Path) {
+pub(in crate::store::datadir) fn note_file(path: &Path) {
     for fence in covering(path) {
-        if NAMES.iter().any(|name| fence.folder.path().join(name) == path) {
+        if names().any(|name| fence.folder.path().join(name) == path) {
             fence.companions.open(path.to_owned());
         }
     }
 }
 
 /// Returns the content of the node's own companion at `path`, wherever that path leads now.
-pub(crate) fn read_own(path: &Path) -> io::Result<Option<Vec<u8>>> {
+pub(in crate::store::datadir) fn read_own(path: &Path) -> io::Result<Option<Vec<u8>>> {
     let file = covering(path).iter().find_map(|fence| fence.companions.0.lock().get(path).cloned());
     let mut bytes = Vec::new();
     file.map(|file| copy(&file, &mut bytes).map(|()| bytes)).transpose()

@@ -1,15 +1,13 @@
 //! Writes the file of a snapshot piece by piece, whether this node makes the snapshot or receives it.
 
-use std::fs::File;
 use std::io;
 use std::time::Instant;
 
-use super::{Body, Medium, SNAPSHOT, SnapshotStore, UNFINISHED, VERSION, remove_unfinished, rest_after};
+use super::{Body, Medium, SnapshotStore, VERSION, remove_unfinished, rest_after};
 use crate::os::files::AtOffset;
-use crate::os::names;
 use crate::os::rights::WithMode;
-use crate::os::sync::{sync_content, sync_file, sync_folder};
-use crate::store::datadir::fence;
+use crate::os::sync::{sync_content, sync_file};
+use crate::store::datadir::layout::{DRAFT, SNAPSHOT};
 use crate::store::wal::free_bytes;
 
 /// The file is synced after this many bytes, because one large sync would hold up the syncs of registrations.
@@ -33,10 +31,10 @@ impl SnapshotStore {
         let (checksum, unsynced) = (crc32fast::Hasher::new(), (0, Instant::now()));
         let mut draft = Draft { store: self.clone(), head: head.to_vec(), body: Body::default(), checksum, unsynced };
         if let Self::Folder(dir) = self {
-            fence::check(dir)?;
             remove_unfinished(dir);
-            let file =
-                File::options().read(true).write(true).create_new(true).with_mode(0o600).open(dir.join(UNFINISHED))?;
+            let file = dir.open(&DRAFT.with(SNAPSHOT), |options| {
+                options.read(true).write(true).create_new(true).with_mode(0o600)
+            })?;
             draft.body = Body::of(file)?;
             draft.append(&[&[VERSION][..], &(head.len() as u64).to_be_bytes(), head].concat())?;
             draft.body.start = std::mem::take(&mut draft.body.size);
@@ -54,7 +52,7 @@ impl Draft {
     /// Returns the free bytes of the disk, unless they are unknown or there is no disk.
     pub(crate) fn free_bytes(&self) -> Option<u64> {
         match &self.store {
-            SnapshotStore::Folder(dir) => free_bytes(dir).ok(),
+            SnapshotStore::Folder(dir) => free_bytes(dir.path()).ok(),
             SnapshotStore::Memory(_) => None,
         }
     }
@@ -81,7 +79,7 @@ impl Draft {
     /// Replaces the stored snapshot durably, and returns the new body.
     pub(crate) fn finish(mut self) -> io::Result<Body> {
         if let SnapshotStore::Folder(dir) = &self.store {
-            fence::check(dir)?;
+            dir.check()?;
         }
         let body = self.body.clone();
         if let Medium::File(file) = &body.medium {
@@ -92,10 +90,8 @@ impl Draft {
         match &self.store {
             SnapshotStore::Memory(kept) => *kept.lock() = Some((std::mem::take(&mut self.head), body.clone())),
             SnapshotStore::Folder(dir) => {
-                fence::check(dir)?;
-                names::rename(&dir.join(UNFINISHED), &dir.join(SNAPSHOT))?;
-                fence::note_file(&dir.join(SNAPSHOT));
-                sync_folder(dir)?;
+                dir.rename(&DRAFT.with(SNAPSHOT), SNAPSHOT)?;
+                dir.sync()?;
             }
         }
         Ok(body)

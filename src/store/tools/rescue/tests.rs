@@ -6,6 +6,8 @@ use tempfile::TempDir;
 use super::*;
 use crate::model::Row;
 use crate::model::fixtures::role_row;
+use crate::store::datadir::DataDir;
+use crate::store::datadir::layout::RAFT_LOG;
 use crate::store::datadir::tail::Checkpoint;
 use crate::store::raft_log::{Content, RaftLogUpdate, Snapshot};
 use crate::store::tests::{image, job};
@@ -31,7 +33,7 @@ fn member() -> TempDir {
         store.disk.as_mut().unwrap().log.fail();
         store.tick(9_000, || 50).unwrap();
     }
-    let mut raft_log = RaftLog::open(&data.join(RAFT_LOG_FOLDER), Durability::Synced, 0).unwrap();
+    let mut raft_log = RaftLog::open(&data.join(RAFT_LOG), Durability::Synced, 0).unwrap();
     let put = (0..9).map(|index| (index, vec![1; 1_000].into())).collect();
     raft_log.write(RaftLogUpdate { put, records: vec![("vote", [7].into())], remove: None }).unwrap();
     raft_log.write(RaftLogUpdate { remove: Some((0, 5)), ..RaftLogUpdate::default() }).unwrap();
@@ -43,7 +45,7 @@ fn member() -> TempDir {
 
 /// Returns everything that a rescue must keep.
 fn content(data: &Path) -> (Vec<Row>, [u64; 3], Content, Vec<u8>) {
-    let (store, raft_log) = (reading::read(&job(data)).unwrap(), data.join(RAFT_LOG_FOLDER));
+    let (store, raft_log) = (reading::read(&job(data)).unwrap(), data.join(RAFT_LOG));
     assert!(store.found.damage.is_empty(), "{:?}", store.found.damage);
     assert!(wal::read(&DataDir::at(&raft_log), &mut |_, _| Ok(())).unwrap().damage.is_empty());
     let Checkpoint { alive_ms, complete_ms, ahead_ms, .. } = store.found.checkpoint.unwrap();
