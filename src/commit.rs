@@ -84,7 +84,7 @@ use crate::registry::{Change, Registry, RowCursor};
 /// Counters of reads and writes on disk.
 pub use crate::store::StoreStats;
 use crate::store::budget::DiskBudget;
-use crate::store::{self, Ending, Progress, RestoreReport, Store};
+use crate::store::{self, Ending, Progress, RestoreReport, Store, StoreError};
 use answers::Waiter;
 pub(crate) use answers::take_outcomes_together;
 pub(crate) use author::Author;
@@ -541,11 +541,11 @@ impl Committer {
             Ok(())
         } else {
             batch.append_to(&mut self.store).map_err(|error| match error {
-                Error::Storage(reason) => {
-                    self.note_failure(&reason);
+                StoreError::TooLarge(_) => error.into_error(),
+                _ => {
+                    self.note_failure(&error);
                     self.refusal()
                 }
-                other => other,
             })
         };
         // A member that can't store refuses everything, so that its clients go to another one.

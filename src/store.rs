@@ -31,9 +31,11 @@ mod alive;
 pub(crate) mod budget;
 pub mod codec;
 pub(crate) mod datadir;
+mod error;
 mod format1;
 mod options;
 pub(crate) mod raft_log;
+mod released;
 mod report;
 mod targets;
 #[cfg(test)]
@@ -71,6 +73,7 @@ pub use codec::check_size;
 pub(crate) use datadir::lock::is_locked;
 pub use datadir::replace_file;
 pub(crate) use datadir::utc;
+pub(crate) use error::StoreError;
 pub use options::{COMPACT_FACTOR, COMPACT_MIN_BYTES, Durability, INTERVAL_MS, Options};
 pub use report::{Progress, StoreStats};
 pub(crate) use wal::of_later_level;
@@ -248,8 +251,11 @@ impl Store {
     /// They are removed, or renamed if they are damaged. Returns the path of the first renamed folder.
     ///
     /// # Errors
-    /// [`Error::Storage`] when the disk still can't be written. Stored and waiting rows are kept for the next attempt.
-    pub fn start_generation(&mut self, rows: &mut dyn Iterator<Item = Row>) -> Result<Option<PathBuf>> {
+    /// This fails when the disk still can't be written. Stored and waiting rows are kept for the next attempt.
+    pub(crate) fn try_start_generation(
+        &mut self,
+        rows: &mut dyn Iterator<Item = Row>,
+    ) -> Result<Option<PathBuf>, StoreError> {
         let Some(disk) = &mut self.disk else { return Ok(None) };
         disk.compactor.interrupt();
         let is_recovery = !disk.log.is_writable() && self.stats.failures.load(Relaxed) > 0;
@@ -260,7 +266,7 @@ impl Store {
         if started.is_ok() && is_recovery {
             StoreStats::add(&self.stats.rebuilds, 1);
         }
-        started.map_err(Error::Storage)
+        started
     }
 
     /// Replaces the whole content of the store by `rows`, and returns when all of them are on disk. Only command-line
@@ -277,12 +283,12 @@ impl Store {
     /// waited in memory until now. Returns when the batch is as durable as the configured [`Durability`] promises.
     ///
     /// # Errors
-    /// - [`Error::Limit`] when a row is too large. Nothing is stored, and the store remains usable.
-    /// - [`Error::Storage`] when this write or an earlier one has failed. `rows` are discarded.
-    pub fn append<'r>(&mut self, rows: impl IntoIterator<Item = &'r Row>) -> Result<()> {
+    /// - [`StoreError::TooLarge`] when a row is too large. Nothing is stored, and the store remains usable.
+    /// - Any other error when this write or an earlier one has failed. `rows` are discarded.
+    pub(crate) fn try_append<'r>(&mut self, rows: impl IntoIterator<Item = &'r Row>) -> Result<(), StoreError> {
         let Some(disk) = &mut self.disk else { return Ok(()) };
         if !disk.log.is_writable() {
-            return Err(Error::Storage("an earlier write has failed".to_owned()));
+            return Err("an earlier write has failed".into());
         }
         let (savepoint, totals) = (disk.pending.savepoint(), disk.totals);
         disk.add_pending(rows)?;
@@ -301,11 +307,10 @@ impl Store {
             Durability::Written | Durability::Off => WriteLevel::Recorded,
             Durability::Synced => WriteLevel::Synced,
         };
-        disk.write(level, &self.stats).map_err(|reason| {
+        disk.write(level, &self.stats).inspect_err(|_| {
             disk.pending.roll_back(savepoint);
             disk.totals = totals;
             StoreStats::add(&self.stats.failures, 1);
-            Error::Storage(reason)
         })?;
         if level == WriteLevel::Synced {
             disk.log.prepare_for_more(added as u64);
@@ -368,8 +373,8 @@ impl Store {
     /// thread that writes to the store, calls this at least every 100 ms.
     ///
     /// # Errors
-    /// [`Error::Storage`] when the store fails during this call. A store that had already failed returns `Ok`.
-    pub fn tick(&mut self, wall_now_ms: u64, rows: impl Fn() -> u64) -> Result<()> {
+    /// This fails when the store fails during this call. A store that had already failed returns `Ok`.
+    pub(crate) fn try_tick(&mut self, wall_now_ms: u64, rows: impl Fn() -> u64) -> Result<(), StoreError> {
         let Some(disk) = &mut self.disk else { return Ok(()) };
         disk.wall_now_ms = wall_now_ms;
         let done = if disk.log.is_writable() { disk.write_due(&self.options, &self.stats) } else { Ok(()) };
@@ -385,9 +390,8 @@ impl Store {
                 self.stats.row_bytes.store(disk.totals.row_bytes(), Relaxed);
             }
         }
-        done.map_err(|reason| {
+        done.inspect_err(|_| {
             StoreStats::add(&self.stats.failures, 1);
-            Error::Storage(reason)
         })
     }
 
@@ -402,7 +406,7 @@ impl Store {
         disk.log.note_alive(rows, disk.totals.rows, wall_now_ms, written.is_ok());
         disk.log.sync_checkpoint();
         disk.log.make_way();
-        written.map_err(Error::Storage)
+        written.map_err(StoreError::into_error)
     }
 
     /// Returns the counters of this store, such as the number of failed writes. Any thread may read them.
@@ -435,7 +439,7 @@ impl Disk {
     }
 
     /// Writes all rows that wait in memory. Returns when they are stored as safely as `level` demands.
-    fn write(&mut self, level: WriteLevel, stats: &StoreStats) -> Result<(), String> {
+    fn write(&mut self, level: WriteLevel, stats: &StoreStats) -> Result<(), StoreError> {
         let rows = self.pending.rows() as u64;
         let started = Instant::now();
         self.is_buffering = false;
@@ -459,7 +463,7 @@ impl Disk {
 
     /// Writes the rows that wait in memory if it is time to do so. If a compaction has copied all valid rows to a new
     /// file and verified the copy, the older files are removed.
-    fn write_due(&mut self, options: &Options, stats: &StoreStats) -> Result<(), String> {
+    fn write_due(&mut self, options: &Options, stats: &StoreStats) -> Result<(), StoreError> {
         if options.sync_period_ms().is_some_and(|period_ms| has_passed(self.last_sync_ms, period_ms, self.wall_now_ms))
         {
             self.last_sync_ms = self.wall_now_ms;
@@ -481,7 +485,7 @@ impl Disk {
     /// Fills the new folder of the log. Rows that still wait in memory are written first. If the older folders are
     /// damaged or may lack data, all `rows` of the node are written too. In this case, the older folders are no longer
     /// needed. They are removed, or renamed if they are damaged. Returns the path of the first renamed folder.
-    fn fill_generation(&mut self, rows: &mut dyn Iterator<Item = Row>) -> Result<Option<PathBuf>, String> {
+    fn fill_generation(&mut self, rows: &mut dyn Iterator<Item = Row>) -> Result<Option<PathBuf>, StoreError> {
         self.log.append(self.pending.batches())?;
         let mut moved_aside = Vec::new();
         if self.log.needs_copy() {

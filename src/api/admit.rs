@@ -16,7 +16,7 @@ use crate::auth::access::{Access, Action, Names, Refusal, Target};
 use crate::auth::token::TokenError;
 use crate::auth::{Area, Login};
 use crate::commit::Author;
-use crate::error::Error;
+use crate::error::{self, Error};
 use crate::model::configuration::Signature;
 use crate::model::fact::Stamp;
 use crate::model::settings::Switches;
@@ -267,18 +267,12 @@ impl Denial {
     }
 }
 
-/// Returns the right that is lacking, if `error` was made from such a denial.
-pub(crate) fn needed_right(error: &Error) -> Option<&str> {
-    let Error::Denied(text) = error else { return None };
-    text.strip_prefix(FORBIDDEN)?.strip_suffix(" is needed").map(str::trim_start)
-}
-
 impl From<Denial> for Error {
     fn from(denial: Denial) -> Self {
         let message = denial.message();
         match denial {
             Denial::Closed(_) | Denial::Unfit(_) => Error::Unavailable(message),
-            Denial::Rights(Refusal::Forbidden(needed)) => Error::Denied(format!("{message} {needed} is needed")),
+            Denial::Rights(Refusal::Forbidden(needed)) => error::Refusal::MissingRight.about(&needed),
             _ => Error::Denied(message),
         }
     }

@@ -12,7 +12,7 @@ use super::configurations::publish::{self, Publication, Publisher};
 use super::instances::{self, Dialect, Request, lists};
 use super::survey::{self, Question};
 use super::{Admitted, App};
-use crate::error::{Error, Result};
+use crate::error::{Error, Refusal, Result};
 use crate::model::command::{Command, Patch};
 use crate::model::configuration::{Condition, Key, Kind};
 use crate::model::lifetime::Lifetime;
@@ -20,8 +20,6 @@ use crate::model::{
     DEFAULT_CLUSTER, DEFAULT_GROUP, DEFAULT_NAMESPACE, GROUP_SEPARATOR, InstanceKey, Metadata, ServiceKey,
 };
 
-/// The reason for which a hold refuses a registration.
-pub(crate) const HELD: &str = "the test that owns this node holds registrations back until `heal`";
 /// The journal and the history show this user for the owner's changes.
 const AUTHOR: &str = "nacre --owned";
 const ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
@@ -82,7 +80,7 @@ pub(crate) struct Found {
 
 /// Fails while the owner has registrations refused.
 pub(super) fn check_hold(app: &App) -> Result<()> {
-    if app.state().faults.holds() { Err(Error::Unavailable(HELD.into())) } else { Ok(()) }
+    if app.state().faults.holds() { Err(Refusal::Held.about("")) } else { Ok(()) }
 }
 
 fn admitted() -> Admitted {

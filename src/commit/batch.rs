@@ -18,7 +18,7 @@ use crate::model::Row;
 use crate::model::command::{Cause, Command, Outcome, SwitchChange};
 use crate::model::settings::{Setting, SettingKey};
 use crate::registry::{Change, Registry};
-use crate::store::Store;
+use crate::store::{Store, StoreError};
 
 /// A group of commands that are written to disk together. It is already known which rows they write, but the rows are
 /// not stored yet.
@@ -221,9 +221,9 @@ impl Batch {
     /// Writes the rows of the batch to disk. If all rows are subscriptions, they are only queued for the next write,
     /// because nobody waits for them. If a subscription gets lost in a power cut, its client subscribes again within
     /// seconds.
-    pub(super) fn append_to(&self, store: &mut Store) -> Result<()> {
+    pub(super) fn append_to(&self, store: &mut Store) -> Result<(), StoreError> {
         let can_wait = self.rows().all(|row| matches!(row, Row::Subscription(..)));
-        if can_wait { store.append_later(self.rows()) } else { store.append(self.rows()) }
+        if can_wait { Ok(store.append_later(self.rows())?) } else { store.try_append(self.rows()) }
     }
 
     /// Applies the batch to the registry, and counts the results of the commands in `status`.

@@ -13,7 +13,7 @@ use crate::model::configuration::{Record, RecordKey};
 use crate::model::{Instance, Row, format};
 use crate::registry::{Registry, Service, Slot};
 use crate::store::datadir::DataDir;
-use crate::store::{self, Durability, Progress, RestoreReport, Store};
+use crate::store::{self, Durability, Progress, RestoreReport, Store, StoreError};
 pub(super) use presumptions::Presumptions;
 pub(super) use unhealthy::Unhealthy;
 
@@ -30,7 +30,7 @@ pub(super) struct Restored {
     pub(super) report: RestoreReport,
     /// The reason why writing to the store fails, or `None` if writing works. The node starts in any case, with the
     /// data that it has read.
-    pub(super) failure: Option<String>,
+    pub(super) failure: Option<StoreError>,
     pub(super) time: ClusterTime,
     pub(super) presumptions: Presumptions,
 }
@@ -93,16 +93,16 @@ pub(super) fn restore(
         store.append_later([&doubt])?;
         registry.apply(doubt, now_ms, false);
     }
-    let failure = match store.start_generation(&mut registry.rows()) {
+    let failure = match store.try_start_generation(&mut registry.rows()) {
         Ok(moved_aside) => {
             report.moved_aside = moved_aside;
             None
         }
-        Err(error) => Some(error.message().to_owned()),
+        Err(error) => Some(error),
     };
     if ephemeral == Ephemeral::Forget {
         forget::run(registry, &mut store, &mut report, now_ms).map_err(|error| {
-            Error::Setup(format!("--forget-instances: {}", failure.as_deref().unwrap_or(error.message())))
+            Error::Setup(format!("--forget-instances: {}", failure.clone().unwrap_or(error.into())))
         })?;
     }
     Ok(Restored { store, report, failure, time, presumptions })

@@ -1,12 +1,12 @@
-//! Looks after the store between two batches: compacts it, measures its room, and replaces it after a failure.
+//! Looks after the store between two batches: compacts it, measures its disk, and replaces it after a failure.
 
 use std::time::{Duration, Instant};
 
 use super::{Committer, wall_now_ms};
-use crate::error::Result;
 use crate::model::Row;
 use crate::registry::RowCursor;
-use crate::store::budget::{self, Bound, Live, strain};
+use crate::store::StoreError;
+use crate::store::budget::{Bound, Live, strain};
 
 /// Interval at which the committer looks after the store.
 const HOUSEKEEPING: Duration = Duration::from_millis(100);
@@ -39,8 +39,8 @@ impl Committer {
         }
     }
 
-    pub(super) fn note_failure(&mut self, reason: &str) {
-        let reason = budget::with_advice(reason);
+    pub(super) fn note_failure(&mut self, error: &StoreError) {
+        let reason = error.with_advice();
         tracing::error!(reason, "the store has failed and takes no writes until it is replaced");
         self.status.set_failure(Some(&reason));
         self.status.count_failure();
@@ -67,7 +67,7 @@ impl Committer {
         let rows = || self.registry.row_count() as u64;
         self.time.keep_up();
         self.store.note_ahead(self.time.ahead_ms());
-        let ticked = self.store.tick(wall_now_ms(), rows);
+        let ticked = self.store.try_tick(wall_now_ms(), rows);
         self.feed.iter().for_each(|feed| feed.note_alive(self.store.noted_ms()));
         self.presumptions.look_after(&self.registry, &mut self.store, now);
         let is_compaction_due = self.measure();
@@ -77,7 +77,7 @@ impl Committer {
             None => ticked.and_then(|()| self.compact(is_compaction_due)),
         };
         if let Err(error) = done {
-            self.note_failure(error.message());
+            self.note_failure(&error);
         }
     }
 
@@ -87,7 +87,7 @@ impl Committer {
         // Writing a large registry takes long. Count each row as progress, because otherwise this thread would seem to
         // hang.
         let mut rows = self.registry.rows().inspect(|_| self.status.count_turn());
-        match self.store.start_generation(&mut rows) {
+        match self.store.try_start_generation(&mut rows) {
             Ok(_) => {
                 tracing::warn!(
                     instances = self.registry.instance_count(),
@@ -100,14 +100,14 @@ impl Committer {
             }
             Err(error) => {
                 tracing::warn!(%error, "the failed store could not be replaced yet");
-                self.status.set_failure(Some(&budget::with_advice(error.message())));
+                self.status.set_failure(Some(&error.with_advice()));
                 let pause = (pause * 2).min(RETRY_PAUSE.1);
                 self.retry = Some((Instant::now() + pause, pause));
             }
         }
     }
 
-    /// Lets the store measure its room, if it is time for that. Returns whether a compaction should begin.
+    /// Lets the store measure its disk, if it is time for that. Returns whether a compaction should begin.
     fn measure(&mut self) -> bool {
         if !self.store.is_check_due() {
             return false;
@@ -123,12 +123,12 @@ impl Committer {
     }
 
     /// Copies some more rows if a compaction is running or `is_due`.
-    fn compact(&mut self, is_due: bool) -> Result<()> {
+    fn compact(&mut self, is_due: bool) -> Result<(), StoreError> {
         if is_due {
             self.compaction = Some(RowCursor::start(&self.registry));
         }
         let Some(place) = &mut self.compaction else { return Ok(()) };
-        if self.store.compact(&mut place.rows(&self.registry))? {
+        if self.store.try_compact(&mut place.rows(&self.registry))? {
             self.compaction = None;
         }
         Ok(())

@@ -13,7 +13,8 @@ use super::Inner;
 use super::snapshot::Snapshots;
 use super::types::{Fault, write_fault};
 use crate::model::format::{self, Level};
-use crate::store::budget::{self, DiskBudget};
+use crate::store::StoreError;
+use crate::store::budget::DiskBudget;
 use crate::store::raft_log::{Content, RaftLog, RaftLogUpdate};
 
 /// Operators filter by this released target.
@@ -85,7 +86,7 @@ impl AsyncRaftLog {
     pub(super) async fn write_at(&self, level: Level, writing: RaftLogUpdate) -> Result<(), Fault> {
         let write = move |raft_log: &mut RaftLog| {
             raft_log.raise_level(level);
-            raft_log.write(writing)
+            raft_log.try_write(writing)
         };
         self.with_healing(write).await
     }
@@ -93,10 +94,10 @@ impl AsyncRaftLog {
     /// Runs `work`. If that fails, writes the whole log anew until it succeeds.
     async fn with_healing(
         &self,
-        work: impl FnOnce(&mut RaftLog) -> Result<(), String> + Send + 'static,
+        work: impl FnOnce(&mut RaftLog) -> Result<(), StoreError> + Send + 'static,
     ) -> Result<(), Fault> {
         let Err(reason) = self.with(work).await? else { return Ok(()) };
-        let reason = budget::with_advice(&reason);
+        let reason = reason.with_advice();
         *self.failure.lock() = Some(reason.as_str().into());
         tracing::error!(target: LOG, reason, "can't write the Raft log; this node takes no part in its group until that works");
         let mut pause = HEAL_BACKOFF.0;

@@ -1,7 +1,9 @@
-//! Names the refusals for which the newer APIs of Nacos have codes of their own.
+//! Names the refusals that callers tell apart, such as those for which the newer APIs of Nacos have codes of their own.
 //!
 //! A refusal travels as an [`Error`] with the class and the text of Nacos 1.4. Programs match on that class, and members
 //! of format level 2 exchange nothing else. One table makes these errors and recognizes them again.
+
+use std::mem::discriminant;
 
 use super::Error;
 
@@ -26,12 +28,16 @@ pub(crate) enum Refusal {
     UnknownVariant,
     /// The file in which an archive describes its configurations can't be read.
     Manifest,
+    /// The user lacks the right that is the subject.
+    MissingRight,
+    /// The test that owns the node has registrations refused.
+    Held,
 }
 
 /// A refusal, the class of its error, and the texts before and after the subject.
 type Form = (Refusal, fn(String) -> Error, &'static str, &'static str);
 
-const FORMS: [Form; 14] = [
+const FORMS: [Form; 16] = [
     (Refusal::Weight, Error::Refused, "instance format invalid: The weights range from ", ""),
     (Refusal::Metadata, Error::Refused, "metadata format incorrect:", ""),
     (Refusal::UnknownInstance, Error::Input, "instance not found", ""),
@@ -46,6 +52,8 @@ const FORMS: [Form; 14] = [
     (Refusal::TooManyVariants, Error::Input, "a configuration may have ", " variants; end or promote one first"),
     (Refusal::UnknownVariant, Error::Input, "the configuration has no variant ", ""),
     (Refusal::Manifest, Error::Input, "the metadata of the archive are invalid: ", ""),
+    (Refusal::MissingRight, Error::Denied, "authorization failed! ", " is needed"),
+    (Refusal::Held, Error::Unavailable, "the test that owns this node holds registrations back until `heal`", ""),
 ];
 
 impl Refusal {
@@ -64,9 +72,12 @@ impl Refusal {
 
     /// Like [`of`](Self::of), and also returns the subject.
     pub(crate) fn with_subject(error: &Error) -> Option<(Self, &str)> {
-        let text = error.is_refusal().then(|| error.message())?;
+        let text = error.message();
+        let is_like =
+            |other: Error| discriminant(&other) == discriminant(error) || (other.is_refusal() && error.is_refusal());
         FORMS
             .iter()
+            .filter(|(_, class, ..)| is_like(class(String::new())))
             .find_map(|(refusal, _, before, after)| Some((*refusal, text.strip_prefix(before)?.strip_suffix(after)?)))
     }
 }
@@ -78,6 +89,7 @@ mod tests {
     #[test]
     fn a_subject_cannot_disguise_a_refusal() {
         for (refusal, ..) in FORMS {
+            assert_eq!(Refusal::of(&Error::Storage(refusal.about("x").to_string())), None);
             for (other, ..) in FORMS {
                 assert_eq!(Refusal::of(&refusal.about(other.about("x").message())), Some(refusal));
             }

@@ -72,11 +72,12 @@ pub(super) fn known_kind(kind: &str) -> Option<&'static str> {
 pub(super) struct Refusal {
     code: u16,
     message: String,
+    cause: Option<error::Refusal>,
 }
 
 impl Refusal {
     pub(super) fn new(code: u16, message: &str) -> Self {
-        Self { code, message: message.to_owned() }
+        Self { code, message: message.to_owned(), cause: None }
     }
 
     /// The node can't answer yet. Clients try another node or ask again.
@@ -113,7 +114,7 @@ impl Refusal {
             WATCH_SERVICES | WATCH_CONFIGURATIONS => self.code != 301,
             // A hold must let subscribers in. After an `ErrorResponse`, the Python client takes its connection for
             // broken, and doesn't repeat its subscriptions.
-            _ if self.message == api::owner::HELD => true,
+            _ if self.cause == Some(error::Refusal::Held) => true,
             // A Java client logs in again after a denial, but only if the answer has the type that it expects.
             _ => self.code == DENIED,
         };
@@ -127,14 +128,15 @@ impl Refusal {
 
 impl From<Error> for Refusal {
     fn from(error: Error) -> Self {
+        let cause = error::Refusal::of(&error);
         let code = match &error {
-            _ if error::Refusal::of(&error) == Some(error::Refusal::Conflict) => FAILED,
+            _ if cause == Some(error::Refusal::Conflict) => FAILED,
             Error::Input(_) | Error::Refused(_) => 400,
             Error::Denied(_) => DENIED,
             Error::Limit(_) => 503,
             Error::Storage(_) | Error::Unavailable(_) | Error::Undecided(_) | Error::Setup(_) => FAILED,
         };
-        Self::new(code, error.message())
+        Self { cause, ..Self::new(code, error.message()) }
     }
 }
 

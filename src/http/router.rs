@@ -34,7 +34,7 @@ use super::reply::{Failure, Reply};
 use super::routes::{self, Route, left_out};
 use super::sources::Sources;
 use super::{auth, availability, cors, discovery, forward, like_2};
-use crate::api::admit::{Admitted, FORBIDDEN, needed_right};
+use crate::api::admit::{Admitted, FORBIDDEN};
 use crate::api::answered::Counter;
 use crate::api::current::Standing;
 use crate::api::state::SLOW_ANSWERS_WAITING;
@@ -42,7 +42,7 @@ use crate::api::{self, App, forwarding};
 use crate::auth::access::{Access, PEER};
 #[doc(hidden)]
 pub use crate::console::routes::traffic;
-use crate::error::{Error, Result};
+use crate::error::{Error, Refusal, Result};
 use crate::model::settings::Switches;
 use crate::net::conn::Conn;
 use crate::net::work_queue::{WorkQueue, spare_threads};
@@ -292,7 +292,7 @@ impl Router {
             (Err(Error::Storage(_) | Error::Limit(_) | Error::Unavailable(_)), Some(_)) => {
                 Reply::misdirected(conn.peer().ip(), head.uri.path())
             }
-            (Err(ref error), _) if let Some(needed) = needed_right(error) => {
+            (Err(ref error), _) if let Some((Refusal::MissingRight, needed)) = Refusal::with_subject(error) => {
                 Reply::forbidden(FORBIDDEN, head.uri.path()).naming_needed_right(needed)
             }
             (Err(error), _) if route.is_wrapped => {

@@ -208,31 +208,9 @@ impl Survey {
     }
 }
 
-/// Whether a write has failed because the disk is full, or the quota of the file system is used up. sled passes some
-/// errors of the system on as text only.
-pub(super) fn is_lack_of_space(reason: &str) -> bool {
-    let reason = reason.to_lowercase();
-    reason.contains("no space left") || reason.contains("quota exceeded")
-}
-
-/// Adds the way out to the reason of a failed write, if the disk is full.
+/// Adds the ways out to a `reason` that is a lack of space.
 pub(crate) fn with_advice(reason: &str) -> String {
-    if !is_lack_of_space(reason) {
-        return reason.to_owned();
-    }
     format!(
         "{reason}; free some space, make the disk larger, or stop the node and run `nacre store compact DATA --scratch FOLDER`"
     )
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_a_full_disk_gets_the_advice() {
-        assert!(with_advice("IO error: No space left on device (os error 28)").contains("--scratch"));
-        assert!(with_advice("Disk quota exceeded (os error 122)").contains("--scratch"));
-        assert_eq!(with_advice("sync failed"), "sync failed");
-    }
 }

@@ -8,6 +8,7 @@ use bincode::Options;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use super::StoreError;
 use crate::error::{Error, Result};
 use crate::model::format;
 use crate::model::{MAX_ROW_BYTES, Row};
@@ -20,9 +21,6 @@ const VERSION_BYTES: usize = 19;
 /// A tombstone is a row that remembers a removed instance. It takes this many bytes in addition to the key and the
 /// version of the instance.
 const TOMBSTONE_BYTES: u64 = 15;
-
-/// The reason why a row of a later format level can't be decoded. All other reasons mean that the row is damaged.
-pub(super) const UNKNOWN_KIND: &str = "a row has an unknown kind";
 
 fn format() -> impl Options {
     bincode::DefaultOptions::new().reject_trailing_bytes()
@@ -67,12 +65,12 @@ pub(super) struct Encoded<'b> {
 }
 
 impl Encoded<'_> {
-    /// Decodes the row. If that fails, the error text gives the reason.
-    pub(super) fn decode(self) -> Result<Row, String> {
+    /// Decodes the row.
+    pub(super) fn decode(self) -> Result<Row, StoreError> {
         format().deserialize(self.row).map_err(|error| match *error {
             // serde has no type for this error, only a text.
-            bincode::ErrorKind::Custom(text) if text.contains("variant index") => UNKNOWN_KIND.to_owned(),
-            other => format!("a row can't be decoded: {other}"),
+            bincode::ErrorKind::Custom(text) if text.contains("variant index") => StoreError::UnknownKind,
+            other => format!("a row can't be decoded: {other}").into(),
         })
     }
 }
@@ -96,7 +94,7 @@ pub(super) fn push(bytes: &mut Vec<u8>, row: &Row) -> Result<()> {
 }
 
 /// Decodes all rows in `bytes` and appends them to `rows`.
-pub(super) fn read(bytes: &[u8], rows: &mut Vec<Row>) -> Result<(), String> {
+pub(super) fn read(bytes: &[u8], rows: &mut Vec<Row>) -> Result<(), StoreError> {
     for row in split(bytes) {
         rows.push(row?.decode()?);
     }
@@ -104,24 +102,24 @@ pub(super) fn read(bytes: &[u8], rows: &mut Vec<Row>) -> Result<(), String> {
 }
 
 /// Decodes the complete rows at the beginning of `bytes`, which must be at least one. Also returns their size in bytes.
-pub(super) fn read_complete(bytes: &[u8]) -> Result<(Vec<Row>, usize), String> {
+pub(super) fn read_complete(bytes: &[u8]) -> Result<(Vec<Row>, usize), StoreError> {
     let (mut rows, mut rest) = (Vec::new(), bytes);
     while let Some((row, after)) = split_first(rest) {
         rows.push(row.decode()?);
         rest = after;
     }
-    if rows.is_empty() { Err("a row is cut off".to_owned()) } else { Ok((rows, bytes.len() - rest.len())) }
+    if rows.is_empty() { Err("a row is cut off".into()) } else { Ok((rows, bytes.len() - rest.len())) }
 }
 
 /// Splits `bytes` into encoded rows without decoding them. The iterator ends after the first error.
-pub(super) fn split(mut bytes: &[u8]) -> impl Iterator<Item = Result<Encoded<'_>, String>> {
+pub(super) fn split(mut bytes: &[u8]) -> impl Iterator<Item = Result<Encoded<'_>, StoreError>> {
     std::iter::from_fn(move || {
         if bytes.is_empty() {
             return None;
         }
         let first = split_first(bytes);
         bytes = first.map_or(&[], |(_, rest)| rest);
-        Some(first.map(|(row, _)| row).ok_or_else(|| "a row is cut off".to_owned()))
+        Some(first.map(|(row, _)| row).ok_or_else(|| "a row is cut off".into()))
     })
 }
 
@@ -182,7 +180,7 @@ pub fn unpack(bytes: &[u8]) -> Result<Vec<Row>> {
         )));
     }
     let mut rows = Vec::new();
-    read(body, &mut rows).map_err(Error::Storage)?;
+    read(body, &mut rows).map_err(StoreError::into_error)?;
     Ok(rows)
 }
 

@@ -28,8 +28,8 @@ use std::sync::OnceLock;
 
 use jiff::Timestamp;
 
-use super::targets;
-use crate::error::{Error, Result, with_remedy};
+use super::{StoreError, targets};
+use crate::error::with_remedy;
 use crate::os::names;
 use crate::os::rights::{self, WithMode};
 use crate::os::sync::{sync_file, sync_folder};
@@ -56,7 +56,7 @@ impl DataDir {
     }
 
     /// Creates the folder for the stored data if it doesn't exist, and closes it to other users.
-    pub(super) fn create(&self) -> Result<()> {
+    pub(super) fn create(&self) -> Result<(), StoreError> {
         let unusable = |error| unusable(&self.dir, &error);
         let is_new = !self.dir.exists();
         fs::create_dir_all(&self.dir).map_err(unusable)?;
@@ -183,9 +183,9 @@ impl DataDir {
     }
 }
 
-/// Returns the error that stops a start because of the data folder `dir`.
-pub(super) fn unusable(dir: &Path, error: &io::Error) -> Error {
-    Error::Setup(format!("the data folder {} can't be used: {}", dir.display(), explained(error, dir)))
+/// Describes why the data folder `dir` can't be used.
+pub(super) fn unusable(dir: &Path, error: &io::Error) -> StoreError {
+    StoreError::of_io(error, format!("the data folder {} can't be used: {}", dir.display(), explained(error, dir)))
 }
 
 /// Describes an `error` in the folder of a log. The remedy covers the whole data folder, unless others share that.

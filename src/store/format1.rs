@@ -21,12 +21,12 @@ use std::fs::{self, File};
 use std::io;
 use std::path::Path;
 
-use super::codec;
 use super::datadir::layout::DB_FILE;
 use super::datadir::tail::Checkpoint;
 use super::datadir::{Current, DataDir};
 use super::wal::WalReport;
 use super::wal::sled::read_pairs;
+use super::{StoreError, codec};
 use crate::error::{Error, Result};
 use crate::model::Row;
 
@@ -39,7 +39,7 @@ const BASE_PACK: u8 = 0x02;
 const JOURNAL_PACK: u8 = 0xF0;
 
 /// A callback that receives each row. Its error ends the reading.
-pub(super) type OnRow<'a> = dyn FnMut(Row) -> Result<(), String> + 'a;
+pub(super) type OnRow<'a> = dyn FnMut(Row) -> Result<(), StoreError> + 'a;
 
 /// Whether `dir` holds a store of format 1. One that has lost its sidecar is recognized by its schema.
 pub(super) fn is_in(dir: &Path) -> bool {
@@ -127,8 +127,9 @@ pub(super) fn read(dir: &Path, scratch: &Path, on_row: &mut OnRow<'_>) -> Result
     Ok(WalReport { damage, checkpoint, last: replay.batch, level: 1, ..WalReport::default() })
 }
 
-fn unreadable(dir: &Path, why: &str) -> Error {
-    let advice = if super::budget::is_lack_of_space(why) {
+fn unreadable(dir: &Path, why: impl Into<StoreError>) -> Error {
+    let why = why.into();
+    let advice = if matches!(why, StoreError::NoSpace(_)) {
         "Free some space and try again"
     } else {
         "If they are damaged, start the release that wrote them once, which saves what it can"
@@ -145,7 +146,7 @@ fn read_copy(
     dir: &Path,
     fallback: Option<u64>,
     scratch: &Path,
-    mut on_pair: impl FnMut(&[u8], &[u8]) -> Result<(), String>,
+    mut on_pair: impl FnMut(&[u8], &[u8]) -> Result<(), StoreError>,
 ) -> Result<()> {
     let folder = DataDir::at(dir);
     let all = folder.generations()?;
@@ -156,7 +157,9 @@ fn read_copy(
     // sled's snapshot only saves time. If it is damaged, the database opens without it.
     for with_snapshot in [true, false] {
         let copy = tempfile::tempdir_in(scratch).and_then(|to| copy(&from, to.path(), with_snapshot).map(|()| to));
-        let copy = copy.map_err(|error| unreadable(dir, &format!("no copy in {}: {error}", scratch.display())))?;
+        let copy = copy.map_err(|error| {
+            unreadable(dir, StoreError::because(format!("no copy in {}", scratch.display()), &error))
+        })?;
         let mut has_opened = false;
         result = read_pairs(copy.path(), |key, value| {
             has_opened = true;
@@ -166,7 +169,7 @@ fn read_copy(
             break;
         }
     }
-    result.map_err(|why| unreadable(dir, &why))
+    result.map_err(|why| unreadable(dir, why))
 }
 
 fn copy(from: &Path, to: &Path, with_snapshot: bool) -> io::Result<()> {
@@ -201,14 +204,14 @@ struct Replay {
 }
 
 impl Replay {
-    fn add(&mut self, key: &[u8], value: &[u8], on_row: &mut OnRow<'_>) -> Result<(), String> {
+    fn add(&mut self, key: &[u8], value: &[u8], on_row: &mut OnRow<'_>) -> Result<(), StoreError> {
         let Some((version, number, payload)) = unseal(key, value) else {
             self.damaged += 1;
             self.begun.clear();
             return Ok(());
         };
         if version != SCHEMA {
-            return Err(format!("it has schema {version}, but format 1 has schema {SCHEMA}"));
+            return Err(format!("it has schema {version}, but format 1 has schema {SCHEMA}").into());
         }
         match key {
             [1] => {

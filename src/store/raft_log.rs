@@ -22,7 +22,7 @@ use super::datadir::layout::SNAPSHOT;
 use super::datadir::{DataDir, free_name, utc};
 use super::options::Durability;
 use super::wal::{self, Wal};
-use super::{codec, targets};
+use super::{StoreError, codec, targets};
 use crate::error::{Error, Result};
 use crate::model::format::Level;
 use snapshot::SnapshotStore;
@@ -166,7 +166,7 @@ impl RaftLog {
     /// # Errors
     /// The reason why the write failed. No later update becomes durable before [`rewrite`](Self::rewrite) has
     /// succeeded.
-    pub fn write(&mut self, update: RaftLogUpdate) -> Result<(), String> {
+    pub(crate) fn try_write(&mut self, update: RaftLogUpdate) -> Result<(), StoreError> {
         let has_records = !update.records.is_empty();
         let removed = update.remove;
         let records = update.records.into_iter().map(|(name, record)| (name.to_owned(), record)).collect();
@@ -184,17 +184,17 @@ impl RaftLog {
 
     /// Copies all Raft data of this node to a new file and removes the older files. The new file has no outdated
     /// entries. After a failed write, no further update can be stored until this function has succeeded.
-    pub fn rewrite(&mut self) -> Result<(), String> {
+    pub(crate) fn try_rewrite(&mut self) -> Result<(), StoreError> {
         self.disk.as_mut().map_or(Ok(()), |disk| disk.rewrite(&self.content))
     }
 
     /// Fails like a write if the files have just been found to be gone or replaced.
-    pub(crate) fn check_in_place(&mut self) -> Result<(), String> {
+    pub(crate) fn check_in_place(&mut self) -> Result<(), StoreError> {
         self.disk.as_mut().filter(|disk| disk.log.is_writable()).map_or(Ok(()), |disk| disk.log.check_in_place())
     }
 
     /// Syncs the updates that the durability mode has left unsynced. This fails like a write.
-    pub(crate) fn sync(&mut self) -> Result<(), String> {
+    pub(crate) fn sync(&mut self) -> Result<(), StoreError> {
         let log = self.disk.as_mut().map(|disk| &mut disk.log);
         log.filter(|log| log.is_writable() && log.has_unsynced()).map_or(Ok(()), |log| log.record(true))
     }
@@ -313,19 +313,19 @@ impl Content {
     }
 
     /// Returns a batch with all records.
-    fn encoded_records(&self) -> Result<Vec<u8>, String> {
+    fn encoded_records(&self) -> Result<Vec<u8>, StoreError> {
         encode((None, vec![], self.records.clone().into_iter().collect()))
     }
 }
 
-fn encode(stored: Stored) -> Result<Vec<u8>, String> {
-    codec::encode(&stored).map_err(|error| error.message().to_owned())
+fn encode(stored: Stored) -> Result<Vec<u8>, StoreError> {
+    Ok(codec::encode(&stored)?)
 }
 
 impl Disk {
     /// Removes the older files in which nothing is needed any more, and begins a new file after a large one. The latest
     /// update has `removed` this range of entries.
-    fn free_space(&mut self, content: &Content, removed: Option<(u64, u64)>) -> Result<(), String> {
+    fn free_space(&mut self, content: &Content, removed: Option<(u64, u64)>) -> Result<(), StoreError> {
         if let Some((from, to)) = removed {
             // Later entries with these indexes go to newer files.
             self.older.iter_mut().filter(|file| file.end <= to).for_each(|file| file.end = file.end.min(from));
@@ -344,7 +344,7 @@ impl Disk {
     }
 
     /// Continues in a new file, which begins with all records.
-    fn roll(&mut self, content: &Content) -> Result<(), String> {
+    fn roll(&mut self, content: &Content) -> Result<(), StoreError> {
         self.log.begin_generation()?;
         let (next_batch, bytes) = (self.log.written_generation().first(), std::mem::take(&mut self.newest_bytes));
         self.write(&content.encoded_records()?, true)?;
@@ -353,7 +353,7 @@ impl Disk {
         Ok(())
     }
 
-    fn rewrite(&mut self, content: &Content) -> Result<(), String> {
+    fn rewrite(&mut self, content: &Content) -> Result<(), StoreError> {
         self.log.begin_generation()?;
         self.copy(content).inspect_err(|_| self.log.abandon_generation())?;
         self.older.clear();
@@ -361,7 +361,7 @@ impl Disk {
         Ok(())
     }
 
-    fn write(&mut self, bytes: &[u8], has_records: bool) -> Result<(), String> {
+    fn write(&mut self, bytes: &[u8], has_records: bool) -> Result<(), StoreError> {
         self.log.append([bytes])?;
         self.newest_bytes += (bytes.len() + BATCH_BYTES) as u64;
         // Records are synced in every mode, because a member that forgets its vote could vote twice in one election.
@@ -379,7 +379,7 @@ impl Disk {
         Ok(())
     }
 
-    fn copy(&mut self, content: &Content) -> Result<(), String> {
+    fn copy(&mut self, content: &Content) -> Result<(), StoreError> {
         self.log.append(self.unwritten.iter().map(Vec::as_slice))?;
         // Write each log entry as a batch of its own, because all of them together may exceed the largest size of a
         // batch.

@@ -47,7 +47,7 @@ use super::datadir::layout::{self, BACKUP_SERIES, CONFIGURATIONS_MARK, COPY_MARK
 use super::datadir::lock::Lock;
 use super::datadir::tail::{Checkpoint, Tail};
 use super::datadir::{Current, DataDir, explained, unusable};
-use super::{format1, targets};
+use super::{StoreError, format1, targets};
 use crate::error::Result;
 use crate::model::format::{self, Level};
 use crate::os::files::{Space, open_to_sync};
@@ -71,7 +71,7 @@ enum OlderGenerations {
     Damaged,
 }
 
-/// A log to which batches (groups of rows that are stored together) can be written. Errors are plain texts. After an
+/// A log to which batches (groups of rows that are stored together) can be written. After an
 /// error the log refuses all batches until [`begin_generation`](Self::begin_generation) succeeds.
 #[derive(Debug)]
 pub(super) struct Wal {
@@ -109,11 +109,11 @@ impl Wal {
     /// another version of nacre wrote it. The files are left unchanged.
     pub(super) fn open(dir: &Path, read_all: impl FnOnce(&DataDir) -> Result<WalReport>) -> Result<(Self, WalReport)> {
         let folder = DataDir::at(dir);
-        folder.create()?;
+        folder.create().map_err(StoreError::into_setup)?;
         let lock = Lock::take(dir)?;
         let fence = names::finish_interrupted(dir)
             .and_then(|()| Fence::take(&folder))
-            .map_err(|error| unusable(dir, &error))?;
+            .map_err(|error| unusable(dir, &error).into_setup())?;
         let found = read_all(&folder)?;
         draft::remove_abandoned(&folder);
         if found.created || !found.damage.is_empty() {
@@ -144,17 +144,17 @@ impl Wal {
     /// Begins a new generation, which is a new folder with an empty database. The log accepts batches from then on.
     /// This is necessary after each start and after each failure. It fails while another store is in the folder, or
     /// its disk is away.
-    pub(super) fn begin_generation(&mut self) -> Result<(), String> {
+    pub(super) fn begin_generation(&mut self) -> Result<(), StoreError> {
         if self.engine.take().is_some_and(|engine| engine.sync().is_err()) {
             self.mark_doubtful();
         }
-        self.follow_remount().map_err(|error| error.to_string())?;
-        self.fence.renew().inspect_err(|_| self.make_way()).map_err(|error| error.to_string())?;
+        self.follow_remount()?;
+        self.fence.renew().inspect_err(|_| self.make_way())?;
         if !self.lock.is_in_place(self.folder.path()) {
             self.mark_doubtful();
             // After a remount, the path may lead to the very file that is locked.
             self.lock.release();
-            self.lock = Lock::take(self.folder.path()).map_err(|error| error.message().to_owned())?;
+            self.lock = Lock::try_take(self.folder.path())?;
         }
         if self.tail.take_if(|tail| !tail.is_at(&self.folder.tail())).is_some() {
             self.mark_doubtful();
@@ -163,7 +163,7 @@ impl Wal {
         // system has them. Sync them now, before newer batches follow.
         self.sync_older().map_err(|error| {
             self.mark_doubtful();
-            format!("the log can't be synced: {error}")
+            StoreError::because("the log can't be synced", &error)
         })?;
         // A sound tail needs no space, and has to get the time even if no generation can begin. A damaged one stays until
         // the damage can be stored.
@@ -172,10 +172,10 @@ impl Wal {
         }
         let free = free_bytes(self.folder.path())?;
         if free < MIN_FREE_BYTES {
-            return Err(format!("no space left on the device: {free} bytes are free"));
+            return Err(StoreError::NoSpace(format!("no space left on the device: {free} bytes are free")));
         }
         self.remove_stale_generations().map_err(|error| self.unwritable("a generation", &error))?;
-        let engine = self.fence.create(self.next, Engine::create).map_err(|error| error.to_string())??;
+        let engine = self.fence.create(self.next, Engine::create)??;
         engine.insert_marker(format1::later_schema())?;
         self.open_tail()?;
         if !matches!(self.folder.current(), Current::Names(_)) && self.older != OlderGenerations::Doubtful {
@@ -187,7 +187,7 @@ impl Wal {
         Ok(())
     }
 
-    fn open_tail(&mut self) -> Result<(), String> {
+    fn open_tail(&mut self) -> Result<(), StoreError> {
         if self.tail.is_none() {
             self.tail =
                 Some(self.fence.open_tail(&self.checkpoint).map_err(|error| self.unwritable("the tail", &error))?);
@@ -195,8 +195,8 @@ impl Wal {
         Ok(())
     }
 
-    fn unwritable(&self, what: &str, error: &std::io::Error) -> String {
-        format!("{what} can't be written: {}", explained(error, self.folder.path()))
+    fn unwritable(&self, what: &str, error: &std::io::Error) -> StoreError {
+        StoreError::of_io(error, format!("{what} can't be written: {}", explained(error, self.folder.path())))
     }
 
     /// Whether the disk is so full that one of the next writes will fail.
@@ -250,7 +250,7 @@ impl Wal {
     /// Makes the log behave as after a failed write.
     #[cfg(test)]
     pub(super) fn fail(&mut self) {
-        let _ = self.close_on_error(Err("failed as asked".to_owned()));
+        let _ = self.close_on_error(Err("failed as asked".into()));
     }
 
     /// Whether the older files of the log may have lost some data. If so, the caller must write all data again to the
@@ -289,7 +289,7 @@ impl Wal {
     }
 
     /// Begins the generation of a compaction, and returns the number of its first batch.
-    pub(super) fn begin_copy(&mut self) -> Result<u64, String> {
+    pub(super) fn begin_copy(&mut self) -> Result<u64, StoreError> {
         self.begin_generation()?;
         // The mark only saves work: the data are complete with any number in it, and without it.
         let line = format!("{}\n", self.first);
@@ -318,12 +318,12 @@ impl Wal {
     ///
     /// # Errors
     /// The reason why the file `CURRENT` can't be written. Nothing has been removed then.
-    pub(super) fn drop_older(&mut self, first: u64, wall_now_ms: u64) -> Result<Vec<PathBuf>, String> {
+    pub(super) fn drop_older(&mut self, first: u64, wall_now_ms: u64) -> Result<Vec<PathBuf>, StoreError> {
         // The older folders will be removed now, so the newest folder will have the only copy of the data. First sync
         // the file `tail`, which holds the number of the last batch. If this copy loses batches, the next start then
         // notices it.
         self.sync_tail();
-        self.folder.set_current(first).map_err(|error| format!("CURRENT can't be written: {error}"))?;
+        self.folder.set_current(first).map_err(|error| StoreError::because("CURRENT can't be written", &error))?;
         self.forget_copy();
         let mut aside = Vec::new();
         for older in self.folder.generations().unwrap_or_default().into_iter().filter(|older| *older < first) {
@@ -367,7 +367,7 @@ fn end_series(folder: &DataDir) {
 }
 
 /// Returns the free space on the disk of `dir` in bytes.
-pub(super) fn free_bytes(dir: &Path) -> Result<u64, String> {
-    let found = Space::of(dir).map_err(|error| format!("the free space can't be determined: {error}"))?;
+pub(super) fn free_bytes(dir: &Path) -> Result<u64, StoreError> {
+    let found = Space::of(dir).map_err(|error| StoreError::because("the free space can't be determined", &error))?;
     Ok(found.free_bytes)
 }

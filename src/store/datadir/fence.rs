@@ -31,6 +31,7 @@ use super::tail::{Checkpoint, Tail};
 use crate::os::files::{self, is_same_file, open_folder};
 use crate::os::mount::{self, Mount};
 use crate::os::names;
+use crate::store::StoreError;
 use companions::Companions;
 pub(super) use companions::{note_file, read_own};
 
@@ -200,11 +201,11 @@ impl Fence {
 
     /// Creates the folder if it has vanished, claims it, and lets go of the generations that are gone. Fails if another
     /// store is in the way, or the disk is away.
-    pub(in crate::store) fn renew(&self) -> io::Result<()> {
+    pub(in crate::store) fn renew(&self) -> Result<(), StoreError> {
         // The Raft log lies below the data folder, which only the store may create.
         self.folder.path().parent().map_or(Ok(()), check)?;
         self.check_usable()?;
-        self.folder.create().map_err(|error| io::Error::other(error.message()))?;
+        self.folder.create()?;
         let dir = open_folder(self.folder.path())?;
         self.check_usable()?;
         let mut own = self.own.lock();

@@ -6,9 +6,10 @@ use std::path::Path;
 
 use super::layout::LOCK;
 use super::unusable;
-use crate::error::{Error, Result};
+use crate::error::Result;
 use crate::os::files::is_same_file;
 use crate::os::locks::{self, LockedFile};
+use crate::store::StoreError;
 
 /// The lock on a data folder. It is released when this value is dropped, and by the operating system when the process
 /// dies.
@@ -23,6 +24,11 @@ pub(crate) fn is_locked(dir: &Path) -> bool {
 impl Lock {
     /// Locks the folder `dir`. If another process holds the lock, the error names that process.
     pub(in crate::store) fn take(dir: &Path) -> Result<Self> {
+        Self::try_take(dir).map_err(StoreError::into_setup)
+    }
+
+    /// Does the same for a running node.
+    pub(in crate::store) fn try_take(dir: &Path) -> Result<Self, StoreError> {
         let path = dir.join(LOCK);
         let Some(mut file) = LockedFile::take(&path).map_err(|error| unusable(dir, &error))? else {
             let mut holder = String::new();
@@ -30,7 +36,7 @@ impl Lock {
             let _ = File::open(&path).and_then(|file| file.take(20).read_to_string(&mut holder));
             let holder = holder.trim();
             let holder = if holder.is_empty() { String::new() } else { format!(" (process {holder})") };
-            return Err(Error::Setup(format!(
+            return Err(StoreError::Other(format!(
                 "the data folder {} is in use by another process{holder}",
                 dir.display()
             )));

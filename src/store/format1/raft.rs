@@ -53,7 +53,7 @@ pub(in crate::store) fn read(data: &Path, scratch: &Path) -> Result<Option<OldRa
             }
         }
         Err(error) if error.kind() == ErrorKind::NotFound => {}
-        Err(error) => return Err(unreadable(&dir, &format!("its snapshot can't be read: {error}"))),
+        Err(error) => return Err(unreadable(&dir, format!("its snapshot can't be read: {error}"))),
     }
     Ok(Some(raft_log))
 }

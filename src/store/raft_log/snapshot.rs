@@ -23,7 +23,7 @@ use crate::os::files::AtOffset;
 use crate::store::budget::DiskBudget;
 use crate::store::datadir::DataDir;
 use crate::store::datadir::layout::{DRAFT, SNAPSHOT};
-use crate::store::{codec, targets};
+use crate::store::{StoreError, codec, targets};
 pub(crate) use draft::Draft;
 
 /// Version of the format of the snapshot file.
@@ -198,7 +198,7 @@ impl Body {
     pub(super) fn is_of_later_level(&self) -> bool {
         let decoded = self.pieces().and_then(|mut pieces| pieces.try_for_each(|piece| piece.map(drop)));
         self.level().is_ok_and(|level| level > format::KNOWN)
-            || decoded.is_err_and(|error| error.to_string() == codec::UNKNOWN_KIND)
+            || decoded.is_err_and(|error| matches!(error.downcast(), Ok(StoreError::UnknownKind)))
     }
 }
 

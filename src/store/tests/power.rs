@@ -96,7 +96,7 @@ fn a_failed_sync_takes_nothing_that_was_handed_over_before() {
     log.flush().unwrap();
     log.faults().sync.set(true);
     log.append([&b"refused"[..]]).unwrap();
-    assert_eq!(log.record(true), Err("sync failed as asked".to_owned()));
+    assert_eq!(log.record(true), Err("sync failed as asked".into()));
     assert!(log.needs_copy(), "it may not be on disk");
     log.begin_generation().unwrap();
     assert_eq!(texts(dir.path()), ["one"]);

@@ -11,7 +11,7 @@ use crate::store::datadir::DataDir;
 use crate::store::datadir::layout::RAFT_LOG;
 use crate::store::datadir::lock::Lock;
 use crate::store::datadir::tail::{Checkpoint, Tail};
-use crate::store::{Options, Store, codec, format1, wal};
+use crate::store::{Options, Store, StoreError, codec, format1, wal};
 
 /// The result of [`compact`]: how many rows there are, and the size of the files before and after.
 #[derive(Debug, Clone)]
@@ -66,7 +66,8 @@ fn has_room(job: &Job<'_>) -> Result<bool> {
     let row_bytes: usize = content.rows.0.values().map(codec::size).sum();
     let needed = on_disk(row_bytes as u64) + DataDir::at(&job.dir.join(RAFT_LOG)).file_bytes();
     // A folder of format 1 is converted in place, and keeps its old files.
-    Ok(format1::is_in(&job.dir) || wal::free_bytes(&job.dir).map_err(Error::Setup)? > needed + rescue::SPARE_BYTES)
+    Ok(format1::is_in(&job.dir)
+        || wal::free_bytes(&job.dir).map_err(StoreError::into_setup)? > needed + rescue::SPARE_BYTES)
 }
 
 fn in_place(job: &Job<'_>) -> Result<Compacted> {

@@ -9,12 +9,15 @@
 use super::sled::Engine;
 use super::{Wal, record};
 use crate::store::datadir::layout;
-use crate::store::targets;
+use crate::store::{StoreError, targets};
 
 impl Wal {
     /// Adds `batches` to the buffer of the database: either all of them or none. A crash can lose them until
     /// [`flush`](Self::flush) or [`record`](Self::record) has been called.
-    pub(in crate::store) fn append<'b>(&mut self, batches: impl IntoIterator<Item = &'b [u8]>) -> Result<(), String> {
+    pub(in crate::store) fn append<'b>(
+        &mut self,
+        batches: impl IntoIterator<Item = &'b [u8]>,
+    ) -> Result<(), StoreError> {
         // A copy onto the folder may have filled the open file of the engine with the batches of another store.
         if self.tail.as_ref().is_some_and(|tail| tail.is_overwritten()) {
             self.check_in_place()?;
@@ -31,7 +34,7 @@ impl Wal {
     }
 
     /// Hands all batches to the operating system, so that they survive if this process is killed.
-    pub(in crate::store) fn flush(&mut self) -> Result<(), String> {
+    pub(in crate::store) fn flush(&mut self) -> Result<(), StoreError> {
         let flushed = self.engine()?.flush();
         self.close_on_error(flushed)?;
         self.last = self.next - 1;
@@ -41,7 +44,7 @@ impl Wal {
     /// Hands all added batches to the operating system, and checks that their file is still in its place. If
     /// `is_synced` is true, also waits until they are on disk, and writes the number of the last one to the file `tail`.
     /// The next start then notices if one is missing.
-    pub(in crate::store) fn record(&mut self, is_synced: bool) -> Result<(), String> {
+    pub(in crate::store) fn record(&mut self, is_synced: bool) -> Result<(), StoreError> {
         let engine = self.engine()?;
         let settled = engine.flush().and_then(|()| if is_synced { engine.sync() } else { Ok(()) });
         self.close_on_error(settled)?;
@@ -72,13 +75,13 @@ impl Wal {
         self.engine.iter_mut().for_each(|engine| engine.prepare_for_more(rows));
     }
 
-    pub(super) fn engine(&self) -> Result<&Engine, String> {
-        self.engine.as_ref().ok_or_else(|| "an earlier write has failed".to_owned())
+    pub(super) fn engine(&self) -> Result<&Engine, StoreError> {
+        self.engine.as_ref().ok_or_else(|| "an earlier write has failed".into())
     }
 
     /// Closes the database if `result` is an error. Nobody knows then which of the last batches are on disk. So all
     /// batches since the last successful flush become invalid.
-    pub(super) fn close_on_error(&mut self, result: Result<(), String>) -> Result<(), String> {
+    pub(super) fn close_on_error(&mut self, result: Result<(), StoreError>) -> Result<(), StoreError> {
         if result.is_err()
             && let Some(engine) = self.engine.take()
         {

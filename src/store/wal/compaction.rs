@@ -12,13 +12,13 @@ use std::thread::{Builder, JoinHandle};
 
 use super::Generations;
 use super::newest::Newest;
-use crate::error::{Error, Result};
+use crate::error::Result;
 use crate::model::Row;
 use crate::store::budget::estimate::{Estimate, OtherRows};
 use crate::store::budget::{Bound, CopyTurn, Live, Survey, strain};
 use crate::store::{
     CHECK_INTERVAL_MS, COMPACT_FACTOR, COMPACT_MIN_BYTES, COPY_BATCH_BYTES, Disk, Options, RowTotals, Store,
-    StoreStats, WriteLevel, codec, has_passed, targets,
+    StoreError, StoreStats, WriteLevel, codec, has_passed, targets,
 };
 
 /// A step copies at least this many bytes. That takes a few milliseconds.
@@ -57,10 +57,10 @@ pub(in crate::store) struct Compactor {
 #[derive(Debug)]
 enum Phase {
     /// A thread finds out which keys an interrupted compaction has copied. The number is its first batch.
-    Resuming(u64, JoinHandle<Result<Newest, String>>),
+    Resuming(u64, JoinHandle<Result<Newest, StoreError>>),
     Copying(Copy),
     /// A thread reads the copy back from the disk.
-    Verifying(Copy, JoinHandle<Result<(), String>>),
+    Verifying(Copy, JoinHandle<Result<(), StoreError>>),
 }
 
 #[derive(Debug, Default)]
@@ -147,13 +147,12 @@ impl Store {
     /// [`tick`](Self::tick) removes the older files.
     ///
     /// # Errors
-    /// [`Error::Storage`] when the write fails. The compaction is given up, and the older files remain in use.
-    pub fn compact(&mut self, rows: &mut dyn Iterator<Item = Row>) -> Result<bool> {
+    /// This fails when the write fails. The compaction is given up, and the older files remain in use.
+    pub(crate) fn try_compact(&mut self, rows: &mut dyn Iterator<Item = Row>) -> Result<bool, StoreError> {
         let Some(disk) = &mut self.disk else { return Ok(true) };
-        disk.compact(rows, &self.stats).map_err(|reason| {
+        disk.compact(rows, &self.stats).inspect_err(|_| {
             disk.compactor.interrupt();
             StoreStats::add(&self.stats.failures, 1);
-            Error::Storage(reason)
         })
     }
 
@@ -166,14 +165,14 @@ impl Store {
 /// Reads generations on a thread of its own.
 fn read_aside<T: Send + 'static>(
     generations: Generations,
-    read: fn(&Generations) -> Result<T, String>,
-) -> Result<JoinHandle<Result<T, String>>, String> {
+    read: fn(&Generations) -> Result<T, StoreError>,
+) -> Result<JoinHandle<Result<T, StoreError>>, StoreError> {
     let thread = Builder::new().name("nacre-store-verify".to_owned()).spawn(move || read(&generations));
-    thread.map_err(|error| format!("the thread that reads a copy can't start: {error}"))
+    thread.map_err(|error| StoreError::because("the thread that reads a copy can't start", &error))
 }
 
-fn result_of<T>(thread: JoinHandle<Result<T, String>>) -> Result<T, String> {
-    thread.join().unwrap_or_else(|_| Err("the thread that reads a copy panicked".to_owned()))
+fn result_of<T>(thread: JoinHandle<Result<T, StoreError>>) -> Result<T, StoreError> {
+    thread.join().unwrap_or_else(|_| Err("the thread that reads a copy panicked".into()))
 }
 
 impl Disk {
@@ -182,14 +181,19 @@ impl Disk {
     }
 
     /// Appends all `rows` to the log, and returns their number and size.
-    pub(in crate::store) fn copy_all(&mut self, rows: &mut dyn Iterator<Item = Row>) -> Result<RowTotals, String> {
+    pub(in crate::store) fn copy_all(&mut self, rows: &mut dyn Iterator<Item = Row>) -> Result<RowTotals, StoreError> {
         let mut copy = Copy::default();
         while !self.copy_part(rows, &mut copy, STEP_BYTES)? {}
         Ok(copy.rows)
     }
 
     /// Appends about `limit` bytes of `rows` to the log. Returns true when no rows are left.
-    fn copy_part(&mut self, rows: &mut dyn Iterator<Item = Row>, copy: &mut Copy, limit: u64) -> Result<bool, String> {
+    fn copy_part(
+        &mut self,
+        rows: &mut dyn Iterator<Item = Row>,
+        copy: &mut Copy,
+        limit: u64,
+    ) -> Result<bool, StoreError> {
         let (mut batches, end, mut is_end) = (vec![Vec::new()], copy.rows.bytes + limit, true);
         for row in rows {
             let batch = match batches.last_mut().filter(|batch| batch.len() < COPY_BATCH_BYTES) {
@@ -212,7 +216,7 @@ impl Disk {
         Ok(is_end)
     }
 
-    fn compact(&mut self, rows: &mut dyn Iterator<Item = Row>, stats: &StoreStats) -> Result<bool, String> {
+    fn compact(&mut self, rows: &mut dyn Iterator<Item = Row>, stats: &StoreStats) -> Result<bool, StoreError> {
         let logged_bytes = self.totals.bytes;
         let mut copy = match self.compactor.phase.take() {
             None => {
@@ -253,7 +257,7 @@ impl Disk {
     }
 
     /// Ends a compaction whose copy is of no use. The next one begins anew.
-    fn give_up(&mut self, error: &str) {
+    fn give_up(&mut self, error: &StoreError) {
         tracing::error!(target: targets::COMPACTION, "the compaction has failed, and the older files remain in use: {error}");
         self.log.forget_copy();
         self.compactor.interrupt();

@@ -12,7 +12,7 @@ use crate::model::Row;
 use crate::model::format::Level;
 use crate::store::datadir::layout::{DB_FILE, IMPORT};
 use crate::store::datadir::{DataDir, Source};
-use crate::store::{COPY_BATCH_BYTES, codec, format1, targets};
+use crate::store::{COPY_BATCH_BYTES, StoreError, codec, format1, targets};
 
 /// Rows that are no part of the log yet. Dropping the draft removes them.
 pub(in crate::store) struct Draft {
@@ -50,14 +50,14 @@ pub(super) fn remove_abandoned(folder: &DataDir) {
 }
 
 impl Draft {
-    pub(in crate::store) fn push(&mut self, row: &Row) -> Result<(), String> {
+    pub(in crate::store) fn push(&mut self, row: &Row) -> Result<(), StoreError> {
         codec::push(&mut self.batch, row).map_err(|error| error.message().to_owned())?;
         self.level = self.level.max(row.level());
         self.rows += 1;
         if self.batch.len() < COPY_BATCH_BYTES { Ok(()) } else { self.end_batch() }
     }
 
-    fn end_batch(&mut self) -> Result<(), String> {
+    fn end_batch(&mut self) -> Result<(), StoreError> {
         if !self.batch.is_empty() {
             self.engine.insert(record::encode(self.level, self.next, &self.batch).ok_or("the batch is too large")?)?;
             self.next += 1;
@@ -67,7 +67,7 @@ impl Draft {
     }
 
     /// Brings all rows to the disk, and reads them back.
-    fn settle(&mut self) -> Result<(), String> {
+    fn settle(&mut self) -> Result<(), StoreError> {
         self.end_batch()?;
         self.engine.flush()?;
         self.engine.sync()?;
@@ -78,9 +78,9 @@ impl Draft {
 
 impl Wal {
     /// Begins a draft. The log must get no other batches until it has adopted the draft.
-    pub(in crate::store) fn begin_draft(&self) -> Result<Draft, String> {
+    pub(in crate::store) fn begin_draft(&self) -> Result<Draft, StoreError> {
         let place = Place(self.folder.clone());
-        let engine = Engine::create(&self.folder.checked_path(IMPORT).map_err(|error| error.to_string())?)?;
+        let engine = Engine::create(&self.folder.checked_path(IMPORT)?)?;
         engine.insert_marker(format1::later_schema())?;
         Ok(Draft { engine, place, first: self.next, next: self.next, batch: Vec::new(), level: self.level, rows: 0 })
     }
@@ -91,8 +91,8 @@ impl Wal {
         &mut self,
         mut draft: Draft,
         (rows, alive_ms): (u64, u64),
-        prepare: impl FnOnce() -> Result<(), String>,
-    ) -> Result<(), String> {
+        prepare: impl FnOnce() -> Result<(), StoreError>,
+    ) -> Result<(), StoreError> {
         draft.settle()?;
         // Windows renames no folder with an open file in it.
         drop(draft.engine);
@@ -103,7 +103,9 @@ impl Wal {
         self.abandon_generation();
         self.raise_level(draft.level);
         prepare()?;
-        self.fence.promote(IMPORT, draft.first).map_err(|error| format!("{IMPORT} can't be renamed: {error}"))?;
+        self.fence
+            .promote(IMPORT, draft.first)
+            .map_err(|error| StoreError::because(format!("{IMPORT} can't be renamed"), &error))?;
         (self.next, self.last) = (draft.next, draft.next - 1);
         self.checkpoint.batch = self.last;
         self.note_alive(rows, self.checkpoint.logged_rows + draft.rows, alive_ms, true);

@@ -15,7 +15,7 @@ use foldhash::quality::RandomState;
 use super::Generations;
 use crate::error::Result;
 use crate::store::datadir::DataDir;
-use crate::store::{codec, wal};
+use crate::store::{StoreError, codec, wal};
 
 /// For each key, the number of the last batch that contains a row with this key. This takes 24 bytes per key, whatever
 /// the length of the key.
@@ -37,7 +37,7 @@ impl Newest {
     }
 
     /// Reads the keys in some generations of a log. Fails if a batch is lost.
-    pub(in crate::store) fn of(generations: &Generations) -> Result<Self, String> {
+    pub(in crate::store) fn of(generations: &Generations) -> Result<Self, StoreError> {
         let mut newest = Self::default();
         generations.read(&mut |batch, bytes| newest.note(batch, bytes))?;
         Ok(newest)
@@ -48,7 +48,7 @@ impl Newest {
         codec::split(row).flatten().any(|row| self.batches.contains_key(&self.hash(row.key)))
     }
 
-    fn note(&mut self, batch: u64, bytes: &[u8]) -> Result<(), String> {
+    fn note(&mut self, batch: u64, bytes: &[u8]) -> Result<(), StoreError> {
         for row in codec::split(bytes) {
             let hash = self.hash(row?.key);
             self.batches.insert(hash, batch);

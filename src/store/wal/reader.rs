@@ -21,6 +21,7 @@ use memchr::memmem;
 use super::record::{self, HEAD_BYTES, Header, MAGIC, MAX_BYTES};
 use crate::model::format::{self, Level};
 use crate::os::files::{AtOffset, is_bad_block};
+use crate::store::StoreError;
 use crate::store::datadir::Source;
 
 /// A file is first searched for records, which are the stored pieces of data. The search reads this many bytes at once.
@@ -45,8 +46,8 @@ impl fmt::Display for LostBatches {
     }
 }
 
-/// A callback that receives the number and the bytes of each batch. It returns an error text when it can't decode them.
-pub(super) type OnBatch<'a> = dyn FnMut(u64, &[u8]) -> Result<(), String> + 'a;
+/// A callback that receives the number and the bytes of each batch. It returns an error when it can't decode them.
+pub(super) type OnBatch<'a> = dyn FnMut(u64, &[u8]) -> Result<(), StoreError> + 'a;
 
 /// The result of reading all batches: where the log ends and which batches are lost.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -162,7 +163,7 @@ impl Reader {
             let whole = assemble_batch(files, copies, window, &mut bytes);
             // A crash can leave a batch incomplete, but not whole and wrong.
             let may_be_torn = whole.is_err() && batch > end;
-            match whole.and_then(|()| on_batch(batch, &bytes)) {
+            match whole.and_then(|()| on_batch(batch, &bytes).map_err(|error| error.to_string())) {
                 // The valid batches begin with number `begin`. Earlier ones are leftovers that a compaction has
                 // replaced, so an unreadable one doesn't matter.
                 Err(_) if batch < begin => continue,

@@ -5,7 +5,7 @@ use std::path::Path;
 use super::reader::{LostBatches, OnBatch, ReadError, Reader};
 use crate::error::{Error, Result};
 use crate::model::format::{self, Level};
-use crate::store::codec;
+use crate::store::StoreError;
 use crate::store::datadir::layout::CONFIGURATIONS_MARK;
 use crate::store::datadir::tail::{Checkpoint, Tail, TailState};
 use crate::store::datadir::{Current, DataDir, Source, explained};
@@ -83,10 +83,10 @@ pub(in crate::store) fn read(folder: &DataDir, on_batch: &mut OnBatch<'_>) -> Re
     let end = checkpoint.map_or(reader.last(), |checkpoint| checkpoint.batch);
     let mut has_unknown_kind = false;
     let result = reader.read((begin, end), &mut |batch, bytes| {
-        on_batch(batch, bytes).inspect_err(|why| has_unknown_kind |= why == codec::UNKNOWN_KIND)
+        on_batch(batch, bytes).inspect_err(|why| has_unknown_kind |= *why == StoreError::UnknownKind)
     });
     if has_unknown_kind {
-        return Err(of_later_level(folder.path(), codec::UNKNOWN_KIND));
+        return Err(of_later_level(folder.path(), &StoreError::UnknownKind.to_string()));
     }
     damage.extend(result.lost.iter().take(MAX_DESCRIBED).map(LostBatches::to_string));
     if result.lost.len() > MAX_DESCRIBED {
@@ -145,12 +145,12 @@ impl Generations {
     }
 
     /// Reads all batches back from the disk, and checks that none is missing or damaged.
-    pub(in crate::store) fn verify(&self) -> Result<(), String> {
+    pub(in crate::store) fn verify(&self) -> Result<(), StoreError> {
         self.read(&mut |_, _| Ok(()))
     }
 
     /// Passes all batches to `on_batch`, perhaps several times. Fails if one is missing or damaged.
-    pub(in crate::store) fn read(&self, on_batch: &mut OnBatch<'_>) -> Result<(), String> {
+    pub(in crate::store) fn read(&self, on_batch: &mut OnBatch<'_>) -> Result<(), StoreError> {
         let mut lost = Vec::new();
         for _ in 0..READ_TRIES {
             let mut reader = Reader::scan(&self.sources, 0).map_err(|why| format!("{why:?}"))?;
@@ -161,6 +161,6 @@ impl Generations {
                 return Ok(());
             }
         }
-        Err(lost.first().map(LostBatches::to_string).unwrap_or_default())
+        Err(lost.first().map(LostBatches::to_string).unwrap_or_default().into())
     }
 }

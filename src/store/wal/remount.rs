@@ -5,16 +5,16 @@
 
 use super::{Generations, Wal, last_checkpoint};
 use crate::store::datadir::{Current, fence, layout};
-use crate::store::targets;
+use crate::store::{StoreError, targets};
 
 impl Wal {
     /// Fails when somebody has removed or replaced the files to which the log writes, or added those of another store.
-    pub(in crate::store) fn check_in_place(&mut self) -> Result<(), String> {
+    pub(in crate::store) fn check_in_place(&mut self) -> Result<(), StoreError> {
         let (is_in_place, dir) = (self.engine()?.is_in_place(), self.folder.path());
         let place = match self.folder.check() {
             Ok(()) if is_in_place => return Ok(()),
-            Ok(()) => Err(fence::vanished(dir)),
-            Err(error) => Err(error.to_string()),
+            Ok(()) => Err(fence::vanished(dir).into()),
+            Err(error) => Err(error.into()),
         };
         self.mark_doubtful();
         self.close_on_error(place)

@@ -11,7 +11,7 @@ use super::newest::Newest;
 use crate::error::Result;
 use crate::model::Row;
 use crate::store::datadir::DataDir;
-use crate::store::{RowTotals, codec, wal};
+use crate::store::{RowTotals, StoreError, codec, wal};
 
 /// The rows of the log are decoded on one thread and applied on another one. They are sent from one thread to the other
 /// in groups of this size.
@@ -59,7 +59,7 @@ impl Replay {
 
     /// Decodes the rows of one batch. If `newest` is given, rows that a later batch replaces are skipped. If one row
     /// can't be decoded, the whole batch is refused.
-    fn add_batch(&mut self, batch: u64, bytes: &[u8], newest: Option<&Newest>) -> Result<(), String> {
+    fn add_batch(&mut self, batch: u64, bytes: &[u8], newest: Option<&Newest>) -> Result<(), StoreError> {
         let before = self.rows.len();
         let count = self.decode(batch, bytes, newest).inspect_err(|_| self.rows.truncate(before))?;
         self.totals.add(count, bytes.len());
@@ -72,7 +72,7 @@ impl Replay {
 
     /// Decodes the rows of one batch, except those that a later batch replaces. Returns the number of all its rows,
     /// including the skipped ones.
-    fn decode(&mut self, batch: u64, bytes: &[u8], newest: Option<&Newest>) -> Result<usize, String> {
+    fn decode(&mut self, batch: u64, bytes: &[u8], newest: Option<&Newest>) -> Result<usize, StoreError> {
         let mut count = 0;
         for row in codec::split(bytes) {
             let row = row?;

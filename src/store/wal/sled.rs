@@ -44,7 +44,7 @@ use crate::os::sync::{sync_content, sync_file, sync_folder};
 use crate::os::{locks, names};
 use crate::store::datadir::explained;
 use crate::store::datadir::layout::DB_FILE;
-use crate::store::targets;
+use crate::store::{StoreError, targets};
 use naps::Naps;
 use preallocation::Preallocation;
 use syncer::Syncer;
@@ -65,8 +65,7 @@ const READ_PATIENCE: Duration = Duration::from_secs(120);
 /// The names of sled's own threads begin with this text. If such a thread panics, nacre logs that as an error.
 const BACKGROUND_THREADS: &str = "sled-io-";
 
-/// An open sled database. Its errors are plain texts, because the caller reacts to all of them in the same way: it
-/// continues in a new database.
+/// An open sled database. After any error, the caller continues in a new one.
 #[derive(Debug)]
 pub(in crate::store) struct Engine {
     /// The open database. The field is `None` only while the `Engine` is being dropped.
@@ -97,12 +96,14 @@ pub(in crate::store) struct InjectedFaults {
 impl Engine {
     /// Creates an empty database in the new folder `dir` and syncs the folder, so that the files still exist after a
     /// power cut.
-    pub(in crate::store) fn create(dir: &Path) -> Result<Self, String> {
+    pub(in crate::store) fn create(dir: &Path) -> Result<Self, StoreError> {
         let above = dir.parent().unwrap_or(dir);
-        let unable = |error| format!("{} can't be created: {}", dir.display(), explained(&error, above));
+        let unable = |error| {
+            StoreError::of_io(&error, format!("{} can't be created: {}", dir.display(), explained(&error, above)))
+        };
         #[cfg(test)]
         if let Ok(why) = std::fs::read_to_string(dir.with_file_name("refuse-new")) {
-            return Err(why);
+            return Err(why.into());
         }
         // The data folder itself may have to stay open to other users.
         DirBuilder::new().with_mode(0o770).create(dir).map_err(unable)?;
@@ -135,8 +136,8 @@ impl Engine {
         })
     }
 
-    fn db(&self) -> Result<&sled::Db, String> {
-        self.db.as_ref().map(|(db, _)| db).ok_or_else(|| "the database is closed".to_owned())
+    fn db(&self) -> Result<&sled::Db, StoreError> {
+        self.db.as_ref().map(|(db, _)| db).ok_or_else(|| "the database is closed".into())
     }
 
     fn set_unsynced(&self, bytes: usize) {
@@ -147,10 +148,10 @@ impl Engine {
     /// Adds `records` to sled's buffer one by one. sled could also add them as an atomic batch, but that needs an
     /// additional write, which wakes all of sled's threads. Atomicity isn't needed here, because nacre recognizes
     /// incomplete batches when it reads the file.
-    pub(in crate::store) fn insert(&self, records: Vec<Vec<u8>>) -> Result<(), String> {
+    pub(in crate::store) fn insert(&self, records: Vec<Vec<u8>>) -> Result<(), StoreError> {
         #[cfg(test)]
         if self.faults.write.get() {
-            return Err("write failed as asked".to_owned());
+            return Err("write failed as asked".into());
         }
         let db = self.db()?;
         for record in records {
@@ -169,14 +170,14 @@ impl Engine {
     }
 
     /// Adds a key and a value that are no part of the log.
-    pub(super) fn insert_marker(&self, (key, value): (&[u8], Vec<u8>)) -> Result<(), String> {
+    pub(super) fn insert_marker(&self, (key, value): (&[u8], Vec<u8>)) -> Result<(), StoreError> {
         let db = self.db()?;
         flatten(catch_panic(|| db.insert(key, value).map(drop)))
     }
 
     /// Hands all inserted records to the operating system. They then survive if this process is killed, but not a power
     /// cut.
-    pub(in crate::store) fn flush(&self) -> Result<(), String> {
+    pub(in crate::store) fn flush(&self) -> Result<(), StoreError> {
         let db = self.db()?;
         // sled only reports what it hasn't written earlier by itself.
         let written = flatten(catch_panic(|| db.flush()))?.max(self.buffered_bytes.take());
@@ -186,19 +187,19 @@ impl Engine {
 
     /// Waits until everything that was flushed is on disk. After the first failure every further call fails as well,
     /// because the operating system reports lost data only once.
-    pub(in crate::store) fn sync(&self) -> Result<(), String> {
+    pub(in crate::store) fn sync(&self) -> Result<(), StoreError> {
         if self.has_failed_sync.get() {
-            return Err("an earlier sync has failed".to_owned());
+            return Err("an earlier sync has failed".into());
         }
         #[cfg(test)]
         if self.faults.sync.get() {
             self.has_failed_sync.set(true);
-            return Err("sync failed as asked".to_owned());
+            return Err("sync failed as asked".into());
         }
         self.set_unsynced(0);
         sync_content(&self.file).map_err(|error| {
             self.has_failed_sync.set(true);
-            format!("sync failed: {error}")
+            StoreError::because("sync failed", &error)
         })
     }
 
@@ -256,7 +257,7 @@ pub(crate) fn wait_until_closed(dir: &Path, patience: Duration) {
 ///
 /// Where such a path still leads to `dir` afterwards, as on Windows, the settings of the database are never dropped,
 /// because that is when sled removes the folder. This costs some hundred bytes for each generation.
-fn open_for_writing(dir: &Path) -> std::io::Result<Result<sled::Db, String>> {
+fn open_for_writing(dir: &Path) -> std::io::Result<Result<sled::Db, StoreError>> {
     // A later database can have the same folder while this one is still being closed.
     static OPENED: AtomicU64 = AtomicU64::new(0);
     let passage = dir.join(format!("opening-{}", OPENED.fetch_add(1, Ordering::Relaxed)));
@@ -276,8 +277,8 @@ fn open_for_writing(dir: &Path) -> std::io::Result<Result<sled::Db, String>> {
 /// thread of its own, which is left behind when it delivers nothing for [`READ_PATIENCE`].
 pub(in crate::store) fn read_pairs(
     dir: &Path,
-    mut on_pair: impl FnMut(&[u8], &[u8]) -> Result<(), String>,
-) -> Result<(), String> {
+    mut on_pair: impl FnMut(&[u8], &[u8]) -> Result<(), StoreError>,
+) -> Result<(), StoreError> {
     let config = sled::Config::new().path(dir).cache_capacity(CACHE_BYTES).flush_every_ms(None);
     let (sender, pairs) = mpsc::sync_channel(64);
     let read = move || {
@@ -296,16 +297,19 @@ pub(in crate::store) fn read_pairs(
     loop {
         match pairs.recv_timeout(READ_PATIENCE) {
             Ok((key, value)) => on_pair(&key, &value)?,
-            Err(RecvTimeoutError::Timeout) => return Err(format!("the engine hangs for {READ_PATIENCE:?}")),
+            Err(RecvTimeoutError::Timeout) => return Err(format!("the engine hangs for {READ_PATIENCE:?}").into()),
             Err(RecvTimeoutError::Disconnected) => return reading.join().map_err(|panic| message(panic.as_ref()))?,
         }
     }
 }
 
-fn flatten<T>(result: Result<sled::Result<T>, String>) -> Result<T, String> {
+fn flatten<T>(result: Result<sled::Result<T>, StoreError>) -> Result<T, StoreError> {
     match result {
-        Ok(result) => result.map_err(|error| error.to_string()),
-        Err(panic) => Err(format!("the engine panicked: {panic}")),
+        Ok(result) => result.map_err(|error| match &error {
+            sled::Error::Io(cause) => StoreError::of_io(cause, error.to_string()),
+            _ => error.to_string().into(),
+        }),
+        Err(panic) => Err(format!("the engine panicked: {panic}").into()),
     }
 }
 
@@ -316,12 +320,12 @@ thread_local! {
 }
 
 /// Runs `work` and turns a panic into an error with the panic's message.
-fn catch_panic<T>(work: impl FnOnce() -> T) -> Result<T, String> {
+fn catch_panic<T>(work: impl FnOnce() -> T) -> Result<T, StoreError> {
     install_panic_hook();
     let before = IS_CAUGHT.replace(true);
     let result = panic::catch_unwind(AssertUnwindSafe(work));
     IS_CAUGHT.set(before);
-    result.map_err(|payload| message(payload.as_ref()))
+    result.map_err(|payload| message(payload.as_ref()).into())
 }
 
 fn message(payload: &(dyn Any + Send)) -> String {
@@ -362,6 +366,24 @@ mod tests {
         while engine.insert(vec![vec![1; 40]]).and_then(|()| engine.flush()).is_ok() {}
         let length = engine.file.metadata().unwrap().len() as usize;
         assert!(engine.has_failed_sync.get() && length < MAX_UNSYNCED_BYTES * 5 / 4, "{length} bytes");
+    }
+
+    #[test]
+    fn a_full_disk_is_known_by_its_kind_and_not_by_its_words() {
+        use std::io::{Error, ErrorKind};
+        for (cause, is_full) in [
+            (Error::from_raw_os_error(if cfg!(windows) { 112 } else { 28 }), true),
+            (Error::new(ErrorKind::StorageFull, "磁盘空间不足。"), true),
+            (Error::new(ErrorKind::QuotaExceeded, "Kontingent überschritten"), true),
+            (Error::new(ErrorKind::PermissionDenied, "/srv/no space left/db"), false),
+        ] {
+            // sled reports the failure of one of its threads as a clone.
+            let error = sled::Error::Io(cause);
+            for error in [error.clone(), error] {
+                let told = flatten::<()>(Ok(Err(error))).unwrap_err().with_advice();
+                assert_eq!(told.contains("--scratch"), is_full, "{told}");
+            }
+        }
     }
 
     /// Windows refuses to read a locked file, and compactions, imports and backups read that of an open engine.
