@@ -35,14 +35,43 @@
 /// Ephemeral instances only stay registered while their clients give signs of life. Clients of Nacos 1.x use HTTP and
 /// send heartbeats (*beats*). Clients of Nacos 2.x and 3.x use gRPC and keep a connection open.
 ///
-/// Nacos keeps ephemeral instances in memory only. nacre writes every change to a local store *before* the change takes
-/// effect. So after a restart, a node still has every instance that it had acknowledged, and its first answer is
-/// complete.
+/// Nacos keeps ephemeral instances in memory only. nacre appends every change to a write-ahead log on sled *before* the
+/// change takes effect. A starting node restores that log, and only then asks its Distro peers. So it still has every
+/// instance that it had acknowledged, and its first answer is complete.
 ///
 /// Clients also publish, read and listen to *configurations*, which are texts. They take the same way as persistent
 /// instances: `api::configurations` makes a command, `consensus` agrees on it, and `commit` stores it. An import, a clone, a
 /// rollback or `nacre configs apply` changes several of them with one command, which becomes a *change set*. Beside its
 /// text for all clients, a configuration can have *variants* for some of them (`model::configuration::variant`).
+///
+/// ## Five files to read first
+/// 1. `src/registry.rs`: the data in memory.
+/// 2. `src/commit.rs`: the one thread that changes them. It logs a change, applies it, and answers.
+/// 3. `src/store/wal.rs`: the write-ahead log, and which of its batches count after a crash.
+/// 4. `src/commit/restore.rs`: how a start fills the registry from that log.
+/// 5. `src/cluster/core/start.rs`: when a member has to wait for the data of its peers.
+///
+/// ## Where the parts of Nacos are
+/// | class of Nacos 1.4 | its job | here |
+/// |---|---|---|
+/// | `DataStore`, `ServiceManager` | hold the instances | [`registry`] in memory, and [`store`] on disk |
+/// | `DistroConsistencyServiceImpl` | applies a change, and tells the listeners | [`commit`] |
+/// | `DistroMapper` | chooses the member that owns a service | [`cluster::ownership`] |
+/// | `DistroFilter` | forwards a request to that owner | `api::forwarding` |
+/// | `DistroProtocol` | sends changes to the peers | `cluster::core::outbox` |
+/// | `DistroVerifyTask` | compares checksums with the peers | `cluster::core::round` |
+/// | `DistroLoadDataTask` | loads a peer's snapshot at a start | `commit::restore` first, then `cluster::core::start` |
+/// | `DistroController` | answers the peers | `http::core::sync`, and `http::ns::distro` for Nacos nodes |
+/// | `ServerMemberManager` | knows the members | [`cluster::members`] |
+/// | `ClientBeatCheckTask` | expires silent instances | `health::expiry` |
+/// | `PushService` | tells subscribers of changes | [`push`] |
+/// | `JRaftProtocol` | replicates persistent data | [`consensus`], with `store::raft_log` |
+///
+/// ## Why nacre reads sled's files itself
+/// sled writes the log (`store::wal::sled`), but never opens it again. When sled opens a damaged file, it panics or loses
+/// rows silently, and it overwrites what it doesn't understand (`spec/reliability.md` 0.4). So each record has its own
+/// magic number, batch number and checksum, and `store::wal::reader` searches the files for them. Damage then costs only
+/// the batches that it has hit, and tools can read the log of a running node.
 ///
 /// ## Flow of the data
 /// ```text
@@ -113,11 +142,11 @@
 /// | [`error`] | the error type; its variants say what the caller can do |
 /// | [`os`] | all that differs between Linux, macOS and Windows: files, locks, rights, processes, signals |
 /// | [`registry`] | the state in memory: applies rows and answers queries, without I/O and without a clock |
-/// | [`store`] | the state on disk: a log of rows that is replayed at the start |
+/// | [`store`] | the state on disk: the write-ahead log, the Raft log, the disk budget, and the owner of the data folder |
 /// | [`commit`] | the write path: every change of the store and the registry goes through it |
 /// | [`health`] | removes instances whose beats are missing, and checks persistent instances actively |
 /// | [`push`] | remembers subscribers of services, listeners of configurations and watchers of patterns, and tells them of changes |
-/// | [`cluster`] | the members, the owner of each service, and the replication of ephemeral instances |
+/// | [`cluster`] | Distro: the members, the owner of each service, and the replication of ephemeral instances |
 /// | [`consensus`] | the replication of persistent instances, configurations, settings and users with Raft |
 /// | [`journal`] | what has happened: entries, and the past lists of services, in SQLite |
 /// | [`backup`] | writes, verifies and rotates the backups of a running node |
@@ -148,6 +177,7 @@
 ///   between members are the exception. [`guide::contributing`] shows how to add to each layer.
 /// - A member that is not fit says so, and sends its clients away if it knows of a fit one (`api::fitness`).
 /// - Only `commit` changes the registry or appends to the store.
+/// - A running node changes files in its data folder only through `store::datadir`, and only while that folder is its own.
 /// - A beat never touches the disk. A list that many clients ask for in the same way is built only once for each state
 ///   of its service.
 /// - An instance never expires because of a time during which this process didn't run. It doesn't expire either while
