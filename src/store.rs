@@ -1,5 +1,5 @@
-//! The store keeps the data of a node on disk. It is a log: new data are only ever added at its end. When the node
-//! starts, it reads the log from the beginning and so has its data again.
+//! The store is Nacos' `DataStore`, on disk. It is a write-ahead log: new data are only ever added at its end. When the
+//! node starts, it reads the log from the beginning and so has its data again.
 //!
 //! nacre writes every change to this log before the change takes effect, so a killed node comes back with everything
 //! that it acknowledged. A *row* is one stored fact, such as an instance or a user, and a *batch* is a group of rows
@@ -7,15 +7,25 @@
 //! replaying the log in order fills it again.
 //!
 //! ```text
-//!  append:   rows -> codec -> log -> engine (sled) -> fdatasync -> tail
-//!  restore:  files -> reader -> replay -> registry (the data in memory)
+//!  append:   rows -> codec -> wal -> sled -> fdatasync -> tail
+//!  restore:  files -> wal::reader -> wal::replay -> registry (the data in memory)
 //! ```
 //!
 //! The file `tail` holds the number of the last batch that was synced. If the end of the log gets lost, the next
 //! start notices that this batch is missing.
 //!
 //! Later rows replace earlier ones with the same key, so the log grows while the registry doesn't. It is therefore
-//! rewritten from time to time (`compaction`), and the disk always keeps the room for that (`budget`).
+//! rewritten from time to time by a *compaction*.
+//!
+//! | module | purpose |
+//! |---|---|
+//! | `wal` | the write-ahead log: append, replay and compaction; only `wal::sled` uses sled |
+//! | `raft_log` | a second such log, with the entries, the vote and the snapshot of a member |
+//! | `budget` | keeps the space free that the next compaction needs |
+//! | `datadir` | owns the data folder: the names of all files, and the fence around them |
+//! | `codec` | turns rows into bytes and back |
+//! | `upgrade`, `format1` | convert a folder of the first release |
+//! | `tools` | the commands of `nacre store` |
 //!
 //! [`Store`] belongs to the committer's thread, and its methods block on the disk. Four rules always hold:
 //!
@@ -23,7 +33,7 @@
 //! - After a failed write nobody knows what is on disk. The store then refuses writes until [`Store::start_generation`]
 //!   has begun a new file.
 //! - Damage is reported, and the damaged files are kept. Only the rows of damaged batches are lost.
-//! - Another store that appears in the folder stays untouched (`fence`), and so does a bare mount point (`mount`).
+//! - Another store that appears in the folder stays untouched, and so does a bare mount point.
 //!
 //! `spec/reliability.md`, sections 0 and 3, has the measurements behind these rules.
 
@@ -71,6 +81,7 @@ pub use crate::model::restart::RestoreReport;
 pub(crate) use alive::{Ending, MAX_REST_MS};
 pub use codec::check_size;
 pub(crate) use datadir::lock::is_locked;
+#[doc(hidden)]
 pub use datadir::replace_file;
 pub(crate) use datadir::utc;
 pub(crate) use error::StoreError;

@@ -15,6 +15,10 @@
 mod citations;
 #[path = "tidy/commands.rs"]
 mod commands;
+#[path = "tidy/data_folder.rs"]
+mod data_folder;
+#[path = "tidy/error_texts.rs"]
+mod error_texts;
 #[path = "tidy/manual.rs"]
 mod manual;
 #[path = "tidy/permissions.rs"]

@@ -21,7 +21,7 @@ use std::fs::{self, File};
 use std::io;
 use std::path::Path;
 
-use super::datadir::layout::DB_FILE;
+use super::datadir::layout::{DB_FILE, SIDECAR};
 use super::datadir::tail::Checkpoint;
 use super::datadir::{Current, DataDir};
 use super::wal::WalReport;
@@ -30,8 +30,6 @@ use super::{StoreError, codec};
 use crate::error::{Error, Result};
 use crate::model::Row;
 
-/// The name of the file that only folders of format 1 have.
-pub(super) const SIDECAR: &str = "sidecar";
 /// The version that format 1 gives to the values of its store.
 const SCHEMA: u8 = 4;
 const SCHEMA_KEY: &[u8] = &[0];

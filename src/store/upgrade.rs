@@ -18,11 +18,11 @@ use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
-use super::datadir::layout::{self, CURRENT, FORMAT_1, LOCK, RAFT_LOG, TOKEN_KEY, UPGRADE};
+use super::datadir::layout::{self, CURRENT, FORMAT_1, LOCK, RAFT_LOG, SIDECAR, TOKEN_KEY, UPGRADE};
 use super::datadir::lock::Lock;
 use super::datadir::{DataDir, free_name, replace_file};
 use super::format1::raft::{self, OldRaftLog};
-use super::format1::{self, SIDECAR};
+use super::format1::{self};
 use super::raft_log::RaftLog;
 use super::wal::{Wal, WalReport};
 use super::{COPY_BATCH_BYTES, Durability, Progress, codec};
@@ -193,7 +193,7 @@ fn swap(dir: &Path) -> io::Result<PathBuf> {
     let (old, mut kept) = (dir.join(OLD), dir.join(FORMAT_1.with("")));
     if old.exists() {
         let generations = DataDir::at(dir).generations().map_err(io::Error::other)?;
-        let names = [SIDECAR, CURRENT.as_str(), "protocol"].map(str::to_owned);
+        let names = [SIDECAR.as_str(), CURRENT.as_str(), "protocol"].map(str::to_owned);
         for name in names.into_iter().chain(generations.into_iter().map(|first| layout::generation(first).to_string()))
         {
             unless_missing(move_durably(&dir.join(&name), &old.join(&name)))?;

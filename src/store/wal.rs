@@ -1,4 +1,4 @@
-//! Keeps numbered batches in an append-only log on disk. A batch is a run of bytes, and the log doesn't know what the
+//! The write-ahead log keeps numbered batches on disk. A batch is a run of bytes, and the log doesn't know what the
 //! bytes mean. There are two such logs, each in a folder of its own: one holds the rows of the registry, the other one
 //! belongs to Raft.
 //!
@@ -23,6 +23,9 @@
 //!
 //! A compaction begins a new generation, copies everything that is still valid to it, verifies the copy, and then calls
 //! [`Wal::drop_older`]. The older generations stay valid until then, so an interrupted compaction does no harm.
+//!
+//! This file opens the log, and begins and drops generations. [`append`] writes batches, [`reading`] reads them back,
+//! and [`remount`] reacts when the folder changes under the log.
 
 mod append;
 mod checkpoints;
@@ -51,7 +54,6 @@ use super::{StoreError, format1, targets};
 use crate::error::Result;
 use crate::model::format::{self, Level};
 use crate::os::files::{Space, open_to_sync};
-use crate::os::names;
 use crate::os::sync::sync_content;
 use reader::Reader;
 pub(crate) use reading::of_later_level;
@@ -111,9 +113,7 @@ impl Wal {
         let folder = DataDir::at(dir);
         folder.create().map_err(StoreError::into_setup)?;
         let lock = Lock::take(dir)?;
-        let fence = names::finish_interrupted(dir)
-            .and_then(|()| Fence::take(&folder))
-            .map_err(|error| unusable(dir, &error).into_setup())?;
+        let fence = Fence::take(&folder).map_err(|error| unusable(dir, &error).into_setup())?;
         let found = read_all(&folder)?;
         draft::remove_abandoned(&folder);
         if found.created || !found.damage.is_empty() {

@@ -2,6 +2,9 @@
 //!
 //! All Rust tests and benchmarks start their nodes here, and wait for a cluster with [`settled`].
 
+#[path = "server/layout.rs"]
+mod layout;
+
 use std::fs::{self, File};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 use std::path::{Path, PathBuf};
@@ -348,6 +351,12 @@ impl Drop for Server {
         self.kill9();
         if thread::panicking() {
             eprintln!("--- output of the server on port {} ---\n{}---", self.port.number, self.log());
+        } else {
+            let unlisted = layout::unlisted(&self.home().join("data"));
+            assert!(
+                unlisted.is_empty(),
+                "src/guide/storage.md doesn't list these files in the data folder: {unlisted:?}"
+            );
         }
     }
 }

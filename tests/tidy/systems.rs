@@ -22,7 +22,7 @@ const RULES: &[(&str, &str)] = &[
 ];
 
 /// Returns the lines of `source` that break a rule, each with what to use instead.
-fn breaches(source: &Source, rules: &[(Regex, &'static str)]) -> Vec<(usize, &'static str)> {
+pub(crate) fn breaches(source: &Source, rules: &[(Regex, &'static str)]) -> Vec<(usize, &'static str)> {
     let lines: Vec<&str> = source.text.lines().map(str::trim_start).collect();
     // An attribute belongs to the item that follows it, and a line within a text to the code after the text.
     let is_test = |at: usize| {

@@ -113,8 +113,9 @@ pub(in crate::store) fn vanished(dir: &Path) -> String {
 }
 
 impl Fence {
-    /// Claims what is in `folder` now. The caller holds its lock, and is about to read it.
+    /// Finishes interrupted renames in `folder`, and claims what is there then. The caller holds its lock, and is about to read it.
     pub(in crate::store) fn take(folder: &DataDir) -> io::Result<Arc<Self>> {
+        names::finish_interrupted(folder.path())?;
         let (own, signature) = (Mutex::new(Own::open(folder)?), uuid::Uuid::new_v4().as_u128());
         let fence = Arc::new(Self { folder: folder.clone(), own, companions: Companions::default(), signature });
         fence.companions.open_all(folder.path());

@@ -64,6 +64,7 @@ table! {
     CONFIGURATIONS_MARK = "has-configurations",     "store::wal",                 true,     false, Other;
     DAMAGED_GENERATION  = "damaged-*",              "store::wal",                 false,    false, Kept;
     IMPORT              = "import.unfinished",      "store::wal",                 false,    false, Other;
+    SIDECAR             = "sidecar",                "store::format1",             false,    false, Other;
     UPGRADE             = "upgrade",                "store::upgrade",             false,    false, Other;
     FORMAT_1            = "format-1*",              "store::upgrade",             false,    false, Other;
     TOKEN_KEY           = KEY_FILE,                 "node::accounts",             true,     true,  Other;
