@@ -120,6 +120,8 @@ fn a_folder_of_another_user_names_the_command_that_helps() {
 fn a_start_beside_the_database_of_nacos_says_that_it_is_not_read() {
     let server = Server::start_with(&[], |home| fs::create_dir_all(home.join("data/derby-data")).unwrap());
     server.wait_for_output("derby-data has data of Nacos, which nacre doesn't read");
+    assert_eq!(server.unlisted_files(), ["derby-data"]);
+    fs::remove_dir(server.home().join("data/derby-data")).unwrap();
 }
 
 #[test]

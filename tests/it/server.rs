@@ -320,6 +320,11 @@ impl Server {
         self.folder.path().join("home")
     }
 
+    /// Returns what is in the data folder although the manual doesn't list it. A test fails if it leaves any.
+    pub(crate) fn unlisted_files(&self) -> Vec<String> {
+        layout::unlisted(&self.home().join("data"))
+    }
+
     fn log_path(&self) -> PathBuf {
         self.folder.path().join("output.txt")
     }
@@ -352,7 +357,7 @@ impl Drop for Server {
         if thread::panicking() {
             eprintln!("--- output of the server on port {} ---\n{}---", self.port.number, self.log());
         } else {
-            let unlisted = layout::unlisted(&self.home().join("data"));
+            let unlisted = self.unlisted_files();
             assert!(
                 unlisted.is_empty(),
                 "src/guide/storage.md doesn't list these files in the data folder: {unlisted:?}"

@@ -7,7 +7,6 @@ use crate::journal::{Database, Filter, Memo, Visible};
 use crate::model::Instance;
 use crate::model::fixtures::service;
 use crate::model::journal::{Action, Kind, Subject};
-use crate::store::datadir::layout::JOURNAL;
 
 /// Makes a transaction that only depends on its `number`. Its times are not always in order.
 fn change(database: &mut Database, number: u64) {
@@ -81,16 +80,16 @@ fn only_the_whole_lines_that_follow_the_database_count() {
         change(&mut database, number);
         assert!(database.append_backlog());
     }
-    let whole = fs::read(dir.join(JOURNAL)).unwrap();
+    let whole = fs::read(dir.join(JOURNAL_BACKLOG)).unwrap();
     for at in (0..whole.len()).step_by(13).filter(|at| whole[*at] != b'\n') {
         let lines = whole[..at].iter().filter(|byte| **byte == b'\n').count();
         for damaged in [whole[..at].to_vec(), [&whole[..at], &[whole[at] ^ 1], &whole[at + 1..]].concat()] {
-            fs::write(dir.join(JOURNAL), damaged).unwrap();
+            fs::write(dir.join(JOURNAL_BACKLOG), damaged).unwrap();
             assert_eq!(Backlog::read(dir, Marks::default()).entries().count(), lines, "at {at}");
         }
     }
     database.commit(Duration::ZERO).unwrap();
-    fs::write(dir.join(JOURNAL), whole).unwrap();
+    fs::write(dir.join(JOURNAL_BACKLOG), whole).unwrap();
     assert!(Backlog::read(dir, database.marks).steps.is_empty());
 }
 
