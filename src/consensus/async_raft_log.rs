@@ -99,7 +99,11 @@ impl AsyncRaftLog {
         let Err(reason) = self.with(work).await? else { return Ok(()) };
         let reason = reason.with_advice();
         *self.failure.lock() = Some(reason.as_str().into());
-        tracing::error!(target: LOG, reason, "can't write the Raft log; this node takes no part in its group until that works");
+        tracing::error!(
+            target: LOG,
+            reason,
+            "can't write the Raft log; this node takes no part in its group until that works"
+        );
         let mut pause = HEAL_BACKOFF.0;
         loop {
             tokio::time::sleep(pause).await;

@@ -1,8 +1,8 @@
 //! Notes the time up to which a journal is complete, while it has nothing else to write.
 //!
-//! After a kill, the gap begins at that time. It goes to a [`LivenessMark`], and to a small file beside the database whenever
-//! the store has noted its own time on the disk. So both files share one commit of the file system, and a start that has
-//! no liveness marks can still compare them.
+//! After a kill, the gap begins at that time. It goes to a [`LivenessMark`], and to a small file beside the database
+//! whenever the store has noted its own time on the disk. So both files share one commit of the file system, and a
+//! start that has no liveness marks can still compare them.
 
 use std::fs;
 use std::io;

@@ -60,7 +60,10 @@ impl Stored {
     fn read(data_dir: &Path) -> Option<Self> {
         let read = DataDir::at(data_dir).read(TOKEN_LOANS).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?));
         if let Some(error) = read.as_ref().err().filter(|error| error.kind() != ErrorKind::NotFound) {
-            tracing::warn!(kind = %error.kind(), "{TOKEN_LOANS} can't be read; the members have to lend their keys again");
+            tracing::warn!(
+                kind = %error.kind(),
+                "{TOKEN_LOANS} can't be read; the members have to lend their keys again"
+            );
         }
         read.ok()
     }
@@ -68,7 +71,10 @@ impl Stored {
     fn write(&self, data_dir: &Path) {
         let dir = DataDir::at(data_dir);
         if let Err(error) = dir.replace(TOKEN_LOANS, |file| file.write_all(&json::to_vec(self))) {
-            tracing::warn!(%error, "{TOKEN_LOANS} can't be written; after a restart, the members have to lend their keys again");
+            tracing::warn!(
+                %error,
+                "{TOKEN_LOANS} can't be written; after a restart, the members have to lend their keys again"
+            );
             // The old file might vouch for a key that has been replaced.
             let _ = dir.remove(TOKEN_LOANS);
         }

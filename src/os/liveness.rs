@@ -1,7 +1,8 @@
 //! Keeps the time at which a process was last alive where a kill doesn't take it, and where it wears no disk.
 //!
 //! Even one overwritten byte makes ext4 commit its own journal five seconds later. So a process at rest leaves its file
-//! alone, and writes a *liveness mark* to a file system in memory: "this file, in this state, was still current at this time".
+//! alone, and writes a *liveness mark* to a file system in memory: "this file, in this state, was still current at this
+//! time".
 //!
 //! A mark is only a refinement. It is lost with the machine or the container, and only Linux has a place for it. So the
 //! file itself still has to get the time now and then.

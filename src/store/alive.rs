@@ -1,8 +1,8 @@
 //! Notes that the node is alive, so that the next start knows how long it was down.
 //!
-//! The time goes to the tail every second. A store at rest spares its disk, and only writes a liveness mark in memory. A reboot
-//! or a new container takes the liveness mark, and a power cut also takes what the tail has not synced. So the time is synced
-//! at a longer interval too, and a start gives the node the benefit of that much doubt.
+//! The time goes to the tail every second. A store at rest spares its disk, and only writes a liveness mark in memory.
+//! A reboot or a new container takes the liveness mark, and a power cut also takes what the tail has not synced. So the
+//! time is synced at a longer interval too, and a start gives the node the benefit of that much doubt.
 
 use super::{CHECK_INTERVAL_MS, Disk, Store, has_passed};
 

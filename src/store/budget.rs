@@ -1,8 +1,9 @@
 //! The disk budget keeps the space free that the next compaction needs.
 //!
 //! A node rewrites its data from time to time: a compaction copies the live rows of the store, and a member copies its
-//! agreed rows into a snapshot. Each *copy* needs free space before it frees any. [`DiskBudget`] is what the store, Raft and
-//! the use cases know of that space. The committer measures the data folder in a [`Survey`], and all others read it.
+//! agreed rows into a snapshot. Each *copy* needs free space before it frees any. [`DiskBudget`] is what the store,
+//! Raft and the use cases know of that space. The committer measures the data folder in a [`Survey`], and all others
+//! read it.
 //!
 //! Outdated rows and Raft log entries have an allowance. A copy begins when half of it is used, and publications wait
 //! while the copies are behind. All else is a limit for growth, see [`DiskLimits`]. Nothing is removed for lack of space,

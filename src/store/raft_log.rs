@@ -6,9 +6,9 @@
 //! whole content is written to a new file and the older files are removed. A Raft log that grows continues in a new file
 //! every few MiB, and removes an older one when Raft has deleted all its entries.
 //!
-//! When any part of a Raft log is damaged, the whole Raft log is renamed and replaced by an empty one. The node then joins
-//! the Raft group as a new member with a new ID. With its old ID it could vote twice in the same election, because the
-//! record of its first vote may be lost.
+//! When any part of a Raft log is damaged, the whole Raft log is renamed and replaced by an empty one. The node then
+//! joins the Raft group as a new member with a new ID. With its old ID it could vote twice in the same election,
+//! because the record of its first vote may be lost.
 
 pub(crate) mod snapshot;
 
@@ -252,8 +252,8 @@ pub fn name_beside(dir: &Path, why: &str, wall_now_ms: u64) -> PathBuf {
     free_name(dir.parent().unwrap_or(Path::new("")), &format!("{name}.{why}-{}", utc(wall_now_ms)))
 }
 
-/// Renames the folder `dir`, so that the next [`RaftLog::open`] creates an empty Raft log. Returns the new path, or `None`
-/// when the folder doesn't exist. [`name_beside`] chooses the new name.
+/// Renames the folder `dir`, so that the next [`RaftLog::open`] creates an empty Raft log. Returns the new path, or
+/// `None` when the folder doesn't exist. [`name_beside`] chooses the new name.
 ///
 /// # Errors
 /// [`Error::Setup`] when the folder can't be renamed.

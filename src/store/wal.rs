@@ -215,7 +215,11 @@ impl Wal {
             } else {
                 let aside = self.fence.move_aside(later, self.checkpoint.alive_ms)?;
                 let aside = aside.display();
-                tracing::error!(target: targets::WAL, moved_aside = %aside, "some batches follow a lost one, so they are kept but not used");
+                tracing::error!(
+                    target: targets::WAL,
+                    moved_aside = %aside,
+                    "some batches follow a lost one, so they are kept but not used"
+                );
             }
         }
         Ok(())
@@ -334,7 +338,11 @@ impl Wal {
             if let Err(error) = gone {
                 // This folder remains, so keep the newer ones too. They may record that some rows in this folder were
                 // removed. Without these records, the next start would restore the removed rows.
-                tracing::warn!(target: targets::WAL, "{} is no longer needed but can't be removed: {error}", layout::generation(older));
+                tracing::warn!(
+                    target: targets::WAL,
+                    "{} is no longer needed but can't be removed: {error}",
+                    layout::generation(older)
+                );
                 break;
             }
         }

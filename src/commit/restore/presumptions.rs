@@ -99,7 +99,10 @@ impl Presumptions {
                 note.cells = noted.map(|(index, hash)| (hash, Cell { index, slot: Weak::new() })).collect();
             }
             Some(Err(error)) => {
-                tracing::warn!(%error, "{PRESUMED_DEAD} can't be read, so dead instances may be listed until their timeout")
+                tracing::warn!(
+                    %error,
+                    "{PRESUMED_DEAD} can't be read, so dead instances may be listed until their timeout"
+                )
             }
             None => {}
         }
@@ -131,7 +134,11 @@ impl Presumptions {
             // Either of these two steps is enough, and a failing disk may allow only one.
             store.vouch_for_note(false);
             let removed = dir.remove(PRESUMED_DEAD).and_then(|()| dir.sync());
-            tracing::warn!(%error, ?removed, "{PRESUMED_DEAD} can't be updated, so it doesn't count until it is written anew");
+            tracing::warn!(
+                %error,
+                ?removed,
+                "{PRESUMED_DEAD} can't be updated, so it doesn't count until it is written anew"
+            );
             self.is_behind = true;
         }
     }
@@ -190,7 +197,10 @@ impl Presumptions {
             }
             Err(error) if used == 0 => tracing::debug!(%error, "{PRESUMED_DEAD} can't grow in advance"),
             Err(error) => {
-                tracing::warn!(%error, "{PRESUMED_DEAD} can't be written, so a restart may list dead instances until their timeout");
+                tracing::warn!(
+                    %error,
+                    "{PRESUMED_DEAD} can't be written, so a restart may list dead instances until their timeout"
+                );
                 self.is_behind = true;
             }
         }

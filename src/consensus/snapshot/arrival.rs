@@ -1,8 +1,8 @@
 //! Receives a snapshot from the leader, and writes its pieces straight into the file that will be kept.
 //!
-//! An arriving snapshot is a copy in the sense of `store::budget`, so it holds the turn from its first piece to the end of
-//! its installation. The leader repeats pieces that this node doesn't take yet. openraft's own receiver can't be used,
-//! because it keeps an abandoned snapshot for ever.
+//! An arriving snapshot is a copy in the sense of `store::budget`, so it holds the turn from its first piece to the end
+//! of its installation. The leader repeats pieces that this node doesn't take yet. openraft's own receiver can't be
+//! used, because it keeps an abandoned snapshot for ever.
 
 use std::io;
 use std::sync::{Arc, Weak};

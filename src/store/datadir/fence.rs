@@ -13,7 +13,8 @@
 //! | the tail | another file, or a checkpoint that the log has not written | another store |
 //!
 //! Like the lock of its folder, a fence holds for the whole process, and for all folders below its own. Every
-//! [`DataDir`] there calls [`check`] before a change. No finding is remembered, so the node recovers when the other store goes away.
+//! [`DataDir`] there calls [`check`] before a change. No finding is remembered, so the node recovers when the other
+//! store goes away.
 
 mod companions;
 
@@ -113,7 +114,8 @@ pub(in crate::store) fn vanished(dir: &Path) -> String {
 }
 
 impl Fence {
-    /// Finishes interrupted renames in `folder`, and claims what is there then. The caller holds its lock, and is about to read it.
+    /// Finishes interrupted renames in `folder`, and claims what is there then. The caller holds its lock, and is about
+    /// to read it.
     pub(in crate::store) fn take(folder: &DataDir) -> io::Result<Arc<Self>> {
         names::finish_interrupted(folder.path())?;
         let (own, signature) = (Mutex::new(Own::open(folder)?), uuid::Uuid::new_v4().as_u128());

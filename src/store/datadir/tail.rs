@@ -8,7 +8,8 @@
 //! still valid. The file never grows, so it can be written even when the disk is full. Between the slots lies the
 //! *signature* of the run that has opened the file. It only serves that run to recognize its files after a remount.
 //!
-//! A node at rest seldom writes the file. In between, a [`LivenessMark`] says for how long the newer slot has stayed true.
+//! A node at rest seldom writes the file. In between, a [`LivenessMark`] says for how long the newer slot has stayed
+//! true.
 
 use std::fs::{File, OpenOptions};
 use std::io;

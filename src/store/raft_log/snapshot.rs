@@ -75,7 +75,11 @@ impl SnapshotStore {
         match File::open(&path).and_then(Body::of).and_then(|file| file.verify().and_then(|()| file.split_file())) {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
             Err(error) if error.kind() == ErrorKind::InvalidData => {
-                tracing::error!(target: targets::SNAPSHOT, "{} is damaged, or from another version; it is not used", path.display());
+                tracing::error!(
+                    target: targets::SNAPSHOT,
+                    "{} is damaged, or from another version; it is not used",
+                    path.display()
+                );
                 Ok(None)
             }
             opened => opened.map(Some),

@@ -109,7 +109,11 @@ impl Wal {
             && self.has_folder()
             && let Err(error) = self.fence.remove(self.first)
         {
-            tracing::warn!(target: targets::WAL, "{} is unused but can't be removed: {error}", layout::generation(self.first));
+            tracing::warn!(
+                target: targets::WAL,
+                "{} is unused but can't be removed: {error}",
+                layout::generation(self.first)
+            );
         }
     }
 }

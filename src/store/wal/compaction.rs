@@ -258,7 +258,10 @@ impl Disk {
 
     /// Ends a compaction whose copy is of no use. The next one begins anew.
     fn give_up(&mut self, error: &StoreError) {
-        tracing::error!(target: targets::COMPACTION, "the compaction has failed, and the older files remain in use: {error}");
+        tracing::error!(
+            target: targets::COMPACTION,
+            "the compaction has failed, and the older files remain in use: {error}"
+        );
         self.log.forget_copy();
         self.compactor.interrupt();
         self.compactor.failed_ms = Some(self.wall_now_ms);

@@ -40,11 +40,18 @@ impl Drop for Place {
 pub(super) fn remove_abandoned(folder: &DataDir) {
     match folder.remove_folder(IMPORT) {
         Ok(()) => {
-            tracing::warn!(target: targets::DRAFT, "an import into the data folder was interrupted, so none of its rows is there")
+            tracing::warn!(
+                target: targets::DRAFT,
+                "an import into the data folder was interrupted, so none of its rows is there"
+            )
         }
         Err(error) if error.kind() == io::ErrorKind::NotFound => {}
         Err(error) => {
-            tracing::warn!(target: targets::DRAFT, %error, "an import was interrupted, and its folder {IMPORT} can't be removed")
+            tracing::warn!(
+                target: targets::DRAFT,
+                %error,
+                "an import was interrupted, and its folder {IMPORT} can't be removed"
+            )
         }
     }
 }

@@ -48,7 +48,12 @@ impl Wal {
             self.engine = None;
             for own in leftovers {
                 let moved_aside = self.fence.move_leftover_aside(own, self.checkpoint.alive_ms);
-                tracing::warn!(target: targets::WAL, ?moved_aside, "this node's own {} makes way for the other store", layout::generation(own));
+                tracing::warn!(
+                    target: targets::WAL,
+                    ?moved_aside,
+                    "this node's own {} makes way for the other store",
+                    layout::generation(own)
+                );
             }
         }
     }

@@ -346,7 +346,12 @@ fn install_panic_hook() {
             let thread = thread::current();
             let name = thread.name().unwrap_or_default();
             if name.starts_with(BACKGROUND_THREADS) {
-                tracing::error!(target: targets::SLED, thread = name, "a thread of the store's engine panicked: {}", message(info.payload()));
+                tracing::error!(
+                    target: targets::SLED,
+                    thread = name,
+                    "a thread of the store's engine panicked: {}",
+                    message(info.payload())
+                );
                 return;
             }
             before(info);

@@ -35,8 +35,8 @@ pub(super) struct Preallocation {
 }
 
 impl Preallocation {
-    /// Notes that `rows` further rows have been stored in `file`, whose path is `path`. Appends a new preallocation if sled has
-    /// written past the end of the previous one.
+    /// Notes that `rows` further rows have been stored in `file`, whose path is `path`. Appends a new preallocation if
+    /// sled has written past the end of the previous one.
     pub(super) fn extend(&mut self, file: &File, path: &Path, rows: u64) -> io::Result<()> {
         self.credit = self.credit.saturating_add(rows * BYTES_PER_ROW);
         if self.credit < SHORTEST_BYTES || !APPENDS_ATOMICALLY {
