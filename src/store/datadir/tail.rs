@@ -56,7 +56,7 @@ pub(in crate::store) struct Checkpoint {
     pub(in crate::store) ahead_ms: u64,
     /// Whether the node ran on after `alive_ms`, instead of closing the store.
     pub(in crate::store) is_running: bool,
-    /// See [`Store::vouch_for_note`](super::Store::vouch_for_note).
+    /// See [`Store::vouch_for_note`](crate::store::Store::vouch_for_note).
     pub(in crate::store) has_note: bool,
 }
 

@@ -14,7 +14,7 @@ pub(crate) fn unlisted(data: &Path) -> Vec<String> {
     let rows = lines.skip_while(|line| !line.starts_with("| name | content |")).skip(2);
     let names = rows.map_while(|row| row.split('`').nth(1));
     let patterns = names.map(|name| regex::escape(name).replace(r"\*", ".*").replace("NNNNNN", "[0-9]{6,}"));
-    let listed = RegexSet::new(patterns.map(|pattern| format!("^({RAFT_LOG}/)?{pattern}$"))).unwrap();
+    let listed = RegexSet::new(patterns.map(|pattern| format!("^({RAFT_LOG}/)?{pattern}$"))).expect("escaped names");
     let mut found = Vec::new();
     for folder in Path::new(RAFT_LOG).ancestors() {
         let entries = fs::read_dir(data.join(folder)).into_iter().flatten().flatten();
