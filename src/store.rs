@@ -384,7 +384,7 @@ impl Store {
     /// thread that writes to the store, calls this at least every 100 ms.
     ///
     /// # Errors
-    /// This fails when the store fails during this call. A store that had already failed returns `Ok`.
+    /// Only a new failure is an error. A store that had already failed returns `Ok`.
     pub(crate) fn try_tick(&mut self, wall_now_ms: u64, rows: impl Fn() -> u64) -> Result<(), StoreError> {
         let Some(disk) = &mut self.disk else { return Ok(()) };
         disk.wall_now_ms = wall_now_ms;

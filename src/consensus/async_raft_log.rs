@@ -17,7 +17,7 @@ use crate::store::StoreError;
 use crate::store::budget::DiskBudget;
 use crate::store::raft_log::{Content, RaftLog, RaftLogUpdate};
 
-/// Operators filter by this released target.
+/// The `tracing` target of this module. Operators filter by it, so it never changes.
 const LOG: &str = "nacre::consensus::async_ledger";
 
 /// Shortest and longest pause between two attempts to write the Raft log to a new file after a failure.

@@ -28,9 +28,9 @@ pub(crate) enum Refusal {
     UnknownVariant,
     /// The file in which an archive describes its configurations can't be read.
     Manifest,
-    /// The user lacks the right that is the subject.
+    /// The user lacks a right, which the text names.
     MissingRight,
-    /// The test that owns the node has registrations refused.
+    /// A test has told its `--owned` node to refuse registrations.
     Held,
 }
 
@@ -73,6 +73,7 @@ impl Refusal {
     /// Like [`of`](Self::of), and also returns the subject.
     pub(crate) fn with_subject(error: &Error) -> Option<(Self, &str)> {
         let text = error.message();
+        // The class has to fit too, but `Input` and `Refused` count as one.
         let is_like =
             |other: Error| discriminant(&other) == discriminant(error) || (other.is_refusal() && error.is_refusal());
         FORMS

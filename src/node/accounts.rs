@@ -92,7 +92,7 @@ fn load_or_create_key(data_dir: &Path) -> Result<Vec<u8>> {
     let fault = |what: &str| Error::Setup(format!("the token key in {}: {what}", path.display()));
     match File::open(&path) {
         // An operator may have put another key there since the start.
-        Ok(file) => read_key(file, &path).inspect(|_| dir.adopt(TOKEN_KEY)).map_err(|what| fault(&what)),
+        Ok(file) => read_key(file, &path).inspect(|_| dir.note_change(TOKEN_KEY)).map_err(|what| fault(&what)),
         Err(error) if error.kind() == ErrorKind::NotFound => {
             let key = password::random::<KEY_BYTES>()?;
             let written = dir

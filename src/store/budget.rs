@@ -209,7 +209,7 @@ impl Survey {
     }
 }
 
-/// Adds the ways out to a `reason` that is a lack of space.
+/// Appends to `reason` what an operator can do about a full disk.
 pub(crate) fn with_advice(reason: &str) -> String {
     format!(
         "{reason}; free some space, make the disk larger, or stop the node and run `nacre store compact DATA --scratch FOLDER`"

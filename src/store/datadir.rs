@@ -7,8 +7,11 @@
 //! ```
 //!
 //! A disk can be unmounted while a node runs, and another store can appear at the same path. So each method that changes
-//! a file asks the [`fence`] first, and fails without a trace if the folder is no longer the node's own. sled and SQLite
+//! a file asks the [`fence`] first, and fails before any change if the folder is no longer the node's own. sled and SQLite
 //! open their files themselves, and get paths that have just been checked.
+//!
+//! The fence keeps some rarely written files open, such as the key of the tokens. If somebody empties the folder, it
+//! *puts them back* by copying them from these handles.
 //!
 //! The files hold the texts of configurations and the hashes of passwords, so the folder is closed to other users.
 
@@ -111,8 +114,8 @@ impl DataDir {
         fence::read_own(&self.dir.join(name))
     }
 
-    /// Makes the present file the one that is put back, although an operator may have written it.
-    pub(crate) fn adopt(&self, name: &Name) {
+    /// Tells the fence to put back the file that has this name now, or none if it is missing.
+    pub(crate) fn note_change(&self, name: &Name) {
         fence::note_file(&self.dir.join(name));
     }
 
@@ -122,7 +125,7 @@ impl DataDir {
         name: &Name,
         choose: impl FnOnce(&mut OpenOptions) -> &mut OpenOptions,
     ) -> io::Result<File> {
-        choose(&mut File::options()).open(self.checked_path(name)?).inspect(|_| self.adopt(name))
+        choose(&mut File::options()).open(self.checked_path(name)?).inspect(|_| self.note_change(name))
     }
 
     /// Creates or empties a file.
@@ -136,12 +139,12 @@ impl DataDir {
     }
 
     pub(crate) fn rename(&self, from: &Name, to: &Name) -> io::Result<()> {
-        names::rename(&self.checked_path(from)?, &self.dir.join(to)).inspect(|()| self.adopt(to))
+        names::rename(&self.checked_path(from)?, &self.dir.join(to)).inspect(|()| self.note_change(to))
     }
 
     /// Removes a file, which is then not put back either.
     pub(crate) fn remove(&self, name: &Name) -> io::Result<()> {
-        names::remove_file(&self.checked_path(name)?).inspect(|()| self.adopt(name))
+        names::remove_file(&self.checked_path(name)?).inspect(|()| self.note_change(name))
     }
 
     pub(crate) fn remove_empty_folder(&self, name: &Name) -> io::Result<()> {

@@ -171,7 +171,7 @@ impl RaftLog {
         let removed = update.remove;
         let records = update.records.into_iter().map(|(name, record)| (name.to_owned(), record)).collect();
         let stored: Stored = (update.remove, update.put, records);
-        let bytes = codec::encode(&stored).map_err(|error| error.message().to_owned());
+        let bytes = codec::encode(&stored);
         self.content.apply(stored);
         let Some(disk) = &mut self.disk else { return Ok(()) };
         let bytes = bytes?;
@@ -299,7 +299,7 @@ fn read(dir: &Path) -> Result<(Wal, Content, Option<String>)> {
 impl Content {
     fn replay(&mut self, folder: &DataDir) -> Result<wal::WalReport> {
         wal::read(folder, &mut |_, bytes| {
-            self.apply(codec::decode(bytes, MAX_BYTES).map_err(|error| error.message().to_owned())?);
+            self.apply(codec::decode(bytes, MAX_BYTES)?);
             Ok(())
         })
     }

@@ -108,7 +108,7 @@ impl DataDir {
         Ok(())
     }
 
-    /// Removes a generation, if it exists. An open log asks its fence to do that.
+    /// Removes a generation, if it exists. This doesn't ask the fence, so an open log calls `Fence::remove` instead.
     pub(in crate::store) fn remove_generation(&self, first: u64) -> io::Result<()> {
         match names::remove_folder(&self.generation(first)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),

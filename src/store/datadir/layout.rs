@@ -18,20 +18,20 @@ pub(super) struct Kind {
     /// Whether the fence keeps the file open, and puts it back if the folder is emptied. The other files are written
     /// anew by their owners, or are not needed.
     pub(super) is_put_back: bool,
-    /// Whether a folder that takes the place of the node's own is another store if it has this name in it.
+    /// Whether this name shows that a folder holds a store. The fence looks for it when the folder has been replaced.
     pub(super) marks_store: bool,
     pub(super) size: Size,
 }
 
-/// The size in the disk budget that a name at the top of the data folder counts for, with all that is below it.
+/// The sum in the disk budget to which a file or a whole folder is added.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Size {
     /// The two logs.
     Data,
     Journal,
-    /// What a start has given up, and keeps for examination.
+    /// Damaged or unusable logs, which a start has renamed and kept for examination.
     Kept,
-    /// What only leaves less free space, like the files of other programs.
+    /// No sum. The snapshot has this value too, because it counts with the folder of the Raft log.
     Other,
 }
 

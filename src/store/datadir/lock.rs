@@ -27,7 +27,7 @@ impl Lock {
         Self::try_take(dir).map_err(StoreError::into_setup)
     }
 
-    /// Does the same for a running node.
+    /// Like [`take`](Self::take), but the error says whether the disk is full.
     pub(in crate::store) fn try_take(dir: &Path) -> Result<Self, StoreError> {
         let path = dir.join(LOCK);
         let Some(mut file) = LockedFile::take(&path).map_err(|error| unusable(dir, &error))? else {

@@ -147,7 +147,7 @@ impl Store {
     /// [`tick`](Self::tick) removes the older files.
     ///
     /// # Errors
-    /// This fails when the write fails. The compaction is given up, and the older files remain in use.
+    /// After a failed write, the compaction is given up, and the older files remain in use.
     pub(crate) fn try_compact(&mut self, rows: &mut dyn Iterator<Item = Row>) -> Result<bool, StoreError> {
         let Some(disk) = &mut self.disk else { return Ok(true) };
         disk.compact(rows, &self.stats).inspect_err(|_| {
