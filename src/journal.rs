@@ -24,8 +24,10 @@ mod database;
 mod describe;
 mod entries;
 mod files;
+mod json;
 mod laps;
 mod lists;
+mod look;
 mod notes;
 #[cfg(test)]
 mod tests;
@@ -50,7 +52,8 @@ use crate::store::Ending;
 use crate::store::budget::DiskBudget;
 pub(crate) use database::Database;
 pub(crate) use entries::{Filter, MAX_PAGE, Page, Visible};
-pub(crate) use lists::{Host, Look, Past, Timeline};
+pub(crate) use lists::{Host, Past, Timeline};
+pub(crate) use look::Look;
 use writer::{Job, Writer};
 
 /// At most this many readers wait for the journal's thread.

@@ -4,44 +4,38 @@
 //! batches, and each batch only appends a line to the *backlog*, without a sync. After a kill, the next start repeats these
 //! lines, and `nacre journal` reads them together with the database. A commit removes the file.
 //!
-//! A line is the CRC-32 of its JSON in hex, a space, and that JSON. It names the state of the journal that it follows. So
-//! reading ends at the first line that is damaged, outdated or from another journal, and what comes before it is whole.
+//! A line has a checksum, and names the state of the journal that it follows. So reading ends at the first line that is
+//! damaged, outdated or from another journal, and what comes before it is whole.
 //!
 //! Only the frequent changes have a [`Step`]. After any other, the backlog is *partial*, and has to be committed.
 
+mod line;
 #[cfg(test)]
 mod tests;
 
-use std::borrow::Cow;
 use std::fs;
 use std::io::{self, Write};
 use std::path::Path;
 
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 
 use super::database::Marks;
-use super::lists::{Look, Place};
+use super::lists::InstanceChange;
 use crate::model::journal::Entry;
 use crate::os::rights::WithMode;
 use crate::store::datadir::DataDir;
 use crate::store::datadir::layout::JOURNAL_BACKLOG;
 
 /// A step or a line takes about this many bytes besides its texts.
-pub(super) const STEP_BYTES: u64 = 220;
+const STEP_BYTES: u64 = 220;
 
 /// A change of the database that can be repeated.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Step {
     /// An entry with its id, and whether it is routine.
     Entry(Entry, bool),
-    Instance {
-        namespace: String,
-        service: String,
-        at_ms: u64,
-        place: Place,
-        look: Option<Look>,
-    },
+    Instance(InstanceChange),
     Memo {
         topic: String,
         key: String,
@@ -49,11 +43,16 @@ pub(super) enum Step {
     },
 }
 
-#[derive(Serialize, Deserialize)]
-struct Line<'s> {
-    after: String,
-    marks: Marks,
-    steps: Cow<'s, [Step]>,
+impl Step {
+    /// Returns about how many bytes the step takes, without the look of an instance.
+    pub(super) fn bytes(&self) -> u64 {
+        let texts = match self {
+            Self::Entry(entry, _) => entry.detail.len(),
+            Self::Instance(change) => change.service.len(),
+            Self::Memo { key, value, .. } => key.len() + value.as_ref().map_or(0, String::len),
+        };
+        STEP_BYTES + texts as u64
+    }
 }
 
 /// The changes since the last commit.
@@ -86,8 +85,8 @@ impl Backlog {
         let mut backlog = Self::after(marks);
         let text = fs::read(dir.join(JOURNAL_BACKLOG)).unwrap_or_default();
         for line in text.split(|byte| *byte == b'\n') {
-            let Some(line) = decode(line).filter(|line| line.after == backlog.stored.state_name()) else { break };
-            backlog.steps.extend(line.steps.into_owned());
+            let Some(line) = line::decode(line).filter(|line| line.after == backlog.stored.state_name()) else { break };
+            backlog.steps.extend(line.steps);
             backlog.stored = line.marks;
         }
         Self { written: backlog.steps.len(), is_closed: !text.is_empty(), ..backlog }
@@ -107,12 +106,12 @@ impl Backlog {
     }
 
     fn write_line(&mut self, dir: &Path, marks: Marks) -> io::Result<()> {
-        let steps = self.steps.get(self.written..).unwrap_or_default().into();
-        let json = serde_json::to_string(&Line { after: self.stored.state_name(), marks, steps })?;
+        let steps = self.steps.get(self.written..).unwrap_or_default();
+        let line = line::encode(&self.stored.state_name(), &marks, steps);
         let is_first = self.stored.transactions == self.committed;
         let mut file = DataDir::at(dir)
             .open(JOURNAL_BACKLOG, |options| options.append(true).create_new(is_first).with_mode(0o640))?;
-        file.write_all(format!("{:08x} {json}\n", crc32fast::hash(json.as_bytes())).as_bytes())?;
+        file.write_all(&line)?;
         self.written = self.steps.len();
         self.stored = marks;
         self.bytes += STEP_BYTES;
@@ -123,12 +122,7 @@ impl Backlog {
     pub(super) fn entries(&self) -> impl Iterator<Item = (&Entry, bool)> {
         self.steps.iter().filter_map(|step| match step {
             Step::Entry(entry, is_routine) => Some((entry, *is_routine)),
-            Step::Instance { .. } | Step::Memo { .. } => None,
+            Step::Instance(_) | Step::Memo { .. } => None,
         })
     }
-}
-
-fn decode(line: &[u8]) -> Option<Line<'static>> {
-    let (sum, json) = str::from_utf8(line).ok()?.split_once(' ')?;
-    (u32::from_str_radix(sum, 16) == Ok(crc32fast::hash(json.as_bytes()))).then(|| serde_json::from_str(json).ok())?
 }

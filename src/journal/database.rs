@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use foldhash::HashMap;
+use rusqlite::types::ValueRef;
 use rusqlite::{Connection, ErrorCode, OpenFlags, OptionalExtension, Params, Result, Row, params};
 use serde::{Deserialize, Serialize};
 
@@ -18,6 +19,7 @@ use super::backlog::{Backlog, Step};
 use super::describe::SUMMARIES;
 use super::files;
 use super::laps::Laps;
+use super::lists::Services;
 use super::{Memo, alive};
 use crate::model::journal::Entry;
 use crate::os::files::{AtOffset, Identity};
@@ -34,6 +36,8 @@ const VERSION: i64 = 1;
 pub(super) const VERSION_WITH_MORE_KINDS: i64 = 2;
 /// When one database replaces another, it takes over at most this many of the latest entries.
 const MOVED_ENTRIES: i64 = 50_000;
+/// One statement inserts this many rows, the most that are left. Starting a statement costs nearly as much as a row.
+const ROWS_PER_INSERT: [usize; 3] = [32, 6, 1];
 
 /// A `subject` is one combination of everything that a page can filter by, so one index serves all filters.
 const TABLES: &str = "
@@ -100,8 +104,19 @@ pub(crate) struct Database {
     pub(super) laps: Laps,
     /// About how many bytes of entries about the node itself were added. The writer resets it while there is room.
     pub(super) own_bytes: u64,
-    /// The ids of the subjects that the present transaction has used, by their joined names.
+    pub(super) cache: Cache,
+}
+
+/// The rows that changes need again and again. They hold until SQLite rolls back, or another program changes the file.
+#[derive(Default)]
+pub(super) struct Cache {
+    /// The ids of subjects, by their joined names.
     pub(super) subjects: HashMap<Vec<u8>, i64>,
+    pub(super) services: Services,
+    /// SQLite's `data_version` when the rows were read.
+    version: i64,
+    /// Whether a transaction has begun and was not committed.
+    is_open: bool,
 }
 
 /// Where the file of a journal was opened.
@@ -186,7 +201,7 @@ impl Database {
         };
         connection.busy_timeout(READER_WAIT)?;
         connection.execute_batch("PRAGMA locking_mode = EXCLUSIVE")?;
-        connection.set_prepared_statement_cache_capacity(48);
+        connection.set_prepared_statement_cache_capacity(56);
         let is_new = is_new(&connection)?;
         if is_new {
             connection.execute_batch("PRAGMA auto_vacuum = INCREMENTAL")?;
@@ -258,8 +273,8 @@ impl Database {
     }
 
     fn with_marks(connection: Connection, dir: Option<&Path>) -> Result<Self> {
-        let (marks, backlog, laps, subjects) = Default::default();
-        let mut database = Self { connection, marks, backlog, laps, place: None, own_bytes: 0, subjects };
+        let (marks, backlog, laps, cache) = Default::default();
+        let mut database = Self { connection, marks, backlog, laps, place: None, own_bytes: 0, cache };
         if let Some(json) = database.memo("journal", "laps")? {
             database.laps = serde_json::from_str(&json).map_err(|_| damage("the laps of the journal"))?;
         }
@@ -277,6 +292,28 @@ impl Database {
     /// Runs a statement, and returns the number of rows that it has changed.
     pub(super) fn run(&self, sql: &str, values: impl Params) -> Result<usize> {
         self.connection()?.prepare_cached(sql)?.execute(values)
+    }
+
+    /// Adds rows to a table. `values` has all `columns` of the first row, then those of the second, and so on.
+    pub(super) fn insert_rows(&self, table: &str, columns: usize, mut values: &[ValueRef<'_>]) -> Result<()> {
+        for rows in ROWS_PER_INSERT {
+            if values.len() < rows * columns {
+                continue;
+            }
+            let row = format!("({}?),", "?,".repeat(columns - 1));
+            // Without `OR FAIL`, SQLite would copy each page in order to undo this one statement after an error. But
+            // every error undoes the whole transaction anyway.
+            let sql = format!("INSERT OR FAIL INTO {table} VALUES {}", row.repeat(rows).trim_end_matches(','));
+            let mut insert = self.connection()?.prepare_cached(&sql)?;
+            while let Some((first, rest)) = values.split_at_checked(rows * columns) {
+                for (index, value) in first.iter().enumerate() {
+                    insert.raw_bind_parameter(index + 1, *value)?;
+                }
+                insert.raw_execute()?;
+                values = rest;
+            }
+        }
+        Ok(())
     }
 
     pub(super) fn first<T>(
@@ -312,8 +349,7 @@ impl Database {
     }
 
     pub(super) fn keep_memo(&mut self, Memo { topic, key, value }: &Memo) -> Result<()> {
-        let step = Step::Memo { topic: (*topic).to_owned(), key: key.clone(), value: value.clone() };
-        self.take_step(step, key.len() + value.as_ref().map_or(0, String::len))
+        self.take_steps(&mut vec![Step::Memo { topic: (*topic).to_owned(), key: key.clone(), value: value.clone() }])
     }
 
     pub(super) fn keep(&self, topic: &str, key: &str, value: Option<&str>) -> Result<()> {
@@ -353,7 +389,7 @@ impl Database {
                     memos.retain(|[of_topic, of_key, _]| (of_topic, of_key) != (topic, key));
                     memos.extend(value.clone().map(|value| [topic.clone(), key.clone(), value]));
                 }
-                (Step::Entry(..) | Step::Memo { .. } | Step::Instance { .. }, _) => {}
+                (Step::Entry(..) | Step::Memo { .. } | Step::Instance(_), _) => {}
             }
         }
         Baggage { last_id: self.marks.last_id, stored_id: self.backlog.stored.last_id, new_after: None, entries, memos }

@@ -10,14 +10,16 @@ use rusqlite::Result;
 use serde_json::{Value, json};
 
 use super::database::{Database, damage};
-use super::lists::{Look, Place};
+use super::look::{Look, Place};
 use crate::commit::feed::Deed;
-use crate::model::address::with_port;
+use crate::model::address::{ip_text, with_port};
 use crate::model::configuration::{Operation, Record, RecordKey, Signature};
 use crate::model::journal::{Action, Entry, Kind, Subject, Why};
 use crate::model::restart::RestoreReport;
 use crate::model::settings::{Setting, SettingKey, Switches};
-use crate::model::{ClusterSettings, HealthChecker, Metadata, Row, Selector, ServiceSettings, release};
+use crate::model::{
+    ClusterSettings, HealthChecker, Instance, Metadata, Row, Selector, ServiceKey, ServiceSettings, release,
+};
 use crate::registry::Registry;
 
 /// The topic of the memos that hold the summaries.
@@ -64,33 +66,68 @@ pub(super) fn entry(at_ms: u64, deed: &Deed, subject: Subject, action: Action) -
     let author = deed.author.as_ref();
     let time_ms = author.filter(|_| deed.is_agreed).map_or(at_ms, Signature::time_ms);
     let user = author.and_then(|author| author.user.as_deref()).map(str::to_owned);
-    let address = author.map(|author| author.address.to_string());
+    let address = author.map(|author| ip_text(author.address));
     Entry { cause: Some(deed.cause), user, address, ..Entry::new(time_ms, subject, action) }
 }
 
-/// Fills in what has happened to an instance.
-pub(super) fn instance(entry: Entry, at: &Place, before: Option<&Look>, after: Option<&Look>) -> Entry {
-    let action = match (before, after) {
-        (None, _) => Action::Registered,
-        (Some(_), None) => match entry.cause {
-            Some(Why::Silence) => Action::Expired,
-            Some(Why::Request) => Action::Deregistered,
-            _ => Action::Removed,
-        },
-        (Some(before), Some(after)) => match (before.enabled, after.enabled, before.healthy, after.healthy) {
-            (true, false, ..) => Action::Drained,
-            (false, true, ..) => Action::Enabled,
-            (.., true, false) => Action::Unhealthy,
-            (.., false, true) => Action::Recovered,
-            _ => Action::Updated,
-        },
+/// What has happened to an instance.
+pub(super) enum Transition {
+    Added,
+    Removed,
+    /// Its looks before and after the change.
+    Changed(Box<[Look; 2]>),
+}
+
+impl Transition {
+    /// Returns `None` if clients see no difference.
+    pub(super) fn of(before: Option<&Instance>, after: Option<&Instance>) -> Option<Self> {
+        match (before, after) {
+            // Most changes are of these two kinds, which need no look.
+            (None, Some(_)) => Some(Self::Added),
+            (Some(_), None) => Some(Self::Removed),
+            _ => Self::between(before.map(Look::of), after.map(Look::of)),
+        }
+    }
+
+    pub(super) fn between(before: Option<Look>, after: Option<Look>) -> Option<Self> {
+        match (before, after) {
+            (None, after) => after.map(|_| Self::Added),
+            (Some(_), None) => Some(Self::Removed),
+            (Some(before), Some(after)) => (before != after).then(|| Self::Changed(Box::new([before, after]))),
+        }
+    }
+}
+
+/// Returns the entry for a change of an instance.
+pub(super) fn instance(at_ms: u64, deed: &Deed, service: &ServiceKey, place: &Place, change: &Transition) -> Entry {
+    let (action, detail) = match (change, deed.cause) {
+        (Transition::Added, _) => (Action::Registered, String::new()),
+        (Transition::Removed, Why::Silence) => (Action::Expired, String::new()),
+        (Transition::Removed, Why::Request) => (Action::Deregistered, String::new()),
+        (Transition::Removed, _) => (Action::Removed, String::new()),
+        (Transition::Changed(looks), _) => update(looks),
+    };
+    let mut entry = entry(at_ms, deed, Subject::of_service(Kind::Instance, service), action);
+    entry.instance = Some(with_port(&place.ip, place.port));
+    entry.detail = detail;
+    entry
+}
+
+/// Returns the action and the detail for an instance that has changed.
+fn update([before, after]: &[Look; 2]) -> (Action, String) {
+    let action = match (before.enabled, after.enabled, before.healthy, after.healthy) {
+        (true, false, ..) => Action::Drained,
+        (false, true, ..) => Action::Enabled,
+        (.., true, false) => Action::Unhealthy,
+        (.., false, true) => Action::Recovered,
+        _ => Action::Updated,
     };
     let summary = |look: &Look| {
         let metadata = look.metadata.iter().flatten().map(|(key, value)| (format!("metadata.{key}"), value.clone()));
         metadata.chain([("weight".to_owned(), look.weight.to_string())]).collect()
     };
-    let detail = before.zip(after).map(|(before, after)| difference(&summary(before), &summary(after)));
-    Entry { action, instance: Some(with_port(&at.ip, at.port)), detail: detail.unwrap_or_default(), ..entry }
+    let is_alike = before.weight == after.weight && before.metadata == after.metadata;
+    (action, if is_alike { String::new() } else { difference(&summary(before), &summary(after)) })
 }
 
 /// Names the fields that differ, such as `weight: 1 → 0.2`.

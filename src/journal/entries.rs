@@ -4,19 +4,22 @@
 //! which is enough for a filter that many pass. Otherwise each subject that passes is asked for its latest entries. So
 //! the time for a page grows with the number of subjects, and not with that of entries.
 
+use std::borrow::Cow;
 use std::collections::{BTreeSet, HashMap, HashSet};
 
+use rusqlite::types::ValueRef;
 use rusqlite::{Result, Row, params};
 use serde::{Deserialize, Serialize};
 
 use super::backlog::Step;
 use super::database::{Database, VERSION_WITH_MORE_KINDS, damage, signed, unsigned};
-use crate::model::journal::{Action, Entry, Hints, Kind, Subject, Why};
+use crate::model::journal::{Action, Entry, Kind, Subject, Why};
 
 /// The largest number of entries on one page.
 pub(crate) const MAX_PAGE: usize = 1_000;
 /// An entry takes about this many bytes besides its detail, with its subject and its indexes.
 pub(super) const ENTRY_BYTES: u64 = 160;
+const ENTRY_COLUMNS: usize = 10;
 /// This many of the latest entries are looked at before the subjects are.
 const LATEST: i64 = 2_000;
 /// One page of a reader that follows the journal looks at no more entries than this.
@@ -100,6 +103,12 @@ fn entry(row: &Row<'_>) -> Result<Entry> {
     })
 }
 
+/// Returns the column `detail` of an entry.
+fn stored_detail(Entry { detail, hints, .. }: &Entry) -> Cow<'_, str> {
+    let has_hints = !hints.suspects.is_empty() || hints.near.is_some();
+    if has_hints { format!("{detail}\n{}", serde_json::json!(hints)).into() } else { detail.into() }
+}
+
 /// A filter together with the rights of its reader.
 struct Search<'s> {
     filter: &'s Filter,
@@ -155,7 +164,7 @@ impl Database {
         let names = [namespace, name, group, kind.word(), entry.user.as_deref().unwrap_or_default()];
         // No text has the byte 0xff.
         let joined = names.map(str::as_bytes).join(&0xff);
-        if let Some(id) = self.subjects.get(&joined) {
+        if let Some(id) = self.cache.subjects.get(&joined) {
             return Ok(*id);
         }
         let find = "SELECT id FROM subjects WHERE (namespace, name, group_name, kind, user) = (?, ?, ?, ?, ?)";
@@ -169,30 +178,48 @@ impl Database {
                 self.connection()?.last_insert_rowid()
             }
         };
-        self.subjects.insert(joined, id);
+        self.cache.subjects.insert(joined, id);
         Ok(id)
     }
 
     /// Adds an entry with the next id. A routine entry gives way first when the journal is full.
     pub(super) fn add(&mut self, entry: &Entry, is_routine: bool) -> Result<()> {
+        let step = self.next_entry(entry.clone(), is_routine);
+        self.take_steps(&mut vec![step])
+    }
+
+    /// Gives an entry the next id, and returns the step that adds it. The caller has to take that step.
+    pub(super) fn next_entry(&mut self, mut entry: Entry, is_routine: bool) -> Step {
         self.marks.last_reference = self.marks.last_reference.max(entry.reference.unwrap_or_default());
         self.marks.last_id += 1;
         if matches!(entry.subject.kind, Kind::Node | Kind::Trouble) {
             self.own_bytes += ENTRY_BYTES + entry.detail.len() as u64;
         }
-        self.take_step(Step::Entry(Entry { id: self.marks.last_id, ..entry.clone() }, is_routine), entry.detail.len())
+        entry.id = self.marks.last_id;
+        Step::Entry(entry, is_routine)
     }
 
-    /// Writes the row of an entry that has its id.
-    pub(super) fn insert(&mut self, entry: &Entry, is_routine: bool) -> Result<()> {
-        let subject = self.subject_id(entry)?;
-        let Entry { id, time_ms, action, instance, detail, cause, address, reference, hints, .. } = entry;
-        let with_hints = (*hints != Hints::default()).then(|| format!("{detail}\n{}", serde_json::json!(hints)));
-        let detail = with_hints.as_ref().unwrap_or(detail);
-        let (time_ms, cause, reference) = (signed(*time_ms), cause.map(Why::word), reference.map(signed));
-        let values =
-            params![id, time_ms, subject, action.word(), instance, detail, cause, address, reference, is_routine];
-        self.run("INSERT INTO entries VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)", values).map(drop)
+    /// Writes the rows of entries that have their ids. Each comes with whether it is routine.
+    pub(super) fn insert_entries(&mut self, entries: &[(&Entry, bool)]) -> Result<()> {
+        use ValueRef::{Integer, Null};
+        let details: Vec<_> = entries.iter().map(|(entry, _)| stored_detail(entry)).collect();
+        let mut values = Vec::with_capacity(entries.len() * ENTRY_COLUMNS);
+        for ((entry, is_routine), detail) in entries.iter().zip(&details) {
+            let row: [ValueRef<'_>; ENTRY_COLUMNS] = [
+                Integer(entry.id),
+                Integer(signed(entry.time_ms)),
+                Integer(self.subject_id(entry)?),
+                entry.action.word().into(),
+                entry.instance.as_deref().into(),
+                ValueRef::Text(detail.as_bytes()),
+                entry.cause.map(Why::word).into(),
+                entry.address.as_deref().into(),
+                entry.reference.map_or(Null, |number| Integer(signed(number))),
+                Integer((*is_routine).into()),
+            ];
+            values.extend(row);
+        }
+        self.insert_rows("entries", ENTRY_COLUMNS, &values)
     }
 
     /// Adds an entry of an agreed change that may have been seen before, unless the journal has it or has had it.
@@ -252,7 +279,7 @@ impl Database {
         let Some(backlog) = self.unapplied() else { return self.page_from(start, filter, visible) };
         let mut recent = Self::open(None)?;
         recent.marks = self.marks;
-        backlog.entries().try_for_each(|(entry, is_routine)| recent.insert(entry, is_routine))?;
+        recent.insert_entries(&backlog.entries().collect::<Vec<_>>())?;
         if backlog.entries().any(|(entry, _)| Some(entry.id) == filter.before) {
             start = recent.start(filter.before, to_ms)?;
         }

@@ -9,6 +9,8 @@
 //!
 //! Callers pass and get dates. The tables have list times (see `laps`), and so do all times of the type `i64`.
 
+mod changes;
+
 use std::collections::BTreeMap;
 
 use rusqlite::{Result, Row, params};
@@ -16,55 +18,17 @@ use serde::{Deserialize, Serialize};
 
 use super::backlog::Step;
 use super::database::{Database, damage, signed, unsigned};
+use super::look::{Look, LookJson, Place};
+use crate::model::ServiceKey;
 use crate::model::journal::Why;
-use crate::model::{Instance, ServiceKey};
-use crate::registry::Slot;
+pub(super) use changes::{InstanceChange, Services};
 
 /// The service of a gap that belongs to all of them.
 const ALL: i64 = 0;
-/// Even an empty list gets this many rows between two checkpoints.
-const LEAST_SPARE: i64 = 64;
 /// A timeline covers no more changes than this. It begins later if there are more.
 const MAX_CHANGES: i64 = 4_000;
 /// A timeline shows at most this many gaps of its service, and as many gaps of all services.
 const MAX_GAPS: i64 = 500;
-
-/// Identifies an instance within its service.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct Place {
-    #[serde(rename = "clusterName")]
-    pub(crate) cluster: String,
-    pub(crate) ip: String,
-    pub(crate) port: i32,
-    pub(crate) ephemeral: bool,
-}
-
-/// What clients see of an instance. It is stored as an array, which takes less room than an object.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[serde(from = "StoredLook", into = "StoredLook")]
-pub(crate) struct Look {
-    pub(crate) healthy: bool,
-    pub(crate) enabled: bool,
-    pub(crate) weight: f64,
-    pub(crate) metadata: Option<BTreeMap<String, String>>,
-    id: Option<String>,
-    /// The other entries that a batch has registered at the same address.
-    further: Vec<Look>,
-}
-
-type StoredLook = (u8, u8, f64, Option<BTreeMap<String, String>>, Option<String>, Vec<Look>);
-
-impl From<StoredLook> for Look {
-    fn from((healthy, enabled, weight, metadata, id, further): StoredLook) -> Self {
-        Self { healthy: healthy != 0, enabled: enabled != 0, weight, metadata, id, further }
-    }
-}
-
-impl From<Look> for StoredLook {
-    fn from(Look { healthy, enabled, weight, metadata, id, further }: Look) -> Self {
-        (healthy.into(), enabled.into(), weight, metadata, id, further)
-    }
-}
 
 pub(super) type List = BTreeMap<Place, Look>;
 
@@ -121,37 +85,11 @@ pub(crate) struct Timeline {
     pub(crate) gaps: Vec<Gap>,
 }
 
-impl Place {
-    pub(super) fn of(slot: &Slot) -> Self {
-        Self {
-            cluster: slot.cluster().to_string(),
-            ip: slot.ip().to_owned(),
-            port: slot.port(),
-            ephemeral: slot.is_ephemeral(),
-        }
-    }
-}
-
-impl Look {
-    pub(super) fn of(instance: &Instance) -> Self {
-        Self { further: instance.further_entries().iter().map(Self::alone).collect(), ..Self::alone(instance) }
-    }
-
-    fn alone(Instance { healthy, enabled, weight, metadata, id, .. }: &Instance) -> Self {
-        let metadata = metadata.as_ref().map(|all| all.iter().map(|(key, value)| (key.into(), value.into())).collect());
-        let (id, further) = (id.as_deref().map(str::to_owned), Vec::new());
-        Self { healthy: *healthy, enabled: *enabled, weight: *weight, metadata, id, further }
-    }
-
-    /// Whether clients would send requests to the instance.
-    pub(crate) fn is_usable(&self) -> bool {
-        self.healthy && self.enabled && self.weight > 0.0
-    }
-
-    fn into_host(self, place: &Place, service: &str) -> Host {
-        let Self { healthy, enabled, weight, metadata, id, .. } = self;
+impl Host {
+    fn new(look: Look, place: &Place, service: &str) -> Self {
+        let Look { healthy, enabled, weight, metadata, id, .. } = look;
         let instance_id = id.unwrap_or_else(|| format!("{}#{}#{}#{service}", place.ip, place.port, place.cluster));
-        Host { instance_id, place: place.clone(), service_name: service.to_owned(), weight, healthy, enabled, metadata }
+        Self { instance_id, place: place.clone(), service_name: service.to_owned(), weight, healthy, enabled, metadata }
     }
 }
 
@@ -187,9 +125,12 @@ fn place(row: &Row<'_>) -> Result<Option<Place>> {
     Ok(Some(Place { cluster: row.get(1)?, ip, port: row.get(3)?, ephemeral: row.get(4)? }))
 }
 
+fn stored_look(row: &Row<'_>) -> Result<Option<LookJson>> {
+    Ok(row.get_ref(5)?.as_str_or_null()?.map(LookJson::stored))
+}
+
 fn look(row: &Row<'_>) -> Result<Option<Look>> {
-    let json = row.get_ref(5)?.as_str_or_null()?;
-    json.map(|json| serde_json::from_str(json).map_err(|_| damage("an instance"))).transpose()
+    stored_look(row)?.map(|json| json.parse()).transpose()
 }
 
 fn gap(row: &Row<'_>) -> Result<Gap> {
@@ -197,80 +138,24 @@ fn gap(row: &Row<'_>) -> Result<Gap> {
     Ok(Gap { from_ms: unsigned(row, 0)?, to_ms: row.get::<_, Option<i64>>(1)?.map(|ms| ms as u64), cause })
 }
 
-/// A row of the table `services`.
-pub(super) struct Recorded {
-    pub(super) id: i64,
-    /// The time of its last row. No later row gets an earlier one.
-    last_ms: i64,
-    /// How many more rows it gets before the next checkpoint.
-    spare: i64,
-}
-
 impl Database {
-    pub(super) fn find_service(&self, key: &ServiceKey) -> Result<Option<Recorded>> {
-        let sql = "SELECT id, last_ms, spare FROM services WHERE namespace = ? AND name = ?";
-        self.first(sql, [&*key.namespace, &*key.name], |row| {
-            Ok(Recorded { id: row.get(0)?, last_ms: row.get(1)?, spare: row.get(2)? })
-        })
-    }
-
-    /// Finds or adds a service, for rows at `at_ms`.
-    fn service_at(&self, key: &ServiceKey, at_ms: u64) -> Result<Recorded> {
-        let at_ms = self.laps.list_time(at_ms);
-        if let Some(service) = self.find_service(key)? {
-            return Ok(Recorded { last_ms: service.last_ms.max(signed(at_ms)), ..service });
-        }
-        let (last_ms, spare) = (signed(at_ms), LEAST_SPARE);
-        self.run(
-            "INSERT INTO services VALUES (NULL, ?, ?, ?, ?)",
-            params![&*key.namespace, &*key.name, last_ms, spare],
-        )?;
-        Ok(Recorded { id: self.connection()?.last_insert_rowid(), last_ms, spare })
-    }
-
     pub(super) fn services(&self) -> Result<Vec<ServiceKey>> {
         let key = |row: &Row<'_>| Ok(ServiceKey::new(row.get_ref(0)?.as_str()?, row.get_ref(1)?.as_str()?));
         self.all("SELECT namespace, name FROM services", [], key)
     }
 
-    /// Records changes of the instances of one service. A change without a look is a removal.
-    pub(super) fn change_list<'c>(
-        &mut self,
-        key: &ServiceKey,
-        at_ms: u64,
-        changes: impl IntoIterator<Item = (&'c Place, Option<&'c Look>)>,
-    ) -> Result<()> {
-        let mut service = self.service_at(key, at_ms)?;
-        for (place, look) in changes {
-            self.add_state(&service, Some(place), look)?;
-            service.spare -= 1;
-        }
-        if service.spare <= 0 {
-            let (list, rows) = self.replay(service.id, i64::MAX)?;
-            let allowed = 3 * list.len() as i64 + LEAST_SPARE;
-            service.spare = allowed - rows;
-            if service.spare < allowed / 4 {
-                self.add_state(&service, None, None)?;
-                list.iter().try_for_each(|(place, look)| self.add_state(&service, Some(place), Some(look)))?;
-                service.spare = allowed - list.len() as i64;
-            }
-        }
-        let values = [service.last_ms, service.spare, service.id];
-        self.run("UPDATE services SET last_ms = ?, spare = ? WHERE id = ?", values).map(drop)
-    }
-
-    fn add_state(&mut self, service: &Recorded, place: Option<&Place>, look: Option<&Look>) -> Result<()> {
-        self.marks.last_state += 1;
-        let (cluster, ip) = place.map(|place| (&place.cluster, &place.ip)).unzip();
-        let (port, ephemeral) = place.map(|place| (place.port, place.ephemeral)).unzip();
-        let look = look.and_then(|look| serde_json::to_string(look).ok());
-        self.backlog.bytes += look.as_ref().map_or(0, String::len) as u64;
-        let values = params![service.id, service.last_ms, self.marks.last_state, cluster, ip, port, ephemeral, look];
-        self.run("INSERT INTO states VALUES (?, ?, ?, ?, ?, ?, ?, ?)", values).map(drop)
-    }
-
     /// Returns the list that the rows give for a moment, and the number of rows that it took.
     pub(super) fn replay(&self, service: i64, at_ms: i64) -> Result<(List, i64)> {
+        let (stored, rows) = self.replay_stored(service, at_ms)?;
+        let mut list = List::new();
+        for (place, look) in stored {
+            list.insert(place, look.parse()?);
+        }
+        Ok((list, rows))
+    }
+
+    /// Like [`replay`](Self::replay), with the looks as they are stored.
+    fn replay_stored(&self, service: i64, at_ms: i64) -> Result<(Vec<(Place, LookJson)>, i64)> {
         let sql = format!("{STATE} WHERE service = ? AND at_ms <= ? ORDER BY at_ms DESC, number DESC");
         let mut statement = self.connection()?.prepare_cached(&sql)?;
         let (mut rows, mut latest, mut count) = (statement.query([service, at_ms])?, BTreeMap::new(), 0);
@@ -279,7 +164,7 @@ impl Database {
         {
             count += 1;
             if let std::collections::btree_map::Entry::Vacant(unseen) = latest.entry(place) {
-                unseen.insert(look(row)?);
+                unseen.insert(stored_look(row)?);
             }
         }
         Ok((latest.into_iter().filter_map(|(place, look)| Some((place, look?))).collect(), count))
@@ -299,7 +184,7 @@ impl Database {
     }
 
     /// Begins a gap of one service, or of all. Returns `false` if there is one already.
-    pub(super) fn begin_gap(&self, key: Option<&ServiceKey>, from_ms: u64, cause: Why) -> Result<bool> {
+    pub(super) fn begin_gap(&mut self, key: Option<&ServiceKey>, from_ms: u64, cause: Why) -> Result<bool> {
         let service = key.map(|key| self.service_at(key, from_ms)).transpose()?.map_or(ALL, |service| service.id);
         let last = self.last_gap(service, i64::MAX)?;
         let Some(free_ms) = last.map_or(Some(0), |last| last.to_ms) else { return Ok(false) };
@@ -311,7 +196,7 @@ impl Database {
     }
 
     /// Ends the gap of one service, or all gaps.
-    pub(super) fn end_gap(&self, key: Option<&ServiceKey>, to_ms: u64) -> Result<()> {
+    pub(super) fn end_gap(&mut self, key: Option<&ServiceKey>, to_ms: u64) -> Result<()> {
         match key {
             Some(key) => {
                 let service = self.service_at(key, to_ms)?;
@@ -333,7 +218,7 @@ impl Database {
     }
 
     /// Notes that the journal has not seen the time from its last transaction up to `to_ms`.
-    pub(super) fn skip_to(&self, to_ms: u64, cause: Why) -> Result<()> {
+    pub(super) fn skip_to(&mut self, to_ms: u64, cause: Why) -> Result<()> {
         if self.begin_gap(None, self.marks.until_ms, cause)? {
             self.run(
                 "UPDATE gaps SET to_ms = ? WHERE rowid = last_insert_rowid()",
@@ -398,29 +283,30 @@ impl Database {
         }
         let (mut list, _) = service.map(|service| self.replay(service, at)).transpose()?.unwrap_or_default();
         if last_ms <= Some(at) {
-            self.add_unapplied(key, at, &mut list);
+            self.add_unapplied(key, at, &mut list)?;
         }
         let hosts = list.into_iter().flat_map(|(place, mut look)| {
             let further = std::mem::take(&mut look.further);
-            [look].into_iter().chain(further).map(move |look| look.into_host(&place, &key.name))
+            [look].into_iter().chain(further).map(move |look| Host::new(look, &place, &key.name))
         });
         let (hosts, disabled) = hosts.partition(|host| host.enabled);
         Ok(Past::Known { hosts, disabled })
     }
 
     /// Brings the last committed `list` of a service up to the list time `at`.
-    fn add_unapplied(&self, key: &ServiceKey, at: i64, list: &mut List) {
+    fn add_unapplied(&self, key: &ServiceKey, at: i64, list: &mut List) -> Result<()> {
         for step in self.unapplied().iter().flat_map(|backlog| &backlog.steps) {
-            if let Step::Instance { namespace, service, at_ms, place, look } = step
-                && (namespace.as_str(), service.as_str()) == (&*key.namespace, &*key.name)
+            if let Step::Instance(InstanceChange { namespace, service, at_ms, place, look }) = step
+                && (namespace, service) == (&key.namespace, &key.name)
             {
                 match look {
-                    _ if signed(self.laps.list_time(*at_ms)) > at => return,
-                    Some(look) => list.insert(place.clone(), look.clone()),
+                    _ if signed(self.laps.list_time(*at_ms)) > at => break,
+                    Some(look) => list.insert(place.clone(), look.parse()?),
                     None => list.remove(place),
                 };
             }
         }
+        Ok(())
     }
 
     /// Returns the changes of a service between two times. The timeline begins later if the earlier lists are gone, or

@@ -8,8 +8,9 @@ use rusqlite::Result;
 
 use super::backlog::Step;
 use super::database::Database;
-use super::describe;
-use super::lists::{List, Look, Place};
+use super::describe::{self, Transition};
+use super::lists::{InstanceChange, List};
+use super::look::{Look, LookJson, Place};
 use crate::commit::date_ms;
 use crate::commit::feed::{Deed, Note, Noted};
 use crate::model::address::with_port;
@@ -64,36 +65,39 @@ pub(super) fn bytes(note: &Note) -> u64 {
 }
 
 impl Database {
-    pub(super) fn write_note(
-        &mut self,
-        Note { at_ms, deed, what }: &Note,
-        started_ms: u64,
-        has_lists: bool,
-    ) -> Result<()> {
-        match what {
-            Noted::Instance(service, slot, before, after) => {
-                let (before, after) = (before.as_deref().map(Look::of), after.as_deref().map(Look::of));
-                if before == after {
-                    return Ok(());
+    /// Writes the notes in their order. The changes of instances between two other notes are written together.
+    pub(super) fn write_notes(&mut self, notes: &[Note], started_ms: u64) -> Result<()> {
+        let has_lists = self.has_lists()?;
+        let mut steps = Vec::with_capacity(2 * notes.len());
+        for Note { at_ms, deed, what } in notes {
+            match what {
+                Noted::Instance(service, slot, before, after) => {
+                    let (key, place) = (service.key(), Place::of(slot));
+                    let Some(change) = Transition::of(before.as_deref(), after.as_deref()) else { continue };
+                    let entry = describe::instance(*at_ms, deed, key, &place, &change);
+                    if has_lists {
+                        let look = after.as_deref().map(LookJson::of);
+                        steps.push(Step::Instance(InstanceChange::new(key, *at_ms, place, look)));
+                    }
+                    // After a crash, Raft may apply an entry of its log once more.
+                    if deed.is_agreed && entry.time_ms < started_ms {
+                        self.take_steps(&mut steps)?;
+                        self.add_once(&entry)?;
+                    } else {
+                        steps.push(self.next_entry(entry, deed.is_routine));
+                    }
                 }
-                let (key, place) = (service.key(), Place::of(slot));
-                let entry = describe::entry(*at_ms, deed, Subject::of_service(Kind::Instance, key), Action::Updated);
-                let entry = describe::instance(entry, &place, before.as_ref(), after.as_ref());
-                if has_lists {
-                    let (namespace, service) = (key.namespace.to_string(), key.name.to_string());
-                    let step = Step::Instance { namespace, service, at_ms: *at_ms, place, look: after };
-                    self.take_step(step, key.name.len())?;
+                Noted::Row(row, had_service) => {
+                    self.take_steps(&mut steps)?;
+                    self.note_row(row, *had_service, *at_ms, deed)?;
                 }
-                // After a crash, Raft may apply an entry of its log once more.
-                if deed.is_agreed && entry.time_ms < started_ms {
-                    self.add_once(&entry)
-                } else {
-                    self.add(&entry, deed.is_routine)
+                Noted::Gap(key) => {
+                    self.take_steps(&mut steps)?;
+                    self.write_gap(Some(key), *at_ms, deed.cause)?;
                 }
             }
-            Noted::Row(row, had_service) => self.note_row(row, *had_service, *at_ms, deed),
-            Noted::Gap(key) => self.write_gap(Some(key), *at_ms, deed.cause),
         }
+        self.take_steps(&mut steps)
     }
 
     pub(super) fn write_gap(&mut self, key: Option<&ServiceKey>, from_ms: u64, cause: Why) -> Result<()> {
@@ -130,10 +134,10 @@ impl Database {
                 self.end_gap(Some(key), *at_ms)?;
             }
             let places = known.keys().chain(now.keys().filter(|place| !known.contains_key(place)));
-            for place in places.filter(|place| !place.ephemeral && fills_in && known.get(place) != now.get(place)) {
-                let entry =
-                    describe::entry(*at_ms, &Deed::FOUND, Subject::of_service(Kind::Instance, key), Action::Updated);
-                self.add(&describe::instance(entry, place, known.get(place), now.get(place)), false)?;
+            for place in places.filter(|place| !place.ephemeral && fills_in) {
+                if let Some(change) = Transition::between(known.get(place).cloned(), now.get(place).cloned()) {
+                    self.add(&describe::instance(*at_ms, &Deed::FOUND, key, place, &change), false)?;
+                }
             }
             if let Some((last, _)) = known.iter().find(|(_, look)| look.is_usable())
                 && !now.values().any(Look::is_usable)

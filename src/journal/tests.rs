@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use super::lists::{List, Look, Place};
+use super::lists::List;
+use super::look::Place;
 use super::*;
 use crate::model::fixtures::{namespace_row, service, user_row, with_metadata};
 use crate::model::journal::{Action, Kind, Subject, Why};

@@ -115,6 +115,7 @@ impl Database {
     /// Removes all lists. They are known again when the journal has read them anew.
     pub(super) fn drop_lists(&mut self) -> Result<()> {
         self.marks.lists_from_ms = self.laps.list_time(self.marks.until_ms);
+        self.cache.services.clear();
         self.connection()?.execute_batch("DELETE FROM states; DELETE FROM services; DELETE FROM gaps;")
     }
 
@@ -149,6 +150,9 @@ impl Database {
 
     /// Sweeps the lists of some services after the id `done`. Returns the last of them, unless the sweep is over.
     fn sweep_lists(&mut self, done: i64) -> Result<Option<i64>> {
+        // The sweep reads and removes the rows of services.
+        self.write_services()?;
+        self.cache.services.clear();
         let (from_ms, mut removed) = (signed(self.marks.lists_from_ms), 0);
         let sql = "SELECT id, last_ms FROM services WHERE id > ? ORDER BY id LIMIT ?";
         let services = self.all(sql, [done, STEP_SERVICES], |row| Ok((row.get(0)?, row.get(1)?)))?;
@@ -159,7 +163,7 @@ impl Database {
             }
         }
         self.run("DELETE FROM gaps WHERE service = 0 AND to_ms < ?", [from_ms])?;
-        self.subjects.clear();
+        self.cache.subjects.clear();
         self.run("DELETE FROM subjects WHERE NOT EXISTS (SELECT 1 FROM entries WHERE subject = subjects.id)", [])?;
         Ok(None)
     }

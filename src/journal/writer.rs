@@ -340,8 +340,7 @@ impl Writer {
                 } else if *has_leapt {
                     database.skip_to(*until_ms, Why::Clock)?;
                 }
-                let has_lists = database.has_lists()?;
-                notes.iter().try_for_each(|note| database.write_note(note, started_ms, has_lists))?;
+                database.write_notes(notes, started_ms)?;
                 gap.iter().try_for_each(|(from_ms, cause)| database.write_gap(None, *from_ms.min(until_ms), *cause))?;
                 let losses = present.as_ref().map(|present| database.catch_up(present)).transpose()?;
                 entries.iter().try_for_each(|entry| database.add(entry, false))?;

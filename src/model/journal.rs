@@ -9,7 +9,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::configuration::Key;
-use super::{GROUP_SEPARATOR, Instance, ServiceKey};
+use super::{GROUP_SEPARATOR, Instance, ServiceKey, group_end};
 
 /// Defines an enum whose variants each have one word.
 macro_rules! worded {
@@ -178,8 +178,11 @@ impl Subject {
     }
 
     pub(crate) fn of_service(kind: Kind, key: &ServiceKey) -> Self {
-        let (group, name) = key.name.split_once(GROUP_SEPARATOR).unwrap_or(("", &key.name));
-        Self { kind, namespace: key.namespace.to_string(), group: group.to_owned(), name: name.to_owned() }
+        let (group, name) = match group_end(&key.name).and_then(|end| key.name.split_at_checked(end)) {
+            Some((group, rest)) => (group, rest.strip_prefix(GROUP_SEPARATOR).unwrap_or(rest)),
+            None => ("", &*key.name),
+        };
+        Self { kind, namespace: String::from(&*key.namespace), group: group.to_owned(), name: name.to_owned() }
     }
 
     pub(crate) fn of_configuration(key: &Key) -> Self {

@@ -7,12 +7,16 @@ use std::time::Duration;
 
 use rusqlite::{ErrorCode, Result};
 
-use super::{Database, READER_WAIT, failure};
-use crate::journal::backlog::{Backlog, STEP_BYTES, Step};
-use crate::model::ServiceKey;
+use super::{Cache, Database, READER_WAIT, failure};
+use crate::journal::backlog::{Backlog, Step};
 use crate::os::files::change_time;
 use crate::store::datadir::DataDir;
 use crate::store::datadir::layout::{JOURNAL, JOURNAL_BACKLOG};
+
+/// This many steps are applied together. A checkpoint of a list can be late by as many rows.
+const STEPS_AT_ONCE: usize = 1_024;
+/// A commit empties a cache that has more subjects or services than this.
+const MAX_CACHED: usize = 4_096;
 
 /// Whether `error` says that another program has locked the file.
 pub(in crate::journal) fn is_held(error: &rusqlite::Error) -> bool {
@@ -26,7 +30,6 @@ impl Database {
         self.begin()?;
         let (marks, steps, other_rows) = (self.marks, self.backlog.steps.len(), self.other_rows());
         let done = work(self);
-        self.subjects = Default::default();
         if done.is_err() {
             self.marks = marks;
             self.backlog.steps.truncate(steps);
@@ -46,26 +49,34 @@ impl Database {
         self.connection.total_changes().wrapping_sub(self.backlog.rows)
     }
 
-    /// Makes the change that `step` describes, whose texts have so many `bytes`.
-    pub(in crate::journal) fn take_step(&mut self, step: Step, bytes: usize) -> Result<()> {
+    /// Makes the changes that `steps` describe, and empties it. Many steps at once cost much less than each alone.
+    pub(in crate::journal) fn take_steps(&mut self, steps: &mut Vec<Step>) -> Result<()> {
         let before = self.connection.total_changes();
-        self.apply(&step)?;
+        self.apply(steps)?;
         if self.place.is_some() {
             self.backlog.rows += self.connection.total_changes() - before;
-            self.backlog.bytes += STEP_BYTES + bytes as u64;
-            self.backlog.steps.push(step);
+            self.backlog.bytes += steps.iter().map(Step::bytes).sum::<u64>();
+            self.backlog.steps.append(steps);
         }
+        steps.clear();
         Ok(())
     }
 
-    fn apply(&mut self, step: &Step) -> Result<()> {
-        match step {
-            Step::Entry(entry, is_routine) => self.insert(entry, *is_routine),
-            Step::Instance { namespace, service, at_ms, place, look } => {
-                self.change_list(&ServiceKey::new(namespace, service), *at_ms, [(place, look.as_ref())])
+    /// Each kind of step has tables of its own, so only the order within a kind matters.
+    fn apply(&mut self, steps: &[Step]) -> Result<()> {
+        for steps in steps.chunks(STEPS_AT_ONCE) {
+            let (mut entries, mut changes) = (Vec::new(), Vec::new());
+            for step in steps {
+                match step {
+                    Step::Entry(entry, is_routine) => entries.push((entry, *is_routine)),
+                    Step::Instance(change) => changes.push(change),
+                    Step::Memo { topic, key, value } => self.keep(topic, key, value.as_deref())?,
+                }
             }
-            Step::Memo { topic, key, value } => self.keep(topic, key, value.as_deref()),
+            self.insert_entries(&entries)?;
+            self.change_lists(&changes)?;
         }
+        Ok(())
     }
 
     /// Whether anything waits for a commit.
@@ -86,13 +97,22 @@ impl Database {
         // While another program reads, SQLite keeps the changed pages in memory. It would wait before each of them.
         let patience = self.connection.busy_timeout(Duration::ZERO);
         let backlog = std::mem::take(&mut self.backlog);
-        let repeated = patience.and_then(|()| backlog.steps.iter().try_for_each(|step| self.apply(step)));
+        let repeated = patience.and_then(|()| self.check_cache()).and_then(|()| self.apply(&backlog.steps));
         self.backlog = backlog;
         repeated.inspect_err(|_| self.roll_back())
     }
 
+    /// Empties the cache at the beginning of SQLite's transaction, unless it still shows the tables.
+    fn check_cache(&mut self) -> Result<()> {
+        let version = self.first("PRAGMA data_version", [], |row| row.get(0))?.unwrap_or_default();
+        if self.cache.is_open || self.cache.version != version {
+            self.cache = Cache { version, ..Cache::default() };
+        }
+        self.cache.is_open = true;
+        Ok(())
+    }
+
     fn roll_back(&mut self) {
-        self.subjects = Default::default();
         // After some errors, SQLite has ended the transaction by itself.
         let _ = self.run("ROLLBACK", []);
         let _ = self.connection.busy_timeout(READER_WAIT);
@@ -114,11 +134,16 @@ impl Database {
             self.release();
         }
         self.begin()?;
+        self.write_services()?;
         self.keep("journal", "marks", serde_json::to_string(&self.marks).ok().as_deref())?;
         self.connection.busy_timeout(patience)?;
         let committed = self.run("COMMIT", []);
         self.connection.busy_timeout(if committed.is_ok() { READER_WAIT } else { Duration::ZERO })?;
         committed?;
+        self.cache.is_open = false;
+        if self.cache.subjects.len().max(self.cache.services.len()) > MAX_CACHED {
+            self.cache = Cache::default();
+        }
         self.backlog = Backlog::after(self.marks);
         // A file that stays does no harm, because it follows an earlier state.
         self.place.iter().for_each(|place| _ = DataDir::at(&place.dir).remove(JOURNAL_BACKLOG));
