@@ -446,8 +446,8 @@ impl Reply {
         let headers = response.headers_mut();
         *headers = self.standard.clone();
         match content_type {
-            Some(label) if headers.values().next() == Some(&label) => {}
-            Some(label) => drop(headers.insert(CONTENT_TYPE, label)),
+            // An insertion would first make room for one more header.
+            Some(label) => drop(headers.values_mut().next().map(|first| std::mem::replace(first, label))),
             None => drop(headers.remove(CONTENT_TYPE)),
         }
         for (name, value) in self.headers {

@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use http_body_util::Full;
-use hyper::body::Incoming;
+use hyper::body::{Body as _, Incoming};
 use hyper::header::CONTENT_TYPE;
 use hyper::http::request::Parts;
 use hyper::{Method, Request, Response};
@@ -120,7 +120,9 @@ impl Router {
     fn find(&self, head: &Parts, ip: IpAddr, switches: &Switches) -> (usize, Result<&'static Route, Reply>) {
         let (method, sent) = (&head.method, head.uri.path());
         let unmatched = || self.app.traffic.unmatched(method);
-        let preflight = cors::preflight(&self.app.live.origins(), method, &head.headers);
+        let may_be_preflight = *method == Method::OPTIONS;
+        let preflight =
+            may_be_preflight.then(|| cors::preflight(&self.app.live.origins(), method, &head.headers)).flatten();
         if let Some(reply) = preflight.or_else(|| peer::refuse_foreigner(&self.app, sent, &head.headers)) {
             return (unmatched(), Err(reply));
         }
@@ -194,6 +196,9 @@ impl Router {
                 Ok(read) => read,
                 Err(refusal) => return refusal,
             }
+        } else if body.is_end_stream() {
+            conn.body_read();
+            (Bytes::new(), None)
         } else {
             match body::read(body, self.body_limit(route), conn).await {
                 Ok(body) => (body, None),

@@ -236,6 +236,7 @@ const ALIASES: [(&str, &str); 3] =
     [("/v1/ns/instance", "/v1/ns/api"), ("/v1/ns/operator", "/v1/ns/ops"), ("/v1/auth/users", "/v1/auth")];
 
 /// Returns whether `path` is equal to `parent` or lies below it.
+#[inline(always)]
 pub(super) fn is_at_or_below(path: &str, parent: &str) -> bool {
     path.strip_prefix(parent).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }

@@ -37,39 +37,57 @@ impl<S> Spelled<S> {
     }
 }
 
-/// Spells the name at the start of each line but the first. A further status line stays as it is.
+/// Spells the name at the start of each line. A status line stays as it is.
 fn spell(mut rest: &mut [u8]) {
-    while let Some(end) = memchr(b'\n', rest) {
-        let line = rest.get_mut(end + 1..).unwrap_or_default();
-        if let Some(length) = spell_usual(line) {
-            rest = line.get_mut(length..).unwrap_or_default();
-            continue;
-        }
-        let (name, after) = {
-            let length = capitalize(line);
-            line.split_at_mut(length)
-        };
-        if name == b"Isbeta" {
-            name.copy_from_slice(b"isBeta");
-        }
-        rest = after;
+    while rest.len() > "\r\n".len() {
+        let length = spell_usual_line(rest).unwrap_or_else(|| {
+            let name = spell_usual_name(rest).unwrap_or_else(|| spell_name(rest));
+            rest.get(name..).and_then(|value| memchr(b'\n', value)).map_or(rest.len(), |end| name + end + 1)
+        });
+        rest = rest.get_mut(length..).unwrap_or_default();
     }
 }
 
-/// Spells a name that every answer or every text has, and returns its length. Replacing it whole costs a tenth of looking at its bytes.
+/// Replaces the start of `line` if it is `written`, and returns its length. That costs a tenth of looking at each byte.
+#[inline(always)]
+fn replace<const N: usize>(line: &mut [u8], written: &[u8; N], spelled: &[u8; N]) -> Option<usize> {
+    *line.first_chunk_mut().filter(|start| *start == written)? = *spelled;
+    Some(N)
+}
+
+/// Spells a whole line that most answers have, and returns its length.
 #[inline]
-fn spell_usual(line: &mut [u8]) -> Option<usize> {
-    #[inline(always)]
-    fn replace<const N: usize>(line: &mut [u8], written: &[u8; N], spelled: &[u8; N]) -> Option<usize> {
-        *line.first_chunk_mut().filter(|start| *start == written)? = *spelled;
-        Some(N)
+fn spell_usual_line(line: &mut [u8]) -> Option<usize> {
+    const OK: &[u8; 17] = b"HTTP/1.1 200 OK\r\n";
+    const JSON: [&[u8; 32]; 2] = [b"content-type: application/json\r\n", b"Content-Type: application/json\r\n"];
+    const POLICY: [&[u8; 44]; 2] =
+        [b"content-security-policy: script-src 'self'\r\n", b"Content-Security-Policy: script-src 'self'\r\n"];
+    match line.get(8)? {
+        b' ' => line.starts_with(OK).then_some(OK.len()),
+        b't' => replace(line, JSON[0], JSON[1]),
+        b's' => replace(line, POLICY[0], POLICY[1]),
+        _ => None,
     }
-    replace(line, b"content-type:", b"Content-Type:")
-        .or_else(|| replace(line, b"content-length:", b"Content-Length:"))
-        .or_else(|| replace(line, b"content-security-policy:", b"Content-Security-Policy:"))
+}
+
+/// Spells a name that every answer or every text has, and returns its length.
+#[inline]
+fn spell_usual_name(line: &mut [u8]) -> Option<usize> {
+    replace(line, b"content-length:", b"Content-Length:")
         .or_else(|| replace(line, b"date:", b"Date:"))
+        .or_else(|| replace(line, b"content-type:", b"Content-Type:"))
+        .or_else(|| replace(line, b"content-security-policy:", b"Content-Security-Policy:"))
         .or_else(|| replace(line, b"content-md5:", b"Content-MD5:"))
         .or_else(|| replace(line, b"x-content-type-options:", b"X-Content-Type-Options:"))
+}
+
+/// Spells any name, and returns its length.
+fn spell_name(line: &mut [u8]) -> usize {
+    let length = capitalize(line);
+    if let Some(name) = line.get_mut(..length).filter(|name| *name == b"Isbeta") {
+        name.copy_from_slice(b"isBeta");
+    }
+    length
 }
 
 /// Begins each word of the name at the start of `line` with a capital. Returns the length of the name.

@@ -32,8 +32,10 @@ const PREFIXES: [(&str, ClientType); 6] = [
     ("Nacos-CSharp-Client", ClientType::CSharp),
 ];
 
-/// Characters that separate the parts of a version.
-const SEPARATORS: [char; 6] = ['-', '_', '.', '/', ';', ':'];
+/// Whether a character separates the parts of a version.
+fn is_separator(byte: &u8) -> bool {
+    matches!(byte, b'-' | b'_' | b'.' | b'/' | b';' | b':')
+}
 
 /// The version of a client: major, minor and patch number. An unknown version is 0.0.0.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -42,7 +44,11 @@ pub struct Version(pub u32, pub u32, pub u32);
 impl Version {
     /// Reads a text such as `1.0.12`. A text with fewer than two parts gives 0.0.0.
     pub fn parse(text: &str) -> Self {
-        let mut parts = text.trim().trim_end_matches(SEPARATORS).split(SEPARATORS);
+        let mut bytes = text.trim().as_bytes();
+        while let Some((_, start)) = bytes.split_last().filter(|(last, _)| is_separator(last)) {
+            bytes = start;
+        }
+        let mut parts = bytes.split(is_separator);
         match (parts.next(), parts.next()) {
             (Some(major), Some(minor)) => {
                 Self(leading_number(major), leading_number(minor), parts.next().map_or(0, leading_number))
@@ -54,8 +60,8 @@ impl Version {
 
 /// Reads the digits with which `text` begins, for example 34 from `34rc`. Without any digits the result is 0. A number
 /// of more than 32 bits gives `u32::MAX`.
-fn leading_number(text: &str) -> u32 {
-    let digits = text.bytes().map_while(|b| b.is_ascii_digit().then(|| u32::from(b - b'0')));
+fn leading_number(text: &[u8]) -> u32 {
+    let digits = text.iter().map_while(|b| b.is_ascii_digit().then(|| u32::from(b - b'0')));
     digits.fold(0, |number: u32, digit| number.saturating_mul(10).saturating_add(digit))
 }
 

@@ -10,13 +10,12 @@ use bytes::Bytes;
 use http_body_util::{BodyDataStream, Full};
 use hyper::Method;
 use hyper::header::{CONTENT_TYPE, HeaderValue};
-use memchr::{memchr, memchr2};
 use multer::{Constraints, Multipart, SizeLimit};
 
 use super::charset::Charset;
 use super::{BodyParams, MAX_PARAMS, Params};
 use crate::error::{Error, Result};
-use crate::http::percent::unescape;
+use crate::http::percent::{each_delimiter, unescape};
 
 /// The encoded text of a whole query or form.
 pub(super) struct Source<'a> {
@@ -25,54 +24,67 @@ pub(super) struct Source<'a> {
     /// The content of `bytes` as a string, if it is valid UTF-8. Checking the whole text once is faster than checking
     /// every name and value.
     text: Option<&'a str>,
-    /// The index of the next `%` or `+`. Names and values before it need no decoding.
-    next_escape: usize,
 }
 
 impl<'a> Source<'a> {
     pub(super) fn query(text: &'a str) -> Self {
-        Self { bytes: text.as_bytes(), charset: Charset::Utf8, text: Some(text), next_escape: 0 }
+        Self { bytes: text.as_bytes(), charset: Charset::Utf8, text: Some(text) }
     }
 
     pub(super) fn form(bytes: &'a [u8], charset: Charset) -> Self {
         let text = if charset == Charset::Utf8 { std::str::from_utf8(bytes).ok() } else { None };
-        Self { bytes, charset, text, next_escape: 0 }
+        Self { bytes, charset, text }
     }
 
-    /// Returns the index of the first byte at or after `from` that `search` finds, or the end of the text.
-    #[inline]
-    fn find(&self, from: usize, search: impl Fn(&[u8]) -> Option<usize>) -> usize {
-        self.bytes.get(from..).and_then(search).map_or(self.bytes.len(), |found| from + found)
-    }
-
-    /// Returns a name or value, and whether it had bytes that are invalid in the charset. Call this from left to right.
+    /// Returns a name or value, and whether it had bytes that are invalid in the charset.
     #[inline(always)]
-    fn decode(&mut self, range: Range<usize>) -> Option<(Cow<'a, str>, bool)> {
-        if self.next_escape <= range.start {
-            self.next_escape = self.find(range.start, |rest| memchr2(b'%', b'+', rest));
-        }
-        if let Some(plain) = self.text.filter(|_| range.end <= self.next_escape) {
+    fn decode(&self, range: Range<usize>, is_escaped: bool) -> Option<(Cow<'a, str>, bool)> {
+        if let Some(plain) = self.text.filter(|_| !is_escaped) {
             return Some((Cow::Borrowed(plain.get(range)?), false));
         }
         let (text, is_garbled) = self.charset.decode(unescape(self.bytes.get(range)?, true)?);
         Some((Cow::Owned(text), is_garbled))
     }
+
+    /// Adds the parameter that ends before `end`, unless it has no name or an invalid escape.
+    #[inline(always)]
+    fn add(&self, Pair { start, equals, is_escaped }: Pair, end: usize, params: &mut Params<'a>) {
+        let (middle, is_name_escaped) = equals.unwrap_or((end, is_escaped));
+        if start < middle
+            && let Some((name, _)) = self.decode(start..middle, is_name_escaped)
+            && let Some((value, is_garbled)) = self.decode(end.min(middle + 1)..end, is_escaped)
+        {
+            params.push(name, value, is_garbled);
+        }
+    }
+}
+
+/// What has been seen of the parameter that is being read.
+#[derive(Clone, Copy, Default)]
+struct Pair {
+    start: usize,
+    /// The position of its first `=`, and whether the name before that has a `%` or a `+`.
+    equals: Option<(usize, bool)>,
+    /// Whether there was a `%` or a `+` since the start, or since that `=`.
+    is_escaped: bool,
 }
 
 /// Parses a URL-encoded text and adds its names and values to `params`, up to [`MAX_PARAMS`]. Parameters without a name
 /// or with an invalid percent escape are left out.
-pub(super) fn urlencoded<'a>(mut source: Source<'a>, params: &mut Params<'a>) {
-    let mut at = 0;
-    while at < source.bytes.len() && params.pairs.len() < MAX_PARAMS {
-        let middle = source.find(at, |rest| memchr2(b'=', b'&', rest));
-        let end = source.find(middle, |rest| memchr(b'&', rest));
-        if at < middle
-            && let Some((name, _)) = source.decode(at..middle)
-            && let Some((value, is_garbled)) = source.decode(end.min(middle + 1)..end)
-        {
-            params.push(name, value, is_garbled);
+pub(super) fn urlencoded<'a>(source: Source<'a>, params: &mut Params<'a>) {
+    let mut pair = Pair::default();
+    each_delimiter(source.bytes, |at, delimiter| {
+        match delimiter {
+            b'=' if pair.equals.is_none() => pair.equals = Some((at, std::mem::take(&mut pair.is_escaped))),
+            b'&' if params.pairs.len() >= MAX_PARAMS => return None,
+            b'&' => source.add(std::mem::replace(&mut pair, Pair { start: at + 1, ..Pair::default() }), at, params),
+            b'%' | b'+' => pair.is_escaped = true,
+            _ => {}
         }
-        at = end + 1;
+        Some(())
+    });
+    if params.pairs.len() < MAX_PARAMS {
+        source.add(pair, source.bytes.len(), params);
     }
 }
 
