@@ -68,6 +68,7 @@ use crate::cluster::members::Members;
 use crate::commit::wall_now_ms;
 use crate::error::{Error, Result};
 use crate::model::command::Command;
+use crate::model::task::erased;
 use crate::registry::Registry;
 use crate::store::budget::DiskBudget;
 use crate::store::raft_log::{self, RaftLog};
@@ -275,12 +276,12 @@ impl Consensus {
         tracing::info!(id = format_args!("{id:016x}"), "this node uses Raft; its group is {GROUP}");
         let consensus = Self { inner: Arc::new(inner) };
         consensus.inner.wake.notify_one();
-        tokio::spawn(membership::run(consensus.clone()));
-        tokio::spawn(async_raft_log::watch(Arc::downgrade(&consensus.inner)));
-        tokio::spawn(election::run(consensus.inner.clone()));
+        tokio::spawn(erased(membership::run(consensus.clone())));
+        tokio::spawn(erased(async_raft_log::watch(Arc::downgrade(&consensus.inner))));
+        tokio::spawn(erased(election::run(consensus.inner.clone())));
         let pause = Duration::from_millis(consensus.inner.options.heartbeat_ms / 2);
-        tokio::spawn(snapshot::schedule::limit_log(Arc::downgrade(&consensus.inner), pause));
-        tokio::spawn(propose::write(Arc::downgrade(&consensus.inner), writings));
+        tokio::spawn(erased(snapshot::schedule::limit_log(Arc::downgrade(&consensus.inner), pause)));
+        tokio::spawn(erased(propose::write(Arc::downgrade(&consensus.inner), writings)));
         Ok(Some(consensus))
     }
 

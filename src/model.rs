@@ -39,6 +39,7 @@ pub(crate) mod return_time;
 pub mod settings;
 pub mod status;
 pub mod subscription;
+pub(crate) mod task;
 pub(crate) mod watch;
 pub(crate) mod weight;
 
@@ -184,6 +185,16 @@ impl InstanceKey {
 pub struct Metadata(Box<[(Box<str>, Box<str>)]>);
 
 impl Metadata {
+    fn of_unsorted(mut pairs: Vec<(Box<str>, Box<str>)>) -> Self {
+        if !pairs.is_sorted_by(|one, next| one.0 < next.0) {
+            // The sort is stable, and the first of equal keys stays.
+            pairs.reverse();
+            pairs.sort_by(|one, other| one.0.cmp(&other.0));
+            pairs.dedup_by(|one, other| one.0 == other.0);
+        }
+        Self(pairs.into())
+    }
+
     /// Returns the value of `key`, found by binary search.
     pub fn get(&self, key: &str) -> Option<&str> {
         let at = self.0.binary_search_by(|(k, _)| k.as_ref().cmp(key)).ok()?;
@@ -209,9 +220,7 @@ impl Metadata {
 impl<K: Into<Box<str>>, V: Into<Box<str>>> FromIterator<(K, V)> for Metadata {
     /// Sorts the key-value pairs by key. If a key occurs several times, its last value is kept.
     fn from_iter<I: IntoIterator<Item = (K, V)>>(pairs: I) -> Self {
-        let sorted: std::collections::BTreeMap<Box<str>, Box<str>> =
-            pairs.into_iter().map(|(k, v)| (k.into(), v.into())).collect();
-        Self(sorted.into_iter().collect())
+        Self::of_unsorted(pairs.into_iter().map(|(k, v)| (k.into(), v.into())).collect())
     }
 }
 

@@ -19,6 +19,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 use super::App;
 use crate::consensus::Consensus;
 use crate::error::Error;
+use crate::model::task::erased;
 
 /// How long a request waits, which is enough for an election. Clients wait for 3 s.
 const PATIENCE: Duration = Duration::from_secs(2);
@@ -66,14 +67,14 @@ impl Rounds {
             return;
         }
         let (rounds, group) = (self.clone(), group.clone());
-        tokio::spawn(async move {
+        tokio::spawn(erased(async move {
             let _turn = timeout(OVERLAP, rounds.asking.lock()).await;
             rounds.is_planned.store(false, SeqCst);
             let number = rounds.last_begun.fetch_add(1, SeqCst) + 1;
             if group.catch_up(PATIENCE).await {
                 rounds.last_succeeded.send_modify(|last| *last = number.max(*last));
             }
-        });
+        }));
     }
 }
 

@@ -17,6 +17,7 @@ use crate::cluster::links::{Link, Pulse};
 use crate::commit::{compare_clocks, date_ms, wall_now_ms};
 use crate::consensus::Consensus;
 use crate::model::journal::{Action, Entry, Kind, Subject};
+use crate::model::task::erased;
 use judge::{Judge, Signs};
 pub(crate) use judge::{Trouble, Unfit};
 
@@ -105,12 +106,12 @@ fn log_failure(app: &App) -> Option<Arc<str>> {
 /// Begins to judge this member. Call this before the node answers its first request.
 pub(crate) fn start(app: &Arc<App>) {
     if let Some(cluster) = &app.cluster {
-        tokio::spawn(Arc::clone(cluster).watch_links());
+        tokio::spawn(erased(Arc::clone(cluster).watch_links()));
     }
     room::compare_disks(app);
     let (app, mut judge) = (Arc::clone(app), Judge::default());
     *app.state().unfit.write() = judge.look(&signs(&app), 0);
-    tokio::spawn(async move {
+    tokio::spawn(erased(async move {
         // The looks are the clock, so a pause of the whole process counts against nothing.
         for looks in 1_u64.. {
             tokio::time::sleep(Duration::from_millis(LOOK_MS)).await;
@@ -140,7 +141,7 @@ pub(crate) fn start(app: &Arc<App>) {
                 journal.record(vec![entry], Vec::new());
             }
         }
-    });
+    }));
 }
 
 fn signs(app: &App) -> Signs {

@@ -25,6 +25,7 @@ use crate::auth::Area;
 use crate::auth::access::{Access, Action, Names, READ};
 use crate::error::{Error, Result, one_line};
 use crate::model::GROUP_SEPARATOR;
+use crate::model::task::erased;
 use crate::model::watch::{Kind, Name, Pattern};
 use crate::net::connections::network_of;
 use crate::net::work_queue::{WorkQueue, spare_threads};
@@ -107,9 +108,9 @@ pub(crate) fn open(
         was_current: AtomicBool::new(admitted.standing() == Standing::Current),
     });
     let (own, outlook) = (Arc::clone(&session), session.outlook());
-    let task = tokio::spawn(async move {
+    let task = tokio::spawn(erased(async move {
         futures_util::future::join(own.become_current(), own.follow(outlook)).await;
-    });
+    }));
     Watches { session, task: task.abort_handle() }
 }
 

@@ -39,6 +39,7 @@ use serde::Serialize;
 
 use self::client::{Connection, Request, Session};
 use crate::error::{Error, Result};
+use crate::model::task::erased;
 use crate::os::process::raise_file_limit;
 use crate::os::signals::Stops;
 
@@ -147,12 +148,12 @@ pub(super) fn stop_on_signal(runtime: &tokio::runtime::Runtime) -> Arc<AtomicBoo
     const INTERRUPTED: i32 = 130;
     let stop = Arc::new(AtomicBool::new(false));
     let flag = Arc::clone(&stop);
-    runtime.spawn(async move {
+    runtime.spawn(erased(async move {
         signal().await;
         flag.store(true, Ordering::Relaxed);
         signal().await;
         std::process::exit(INTERRUPTED);
-    });
+    }));
     stop
 }
 

@@ -15,6 +15,7 @@ use futures_util::future::OptionFuture;
 
 use super::exit::{FAILED, MISCONFIGURED, fail};
 use crate::error::Result;
+use crate::model::task::erased;
 use crate::node::{self, Controls, Parts, Serving};
 use crate::os::process::{self, CAN_START_AGAIN};
 use crate::settings::flags::StartFlags;
@@ -120,10 +121,10 @@ fn serve(
     let controls = start.owned.then(|| opened.controls()).inspect(|controls| controls.hold(start.hold_registrations));
     let Serving { app, addresses, reloader, drain, failure, listed } = parts.serve(opened)?;
     systemd::ready(&systemd::status(&app));
-    let obey = |(controls, lines)| runtime.spawn(parent::obey(app.clone(), addresses, controls, lines));
+    let obey = |(controls, lines)| runtime.spawn(erased(parent::obey(app.clone(), addresses, controls, lines)));
     let obeying = OptionFuture::from(controls.clone().zip(lines).map(obey));
-    let watching = runtime.spawn(systemd::watch(app.clone()));
-    let reloading = runtime.spawn(signals::reload(hangups, flags, reloader, app));
+    let watching = runtime.spawn(erased(systemd::watch(app.clone())));
+    let reloading = runtime.spawn(erased(signals::reload(hangups, flags, reloader, app)));
     let ending = runtime.block_on(async {
         tokio::select! {
             () = signal => Ok(Ending::Signal),

@@ -17,6 +17,8 @@ use tokio::net::lookup_host;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
+use crate::model::task::erased;
+
 /// The shortest time between two DNS lookups of the same host name.
 const FRESH: Duration = Duration::from_secs(1);
 /// How long a caller waits for a lookup before it continues with the last known addresses. This must be well below 500
@@ -72,7 +74,7 @@ impl Host {
         if is_due {
             // The lookup runs in a task of its own, so that it completes even if the caller is cancelled.
             let host = self.clone();
-            tokio::spawn(async move { host.resolve().await });
+            tokio::spawn(erased(async move { host.resolve().await }));
         }
     }
 

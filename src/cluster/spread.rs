@@ -19,6 +19,7 @@ use crate::error::{Error, Result};
 use crate::model::InstanceKey;
 use crate::model::command::Facts;
 use crate::model::fact::Stamp;
+use crate::model::task::erased;
 
 /// A member that has been silent for this long is not waited for. If it runs, it has dropped this node's clients by then.
 const LOST: Duration = Duration::from_secs(180);
@@ -93,7 +94,7 @@ impl Cluster {
     fn queue_parcel(self: &Arc<Self>, to: String, parcel: Parcel) {
         let mut queues = self.parcels.0.lock();
         if !queues.contains_key(&to) {
-            tokio::spawn(Arc::clone(self).send_parcels(to.clone()));
+            tokio::spawn(erased(Arc::clone(self).send_parcels(to.clone())));
         }
         queues.entry(to).or_default().push(parcel);
     }

@@ -23,6 +23,7 @@ use tokio::time::Instant;
 use super::message::{GroupStatus, Request, Response};
 use super::types::{Id, Metrics, Position};
 use super::{Inner, Options, Running};
+use crate::model::task::erased;
 
 /// A disk counts as hanging when a write takes this long.
 const HANGS_AFTER: Duration = Duration::from_secs(3);
@@ -85,7 +86,7 @@ pub(super) async fn run(inner: Arc<Inner>) {
         inner.note_leader(metrics.as_ref());
         // Steering may wait for other members, which must not hold up the checks above.
         if steering.is_empty() || steering.try_join_next().is_some() {
-            steering.spawn(steer(inner.clone()));
+            steering.spawn(erased(steer(inner.clone())));
         }
         tokio::time::sleep(pause).await;
     }

@@ -14,6 +14,7 @@ use tokio::sync::mpsc;
 use super::lookup::MemberList;
 use crate::cluster::peer::{Bounds, Outgoing, ask_outsider};
 use crate::error::{Error, Result};
+use crate::model::task::erased;
 use crate::settings::{self, Config, Member};
 use crate::store::datadir::DataDir;
 use crate::store::datadir::layout::LAST_MEMBERS;
@@ -90,7 +91,7 @@ impl AddressServer {
     pub(super) fn follow(self, known: Vec<Member>) -> mpsc::Receiver<MemberList> {
         let (sender, lists) = mpsc::channel(1);
         self.remember(&known);
-        tokio::spawn(async move {
+        tokio::spawn(erased(async move {
             let mut last: MemberList = Ok(known);
             loop {
                 tokio::select! {
@@ -107,7 +108,7 @@ impl AddressServer {
                     let _ = sender.send(found).await;
                 }
             }
-        });
+        }));
         lists
     }
 

@@ -17,6 +17,7 @@ use crate::error::Result;
 use crate::health::IsOwner;
 use crate::model::clock::AwakeClock;
 use crate::model::member::Member;
+use crate::model::task::erased;
 use crate::registry::Registry;
 use crate::settings::Parsed;
 use crate::settings::{self, Config, Durability, NamedBy};
@@ -119,7 +120,7 @@ pub(super) fn prepare(
     let usable =
         shared.registry.row_count() > 0 && report.damage.is_none() && config.store.durability != Durability::Off;
     if config.store.durability != Durability::Off {
-        runtime.spawn(super::levels::restore(config.data_dir.clone(), shared.members.clone()));
+        runtime.spawn(erased(super::levels::restore(config.data_dir.clone(), shared.members.clone())));
     }
     let shared = shared.clone();
     let cluster = Arc::new(Cluster::new(Parts {

@@ -21,6 +21,7 @@ use crate::consensus::{Consensus, FOLDER, GroupState, Options, Transport};
 use crate::error::Error;
 use crate::model::command::Command;
 use crate::model::member::Member;
+use crate::model::task::erased;
 use crate::settings::{Config, RaftSettings};
 use crate::store::RestoreReport;
 
@@ -133,11 +134,11 @@ fn route_own_commands(commit: &Commit, group: &Consensus, runtime: Handle) {
             return false;
         }
         let command = command.clone();
-        runtime.spawn(async move {
+        runtime.spawn(erased(async move {
             if let Err(error) = group.run(command).await {
                 tracing::debug!(%error, "the Raft group refused a command of this node; it will be repeated");
             }
-        });
+        }));
         true
     }));
 }

@@ -8,6 +8,7 @@ use tokio::task::JoinHandle;
 use crate::api::App;
 use crate::api::instances::connected::Waits;
 use crate::grpc::Grpc;
+use crate::model::task::erased;
 use crate::net::entrances::Entrances;
 use crate::net::server::{Limits, Server};
 use crate::settings::{Config, Parsed};
@@ -41,13 +42,14 @@ impl GrpcServer {
     pub(super) fn start(server: Server, app: &Arc<App>, waits: Waits, entrances: Entrances) -> Self {
         let grpc = Arc::new(Grpc::waiting(Arc::clone(app), waits));
         app.state().connections.get_or_init(|| Arc::<Grpc>::downgrade(&grpc));
-        let background = [tokio::spawn(Arc::clone(&grpc).watch()), tokio::spawn(Arc::clone(&grpc).notify())];
+        let background =
+            [tokio::spawn(erased(Arc::clone(&grpc).watch())), tokio::spawn(erased(Arc::clone(&grpc).notify()))];
         let (stop, stopped) = oneshot::channel();
-        let serving = tokio::spawn(async move {
+        let serving = tokio::spawn(erased(async move {
             let serve = move |stream, conn| Arc::clone(&grpc).serve(stream, conn);
             let stopped = async { drop(stopped.await) };
             server.run_behind(entrances, serve, stopped).await
-        });
+        }));
         Self { stop, serving, background }
     }
 

@@ -8,6 +8,7 @@ use crate::api::configurations::preload::{self, Preload};
 use crate::error::{Error, Result};
 use crate::import;
 use crate::model::command::LabelText;
+use crate::model::task::erased;
 use crate::settings::flags::PreloadFlags;
 use crate::wire::source::{Choice, Source};
 
@@ -24,7 +25,7 @@ pub(super) async fn run(flags: &PreloadFlags, app: &Arc<App>) -> Result<impl Fut
         Some(path) => {
             let preload = read(flags, path).map(|source| Preload { path: path.display().to_string(), source });
             if app.consensus.is_some() {
-                filling = Some(tokio::spawn(preload::of_cluster(Arc::clone(app), preload)));
+                filling = Some(tokio::spawn(erased(preload::of_cluster(Arc::clone(app), preload))));
             } else {
                 preload::fill(app, preload.map_err(failed)?).await.map_err(failed)?;
             }

@@ -18,6 +18,7 @@ use crate::error::{Error, Result};
 use crate::http::actuator::MetricsServer;
 use crate::http::router::Router;
 use crate::model::release;
+use crate::model::task::erased;
 use crate::net::conn::Conn;
 use crate::net::entrances::Entrances;
 use crate::net::server::{Limits, Server};
@@ -91,9 +92,9 @@ impl Parts {
         self.backups = backups::start(&config, &app)?;
         announce(&http, &app, &config);
         start_tasks(&config, &app)?;
-        tokio::spawn(listener::excuse_silence(app.clone(), [server.clone(), grpc_server.clone()]));
+        tokio::spawn(erased(listener::excuse_silence(app.clone(), [server.clone(), grpc_server.clone()])));
         if let Some(listener) = metrics {
-            tokio::spawn(serve_metrics(server.clone(), listener, app.clone()));
+            tokio::spawn(erased(serve_metrics(server.clone(), listener, app.clone())));
         }
         let member_lookup = MemberLookup::start(&config, app.members.clone(), self.group.clone());
         let listed = late_list::names_this_node(Config::clone(&config), app.clone(), member_lookup.latest.subscribe());
@@ -106,7 +107,7 @@ impl Parts {
         let router = Arc::new(Router::new(app.clone(), server.limits().max_connections));
         let (reloads, requests) = mpsc::channel(1);
         let reload = Reload { config, app: app.clone(), server: server.clone(), grpc_server, member_lookup, switches };
-        let reloading = tokio::spawn(reload.run(requests));
+        let reloading = tokio::spawn(erased(reload.run(requests)));
         let (close, closing) = oneshot::channel();
         let group = self.group.clone();
         let leave = async move {
@@ -139,21 +140,21 @@ impl Parts {
 fn start_tasks(config: &Parsed, app: &Arc<App>) -> Result<()> {
     fitness::start(app);
     age::start(app)?;
-    tokio::spawn(configurations::prune::run(app.clone(), restore::data_dir(config)));
-    tokio::spawn(downtime::judge(app.clone(), config.restore.max_downtime_ms));
-    tokio::spawn(incidents::run(app.clone()));
-    tokio::spawn(misses::run(app.clone()));
-    tokio::spawn(notifications::run(app.clone()));
+    tokio::spawn(erased(configurations::prune::run(app.clone(), restore::data_dir(config))));
+    tokio::spawn(erased(downtime::judge(app.clone(), config.restore.max_downtime_ms)));
+    tokio::spawn(erased(incidents::run(app.clone())));
+    tokio::spawn(erased(misses::run(app.clone())));
+    tokio::spawn(erased(notifications::run(app.clone())));
     app.console.restart.serve(restore::wall_now_ms());
     if let Some(cluster) = &app.cluster {
         cluster.serve();
     }
-    tokio::spawn(performance::run(numbers(app.registry.clone(), app.push.clone())));
+    tokio::spawn(erased(performance::run(numbers(app.registry.clone(), app.push.clone()))));
     if let Some(group) = &app.consensus {
-        tokio::spawn(consensus::serve_after(group.clone(), config.restore.peer_wait_ms));
-        tokio::spawn(consensus::publish_state(group.clone(), app.members.clone()));
-        tokio::spawn(accounts::ensure_admin_of_group(config.clone(), app.clone()));
-        tokio::spawn(token_keys::share(app.clone(), config.data_dir.clone()));
+        tokio::spawn(erased(consensus::serve_after(group.clone(), config.restore.peer_wait_ms)));
+        tokio::spawn(erased(consensus::publish_state(group.clone(), app.members.clone())));
+        tokio::spawn(erased(accounts::ensure_admin_of_group(config.clone(), app.clone())));
+        tokio::spawn(erased(token_keys::share(app.clone(), config.data_dir.clone())));
     }
     Ok(())
 }

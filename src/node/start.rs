@@ -26,6 +26,7 @@ use crate::health::checks::reach::Reach;
 use crate::health::counters::HealthCounters;
 use crate::health::{self, AskPeers, Health, Inbox};
 use crate::model::clock::{AWAKE_START_MS, AwakeClock};
+use crate::model::task::erased;
 use crate::net::server::Server;
 use crate::push::Push;
 use crate::registry::Registry;
@@ -188,7 +189,7 @@ impl Parts {
             group: self.group.clone(),
             render_lock: Default::default(),
         });
-        self.runtime.spawn(figures::keep_history(metrics.clone()));
+        self.runtime.spawn(erased(figures::keep_history(metrics.clone())));
         Arc::new(App {
             registry,
             commit,

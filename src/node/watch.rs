@@ -14,6 +14,7 @@ use tokio::sync::{Notify, mpsc};
 use tokio::time::timeout;
 
 use super::lookup::MemberList;
+use crate::model::task::erased;
 use crate::os::files::Identity;
 use crate::settings::{self, Member};
 
@@ -34,7 +35,7 @@ pub(super) fn follow(conf: PathBuf, known: Vec<Member>) -> mpsc::Receiver<Member
 fn follow_every(conf: PathBuf, known: Vec<Member>, poll: Duration) -> mpsc::Receiver<MemberList> {
     let (sender, lists) = mpsc::channel(1);
     let watch = FileWatcher { conf, watching: None, changed: Arc::default(), has_warned: false };
-    tokio::spawn(watch.run(Ok(known), sender, poll));
+    tokio::spawn(erased(watch.run(Ok(known), sender, poll)));
     lists
 }
 

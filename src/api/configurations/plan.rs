@@ -4,16 +4,13 @@
 //! for each key of the plan, so the committer refuses it if any of them changes in the meantime.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::fmt::Write as _;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-
-use similar::TextDiff;
 
 use super::goals::{self, Goal};
 use super::hotfixes::Applies;
 use super::publish::{DRAFT_BYTES, Publication};
-use super::{change_sets, may, texts};
+use super::{change_sets, diff, may, texts};
 use crate::api::{Admitted, App, namespaces};
 use crate::auth::access::{ADMIN, Action as Right, Names};
 use crate::error::{Error, Result};
@@ -244,10 +241,7 @@ impl Planner<'_> {
         let (old, new) = (stored(before), wanted.map_or_else(|| stored(after), |wanted| wanted.text.clone()));
         let is_file = wanted.is_some_and(|wanted| wanted.is_file);
         let [old, new] = [&old, &new].map(|text| if is_file { plain(text) } else { text.as_str().into() });
-        let (lines, mut diff) =
-            (TextDiff::configure().deadline(self.diffs_until).diff_lines(&*old, &*new), String::new());
-        // Writing to a string never fails.
-        let _ = write!(diff, "{}", lines.unified_diff());
+        let mut diff = diff::unified(&old, &new, self.diffs_until);
         if diff.len() > MAX_DIFF_BYTES {
             diff = format!(
                 "{}\n\\ The rest of this diff is left out.\n",

@@ -19,6 +19,7 @@ use crate::cli::loadgen::report::{Section, Table, figure};
 use crate::cli::loadgen::stats::median;
 use crate::cli::loadgen::workload::Workload;
 use crate::error::Result;
+use crate::model::task::erased;
 
 /// Number of open web console pages that the task [`Task::WatchedBeat`] simulates.
 const CONSOLE_PAGES: u32 = 5;
@@ -184,7 +185,7 @@ impl Subject {
         let (before, own, mut changes) = (counters(bench, &self.server), Stopwatch::start(std::process::id()), 0.0);
         let name = format!("{}, {}", task.name(), self.mode.map_or("bare", Mode::name));
         let sample = Sample::take(&self.server, || {
-            let console = (task == Task::WatchedBeat).then(|| bench.runtime.spawn(watch_console(&self.server)));
+            let console = (task == Task::WatchedBeat).then(|| bench.runtime.spawn(erased(watch_console(&self.server))));
             let stats = bench.run(generator, workload, until, &name)?;
             console.inspect(|console| console.abort());
             let kinds = [RequestKind::Register, RequestKind::Deregister].map(|kind| stats.requests.get(&kind));

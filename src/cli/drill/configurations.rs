@@ -35,6 +35,7 @@ use crate::cli::loadgen::generator::engine::drive;
 use crate::cli::loadgen::generator::{Pace, Settings, Until};
 use crate::cli::loadgen::report::Progress;
 use crate::error::{Error, Result};
+use crate::model::task::erased;
 
 const TEXT_BYTES: u32 = 1_024;
 /// The default of `--warm`: how long texts are published before each stop.
@@ -112,11 +113,11 @@ impl Drill<'_> {
     /// Starts the reader and the listeners. They run until the returned set is dropped.
     fn start_clients(&self) -> JoinSet<()> {
         let mut clients = JoinSet::new();
-        clients.spawn(survey_texts(self.generator.clone(), Arc::clone(&self.observations), self.flags.poll));
+        clients.spawn(erased(survey_texts(self.generator.clone(), Arc::clone(&self.observations), self.flags.poll)));
         for number in 0..self.flags.clients {
             let (key, observations) = (number % self.generator.catalog.count, Arc::clone(&self.observations));
             let observe = move |notice| observations.lock().add_notice(number, notice);
-            clients.spawn(Listener::new(self.generator.client(), key, Duration::ZERO, observe).run());
+            clients.spawn(erased(Listener::new(self.generator.client(), key, Duration::ZERO, observe).run()));
         }
         clients
     }

@@ -23,6 +23,7 @@ use crate::cli::loadgen::fleet_connection::FleetConnection;
 use crate::cli::loadgen::naming_client::{Duty, NamingClient, Notice};
 use crate::cli::loadgen::report::Progress;
 use crate::error::{Error, Result};
+use crate::model::task::erased;
 
 /// Time between two checks of a condition that `nacre drill` waits for, such as the first answer of the server.
 pub(super) const CHECK_INTERVAL: Duration = Duration::from_millis(20);
@@ -129,7 +130,7 @@ impl<'a> Drill<'a> {
             drill.start_clients().await?;
         }
         let (session, fleet, log) = (drill.session.clone(), drill.fleet.clone(), drill.log.clone());
-        drill.tasks.spawn(survey_lists(session, fleet, log, flags.poll, drill.restarted.clone()));
+        drill.tasks.spawn(erased(survey_lists(session, fleet, log, flags.poll, drill.restarted.clone())));
         drill.warm_up().await?;
         Ok(drill)
     }
@@ -160,13 +161,13 @@ impl<'a> Drill<'a> {
     async fn start_clients(&mut self) -> Result<()> {
         let mut rng = Rng::with_seed(self.flags.seed);
         for instance in 0..self.flags.clients {
-            self.tasks.spawn(self.client(instance).run(self.flags.beat_interval.mul_f64(rng.f64())));
+            self.tasks.spawn(erased(self.client(instance).run(self.flags.beat_interval.mul_f64(rng.f64()))));
         }
         let subscriber = Subscriber::new(&self.session, &self.fleet, &self.changes).await?;
         for service in self.subscribed_services() {
-            self.tasks.spawn(Arc::clone(&subscriber).poll(service, Duration::from_secs(1).mul_f64(rng.f64())));
+            self.tasks.spawn(erased(Arc::clone(&subscriber).poll(service, Duration::from_secs(1).mul_f64(rng.f64()))));
         }
-        self.tasks.spawn(subscriber.receive_pushes());
+        self.tasks.spawn(erased(subscriber.receive_pushes()));
         Ok(())
     }
 
@@ -188,7 +189,7 @@ impl<'a> Drill<'a> {
                 Notice::Answered(_) | Notice::Done { .. } | Notice::Connected | Notice::Disconnected { .. } => {}
             };
             let (session, fleet) = (Arc::clone(&self.session), Arc::clone(&self.fleet));
-            self.tasks.spawn(NamingClient::new(session, fleet, duty, &mut rng, observe).run());
+            self.tasks.spawn(erased(NamingClient::new(session, fleet, duty, &mut rng, observe).run()));
         }
     }
 

@@ -45,6 +45,7 @@ use crate::cli::loadgen::report::Progress;
 use crate::cli::loadgen::{RunInfo, runtime, stop_on_signal};
 use crate::cli::reader::Reader;
 use crate::error::{Error, Result};
+use crate::model::task::erased;
 
 /// The default of `--warm` for a server that runs already.
 const WARM: Duration = Duration::from_secs(2);
@@ -95,7 +96,7 @@ impl Drill<'_> {
         let source = self.open()?;
         let info = self.runtime.block_on(RunInfo::new("nacre drill", session))?;
         for probe in &self.probes {
-            self.runtime.spawn(Arc::clone(probe).run(self.flags.poll));
+            self.runtime.spawn(erased(Arc::clone(probe).run(self.flags.poll)));
         }
         let mut rounds: Vec<Round> = Vec::new();
         // After a round from which the lists have not recovered, a further one would test something else.

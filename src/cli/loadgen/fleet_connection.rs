@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::client::{GrpcConnection, GrpcFault, Session};
 use super::fleet::{Fleet, RequestKind};
+use crate::model::task::erased;
 
 /// A server that is still starting may accept connections but refuse all requests. This pause between the attempts
 /// keeps them from slowing the server down.
@@ -61,6 +62,6 @@ pub(crate) async fn connect(session: &Arc<Session>, timeout: Duration) -> Result
     }
     let (connection, mut stream) = opened?;
     // The server asks silent clients whether they are alive. This task answers until the connection ends.
-    tokio::spawn(async move { while stream.receive().await.is_ok() {} });
+    tokio::spawn(erased(async move { while stream.receive().await.is_ok() {} }));
     Ok(connection)
 }

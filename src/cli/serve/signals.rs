@@ -9,6 +9,7 @@ use tokio::runtime::Handle;
 use super::systemd;
 use crate::api::App;
 use crate::error::{Error, Result};
+use crate::model::task::erased;
 use crate::node::Reloader;
 use crate::os::signals::{Hangups, Stops};
 use crate::settings::{self, Config, Diff, Flags};
@@ -45,10 +46,10 @@ pub(super) fn stop_requested(runtime: &Handle) -> Result<impl Future<Output = ()
     Ok(async move {
         let name = stops.next().await;
         tracing::info!(target: LOG, "{name}: stopping");
-        tokio::spawn(async move {
+        tokio::spawn(erased(async move {
             let name = stops.next().await;
             end_at_once(&format!("{name} again"), EXIT_CODE_FORCED);
-        });
+        }));
     })
 }
 

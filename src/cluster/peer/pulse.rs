@@ -14,6 +14,7 @@ use crate::cluster::message::{Answer, Failure, Request};
 use crate::cluster::peer::identity::FOREIGN;
 use crate::model::format;
 use crate::model::member::{Member, State};
+use crate::model::task::erased;
 use crate::registry::PulseResult;
 
 /// Where a member answers with its pulse.
@@ -38,7 +39,7 @@ impl Peers {
         loop {
             tasks.retain(|_, task| !task.is_finished());
             for address in self.members.others().iter().map(Member::address) {
-                let watch = || tokio::spawn(Arc::clone(&self).watch_link(address.clone(), note.clone()));
+                let watch = || tokio::spawn(erased(Arc::clone(&self).watch_link(address.clone(), note.clone())));
                 tasks.entry(address.clone()).or_insert_with(watch);
             }
             sleep(PAUSE).await;

@@ -18,6 +18,7 @@ use super::{Snapshots, Stream};
 use crate::consensus::log::json;
 use crate::consensus::message::Response;
 use crate::consensus::types::Config;
+use crate::model::task::erased;
 use crate::store::budget::{CopyTurn, DiskBudget};
 use crate::store::raft_log::snapshot::{Draft, SnapshotStore};
 
@@ -69,7 +70,7 @@ impl Snapshots {
         let mut slot = self.arriving.clone().lock_owned().await;
         let (store, budget, is_idle) = (self.store.clone(), self.budget.clone(), slot.is_none());
         if is_idle {
-            tokio::spawn(watch(Arc::downgrade(&self.arriving), budget.clone(), patience));
+            tokio::spawn(erased(watch(Arc::downgrade(&self.arriving), budget.clone(), patience)));
         }
         // The lock goes with the work, which goes on if this request is cancelled.
         let written = self.run(move || write(&mut slot, &piece, &store, &budget).inspect_err(|_| *slot = None)).await;

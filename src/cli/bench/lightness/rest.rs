@@ -22,6 +22,7 @@ use crate::cli::loadgen::report::{Section, Table, figure, grouped};
 use crate::cli::loadgen::runtime;
 use crate::cli::loadgen::workload::Expected;
 use crate::error::{Error, Result};
+use crate::model::task::erased;
 
 /// The clients start evenly over the time between two health checks. So their checks arrive evenly, like those of
 /// applications that were started at different times.
@@ -114,7 +115,7 @@ fn with_clients(bench: &Bench, program: Program, clients: u32, verification: &mu
             _ => {}
         };
         let client = NamingClient::new(session.clone(), fleet.clone(), Duty::Register(number), &mut rng, observe);
-        runtime.spawn(tokio::time::sleep_until(due.into()).then(|()| client.run()));
+        runtime.spawn(erased(tokio::time::sleep_until(due.into()).then(|()| client.run())));
     };
     let look = || (counts.registered.load(Ordering::Relaxed), None);
     runtime.block_on(gather((clients, "register"), (TIMEOUT, &bench.stop, &bench.progress), start, look))?;

@@ -27,6 +27,7 @@ use tonic::Status;
 use super::Session;
 use super::transport::HTTP_2;
 use crate::grpc::payload::Payload;
+use crate::model::task::erased;
 use call::{Call, no_answer};
 
 /// The usual limit for the time until an answer. The Java client has the same limit.
@@ -161,7 +162,7 @@ impl GrpcConnection {
         let mut protocol = h2::client::Builder::new();
         protocol.enable_push(false).initial_window_size(WINDOW_BYTES.0).initial_connection_window_size(WINDOW_BYTES.1);
         let (calls, transport) = protocol.handshake(stream).await.map_err(no_answer)?;
-        let transport = tokio::spawn(async { drop(transport.await) });
+        let transport = tokio::spawn(erased(async { drop(transport.await) }));
         Ok(Self { session: Arc::clone(session), calls, request_method, patience, transport })
     }
 

@@ -12,6 +12,7 @@ use super::transport::{self, Stream, Tls};
 use super::{Connection, Fault, Request, Server, encoded};
 use crate::cli::loadgen::flags::TargetFlags;
 use crate::error::{Error, Result};
+use crate::model::task::erased;
 
 /// Time between two attempts to renew a login token after a failure.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
@@ -104,12 +105,12 @@ impl Session {
         let Some(credentials) = self.credentials.clone() else { return Ok(()) };
         let mut life = self.renew_token(&credentials).await?;
         let session = Arc::clone(self);
-        tokio::spawn(async move {
+        tokio::spawn(erased(async move {
             loop {
                 tokio::time::sleep(life.mul_f64(0.9)).await;
                 life = session.renew_token(&credentials).await.unwrap_or(RETRY_INTERVAL);
             }
-        });
+        }));
         Ok(())
     }
 

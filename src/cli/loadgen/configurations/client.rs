@@ -12,6 +12,7 @@ use tokio::sync::mpsc;
 use super::{Catalog, Reading};
 use crate::cli::loadgen::client::{Answer, Connection, Fault, GrpcConnection, GrpcFault, Request, Session, encoded};
 use crate::cli::loadgen::generator::engine::Failure;
+use crate::model::task::erased;
 
 const PATH: &str = "/v1/cs/configs";
 /// How long the server may hold a long poll back.
@@ -210,14 +211,14 @@ impl Grpc {
     async fn connect(&self) -> Result<(GrpcConnection, mpsc::Receiver<Instant>), GrpcFault> {
         let (connection, mut stream) = GrpcConnection::open_for(&self.session, "config", self.timeout).await?;
         let (notify, notified) = mpsc::channel(1);
-        tokio::spawn(async move {
+        tokio::spawn(erased(async move {
             while let Ok(message) = stream.receive().await {
                 if message.kind() == "ConfigChangeNotifyRequest" {
                     // If the channel is full, the listener is going to read the text anyway.
                     let _ = notify.try_send(Instant::now());
                 }
             }
-        });
+        }));
         Ok((connection, notified))
     }
 
