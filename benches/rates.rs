@@ -7,12 +7,9 @@
 //!
 //! This program only runs `nacre bench --only rates` with the binary that cargo has just built.
 
-use std::process::{Command, ExitCode};
+#[path = "nodes/part.rs"]
+mod part;
 
-fn main() -> ExitCode {
-    let mut bench = Command::new(env!("CARGO_BIN_EXE_nacre"));
-    bench.args(["bench", "--only", "rates", "--dir", env!("CARGO_TARGET_TMPDIR")]);
-    // Leave out `--bench`, which cargo adds to the arguments of the user.
-    bench.args(std::env::args().skip(1).filter(|argument| argument != "--bench"));
-    if bench.status().is_ok_and(|status| status.success()) { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+fn main() -> std::process::ExitCode {
+    part::run("rates")
 }

@@ -9,14 +9,17 @@
 //! | `restarts` | time to start again, memory and disk space, with several numbers of instances |
 //! | `large_service` | registrations and list requests in a service with many instances |
 //! | `lightness` | memory and processor time at rest, and processor time for requests; only runs on request |
+//! | `instructions` | instructions for each kind of request, counted by valgrind; only runs on request |
 //! | `configurations` | reads, notifications, memory and restarts with configurations; these only run on request |
 //!
 //! The benchmark compares nacre's durability modes, which decide how safely a write is stored before it is
 //! acknowledged. Some parts also measure a *bare server*, which answers every request with a constant.
 
 mod bare;
+mod callgrind;
 mod configurations;
 pub(crate) mod flags;
+mod instructions;
 mod large_service;
 mod lightness;
 pub mod machine;
@@ -68,9 +71,7 @@ pub fn run_with(flags: &BenchFlags, lightness: &LightnessFlags) -> Result<Verdic
     if flags.bare_server {
         match bare::run(lightness)? {}
     }
-    if !flags.only.contains(&Part::Lightness) && *lightness != LightnessFlags::default() {
-        return Err(Error::Input("--clients and --baseline need --only lightness".into()));
-    }
+    check_parts(flags, lightness)?;
     if flags.seconds < Duration::from_millis(50) || flags.seconds > Duration::from_secs(600) {
         return Err(Error::Input("--seconds must be from 50ms to 10m".into()));
     }
@@ -79,6 +80,21 @@ pub fn run_with(flags: &BenchFlags, lightness: &LightnessFlags) -> Result<Verdic
     let report = figures.report();
     drop(bench);
     report.publish(&figures, flags.json.as_deref(), flags.html.as_deref())
+}
+
+/// Refuses flags that none of the chosen parts uses, and parts that can't run on this machine.
+fn check_parts(flags: &BenchFlags, lightness: &LightnessFlags) -> Result<()> {
+    let [weighs, counts] = [Part::Lightness, Part::Instructions].map(|part| flags.only.contains(&part));
+    let refusal = if !lightness.clients.is_empty() && !weighs {
+        "--clients would need --only lightness"
+    } else if lightness.baseline.is_some() && !weighs && !counts {
+        "--baseline would need --only lightness or --only instructions"
+    } else if lightness.profiles.is_some() && !counts {
+        "--profiles would need --only instructions"
+    } else {
+        return if counts { callgrind::check_installed() } else { Ok(()) };
+    };
+    Err(Error::Input(refusal.into()))
 }
 
 /// Returns the flags after filling in the defaults, some of which depend on `--quick`.
@@ -133,8 +149,10 @@ struct Bench {
     flags: BenchFlags,
     /// The nacre binary to measure.
     program: PathBuf,
-    /// The nacre binary that the part `lightness` compares it with.
+    /// The nacre binary that the parts `lightness` and `instructions` compare it with.
     baseline: Option<PathBuf>,
+    /// The folder in which the part `instructions` keeps its profiles.
+    profiles: Option<PathBuf>,
     /// The numbers of gRPC clients in the part `lightness`.
     clients: Vec<u32>,
     progress: Progress,
@@ -160,6 +178,7 @@ struct Figures {
     fdatasync: LatencySummary,
     persistence: Option<persistence::Persistence>,
     lightness: Option<lightness::Lightness>,
+    instructions: Option<Vec<instructions::Row>>,
     rates: Option<rates::Rates>,
     restarts: Vec<restarts::Restarts>,
     large_service: Option<large_service::LargeService>,
@@ -178,6 +197,9 @@ impl Bench {
             None => std::env::current_exe().map_err(setup)?,
         };
         let baseline = lightness.baseline.as_ref().map(std::path::absolute).transpose().map_err(setup)?;
+        let profiles = lightness.profiles.clone();
+        let created = profiles.as_ref().map(std::fs::create_dir_all).transpose();
+        created.map_err(|error| Error::Setup(format!("no folder for the profiles: {error}")))?;
         let clients = client_counts(&flags, &lightness.clients)?;
         let dir = std::path::absolute(flags.dir.as_deref().unwrap_or(Path::new("."))).map_err(setup)?;
         let folder = tempfile::Builder::new().prefix("nacre-bench-").tempdir_in(&dir);
@@ -186,7 +208,7 @@ impl Bench {
         let stop = stop_on_signal(&runtime);
         // A comparison keeps its connections to five nodes open, over both protocols.
         allow_connections(flags.connections * 10);
-        Ok(Self { flags, program, baseline, clients, progress: Progress::new(), runtime, stop, folder })
+        Ok(Self { flags, program, baseline, profiles, clients, progress: Progress::new(), runtime, stop, folder })
     }
 
     fn measure(&self) -> Result<Figures> {
@@ -206,6 +228,9 @@ impl Bench {
             match part {
                 Part::Persistence => figures.persistence = Some(persistence::measure(self, &mut figures.verification)?),
                 Part::Lightness => figures.lightness = Some(lightness::measure(self, &mut figures.verification)?),
+                Part::Instructions => {
+                    figures.instructions = Some(instructions::measure(self, &mut figures.verification)?);
+                }
                 Part::Rates => figures.rates = Some(rates::measure(self, &mut figures.verification)?),
                 Part::Scale => figures.restarts = restarts::measure(self, &mut figures.verification)?,
                 Part::Service => figures.large_service = Some(large_service::measure(self)?),
@@ -295,9 +320,14 @@ impl Bench {
         Ok(())
     }
 
-    /// Waits for what nodes write late: their journals after up to 200 ms, and the mode `interval` after 100 ms.
+    /// Returns how long to wait for what nodes write late: their journals after up to 200 ms, and the mode `interval`
+    /// after 100 ms.
+    fn write_delay(&self) -> Duration {
+        Duration::from_millis(if self.flags.quick { 120 } else { 220 })
+    }
+
     fn let_nodes_write(&self) {
-        std::thread::sleep(Duration::from_millis(if self.flags.quick { 120 } else { 220 }));
+        std::thread::sleep(self.write_delay());
     }
 
     fn verify(&self, server: &Server, generator: &Generator) -> Verification {
@@ -320,8 +350,9 @@ impl Figures {
         );
         let mut facts = vec![("machine", self.machine.clone()), ("disk", disk), ("load", load)];
         facts.extend(self.lightness.iter().filter_map(|lightness| Some(("baseline", lightness.baseline.clone()?))));
-        let mut sections: Vec<Section> = self.persistence.iter().map(persistence::Persistence::section).collect();
+        let mut sections: Vec<Section> = self.persistence.iter().flat_map(persistence::Persistence::sections).collect();
         sections.extend(self.lightness.iter().flat_map(lightness::Lightness::sections));
+        sections.extend(self.instructions.as_deref().map(instructions::section));
         sections.extend(self.rates.iter().flat_map(rates::Rates::sections));
         if !self.restarts.is_empty() {
             sections.push(restarts::section(&self.restarts));

@@ -1,12 +1,13 @@
 //! `nacre bench` as a process: its figures are plausible, and it leaves nothing behind.
 
 use std::fs;
+use std::process::Command;
 
 use serde_json::Value;
 use tempfile::tempdir;
 
 use super::{nacre, refusal, stdout};
-use crate::abilities::lacks_proc;
+use crate::abilities::{lacks_proc, report_skipped};
 
 fn number(value: &Value) -> f64 {
     value.as_f64().unwrap_or_else(|| panic!("{value} is no number"))
@@ -43,6 +44,12 @@ fn a_quick_bench_measures_every_mode_and_cleans_up() {
         ["on_schedule", "restarts", "controls"].map(|name| json["persistence"][name].as_array().unwrap());
     assert_eq!((paced.len(), kills.len(), controls.len()), (4 * 4, 4, 2 * 2));
     assert_eq!((number(&paced[15]["target_per_s"]), number(&paced[15]["changes"])), (10_000.0, 750.0));
+    let bursts = json["persistence"]["bursts"].as_array().unwrap();
+    let rate = |row: &Value| number(&row["changes_per_s"]["median"]);
+    assert_eq!((bursts.len(), &bursts[0]["mode"], &bursts[3]["mode"]), (4, &"synced".into(), &"off".into()));
+    for row in bursts {
+        assert!((number(&row["share_of_off"]["median"]) - rate(row) / rate(&bursts[3])).abs() < 1e-9, "{bursts:#?}");
+    }
     assert!(kills[0]["missing"] == 0 && number(&kills[0]["gap_ms"]) > 0.0, "{kills:?}");
     assert!(text.lines().nth_back(1).unwrap().starts_with("On this disk, at 100 changes per second"), "{text}");
     let rows = json["rates"]["rows"].as_array().unwrap();
@@ -133,6 +140,29 @@ fn the_part_lightness_puts_each_figure_beside_its_baseline() {
 }
 
 #[test]
+fn the_part_instructions_counts_each_request_beside_its_baselines() {
+    if Command::new("valgrind").arg("--version").output().is_err() {
+        return report_skipped("valgrind is missing");
+    }
+    let home = tempdir().unwrap();
+    let flags = "bench --quick --only instructions --services 2 --connections 2 --profiles kept --json - --baseline";
+    let arguments: Vec<_> = flags.split(' ').chain([env!("CARGO_BIN_EXE_nacre")]).collect();
+    let output = nacre(home.path(), &arguments, &[]);
+    let text = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success() && text.contains("change, gRPC"), "{text}");
+    let json: Value = serde_json::from_slice(&output.stdout).unwrap();
+    let rows = json["instructions"].as_array().unwrap();
+    assert_eq!(rows.len(), 10);
+    for row in rows {
+        let is_naming = row["request"] != "read" && row["request"] != "publication";
+        assert_eq!(row["bare"].is_number(), is_naming, "{row}");
+        let least = row["bare"].as_f64().unwrap_or(1_000.0);
+        assert!(number(&row["nacre"]) > least && number(&row["baseline"]) > least, "{row}");
+    }
+    assert_eq!(fs::read_dir(home.path().join("kept")).unwrap().count(), 2 * 10 + 6);
+}
+
+#[test]
 fn wrong_flags_of_bench_print_one_line_and_exit_with_2() {
     let home = tempdir().unwrap();
     let run = |arguments: &[&str]| nacre(home.path(), &[&["bench"], arguments].concat(), &[]);
@@ -141,6 +171,9 @@ fn wrong_flags_of_bench_print_one_line_and_exit_with_2() {
     assert!(refusal(&run(&["--seconds", "0"]), 2).contains("--seconds must be"));
     assert!(refusal(&run(&["--clients", "5"]), 2).contains("need --only lightness"));
     assert!(refusal(&run(&["--only", "lightness", "--clients", "1m"]), 2).contains("up to 25k"));
+    assert!(refusal(&run(&["--only", "lightness", "--profiles", "p"]), 2).contains("need --only instructions"));
+    let without_valgrind = nacre(home.path(), &["bench", "--only", "instructions"], &[("PATH", "")]);
+    assert!(refusal(&without_valgrind, 3).contains("needs valgrind"));
     let nowhere = run(&["--quick", "--dir", "nowhere"]);
     assert!(refusal(&nowhere, 3).contains("no folder for the data"));
     let other = run(&["--quick", "--program", "nacre-that-is-not-there"]);

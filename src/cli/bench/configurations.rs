@@ -278,7 +278,7 @@ fn generator(bench: &Bench, session: &Arc<Session>, catalog: Catalog) -> ConfigG
 }
 
 /// Publishes `count` configurations, and returns the generator for further requests about them.
-fn publish(bench: &Bench, session: &Arc<Session>, count: u32) -> Result<ConfigGenerator> {
+pub(super) fn publish(bench: &Bench, session: &Arc<Session>, count: u32) -> Result<ConfigGenerator> {
     bench.progress.show(format!("publishing {} configurations", grouped(count.into())));
     let generator = generator(bench, session, catalog(count));
     bench.runtime.block_on(generator.publish_all())?;

@@ -12,6 +12,7 @@ Examples:
   nacre bench --html bench.html --json bench.json           also write the results to files
   nacre bench --only persistence                            what does persistence cost on this machine?
   nacre bench --only lightness --baseline ./nacre-old       compare memory and CPU time with another version
+  nacre bench --only instructions --baseline ./nacre-old    compare instructions per request, counted by valgrind
   nacre bench --only rates --modes synced,off --rounds 9    compare two durability modes
   nacre bench --only scale --scale 10k,100k,1m              measure restarts, memory and disk
   nacre bench --only service                                measure one service with 10,000 instances
@@ -78,6 +79,8 @@ pub enum Part {
     /// Memory and CPU time of an empty node and with gRPC clients at rest; CPU time of requests, compared with minimal
     /// servers
     Lightness,
+    /// Instructions for each kind of request, compared with minimal servers; needs valgrind
+    Instructions,
 }
 
 /// Flags of `nacre bench`.
@@ -137,9 +140,9 @@ pub struct BenchFlags {
     pub bare_server: bool,
 }
 
-/// The flags of `nacre bench` that only the part `lightness` has.
+/// The flags of `nacre bench` that only the parts `lightness` and `instructions` have.
 #[derive(Debug, Clone, Default, PartialEq, Eq, clap::Args)]
-#[command(next_help_heading = "The part lightness")]
+#[command(next_help_heading = "The parts lightness and instructions")]
 #[non_exhaustive]
 pub struct LightnessFlags {
     /// Measure a node at rest with this many connected gRPC clients [default: 1k,5k,10k]
@@ -148,6 +151,9 @@ pub struct LightnessFlags {
     /// Also measure this nacre binary, such as an earlier release, and show its figures for comparison
     #[arg(long, value_name = "FILE")]
     pub baseline: Option<PathBuf>,
+    /// Keep the profile of each count in this folder, for callgrind_annotate
+    #[arg(long, value_name = "DIR")]
+    pub(crate) profiles: Option<PathBuf>,
     /// The file with which the minimal server answers
     #[arg(long, hide = true, requires = "bare_server")]
     pub(crate) bare_answer: Option<PathBuf>,

@@ -6,6 +6,8 @@
 mod requests;
 mod rest;
 
+use std::path::Path;
+
 use serde::Serialize;
 
 use super::Bench;
@@ -18,7 +20,7 @@ use crate::error::Result;
 /// A nacre program that is measured.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
-enum Program {
+pub(super) enum Program {
     /// The program that the benchmark is about.
     Nacre,
     /// The program that `--baseline` names.
@@ -26,22 +28,25 @@ enum Program {
 }
 
 impl Program {
-    fn all(bench: &Bench) -> &'static [Self] {
+    pub(super) fn all(bench: &Bench) -> &'static [Self] {
         if bench.baseline.is_some() { &[Self::Nacre, Self::Baseline] } else { &[Self::Nacre] }
     }
 
-    fn name(self) -> &'static str {
+    pub(super) fn name(self) -> &'static str {
         match self {
             Self::Nacre => "nacre",
             Self::Baseline => "baseline",
         }
     }
 
+    pub(super) fn file(self, bench: &Bench) -> &Path {
+        bench.baseline.as_ref().filter(|_| self == Self::Baseline).unwrap_or(&bench.program)
+    }
+
     /// Starts a node of this program. Its data folder has `name` in its name.
     fn start(self, bench: &Bench, name: &str, mode: Mode) -> Result<Server> {
         bench.check_stop()?;
-        let program = bench.baseline.as_ref().filter(|_| self == Self::Baseline).unwrap_or(&bench.program);
-        Server::nacre(program, &bench.folder.path().join(format!("{}-{name}", self.name())), mode, 0, true)
+        Server::nacre(self.file(bench), &bench.folder.path().join(format!("{}-{name}", self.name())), mode, 0, true)
     }
 }
 

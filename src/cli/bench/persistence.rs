@@ -1,8 +1,10 @@
 //! Answers the question "what does persistence cost on this machine, and what does it buy?".
 //!
 //! A change is the registration or the deregistration of an instance. A node in each durability mode takes turns with
-//! one in the mode `off`: `on_schedule`, and at `full_load`. What a mode buys is measured by killing its node.
+//! one in the mode `off`: `on_schedule`, in `bursts`, and at `full_load`. What a mode buys is measured by killing its
+//! node.
 
+mod bursts;
 mod full_load;
 mod interval;
 mod on_schedule;
@@ -18,6 +20,7 @@ use crate::cli::bench::flags::Mode;
 use crate::cli::drill::gap::{CLIENTS, Gap};
 use crate::cli::drill::until_signal;
 use crate::cli::load::flags::Scenario;
+use crate::cli::loadgen::fleet::Fleet;
 use crate::cli::loadgen::generator::{Generator, Pace, Until};
 use crate::cli::loadgen::lists::Verification;
 use crate::cli::loadgen::report::chart::{Chart, bar_table, overview};
@@ -37,6 +40,7 @@ pub(super) struct Persistence {
     #[serde(flatten)]
     full_load: full_load::FullLoad,
     on_schedule: Vec<on_schedule::Row>,
+    bursts: Vec<bursts::Row>,
     restarts: Vec<Gap>,
 }
 
@@ -61,9 +65,10 @@ pub(super) fn measure(bench: &Bench, verification: &mut Verification) -> Result<
         }
         restarts.push(gap);
     }
+    let bursts = bursts::measure(bench, &modes, verification)?;
     // This comes last, because the disk is still busy with its data for a while.
     let full_load = full_load::measure(bench, &modes, verification)?;
-    Ok(Persistence { full_load, on_schedule, restarts })
+    Ok(Persistence { full_load, on_schedule, bursts, restarts })
 }
 
 fn nodes(bench: &Bench, name: &str, modes: &[Mode]) -> Result<Vec<(Mode, Server)>> {
@@ -84,6 +89,17 @@ impl<'a> Subject<'a> {
     fn all(bench: &Bench, nodes: &'a [(Mode, Server)], protocol: &str, clients: u32) -> Result<Vec<Self>> {
         let services = bench.flags.services.min(MAX_SERVICES);
         let fleet = fleet(&format!("nacre-bench-{protocol}-{clients}"), services, services * clients);
+        Self::with_fleet(bench, nodes, protocol, clients, &fleet)
+    }
+
+    /// Like [`all`](Self::all), for clients that share the instances of `fleet`.
+    fn with_fleet(
+        bench: &Bench,
+        nodes: &'a [(Mode, Server)],
+        protocol: &str,
+        clients: u32,
+        fleet: &Fleet,
+    ) -> Result<Vec<Self>> {
         let connect = |(mode, server): &'a (Mode, Server)| {
             let generator = Generator::new(&server.session, fleet.clone(), bench.settings(clients), &bench.stop);
             let mut generator = if protocol == "gRPC" { generator.over_grpc()? } else { generator };
@@ -103,11 +119,20 @@ impl<'a> Subject<'a> {
     }
 }
 
+/// The load of one slice.
+#[derive(Clone, Copy)]
+struct Turn<'a> {
+    name: &'a str,
+    pace: Pace,
+    /// The slice is also charged for what its node does in this time after the load.
+    rest: Duration,
+}
+
 /// Measures one slice of each subject, in random order.
 fn take_turns(
     bench: &Bench,
     all: &mut [Subject<'_>],
-    (pace, name): (Pace, &str),
+    Turn { name, pace, rest }: Turn<'_>,
     rng: &mut fastrand::Rng,
 ) -> Result<()> {
     let mut order: Vec<_> = all.iter_mut().collect();
@@ -116,11 +141,10 @@ fn take_turns(
     for Subject { server, generator, slices, latencies, .. } in order {
         slices.push(Sample::take(server, || {
             let stats = bench.run(generator, CHURN, pace, name)?;
-            // A turn on schedule is charged for its late writes too. At full load, that wait would be most of the run.
             if pace.rate.is_some() {
                 latencies.merge(&stats.total().latencies);
-                bench.let_nodes_write();
             }
+            bench.pause(rest)?;
             Ok(stats)
         })?);
     }
@@ -140,8 +164,8 @@ impl Persistence {
         overview(QUESTION, [bar_table(&head, costs), bar_table(&["after kill -9", "s without complete lists"], gaps)])
     }
 
-    pub(super) fn section(&self) -> Section {
-        self.full_load.section()
+    pub(super) fn sections(&self) -> [Section; 2] {
+        [bursts::section(&self.bursts), self.full_load.section()]
     }
 
     /// Says how sharp the figures are, and sums them up for the safest mode that was measured.

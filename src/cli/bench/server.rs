@@ -10,12 +10,16 @@ use std::time::{Duration, Instant};
 
 use crate::cli::bench::flags::Mode;
 use crate::cli::loadgen::client::{self, Connection, Session};
+use crate::cli::loadgen::fleet::{Fleet, RequestKind};
+use crate::cli::loadgen::fleet_connection::FleetConnection;
 use crate::error::{Error, Result};
 use crate::os::process::proc_text;
 
 const START_TIMEOUT: Duration = Duration::from_secs(120);
 /// A server logs this text as soon as it accepts requests. The server's address follows on the same line.
 pub(super) const STARTED: &str = "started successfully";
+/// The arguments with which the program runs the bare server.
+const BARE: [&str; 2] = ["bench", "--bare-server"];
 
 /// A running server. Dropping this value kills the process.
 pub(super) struct Server {
@@ -42,10 +46,18 @@ pub fn command(program: &Path) -> Command {
     command
 }
 
+fn own_command() -> Result<Command> {
+    std::env::current_exe().map(|program| command(&program)).map_err(|error| Error::Setup(error.to_string()))
+}
+
 impl Server {
     /// Starts the nacre binary `program` with its data in `folder`. Port 0 is any free port.
     pub(super) fn nacre(program: &Path, folder: &Path, mode: Mode, port: u16, has_grpc: bool) -> Result<Self> {
-        let mut command = command(program);
+        Self::nacre_by(command(program), folder, mode, port, has_grpc)
+    }
+
+    /// Like [`nacre`](Self::nacre), with a `command` that runs the program and only lacks its arguments.
+    pub(super) fn nacre_by(mut command: Command, folder: &Path, mode: Mode, port: u16, has_grpc: bool) -> Result<Self> {
         command.args(["serve", "--bind", "127.0.0.1", "--port", &port.to_string(), "--durability", mode.name()]);
         // By default, nacre doesn't serve its metrics, and accepts fewer clients than the benchmark can have.
         command.arg("--home").arg(folder).env("MANAGEMENT_ENDPOINTS_WEB_EXPOSURE_INCLUDE", "prometheus");
@@ -55,27 +67,26 @@ impl Server {
 
     /// Starts the bare server that nacre is compared with. It is an HTTP server that answers every request with `ok`.
     pub(super) fn bare(folder: &Path) -> Result<Self> {
-        Self::start(Self::bare_command()?, folder)
+        let mut command = own_command()?;
+        command.args(BARE);
+        Self::start(command, folder)
     }
 
     /// Starts a bare server that answers every request with `answer`, either over HTTP or over gRPC.
     pub(super) fn bare_with(folder: &Path, answer: &[u8], uses_grpc: bool) -> Result<Self> {
+        Self::bare_by(own_command()?, folder, answer, uses_grpc)
+    }
+
+    /// Like [`bare_with`](Self::bare_with), with a `command` that runs the program and only lacks its arguments.
+    pub(super) fn bare_by(mut command: Command, folder: &Path, answer: &[u8], uses_grpc: bool) -> Result<Self> {
         let file = folder.join("answer");
         let written = fs::create_dir_all(folder).and_then(|()| fs::write(&file, answer));
         written.map_err(|error| Error::Setup(format!("{} can't be written: {error}", file.display())))?;
-        let mut command = Self::bare_command()?;
-        command.arg("--bare-answer").arg(file).args(uses_grpc.then_some("--bare-grpc"));
+        command.args(BARE).arg("--bare-answer").arg(file).args(uses_grpc.then_some("--bare-grpc"));
         let mut bare = Self::start(command, folder)?;
         let only_port = bare.session.server.address.port();
         bare.session = Session::anonymous(client::Server { grpc_port: only_port, ..bare.session.server.clone() });
         Ok(bare)
-    }
-
-    fn bare_command() -> Result<Command> {
-        let program = std::env::current_exe().map_err(|error| Error::Setup(error.to_string()))?;
-        let mut command = command(&program);
-        command.args(["bench", "--bare-server"]);
-        Ok(command)
     }
 
     /// Returns a session whose requests use gRPC.
@@ -117,6 +128,20 @@ impl Server {
     pub(super) fn kill(&mut self) {
         // An error only means that the process has ended already, so it can be ignored.
         let _ = self.child.kill().and_then(|()| self.child.wait());
+    }
+
+    /// Returns the answer to a request of this kind. A service in the middle has addresses of a usual length.
+    pub(super) async fn answer(&self, fleet: &Arc<Fleet>, kind: RequestKind, uses_grpc: bool) -> Result<Vec<u8>> {
+        let number = fleet.services / 2;
+        let answer = if uses_grpc {
+            FleetConnection::new(&self.session, fleet).send(kind, number).await.map_err(|fault| fault.to_string())
+        } else {
+            let mut connection = Connection::new(&self.session, super::TIMEOUT);
+            let mut request = client::Request::default();
+            fleet.write_request(kind, number, &mut request);
+            connection.send(&request).await.map(|answer| answer.body.to_vec()).map_err(|fault| fault.to_string())
+        };
+        answer.map_err(|fault| Error::Unavailable(format!("a request `{}` failed: {fault}", kind.name())))
     }
 
     /// Sends a GET request and returns the body of the answer.

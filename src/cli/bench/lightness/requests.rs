@@ -1,26 +1,22 @@
 //! Compares a node's processor time for a request with that of a bare server. The bare server gets the same requests,
 //! and answers all of them with a copy of one answer of the node.
 
-use std::sync::Arc;
-
 use serde::Serialize;
 
 use super::Program;
+use crate::cli::bench::Bench;
 use crate::cli::bench::flags::Mode;
 use crate::cli::bench::processor::Stopwatch;
 use crate::cli::bench::server::Server;
-use crate::cli::bench::{Bench, TIMEOUT};
 use crate::cli::load::flags::Scenario;
-use crate::cli::loadgen::client::{Connection, Request};
-use crate::cli::loadgen::fleet::{Fleet, RequestKind};
-use crate::cli::loadgen::fleet_connection::FleetConnection;
+use crate::cli::loadgen::fleet::RequestKind;
 use crate::cli::loadgen::generator::{Generator, Until};
 use crate::cli::loadgen::lists::Verification;
 use crate::cli::loadgen::report::chart::spread_chart;
 use crate::cli::loadgen::report::{Section, Table, figure};
 use crate::cli::loadgen::stats::{Spread, median};
 use crate::cli::loadgen::workload::Workload;
-use crate::error::{Error, Result};
+use crate::error::Result;
 
 const PREFIX: &str = "nacre-bench-light";
 
@@ -41,6 +37,14 @@ enum Task {
 
 impl Task {
     const ALL: [Self; 4] = [Self::Beat, Self::List, Self::GrpcQuery, Self::SyncedChange];
+
+    fn kind(self) -> RequestKind {
+        match self {
+            Self::Beat => RequestKind::BeatLight,
+            Self::List | Self::GrpcQuery => RequestKind::List,
+            Self::SyncedChange => RequestKind::Register,
+        }
+    }
 
     fn name(self) -> &'static str {
         match self {
@@ -84,7 +88,7 @@ pub(super) fn measure(bench: &Bench, verification: &mut Verification) -> Result<
     let mut rows = Vec::new();
     let Some((node, permanent)) = nodes.first() else { return Ok(rows) };
     for task in Task::ALL {
-        let answer = bench.runtime.block_on(answer(node, &permanent.fleet, task))?;
+        let answer = bench.runtime.block_on(node.answer(&permanent.fleet, task.kind(), task == Task::GrpcQuery))?;
         let bare = Server::bare_with(&bench.folder.path().join("bare-light"), &answer, task == Task::GrpcQuery)?;
         let servers = nodes.iter().map(|(server, _)| server).chain([&bare]);
         let mut subjects = servers.map(|server| Subject::new(bench, server, task)).collect::<Result<Vec<_>>>()?;
@@ -108,24 +112,6 @@ pub(super) fn measure(bench: &Bench, verification: &mut Verification) -> Result<
     }
     nodes.iter().for_each(|(server, permanent)| verification.add(bench.verify(server, permanent)));
     Ok(rows)
-}
-
-/// Returns what a node answers in a task. A service in the middle has addresses of a usual length.
-async fn answer(node: &Server, fleet: &Arc<Fleet>, task: Task) -> Result<Vec<u8>> {
-    let failed = |fault: String| Error::Unavailable(format!("a {} failed: {fault}", task.name()));
-    let number = fleet.services / 2;
-    let kind = match task {
-        Task::Beat => RequestKind::BeatLight,
-        Task::List => RequestKind::List,
-        Task::SyncedChange => RequestKind::Register,
-        Task::GrpcQuery => {
-            let answer = FleetConnection::new(&node.session, fleet).send(RequestKind::List, number).await;
-            return answer.map_err(|fault| failed(fault.to_string()));
-        }
-    };
-    let (mut connection, mut request) = (Connection::new(&node.session, TIMEOUT), Request::default());
-    fleet.write_request(kind, number, &mut request);
-    connection.send(&request).await.map(|answer| answer.body.to_vec()).map_err(|fault| failed(fault.to_string()))
 }
 
 impl<'a> Subject<'a> {

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use serde::Serialize;
 
 use super::interval::{CONFIDENCE, GOAL, Interval, MIN_PAIRS};
-use super::{Subject, nodes, take_turns};
+use super::{Subject, Turn, nodes, take_turns};
 use crate::cli::bench::Bench;
 use crate::cli::bench::flags::Mode;
 use crate::cli::loadgen::generator::Until;
@@ -70,7 +70,9 @@ pub(super) fn measure(bench: &Bench, modes: &[Mode], verification: &mut Verifica
         }
         let name = format!("full load, {} of at most {} s", began.elapsed().as_secs(), limit.as_secs());
         let until = Until::After(slice * load.clients.div_ceil(CLIENTS_PER_SLICE));
-        take_turns(bench, &mut load.subjects, (until.into(), &name), &mut rng)?;
+        // A wait for the late writes would be most of the run.
+        let turn = Turn { name: &name, pace: until.into(), rest: Duration::ZERO };
+        take_turns(bench, &mut load.subjects, turn, &mut rng)?;
         let [.., off, _] = &load.subjects[..] else { break };
         load.rows = load.subjects.iter().map(|own| Row::new(load.protocol, load.clients, own, off)).collect();
     }

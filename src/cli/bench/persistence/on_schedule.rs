@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-use super::{Subject, nodes, take_turns};
+use super::{Subject, Turn, nodes, take_turns};
 use crate::cli::bench::Bench;
 use crate::cli::bench::flags::Mode;
 use crate::cli::bench::processor::Sample;
@@ -40,8 +40,9 @@ pub(super) fn measure(bench: &Bench, modes: &[Mode], verification: &mut Verifica
         // With the default flags, even the lowest rate has the 100 changes that a 99th percentile needs.
         let time = (flags.seconds / if rate < 100.0 { 1 } else { 2 }).min(Duration::from_secs(2));
         let pace = Pace { rate: Some(rate), ..Until::After(time).into() };
+        let turn = Turn { name: &format!("{rate} changes per second"), pace, rest: bench.write_delay() };
         for _ in 0..flags.rounds {
-            take_turns(bench, &mut subjects, (pace, &format!("{rate} changes per second")), &mut rng)?;
+            take_turns(bench, &mut subjects, turn, &mut rng)?;
         }
         for (own, off) in subjects.iter().filter_map(|own| Some((own, subjects.last()?))) {
             verification.add(bench.verify(own.server, &own.generator));
