@@ -22,6 +22,7 @@ mod alive;
 mod backlog;
 mod database;
 mod describe;
+mod detail;
 mod entries;
 mod files;
 mod json;

@@ -37,7 +37,7 @@ pub(super) const VERSION_WITH_MORE_KINDS: i64 = 2;
 /// When one database replaces another, it takes over at most this many of the latest entries.
 const MOVED_ENTRIES: i64 = 50_000;
 /// One statement inserts this many rows, the most that are left. Starting a statement costs nearly as much as a row.
-const ROWS_PER_INSERT: [usize; 3] = [32, 6, 1];
+const ROWS_PER_INSERT: [usize; 3] = [16, 4, 1];
 
 /// A `subject` is one combination of everything that a page can filter by, so one index serves all filters.
 const TABLES: &str = "
@@ -305,11 +305,16 @@ impl Database {
             // every error undoes the whole transaction anyway.
             let sql = format!("INSERT OR FAIL INTO {table} VALUES {}", row.repeat(rows).trim_end_matches(','));
             let mut insert = self.connection()?.prepare_cached(&sql)?;
+            let mut bound: &[ValueRef<'_>] = &[];
             while let Some((first, rest)) = values.split_at_checked(rows * columns) {
                 for (index, value) in first.iter().enumerate() {
-                    insert.raw_bind_parameter(index + 1, *value)?;
+                    // A value stays bound, and half of the columns seldom change.
+                    if bound.get(index) != Some(value) {
+                        insert.raw_bind_parameter(index + 1, *value)?;
+                    }
                 }
                 insert.raw_execute()?;
+                bound = first;
                 values = rest;
             }
         }

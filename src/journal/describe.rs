@@ -4,12 +4,13 @@
 //! row, the journal keeps a *summary* without secrets, and an entry is the difference between two summaries. So a
 //! request, a snapshot from the leader and the comparison after a crash all give their entries in the same way.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, HashMap};
 
 use rusqlite::Result;
 use serde_json::{Value, json};
 
 use super::database::{Database, damage};
+use super::detail::Detail;
 use super::look::{Look, Place};
 use crate::commit::feed::Deed;
 use crate::model::address::{ip_text, with_port};
@@ -24,10 +25,6 @@ use crate::registry::Registry;
 
 /// The topic of the memos that hold the summaries.
 pub(super) const SUMMARIES: &str = "summary";
-/// The detail of an entry is cut off after this many characters, and each value in it after a quarter of them.
-const MAX_DETAIL_CHARS: usize = 400;
-/// Fields with these names are said to have changed, but their values are not shown.
-const HIDDEN: [&str; 2] = ["password", "headers"];
 
 /// The fields of a row by their names.
 type Summary = BTreeMap<String, String>;
@@ -74,38 +71,68 @@ pub(super) fn entry(at_ms: u64, deed: &Deed, subject: Subject, action: Action) -
 pub(super) enum Transition {
     Added,
     Removed,
-    /// Its looks before and after the change.
-    Changed(Box<[Look; 2]>),
+    /// The action and the detail of its entry.
+    Changed(Action, String),
+}
+
+/// The part of an instance or of a look that entries tell of.
+pub(super) struct Traits<'a> {
+    healthy: bool,
+    enabled: bool,
+    weight: f64,
+    /// The pairs in the order of their keys.
+    metadata: Vec<(&'a str, &'a str)>,
+}
+
+impl<'a> From<&'a Instance> for Traits<'a> {
+    fn from(Instance { healthy, enabled, weight, metadata, .. }: &'a Instance) -> Self {
+        let metadata = metadata.as_ref().map(|pairs| pairs.iter().collect()).unwrap_or_default();
+        Self { healthy: *healthy, enabled: *enabled, weight: *weight, metadata }
+    }
+}
+
+impl<'a> From<&'a Look> for Traits<'a> {
+    fn from(Look { healthy, enabled, weight, metadata, .. }: &'a Look) -> Self {
+        let metadata = metadata.iter().flatten().map(|(key, value)| (key.as_str(), value.as_str())).collect();
+        Self { healthy: *healthy, enabled: *enabled, weight: *weight, metadata }
+    }
 }
 
 impl Transition {
-    /// Returns `None` if clients see no difference.
-    pub(super) fn of(before: Option<&Instance>, after: Option<&Instance>) -> Option<Self> {
+    /// Compares two states of an instance that differ.
+    pub(super) fn between<'a, T: Into<Traits<'a>>>(before: Option<T>, after: Option<T>) -> Self {
         match (before, after) {
-            // Most changes are of these two kinds, which need no look.
-            (None, Some(_)) => Some(Self::Added),
-            (Some(_), None) => Some(Self::Removed),
-            _ => Self::between(before.map(Look::of), after.map(Look::of)),
+            (None, _) => Self::Added,
+            (Some(_), None) => Self::Removed,
+            (Some(before), Some(after)) => Self::of_update(&before.into(), &after.into()),
         }
     }
 
-    pub(super) fn between(before: Option<Look>, after: Option<Look>) -> Option<Self> {
-        match (before, after) {
-            (None, after) => after.map(|_| Self::Added),
-            (Some(_), None) => Some(Self::Removed),
-            (Some(before), Some(after)) => (before != after).then(|| Self::Changed(Box::new([before, after]))),
+    fn of_update(before: &Traits<'_>, after: &Traits<'_>) -> Self {
+        let action = match (before.enabled, after.enabled, before.healthy, after.healthy) {
+            (true, false, ..) => Action::Drained,
+            (false, true, ..) => Action::Enabled,
+            (.., true, false) => Action::Unhealthy,
+            (.., false, true) => Action::Recovered,
+            _ => Action::Updated,
+        };
+        let mut detail = Detail::default();
+        detail.compare("metadata.", &before.metadata, &after.metadata);
+        if before.weight != after.weight {
+            detail.add(["", "weight"], Some(&before.weight.to_string()), Some(&after.weight.to_string()));
         }
+        Self::Changed(action, detail.finish())
     }
 }
 
 /// Returns the entry for a change of an instance.
-pub(super) fn instance(at_ms: u64, deed: &Deed, service: &ServiceKey, place: &Place, change: &Transition) -> Entry {
+pub(super) fn instance(at_ms: u64, deed: &Deed, service: &ServiceKey, place: &Place, change: Transition) -> Entry {
     let (action, detail) = match (change, deed.cause) {
         (Transition::Added, _) => (Action::Registered, String::new()),
         (Transition::Removed, Why::Silence) => (Action::Expired, String::new()),
         (Transition::Removed, Why::Request) => (Action::Deregistered, String::new()),
         (Transition::Removed, _) => (Action::Removed, String::new()),
-        (Transition::Changed(looks), _) => update(looks),
+        (Transition::Changed(action, detail), _) => (action, detail),
     };
     let mut entry = entry(at_ms, deed, Subject::of_service(Kind::Instance, service), action);
     entry.instance = Some(with_port(&place.ip, place.port));
@@ -113,39 +140,13 @@ pub(super) fn instance(at_ms: u64, deed: &Deed, service: &ServiceKey, place: &Pl
     entry
 }
 
-/// Returns the action and the detail for an instance that has changed.
-fn update([before, after]: &[Look; 2]) -> (Action, String) {
-    let action = match (before.enabled, after.enabled, before.healthy, after.healthy) {
-        (true, false, ..) => Action::Drained,
-        (false, true, ..) => Action::Enabled,
-        (.., true, false) => Action::Unhealthy,
-        (.., false, true) => Action::Recovered,
-        _ => Action::Updated,
-    };
-    let summary = |look: &Look| {
-        let metadata = look.metadata.iter().flatten().map(|(key, value)| (format!("metadata.{key}"), value.clone()));
-        metadata.chain([("weight".to_owned(), look.weight.to_string())]).collect()
-    };
-    let is_alike = before.weight == after.weight && before.metadata == after.metadata;
-    (action, if is_alike { String::new() } else { difference(&summary(before), &summary(after)) })
-}
-
 /// Names the fields that differ, such as `weight: 1 → 0.2`.
 fn difference(before: &Summary, after: &Summary) -> String {
-    let shown = |value: Option<&String>| value.map_or("–".to_owned(), |value| shortened(value, MAX_DETAIL_CHARS / 4));
-    let names: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
-    let differing = names.into_iter().filter(|name| before.get(*name) != after.get(*name));
-    let parts = differing.take(MAX_DETAIL_CHARS).map(|name| match (before.get(name), after.get(name)) {
-        _ if HIDDEN.contains(&name.as_str()) => name.clone(),
-        (None, new) => format!("{name}: {}", shown(new)),
-        (old, new) => format!("{name}: {} → {}", shown(old), shown(new)),
-    });
-    shortened(&parts.collect::<Vec<_>>().join(", "), MAX_DETAIL_CHARS)
-}
-
-fn shortened(text: &str, max_chars: usize) -> String {
-    let end = text.char_indices().nth(max_chars).and_then(|(end, _)| text.get(..end));
-    end.map_or_else(|| text.to_owned(), |start| format!("{start}…"))
+    let [before, after] =
+        [before, after].map(|all| Vec::from_iter(all.iter().map(|(name, value)| (&**name, &**value))));
+    let mut detail = Detail::default();
+    detail.compare("", &before, &after);
+    detail.finish()
 }
 
 /// Flattens JSON to fields such as `metadata.zone`.

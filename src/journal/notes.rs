@@ -72,11 +72,15 @@ impl Database {
         for Note { at_ms, deed, what } in notes {
             match what {
                 Noted::Instance(service, slot, before, after) => {
+                    let look = after.as_deref().map(LookJson::of);
+                    // Clients see no difference if only the version or the lifetime has changed.
+                    if look.is_some() && before.as_deref().map(LookJson::of) == look {
+                        continue;
+                    }
                     let (key, place) = (service.key(), Place::of(slot));
-                    let Some(change) = Transition::of(before.as_deref(), after.as_deref()) else { continue };
-                    let entry = describe::instance(*at_ms, deed, key, &place, &change);
+                    let change = Transition::between(before.as_deref(), after.as_deref());
+                    let entry = describe::instance(*at_ms, deed, key, &place, change);
                     if has_lists {
-                        let look = after.as_deref().map(LookJson::of);
                         steps.push(Step::Instance(InstanceChange::new(key, *at_ms, place, look)));
                     }
                     // After a crash, Raft may apply an entry of its log once more.
@@ -134,10 +138,9 @@ impl Database {
                 self.end_gap(Some(key), *at_ms)?;
             }
             let places = known.keys().chain(now.keys().filter(|place| !known.contains_key(place)));
-            for place in places.filter(|place| !place.ephemeral && fills_in) {
-                if let Some(change) = Transition::between(known.get(place).cloned(), now.get(place).cloned()) {
-                    self.add(&describe::instance(*at_ms, &Deed::FOUND, key, place, &change), false)?;
-                }
+            for place in places.filter(|place| !place.ephemeral && fills_in && known.get(place) != now.get(place)) {
+                let change = Transition::between(known.get(place), now.get(place));
+                self.add(&describe::instance(*at_ms, &Deed::FOUND, key, place, change), false)?;
             }
             if let Some((last, _)) = known.iter().find(|(_, look)| look.is_usable())
                 && !now.values().any(Look::is_usable)

@@ -54,7 +54,9 @@ pub(crate) fn is_same(one: &str, other: &str) -> bool {
 pub(crate) fn with_port(host: &str, port: i32) -> String {
     let host = bare(host);
     let (open, close) = if host.contains(':') { ("[", "]:") } else { ("", ":") };
-    [open, host, close, &port.to_string()].concat()
+    let mut text = String::with_capacity(host.len() + "[]:65535".len());
+    text.extend([open, host, close, &port.to_string()]);
+    text
 }
 
 /// Prints an IP address. For IPv4, this takes a fifth of the instructions of `to_string`.

@@ -152,7 +152,7 @@ fn steps_that_are_taken_together_give_the_same_past_as_single_ones() {
     let [mut model, mut database] = [None, Some(folder.path())].map(|dir| Database::open(dir).unwrap());
     let mut rng = fastrand::Rng::with_seed(5);
     let mut numbers = 0..;
-    for size in [1, 5, 6, 7, 31, 32, 33, 39, 600, 2, 140] {
+    for size in [1, 3, 4, 5, 15, 16, 17, 41, 400, 2, 90] {
         let numbers: Vec<u64> = numbers.by_ref().take(size).collect();
         numbers.iter().for_each(|number| change(&mut model, *number));
         let together = |database: &mut Database| {
