@@ -82,7 +82,7 @@ pub(crate) fn note_service(app: &App, admitted: &Admitted, key: &ServiceKey, ask
 
 /// Notes that a client has asked for a configuration.
 pub(super) fn note_read(app: &App, admitted: &Admitted, key: &Key, asker: Asker<'_>, is_found: bool) {
-    let (misses, names) = (&app.state().misses, [key.namespace(), key.group(), key.data_id()]);
+    let (misses, names) = (&app.state().misses, key.names());
     misses.forms.note(asker.address, names);
     if !is_found {
         misses.add(Kind::Configuration, names, admitted, asker);

@@ -1,53 +1,67 @@
 //! Decodes percent escapes such as `%2F` in paths, queries and forms.
 
-/// Calls `visit` with the position and the value of each `%`, `+`, `&` and `=` in `raw`, from left to right. It also gets
-/// a few other bytes that are rare in a query. If it returns `None`, so does this function, at once.
-///
-/// The parts of a query are so short that a call of `memchr` for each costs more than the search itself. So this function
-/// tests eight bytes at a time, in a single pass.
+/// The parts of a query are so short that a call of `memchr` for each costs more than the search itself. So the searches
+/// here test the bytes of one `u64` at a time.
+const WORD: usize = size_of::<u64>();
+
+/// Returns the first bytes of `raw`. Those beyond its end are `&`.
 #[inline(always)]
-pub(super) fn each_delimiter(raw: &[u8], mut visit: impl FnMut(usize, u8) -> Option<()>) -> Option<()> {
-    const ONES: u64 = u64::from_le_bytes([1; 8]);
-    let (words, rest) = raw.as_chunks();
-    let last = rest.iter().rfold(u64::MAX, |word, byte| word << 8 | u64::from(*byte));
-    for index in 0..=words.len() {
-        let word = words.get(index).map_or(last, |bytes| u64::from_le_bytes(*bytes));
-        // Without their top bits, no byte of a sum carries into the next. Each sum sets the top bit of a usual byte.
-        let low = word & (0x7f * ONES);
-        let is_above_plus = low + (0x7f - u64::from(b'+')) * ONES;
-        let is_no_equals = (low ^ (u64::from(b'=') * ONES)) + 0x7f * ONES;
-        let mut found = !(is_above_plus & is_no_equals | word) & (0x80 * ONES);
-        while found != 0 {
-            let byte = found.trailing_zeros() / 8;
-            visit(8 * index + byte as usize, (word >> (8 * byte)) as u8)?;
-            found &= found - 1;
+fn first_word(raw: &[u8]) -> [u8; WORD] {
+    let padded = || raw.iter().rfold(u64::from_le_bytes([b'&'; WORD]), |word, byte| word << 8 | u64::from(*byte));
+    raw.first_chunk().copied().unwrap_or_else(|| padded().to_le_bytes())
+}
+
+/// Returns how many bytes at the start of `word` are no [delimiter](find_delimiter).
+#[inline(always)]
+fn plain_bytes(word: [u8; WORD]) -> usize {
+    const ONES: u64 = u64::from_le_bytes([1; WORD]);
+    let word = u64::from_le_bytes(word);
+    // A subtraction sets the top bit of a byte that is too small. What it borrows only falsifies the later bytes.
+    let is_low = word.wrapping_sub((u64::from(b'+') + 1) * ONES);
+    let is_equals = (word ^ (u64::from(b'=') * ONES)).wrapping_sub(ONES);
+    ((is_low | is_equals) & !word & (0x80 * ONES)).trailing_zeros() as usize / 8
+}
+
+/// Returns the index of the next *delimiter* at or after `at`, or the length of `raw`. Delimiters are `=` and all bytes up
+/// to `+`, which include `%` and `&`.
+#[inline(always)]
+pub(super) fn find_delimiter(raw: &[u8], mut at: usize) -> usize {
+    loop {
+        let plain = plain_bytes(first_word(raw.get(at..).unwrap_or_default()));
+        if plain < WORD {
+            return at + plain;
         }
+        at += WORD;
     }
-    Some(())
 }
 
 /// Replaces each escape `%XX` in `raw` by the byte with this hexadecimal value. If `plus_is_blank` is set, also
 /// replaces each `+` by a blank. Returns `None` if an escape is invalid, such as `%4` or `%zz`.
-pub(super) fn unescape(raw: &[u8], plus_is_blank: bool) -> Option<Vec<u8>> {
-    let mut bytes = Vec::with_capacity(raw.len());
-    let mut done = 0;
-    each_delimiter(raw, |at, delimiter| {
-        let (byte, length) = match delimiter {
-            b'%' => (hex(*raw.get(at + 1)?)? << 4 | hex(*raw.get(at + 2)?)?, 3),
-            b'+' if plus_is_blank => (b' ', 1),
-            _ => return Some(()),
+pub(super) fn unescape(mut raw: &[u8], plus_is_blank: bool) -> Option<Vec<u8>> {
+    let mut bytes = Vec::with_capacity(raw.len() + WORD);
+    loop {
+        let (byte, rest) = match raw {
+            [] => return Some(bytes),
+            [b'%', high, low, rest @ ..] => (hex(*high)? << 4 | hex(*low)?, rest),
+            [b'%', ..] => return None,
+            [b'+', rest @ ..] if plus_is_blank => (b' ', rest),
+            [byte @ (..=b'+' | b'='), rest @ ..] => (*byte, rest),
+            _ => {
+                // Copying a whole word and cutting it is cheaper than a copy of variable length.
+                let word = first_word(raw);
+                let (plain, length) = (plain_bytes(word), bytes.len());
+                bytes.extend_from_slice(&word);
+                bytes.truncate(length + plain);
+                raw = raw.get(plain..)?;
+                continue;
+            }
         };
-        if done < at {
-            bytes.extend_from_slice(raw.get(done..at)?);
-        }
         bytes.push(byte);
-        done = at + length;
-        Some(())
-    })?;
-    bytes.extend_from_slice(raw.get(done..)?);
-    Some(bytes)
+        raw = rest;
+    }
 }
 
+#[inline(always)]
 fn hex(digit: u8) -> Option<u8> {
     match digit {
         b'0'..=b'9' => Some(digit - b'0'),
@@ -67,14 +81,21 @@ mod tests {
             for (at, delimiter) in (0..length).zip(b"%+&=".iter().cycle().skip(other.into())) {
                 let mut raw = vec![other; length];
                 raw[at] = *delimiter;
-                let mut found = Vec::new();
-                each_delimiter(&raw, |at, byte| {
-                    found.push((at, byte));
-                    Some(())
-                });
-                let expected = raw.iter().copied().enumerate().filter(|(_, byte)| *byte <= b'+' || *byte == b'=');
-                assert_eq!(found, expected.collect::<Vec<_>>());
+                for from in 0..=length {
+                    let expected = (from..length).find(|at| raw[*at] <= b'+' || raw[*at] == b'=');
+                    assert_eq!(find_delimiter(&raw, from), expected.unwrap_or(length), "{raw:?}");
+                }
             }
+        }
+    }
+
+    #[test]
+    fn any_bytes_are_decoded_as_a_library_does() {
+        let mut rng = fastrand::Rng::with_seed(1);
+        for _ in 0..2_000 {
+            let parts = [&b"%41"[..], b"%fF", b"%25", b"+", b"&", b"=", b" ", b"\0", b"\xff", b"a", b"seven.."];
+            let raw: Vec<u8> = (0..rng.u8(..12)).flat_map(|_| parts[rng.usize(..parts.len())]).copied().collect();
+            assert_eq!(unescape(&raw, false), Some(percent_encoding::percent_decode(&raw).collect()));
         }
     }
 

@@ -79,6 +79,11 @@ fn spell_usual_name(line: &mut [u8]) -> Option<usize> {
         .or_else(|| replace(line, b"content-security-policy:", b"Content-Security-Policy:"))
         .or_else(|| replace(line, b"content-md5:", b"Content-MD5:"))
         .or_else(|| replace(line, b"x-content-type-options:", b"X-Content-Type-Options:"))
+        .or_else(|| replace(line, b"cache-control:", b"Cache-Control:"))
+        .or_else(|| replace(line, b"pragma:", b"Pragma:"))
+        .or_else(|| replace(line, b"expires:", b"Expires:"))
+        .or_else(|| replace(line, b"config-type:", b"Config-Type:"))
+        .or_else(|| replace(line, b"last-modified:", b"Last-Modified:"))
 }
 
 /// Spells any name, and returns its length.

@@ -99,6 +99,10 @@ impl<'de, T: FromScalar<'de>> Deserialize<'de> for Lenient<T> {
 fn unquoted(json: &str) -> serde_json::Result<Cow<'_, str>> {
     #[derive(serde::Deserialize)]
     struct Text<'a>(#[serde(borrow)] Cow<'a, str>);
+    let inner = json.strip_prefix('"').and_then(|rest| rest.strip_suffix('"'));
+    if let Some(plain) = inner.filter(|inner| !inner.contains('\\')) {
+        return Ok(plain.into());
+    }
     serde_json::from_str::<Text<'_>>(json).map(|text| text.0)
 }
 

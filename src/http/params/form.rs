@@ -10,12 +10,13 @@ use bytes::Bytes;
 use http_body_util::{BodyDataStream, Full};
 use hyper::Method;
 use hyper::header::{CONTENT_TYPE, HeaderValue};
+use memchr::{memchr, memchr2};
 use multer::{Constraints, Multipart, SizeLimit};
 
 use super::charset::Charset;
 use super::{BodyParams, MAX_PARAMS, Params};
 use crate::error::{Error, Result};
-use crate::http::percent::{each_delimiter, unescape};
+use crate::http::percent::{find_delimiter, unescape};
 
 /// The encoded text of a whole query or form.
 pub(super) struct Source<'a> {
@@ -46,45 +47,39 @@ impl<'a> Source<'a> {
         Some((Cow::Owned(text), is_garbled))
     }
 
-    /// Adds the parameter that ends before `end`, unless it has no name or an invalid escape.
+    /// Returns the end of the name or value that begins at `start`, and whether it may have to be decoded. `find_end`
+    /// finds the first byte that `is_end` accepts.
     #[inline(always)]
-    fn add(&self, Pair { start, equals, is_escaped }: Pair, end: usize, params: &mut Params<'a>) {
-        let (middle, is_name_escaped) = equals.unwrap_or((end, is_escaped));
-        if start < middle
-            && let Some((name, _)) = self.decode(start..middle, is_name_escaped)
-            && let Some((value, is_garbled)) = self.decode(end.min(middle + 1)..end, is_escaped)
-        {
-            params.push(name, value, is_garbled);
+    fn scan(
+        &self,
+        start: usize,
+        is_end: impl Fn(u8) -> bool,
+        find_end: impl Fn(&[u8]) -> Option<usize>,
+    ) -> (usize, bool) {
+        let at = find_delimiter(self.bytes, start);
+        match self.bytes.get(at..) {
+            Some(rest @ [first, ..]) if !is_end(*first) => (at + find_end(rest).unwrap_or(rest.len()), true),
+            _ => (at, false),
         }
     }
-}
-
-/// What has been seen of the parameter that is being read.
-#[derive(Clone, Copy, Default)]
-struct Pair {
-    start: usize,
-    /// The position of its first `=`, and whether the name before that has a `%` or a `+`.
-    equals: Option<(usize, bool)>,
-    /// Whether there was a `%` or a `+` since the start, or since that `=`.
-    is_escaped: bool,
 }
 
 /// Parses a URL-encoded text and adds its names and values to `params`, up to [`MAX_PARAMS`]. Parameters without a name
 /// or with an invalid percent escape are left out.
 pub(super) fn urlencoded<'a>(source: Source<'a>, params: &mut Params<'a>) {
-    let mut pair = Pair::default();
-    each_delimiter(source.bytes, |at, delimiter| {
-        match delimiter {
-            b'=' if pair.equals.is_none() => pair.equals = Some((at, std::mem::take(&mut pair.is_escaped))),
-            b'&' if params.pairs.len() >= MAX_PARAMS => return None,
-            b'&' => source.add(std::mem::replace(&mut pair, Pair { start: at + 1, ..Pair::default() }), at, params),
-            b'%' | b'+' => pair.is_escaped = true,
-            _ => {}
+    let mut at = 0;
+    while at < source.bytes.len() && params.pairs.len() < MAX_PARAMS {
+        let (middle, is_name_escaped) =
+            source.scan(at, |byte| byte == b'=' || byte == b'&', |rest| memchr2(b'=', b'&', rest));
+        let start = middle + usize::from(source.bytes.get(middle) == Some(&b'='));
+        let (end, is_escaped) = source.scan(start, |byte| byte == b'&', |rest| memchr(b'&', rest));
+        if at < middle
+            && let Some((name, _)) = source.decode(at..middle, is_name_escaped)
+            && let Some((value, is_garbled)) = source.decode(start..end, is_escaped)
+        {
+            params.push(name, value, is_garbled);
         }
-        Some(())
-    });
-    if params.pairs.len() < MAX_PARAMS {
-        source.add(pair, source.bytes.len(), params);
+        at = end + 1;
     }
 }
 

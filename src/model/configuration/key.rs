@@ -72,7 +72,7 @@ impl Key {
     }
 
     pub(crate) fn namespace(&self) -> &str {
-        self.part(0)
+        self.names()[0]
     }
 
     /// Returns the namespace as Nacos 1.x and 2.x write it, which is empty for the public one.
@@ -81,11 +81,11 @@ impl Key {
     }
 
     pub(crate) fn group(&self) -> &str {
-        self.part(1)
+        self.names()[1]
     }
 
     pub(crate) fn data_id(&self) -> &str {
-        self.part(2)
+        self.names()[2]
     }
 
     /// Returns the number by which consoles refer to the configuration. It is derived from the key, so it is the same on
@@ -95,8 +95,16 @@ impl Key {
         (u128::from_be_bytes(digest) >> (128 - 53)) as u64
     }
 
-    fn part(&self, index: usize) -> &str {
-        self.0.splitn(3, '/').nth(index).unwrap_or_default()
+    /// Returns the namespace, the group and the data id.
+    pub(crate) fn names(&self) -> [&str; 3] {
+        fn split(text: &str) -> (&str, &str) {
+            // On such short texts, this loop is faster than `split_once`.
+            let end = text.bytes().position(|byte| byte == b'/').unwrap_or(text.len());
+            (text.get(..end).unwrap_or_default(), text.get(end + 1..).unwrap_or_default())
+        }
+        let (namespace, rest) = split(&self.0);
+        let (group, data_id) = split(rest);
+        [namespace, group, data_id]
     }
 }
 
