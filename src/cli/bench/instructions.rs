@@ -4,17 +4,20 @@
 //! even on a busy machine. The node runs under valgrind's `callgrind`, which counts all of its threads, but not the
 //! kernel. The bare server gets the same requests, and answers them with a copy of one answer of the node.
 
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
 use serde::{Deserialize, Serialize};
 
 use super::callgrind::Counted;
 use super::configurations::publish;
 use super::lightness::Program;
 use super::server::Server;
-use super::{Bench, fleet};
+use super::{Bench, TIMEOUT, fleet};
 use crate::cli::bench::flags::Mode;
 use crate::cli::load::flags::Scenario;
 use crate::cli::loadgen::configurations::ConfigRequest;
-use crate::cli::loadgen::fleet::RequestKind;
+use crate::cli::loadgen::fleet::{Fleet, RequestKind};
 use crate::cli::loadgen::generator::{Generator, Until};
 use crate::cli::loadgen::lists::Verification;
 use crate::cli::loadgen::report::{Section, Table, figure};
@@ -57,10 +60,9 @@ const TASKS: [Task; 10] = [
     Task { name: "read", uses_grpc: false, load: Load::Configurations(ConfigRequest::Read) },
     Task { name: "read", uses_grpc: true, load: Load::Configurations(ConfigRequest::Read) },
     Task { name: "change", uses_grpc: false, load: CHANGES },
+    Task { name: "change", uses_grpc: true, load: CHANGES },
     Task { name: "publication", uses_grpc: false, load: Load::Configurations(ConfigRequest::Publish) },
     Task { name: "publication", uses_grpc: true, load: Load::Configurations(ConfigRequest::Publish) },
-    // This comes last, because the node stays busy with the instances after their connections have ended.
-    Task { name: "change", uses_grpc: true, load: CHANGES },
 ];
 
 /// The instructions for one request of one kind. A count that was not taken is `NaN`.
@@ -74,33 +76,36 @@ pub(super) struct Row {
 }
 
 pub(super) fn measure(bench: &Bench, verification: &mut Verification) -> Result<Vec<Row>> {
-    let services = bench.flags.services.min(MAX_SERVICES);
-    let mut nodes = Vec::new();
-    for program in Program::all(bench) {
-        bench.progress.show(format!("starting {} under callgrind", program.name()));
-        let folder = bench.folder.path().join(format!("{}-counted", program.name()));
-        let node = Counted::nacre(program.file(bench), &folder, Mode::Synced)?;
-        let permanent = bench.populate(&node.server, PREFIX, services, services * bench.flags.instances)?;
-        nodes.push((program.name(), node, permanent));
-    }
     let mut rows = Vec::new();
-    for task in TASKS {
-        let (mut counts, mut bare) = (Vec::new(), f64::NAN);
-        if let (Load::Naming(_, kind), Some((_, node, _))) = (task.load, nodes.first()) {
-            let generator = task.generator(bench, &node.server)?;
-            let answer = bench.runtime.block_on(node.server.answer(&generator.fleet, kind, task.uses_grpc))?;
-            let folder = bench.folder.path().join("bare-counted");
-            let server = Counted::bare(&bench.program, &folder, &answer, task.uses_grpc)?;
-            bare = task.count(bench, ("bare", &server), None)?;
+    // Changes leave work behind, such as the pruning of the history. So each kind of them gets new nodes.
+    for (number, tasks) in TASKS.chunk_by(|_, next| !next.changes_data()).enumerate() {
+        let start = |program: &Program| Node::start(bench, *program, number);
+        let nodes = Program::all(bench).iter().map(start).collect::<Result<Vec<_>>>()?;
+        for task in tasks {
+            rows.push(task.measure(bench, &nodes, verification)?);
         }
-        for (name, node, _) in &nodes {
-            counts.push(task.count(bench, (name, node), Some(verification))?);
-        }
-        let [nacre, baseline] = [0, 1].map(|at| counts.get(at).copied().unwrap_or(f64::NAN));
-        rows.push(Row { request: task.name, protocol: task.protocol(), nacre, baseline, bare });
+        nodes.iter().for_each(|node| verification.add(bench.verify(&node.counted.server, &node.permanent)));
     }
-    nodes.iter().for_each(|(_, node, permanent)| verification.add(bench.verify(&node.server, permanent)));
     Ok(rows)
+}
+
+/// A node of one program, with instances that stay registered.
+struct Node {
+    program: Program,
+    counted: Counted,
+    permanent: Generator,
+}
+
+impl Node {
+    fn start(bench: &Bench, program: Program, number: usize) -> Result<Self> {
+        bench.check_stop()?;
+        bench.progress.show(format!("starting {} under callgrind", program.name()));
+        let folder = bench.folder.path().join(format!("{}-counted-{number}", program.name()));
+        let counted = Counted::nacre(program.file(bench), &folder, Mode::Synced)?;
+        let services = bench.flags.services.min(MAX_SERVICES);
+        let permanent = bench.populate(&counted.server, PREFIX, services, services * bench.flags.instances)?;
+        Ok(Self { program, counted, permanent })
+    }
 }
 
 impl Task {
@@ -112,14 +117,39 @@ impl Task {
         matches!(self.load, Load::Naming(Scenario::Churn, _) | Load::Configurations(ConfigRequest::Publish))
     }
 
-    fn generator(self, bench: &Bench, server: &Server) -> Result<Generator> {
+    /// Returns the instances that the requests are about. Changes leave the permanent ones alone.
+    fn fleet(self, bench: &Bench) -> Fleet {
         let services = bench.flags.services.min(MAX_SERVICES);
-        let prefix = if self.changes_data() { format!("{PREFIX}-{}", self.protocol()) } else { PREFIX.to_owned() };
-        let fleet = fleet(&prefix, services, services * bench.flags.instances);
+        let prefix = if self.changes_data() { "nacre-bench-changed" } else { PREFIX };
+        fleet(prefix, services, services * bench.flags.instances)
+    }
+
+    fn generator(self, bench: &Bench, server: &Server) -> Result<Generator> {
+        let fleet = self.fleet(bench);
         // A gRPC connection holds one instance of a service.
         let connections = bench.flags.connections.max(bench.flags.instances).min(fleet.instances);
         let generator = Generator::new(&server.session, fleet, bench.settings(connections), &bench.stop);
         if self.uses_grpc { generator.over_grpc() } else { Ok(generator) }
+    }
+
+    fn measure(self, bench: &Bench, nodes: &[Node], verification: &mut Verification) -> Result<Row> {
+        let mut row =
+            Row { request: self.name, protocol: self.protocol(), nacre: f64::NAN, baseline: f64::NAN, bare: f64::NAN };
+        if let (Load::Naming(_, kind), Some(Node { counted, .. })) = (self.load, nodes.first()) {
+            let fleet = Arc::new(self.fleet(bench));
+            let answer = bench.runtime.block_on(counted.server.answer(&fleet, kind, self.uses_grpc))?;
+            let folder = bench.folder.path().join("bare-counted");
+            row.bare =
+                self.count(bench, ("bare", &Counted::bare(&bench.program, &folder, &answer, self.uses_grpc)?), None)?;
+        }
+        for Node { program, counted, .. } in nodes {
+            let count = self.count(bench, (program.name(), counted), Some(verification))?;
+            match program {
+                Program::Nacre => row.nacre = count,
+                Program::Baseline => row.baseline = count,
+            }
+        }
+        Ok(row)
     }
 
     /// Returns the instructions for one request. Only a node gets a `verification`, since the bare server keeps nothing.
@@ -154,8 +184,8 @@ impl Task {
     }
 }
 
-/// Warms a server up, and counts the instructions for each request after that. If the requests are changes that `have
-/// entries`, the count lasts until the journal has them all.
+/// Warms a server up, and counts the instructions for each request after that. If the requests are changes that
+/// `have_entries`, the count lasts until the journal has them all.
 fn count_requests(
     bench: &Bench,
     (name, counted): (&str, &Counted),
@@ -182,7 +212,14 @@ async fn last_entry(node: &Server) -> Result<u64> {
     struct Page {
         last: u64,
     }
-    let text = node.get("/v1/journal?pageSize=1").await?;
+    let began = Instant::now();
+    // Under callgrind, the journal can be busy for longer than its readers wait.
+    let text = loop {
+        match node.get("/v1/journal?pageSize=1").await {
+            Err(_) if began.elapsed() < TIMEOUT => tokio::time::sleep(Duration::from_millis(100)).await,
+            answer => break answer?,
+        }
+    };
     let page = serde_json::from_str(&text).map_err(|error| Error::Unavailable(format!("the journal: {error}")));
     page.map(|Page { last }| last)
 }
