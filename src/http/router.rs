@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use http_body_util::Full;
-use hyper::body::{Body as _, Incoming};
+use hyper::body::Incoming;
 use hyper::header::CONTENT_TYPE;
 use hyper::http::request::Parts;
 use hyper::{Method, Request, Response};
@@ -107,7 +107,7 @@ impl Router {
         cors::permit(&self.app.live.origins(), &head.method, &head.headers, &mut response);
         let answered = Answered { head: &head, conn: &conn, response: &response };
         api::answered::record(&self.app, Counter::Route(index), began, answered);
-        reply::recycle(head.headers);
+        reply::recycle(std::mem::take(&mut head.headers));
         response
     }
 
@@ -197,9 +197,6 @@ impl Router {
                 Ok(read) => read,
                 Err(refusal) => return refusal,
             }
-        } else if body.is_end_stream() {
-            conn.body_read();
-            (Bytes::new(), None)
         } else {
             match body::read(body, self.body_limit(route), conn).await {
                 Ok(body) => (body, None),
