@@ -7,7 +7,6 @@ mod like_2;
 
 pub use failure::Failure;
 
-use std::cell::Cell;
 use std::net::IpAddr;
 use std::sync::LazyLock;
 
@@ -44,11 +43,6 @@ const SCRIPTS: HeaderValue = HeaderValue::from_static("script-src 'self'");
 /// The standard headers of all answers but the texts of configurations.
 static STANDARD: LazyLock<HeaderMap> =
     LazyLock::new(|| HeaderMap::from_iter([(CONTENT_TYPE, JSON), (CONTENT_SECURITY_POLICY, SCRIPTS)]));
-
-thread_local! {
-    /// An empty map that has room for headers, see [`recycle`].
-    static SPARE_HEADERS: Cell<Option<HeaderMap>> = const { Cell::new(None) };
-}
 
 /// Headers for the pages of the web console. They forbid the browser to load anything from other websites, to show the
 /// page inside another one, and to store it.
@@ -450,14 +444,7 @@ impl Reply {
         }
         *response.status_mut() = self.status;
         let headers = response.headers_mut();
-        // The many headers of a configuration's text are copied faster than inserted.
-        match SPARE_HEADERS.take().filter(|_| self.standard.len() <= STANDARD.len()) {
-            Some(spare) => {
-                *headers = spare;
-                self.standard.iter().for_each(|(name, value)| _ = headers.append(name, value.clone()));
-            }
-            None => *headers = self.standard.clone(),
-        }
+        *headers = self.standard.clone();
         match content_type {
             // An insertion would first make room for one more header.
             Some(label) => drop(headers.values_mut().next().map(|first| std::mem::replace(first, label))),
@@ -468,13 +455,6 @@ impl Reply {
         }
         response
     }
-}
-
-/// Lets the next answer on this thread use the memory of a request's `headers`. hyper then parses a later request into it,
-/// so that neither needs an allocation.
-pub(super) fn recycle(mut headers: HeaderMap) {
-    headers.clear();
-    SPARE_HEADERS.set(Some(headers));
 }
 
 fn wants_json(headers: &HeaderMap) -> bool {

@@ -30,7 +30,7 @@ use super::hold::Holds;
 use super::long_line::LongQuery;
 use super::params::{Params, UNCOUNTED_BYTES};
 use super::path::{self, Path};
-use super::reply::{self, Failure, Reply};
+use super::reply::{Failure, Reply};
 use super::routes::{self, Route, left_out};
 use super::sources::Sources;
 use super::{auth, availability, cors, discovery, forward, like_2};
@@ -107,7 +107,6 @@ impl Router {
         cors::permit(&self.app.live.origins(), &head.method, &head.headers, &mut response);
         let answered = Answered { head: &head, conn: &conn, response: &response };
         api::answered::record(&self.app, Counter::Route(index), began, answered);
-        reply::recycle(std::mem::take(&mut head.headers));
         response
     }
 
