@@ -1,7 +1,7 @@
 //! Writes the JSON that every change of an instance needs: its look, and its steps in the backlog.
 //!
 //! serde reads these texts. It could write them too, but it searches every name of a field for characters to escape,
-//! which takes four times the instructions (`nacre bench --only instructions`).
+//! which takes three times the instructions (`nacre bench --only instructions`).
 
 use serde::Serialize;
 
