@@ -150,7 +150,7 @@ const CRATE_USERS: &[(&str, &[&str])] = &[
     ("prost", &["grpc"]),
     ("mysql_common", &["health::checks::mysql"]),
     ("url", &["health::checks::http", "settings::journal"]),
-    ("similar", &["api::configurations::plan"]),
+    ("similar", &["api::configurations::diff"]),
     ("rusqlite", &["journal"]),
     ("reqwest", &["webhook", "cli::client"]),
     ("hdrhistogram", &["cli::loadgen"]),

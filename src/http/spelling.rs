@@ -58,12 +58,14 @@ fn replace<const N: usize>(line: &mut [u8], written: &[u8; N], spelled: &[u8; N]
 /// Spells a whole line that most answers have, and returns its length.
 #[inline]
 fn spell_usual_line(line: &mut [u8]) -> Option<usize> {
-    const OK: &[u8; 17] = b"HTTP/1.1 200 OK\r\n";
     const JSON: [&[u8; 32]; 2] = [b"content-type: application/json\r\n", b"Content-Type: application/json\r\n"];
     const POLICY: [&[u8; 44]; 2] =
         [b"content-security-policy: script-src 'self'\r\n", b"Content-Security-Policy: script-src 'self'\r\n"];
     match line.get(8)? {
-        b' ' => line.starts_with(OK).then_some(OK.len()),
+        b' ' => line
+            .first_chunk::<17>()
+            .filter(|status| status.starts_with(b"HTTP") && status.ends_with(b"OK\r\n"))
+            .map(|status| status.len()),
         b't' => replace(line, JSON[0], JSON[1]),
         b's' => replace(line, POLICY[0], POLICY[1]),
         _ => None,
