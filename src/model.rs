@@ -187,7 +187,7 @@ pub struct Metadata(Box<[(Box<str>, Box<str>)]>);
 impl Metadata {
     fn of_unsorted(mut pairs: Vec<(Box<str>, Box<str>)>) -> Self {
         if !pairs.is_sorted_by(|one, next| one.0 < next.0) {
-            // The sort is stable, and the first of equal keys stays.
+            // `dedup_by` keeps the first of equal keys, and the sort is stable. So after the reversal, the last value wins.
             pairs.reverse();
             pairs.sort_by(|one, other| one.0.cmp(&other.0));
             pairs.dedup_by(|one, other| one.0 == other.0);

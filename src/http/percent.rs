@@ -4,7 +4,7 @@
 /// here test the bytes of one `u64` at a time.
 const WORD: usize = size_of::<u64>();
 
-/// Returns the first bytes of `raw`. Those beyond its end are `&`.
+/// Returns the first bytes of `raw`. If it is too short, they are padded with `&`, so that a search stops at its end.
 #[inline(always)]
 fn first_word(raw: &[u8]) -> [u8; WORD] {
     let padded = || raw.iter().rfold(u64::from_le_bytes([b'&'; WORD]), |word, byte| word << 8 | u64::from(*byte));
@@ -16,7 +16,8 @@ fn first_word(raw: &[u8]) -> [u8; WORD] {
 fn plain_bytes(word: [u8; WORD]) -> usize {
     const ONES: u64 = u64::from_le_bytes([1; WORD]);
     let word = u64::from_le_bytes(word);
-    // A subtraction sets the top bit of a byte that is too small. What it borrows only falsifies the later bytes.
+    // A subtraction sets the top bit of a byte that is too small. Its borrow can also mark later bytes,
+    // which does no harm, because only the first mark counts.
     let is_low = word.wrapping_sub((u64::from(b'+') + 1) * ONES);
     let is_equals = (word ^ (u64::from(b'=') * ONES)).wrapping_sub(ONES);
     ((is_low | is_equals) & !word & (0x80 * ONES)).trailing_zeros() as usize / 8

@@ -446,7 +446,7 @@ impl Reply {
         let headers = response.headers_mut();
         *headers = self.standard.clone();
         match content_type {
-            // An insertion would first make room for one more header.
+            // The first standard header is the content type. It is replaced in place, because `insert` would grow the map.
             Some(label) => drop(headers.values_mut().next().map(|first| std::mem::replace(first, label))),
             None => drop(headers.remove(CONTENT_TYPE)),
         }

@@ -120,9 +120,7 @@ impl Router {
     fn find(&self, head: &Parts, ip: IpAddr, switches: &Switches) -> (usize, Result<&'static Route, Reply>) {
         let (method, sent) = (&head.method, head.uri.path());
         let unmatched = || self.app.traffic.unmatched(method);
-        let may_be_preflight = *method == Method::OPTIONS;
-        let preflight =
-            may_be_preflight.then(|| cors::preflight(&self.app.live.origins(), method, &head.headers)).flatten();
+        let preflight = cors::preflight(&self.app.live.origins(), method, &head.headers);
         if let Some(reply) = preflight.or_else(|| peer::refuse_foreigner(&self.app, sent, &head.headers)) {
             return (unmatched(), Err(reply));
         }

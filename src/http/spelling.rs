@@ -61,6 +61,7 @@ fn spell_usual_line(line: &mut [u8]) -> Option<usize> {
     const JSON: [&[u8; 32]; 2] = [b"content-type: application/json\r\n", b"Content-Type: application/json\r\n"];
     const POLICY: [&[u8; 44]; 2] =
         [b"content-security-policy: script-src 'self'\r\n", b"Content-Security-Policy: script-src 'self'\r\n"];
+    // The ninth byte tells the three lines apart. The first arm skips the status line of a successful answer.
     match line.get(8)? {
         b' ' => line
             .first_chunk::<17>()

@@ -36,7 +36,8 @@ const VERSION: i64 = 1;
 pub(super) const VERSION_WITH_MORE_KINDS: i64 = 2;
 /// When one database replaces another, it takes over at most this many of the latest entries.
 const MOVED_ENTRIES: i64 = 50_000;
-/// One statement inserts this many rows, the most that are left. Starting a statement costs nearly as much as a row.
+/// The numbers of rows that one statement can insert. The largest that fits is used, because starting a statement costs
+/// nearly as much as a row.
 const ROWS_PER_INSERT: [usize; 3] = [16, 4, 1];
 
 /// A `subject` is one combination of everything that a page can filter by, so one index serves all filters.
@@ -308,7 +309,7 @@ impl Database {
             let mut bound: &[ValueRef<'_>] = &[];
             while let Some((first, rest)) = values.split_at_checked(rows * columns) {
                 for (index, value) in first.iter().enumerate() {
-                    // A value stays bound, and half of the columns seldom change.
+                    // SQLite keeps the values of the previous execution, and half of the columns seldom change.
                     if bound.get(index) != Some(value) {
                         insert.raw_bind_parameter(index + 1, *value)?;
                     }

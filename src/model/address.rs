@@ -59,7 +59,7 @@ pub(crate) fn with_port(host: &str, port: i32) -> String {
     text
 }
 
-/// Prints an IP address. For IPv4, this takes a fifth of the instructions of `to_string`.
+/// Prints an IP address. For IPv4, this takes a third of the instructions of `to_string`.
 pub(crate) fn ip_text(ip: IpAddr) -> String {
     let IpAddr::V4(ip) = ip else { return ip.to_string() };
     let mut text = String::with_capacity("255.255.255.255.".len());

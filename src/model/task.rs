@@ -1,7 +1,7 @@
 //! Keeps the program small, however many kinds of background tasks it has.
 //!
 //! tokio compiles all of its code for a task four times for each type of future, which adds about 15 kB to the program.
-//! Tasks that are [`erased`] share one type, and so one copy. Only a task that every request starts is worth its own.
+//! Tasks that are [`erased`] share one type, and so one copy. A task that each request starts is better left as it is.
 
 use std::pin::Pin;
 

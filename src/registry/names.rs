@@ -10,7 +10,7 @@ use crate::model::GROUP_SEPARATOR;
 /// Whether Nacos 1.x allows this grouped name (`group@@name`). The allowed characters are `[0-9a-zA-Z@.:_-]`
 /// (`spec/instance-api.md` 1.3).
 pub fn is_service_name(name: &str) -> bool {
-    !name.is_empty() && name.bytes().all(|b| matches!(b, b'a'..=b'z' | b'@'..=b'Z' | b'0'..=b':' | b'-' | b'.' | b'_'))
+    !name.is_empty() && name.bytes().all(|b| b.is_ascii_alphanumeric() || b"@.:_-".contains(&b))
 }
 
 /// Whether the registry takes a service with this grouped name. White space and control characters could forge lines

@@ -49,7 +49,7 @@ impl Database {
         self.connection.total_changes().wrapping_sub(self.backlog.rows)
     }
 
-    /// Makes the changes that `steps` describe, and empties it. Many steps at once cost much less than each alone.
+    /// Makes the changes that `steps` describe, and leaves `steps` empty. Many at once cost much less than each alone.
     pub(in crate::journal) fn take_steps(&mut self, steps: &mut Vec<Step>) -> Result<()> {
         let before = self.connection.total_changes();
         self.apply(steps)?;
@@ -102,7 +102,8 @@ impl Database {
         repeated.inspect_err(|_| self.roll_back())
     }
 
-    /// Empties the cache at the beginning of SQLite's transaction, unless it still shows the tables.
+    /// Empties the cache at the beginning of SQLite's transaction, if the previous one was rolled back or another
+    /// program has changed the file.
     fn check_cache(&mut self) -> Result<()> {
         let version = self.first("PRAGMA data_version", [], |row| row.get(0))?.unwrap_or_default();
         if self.cache.is_open || self.cache.version != version {

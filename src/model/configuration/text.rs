@@ -28,6 +28,7 @@ pub struct Digest<const N: usize>([u8; N]);
 impl<const N: usize> Digest<N> {
     fn digits(&self) -> [[u8; 2]; N] {
         let digit = |half: u8| if half < 10 { b'0' + half } else { b'a' + half - 10 };
+        // In the release profile, `array::map` would make a call for each byte.
         let mut digits = [[0; 2]; N];
         for (pair, byte) in digits.iter_mut().zip(self.0) {
             *pair = [digit(byte >> 4), digit(byte & 15)];
