@@ -202,7 +202,7 @@ impl Database {
         };
         connection.busy_timeout(READER_WAIT)?;
         connection.execute_batch("PRAGMA locking_mode = EXCLUSIVE")?;
-        connection.set_prepared_statement_cache_capacity(56);
+        connection.set_prepared_statement_cache_capacity(60);
         let is_new = is_new(&connection)?;
         if is_new {
             connection.execute_batch("PRAGMA auto_vacuum = INCREMENTAL")?;

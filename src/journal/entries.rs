@@ -20,6 +20,10 @@ pub(crate) const MAX_PAGE: usize = 1_000;
 /// An entry takes about this many bytes besides its detail, with its subject and its indexes.
 pub(super) const ENTRY_BYTES: u64 = 160;
 const ENTRY_COLUMNS: usize = 10;
+const ENTRIES_WITHOUT_IDS: &str =
+    "entries (time_ms, subject, action, instance, detail, cause, address, reference, is_routine)";
+/// For this many entries, it is worth a query to find out whether their ids can be left to SQLite.
+const MANY_ENTRIES: usize = 4;
 /// This many of the latest entries are looked at before the subjects are.
 const LATEST: i64 = 2_000;
 /// One page of a reader that follows the journal looks at no more entries than this.
@@ -199,9 +203,18 @@ impl Database {
         Step::Entry(entry, is_routine)
     }
 
+    /// Whether SQLite would give `entries` the ids that they have.
+    fn has_next_ids(&self, entries: &[(&Entry, bool)]) -> Result<bool> {
+        let last_id: Option<i64> = self.first("SELECT id FROM entries ORDER BY id DESC", [], |row| row.get(0))?;
+        Ok(entries.iter().zip(1..).all(|((entry, _), count)| entry.id - count == last_id.unwrap_or_default()))
+    }
+
     /// Writes the rows of entries that have their ids. Each comes with whether it is routine.
     pub(super) fn insert_entries(&mut self, entries: &[(&Entry, bool)]) -> Result<()> {
         use ValueRef::{Integer, Null};
+        // If a statement gives several rows their ids, SQLite copies each page that it changes, in spite of `OR FAIL`.
+        let omits_ids = entries.len() >= MANY_ENTRIES && self.has_next_ids(entries)?;
+        let omitted = usize::from(omits_ids);
         let details: Vec<_> = entries.iter().map(|(entry, _)| stored_detail(entry)).collect();
         let mut values = Vec::with_capacity(entries.len() * ENTRY_COLUMNS);
         for ((entry, is_routine), detail) in entries.iter().zip(&details) {
@@ -217,9 +230,9 @@ impl Database {
                 entry.reference.map_or(Null, |number| Integer(signed(number))),
                 Integer((*is_routine).into()),
             ];
-            values.extend(row);
+            values.extend_from_slice(row.split_at(omitted).1);
         }
-        self.insert_rows("entries", ENTRY_COLUMNS, &values)
+        self.insert_rows(if omits_ids { ENTRIES_WITHOUT_IDS } else { "entries" }, ENTRY_COLUMNS - omitted, &values)
     }
 
     /// Adds an entry of an agreed change that may have been seen before, unless the journal has it or has had it.

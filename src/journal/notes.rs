@@ -73,8 +73,13 @@ impl Database {
             match what {
                 Noted::Instance(service, slot, before, after) => {
                     let look = after.as_deref().map(LookJson::of);
-                    // Clients see no difference if only the version or the lifetime has changed.
-                    if look.is_some() && before.as_deref().map(LookJson::of) == look {
+                    // Clients see no difference if only the version or the lifetime has changed. The first two
+                    // comparisons spare most updates the printing of their old look.
+                    if let (Some(before), Some(after)) = (before, after)
+                        && before.healthy == after.healthy
+                        && before.weight.to_bits() == after.weight.to_bits()
+                        && Some(LookJson::of(before)) == look
+                    {
                         continue;
                     }
                     let (key, place) = (service.key(), Place::of(slot));

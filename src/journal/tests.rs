@@ -256,3 +256,48 @@ fn the_kind_that_has_most_gives_way_by_about_the_wanted_size() {
     assert_eq!(count(&database, "journal WHERE kind = 'account'"), 100);
     assert!((9_790..9_810).contains(&count(&database, "entries")));
 }
+
+#[test]
+fn one_sweep_frees_about_the_wanted_size_however_large_the_present_lists_are() {
+    let large = Look::of(&with_metadata(&[("a", &"x".repeat(300))]));
+    for instances in [1, 500, 5_000] {
+        let mut database = database();
+        let key = service("g@@a");
+        let places: Vec<_> = (0..instances).map(place).collect();
+        database.change_list(&service("g@@steady"), 0, places.iter().map(|place| (place, Some(&large)))).unwrap();
+        database.give_up(trim::Choice::Routine, 0, 1);
+        for time_ms in 2..1_500 {
+            database
+                .add(&Entry::new(time_ms, Subject::of_service(Kind::Instance, &key), Action::Updated), true)
+                .unwrap();
+            database.change_list(&key, time_ms, [(&place(1), Some(&large))]).unwrap();
+        }
+        let before = database.size().unwrap().0;
+        let step = database.give_way(200_000).unwrap();
+        sweep(&mut database, step);
+        let freed = before - database.size().unwrap().0;
+        assert!((150_000..250_000).contains(&freed), "{freed} bytes beside {instances} instances");
+    }
+}
+
+#[test]
+fn entries_keep_their_ids_whichever_were_skipped_or_erased() {
+    let mut database = database();
+    let mut rng = fastrand::Rng::with_seed(6);
+    for _ in 0..60 {
+        let after_id = database.marks.last_id;
+        if rng.u8(..4) == 0 {
+            database.run("DELETE FROM entries WHERE id > ?", [after_id - rng.i64(1..60)]).unwrap();
+        }
+        let mut steps = Vec::new();
+        for time_ms in 0..rng.u64(1..40) {
+            database.marks.last_id += i64::from(rng.u8(..60) == 0);
+            steps.push(
+                database.next_entry(Entry::new(time_ms, Subject::named(Kind::Service, "a"), Action::Updated), true),
+            );
+        }
+        database.take_steps(&mut steps.clone()).unwrap();
+        let read = database.entries_after(after_id, 100).unwrap().into_iter();
+        assert_eq!(read.map(|(entry, is_routine)| backlog::Step::Entry(entry, is_routine)).collect::<Vec<_>>(), steps);
+    }
+}

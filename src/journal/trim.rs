@@ -91,9 +91,10 @@ impl Database {
         })?;
         let lasting: u64 = kinds.iter().map(|(bytes, ..)| bytes).sum();
         let changes = number(&format!("SELECT count(*) {OF_LISTS}"), self.marks.lists_after_id)?;
-        let states = "SELECT coalesce(sum(octet_length(look) + ?), 0) FROM states";
         let routine = "SELECT coalesce(sum(octet_length(detail) + ?), 0) FROM entries WHERE is_routine";
-        let of_lists = number(states, signed(STATE_BYTES))? + number(routine, signed(ENTRY_BYTES))?;
+        let routine = number(routine, signed(ENTRY_BYTES))?;
+        let (states, past_states) = self.states_bytes()?;
+        let of_lists = states + routine;
         // Rows take more or less of the file than these estimates, so the same share of them has to go.
         let share = bytes as f64 / self.size()?.0 as f64 * (lasting + of_lists) as f64;
         // Returns the place of the last entry to go, if `count` of them take `all` bytes.
@@ -104,12 +105,25 @@ impl Database {
             return Ok(last_id.map(|last_id| Sweep::Entries { choice: Choice::Lasting(kind), done_id: 0, last_id }));
         }
         let sql = format!("SELECT id, time_ms {OF_LISTS} ORDER BY id LIMIT 1 OFFSET ?");
-        let values = [self.marks.lists_after_id, place(changes.max(1), of_lists)];
+        let values = [self.marks.lists_after_id, place(changes.max(1), past_states + routine)];
         let last = self.first(&sql, values, |row| Ok((row.get(0)?, unsigned(row, 1)?)))?;
         Ok(last.map(|(id, time_ms)| {
             let list_ms = self.laps.list_time_of(id, time_ms).min(self.laps.list_time(self.marks.until_ms));
             self.give_up(Choice::Routine, id, list_ms + 1)
         }))
+    }
+
+    /// Returns about how many bytes the rows of the lists take, and how many of them can go.
+    ///
+    /// The rows before `lists_from_ms` are the first lists that are kept. Such a row only goes when a later one replaces
+    /// it, so the later rows say how much a sweep can free. A removal frees a row of the average size.
+    fn states_bytes(&self) -> Result<(u64, u64)> {
+        let sql = "SELECT total(bytes), total(bytes * is_later) + total(is_later AND bytes IS NULL) * coalesce(avg(bytes), 0) \
+            FROM (SELECT octet_length(look) + ? AS bytes, at_ms >= ? AS is_later FROM states)";
+        let values = [signed(STATE_BYTES), signed(self.marks.lists_from_ms)];
+        let (all, later): (f64, f64) =
+            self.first(sql, values, |row| Ok((row.get(0)?, row.get(1)?)))?.unwrap_or_default();
+        Ok((all as u64, later.min(all) as u64))
     }
 
     /// Removes all lists. They are known again when the journal has read them anew.
