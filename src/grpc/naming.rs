@@ -1,6 +1,5 @@
 //! Answers requests about instances and services (`spec/grpc.md` 5).
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::Grpc;
@@ -18,6 +17,7 @@ use crate::model::{InstanceKey, ServiceKey};
 use crate::push::streams::Topic;
 use crate::wire::filter::Filter;
 use crate::wire::grpc::{InstanceRecord, success, with_service_info};
+use crate::wire::json::Fields;
 
 /// The largest number of services on one page of a list.
 const MAX_PAGE: i32 = 100_000;
@@ -81,7 +81,7 @@ impl Grpc {
         // Dubbo asks for page 0 and means the first one.
         let page = (request.page_no.max(1).into(), request.page_size.clamp(0, MAX_PAGE).into());
         let (names, count) = services::names(&self.app, admitted, group, &Filter::All, page)?;
-        let fields = BTreeMap::from([
+        let fields = Fields([
             ("count", serde_json::Value::from(count)),
             ("message", serde_json::Value::from("success")),
             ("serviceNames", serde_json::Value::from(names)),
@@ -148,7 +148,7 @@ fn unsupported(action: &str) -> Error {
 
 /// Returns the answer to a request that has registered or removed instances. It repeats the `type` of the request.
 fn instance_answer(call: &Call<'_>) -> Payload {
-    let action = BTreeMap::from([("type", &*call.request.action)]);
+    let action = Fields([("type", &*call.request.action)]);
     Payload::new(call.answer_kind, success(&call.request.request_id, action))
 }
 

@@ -4,8 +4,6 @@
 //! If a fit member is known, their connections are closed a moment later. A member that is cut off can't know whether
 //! the others live, so it only asks, with growing pauses.
 
-use std::collections::BTreeMap;
-
 use super::Grpc;
 use super::client::Client;
 use super::payload::Payload;
@@ -13,6 +11,7 @@ use crate::api::admit::check_fit;
 use crate::api::balance::Destination;
 use crate::api::fitness::Trouble;
 use crate::wire::grpc::server_request;
+use crate::wire::json::Fields;
 
 /// How long clients have to move by themselves, in ms.
 const NOTICE_MS: u64 = 1_500;
@@ -46,7 +45,7 @@ impl Client {
     /// Asks the client to reconnect. Without a destination, it chooses one itself.
     pub(super) fn refer(&self, to: Option<&Destination>) {
         let (host, port) = to.map(|to| (to.host.clone(), to.port.to_string())).unwrap_or_default();
-        let fields = BTreeMap::from([("serverIp", host), ("serverPort", port)]);
+        let fields = Fields([("serverIp", host), ("serverPort", port)]);
         let request = server_request(&self.next_request().to_string(), "internal", fields);
         self.send(Payload::new("ConnectResetRequest", request));
     }

@@ -1,7 +1,6 @@
 //! Answers the requests that clients send over gRPC. This module does what all requests need, such as the check of the
 //! client's rights. Then it calls the function for the type of the request.
 
-use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Instant;
@@ -23,6 +22,7 @@ use crate::model::watch::Kind;
 use crate::net::budget::Charge;
 use crate::wire::grpc::head::Head;
 use crate::wire::grpc::{self as messages, Request, done, failure, success};
+use crate::wire::json::Fields;
 
 /// The code for errors that have no code of their own. It is also the `resultCode` of nearly every refusal.
 pub(super) const FAILED: u16 = 500;
@@ -270,7 +270,7 @@ impl Grpc {
         let peer = client.conn.peer();
         let address = SocketAddr::new(peer.ip().to_canonical(), peer.port());
         let id = ClientId::Connection { address, since_ms: client.since_ms }.to_string();
-        let fields = BTreeMap::from([
+        let fields = Fields([
             ("connectionId", serde_json::Value::from(id)),
             ("supportAbilityNegotiation", serde_json::Value::from(true)),
         ]);

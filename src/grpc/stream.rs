@@ -28,6 +28,7 @@ use crate::net::proxy::FORWARDED_FOR;
 use crate::push::streams::ClientInfo;
 use crate::wire::configuration::rule::labels_of;
 use crate::wire::grpc::{self as messages, server_request};
+use crate::wire::json::Fields;
 
 /// The largest message that a client may send on its stream, in bytes. Clients only send short messages there.
 const MAX_STREAM_MESSAGE_BYTES: usize = 32 << 10;
@@ -161,9 +162,8 @@ fn introduce(client: &Client, content: messages::Request) {
     // The answer to `ServerCheckRequest` has promised this message. Newer Java clients don't connect without it.
     if content.ability_table.is_some() {
         let id = client.next_request().to_string();
-        let abilities = [("abilityTable", [("supportPersistentInstanceByGrpc", true), ("fuzzyWatch", true)])];
-        let abilities = abilities.map(|(name, table)| (name, std::collections::BTreeMap::from(table)));
-        let message = server_request(&id, "internal", std::collections::BTreeMap::from(abilities));
+        let abilities = Fields([("fuzzyWatch", true), ("supportPersistentInstanceByGrpc", true)]);
+        let message = server_request(&id, "internal", Fields([("abilityTable", abilities)]));
         client.send(Payload::new("SetupAckRequest", message));
     }
     client.introduce(Introduction { app, return_ms });

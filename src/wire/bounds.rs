@@ -45,7 +45,8 @@ fn after_string(mut rest: &[u8]) -> &[u8] {
         match rest {
             [] => return rest,
             [b'"', after @ ..] => return after,
-            [b'\\', _, after @ ..] | [_, after @ ..] => rest = after,
+            [b'\\', _, after @ ..] => rest = after,
+            [_, after @ ..] => rest = after.split_at(memchr::memchr2(b'"', b'\\', after).unwrap_or(after.len())).1,
         }
     }
 }

@@ -199,7 +199,7 @@ pub fn done(request_id: &str) -> Vec<u8> {
 
 /// Returns an answer that reports an error.
 pub fn failure(request_id: &str, result_code: u16, error_code: u16, message: &str) -> Vec<u8> {
-    let fields = BTreeMap::from([("message", message)]);
+    let fields = json::Fields([("message", message)]);
     json::to_vec(&Answer { result_code, error_code, success: false, request_id, fields })
 }
 

@@ -4,7 +4,6 @@
 //! numbers look as in Java (`1.0E10`), and the escapes of control characters have upper-case digits (`\u001F`).
 //! `JacksonFormatter` reproduces both, so a type that derives [`Serialize`] needs no further care.
 
-use std::collections::BTreeMap;
 use std::io;
 
 use serde::{Serialize, Serializer};
@@ -77,11 +76,21 @@ pub(super) fn table<T: Serialize>(name: &'static str, rows: T, count: Option<usi
     #[derive(Serialize)]
     struct Table<T> {
         #[serde(flatten)]
-        rows: BTreeMap<&'static str, T>,
+        rows: Fields<T, 1>,
         #[serde(skip_serializing_if = "Option::is_none")]
         count: Option<usize>,
     }
-    to_vec(&Table { rows: BTreeMap::from([(name, rows)]), count })
+    to_vec(&Table { rows: Fields([(name, rows)]), count })
+}
+
+/// Prints names and their values as a JSON object, in this order. A `BTreeMap` would compile a tree and a sort for each
+/// type of value.
+pub(crate) struct Fields<T, const N: usize>(pub(crate) [(&'static str, T); N]);
+
+impl<T: Serialize, const N: usize> Serialize for Fields<T, N> {
+    fn serialize<S: Serializer>(&self, out: S) -> Result<S::Ok, S::Error> {
+        out.collect_map(self.0.iter().map(|(name, value)| (name, value)))
+    }
 }
 
 /// Prints the items of an iterator as a JSON array, without collecting them first.

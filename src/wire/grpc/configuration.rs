@@ -9,6 +9,7 @@ use crate::model::configuration::variant::Rule;
 use crate::model::configuration::{Configuration, Key, detail};
 use crate::wire::configuration::rule;
 use crate::wire::json;
+use crate::wire::json::Fields;
 use crate::wire::lenient::{self, Lenient, or_default};
 
 /// A request about configurations. It has the fields of all four types.
@@ -131,7 +132,7 @@ fn named<'a>((tenant, key): (&'a str, &'a Key)) -> Named<'a> {
 
 /// Returns the answer to a listener. Each key has the tenant in the listener's spelling.
 pub(crate) fn changed<'k>(request_id: &str, keys: impl Iterator<Item = (&'k str, &'k Key)>) -> Vec<u8> {
-    success(request_id, std::collections::BTreeMap::from([("changedConfigs", keys.map(named).collect::<Vec<_>>())]))
+    success(request_id, Fields([("changedConfigs", keys.map(named).collect::<Vec<_>>())]))
 }
 
 /// Returns the request that tells a listener of a change.
