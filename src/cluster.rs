@@ -59,6 +59,7 @@ use crate::model::clock::{AwakeClock, Now};
 use crate::model::command::{Command, Facts, Outcome};
 use crate::model::member::Member;
 use crate::model::{InstanceKey, ServiceKey};
+use crate::os::task::spawn_blocking;
 use crate::registry::Registry;
 pub(crate) use holders::{Holders, Inquiry};
 pub(crate) use spread::Quorum;
@@ -263,7 +264,7 @@ impl Cluster {
             });
             (answer, waiting)
         };
-        let (answer, waiting) = tokio::task::spawn_blocking(work).await.map_err(stopping)?;
+        let (answer, waiting) = spawn_blocking(work).await.map_err(stopping)?;
         for done in waiting {
             done.await.map_err(stopping)??;
         }

@@ -68,7 +68,7 @@ use crate::cluster::members::Members;
 use crate::commit::wall_now_ms;
 use crate::error::{Error, Result};
 use crate::model::command::Command;
-use crate::model::task::erased;
+use crate::os::task::{erased, spawn_blocking};
 use crate::registry::Registry;
 use crate::store::budget::DiskBudget;
 use crate::store::raft_log::{self, RaftLog};
@@ -226,7 +226,7 @@ impl Consensus {
             let (options, registry) = (options.clone(), registry.clone());
             move || open(&options, &registry)
         };
-        let raft_log = tokio::task::spawn_blocking(opening).await;
+        let raft_log = spawn_blocking(opening).await;
         let raft_log = raft_log.map_err(|fault| Error::Setup(format!("can't open the Raft log: {fault}")))??;
         Self::start_on(raft_log, budget, options, apply, registry, members, transport).await
     }
@@ -506,7 +506,14 @@ fn open(options: &Options, registry: &Registry) -> Result<RaftLog> {
 
 impl Base {
     /// Starts an instance of openraft that continues with the log on disk.
-    async fn run(&self, rows_may_be_missing: bool) -> Result<Running> {
+    ///
+    /// The future is boxed here, because each codegen unit that awaits an `async fn` gets a copy, and this one is large.
+    #[inline(never)]
+    fn run(&self, rows_may_be_missing: bool) -> futures_util::future::BoxFuture<'_, Result<Running>> {
+        Box::pin(self.start_raft(rows_may_be_missing))
+    }
+
+    async fn start_raft(&self, rows_may_be_missing: bool) -> Result<Running> {
         let setup = |what: String| Error::Setup(format!("can't open the Raft log: {what}"));
         let content = self.raft_log.content().await.map_err(|fault| setup(fault.to_string()))?;
         let log = Log::open(self.raft_log.clone(), &content)?;

@@ -48,6 +48,7 @@ use crate::error::{Error, Result};
 use crate::model::ServiceKey;
 use crate::model::journal::{Entry, Kind, Loss, Setback, Why};
 use crate::model::restart::RestoreReport;
+use crate::os::task::spawn_blocking;
 use crate::registry::Registry;
 use crate::store::Ending;
 use crate::store::budget::DiskBudget;
@@ -173,7 +174,7 @@ impl Journal {
         query: impl FnOnce(&Database) -> rusqlite::Result<T> + Send + 'static,
     ) -> Result<T> {
         let journal = self.clone();
-        let read = tokio::task::spawn_blocking(move || journal.read(query)).await;
+        let read = spawn_blocking(move || journal.read(query)).await;
         read.unwrap_or_else(|_| Err(Error::Unavailable("the node is stopping".into())))
     }
 

@@ -39,7 +39,6 @@ pub(crate) mod return_time;
 pub mod settings;
 pub mod status;
 pub mod subscription;
-pub(crate) mod task;
 pub(crate) mod watch;
 pub(crate) mod weight;
 

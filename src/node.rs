@@ -98,7 +98,7 @@ impl Node {
         log_doubts(&config);
         let mut running = Running(Parts::new()?, config.data_dir.clone());
         let parts = &mut running.0;
-        let serving = parts.open(config, &start, |_| ()).and_then(|opened| parts.serve(opened));
+        let serving = parts.open(config, &start, Box::new(|_| ())).and_then(|opened| parts.serve(opened));
         match serving.map(|serving| serving.addresses) {
             Ok(addresses) => Ok(Self { options, addresses, running: Some(running) }),
             Err(error) => {

@@ -16,6 +16,7 @@
 //! | [`signals`] | requests to stop and to reload |
 //! | [`network`] | ports, the name of the host, and the errors of sockets |
 //! | [`systemd`] | messages to the service manager |
+//! | [`task`] | background tasks, and work on the threads that may block |
 //!
 //! The program for Windows is tested under Wine, which allows three things that Windows refuses. So each of them has a
 //! check that also fails on Linux:
@@ -37,6 +38,7 @@ pub(crate) mod rights;
 pub(crate) mod signals;
 pub(crate) mod sync;
 pub(crate) mod systemd;
+pub(crate) mod task;
 
 /// Returns `is_missing`, and then lets `tests/run` count the current test as skipped because of `what`.
 #[cfg(test)]

@@ -19,7 +19,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 use super::App;
 use crate::consensus::Consensus;
 use crate::error::Error;
-use crate::model::task::erased;
+use crate::os::task::erased;
 
 /// How long a request waits, which is enough for an election. Clients wait for 3 s.
 const PATIENCE: Duration = Duration::from_secs(2);

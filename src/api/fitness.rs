@@ -17,7 +17,7 @@ use crate::cluster::links::{Link, Pulse};
 use crate::commit::{compare_clocks, date_ms, wall_now_ms};
 use crate::consensus::Consensus;
 use crate::model::journal::{Action, Entry, Kind, Subject};
-use crate::model::task::erased;
+use crate::os::task::erased;
 use judge::{Judge, Signs};
 pub(crate) use judge::{Trouble, Unfit};
 

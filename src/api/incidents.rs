@@ -45,6 +45,7 @@ use crate::model::address::ip_of;
 use crate::model::journal::{Suspect, Why};
 use crate::model::member::State;
 use crate::model::{ServiceKey, is_app_name};
+use crate::os::task::spawn_blocking;
 use board::{Board, News, Now, TOPICS};
 pub(crate) use watch::Sight;
 use watch::{Phase, Subscribers};
@@ -199,11 +200,11 @@ pub(crate) async fn run(app: Arc<App>) {
         let look = move || look(&looking, now, wants_all).unwrap_or_default();
         // An idle node keeps no thread for this.
         let is_idle = !journal.may_have_setbacks() && incidents.board.lock().is_empty();
-        let keys = if is_idle { Vec::new() } else { tokio::task::spawn_blocking(look).await.unwrap_or_default() };
+        let keys = if is_idle { Vec::new() } else { spawn_blocking(look).await.unwrap_or_default() };
         if !keys.is_empty() || (wants_all && !was_settled && app.is_member()) {
             let (replies, app) = (survey::ask_peers(&app, Question::Outages(keys)).await, app.clone());
             // A panic has been logged, and the next tick tries again.
-            let _ = tokio::task::spawn_blocking(move || compare(&app, replies.join(&app).sights, now)).await;
+            let _ = spawn_blocking(move || compare(&app, replies.join(&app).sights, now)).await;
         }
         if tick % (suspects::SPAN_MS / TICK.as_millis() as u64) == 0 {
             app.push.listeners().age_audience();

@@ -34,6 +34,7 @@ use crate::error::Result;
 use crate::model::ServiceKey;
 use crate::model::configuration::Key;
 use crate::model::journal::{Action, Entry, Kind, Subject};
+use crate::os::task::spawn_blocking;
 pub(crate) use inbox::Asker;
 use inbox::{Asked, Forms, Inbox, MAX_ASKED};
 use search::Search;
@@ -139,7 +140,7 @@ pub(crate) async fn run(app: Arc<App>) {
         let (asked, app) = (misses.inbox.take(), app.clone());
         tokio::time::sleep(DELAY).await;
         let rest;
-        (rest, judge) = tokio::task::spawn_blocking(move || (judge.look(&app, asked), judge)).await.unwrap_or_default();
+        (rest, judge) = spawn_blocking(move || (judge.look(&app, asked), judge)).await.unwrap_or_default();
         tokio::time::sleep(rest).await;
     }
 }

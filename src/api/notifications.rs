@@ -27,6 +27,7 @@ use crate::error::Result;
 use crate::journal::{Filter, Journal, MAX_PAGE, Memo, Visible};
 use crate::model::journal::Entry;
 use crate::model::labels::Labels;
+use crate::os::task::spawn_blocking;
 use crate::settings::NotifySettings;
 use crate::webhook::{self, Failure, Notification, Obstacle};
 use outbox::Outbox;
@@ -171,7 +172,7 @@ impl Sender<'_> {
         }
         let telling = shared.outbox.lock().telling();
         let notification = Notification { node: own, entries, telling, labels: app.registry.settings().labels() };
-        let sent = tokio::task::spawn_blocking(move || webhook::send(&settings, &notification)).await;
+        let sent = spawn_blocking(move || webhook::send(&settings, &notification)).await;
         let stopping = |_| Err(Failure { reason: "the node is stopping".into(), obstacle: Obstacle::Receiver });
         let failure = sent.unwrap_or_else(stopping).err();
         let is_done = shared.outbox.lock().finish(failure.as_ref().map(|one| one.obstacle), app.clock.now_ms());

@@ -25,10 +25,10 @@ use crate::auth::Area;
 use crate::auth::access::{Access, Action, Names, READ};
 use crate::error::{Error, Result, one_line};
 use crate::model::GROUP_SEPARATOR;
-use crate::model::task::erased;
 use crate::model::watch::{Kind, Name, Pattern};
 use crate::net::connections::network_of;
 use crate::net::work_queue::{WorkQueue, spare_threads};
+use crate::os::task::erased;
 use crate::push::watches::{Finding, MAX_NAMES, Watcher};
 
 /// How often a watcher's task looks whether rights or the node's certainty have changed.

@@ -39,9 +39,9 @@ use serde::Serialize;
 
 use self::client::{Connection, Request, Session};
 use crate::error::{Error, Result};
-use crate::model::task::erased;
 use crate::os::process::raise_file_limit;
 use crate::os::signals::Stops;
+use crate::os::task::erased;
 
 /// Facts about one run of `nacre load` or `nacre drill`. They are part of the JSON report.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]

@@ -15,9 +15,9 @@ use futures_util::future::OptionFuture;
 
 use super::exit::{FAILED, MISCONFIGURED, fail};
 use crate::error::Result;
-use crate::model::task::erased;
 use crate::node::{self, Controls, Parts, Serving};
 use crate::os::process::{self, CAN_START_AGAIN};
+use crate::os::task::erased;
 use crate::settings::flags::StartFlags;
 use crate::settings::{self, Config, Flags, Source};
 use crate::store::Progress;
@@ -115,7 +115,7 @@ fn serve(
 ) -> Result<Ending> {
     let runtime = parts.runtime().clone();
     let hangups = signals::hangups(&runtime)?;
-    let opened = parts.open(config, start, show_progress())?;
+    let opened = parts.open(config, start, Box::new(show_progress()))?;
     // Until here, a signal simply ends the process. Once a client can get an answer, the stop has to be orderly.
     let signal = signals::stop_requested(&runtime)?;
     let controls = start.owned.then(|| opened.controls()).inspect(|controls| controls.hold(start.hold_registrations));

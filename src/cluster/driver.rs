@@ -24,6 +24,7 @@ use crate::error::{Error, Result};
 use crate::model::clock::Now;
 use crate::model::command::{Cause, Command, Outcome};
 use crate::model::{DEFAULT_BEAT_TIMEOUT_MS, Instance, InstanceKey, ServiceKey};
+use crate::os::task::spawn_blocking;
 use crate::registry::Change;
 
 /// The interval at which this node looks for requests and commands that are due, see [`Core::tick`].
@@ -165,8 +166,7 @@ async fn run_commands(cluster: Arc<Cluster>, mut commands: mpsc::UnboundedReceiv
         // A comparison of data with a peer may have waited for this command. It continues now and may compare many
         // instances, so it must not block a thread that serves clients.
         let cluster = cluster.clone();
-        let _ = tokio::task::spawn_blocking(move || cluster.with_core(|core, now| core.carried_out(id, outcome, now)))
-            .await;
+        let _ = spawn_blocking(move || cluster.with_core(|core, now| core.carried_out(id, outcome, now))).await;
     }
 }
 
@@ -233,12 +233,12 @@ impl Cluster {
             };
             body.map(|body| (request, body))
         };
-        let encoded = tokio::task::spawn_blocking(encode).await.map_err(super::stopping).flatten();
+        let encoded = spawn_blocking(encode).await.map_err(super::stopping).flatten();
         let (request, body) = encoded.map_err(broken)?;
         let answer = self.peers.exchange(to, &request, body).await?;
         let cluster = self.clone();
         let decode = move || transit::decode(cluster.commit.time(), &answer);
-        tokio::task::spawn_blocking(decode).await.map_err(super::stopping).flatten().map_err(broken)
+        spawn_blocking(decode).await.map_err(super::stopping).flatten().map_err(broken)
     }
 }
 
@@ -249,5 +249,5 @@ async fn call(cluster: Arc<Cluster>, id: u64, to: Arc<str>, request: Request) {
     }
     // Handling the answer can take long, because it may contain much data to compare. It must not block a thread that
     // serves clients.
-    let _ = tokio::task::spawn_blocking(move || cluster.call_ended(id, result)).await;
+    let _ = spawn_blocking(move || cluster.call_ended(id, result)).await;
 }

@@ -17,7 +17,7 @@ use tokio::net::lookup_host;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
-use crate::model::task::erased;
+use crate::os::task::erased;
 
 /// The shortest time between two DNS lookups of the same host name.
 const FRESH: Duration = Duration::from_secs(1);

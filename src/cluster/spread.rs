@@ -19,7 +19,7 @@ use crate::error::{Error, Result};
 use crate::model::InstanceKey;
 use crate::model::command::Facts;
 use crate::model::fact::Stamp;
-use crate::model::task::erased;
+use crate::os::task::erased;
 
 /// A member that has been silent for this long is not waited for. If it runs, it has dropped this node's clients by then.
 const LOST: Duration = Duration::from_secs(180);

@@ -13,6 +13,7 @@ use super::Inner;
 use super::snapshot::Snapshots;
 use super::types::{Fault, write_fault};
 use crate::model::format::{self, Level};
+use crate::os::task::spawn_blocking;
 use crate::store::StoreError;
 use crate::store::budget::DiskBudget;
 use crate::store::raft_log::{Content, RaftLog, RaftLogUpdate};
@@ -72,7 +73,7 @@ impl AsyncRaftLog {
     async fn with<T: Send + 'static>(&self, work: impl FnOnce(&mut RaftLog) -> T + Send + 'static) -> Result<T, Fault> {
         let raft_log = self.raft_log.clone();
         let work = move || raft_log.lock().as_mut().map(work);
-        let done = if self.is_on_disk { tokio::task::spawn_blocking(work).await.map_err(write_fault)? } else { work() };
+        let done = if self.is_on_disk { spawn_blocking(work).await.map_err(write_fault)? } else { work() };
         done.ok_or_else(|| write_fault("the Raft log is closed"))
     }
 
@@ -132,7 +133,7 @@ impl AsyncRaftLog {
         self.snapshots.give_up_arrival().await;
         let raft_log = self.clone();
         // This only fails if closing the Raft log panics. Nothing more can be done then, so ignore the error.
-        let _ = tokio::task::spawn_blocking(move || drop(raft_log.take())).await;
+        let _ = spawn_blocking(move || drop(raft_log.take())).await;
     }
 
     /// Takes the open Raft log out of this handle. After that, neither the handle nor its clones can be used. Returns

@@ -23,7 +23,7 @@ use tokio::time::Instant;
 use super::message::{GroupStatus, Request, Response};
 use super::types::{Id, Metrics, Position};
 use super::{Inner, Options, Running};
-use crate::model::task::erased;
+use crate::os::task::erased;
 
 /// A disk counts as hanging when a write takes this long.
 const HANGS_AFTER: Duration = Duration::from_secs(3);

@@ -22,6 +22,7 @@ use parking_lot::Mutex;
 
 use super::log::json;
 use super::types::{Config, Fault, Id, Position, read_fault, write_fault};
+use crate::os::task::spawn_blocking;
 use crate::store::budget::{CopyTurn, DiskBudget};
 use crate::store::raft_log::snapshot::{Body, Draft, Sink, SnapshotStore};
 #[cfg(test)]
@@ -68,7 +69,7 @@ impl Snapshots {
     pub(super) async fn run<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Result<T, Fault> {
         match self.store {
             SnapshotStore::Memory(_) => Ok(work()),
-            SnapshotStore::Folder(_) => tokio::task::spawn_blocking(work).await.map_err(write_fault),
+            SnapshotStore::Folder(_) => spawn_blocking(work).await.map_err(write_fault),
         }
     }
 
@@ -123,7 +124,7 @@ impl Snapshots {
             return Ok(later);
         }
         // Even without a disk, encoding many rows takes long enough to delay Raft's heartbeats.
-        let saved = tokio::task::spawn_blocking(save).await.map_err(write_fault)?;
+        let saved = spawn_blocking(save).await.map_err(write_fault)?;
         let body = saved.map_err(|error| write_fault(format!("the snapshot can't be written: {error}")))?;
         body.count_in(&self.budget);
         let kept = Kept { meta, body };

@@ -35,6 +35,7 @@ use crate::model::configuration::Signature;
 use crate::model::kind::RowKind;
 use crate::model::settings::{Setting, SettingKey};
 use crate::model::{Row, RowKey};
+use crate::os::task::spawn_blocking;
 use crate::registry::Registry;
 use crate::store::budget::CopyTurn;
 use crate::store::raft_log::snapshot::{PIECE_BYTES, rest_after};
@@ -287,7 +288,7 @@ impl StateMachine {
             let file = file.clone();
             move || export_rows(rows, &file)
         };
-        match tokio::task::spawn_blocking(writing).await {
+        match spawn_blocking(writing).await {
             Ok(Ok(())) => {
                 tracing::warn!(rows = count, file = %file.display(), "the data of the Raft group replace the persistent data of this node, which have been saved to a file")
             }

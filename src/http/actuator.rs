@@ -17,6 +17,7 @@ use super::reply::Reply;
 #[doc(hidden)]
 pub use crate::api::{Actuator, Collect};
 use crate::error::{Error, Result};
+use crate::os::task::spawn_blocking;
 use crate::wire::json;
 
 const HEALTH: &str = "/actuator/health";
@@ -118,7 +119,7 @@ impl MetricsServer {
 
     async fn page(&self) -> Reply {
         let collect = self.collect.clone();
-        let page = tokio::task::spawn_blocking(move || collect()).await;
+        let page = spawn_blocking(move || collect()).await;
         let page = page.unwrap_or_else(|_| Err(Error::Unavailable("the metrics could not be written".into())));
         page.map_or_else(|error| Reply::error(&error), Reply::metrics)
     }

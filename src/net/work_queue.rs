@@ -21,6 +21,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::connections::network_of;
 use crate::error::{Error, Result};
+use crate::os::task::spawn_blocking;
 
 /// The maximum number of threads for slow work.
 const MAX_THREADS: usize = 4;
@@ -69,7 +70,7 @@ impl WorkQueue {
             let _until_finished = (thread, place, turn);
             work()
         };
-        tokio::task::spawn_blocking(work).await.map_err(|_| stopping())
+        spawn_blocking(work).await.map_err(|_| stopping())
     }
 
     fn turn_of(&self, client: IpAddr) -> Arc<Semaphore> {
@@ -120,7 +121,7 @@ mod tests {
             };
             own.run(client(1), slow).await
         });
-        tokio::task::spawn_blocking(move || begun.recv().unwrap()).await.unwrap();
+        spawn_blocking(move || begun.recv().unwrap()).await.unwrap();
         let start = |last: u8| {
             let own = queue.clone();
             tokio::spawn(async move { own.run(client(last), move || last).await })

@@ -14,7 +14,7 @@ use tokio::sync::mpsc;
 use super::lookup::MemberList;
 use crate::cluster::peer::{Bounds, Outgoing, ask_outsider};
 use crate::error::{Error, Result};
-use crate::model::task::erased;
+use crate::os::task::erased;
 use crate::settings::{self, Config, Member};
 use crate::store::datadir::DataDir;
 use crate::store::datadir::layout::LAST_MEMBERS;

@@ -17,7 +17,7 @@ use crate::error::Result;
 use crate::health::IsOwner;
 use crate::model::clock::AwakeClock;
 use crate::model::member::Member;
-use crate::model::task::erased;
+use crate::os::task::erased;
 use crate::registry::Registry;
 use crate::settings::Parsed;
 use crate::settings::{self, Config, Durability, NamedBy};

@@ -21,7 +21,7 @@ use crate::consensus::{Consensus, FOLDER, GroupState, Options, Transport};
 use crate::error::Error;
 use crate::model::command::Command;
 use crate::model::member::Member;
-use crate::model::task::erased;
+use crate::os::task::erased;
 use crate::settings::{Config, RaftSettings};
 use crate::store::RestoreReport;
 

@@ -8,9 +8,9 @@ use tokio::task::JoinHandle;
 use crate::api::App;
 use crate::api::instances::connected::Waits;
 use crate::grpc::Grpc;
-use crate::model::task::erased;
 use crate::net::entrances::Entrances;
 use crate::net::server::{Limits, Server};
+use crate::os::task::erased;
 use crate::settings::{Config, Parsed};
 
 /// Returns the limits for clients that use gRPC. As many of them can connect as clients that use HTTP.

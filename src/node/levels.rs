@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use crate::cluster::members::Members;
 use crate::model::format::Level;
+use crate::os::task::spawn_blocking;
 use crate::store::datadir::DataDir;
 use crate::store::datadir::layout::MEMBER_LEVELS;
 
@@ -32,7 +33,7 @@ pub(super) fn restore(data_dir: PathBuf, members: Arc<Members>) -> impl Future<O
             let dir = dir.clone();
             let copy = levels.clone();
             let write = move || dir.replace(MEMBER_LEVELS, |file| Ok(serde_json::to_writer(file, &copy)?));
-            match tokio::task::spawn_blocking(write).await {
+            match spawn_blocking(write).await {
                 Ok(Ok(())) => stored = levels,
                 failed => tracing::debug!(?failed, "the format levels of the members can't be stored now"),
             }

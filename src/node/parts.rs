@@ -105,7 +105,7 @@ mod tests {
             let home = tempfile::tempdir().unwrap();
             let (config, start) = Options::new(home.path()).property("nacos.member.list", members).load().unwrap();
             let mut parts = Parts::new().unwrap();
-            let opened = parts.open(config, &start, |_| ()).unwrap();
+            let opened = parts.open(config, &start, Box::new(|_| ())).unwrap();
             let registry = Arc::downgrade(&parts.serve(opened).unwrap().app.registry);
             parts.stop(Duration::from_secs(30)).unwrap();
             assert_eq!(registry.strong_count(), 0, "{members}");

@@ -8,7 +8,7 @@ use crate::api::configurations::preload::{self, Preload};
 use crate::error::{Error, Result};
 use crate::import;
 use crate::model::command::LabelText;
-use crate::model::task::erased;
+use crate::os::task::erased;
 use crate::settings::flags::PreloadFlags;
 use crate::wire::source::{Choice, Source};
 

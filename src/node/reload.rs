@@ -16,6 +16,7 @@ use crate::api::App;
 use crate::api::SwitchLookup;
 use crate::error::{Error, Result};
 use crate::net::server::Server;
+use crate::os::task::spawn_blocking;
 use crate::settings::Parsed;
 use crate::settings::{self, Config, Diff};
 use crate::telemetry;
@@ -89,7 +90,7 @@ impl Reload {
             let auth = accounts::options(&config)?;
             Ok((config, auth))
         };
-        let read = tokio::task::spawn_blocking(read).await;
+        let read = spawn_blocking(read).await;
         let (new, auth) = read.unwrap_or_else(|_| Err(Error::Setup("reading the configuration panicked".into())))?;
         for warning in &new.warnings {
             tracing::warn!("{warning}");

@@ -26,8 +26,8 @@ use crate::health::checks::reach::Reach;
 use crate::health::counters::HealthCounters;
 use crate::health::{self, AskPeers, Health, Inbox};
 use crate::model::clock::{AWAKE_START_MS, AwakeClock};
-use crate::model::task::erased;
 use crate::net::server::Server;
+use crate::os::task::erased;
 use crate::push::Push;
 use crate::registry::Registry;
 use crate::settings::flags::StartFlags;
@@ -69,7 +69,7 @@ impl Parts {
         &mut self,
         mut config: Config,
         start: &StartFlags,
-        progress: impl Fn(Progress),
+        progress: Box<dyn Fn(Progress)>,
     ) -> Result<Opened> {
         let process = ProcessMeter::start();
         let started_ms = restore::wall_now_ms();
@@ -111,7 +111,7 @@ impl Parts {
         start: &StartFlags,
         members: Arc<Members>,
         started_ms: u64,
-        progress: impl Fn(Progress),
+        progress: Box<dyn Fn(Progress)>,
     ) -> Result<Restored> {
         let clock = AwakeClock::starting_at(AWAKE_START_MS);
         let registry = empty_registry(config);

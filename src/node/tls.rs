@@ -9,6 +9,7 @@ use crate::cluster::tls::MemberTls;
 use crate::error::{Error, Result};
 use crate::net::server::Server;
 use crate::net::tls::{Protocol, Tls};
+use crate::os::task::spawn_blocking;
 use crate::settings::{MemberTlsSettings, Parsed, TlsSettings, read_tls_again};
 
 /// The certificate and its key are read at this interval. Unlike events of the file system, this notices every way to
@@ -70,7 +71,7 @@ pub(super) fn remind(settings: &TlsSettings) {
 /// Reads the certificates and the key again, and uses them if they have changed. The properties are not read again.
 pub(super) async fn renew(config: &mut Parsed, app: &App, http: &Server, grpc: &Server) -> Result<()> {
     let (settings, home) = (config.settings.clone(), config.home.clone());
-    let read = tokio::task::spawn_blocking(move || read_tls_again(&settings, &home)).await;
+    let read = spawn_blocking(move || read_tls_again(&settings, &home)).await;
     let (mut own, between) = read.unwrap_or_else(|_| Err(Error::Setup("reading the certificate panicked".into())))?;
     // What this member trusts is renewed even if its own certificate has expired.
     let fault = own.untimely().inspect(|_| own = config.tls.clone());

@@ -24,6 +24,7 @@ use crate::cluster::message::{Answer, Request};
 use crate::cluster::peer::{Bounds, Outgoing};
 use crate::model::format;
 use crate::model::member::Member;
+use crate::os::task::spawn_blocking;
 use crate::settings::Parsed;
 use crate::store::datadir::DataDir;
 use crate::store::datadir::layout::TOKEN_LOANS;
@@ -155,7 +156,7 @@ pub(super) async fn share(app: Arc<App>, data_dir: PathBuf) {
         let (stored, dir) = (Stored::of(&policy, false), data_dir.clone());
         if written.as_ref().map_or(!stored.loans.is_empty(), |written| *written != stored) {
             written = Some(stored.clone());
-            drop(tokio::task::spawn_blocking(move || stored.write(&dir)).await);
+            drop(spawn_blocking(move || stored.write(&dir)).await);
         }
         tokio::time::sleep(if began.elapsed() < REPEAT { SHORT_PAUSE } else { PAUSE }).await;
     }

@@ -14,8 +14,8 @@ use tokio::sync::{Notify, mpsc};
 use tokio::time::timeout;
 
 use super::lookup::MemberList;
-use crate::model::task::erased;
 use crate::os::files::Identity;
+use crate::os::task::{erased, spawn_blocking};
 use crate::settings::{self, Member};
 
 /// The file cluster.conf is read at this interval even if no change is reported.
@@ -52,7 +52,7 @@ struct FileWatcher {
 impl FileWatcher {
     async fn run(mut self, mut last: MemberList, lists: mpsc::Sender<MemberList>, poll: Duration) {
         while !lists.is_closed() {
-            let read = tokio::task::spawn_blocking(move || {
+            let read = spawn_blocking(move || {
                 self.keep_watching();
                 (settings::read_members(&self.conf.join("cluster.conf")), self)
             });

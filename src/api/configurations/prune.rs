@@ -16,7 +16,6 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep};
 
 use super::shared;
@@ -27,6 +26,7 @@ use crate::error::Result;
 use crate::model::command::Command;
 use crate::model::configuration::{ConfigurationChange, Signature, TextId};
 use crate::model::format;
+use crate::os::task::spawn_blocking;
 use crate::registry::Registry;
 use crate::settings::ConfigurationSettings;
 use crate::store::budget::Fullness;

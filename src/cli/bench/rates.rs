@@ -19,7 +19,7 @@ use crate::cli::loadgen::report::{Section, Table, figure};
 use crate::cli::loadgen::stats::median;
 use crate::cli::loadgen::workload::Workload;
 use crate::error::Result;
-use crate::model::task::erased;
+use crate::os::task::erased;
 
 /// Number of open web console pages that the task [`Task::WatchedBeat`] simulates.
 const CONSOLE_PAGES: u32 = 5;

@@ -35,7 +35,7 @@ use crate::cli::loadgen::generator::engine::drive;
 use crate::cli::loadgen::generator::{Pace, Settings, Until};
 use crate::cli::loadgen::report::Progress;
 use crate::error::{Error, Result};
-use crate::model::task::erased;
+use crate::os::task::erased;
 
 const TEXT_BYTES: u32 = 1_024;
 /// The default of `--warm`: how long texts are published before each stop.

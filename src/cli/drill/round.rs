@@ -23,7 +23,7 @@ use crate::cli::loadgen::fleet_connection::FleetConnection;
 use crate::cli::loadgen::naming_client::{Duty, NamingClient, Notice};
 use crate::cli::loadgen::report::Progress;
 use crate::error::{Error, Result};
-use crate::model::task::erased;
+use crate::os::task::erased;
 
 /// Time between two checks of a condition that `nacre drill` waits for, such as the first answer of the server.
 pub(super) const CHECK_INTERVAL: Duration = Duration::from_millis(20);

@@ -45,7 +45,7 @@ use crate::cli::loadgen::report::Progress;
 use crate::cli::loadgen::{RunInfo, runtime, stop_on_signal};
 use crate::cli::reader::Reader;
 use crate::error::{Error, Result};
-use crate::model::task::erased;
+use crate::os::task::erased;
 
 /// The default of `--warm` for a server that runs already.
 const WARM: Duration = Duration::from_secs(2);

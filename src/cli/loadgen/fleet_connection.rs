@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::client::{GrpcConnection, GrpcFault, Session};
 use super::fleet::{Fleet, RequestKind};
-use crate::model::task::erased;
+use crate::os::task::erased;
 
 /// A server that is still starting may accept connections but refuse all requests. This pause between the attempts
 /// keeps them from slowing the server down.

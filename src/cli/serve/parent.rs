@@ -20,6 +20,7 @@ use crate::error::{Error, Result};
 use crate::model::release;
 use crate::node::{Addresses, Controls, VERBS, Verb};
 use crate::os::process::{has_piped_input, parent_id};
+use crate::os::task::spawn_blocking;
 
 const LOG: &str = "nacre::node::parent";
 const PARENT_POLL: Duration = Duration::from_millis(100);
@@ -104,7 +105,7 @@ pub(super) async fn obey(app: Arc<App>, addresses: Addresses, controls: Controls
     });
     loop {
         // A parent that doesn't read must not hold up a thread that serves clients.
-        let _ = tokio::task::spawn_blocking(move || print(&output)).await;
+        let _ = spawn_blocking(move || print(&output)).await;
         output = match lines.recv().await {
             None => std::future::pending().await,
             Some(Ok((Verb::Stop, _))) => return,

@@ -9,9 +9,9 @@ use tokio::runtime::Handle;
 use super::systemd;
 use crate::api::App;
 use crate::error::{Error, Result};
-use crate::model::task::erased;
 use crate::node::Reloader;
 use crate::os::signals::{Hangups, Stops};
+use crate::os::task::erased;
 use crate::settings::{self, Config, Diff, Flags};
 
 const LOG: &str = "nacre::node::signals";

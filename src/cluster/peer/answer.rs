@@ -5,6 +5,7 @@ use bytes::Bytes;
 use super::outgoing::Incoming;
 use crate::cluster::message::{Answer, Failure, NacosRequest, Request};
 use crate::error::{Error, Result};
+use crate::os::task::spawn_blocking;
 use crate::wire::{datum, member, statuses};
 
 /// Bodies that are larger than this are parsed on a thread for blocking work. Parsing 40 MB takes some tenths of a
@@ -65,7 +66,7 @@ async fn read_body(kind: Kind, body: Bytes) -> Result<Answer, Failure> {
     let answer = if body.len() < SLOW_BYTES {
         kind.read(&body)
     } else {
-        let parsing = tokio::task::spawn_blocking(move || kind.read(&body));
+        let parsing = spawn_blocking(move || kind.read(&body));
         parsing.await.unwrap_or_else(|error| Err(Error::Unavailable(error.to_string())))
     };
     answer.map_err(|error| Failure::Broken(format!("can't parse the answer: {error}")))

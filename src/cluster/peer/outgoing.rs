@@ -10,6 +10,7 @@ use hyper::header::{CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, HeaderMap, H
 use hyper::{Method, Request, Uri};
 
 use crate::cluster::message::Failure;
+use crate::os::task::spawn_blocking;
 
 /// Compressed answers that are larger than this are decompressed on a thread for blocking work.
 const SLOW_BYTES: usize = 256 << 10;
@@ -121,7 +122,7 @@ pub(super) async fn unpack(answer: Incoming, max_bytes: usize) -> Result<Incomin
     let body = if packed.len() < SLOW_BYTES {
         inflate(&packed, max_bytes)
     } else {
-        let inflating = tokio::task::spawn_blocking(move || inflate(&packed, max_bytes));
+        let inflating = spawn_blocking(move || inflate(&packed, max_bytes));
         inflating.await.unwrap_or_else(|error| Err(Failure::Broken(format!("can't decompress the answer: {error}"))))
     };
     Ok(Incoming { body: body?, ..answer })

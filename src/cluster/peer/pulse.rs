@@ -14,7 +14,7 @@ use crate::cluster::message::{Answer, Failure, Request};
 use crate::cluster::peer::identity::FOREIGN;
 use crate::model::format;
 use crate::model::member::{Member, State};
-use crate::model::task::erased;
+use crate::os::task::erased;
 use crate::registry::PulseResult;
 
 /// Where a member answers with its pulse.

@@ -18,7 +18,7 @@ use super::{Snapshots, Stream};
 use crate::consensus::log::json;
 use crate::consensus::message::Response;
 use crate::consensus::types::Config;
-use crate::model::task::erased;
+use crate::os::task::erased;
 use crate::store::budget::{CopyTurn, DiskBudget};
 use crate::store::raft_log::snapshot::{Draft, SnapshotStore};
 

@@ -10,10 +10,10 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use tokio::sync::Mutex;
-use tokio::task::spawn_blocking;
 
 use crate::error::{Error, Result};
 use crate::model::configuration::{ConfigurationChange, Key};
+use crate::os::task::spawn_blocking;
 use crate::registry::Registry;
 use crate::settings::ConfigurationSettings;
 

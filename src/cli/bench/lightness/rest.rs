@@ -22,7 +22,7 @@ use crate::cli::loadgen::report::{Section, Table, figure, grouped};
 use crate::cli::loadgen::runtime;
 use crate::cli::loadgen::workload::Expected;
 use crate::error::{Error, Result};
-use crate::model::task::erased;
+use crate::os::task::erased;
 
 /// The clients start evenly over the time between two health checks. So their checks arrive evenly, like those of
 /// applications that were started at different times.

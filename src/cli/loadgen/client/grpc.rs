@@ -27,7 +27,7 @@ use tonic::Status;
 use super::Session;
 use super::transport::HTTP_2;
 use crate::grpc::payload::Payload;
-use crate::model::task::erased;
+use crate::os::task::erased;
 use call::{Call, no_answer};
 
 /// The usual limit for the time until an answer. The Java client has the same limit.

@@ -12,7 +12,7 @@ use super::transport::{self, Stream, Tls};
 use super::{Connection, Fault, Request, Server, encoded};
 use crate::cli::loadgen::flags::TargetFlags;
 use crate::error::{Error, Result};
-use crate::model::task::erased;
+use crate::os::task::erased;
 
 /// Time between two attempts to renew a login token after a failure.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);

@@ -12,7 +12,7 @@ use tokio::sync::mpsc;
 use super::{Catalog, Reading};
 use crate::cli::loadgen::client::{Answer, Connection, Fault, GrpcConnection, GrpcFault, Request, Session, encoded};
 use crate::cli::loadgen::generator::engine::Failure;
-use crate::model::task::erased;
+use crate::os::task::erased;
 
 const PATH: &str = "/v1/cs/configs";
 /// How long the server may hold a long poll back.
