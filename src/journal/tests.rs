@@ -276,7 +276,11 @@ fn one_sweep_frees_about_the_wanted_size_however_large_the_present_lists_are() {
         let step = database.give_way(200_000).unwrap();
         sweep(&mut database, step);
         let freed = before - database.size().unwrap().0;
-        assert!((150_000..250_000).contains(&freed), "{freed} bytes beside {instances} instances");
+        assert!((100_000..250_000).contains(&freed), "{freed} bytes beside {instances} instances");
+        let entries = count(&database, "entries");
+        let step = database.give_way(before).unwrap();
+        sweep(&mut database, step);
+        assert_eq!(count(&database, "entries"), (entries - 1) / 2);
     }
 }
 

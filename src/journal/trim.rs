@@ -105,7 +105,8 @@ impl Database {
             return Ok(last_id.map(|last_id| Sweep::Entries { choice: Choice::Lasting(kind), done_id: 0, last_id }));
         }
         let sql = format!("SELECT id, time_ms {OF_LISTS} ORDER BY id LIMIT 1 OFFSET ?");
-        let values = [self.marks.lists_after_id, place(changes.max(1), past_states + routine)];
+        // A past that is smaller than `bytes` goes by halves, so that the latest changes stay if they fit.
+        let values = [self.marks.lists_after_id, place(changes.max(1), past_states + routine).min(signed(changes / 2))];
         let last = self.first(&sql, values, |row| Ok((row.get(0)?, unsigned(row, 1)?)))?;
         Ok(last.map(|(id, time_ms)| {
             let list_ms = self.laps.list_time_of(id, time_ms).min(self.laps.list_time(self.marks.until_ms));
