@@ -120,7 +120,7 @@ impl Past {
 const STATE: &str = "SELECT at_ms, cluster, ip, port, is_ephemeral, look FROM states";
 
 /// Reads the instance of a row. A checkpoint has none.
-fn place(row: &Row<'_>) -> Result<Option<Place>> {
+pub(super) fn place(row: &Row<'_>) -> Result<Option<Place>> {
     let Some(ip) = row.get(2)? else { return Ok(None) };
     Ok(Some(Place { cluster: row.get(1)?, ip, port: row.get(3)?, ephemeral: row.get(4)? }))
 }

@@ -305,3 +305,36 @@ fn entries_keep_their_ids_whichever_were_skipped_or_erased() {
         assert_eq!(read.map(|(entry, is_routine)| backlog::Step::Entry(entry, is_routine)).collect::<Vec<_>>(), steps);
     }
 }
+
+#[test]
+fn repeated_sweeps_change_no_kept_list_and_leave_only_its_instances() {
+    let mut database = database();
+    let mut rng = fastrand::Rng::with_seed(7);
+    let keys = ["g@@one", "g@@two", "g@@many"].map(service);
+    let mut from_ms = 0;
+    for round in 1..=80 {
+        for (key, instances) in keys.iter().zip([1, 2, 12]) {
+            for change in 0..[0, 0, 3, 90][rng.usize(..4)] {
+                let look = rng.bool().then(|| look(rng.u32(1..4)));
+                database
+                    .change_list(key, 20 * round + change / 5, [(&place(rng.i32(0..instances)), look.as_ref())])
+                    .unwrap();
+            }
+        }
+        from_ms = rng.u64(from_ms..20 * round + 20);
+        let kept = |database: &Database| -> Vec<_> {
+            (from_ms..20 * round + 20).map(|ms| keys.each_ref().map(|key| database.past(key, ms).unwrap())).collect()
+        };
+        let expected = kept(&database);
+        let step = database.give_up(trim::Choice::Routine, 0, from_ms);
+        sweep(&mut database, Some(step));
+        assert_eq!(kept(&database), expected, "in round {round}");
+        let listed =
+            |past: &Past| if let Past::Known { hosts, .. } = past { hosts.len() as i64 } else { panic!("{past:?}") };
+        assert_eq!(
+            count(&database, &format!("states WHERE at_ms <= {from_ms}")),
+            expected[0].iter().map(listed).sum::<i64>()
+        );
+        assert_eq!(count(&database, "states WHERE service NOT IN (SELECT id FROM services)"), 0);
+    }
+}

@@ -5,12 +5,14 @@
 //! long as they take most of the room, and otherwise the kind that has most. So a client that registers all day doesn't
 //! erase what operators did.
 
+use std::collections::BTreeSet;
+
 use rusqlite::{Result, params};
 use serde::{Deserialize, Serialize};
 
-use super::Memo;
 use super::database::{Database, signed, unsigned};
 use super::entries::ENTRY_BYTES;
+use super::{Memo, lists};
 use crate::model::journal::Kind;
 
 /// One step of a sweep removes at most this many entries.
@@ -43,6 +45,16 @@ pub(super) enum Sweep {
     },
     /// The services up to this id are done.
     Lists(i64),
+}
+
+/// The rows of one service that a sweep removes, by their primary keys.
+struct Outdated {
+    /// The removals and the replaced rows after the checkpoint.
+    rows: Vec<[i64; 3]>,
+    /// The row that begins the last checkpoint. It goes with all earlier ones.
+    checkpoint: Option<[i64; 3]>,
+    /// Whether the first list that is kept is empty.
+    is_all: bool,
 }
 
 /// How far the journal had come at some run time.
@@ -186,18 +198,40 @@ impl Database {
     /// Removes the rows that no list from `from_ms` on needs, and returns their number.
     fn sweep_list(&self, service: i64, last_ms: i64, from_ms: i64) -> Result<usize> {
         self.run("DELETE FROM gaps WHERE service = ? AND to_ms < ?", [service, from_ms])?;
-        if last_ms < from_ms
-            && self.last_gap(service, i64::MAX)?.is_none()
-            && self.replay(service, from_ms)?.0.is_empty()
-        {
-            self.run("DELETE FROM services WHERE id = ?", [service])?;
-            return self.run("DELETE FROM states WHERE service = ?", [service]);
+        let Outdated { rows, checkpoint, is_all } = self.outdated_rows(service, from_ms)?;
+        let mut removed = 0;
+        if let Some(key) = checkpoint {
+            removed += self.run("DELETE FROM states WHERE service = ? AND (at_ms, number) <= (?, ?)", key)?;
         }
-        let sql = "DELETE FROM states WHERE service = ?1 AND (at_ms, number) < (SELECT at_ms, number FROM states \
-            WHERE service = ?1 AND at_ms <= ?2 AND ip IS NULL ORDER BY at_ms DESC, number DESC LIMIT 1)";
-        let replaced = "DELETE FROM states WHERE service = ?1 AND at_ms <= ?2 AND number NOT IN \
-            (SELECT max(number) FROM states WHERE service = ?1 AND at_ms <= ?2 GROUP BY cluster, ip, port, is_ephemeral)";
-        Ok(self.run(sql, [service, from_ms])? + self.run(replaced, [service, from_ms])?)
+        for key in rows {
+            removed += self.run("DELETE FROM states WHERE service = ? AND at_ms = ? AND number = ?", key)?;
+        }
+        if is_all && last_ms < from_ms && self.last_gap(service, i64::MAX)?.is_none() {
+            self.run("DELETE FROM services WHERE id = ?", [service])?;
+        }
+        Ok(removed)
+    }
+
+    /// Finds the rows up to `from_ms` that are no instances of the list at that time. A single statement could remove
+    /// them, but its temporary tables cost several times as much, and a sweep visits every service.
+    fn outdated_rows(&self, service: i64, from_ms: i64) -> Result<Outdated> {
+        let sql = "SELECT at_ms, cluster, ip, port, is_ephemeral, look IS NULL, number FROM states \
+            WHERE service = ? AND at_ms <= ? ORDER BY at_ms DESC, number DESC";
+        let mut statement = self.connection()?.prepare_cached(sql)?;
+        let mut rows = statement.query([service, from_ms])?;
+        let mut seen = BTreeSet::new();
+        let mut outdated = Outdated { rows: Vec::new(), checkpoint: None, is_all: true };
+        while let Some(row) = rows.next()? {
+            let key = [service, row.get(0)?, row.get(6)?];
+            let Some(place) = lists::place(row)? else { return Ok(Outdated { checkpoint: Some(key), ..outdated }) };
+            let is_removal: bool = row.get(5)?;
+            if seen.insert(place) && !is_removal {
+                outdated.is_all = false;
+            } else {
+                outdated.rows.push(key);
+            }
+        }
+        Ok(outdated)
     }
 
     /// Gives some unused pages of the file back to the disk.
