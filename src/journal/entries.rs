@@ -203,7 +203,7 @@ impl Database {
         Step::Entry(entry, is_routine)
     }
 
-    /// Whether SQLite would give `entries` the ids that they have.
+    /// Whether the ids of `entries` follow the highest one in the table without a hole, as those that SQLite chooses do.
     fn has_next_ids(&self, entries: &[(&Entry, bool)]) -> Result<bool> {
         let last_id: Option<i64> = self.first("SELECT id FROM entries ORDER BY id DESC", [], |row| row.get(0))?;
         Ok(entries.iter().zip(1..).all(|((entry, _), count)| entry.id - count == last_id.unwrap_or_default()))
@@ -212,7 +212,8 @@ impl Database {
     /// Writes the rows of entries that have their ids. Each comes with whether it is routine.
     pub(super) fn insert_entries(&mut self, entries: &[(&Entry, bool)]) -> Result<()> {
         use ValueRef::{Integer, Null};
-        // If a statement gives several rows their ids, SQLite copies each page that it changes, in spite of `OR FAIL`.
+        // If an INSERT names the ids of several rows, SQLite copies each page that it changes, so that it can undo the
+        // statement. It makes no copies if it chooses the ids itself.
         let omits_ids = entries.len() >= MANY_ENTRIES && self.has_next_ids(entries)?;
         let omitted = usize::from(omits_ids);
         let details: Vec<_> = entries.iter().map(|(entry, _)| stored_detail(entry)).collect();

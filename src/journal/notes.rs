@@ -73,8 +73,8 @@ impl Database {
             match what {
                 Noted::Instance(service, slot, before, after) => {
                     let look = after.as_deref().map(LookJson::of);
-                    // Clients see no difference if only the version or the lifetime has changed. The first two
-                    // comparisons spare most updates the printing of their old look.
+                    // Clients see no difference if only the version or the lifetime has changed. Health and weight are
+                    // compared first, because that is cheaper than printing the old instance as JSON.
                     if let (Some(before), Some(after)) = (before, after)
                         && before.healthy == after.healthy
                         && before.weight.to_bits() == after.weight.to_bits()

@@ -51,10 +51,10 @@ pub(super) enum Sweep {
 struct Outdated {
     /// The removals and the replaced rows after the checkpoint.
     rows: Vec<[i64; 3]>,
-    /// The row that begins the last checkpoint. It goes with all earlier ones.
+    /// The row that begins the last checkpoint. The sweep removes it and all earlier rows.
     checkpoint: Option<[i64; 3]>,
-    /// Whether the first list that is kept is empty.
-    is_all: bool,
+    /// Whether the service had no instance at the earliest time that is kept.
+    is_list_empty: bool,
 }
 
 /// How far the journal had come at some run time.
@@ -117,7 +117,7 @@ impl Database {
             return Ok(last_id.map(|last_id| Sweep::Entries { choice: Choice::Lasting(kind), done_id: 0, last_id }));
         }
         let sql = format!("SELECT id, time_ms {OF_LISTS} ORDER BY id LIMIT 1 OFFSET ?");
-        // A past that is smaller than `bytes` goes by halves, so that the latest changes stay if they fit.
+        // One sweep removes at most about half of the changes, because `bytes` can be more than all of them take.
         let values = [self.marks.lists_after_id, place(changes.max(1), past_states + routine).min(signed(changes / 2))];
         let last = self.first(&sql, values, |row| Ok((row.get(0)?, unsigned(row, 1)?)))?;
         Ok(last.map(|(id, time_ms)| {
@@ -128,8 +128,9 @@ impl Database {
 
     /// Returns about how many bytes the rows of the lists take, and how many of them can go.
     ///
-    /// The rows before `lists_from_ms` are the first lists that are kept. Such a row only goes when a later one replaces
-    /// it, so the later rows say how much a sweep can free. A removal frees a row of the average size.
+    /// The rows before `lists_from_ms` hold the instances that existed at that time. A sweep only removes such a row if a
+    /// later one replaces it, so the size of the later rows is the estimate. The row of a removal has no look, and counts
+    /// with the average size.
     fn states_bytes(&self) -> Result<(u64, u64)> {
         let sql = "SELECT total(bytes), total(bytes * is_later) + total(is_later AND bytes IS NULL) * coalesce(avg(bytes), 0) \
             FROM (SELECT octet_length(look) + ? AS bytes, at_ms >= ? AS is_later FROM states)";
@@ -198,7 +199,7 @@ impl Database {
     /// Removes the rows that no list from `from_ms` on needs, and returns their number.
     fn sweep_list(&self, service: i64, last_ms: i64, from_ms: i64) -> Result<usize> {
         self.run("DELETE FROM gaps WHERE service = ? AND to_ms < ?", [service, from_ms])?;
-        let Outdated { rows, checkpoint, is_all } = self.outdated_rows(service, from_ms)?;
+        let Outdated { rows, checkpoint, is_list_empty } = self.outdated_rows(service, from_ms)?;
         let mut removed = 0;
         if let Some(key) = checkpoint {
             removed += self.run("DELETE FROM states WHERE service = ? AND (at_ms, number) <= (?, ?)", key)?;
@@ -206,13 +207,13 @@ impl Database {
         for key in rows {
             removed += self.run("DELETE FROM states WHERE service = ? AND at_ms = ? AND number = ?", key)?;
         }
-        if is_all && last_ms < from_ms && self.last_gap(service, i64::MAX)?.is_none() {
+        if is_list_empty && last_ms < from_ms && self.last_gap(service, i64::MAX)?.is_none() {
             self.run("DELETE FROM services WHERE id = ?", [service])?;
         }
         Ok(removed)
     }
 
-    /// Finds the rows up to `from_ms` that are no instances of the list at that time. A single statement could remove
+    /// Finds the rows up to `from_ms` that the list of that time doesn't need. A single statement could remove
     /// them, but its temporary tables cost several times as much, and a sweep visits every service.
     fn outdated_rows(&self, service: i64, from_ms: i64) -> Result<Outdated> {
         let sql = "SELECT at_ms, cluster, ip, port, is_ephemeral, look IS NULL, number FROM states \
@@ -220,13 +221,13 @@ impl Database {
         let mut statement = self.connection()?.prepare_cached(sql)?;
         let mut rows = statement.query([service, from_ms])?;
         let mut seen = BTreeSet::new();
-        let mut outdated = Outdated { rows: Vec::new(), checkpoint: None, is_all: true };
+        let mut outdated = Outdated { rows: Vec::new(), checkpoint: None, is_list_empty: true };
         while let Some(row) = rows.next()? {
             let key = [service, row.get(0)?, row.get(6)?];
             let Some(place) = lists::place(row)? else { return Ok(Outdated { checkpoint: Some(key), ..outdated }) };
             let is_removal: bool = row.get(5)?;
             if seen.insert(place) && !is_removal {
-                outdated.is_all = false;
+                outdated.is_list_empty = false;
             } else {
                 outdated.rows.push(key);
             }

@@ -64,7 +64,7 @@ struct Surroundings {
 
 impl Parts {
     /// Starts all parts, and opens the ports. Clients get no answer before [`Parts::serve`]. `progress` hears how far
-    /// the stored data have been read, and is dropped then.
+    /// the stored data have been read, and is dropped then. It is boxed so that this function is compiled only once.
     pub(crate) fn open(
         &mut self,
         mut config: Config,

@@ -8,8 +8,7 @@ use crate::model::Metadata;
 use crate::model::configuration::variant::Rule;
 use crate::model::configuration::{Configuration, Key, detail};
 use crate::wire::configuration::rule;
-use crate::wire::json;
-use crate::wire::json::Fields;
+use crate::wire::json::{self, Fields};
 use crate::wire::lenient::{self, Lenient, or_default};
 
 /// A request about configurations. It has the fields of all four types.
