@@ -9,7 +9,6 @@
 //!
 //! # #[tokio::main(flavor = "current_thread")]
 //! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-//! # tokio_rustls::rustls::crypto::aws_lc_rs::default_provider().install_default().ok();
 //! let home = tempfile::tempdir()?;
 //! let node = Node::start(Options::new(home.path())).await?;
 //!

@@ -1,95 +1,45 @@
-//! Calculates and checks the signatures of tokens, as a plug-in for the crate `jsonwebtoken`. It only supports HMAC.
-//! The plug-ins that come with that crate also contain RSA and elliptic curves, which nacre doesn't need.
+//! Signs and verifies JSON Web Tokens with HMAC, in their compact form `header.content.signature`.
+//!
+//! The crate `jsonwebtoken` takes its algorithms from one provider for the whole process. Choosing one here, by a call or
+//! by a feature, would break the tokens of a program that embeds a node.
 
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
 use hmac::{Hmac, KeyInit, Mac};
-use jsonwebtoken::crypto::{CryptoProvider, JwtSigner, JwtVerifier, KeyUtils};
-use jsonwebtoken::errors::{self, ErrorKind};
-use jsonwebtoken::signature::{Error as SignatureError, Signer, Verifier};
-use jsonwebtoken::{Algorithm, AlgorithmFamily, DecodingKey, EncodingKey};
+use serde::Deserialize;
 use sha2::{Sha256, Sha384, Sha512};
 
-/// The functions that `jsonwebtoken` calls to sign and to verify a token.
-static PROVIDER: CryptoProvider = CryptoProvider {
-    signer_factory: |algorithm, key: &EncodingKey| {
-        let hmac = HmacSignature::new(*algorithm, key.family(), key.as_bytes())?;
-        Ok(Box::new(hmac) as Box<dyn JwtSigner>)
-    },
-    verifier_factory: |algorithm, key: &DecodingKey| {
-        let hmac = HmacSignature::new(*algorithm, key.family(), key.try_get_as_bytes()?)?;
-        Ok(Box::new(hmac) as Box<dyn JwtVerifier>)
-    },
-    key_utils: KeyUtils::new_unimplemented(),
-};
+/// Nacos writes no `typ`, and some clients compare the header as a text.
+const HEADER: &str = r#"{"alg":"HS256"}"#;
 
-/// Makes the crate `jsonwebtoken` sign and verify tokens with the code in this module. This has to happen before the
-/// first token is signed or verified. Further calls have no effect.
-pub(crate) fn install() {
-    // This returns an error if `install` was called before, which does no harm.
-    let _ = PROVIDER.install_default();
+#[derive(Deserialize)]
+struct Header {
+    alg: String,
 }
 
-/// A secret key, ready to sign with one of three hash functions.
-enum HmacSignature {
-    Sha256(Hmac<Sha256>),
-    Sha384(Hmac<Sha384>),
-    Sha512(Hmac<Sha512>),
+/// Returns a token with this content, signed with HS256.
+pub(super) fn sign(key: &[u8], content: &[u8]) -> Option<String> {
+    let message = format!("{}.{}", BASE64.encode(HEADER), BASE64.encode(content));
+    let signature = mac::<Hmac<Sha256>>(key, &message)?.finalize().into_bytes();
+    Some(format!("{message}.{}", BASE64.encode(signature)))
 }
 
-impl HmacSignature {
-    fn new(algorithm: Algorithm, family: AlgorithmFamily, key: &[u8]) -> errors::Result<Self> {
-        if family != AlgorithmFamily::Hmac {
-            return Err(ErrorKind::InvalidKeyFormat.into());
-        }
-        let unusable = |_| ErrorKind::InvalidKeyFormat;
-        Ok(match algorithm {
-            Algorithm::HS256 => HmacSignature::Sha256(Hmac::new_from_slice(key).map_err(unusable)?),
-            Algorithm::HS384 => HmacSignature::Sha384(Hmac::new_from_slice(key).map_err(unusable)?),
-            Algorithm::HS512 => HmacSignature::Sha512(Hmac::new_from_slice(key).map_err(unusable)?),
-            _ => return Err(ErrorKind::InvalidAlgorithm.into()),
-        })
-    }
-
-    /// Returns the algorithm name that the header of a token contains.
-    fn name(&self) -> Algorithm {
-        match self {
-            HmacSignature::Sha256(_) => Algorithm::HS256,
-            HmacSignature::Sha384(_) => Algorithm::HS384,
-            HmacSignature::Sha512(_) => Algorithm::HS512,
-        }
-    }
+/// Returns the content of a token if its signature is right. The comparison takes the same time for every wrong one.
+pub(super) fn verify(key: &[u8], token: &str) -> Option<Vec<u8>> {
+    let (message, signature) = token.rsplit_once('.')?;
+    let (header, content) = message.split_once('.')?;
+    let header: Header = serde_json::from_slice(&BASE64.decode(header).ok()?).ok()?;
+    let signature = BASE64.decode(signature).ok()?;
+    let verified = match &*header.alg {
+        "HS256" => mac::<Hmac<Sha256>>(key, message)?.verify_slice(&signature),
+        "HS384" if key.len() >= 48 => mac::<Hmac<Sha384>>(key, message)?.verify_slice(&signature),
+        "HS512" if key.len() >= 64 => mac::<Hmac<Sha512>>(key, message)?.verify_slice(&signature),
+        _ => return None,
+    };
+    verified.ok()?;
+    BASE64.decode(content).ok()
 }
 
-impl Signer<Vec<u8>> for HmacSignature {
-    fn try_sign(&self, message: &[u8]) -> Result<Vec<u8>, SignatureError> {
-        Ok(match self {
-            HmacSignature::Sha256(mac) => mac.clone().chain_update(message).finalize().into_bytes().to_vec(),
-            HmacSignature::Sha384(mac) => mac.clone().chain_update(message).finalize().into_bytes().to_vec(),
-            HmacSignature::Sha512(mac) => mac.clone().chain_update(message).finalize().into_bytes().to_vec(),
-        })
-    }
-}
-
-impl Verifier<Vec<u8>> for HmacSignature {
-    /// Whether `signature` is the right one for `message`. The comparison takes the same time for every wrong
-    /// signature, so an attacker can't find out how much of a forged one is right.
-    fn verify(&self, message: &[u8], signature: &Vec<u8>) -> Result<(), SignatureError> {
-        let verified = match self {
-            HmacSignature::Sha256(mac) => mac.clone().chain_update(message).verify_slice(signature),
-            HmacSignature::Sha384(mac) => mac.clone().chain_update(message).verify_slice(signature),
-            HmacSignature::Sha512(mac) => mac.clone().chain_update(message).verify_slice(signature),
-        };
-        verified.map_err(|_| SignatureError::new())
-    }
-}
-
-impl JwtSigner for HmacSignature {
-    fn algorithm(&self) -> Algorithm {
-        self.name()
-    }
-}
-
-impl JwtVerifier for HmacSignature {
-    fn algorithm(&self) -> Algorithm {
-        self.name()
-    }
+fn mac<M: Mac + KeyInit>(key: &[u8], message: &str) -> Option<M> {
+    Some(M::new_from_slice(key).ok()?.chain_update(message))
 }

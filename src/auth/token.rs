@@ -4,7 +4,6 @@
 //! A token contains everything that is needed to verify it, so no node keeps a list of tokens. If all nodes of a
 //! cluster have the same key, each of them accepts the tokens that the others have issued, even after a restart.
 
-use jsonwebtoken::{Algorithm, DecodingKey, EncodingKey, Header, Validation, decode, encode};
 use serde::{Deserialize, Serialize};
 
 use super::signature;
@@ -51,9 +50,7 @@ pub enum TokenError {
 
 /// Issues and verifies tokens. All of them are signed with the same secret key.
 pub struct Tokens {
-    signing: EncodingKey,
-    verifying: DecodingKey,
-    validation: Validation,
+    key: Box<[u8]>,
     /// The lifetime of a new token in seconds.
     ttl_s: u64,
 }
@@ -70,15 +67,7 @@ impl Tokens {
     /// signed with HS256. Tokens that another node has signed with HS384 or HS512 are accepted if the key is long
     /// enough for these algorithms.
     pub fn new(key: &[u8], ttl_s: u64) -> Self {
-        signature::install();
-        let mut validation = Validation::new(Algorithm::HS256);
-        let longer = [(48, Algorithm::HS384), (64, Algorithm::HS512)];
-        validation.algorithms.extend(longer.iter().filter(|(len, _)| key.len() >= *len).map(|(_, name)| *name));
-        // The crate `jsonwebtoken` would accept an expired token for one more minute. So its check is turned off, and
-        // the function `read` checks the expiry time itself.
-        validation.validate_exp = false;
-        validation.validate_aud = false;
-        Self { signing: EncodingKey::from_secret(key), verifying: DecodingKey::from_secret(key), validation, ttl_s }
+        Self { key: key.into(), ttl_s }
     }
 
     /// Returns the lifetime of new tokens in seconds.
@@ -99,10 +88,8 @@ impl Tokens {
     }
 
     fn sign(&self, content: &Content) -> Result<String> {
-        // By default the crate `jsonwebtoken` writes `"typ":"JWT"` into the header of a token. Nacos doesn't, and some
-        // clients compare the header as a text.
-        let header = Header { typ: None, ..Header::new(Algorithm::HS256) };
-        encode(&header, content, &self.signing).map_err(|_| Error::Refused("the token could not be signed".into()))
+        let signed = serde_json::to_vec(content).ok().and_then(|json| signature::sign(&self.key, &json));
+        signed.ok_or_else(|| Error::Refused("the token could not be signed".into()))
     }
 
     /// Verifies `token` and returns its content. `now_s` is the current time in seconds since 1970.
@@ -112,8 +99,8 @@ impl Tokens {
 
     /// Like [`read`](Self::read), and also returns the digest of the password with which the token ends.
     pub(crate) fn read_bound(&self, token: &str, now_s: u64) -> Result<(Claims, Option<String>), TokenError> {
-        let Content { sub, exp, pwd, pwh } =
-            decode(token, &self.verifying, &self.validation).map_err(|_| TokenError::Invalid)?.claims;
+        let json = signature::verify(&self.key, token).ok_or(TokenError::Invalid)?;
+        let Content { sub, exp, pwd, pwh } = serde_json::from_slice(&json).map_err(|_| TokenError::Invalid)?;
         if exp <= now_s {
             return Err(TokenError::Expired);
         }

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use foldhash::HashMap;
-use rusqlite::types::ValueRef;
+use rusqlite::types::{ToSqlOutput, ValueRef};
 use rusqlite::{Connection, ErrorCode, OpenFlags, OptionalExtension, Params, Result, Row, params};
 use serde::{Deserialize, Serialize};
 
@@ -311,7 +311,7 @@ impl Database {
                 for (index, value) in first.iter().enumerate() {
                     // SQLite keeps the values of the previous execution, and half of the columns seldom change.
                     if bound.get(index) != Some(value) {
-                        insert.raw_bind_parameter(index + 1, *value)?;
+                        insert.raw_bind_parameter(index + 1, ToSqlOutput::Borrowed(*value))?;
                     }
                 }
                 insert.raw_execute()?;
