@@ -11,8 +11,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use foldhash::HashMap;
-use rusqlite::types::{ToSqlOutput, ValueRef};
-use rusqlite::{Connection, ErrorCode, OpenFlags, OptionalExtension, Params, Result, Row, params};
+use rusqlite::types::{Null, ValueRef};
+use rusqlite::{Connection, ErrorCode, OpenFlags, OptionalExtension, Params, Result, Row, Statement, params};
 use serde::{Deserialize, Serialize};
 
 use super::backlog::{Backlog, Step};
@@ -311,7 +311,7 @@ impl Database {
                 for (index, value) in first.iter().enumerate() {
                     // SQLite keeps the values of the previous execution, and half of the columns seldom change.
                     if bound.get(index) != Some(value) {
-                        insert.raw_bind_parameter(index + 1, ToSqlOutput::Borrowed(*value))?;
+                        bind(&mut insert, index + 1, *value)?;
                     }
                 }
                 insert.raw_execute()?;
@@ -446,5 +446,16 @@ fn is_new(connection: &Connection) -> Result<bool> {
         VERSION | VERSION_WITH_MORE_KINDS => Ok(false),
         ..0 => Err(damage("the version of the journal")),
         _ => Err(failure(rusqlite::ffi::SQLITE_AUTH, "a later release of nacre has written it".into())),
+    }
+}
+
+/// Binds a value in a way that all accepted versions of rusqlite have.
+fn bind(statement: &mut Statement<'_>, number: usize, value: ValueRef<'_>) -> Result<()> {
+    match value {
+        ValueRef::Null => statement.raw_bind_parameter(number, Null),
+        ValueRef::Integer(integer) => statement.raw_bind_parameter(number, integer),
+        ValueRef::Real(real) => statement.raw_bind_parameter(number, real),
+        ValueRef::Text(_) => statement.raw_bind_parameter(number, value.as_str()?),
+        ValueRef::Blob(bytes) => statement.raw_bind_parameter(number, bytes),
     }
 }
