@@ -140,36 +140,32 @@ fn try_bind(address: Option<IpAddr>, port: u16, choice: Choice) -> io::Result<So
 /// # Errors
 /// [`Error::Setup`] when one of the ports can't be used.
 pub(super) fn bind_pair(config: &Config) -> Result<(Socket, Option<Socket>)> {
-    let mut attempts = 0;
-    loop {
-        attempts += 1;
-        let mut http = bind(config.bind, config.port)?;
-        if config.port == 0 && config.grpc_port == GrpcPort::Usual {
-            http = with_room_for_grpc(http, config.bind);
-        }
-        let grpc_port = match config.grpc_port {
-            GrpcPort::Off => return Ok((http, None)),
-            GrpcPort::Other(same) if Some(same) == port(&http) => return Ok((http, None)),
-            GrpcPort::Other(port) => Ok(port),
-            GrpcPort::Usual => usual_grpc_port(port(&http).unwrap_or(config.port)),
-        };
-        if config.port != 0 || config.grpc_port != GrpcPort::Usual || attempts == MAX_ATTEMPTS {
-            let advised = |error| Error::Setup(format!("{error}; nacre.grpc.port sets another port for gRPC, or off"));
-            return Ok((http, Some(grpc_port.and_then(|port| bind(config.bind, port)).map_err(advised)?)));
-        }
-        if let Some(grpc) = grpc_port.ok().and_then(|port| try_bind(config.bind, port, Choice::Free).ok()) {
+    let http = bind(config.bind, config.port)?;
+    let advised = |error| Error::Setup(format!("{error}; nacre.grpc.port sets another port for gRPC, or off"));
+    let grpc_port = match config.grpc_port {
+        GrpcPort::Off => return Ok((http, None)),
+        GrpcPort::Other(same) if Some(same) == port(&http) => return Ok((http, None)),
+        GrpcPort::Other(port) => Ok(port),
+        GrpcPort::Usual if config.port == 0 => {
+            let (http, grpc) = free_pair(http, config.bind).map_err(advised)?;
             return Ok((http, Some(grpc)));
         }
-    }
+        GrpcPort::Usual => usual_grpc_port(config.port),
+    };
+    Ok((http, Some(grpc_port.and_then(|port| bind(config.bind, port)).map_err(advised)?)))
 }
 
-/// Replaces a free port that is too high by a random one, unless that is taken. Asking the system again wouldn't help,
-/// because macOS and Windows give out their ports in order.
-fn with_room_for_grpc(free: Socket, address: Option<IpAddr>) -> Socket {
-    if port(&free).is_some_and(|port| port <= *DRAWN_PORTS.end()) {
-        return free;
+/// Binds the port for gRPC that belongs to `first`, or else a random pair. Asking the system again wouldn't help, because
+/// macOS and Windows give out their ports in order, and Windows reserves hundreds in a row.
+fn free_pair(first: Socket, address: Option<IpAddr>) -> Result<(Socket, Socket)> {
+    let take = |port| try_bind(address, port, Choice::Free).ok();
+    let drawn = (1..MAX_ATTEMPTS).filter_map(|_| take(fastrand::u16(DRAWN_PORTS)));
+    for http in std::iter::once(first).chain(drawn) {
+        if let Some(grpc) = port(&http).and_then(|port| port.checked_add(GRPC_OFFSET)).and_then(take) {
+            return Ok((http, grpc));
+        }
     }
-    try_bind(address, fastrand::u16(DRAWN_PORTS), Choice::Free).unwrap_or(free)
+    Err(Error::Setup(format!("no two free ports were found that are {GRPC_OFFSET} apart")))
 }
 
 fn usual_grpc_port(port: u16) -> Result<u16> {
@@ -225,10 +221,13 @@ mod tests {
     fn a_free_port_without_room_for_grpc_is_replaced() {
         let address = Some(Ipv4Addr::LOCALHOST.into());
         let free = |ports: RangeInclusive<u16>| ports.filter_map(|at| try_bind(address, at, Choice::Free).ok());
-        let mut replaced = free(64_536..=65_535).map(|high| port(&with_room_for_grpc(high, address)).unwrap());
-        assert!(replaced.any(|port| usual_grpc_port(port).is_ok()));
-        let low = free(64_000..=64_535).next().unwrap();
-        assert_eq!(port(&low), port(&with_room_for_grpc(low, address)));
+        let (blocked, _blocker) = free_pair(free(60_000..=64_000).next().unwrap(), address).unwrap();
+        for first in [free(64_536..=65_535).next().unwrap(), blocked] {
+            let unfit = port(&first);
+            let (http, grpc) = free_pair(first, address).unwrap();
+            assert_ne!(port(&http), unfit);
+            assert_eq!(port(&http).unwrap() + GRPC_OFFSET, port(&grpc).unwrap());
+        }
     }
 
     /// Linux picks from about 7,000 ports, so several of so many nodes find their second port taken.

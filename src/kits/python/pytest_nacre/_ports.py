@@ -9,6 +9,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Iterable
 from contextlib import ExitStack, suppress
+from secrets import choice
 from socket import SO_REUSEADDR, SOL_SOCKET, socket
 
 from .errors import NacreError
@@ -16,6 +17,8 @@ from .errors import NacreError
 HOST = "127.0.0.1"
 GRPC_OFFSET = 1000
 TRIES = 200
+# These are the ports for temporary use that leave room for the port for gRPC.
+DRAWN_PORTS = range(49152, 65536 - GRPC_OFFSET)
 
 
 class Holders:
@@ -47,11 +50,12 @@ class Holders:
             self._sockets.popitem()[1].close()
 
     def _pick_pair(self) -> int:
-        for _ in range(TRIES):
+        for attempt in range(TRIES):
             with ExitStack() as on_failure, suppress(OSError, OverflowError):
                 http = on_failure.enter_context(socket())
                 grpc = on_failure.enter_context(socket())
-                http.bind((HOST, 0))
+                # Windows gives out its ports in order, and reserves hundreds in a row.
+                http.bind((HOST, choice(DRAWN_PORTS) if attempt else 0))
                 port: int = http.getsockname()[1]
                 grpc.bind((HOST, port + GRPC_OFFSET))
                 # Before the bind, this option would let two holders have the same port.

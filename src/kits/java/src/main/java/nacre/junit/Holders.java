@@ -8,6 +8,7 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.ThreadLocalRandom;
 
 /**
  * Keeps other nodes and outgoing connections from the ports of a node that is down or not yet started. A holder is a
@@ -18,6 +19,9 @@ final class Holders {
     static final String HOST = "127.0.0.1";
     private static final int GRPC_OFFSET = 1000;
     private static final int TRIES = 200;
+    /** These are the ports for temporary use that leave room for the port for gRPC. */
+    private static final int FIRST_DRAWN = 49152;
+    private static final int END_DRAWN = 65536 - GRPC_OFFSET;
 
     private final Map<Integer, Socket> sockets = new HashMap<>();
 
@@ -59,7 +63,9 @@ final class Holders {
             Socket http = new Socket(Proxy.NO_PROXY);
             Socket grpc = new Socket(Proxy.NO_PROXY);
             try {
-                http.bind(new InetSocketAddress(HOST, 0));
+                // Windows gives out its ports in order, and reserves hundreds in a row.
+                int port = tries == 0 ? 0 : ThreadLocalRandom.current().nextInt(FIRST_DRAWN, END_DRAWN);
+                http.bind(new InetSocketAddress(HOST, port));
                 grpc.bind(new InetSocketAddress(HOST, http.getLocalPort() + GRPC_OFFSET));
                 // Before the bind, this option would let two holders have the same port.
                 http.setReuseAddress(true);
