@@ -39,6 +39,7 @@ pub(crate) mod return_time;
 pub mod settings;
 pub mod status;
 pub mod subscription;
+pub(crate) mod tie;
 pub(crate) mod watch;
 pub(crate) mod weight;
 

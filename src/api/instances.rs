@@ -25,6 +25,7 @@ pub use updates::Verb;
 
 use super::services::check_format;
 use crate::api::current::{self, Standing};
+use crate::api::owner::recovery;
 use crate::api::{self, Admitted, App};
 use crate::cluster::Quorum;
 use crate::error::{Error, Refusal, Result};
@@ -169,7 +170,12 @@ pub(crate) async fn register(app: &App, admitted: &Admitted, request: Request) -
             instance.id = None;
         }
     }
-    api::change_for(quorum, app, admitted, updates::for_all_members(app, command)).await.map(drop)
+    let registered = if let Command::Register(key, _) = &command { Some(key.clone()) } else { None };
+    api::change_for(quorum, app, admitted, updates::for_all_members(app, command)).await?;
+    if let Some(key) = registered {
+        recovery::note_instance(app, || key);
+    }
+    Ok(())
 }
 
 /// Changes an instance, see [`Request::update`].
@@ -196,6 +202,17 @@ pub(crate) async fn deregister(app: &App, admitted: &Admitted, request: Request)
     }
     let command = request.removal(&app.registry)?;
     api::change(app, admitted, command).await.map(drop)
+}
+
+/// Removes the instance of the kind that `request` names, or else that of the other kind.
+pub(super) async fn deregister_any_kind(app: &App, admitted: &Admitted, mut request: Request) -> Result<()> {
+    let find = |choice| request.search.meant(&app.registry, request.key.clone(), choice);
+    if !meant::exists(&app.registry, &find(Choice::Named)?) {
+        // This lets a member catch up, because it may not have a persistent instance yet.
+        current::standing(app).await;
+        request.key = find(Choice::NamedFirst)?;
+    }
+    deregister(app, admitted, request).await
 }
 
 /// Takes back all that operators have set for the instance of a connected client.

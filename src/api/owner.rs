@@ -3,6 +3,8 @@
 //! The owner has the node's folder, so it needs no login. Its calls come through a pipe and not through a port, which
 //! lets them work during every [fault](crate::model::fault).
 
+pub(crate) mod recovery;
+
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
 
@@ -16,6 +18,7 @@ use crate::error::{Error, Refusal, Result};
 use crate::model::command::{Command, Patch};
 use crate::model::configuration::{Condition, Key, Kind};
 use crate::model::lifetime::Lifetime;
+use crate::model::tie::full_name;
 use crate::model::{
     DEFAULT_CLUSTER, DEFAULT_GROUP, DEFAULT_NAMESPACE, GROUP_SEPARATOR, InstanceKey, Metadata, ServiceKey,
 };
@@ -135,7 +138,7 @@ pub(crate) async fn register(app: &App, given: Given) -> Result<()> {
 }
 
 pub(crate) async fn deregister(app: &App, given: Given) -> Result<()> {
-    instances::deregister(app, &admitted(), given.request()?).await
+    instances::deregister_any_kind(app, &admitted(), given.request()?).await
 }
 
 impl Asked {
@@ -216,14 +219,7 @@ fn other_services(app: &App, key: &ServiceKey) -> String {
 }
 
 fn named(key: &ServiceKey) -> String {
-    let mut text = key.plain_name().to_owned();
-    if key.group() != DEFAULT_GROUP {
-        text += &format!(" in the group {}", key.group());
-    }
-    if &*key.namespace != DEFAULT_NAMESPACE {
-        text += &format!(" in the namespace {}", key.namespace);
-    }
-    text
+    full_name(&key.namespace, key.group(), key.plain_name())
 }
 
 fn many(count: usize, what: &str) -> String {

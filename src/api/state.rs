@@ -15,6 +15,7 @@ use super::fitness::Unfit;
 use super::incidents::Incidents;
 use super::misses::Misses;
 use super::notifications::Notifications;
+use super::owner::recovery::Roll;
 use super::room::{Disks, GivenWay};
 use super::survey::MAX_SURVEYS;
 use super::survey::clients::Connections;
@@ -60,6 +61,8 @@ pub(crate) struct NodeState {
     pub(crate) notifications: Notifications,
     pub(crate) backups: Backups,
     pub(crate) faults: Arc<Faults>,
+    /// This stays empty on a node without an owner.
+    pub(crate) roll: OnceLock<Roll>,
 }
 
 impl NodeState {
@@ -100,6 +103,7 @@ impl NodeState {
             notifications,
             backups: Backups::new(config.data_dir.clone()),
             faults: Arc::default(),
+            roll: OnceLock::new(),
         })
     }
 }

@@ -11,6 +11,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use super::admit::{Credentials, Need, would_admit};
+use super::owner::recovery;
 use super::services::check_format;
 use super::{Admitted, App};
 use crate::auth::Area;
@@ -34,6 +35,7 @@ pub(crate) fn subscribe_udp(
     service: ServiceKey,
     request: &SubscribeRequest<'_>,
 ) -> bool {
+    recovery::note_subscriber(app, &service, || format!("UDP {}:{}", request.client_ip, request.udp_port));
     let is_known = admitted.login().is_some() || admitted.is_member();
     let proof = is_known.then(|| Box::new(admitted.clone()) as Proof);
     request.clusters.len() <= MAX_CLUSTERS_BYTES && app.push.subscribe_with(service, request, proof)

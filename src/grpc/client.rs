@@ -63,6 +63,8 @@ pub struct Client {
     heard_ms: AtomicU64,
     /// Whether the client was asked for a sign of life and has sent nothing since.
     is_asked: AtomicBool,
+    /// Whether the client has sent anything since the owner of the node last called the roll.
+    pub(super) is_heard: AtomicBool,
     /// Passes requests of this node to the stream that sends them. `None` if the client has no open stream.
     requests: Mutex<Option<mpsc::Sender<Payload>>>,
     next_request: AtomicU64,
@@ -86,6 +88,7 @@ impl Client {
             caller: Mutex::default(),
             heard_ms: AtomicU64::new(now_ms),
             is_asked: AtomicBool::new(false),
+            is_heard: AtomicBool::new(false),
             requests: Mutex::default(),
             next_request: AtomicU64::new(1),
         }
@@ -138,6 +141,7 @@ impl Client {
     /// Records that a message of the client has arrived at `now_ms`.
     pub fn hear(&self, now_ms: u64) {
         self.heard_ms.fetch_max(now_ms, Ordering::Relaxed);
+        self.is_heard.store(true, Ordering::Relaxed);
         self.is_asked.store(false, Ordering::Relaxed);
     }
 

@@ -1,10 +1,14 @@
-//! Lets operators see the connected clients, and move them.
+//! Lets operators and the owner of a node see the connected clients, and move them.
 
 use std::net::SocketAddr;
+use std::sync::atomic::Ordering::Relaxed;
 
 use super::Grpc;
+use super::liveness::question;
 use crate::api::balance::{Destination, Open};
+use crate::api::configurations::listen;
 use crate::api::survey::clients::{Connection, Connections, Excerpt};
+use crate::model::tie::{Subject, Tie};
 
 /// Clients choose the names of their application and library. Longer ones are cut after this number of characters.
 const MAX_NAME_CHARS: usize = 200;
@@ -46,5 +50,38 @@ impl Connections for Grpc {
     fn refer(&self, connection: u64, to: Option<&Destination>) {
         let client = self.clients.lock().get(&connection).cloned();
         client.iter().for_each(|client| client.refer(to));
+    }
+
+    fn ties(&self) -> Vec<Tie> {
+        let mut ties = Vec::new();
+        for client in self.all_clients() {
+            // Connections to different members may come from the same port.
+            let name = format!("{} to {:x}", client.conn.peer(), self.app.commit.time().node());
+            let is_heard = client.is_heard.load(Relaxed);
+            let tie = |subject| Tie { subject, client: name.clone(), is_connected: true, is_heard, is_outdated: false };
+            // An instance counts once, however many connections hold it.
+            for key in self.instances.of(client.number) {
+                ties.push(Tie { client: String::new(), ..tie(Subject::instance(&key)) });
+            }
+            ties.extend(client.outbox.services().iter().map(Subject::subscriber).map(tie));
+            if let Some(listener) = client.listener() {
+                for (key, md5) in listener.held() {
+                    let is_outdated = !listen::is_current(&self.app, listener.identity(), &key, &md5);
+                    ties.push(Tie { is_outdated, ..tie(Subject::listener(&key)) });
+                }
+            }
+            if let Some(watches) = client.watches() {
+                ties.extend(watches.watcher().patterns().iter().map(|pattern| tie(Subject::watcher(pattern))));
+            }
+        }
+        ties
+    }
+
+    fn call_roll(&self) {
+        self.all_clients().iter().for_each(|client| client.is_heard.store(false, Relaxed));
+    }
+
+    fn question_unheard(&self) {
+        self.all_clients().iter().filter(|client| !client.is_heard.load(Relaxed)).for_each(|client| question(client));
     }
 }

@@ -120,7 +120,7 @@ impl Client {
 }
 
 /// Asks a client for a sign of life, unless it still owes one.
-fn question(client: &Client) {
+pub(super) fn question(client: &Client) {
     if client.begin_question() {
         let (id, nothing) = (client.next_request().to_string(), BTreeMap::<&str, &str>::new());
         client.send(Payload::new("ClientDetectionRequest", server_request(&id, "internal", nothing)));

@@ -188,6 +188,9 @@ impl Grpc {
         begun: Instant,
     ) -> Result<Message, Refusal> {
         let (kind, request) = (payload.kind(), &head.request);
+        if client.conn.is_failing() {
+            return Err(Refusal::not_ready("Server is starting,please try later."));
+        }
         if kind == "ServerCheckRequest" {
             // The answer names the connection by the client's address.
             client.note_reported(payload);

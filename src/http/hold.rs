@@ -96,9 +96,10 @@ impl Holds {
         let full = || Error::Limit("too many requests are waiting, try again later".into());
         let _place = self.take(network_of(conn.peer().ip())).ok_or_else(full)?;
         let mut over = pin!(sleep(wait));
-        // Wait until the time is over or the server wants to close this connection. In the second case the server wakes
+        // Wait until the time is over or one side wants to close this connection. In the second case the server wakes
         // the task that runs this code, so the closure is called again at once.
-        let end = std::future::poll_fn(|cx| if conn.is_ending() { Poll::Ready(()) } else { over.as_mut().poll(cx) });
+        let is_closing = || conn.is_ending() || conn.is_abandoned();
+        let end = std::future::poll_fn(|cx| if is_closing() { Poll::Ready(()) } else { over.as_mut().poll(cx) });
         tokio::select! {
             answer = earlier => answer,
             () = end => Ok(reply),

@@ -44,6 +44,7 @@ use crate::auth::access::{Access, PEER};
 pub use crate::console::routes::traffic;
 use crate::error::{Error, Refusal, Result};
 use crate::model::settings::Switches;
+use crate::model::status::ServerStatus;
 use crate::net::conn::Conn;
 use crate::net::work_queue::{WorkQueue, spare_threads};
 
@@ -99,6 +100,7 @@ impl Router {
         let switches = self.app.switches();
         let (index, found) = self.find(&head, ip, &switches);
         let reply = match found {
+            _ if conn.is_failing() => Reply::closed(ServerStatus::Starting.name(), None),
             Ok(route) => self.handle(route, (&head, began), body, &conn, &switches).await,
             Err(reply) => reply,
         };

@@ -20,6 +20,15 @@ pub(crate) enum Fault {
     Slow(Duration),
     /// Connections end, and datagrams are lost.
     Cut,
+    /// Every request gets the error of a Nacos that is starting.
+    Fail,
+}
+
+impl Fault {
+    /// Whether the requests of clients are carried out.
+    pub(crate) fn serves(self) -> bool {
+        matches!(self, Self::None | Self::Slow(_))
+    }
 }
 
 /// The faults of one node, which all of its parts share.
@@ -78,7 +87,7 @@ impl<T> Delayed<T> {
     pub(crate) fn due(&self, fault: Fault) -> Option<Duration> {
         let (since, _) = self.0.front()?;
         match fault {
-            Fault::None => Some(*since),
+            Fault::None | Fault::Fail => Some(*since),
             Fault::Slow(delay) => Some(*since + delay),
             Fault::Hang | Fault::Cut => None,
         }

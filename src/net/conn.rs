@@ -22,7 +22,7 @@ use super::budget::{Budget, Charge};
 use super::connections::Connections;
 use super::proxy::Origin;
 use super::server::Limits;
-use crate::model::fault::Faults;
+use crate::model::fault::{Fault, Faults};
 
 /// What a connection is doing at the moment. In most phases the server waits for the client, so these phases have a
 /// time limit.
@@ -72,6 +72,8 @@ pub struct Conn {
     is_certified: AtomicBool,
     /// Whether faults leave the connection alone, because it is that of a member.
     is_spared: AtomicBool,
+    /// Whether the client has closed its side while it waits for an answer. Only an owned node looks for that.
+    is_abandoned: AtomicBool,
     connections: Arc<Connections>,
     /// The lowest three bits say what the connection is doing (its [`Phase`]). The other bits contain the time at which
     /// this phase began, in ms since the server started. Only the tasks that serve the connection change this value.
@@ -112,6 +114,7 @@ impl Conn {
             origin,
             is_certified: AtomicBool::new(false),
             is_spared: AtomicBool::new(false),
+            is_abandoned: AtomicBool::new(false),
             connections,
             state: AtomicU64::new(0),
             body: Mutex::new(None),
@@ -154,6 +157,20 @@ impl Conn {
     pub(super) fn faults(&self) -> Option<&Arc<Faults>> {
         let exposure = self.connections.exposure.get()?;
         (!self.is_spared.load(Ordering::Relaxed) && !self.is_certified()).then_some(&exposure.faults)
+    }
+
+    /// Whether the owner of the node wants an error for each request.
+    #[inline]
+    pub(crate) fn is_failing(&self) -> bool {
+        self.faults().is_some_and(|faults| faults.now() == Fault::Fail)
+    }
+
+    pub(super) fn note_abandoned(&self) {
+        self.is_abandoned.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn is_abandoned(&self) -> bool {
+        self.is_abandoned.load(Ordering::Relaxed)
     }
 
     pub(crate) fn enter(&self, phase: Phase) {

@@ -2,6 +2,9 @@
 //!
 //! This acts on the bytes of a connection, so it treats HTTP and gRPC alike, with their answers, pushes and pings. A
 //! connection that waits for the end of a fault is woken through its [`Conn`]. On other nodes, all calls pass through.
+//!
+//! During a hang, and while an HTTP request waits for its answer, nobody else reads the connection. This module then
+//! reads ahead, because a dead client must neither hold instances nor look like one that has recovered.
 
 use std::future::poll_fn;
 use std::io;
@@ -9,15 +12,16 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
-use bytes::{Buf as _, Bytes};
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use bytes::{Buf as _, Bytes, BytesMut};
+use futures_util::FutureExt as _;
+use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, Sleep, sleep_until};
 
-use super::conn::{Conn, Order};
+use super::conn::{Conn, Order, Phase};
 use crate::model::fault::{Delayed, Fault, Faults};
 
-/// A connection takes no further writes while this many bytes are delayed.
+/// A connection takes no further writes while this many bytes are delayed, and reads at most as many ahead.
 const MAX_DELAYED_BYTES: usize = 1 << 20;
 /// Each request of a member has this line, within the first [`MAX_HEAD_BYTES`] of a connection.
 const MEMBER_LINE: &[u8] = b"\r\nuser-agent: Nacos-Server";
@@ -34,18 +38,27 @@ pub(super) struct Exposure {
 impl Exposure {
     /// Waits until the node would accept a new connection, and returns whether it does. Among members, this only shows
     /// with the first bytes, because only these tell a member from a client.
-    pub(super) async fn lets_in(&self, conn: &Conn) -> bool {
+    pub(super) async fn lets_in(&self, stream: &TcpStream, conn: &Conn) -> bool {
+        let mut has_waited = false;
         poll_fn(|cx| {
             conn.listen(cx.waker());
             match self.faults.now() {
                 _ if self.has_members => Poll::Ready(true),
-                Fault::Hang if conn.order() == Order::Serve => Poll::Pending,
+                Fault::Hang if conn.order() == Order::Serve => {
+                    has_waited = true;
+                    Poll::Pending
+                }
                 Fault::Hang | Fault::Cut => Poll::Ready(false),
-                Fault::None | Fault::Slow(_) => Poll::Ready(true),
+                Fault::None | Fault::Slow(_) | Fault::Fail => Poll::Ready(!(has_waited && is_closed(stream))),
             }
         })
         .await
     }
+}
+
+/// Whether the client has closed its side, even if some of its bytes are still unread.
+fn is_closed(stream: &TcpStream) -> bool {
+    matches!(stream.ready(Interest::READABLE).now_or_never(), Some(Ok(ready)) if ready.is_read_closed())
 }
 
 /// Whether the request that has arrived on `stream` is that of a member. All may have the same address on loopback, so
@@ -64,6 +77,10 @@ pub(crate) struct Faulty<S> {
     exposed: Option<Box<Exposed>>,
 }
 
+trait Duplex: AsyncRead + AsyncWrite + Unpin {}
+
+impl<S: AsyncRead + AsyncWrite + Unpin> Duplex for S {}
+
 struct Exposed {
     conn: Arc<Conn>,
     faults: Arc<Faults>,
@@ -72,6 +89,8 @@ struct Exposed {
     delayed: Delayed<Bytes>,
     delayed_bytes: usize,
     timer: Option<Pin<Box<Sleep>>>,
+    /// What was read ahead.
+    early: BytesMut,
 }
 
 impl<S> Faulty<S> {
@@ -83,6 +102,7 @@ impl<S> Faulty<S> {
             delayed: Delayed::default(),
             delayed_bytes: 0,
             timer: None,
+            early: BytesMut::new(),
         });
         Self { stream, exposed: exposed.map(Box::new) }
     }
@@ -93,20 +113,40 @@ impl<S> Faulty<S> {
 }
 
 impl Exposed {
-    /// Waits for the end of a hang, and fails in a cut.
-    fn poll_fault(&self, cx: &Context<'_>) -> Poll<io::Result<Fault>> {
+    /// Waits for the end of a hang. Fails in a cut, and if the client leaves during a hang.
+    fn poll_fault(&mut self, stream: &mut impl Duplex, cx: &mut Context<'_>) -> Poll<io::Result<Fault>> {
         self.conn.listen(cx.waker());
-        match self.faults.now() {
-            Fault::Hang => Poll::Pending,
-            Fault::Cut => Poll::Ready(Err(io::ErrorKind::ConnectionReset.into())),
-            fault @ (Fault::None | Fault::Slow(_)) => Poll::Ready(Ok(fault)),
+        let fault = self.faults.now();
+        if fault == Fault::Hang {
+            self.read_ahead(stream, cx);
+        }
+        match fault {
+            Fault::Hang if !self.conn.is_abandoned() => Poll::Pending,
+            Fault::Hang | Fault::Cut => Poll::Ready(Err(io::ErrorKind::ConnectionReset.into())),
+            Fault::None | Fault::Slow(_) | Fault::Fail => Poll::Ready(Ok(fault)),
+        }
+    }
+
+    /// Takes all that has arrived, to see whether the end of the connection follows.
+    fn read_ahead(&mut self, stream: &mut impl Duplex, cx: &mut Context<'_>) {
+        let mut space = [0; 4096];
+        while !self.conn.is_abandoned() && self.early.len() < MAX_DELAYED_BYTES {
+            let mut buf = ReadBuf::new(&mut space);
+            match Pin::new(&mut *stream).poll_read(cx, &mut buf) {
+                Poll::Pending => return,
+                Poll::Ready(Ok(())) if !buf.filled().is_empty() => self.early.extend_from_slice(buf.filled()),
+                Poll::Ready(_) => self.conn.note_abandoned(),
+            }
+            // The socket won't announce this again to a reader that waits for it.
+            cx.waker().wake_by_ref();
         }
     }
 
     /// Writes the delayed bytes as they become due, until none are left.
-    fn poll_release(&mut self, stream: &mut (impl AsyncWrite + Unpin), cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+    fn poll_release(&mut self, stream: &mut impl Duplex, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         while !self.delayed.is_empty() {
-            let due = self.delayed.due(ready!(self.poll_fault(cx))?).map(|due| self.begun + due);
+            let fault = ready!(self.poll_fault(stream, cx))?;
+            let due = self.delayed.due(fault).map(|due| self.begun + due);
             if let Some(due) = due.filter(|due| *due > Instant::now()) {
                 // TLS may still hold a part of what was due earlier.
                 ready!(Pin::new(&mut *stream).poll_flush(cx))?;
@@ -129,12 +169,12 @@ impl Exposed {
     /// Takes `bufs` if they have to wait, and returns their length. With `None`, the caller writes them at once.
     fn poll_delay(
         &mut self,
-        stream: &mut (impl AsyncWrite + Unpin),
+        stream: &mut impl Duplex,
         cx: &mut Context<'_>,
         bufs: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<Option<usize>>> {
-        let fault = ready!(self.poll_fault(cx))?;
-        if self.poll_release(stream, cx)?.is_ready() && fault == Fault::None {
+        let fault = ready!(self.poll_fault(stream, cx))?;
+        if self.poll_release(stream, cx)?.is_ready() && !matches!(fault, Fault::Slow(_)) {
             return Poll::Ready(Ok(None));
         }
         if self.delayed_bytes >= MAX_DELAYED_BYTES {
@@ -150,17 +190,22 @@ impl Exposed {
     }
 }
 
-impl<S: AsyncRead + Unpin> AsyncRead for Faulty<S> {
+impl<S: Duplex> AsyncRead for Faulty<S> {
     #[inline]
-    fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        if let Some(exposed) = &self.exposed {
-            ready!(exposed.poll_fault(cx))?;
+    fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+        let Self { stream, exposed } = self.get_mut();
+        if let Some(exposed) = exposed {
+            ready!(exposed.poll_fault(stream, cx))?;
+            if !exposed.early.is_empty() {
+                buf.put_slice(&exposed.early.split_to(exposed.early.len().min(buf.remaining())));
+                return Poll::Ready(Ok(()));
+            }
         }
-        Pin::new(&mut self.stream).poll_read(cx, buf)
+        Pin::new(stream).poll_read(cx, buf)
     }
 }
 
-impl<S: AsyncWrite + Unpin> AsyncWrite for Faulty<S> {
+impl<S: Duplex> AsyncWrite for Faulty<S> {
     fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
         let Self { stream, exposed } = self.get_mut();
         if let Some(exposed) = exposed
@@ -194,6 +239,10 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Faulty<S> {
     fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let Self { stream, exposed } = self.get_mut();
         if let Some(exposed) = exposed {
+            // While hyper waits for an answer, it reads nothing, but flushes each time that it is woken.
+            if exposed.conn.phase() == Phase::Serving {
+                exposed.read_ahead(stream, cx);
+            }
             ready!(exposed.poll_release(stream, cx))?;
         }
         Pin::new(stream).poll_flush(cx)
@@ -202,7 +251,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Faulty<S> {
     fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let Self { stream, exposed } = self.get_mut();
         if let Some(exposed) = exposed {
-            ready!(exposed.poll_fault(cx))?;
+            ready!(exposed.poll_fault(stream, cx))?;
             ready!(exposed.poll_release(stream, cx))?;
         }
         Pin::new(stream).poll_shutdown(cx)

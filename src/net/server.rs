@@ -382,7 +382,7 @@ impl Shared {
         };
         let (tls, exposure) = (Arc::clone(&self.tls.read()), self.connections.exposure.get());
         if let Some(exposure) = exposure
-            && !exposure.lets_in(conn).await
+            && !exposure.lets_in(&stream, conn).await
         {
             return None;
         }

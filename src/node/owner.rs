@@ -1,7 +1,7 @@
 //! Carries out what the owner of an `--owned` node asks for (`guide/kits.md`).
 //!
 //! A line is a *verb*, and for some verbs a space and an argument. Each such line gets one line of JSON as its answer, when
-//! the verb has taken effect. Any other line gets none, because a parent may write anything to keep its pipe alive.
+//! the verb has taken effect. Any other line is only logged, because a parent may write anything to keep its pipe alive.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,6 +9,7 @@ use std::time::Duration;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
+use crate::api::owner::recovery::{self, Roll};
 use crate::api::{App, age, owner, settled};
 use crate::error::{Error, Result};
 use crate::model::fault::Fault;
@@ -16,6 +17,8 @@ use crate::net::server::Server;
 
 /// The longest delay of `slow`, in ms.
 const MAX_DELAY_MS: u64 = 3_600_000;
+/// The time in which a node reads what has waited through a hang. That is no sign that a client is still there.
+const LEAST_BACKLOG: Duration = Duration::from_millis(100);
 
 /// What the owner can ask for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -24,6 +27,7 @@ pub(crate) enum Verb {
     Hang,
     Slow,
     Cut,
+    Fail,
     Hold,
     Heal,
     Publish,
@@ -33,10 +37,14 @@ pub(crate) enum Verb {
     Expect,
     Settled,
     Flush,
+    Ties,
+    RollCall,
+    Recovered,
+    Connected,
 }
 
 /// The verbs with their names, and whether they have an argument.
-pub(crate) const VERBS: [(&str, Verb, bool); 13] = [
+pub(crate) const VERBS: [(&str, Verb, bool); 18] = [
     ("stop", Verb::Stop, false),
     ("hang", Verb::Hang, false),
     ("slow", Verb::Slow, true),
@@ -50,6 +58,11 @@ pub(crate) const VERBS: [(&str, Verb, bool); 13] = [
     ("expect", Verb::Expect, true),
     ("settled", Verb::Settled, false),
     ("flush", Verb::Flush, false),
+    ("fail", Verb::Fail, false),
+    ("ties", Verb::Ties, false),
+    ("roll-call", Verb::RollCall, false),
+    ("recovered", Verb::Recovered, true),
+    ("connected", Verb::Connected, true),
 ];
 
 impl Verb {
@@ -79,6 +92,7 @@ pub(crate) struct Controls {
 impl Controls {
     /// Exposes the clients of the servers for HTTP and gRPC to faults. Call this before they accept any.
     pub(super) fn new(app: &Arc<App>, http: &Server, grpc: &Server) -> Self {
+        app.state().roll.get_or_init(Roll::default);
         http.expose_to(app.state().faults.clone(), app.cluster.is_some());
         grpc.expose_to(app.state().faults.clone(), false);
         Self { app: Arc::clone(app), servers: [http.clone(), grpc.clone()] }
@@ -97,6 +111,7 @@ impl Controls {
             Verb::Hang => self.set(Fault::Hang).await,
             Verb::Slow => self.set(Fault::Slow(delay(argument)?)).await,
             Verb::Cut => self.set(Fault::Cut).await,
+            Verb::Fail => self.set(Fault::Fail).await,
             Verb::Hold => self.hold(true),
             Verb::Heal => {
                 self.hold(false);
@@ -109,6 +124,13 @@ impl Controls {
             Verb::Expect => return Ok(json!({"instances": owner::expect(app, &read(argument)?).await?})),
             Verb::Settled => settled::unsettled(app).map_or(Ok(()), |reason| Err(Error::Unavailable(reason)))?,
             Verb::Flush => owner::flush_journal(app).await?,
+            Verb::Ties => return Ok(json!({"ties": recovery::ties(app)})),
+            Verb::RollCall => {
+                recovery::call_roll(app);
+                return Ok(json!({"ties": recovery::ties(app)}));
+            }
+            Verb::Connected => return Ok(json!({"connected": recovery::is_connected(app, &read(argument)?)?})),
+            Verb::Recovered => return Ok(json!({"back": recovery::check(app, read(argument)?)?})),
         }
         Ok(json!({}))
     }
@@ -122,14 +144,16 @@ impl Controls {
 
     async fn set(&self, fault: Fault) {
         let is_resuming = self.app.state().faults.now() == Fault::Hang && fault != Fault::Hang;
-        let backlog = if is_resuming { age::resume(&self.app) } else { Duration::ZERO };
+        let backlog = if is_resuming { age::resume(&self.app).max(LEAST_BACKLOG) } else { Duration::ZERO };
         self.replace(fault);
         tokio::time::sleep(backlog).await;
+        recovery::call_roll(&self.app);
     }
 
     fn replace(&self, fault: Fault) {
         if self.app.state().faults.set(fault) != fault {
             tracing::info!(?fault, "the owner of this node has changed what clients see");
+            self.app.registry.note_hang(fault == Fault::Hang);
             self.servers.iter().for_each(Server::note_fault);
         }
     }

@@ -252,6 +252,11 @@ impl Listener {
         index.set_bytes(peer, of_peer);
     }
 
+    /// Returns all keys, each with the MD5 that the client has.
+    pub(crate) fn held(&self) -> Vec<(Key, Box<str>)> {
+        self.shared.state.lock().md5s.iter().map(|(watch, md5)| (watch.key.clone(), md5.clone())).collect()
+    }
+
     /// Notes that the client has read the text with this MD5. Some clients don't report that.
     pub(crate) fn note_read(&self, key: &Key, md5: &str) {
         let mut state = self.shared.state.lock();

@@ -95,6 +95,7 @@ pub(super) struct Leases {
     /// The peers that have been asked for their pulses, by their numbers.
     peers: RwLock<BTreeMap<u32, Peer>>,
     awaits_clients: AtomicBool,
+    is_hanging: AtomicBool,
 }
 
 impl Leases {
@@ -163,7 +164,12 @@ impl Registry {
     }
 
     pub(crate) fn awaits_clients(&self) -> bool {
-        self.leases.awaits_clients.load(Relaxed)
+        self.leases.awaits_clients.load(Relaxed) || self.leases.is_hanging.load(Relaxed)
+    }
+
+    /// Notes whether the owner of this member lets it hang. It then expires nothing, so its pulse must renew nothing.
+    pub(crate) fn note_hang(&self, is_hanging: bool) {
+        self.leases.is_hanging.store(is_hanging, Relaxed);
     }
 
     /// Notes that this member has started, and has heard none of its clients yet.

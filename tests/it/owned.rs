@@ -3,6 +3,7 @@
 mod calls;
 mod faults;
 mod node;
+mod recovery;
 
 use std::collections::HashSet;
 use std::fs;
@@ -116,7 +117,7 @@ fn it_ends_when_its_parent_is_killed_whatever_its_input_is() {
         assert!(is_ready(shell.report().0));
         shell.child.kill().unwrap();
         assert_eq!(shell.rest(), "");
-        assert!(!shell.log().contains("standard input"), "{}", shell.log());
+        assert!(!shell.log().contains("standard input has ended"), "{}", shell.log());
     }
 }
 
@@ -175,5 +176,17 @@ fn forgotten_instances_stay_away_and_all_else_stays() {
         assert_eq!(ask(&server, "PUT", "ns/instance/beat?serviceName=made&ip=127.0.0.1&port=2")["code"], 20404);
         assert_eq!(server.restore_report()["damage"], Value::Null);
         server.crash();
+    }
+}
+
+#[test]
+fn input_that_is_no_command_is_logged_without_its_argument() {
+    for (script, expected) in
+        [(r#"(echo 'restart secret'; cat) | "$@""#, "restart"), (r#"exec "$@" </dev/null"#, "takes no commands")]
+    {
+        let mut shell = Shell::run(script);
+        shell.report();
+        wait_until(PATIENCE, expected, || shell.log().contains(expected).then_some(()).ok_or_else(|| shell.log()));
+        assert!(!shell.log().contains("secret"));
     }
 }

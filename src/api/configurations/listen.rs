@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{check_serving, require};
 use crate::api::current::{self, Standing};
+use crate::api::owner::recovery::{self, WaitingPoll};
 use crate::api::survey::{self, Question, Replies};
 use crate::api::{Admitted, App};
 use crate::auth::access::Action;
@@ -45,14 +46,25 @@ pub(crate) fn listen(app: &App, admitted: &Admitted, listener: &Listener, held: 
     outdated(app, listener, admitted.standing(), held.iter())
 }
 
+/// Like [`listen`], for a long poll. It has to [`wait`] next if nothing has changed.
+pub(crate) fn poll(app: &App, admitted: &Admitted, listener: &Listener, held: &[Held]) -> Result<Vec<Watch>> {
+    listen(app, admitted, listener, held).inspect(|_| recovery::note_poll(app, keys(held)))
+}
+
+fn keys(held: &[Held]) -> impl Iterator<Item = &Key> {
+    held.iter().map(|(watch, _)| &watch.key)
+}
+
 /// Waits until the client has to read another text under some of the keys that it `held`, and returns these.
 pub(crate) async fn wait(app: &App, admitted: &Admitted, listener: &Listener, held: &[Held]) -> Result<Vec<Watch>> {
+    let _waiting = WaitingPoll::begin(app, keys(held));
     loop {
         let due = listener.due().await;
         let standing = current::standing(app).await;
         let changed = outdated(app, listener, standing, held.iter().filter(|(watch, _)| due.contains(watch)))?;
         changed.iter().try_for_each(|watch| require(app, admitted, Action::Read, &watch.key))?;
         if !changed.is_empty() {
+            recovery::note_poll(app, keys(held));
             return Ok(changed);
         }
     }
@@ -137,17 +149,20 @@ pub(crate) async fn ask_who_listens(app: &App, admitted: &Admitted, key: Key) ->
 /// Describes the listeners of this node, of one key or at one address. This is slow work.
 pub(in crate::api) fn describe(app: &App, key: Option<&Key>, address: Option<IpAddr>) -> Vec<Listening> {
     app.push.listeners().describe(key, |key, identity, md5| {
-        address.is_none_or(|address| address.to_canonical() == identity.reader.address).then(|| {
-            let visible = app.registry.configurations().visible(key, || &identity.reader);
-            Listening {
-                key: key.clone(),
-                address: identity.reader.address,
-                labels: identity.reader.labels.clone(),
-                app: identity.app.to_string(),
-                agent: identity.agent.to_string(),
-                md5: md5.to_owned(),
-                is_current: visible.map_or(md5.is_empty(), |found| found.content.text.md5.is(md5)),
-            }
+        address.is_none_or(|address| address.to_canonical() == identity.reader.address).then(|| Listening {
+            key: key.clone(),
+            address: identity.reader.address,
+            labels: identity.reader.labels.clone(),
+            app: identity.app.to_string(),
+            agent: identity.agent.to_string(),
+            md5: md5.to_owned(),
+            is_current: is_current(app, identity, key, md5),
         })
     })
+}
+
+/// Whether the text with this `md5` is the one that a listener would read now.
+pub(crate) fn is_current(app: &App, identity: &Identity, key: &Key, md5: &str) -> bool {
+    let visible = app.registry.configurations().visible(key, || &identity.reader);
+    visible.map_or(md5.is_empty(), |found| found.content.text.md5.is(md5))
 }

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use super::meant::{Choice, Place, Search, key_at, listed};
+use crate::api::owner::recovery;
 use crate::api::{self, Admitted, App};
 use crate::error::Result;
 use crate::model::command::Command;
@@ -59,6 +60,7 @@ pub(crate) fn beat(
     if let Some(cluster) = app.cluster.as_ref().filter(|_| slot.is_ephemeral()) {
         cluster.note_beat(name, || slot.key(service.key()));
     }
+    recovery::note_instance(app, || slot.key(service.key()));
     let to_heal = heals.then(|| slot.key(service.key()));
     Some(Heard { slot, to_heal })
 }
@@ -84,6 +86,7 @@ pub(crate) fn hear(
             // A full queue does no harm, because the owner makes the instance healthy as well and replicates that.
             let _ = app.commit.post(Command::TurnHealthy(slot.key(service.key())));
         }
+        recovery::note_instance(app, || slot.key(service.key()));
         Some(())
     });
     heard.is_none().then(|| {

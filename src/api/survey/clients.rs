@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::api::App;
 use crate::api::balance::{Destination, Open};
+use crate::model::tie::Tie;
 use crate::model::{InstanceKey, ServiceKey};
 
 /// How many instances and how many subscriptions of each client a list of clients contains.
@@ -22,6 +23,15 @@ pub(crate) trait Connections: Send + Sync {
 
     /// Asks the client of a connection to reconnect.
     fn refer(&self, connection: u64, to: Option<&Destination>);
+
+    /// Returns the ties of all connections.
+    fn ties(&self) -> Vec<Tie>;
+
+    /// Makes all clients unheard until their next message.
+    fn call_roll(&self);
+
+    /// Asks the unheard clients for a sign of life.
+    fn question_unheard(&self);
 }
 
 /// A connected client at one moment.

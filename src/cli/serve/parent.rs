@@ -29,6 +29,7 @@ const READY_POLL: Duration = Duration::from_millis(5);
 const MAX_LINE_BYTES: u64 = 64 << 20;
 /// While this many verbs wait for their turn, no further input is read.
 const MAX_WAITING: usize = 1024;
+const MAX_LOGGED_BYTES: usize = 20;
 
 /// The verbs that the parent has written, each with its argument, or why its line is wrong.
 pub(super) type Lines = mpsc::Receiver<Result<(Verb, String)>>;
@@ -50,14 +51,28 @@ pub(super) fn follow() -> Result<Lines> {
         end_after("standard input has ended", move || {
             let mut input = io::stdin().lock();
             while let Some(line) = read_line(&mut input) {
-                let Some(verb) = Verb::of_line(&line) else { continue };
+                let Some(verb) = Verb::of_line(&line) else {
+                    log_ignored(&line);
+                    continue;
+                };
                 let too_long = || Error::Input(format!("a line may have {} MiB", MAX_LINE_BYTES >> 20));
                 // Nobody listens any more once the node is stopping.
                 let _ = sender.blocking_send(if line.ends_with(b"\n") { verb } else { Err(too_long()) });
             }
         })?;
+    } else {
+        tracing::warn!(target: LOG, "--owned: this node takes no commands, because its standard input is no pipe");
     }
     Ok(lines)
+}
+
+/// Logs only the beginning of the first word, because the rest may be a secret.
+fn log_ignored(line: &[u8]) {
+    if let Some(word) = line.split(u8::is_ascii_whitespace).find(|word| !word.is_empty()) {
+        let word = String::from_utf8_lossy(word.get(..MAX_LOGGED_BYTES).unwrap_or(word));
+        let commands = VERBS.map(|(name, ..)| name).join(", ");
+        tracing::warn!(target: LOG, ?word, commands, "--owned: a line is ignored, because it begins with no command");
+    }
 }
 
 /// Returns the next line with its line break, or only the beginning of a line that is too long. At the end of the input,

@@ -44,7 +44,7 @@ pub fn listen(call: &Call<'_>) -> Result<Step> {
     let names = [header(call, APPLICATION).unwrap_or_default(), call.agent_text()];
     let listener = listen::open(call.app, call.peer, reader(call), names);
     wait(call, |app, by| async move {
-        let changed = listen::listen(&app, &by.admitted, &listener, &held)?;
+        let changed = listen::poll(&app, &by.admitted, &listener, &held)?;
         Ok(match asked {
             None => Step::Answer(in_header(&changed)),
             Some(time) if may_wait && changed.is_empty() => {

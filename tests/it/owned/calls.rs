@@ -120,3 +120,34 @@ fn a_node_without_an_owner_takes_no_verbs() {
     child.wait().unwrap();
     assert_eq!(served.unwrap(), Ok(()));
 }
+
+#[test]
+fn an_instance_of_the_owner_outlasts_every_change() {
+    let mut node = Owned::start(&[]);
+    let brief = r#"{"preserved.heart.beat.timeout":"1","preserved.ip.delete.timeout":"1"}"#;
+    let routes = ["/v1/ns/instance", "/v2/ns/instance", "/v3/admin/ns/instance"];
+    let mut changes = vec![("PATCH", routes[0])];
+    changes.extend(routes.iter().flat_map(|route| [("PUT", *route), ("POST", *route)]));
+    for (number, (method, route)) in changes.iter().enumerate() {
+        let ip = format!("10.0.0.{number}");
+        node.register(&ip);
+        let name = if *route == routes[0] { "G@@s" } else { "s" };
+        let fields = [("serviceName", name), ("groupName", "G"), ("ip", &ip), ("port", "80"), ("metadata", brief)];
+        assert_eq!(node.address.call(method, route, &fields).status, 200, "{method} {route}");
+    }
+    let control = [("serviceName", "control"), ("ip", "10.0.0.1"), ("port", "80"), ("metadata", brief)];
+    assert_eq!(node.address.call("POST", routes[0], &control).status, 200);
+    node.until(r#"expect {"service":"control","count":0}"#);
+    node.tell(&format!(r#"expect {{{S},"count":{}}}"#, changes.len()));
+}
+
+#[test]
+fn a_deregistration_takes_the_ephemeral_instance_and_then_the_persistent_one() {
+    let mut node = Owned::start(&[]);
+    node.address.change("POST", "/v1/ns/instance?serviceName=G@@s&ip=127.0.0.1&port=80&ephemeral=false&clusterName=c");
+    node.register("127.0.0.1");
+    for left in [json!(false), json!(null), json!(null)] {
+        node.tell(&format!(r#"deregister {{{S},"ip":"127.0.0.1","port":80}}"#));
+        assert_eq!(node.tell(&format!("instances {{{S}}}"))["instances"][0]["ephemeral"], left);
+    }
+}

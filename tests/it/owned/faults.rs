@@ -1,7 +1,7 @@
 //! The faults that the owner of a node can ask for, as clients of HTTP, gRPC and UDP see them.
 
 use std::io::{ErrorKind, Read};
-use std::net::{TcpStream, UdpSocket};
+use std::net::{TcpListener, TcpStream, UdpSocket};
 use std::time::{Duration, Instant};
 
 use serde_json::json;
@@ -10,6 +10,7 @@ use super::node::{Owned, PATIENCE, S};
 use crate::grpc::client::{Client, instance_request};
 use crate::program::{execute, nacre};
 use crate::requests::{Requests, read_rest, send_raw};
+use crate::wait::wait_until;
 
 /// Nothing that a fault keeps back arrives in this time. A busy machine can only make such a check pass.
 const WHILE: Duration = Duration::from_millis(700);
@@ -205,4 +206,46 @@ fn a_member_refuses_a_change_that_has_waited_through_its_hang() {
     node.tell("heal");
     node.address.change("POST", "/v1/cs/configs?dataId=a&group=G&content=fresh");
     assert!(read_rest(stale).starts_with("HTTP/1.1 503"));
+}
+
+#[tokio::test]
+async fn a_failing_member_answers_clients_like_a_starting_nacos() {
+    let [node, other, _] = &mut Owned::several::<3>();
+    let mut client = Client::connect(node.grpc_port).await;
+    node.tell("fail");
+    for (method, target) in [("POST", REGISTER), ("GET", READINESS), ("GET", "/v1/cs/configs?dataId=a&group=G")] {
+        node.address.ask(method, target).expect_refusal(503, "STARTING");
+    }
+    for kind in ["ServerCheckRequest", "HealthCheckRequest", "ServiceQueryRequest", "ConfigQueryRequest"] {
+        let (answer_kind, answer) = client.request(kind, json!({})).await;
+        assert_eq!((&*answer_kind, &answer["errorCode"]), ("ErrorResponse", &json!(300)), "{kind}");
+    }
+    other.register("10.0.0.1");
+    node.await_count(1);
+    node.tell("heal");
+    assert_eq!(client.list("s").await, ["10.0.0.1"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_hanging_member_keeps_no_dead_provider_listed() {
+    let [hanging, other, _] = &mut Owned::several::<3>();
+    let port = TcpListener::bind("127.0.0.1:0").unwrap();
+    let with_port = json!({"ip": "127.0.0.1", "port": port.local_addr().unwrap().port()});
+    let mut old = Client::connect(hanging.grpc_port).await;
+    old.register_with("s", with_port.clone()).await;
+    old.register("unmoved", "10.0.0.1").await;
+    // The hanging member owns some of these services.
+    let beating = ["a", "b", "c", "d", "e", "f"];
+    for name in beating {
+        other.address.change("POST", &format!("/v1/ns/instance?serviceName=G@@{name}&ip=10.0.0.1&port=80"));
+    }
+    other.until(r#"expect {"service":"G@@unmoved","count":1}"#);
+    hanging.tell("hang");
+    let mut new = Client::connect(other.grpc_port).await;
+    new.register_with("s", with_port).await;
+    drop((old, port, new));
+    for name in ["s", "unmoved"].iter().chain(&beating) {
+        let line = format!(r#"expect {{"service":"G@@{name}","count":0}}"#);
+        wait_until(2 * PATIENCE, &line, || other.ask(&line).map(drop));
+    }
 }

@@ -30,7 +30,7 @@ pub(super) struct Owned {
 fn spawn(home: &Path, flags: &[String]) -> (Child, Receiver<String>) {
     let mut program = command(Path::new(env!("CARGO_BIN_EXE_nacre")));
     program.args(["--owned", "--log-level", "error", "--home"]).arg(home).args(flags);
-    program.env("NACRE_HEALTH_ALLOW_NETWORKS", "127.0.0.0/8");
+    program.env("NACRE_HEALTH_ALLOW_NETWORKS", "127.0.0.0/8").env("NACRE_GRPC_MEMBER_LOST_MS", "15000");
     // Only the reserved port is sure to be free.
     if let Some(port) = flags.iter().find_map(|flag| flag.strip_prefix("--port=")) {
         program.env("NACRE_GRPC_PORT", port);
