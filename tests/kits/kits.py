@@ -3,6 +3,7 @@
   source   the kit for pytest, installed from a git repository, with NACRE_PROGRAM
   wheel    the wheel of conf/release, also with a real client for gRPC and the examples of the guide
   jar      the JAR of conf/release: with JUnit alone and the example of the guide, with Spring Boot, and in the example
+  others   the guide's examples for Go and Node.js, and the versions of crates in an application that embeds a node
 """
 
 import argparse
@@ -17,6 +18,8 @@ import tempfile
 from collections import Counter
 from pathlib import Path
 from xml.etree import ElementTree
+
+import others
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
@@ -138,12 +141,15 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--server-bin", type=Path, default=TARGET / "debug/nacre")
     parser.add_argument("--prepare", action="store_true", help="only download")
-    parser.add_argument("items", nargs="*", default=[*PACKAGES, "jar"])
+    parser.add_argument("items", nargs="*", default=[*PACKAGES, "jar", "others"])
     flags = parser.parse_args()
-    if unknown := set(flags.items) - {*PACKAGES, "jar"}:
+    if unknown := set(flags.items) - {*PACKAGES, "jar", "others"}:
         parser.error(f"no such item: {unknown.pop()}")
     count = Counter()
     for item in flags.items:
+        if item == "others":
+            count += Counter() if flags.prepare else others.test(flags.server_bin.resolve())
+            continue
         if item != "source" and not shutil.which("mvn"):
             print(f"{item} needs Maven")
             count["failed" if os.environ.get("CI") == "true" else "skipped"] += 1

@@ -62,7 +62,7 @@ def items(part: str) -> list[str]:
         return sorted(file.stem for file in Path("tests/systems/items").glob("*.py"))
     if part == "upgrade":
         return ["cluster", "single", "scripts"]
-    return {"proxies": ["nginx", "haproxy"], "kits": ["jar", "wheel", "source"]}[part]
+    return {"proxies": ["nginx", "haproxy"], "kits": ["jar", "wheel", "source", "others"]}[part]
 
 
 def has_commands(guide: str) -> bool:

@@ -10,6 +10,8 @@ A change is a new text of the probe's configuration and a further instance of it
 one read in each second. It has recovered when the change after the fault has arrived, its instance stays listed, and no
 further call fails. A node lists an instance for a while without its client, so the watch lasts longer than that while.
 A client may have fetched the change when it connected again, so only the last change shows that pushes reach it.
+
+The kit's `wait_for_recovery` has to agree. At last the fault comes again and the probes are killed, so it has to fail.
 """
 
 import argparse
@@ -63,7 +65,8 @@ FAULTS = (
     Fault("slow_2s", "`slow(2000)`", lambda node: node.slow(2000), Node.heal),
     Fault("slow_5s", "`slow(5000)`", lambda node: node.slow(5000), Node.heal),
     Fault("cut", "`cut`", Node.cut, Node.heal),
-    Fault("member", "`kill` of its member", lambda cluster: cluster.nodes[0].kill(), has_cluster=True),
+    Fault("fail", "`fail`", Node.fail, Node.heal),
+    Fault("member", "`kill` of its member", lambda cluster: cluster.member_of("java").kill(), has_cluster=True),
 )
 
 
@@ -77,6 +80,8 @@ class Figures(NamedTuple):
     saw_empty_list: bool
     # Whether all has recovered but the listener.
     lost_only_listener: bool
+    # What `wait_for_recovery` got wrong about this client.
+    wrong_verdict: str = ""
 
     def __str__(self):
         parts = [f"**over {LIMIT_S} s**" if self.recovery_s == NEVER else f"**{max(round(self.recovery_s), 1)} s**"]
@@ -149,7 +154,35 @@ class Trial:
         arrived = {name: last[name] if last[name] > watched + PUSH_S else first[name] for name in first}
         # The last calls get their time to return.
         time.sleep(PUSH_S)
-        return {probe.name: self.figures(probe, began, ended, arrived[probe.name]) for probe in self.probes}
+        cells = {probe.name: self.figures(probe, began, ended, arrived[probe.name]) for probe in self.probes}
+        for name, problem in self.wrong_verdicts(cells):
+            cells[name] = cells[name]._replace(wrong_verdict=problem)
+        return cells
+
+    def wrong_verdicts(self, cells):
+        missing = self.complaint()
+        for name, figures in cells.items():
+            if (f" of {name}" in missing) != (figures.recovery_s == NEVER):
+                yield name, f"the client has {figures}, but the wait says: {missing or 'all is back'}"
+        if self.fault.has_cluster:
+            self.registry.start()
+        self.fault.begin(self.registry)
+        for probe in self.probes:
+            probe.process.kill()
+            probe.process.wait()
+        if self.fault.end:
+            self.fault.end(self.registry)
+        missing = self.complaint()
+        for probe in self.probes:
+            if f":{probe.port} of {probe.name}" not in missing:
+                yield probe.name, f"the client is killed, but the wait says: {missing or 'all is back'}"
+
+    def complaint(self):
+        try:
+            self.registry.wait_for_recovery(timeout=PUSH_S)
+        except NacreError as error:
+            return str(error)
+        return ""
 
     def figures(self, probe, began, ended, arrived):
         calls = [call for call in probe.calls.values() if call.began >= began]
@@ -270,6 +303,8 @@ def judge(rows, checks):
             is_excused = client == "python" and figures.lost_only_listener and losses <= MOST_PYTHON_LOSSES
             problem = Failure(f"it has not within {LIMIT_S} s") if figures.recovery_s == NEVER else None
             checks.result(f"{client}_recovers_from_{fault.name}", None if is_excused else problem)
+            verdict = Failure(figures.wrong_verdict) if figures.wrong_verdict else None
+            checks.result(f"the_kit_sees_whether_{client}_recovers_from_{fault.name}", verdict)
         if fault.name == "hold":
             # The libraries for Go and Python ignore an empty list.
             has_seen = cells["java"].saw_empty_list and cells["spring"].saw_empty_list

@@ -12,12 +12,13 @@ from base64 import b64encode
 from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
 from secrets import token_bytes, token_hex
+from typing import Literal
 
 from ._ports import HOST, Holders
 from ._waiting import NotYet, poll
 from .errors import NacreError
 from .node import Node, command_line, start_together
-from .registry import LIMIT_S, Answer, Registry
+from .registry import LIMIT_S, Answer, Registry, _line
 
 __tracebackhide__ = True
 
@@ -27,7 +28,7 @@ SIZE = 3
 class Cluster(Registry):
     """Three members, each with the options of a `Node`. It is settled when it is created, and `with` removes it.
 
-    A verb of the cluster acts on all members that run. To let one of them fail, call that of one of its `nodes`.
+    A verb of the cluster acts on all members that run. To let one of them fail, call that of `member_of(...)`.
     """
 
     address: str
@@ -56,6 +57,8 @@ class Cluster(Registry):
                 member = _Member(properties=shared_properties, flags=[*shared_flags, "--port", str(port)])
                 # With one lock, no thread kills a member between the cluster's choice of it and the call.
                 member._lock = self._lock
+                member._recovery = self._recovery
+                self._recovery.nodes.append(member)
                 self.nodes = (*self.nodes, member)
             self.start()
             on_failure.pop_all()
@@ -81,8 +84,34 @@ class Cluster(Registry):
                     raise NacreError("a running member would keep the instances; call kill() first, or restart()")
                 if hold:
                     self._tell_all("hold")
+            self._recovery.call_roll()
             start_together(down, ["--forget-instances", "--peers-forget-too"] if forget else [], hold)
             poll(self._check_settled, LIMIT_S)
+
+    def member_of(
+        self,
+        name: str,
+        role: Literal["provider", "subscriber", "listener"] = "provider",
+        *,
+        timeout: float = 60,
+        group: str | None = None,
+        namespace: str | None = None,
+    ) -> Node:
+        """Waits until a provider or subscriber of a service, or a listener of a data ID, is connected to a member.
+
+        Returns that member, or the first of several.
+        """
+        line = _line("connected", name=name, role=role, group=group, namespace=namespace)
+
+        def attempt() -> Node:
+            with self._lock:
+                running = self._running()
+                for node in self.nodes:
+                    if node in running and node._tell_one(line)["connected"]:
+                        return node
+            raise NotYet(f"no {role} of {name} is connected; over HTTP, only listeners stay with a member")
+
+        return poll(attempt, timeout)
 
     def journal(self) -> str:
         return "\n".join(f"member {node.address}\n{node.journal()}" for node in self.nodes)

@@ -14,13 +14,14 @@ from ._folder import Folder
 from ._ports import Holders
 from ._process import Process
 from ._program import configure, environment, find_program
+from ._recovery import Tie
 from ._waiting import NotYet, pause, poll
 from .errors import NacreError
 from .registry import LIMIT_S, Answer, Registry
 
 __tracebackhide__ = True
 
-# A kill and the report of a failed test don't wait longer for a node that is stuck.
+# A fault and the report of a failed test don't wait longer for a node that is stuck.
 FLUSH_LIMIT_S = 10
 # The program 0.3.0 has no verb `flush`, but writes its journal five times a second.
 JOURNAL_DELAY_S = 0.3
@@ -57,6 +58,7 @@ class Node(Registry):
         self._environment = environment(sys.platform)
         self._process: Process | None = None
         self._verbs: list[str] = []
+        self._recovery.nodes.append(self)
         self._holders = Holders()
         self._folder = Folder()
         self.home = self._folder.path
@@ -76,12 +78,13 @@ class Node(Registry):
         with self._lock:
             if self._process:
                 self._flush()
+                self._recovery.note_fault()
                 self._go_down()
 
     def stop(self) -> None:
         with self._lock:
             if process := self._process:
-                self._tell_one("stop")
+                self._begin_fault("stop")
                 code = process.await_exit(LIMIT_S)
                 self._go_down()
                 if code != 0:
@@ -93,6 +96,7 @@ class Node(Registry):
             self._check_start(forget, hold)
             if self.pid is not None:
                 raise NacreError("this node is running; call kill() first, or restart()")
+            self._recovery.call_roll()
             start_together([self], ["--forget-instances"] if forget else [], hold)
 
     def journal(self) -> str:
@@ -193,6 +197,13 @@ class Node(Registry):
                 self._process.ask("flush", FLUSH_LIMIT_S)
             else:
                 pause(JOURNAL_DELAY_S)
+
+    def _call_roll(self) -> list[Tie] | None:
+        """Returns the ties of the clients, or `None` if the node should run but doesn't answer."""
+        if not self._process or "roll-call" not in self._verbs:
+            return []
+        text = self._process.ask("roll-call", FLUSH_LIMIT_S)
+        return loads(text)["ties"] if text and text.endswith("\n") else None
 
     def _go_down(self) -> None:
         self._end_process()

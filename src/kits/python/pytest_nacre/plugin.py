@@ -35,6 +35,12 @@ def nacre_cluster(request: pytest.FixtureRequest) -> Iterator[Cluster]:
         yield cluster
 
 
+def pytest_runtest_teardown() -> None:
+    # The next test of a shared node must not await the clients of this one.
+    for node in list(OPEN_NODES):
+        node._recovery.conclude()
+
+
 @pytest.hookimpl(hookwrapper=True, tryfirst=True)
 def pytest_runtest_makereport() -> Generator[None, Any, None]:
     outcome = yield

@@ -11,6 +11,7 @@ from json import dumps
 from threading import RLock
 from typing import Any, TypeVar
 
+from ._recovery import Recovery
 from ._waiting import NotYet, poll
 from .errors import NacreError
 
@@ -48,6 +49,7 @@ class Registry(ABC):
     def __init__(self) -> None:
         # A call waits for a restart that another thread has begun.
         self._lock = RLock()
+        self._recovery = Recovery()
         self._is_closed = False
 
     @abstractmethod
@@ -75,20 +77,25 @@ class Registry(ABC):
 
     def hang(self) -> None:
         """Keeps the connections of clients open, but reads and sends nothing until `heal()`. Nothing expires."""
-        self._tell_all("hang")
+        self._begin_fault("hang")
 
     def slow(self, ms: int) -> None:
         """Delays every answer and push by so many milliseconds until `heal()`."""
-        self._tell_all(f"slow {round(ms)}")
+        self._begin_fault(f"slow {round(ms)}")
 
     def cut(self) -> None:
         """Resets the connections of clients, and each new one until `heal()`. Instances expire as usual."""
-        self._tell_all("cut")
+        self._begin_fault("cut")
+
+    def fail(self) -> None:
+        """Answers every request with the error of a starting Nacos until `heal()`. Connections stay open."""
+        self._begin_fault("fail")
 
     def heal(self) -> None:
-        """Ends `hang`, `slow`, `cut` and `hold`. What is down has no fault, and stays down."""
+        """Ends `hang`, `slow`, `cut`, `fail` and `hold`. What is down has no fault, and stays down."""
         with self._lock:
             if not self._is_down():
+                self._recovery.call_roll()
                 self._tell_all("heal")
 
     def publish(
@@ -131,7 +138,7 @@ class Registry(ABC):
         namespace: str | None = None,
         cluster: str | None = None,
     ) -> None:
-        """Removes an instance."""
+        """Removes the ephemeral instance at an address, or else the persistent one."""
         name = {"service": service, "group": group, "namespace": namespace}
         self._tell_one(_line("deregister", **name, ip=ip, port=port, cluster=cluster))
         self._await_agreement(name, ip, port)
@@ -157,6 +164,20 @@ class Registry(ABC):
         """
         line = _line("expect", service=service, count=count, subscribers=subscribers, group=group, namespace=namespace)
         return _instances(self._poll_all(line, timeout))
+
+    def wait_for_recovery(self, timeout: float = 60) -> list[str]:
+        """Waits until clients have brought back all that they had before the fault, and returns its description.
+
+        That is their ephemeral instances, subscriptions and listeners, in the whole cluster. What a node has restored
+        doesn't count. After `timeout` seconds, a `NacreError` names what is missing. This blocks an event loop, so use
+        `await asyncio.to_thread(nacre.wait_for_recovery)` in one.
+        """
+
+        def attempt() -> list[str]:
+            with self._lock:
+                return self._recovery.check()
+
+        return poll(attempt, timeout)
 
     @abstractmethod
     def journal(self) -> str:
@@ -205,6 +226,11 @@ class Registry(ABC):
         with self._lock:
             for node in self._running():
                 node._tell_one(line)
+
+    def _begin_fault(self, line: str) -> None:
+        with self._lock:
+            self._recovery.note_fault()
+            self._tell_all(line)
 
     def _poll_all(self, line: str, limit_s: float) -> Answer:
         """Repeats a line until all running nodes agree to it in one round. Other threads get their turns between."""

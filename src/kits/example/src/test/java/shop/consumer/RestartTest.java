@@ -36,6 +36,7 @@ class RestartTest {
     void theShopSellsThroughARestart(Nacre nacre) throws Exception {
         nacre.restart();
         buyFor(ofSeconds(10));
+        nacre.waitForRecovery();
     }
 
     @Test

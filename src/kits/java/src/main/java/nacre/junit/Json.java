@@ -58,7 +58,7 @@ final class Json {
         return texts;
     }
 
-    /** Returns one line of ASCII. The kit writes no lists. */
+    /** Returns one line of ASCII. The kit only writes lists of objects. */
     @Override
     public String toString() {
         StringJoiner line = new StringJoiner(",", "{", "}");

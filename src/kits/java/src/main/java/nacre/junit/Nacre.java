@@ -60,8 +60,9 @@ public final class Nacre extends NacreRegistry {
 
     /** Makes a node that is down. The cluster is null for a single one. */
     Nacre(List<String> flags, NacreCluster cluster) {
-        super(cluster == null ? new Object() : cluster.lock);
+        super(cluster);
         runner = new Runner(flags, cluster != null);
+        recovery.nodes.add(runner);
     }
 
     /** Begins the settings of a node or a cluster. */
@@ -104,6 +105,7 @@ public final class Nacre extends NacreRegistry {
     @Override
     public void kill() {
         synchronized (lock) {
+            recovery.noteFault();
             runner.kill();
         }
     }
@@ -111,6 +113,7 @@ public final class Nacre extends NacreRegistry {
     @Override
     public void stop() {
         synchronized (lock) {
+            recovery.noteFault();
             runner.stop();
         }
     }
@@ -122,6 +125,7 @@ public final class Nacre extends NacreRegistry {
             if (isRunning()) {
                 throw new NacreException("this node is running; call kill() first");
             }
+            recovery.callRoll();
             Runner.startTogether(Collections.singletonList(runner), forget, hold);
         }
     }
@@ -158,6 +162,7 @@ public final class Nacre extends NacreRegistry {
     @Override
     void recover() {
         synchronized (lock) {
+            recovery.conclude();
             if (!isRunning()) {
                 start();
             } else if (runner.knows("heal")) {

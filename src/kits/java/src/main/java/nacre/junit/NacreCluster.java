@@ -1,6 +1,7 @@
 package nacre.junit;
 
 import java.security.SecureRandom;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Base64;
 import java.util.Collections;
@@ -15,8 +16,8 @@ import java.util.stream.Collectors;
  * Three nodes that form a cluster on 127.0.0.1. {@link NacreTest} passes one to a test, and
  * {@link Nacre.Builder#startCluster()} makes one anywhere else.
  *
- * <p>A verb of the cluster acts on all members that run. To let one of them fail, call that of one of its
- * {@link #nodes()}. A start waits until the cluster is settled.
+ * <p>A verb of the cluster acts on all members that run. To let one of them fail, call that of
+ * {@link #memberOf(String)}. A start waits until the cluster is settled.
  */
 public final class NacreCluster extends NacreRegistry {
     private static final int SIZE = 3;
@@ -25,8 +26,11 @@ public final class NacreCluster extends NacreRegistry {
     private final List<Nacre> members = new ArrayList<>();
     private final Holders holders = new Holders();
 
+    /** What a client does: it provides a service, subscribes to one, or listens to a configuration. */
+    public enum Role { PROVIDER, SUBSCRIBER, LISTENER }
+
     private NacreCluster() {
-        super(new Object());
+        super(null);
     }
 
     static NacreCluster create(List<String> flags, Properties properties) {
@@ -51,6 +55,37 @@ public final class NacreCluster extends NacreRegistry {
     @Override
     public List<Nacre> nodes() {
         return Collections.unmodifiableList(members);
+    }
+
+    /** Waits up to a minute until a provider of a service is connected, and returns its member. */
+    public Nacre memberOf(String service) {
+        return memberOf(service, Role.PROVIDER);
+    }
+
+    /** See {@link #memberOf(NacreName, Role)}. */
+    public Nacre memberOf(String name, Role role) {
+        return memberOf(NacreName.of(name), role);
+    }
+
+    /** Waits up to a minute, see {@link #memberOf(NacreName, Role, Duration)}. */
+    public Nacre memberOf(NacreName name, Role role) {
+        return memberOf(name, role, Waiting.LIMIT);
+    }
+
+    /** Waits until a client of a service or a data ID is connected, and returns its member, or the first of several. */
+    public Nacre memberOf(NacreName name, Role role, Duration timeout) {
+        Json asked = name.as("name").with("role", role.name().toLowerCase(Locale.ROOT));
+        return Waiting.poll(() -> {
+            synchronized (lock) {
+                for (Nacre member : running()) {
+                    if (member.runner.tell("connected " + asked).is("connected")) {
+                        return member;
+                    }
+                }
+            }
+            throw new Waiting.NotYet("no " + asked.text("role") + " of " + asked.text("name")
+                + " is connected; over HTTP, only listeners stay with a member");
+        }, timeout);
     }
 
     @Override
@@ -79,6 +114,7 @@ public final class NacreCluster extends NacreRegistry {
             if (down.size() < SIZE && hold == HOLD) {
                 tellAll("hold");
             }
+            recovery.callRoll();
             // A new member is only ready once it has met the others.
             Runner.startTogether(down, forget, hold);
             Waiting.until(() -> askAll(members, "settled"));
@@ -111,6 +147,7 @@ public final class NacreCluster extends NacreRegistry {
     @Override
     void recover() {
         synchronized (lock) {
+            recovery.conclude();
             start();
             heal();
         }

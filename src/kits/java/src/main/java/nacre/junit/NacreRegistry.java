@@ -22,9 +22,12 @@ public abstract class NacreRegistry implements AutoCloseable {
 
     /** A call waits for a restart that another thread has begun. A cluster shares this lock with its members. */
     final Object lock;
+    final Recovery recovery;
 
-    NacreRegistry(Object lock) {
-        this.lock = lock;
+    /** The cluster is null unless this is one of its members. */
+    NacreRegistry(NacreRegistry cluster) {
+        lock = cluster == null ? new Object() : cluster.lock;
+        recovery = cluster == null ? new Recovery() : cluster.recovery;
     }
 
     /** Returns what a Nacos client connects to, such as {@code 127.0.0.1:41235}. A restart doesn't change it. */
@@ -80,12 +83,12 @@ public abstract class NacreRegistry implements AutoCloseable {
 
     /** Keeps the connections of clients open, but reads and sends nothing until {@link #heal()}. Nothing expires. */
     public void hang() {
-        tellAll("hang");
+        beginFault("hang");
     }
 
     /** Delays every answer and push by so many milliseconds until {@link #heal()}. */
     public void slow(long ms) {
-        tellAll("slow " + ms);
+        beginFault("slow " + ms);
     }
 
     /** Delays every answer and push until {@link #heal()}. */
@@ -95,13 +98,19 @@ public abstract class NacreRegistry implements AutoCloseable {
 
     /** Resets the connections of clients, and each new one until {@link #heal()}. Instances expire as usual. */
     public void cut() {
-        tellAll("cut");
+        beginFault("cut");
     }
 
-    /** Ends {@code hang}, {@code slow}, {@code cut} and {@link #HOLD}. What is down has no fault, and stays down. */
+    /** Answers every request with the error of a starting Nacos until {@link #heal()}. Connections stay open. */
+    public void fail() {
+        beginFault("fail");
+    }
+
+    /** Ends {@code hang}, {@code slow}, {@code cut}, {@code fail} and {@link #HOLD}. What is down stays down. */
     public void heal() {
         synchronized (lock) {
             if (!nodes().stream().allMatch(node -> node.runner.isDown())) {
+                recovery.callRoll();
                 tellAll("heal");
             }
         }
@@ -149,7 +158,7 @@ public abstract class NacreRegistry implements AutoCloseable {
         deregister(NacreName.of(service), instance);
     }
 
-    /** Removes the instance with this address and cluster. */
+    /** Removes the ephemeral instance with this address and cluster, or else the persistent one. */
     public void deregister(NacreName service, NacreInstance instance) {
         tellOne("deregister " + instance.addKey(service.as("service")));
         awaitAgreement(service, instance);
@@ -214,6 +223,24 @@ public abstract class NacreRegistry implements AutoCloseable {
         }, timeout));
     }
 
+    /** Waits up to a minute, see {@link #waitForRecovery(Duration)}. */
+    public List<String> waitForRecovery() {
+        return waitForRecovery(Waiting.LIMIT);
+    }
+
+    /**
+     * Waits until clients have brought back all that they had before the fault, and returns its description. That is
+     * their ephemeral instances, subscriptions and listeners, in the whole cluster. What a node has restored doesn't
+     * count. After the timeout, a {@link NacreException} names what is missing.
+     */
+    public List<String> waitForRecovery(Duration timeout) {
+        return Waiting.poll(() -> {
+            synchronized (lock) {
+                return recovery.check();
+            }
+        }, timeout);
+    }
+
     /** Returns the latest changes and starts, one in each line, or why they can't be read. It may be down. */
     public abstract String journal();
 
@@ -256,6 +283,13 @@ public abstract class NacreRegistry implements AutoCloseable {
         }
     }
 
+    private void beginFault(String line) {
+        synchronized (lock) {
+            recovery.noteFault();
+            tellAll(line);
+        }
+    }
+
     private Json tellOne(String line) {
         synchronized (lock) {
             return running().get(0).runner.tell(line);
@@ -263,7 +297,7 @@ public abstract class NacreRegistry implements AutoCloseable {
     }
 
     /** Returns the nodes that run. If none does, it returns one whose answer says why, at best one that has died. */
-    private List<Nacre> running() {
+    final List<Nacre> running() {
         List<Nacre> running = new ArrayList<>(nodes());
         running.removeIf(node -> !node.isRunning());
         if (running.isEmpty()) {

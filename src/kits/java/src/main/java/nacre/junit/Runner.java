@@ -9,8 +9,10 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.Properties;
+import java.util.function.Supplier;
 import nacre.junit.NacreRegistry.Hold;
 
 /**
@@ -18,7 +20,7 @@ import nacre.junit.NacreRegistry.Hold;
  * touches its process holds the lock of its {@link Nacre}.
  */
 final class Runner {
-    /** A kill and the report of a failed test don't wait longer for a node that is stuck. */
+    /** A fault and the report of a failed test don't wait longer for a node that is stuck. */
     private static final Duration FLUSH_LIMIT = Duration.ofSeconds(10);
     /** The program 0.3.0 has no verb {@code flush}, but writes its journal five times a second. */
     private static final int JOURNAL_DELAY_MS = 300;
@@ -228,21 +230,44 @@ final class Runner {
         return new NacreException("the node " + what + ":\n" + log());
     }
 
+    /** Returns the instances, subscriptions and listeners that clients keep up. */
+    List<Json> ties() {
+        return tell("ties").list("ties", Json.class);
+    }
+
+    /** Returns the ties of the clients, or null if the node should run but doesn't answer. */
+    List<Json> callRoll() {
+        if (isDown() || !knows("roll-call")) {
+            return Collections.emptyList();
+        }
+        String answer = despiteInterrupt(() -> process.ask("roll-call", FLUSH_LIMIT));
+        return answer == null || answer.isEmpty() ? null : Json.parse(answer).list("ties", Json.class);
+    }
+
     /** Has the journal written to disk, if the node runs and answers. */
     private void flush() {
-        // A test that its time limit has interrupted needs the journal most.
-        boolean wasInterrupted = Thread.interrupted();
-        try {
+        despiteInterrupt(() -> {
             if (isRunning() && knows("flush")) {
                 process.ask("flush", FLUSH_LIMIT);
             } else if (isRunning()) {
                 Waiting.pause(JOURNAL_DELAY_MS);
             }
+            return null;
+        });
+    }
+
+    /** A test that its time limit has interrupted still needs its kill and its journal. */
+    private static String despiteInterrupt(Supplier<String> wait) {
+        boolean wasInterrupted = Thread.interrupted();
+        try {
+            return wait.get();
         } catch (NacreException interrupted) {
             // A further interrupt ends the wait, but not the kill that may follow.
-        }
-        if (wasInterrupted) {
-            Thread.currentThread().interrupt();
+            return null;
+        } finally {
+            if (wasInterrupted) {
+                Thread.currentThread().interrupt();
+            }
         }
     }
 
