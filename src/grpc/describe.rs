@@ -55,8 +55,8 @@ impl Connections for Grpc {
     fn ties(&self) -> Vec<Tie> {
         let mut ties = Vec::new();
         for client in self.all_clients() {
-            // Connections to different members may come from the same port.
-            let name = format!("{} to {:x}", client.conn.peer(), self.app.commit.time().node());
+            // Each member numbers its connections by itself.
+            let name = format!("connection {} of process {}", client.number, std::process::id());
             let is_heard = client.is_heard.load(Relaxed);
             let tie = |subject| Tie { subject, client: name.clone(), is_connected: true, is_heard, is_outdated: false };
             // An instance counts once, however many connections hold it.

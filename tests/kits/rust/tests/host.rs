@@ -23,6 +23,7 @@ async fn a_node_restarts_under_nacos_sdk() -> Result<(), Box<dyn Error>> {
 
     let node = node.restart().await?;
     assert!(get(&node, LIST).await?.contains("127.0.0.2"));
+    assert!(get(&node, "/v1/journal?serviceName=orders").await?.contains("127.0.0.2"));
 
     let forgetful = Options::new(home.path()).port(node.address().port()).forget_instances(true);
     node.stop().await?;
