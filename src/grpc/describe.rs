@@ -55,7 +55,7 @@ impl Connections for Grpc {
     fn ties(&self) -> Vec<Tie> {
         let mut ties = Vec::new();
         for client in self.all_clients() {
-            // Each member numbers its connections by itself.
+            // The numbers of connections repeat among members, so the name includes the process.
             let name = format!("connection {} of process {}", client.number, std::process::id());
             let is_heard = client.is_heard.load(Relaxed);
             let tie = |subject| Tie { subject, client: name.clone(), is_connected: true, is_heard, is_outdated: false };

@@ -17,7 +17,7 @@ use crate::net::server::Server;
 
 /// The longest delay of `slow`, in ms.
 const MAX_DELAY_MS: u64 = 3_600_000;
-/// The time in which a node reads what has waited through a hang. That is no sign that a client is still there.
+/// After a hang, the roll call waits at least this long, so that queued requests don't count as signs of life.
 const LEAST_BACKLOG: Duration = Duration::from_millis(100);
 
 /// What the owner can ask for.

@@ -31,7 +31,7 @@ const OVERDUE_MS: u64 = 5_000;
 pub(crate) struct Roll {
     /// Their ties, by subject and [client](Tie::client).
     entries: Mutex<BTreeMap<(Subject, String), Entry>>,
-    /// The size of `entries` after the ended ones were last removed.
+    /// The size of `entries` after the ended ones were last removed. That happens again when it has doubled.
     kept: AtomicUsize,
 }
 
@@ -109,6 +109,7 @@ impl<'a> WaitingPoll<'a> {
         let ties: Vec<_> = keys.map(|key| (Subject::listener(key), client.clone())).collect();
         let mut entries = roll.entries.lock();
         for tie @ (subject, _) in &ties {
+            // This replaces the entry of `note_poll`, which would outlast a client that dies.
             entries.remove(&(subject.clone(), String::new()));
             entries.insert(tie.clone(), Entry::Poll);
         }
@@ -157,7 +158,8 @@ pub(crate) fn ties(app: &App) -> Vec<Tie> {
     ties
 }
 
-/// Adds the other instances that need a client. That may be about to reconnect, or have crashed just before the fault.
+/// Adds an unheard tie for each healthy instance of a client that has none yet. Such a client may be about to
+/// reconnect, or may have crashed just before the fault.
 fn add_unheard_instances(app: &App, ties: &mut Vec<Tie>) {
     let known: BTreeSet<_> = ties.iter().map(|tie| tie.subject.clone()).collect();
     for service in app.registry.services() {

@@ -81,7 +81,7 @@ fn register_numbered(
         instance = connected::registered(visible.registry, key, instance);
     } else if let Some(known) = known.filter(|_| revival.is_none()) {
         instance.healthy = known.healthy;
-        // No request can name this lifetime, and no heartbeats would follow its loss.
+        // An instance that a kit has registered gets no heartbeats, so it would expire if an update reset its lifetime.
         if key.ephemeral && known.is_marked() {
             instance.lifetime = Lifetime::Unlimited;
         }
