@@ -68,7 +68,8 @@ fn change(app: &App, admitted: &Admitted, command: Command) -> impl Future<Outpu
 }
 
 /// Like [`change`]. A removal or update of ephemeral instances is acknowledged when a `quorum` of the members has it.
-async fn change_for(quorum: Quorum, app: &App, admitted: &Admitted, command: Command) -> Result<Outcome> {
+async fn change_for(quorum: Quorum, app: &App, admitted: &Admitted, mut command: Command) -> Result<Outcome> {
+    owner::keep_lifetime(app, &mut command);
     if admitted.has_names_of_1x() {
         names::check_for_1x(app, &command)?;
     }

@@ -8,7 +8,6 @@ use super::{Resolved, Step, Visible, check_row, connected};
 use crate::error::{Error, Refusal, Result};
 use crate::model::command::{Address, MetadataChange, Outcome, Patch, Scope};
 use crate::model::fact::Stamp;
-use crate::model::lifetime::Lifetime;
 use crate::model::{Instance, InstanceKey, Metadata, Row, ServiceKey};
 use crate::registry::{Lookup, Registry, Service, check_cluster_name, check_storable_name, is_cluster_name};
 
@@ -81,10 +80,6 @@ fn register_numbered(
         instance = connected::registered(visible.registry, key, instance);
     } else if let Some(known) = known.filter(|_| revival.is_none()) {
         instance.healthy = known.healthy;
-        // An instance that a kit has registered gets no heartbeats, so it would expire if an update reset its lifetime.
-        if key.ephemeral && known.is_marked() {
-            instance.lifetime = Lifetime::Unlimited;
-        }
     }
     // Some clients register the same instance again and again. If nothing has changed, a node without peers doesn't
     // write the instance to disk again.
