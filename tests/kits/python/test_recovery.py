@@ -10,6 +10,7 @@ from http.client import HTTPConnection
 import pytest
 from calls import call, ports, register
 from pytest_nacre import Cluster, NacreError, Node, Registry
+from pytest_nacre._waiting import NotYet, poll
 
 pytestmark = pytest.mark.filterwarnings("error")
 
@@ -17,7 +18,15 @@ INSTANCE = "the instance 127.0.0.1:1 of orders"
 LISTENER = "a listener of orders.yaml"
 
 
+def check_current(node: Node) -> None:
+    status, text = call(node, "GET", "cs/configs", dataId="orders.yaml", group="DEFAULT_GROUP")
+    if status != 404:
+        raise NotYet(text)
+
+
 def listen(node: Node) -> closing[HTTPConnection]:
+    # A member refuses polls while a leader is being elected. A real client polls again, but this one polls only once.
+    poll(lambda: check_current(node), 60)
     connection = HTTPConnection(node.address)
     route = "/nacos/v1/cs/configs/listener?Listening-Configs=orders.yaml%02DEFAULT_GROUP%02%01"
     connection.request("POST", route, headers={"Long-Pulling-Timeout": "60000"})
