@@ -13,14 +13,15 @@
 //! On a member, `forwarding` decides which node handles a request, `age` refuses a change that has waited through a
 //! pause, and `unrepeated` waits for the peers.
 //!
-//! `answered` counts and logs every request after its answer. `incidents`, `misses` and `notifications` are tasks that work with the
-//! journal. `owner` has the use cases of the test that owns a node.
+//! `answered` counts and logs every request after its answer. `incidents` and `misses` have the requests about
+//! alarms. `owner` has the use cases of the test that owns a node.
 //!
 //! This module imports neither `http` nor `grpc`.
 
 pub(crate) mod accounts;
 pub(crate) mod admit;
 pub(crate) mod age;
+mod alarms;
 pub(crate) mod answered;
 pub mod app;
 pub(crate) mod backups;
@@ -39,7 +40,6 @@ pub(crate) mod members;
 pub(crate) mod misses;
 mod names;
 pub(crate) mod namespaces;
-pub(crate) mod notifications;
 pub(crate) mod owner;
 pub mod records;
 pub(crate) mod room;

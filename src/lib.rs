@@ -81,7 +81,7 @@
 ///                                                                                Change -> health: timers for beats
 ///                                                                                       -> push -> subscribers, listeners
 ///                                                                                       -> cluster -> other nodes
-///                                                                                       -> journal -> incidents, notifications
+///                                                                                       -> journal -> alarms
 ///  beat:       api -> registry (one atomic operation, never the disk)
 ///  connected:  grpc -> api -> registry (a beat every 5 s for each instance of an open connection)
 ///  subscribe:  api -> push -> answer
@@ -148,6 +148,7 @@
 /// | [`cluster`] | Distro: the members, the owner of each service, and the replication of ephemeral instances |
 /// | [`consensus`] | the replication of persistent instances, configurations, settings and users with Raft |
 /// | [`journal`] | what has happened: entries, and the past lists of services, in SQLite |
+/// | [`alarms`] | finds incidents of services, troubles of the node and misses of clients, and has them reported |
 /// | [`backup`] | writes, verifies and rotates the backups of a running node |
 /// | [`webhook`] | sends a notification to a chat or to any other receiver |
 /// | [`wire`] | translates between Nacos' text formats and the types in `model` |
@@ -194,6 +195,7 @@
 /// in `src/guide/spec/`, and a number after the name is that of a section.
 mod map {}
 
+mod alarms;
 #[cfg_attr(not(internals), doc(hidden))]
 pub mod api;
 #[cfg_attr(not(internals), doc(hidden))]

@@ -37,7 +37,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize};
 use tokio::sync::Mutex;
 
 use super::current::Standing;
-use super::misses::{self, Asker};
+use super::misses::Asker;
 use super::{Admitted, App};
 use crate::auth::access::{Access, Action, Names};
 use crate::error::{Error, Result};
@@ -151,7 +151,7 @@ pub(crate) fn read(
             table.visible(key, || Reader::with_tag(reader().address, tag)).filter(|one| one.content.variant().is_some())
         }
     })
-    .inspect(|found| misses::note_read(app, admitted, key, asker, found.is_some()))
+    .inspect(|found| app.state().alarms.misses.note_read(key, asker, admitted.user(), found.is_some()))
 }
 
 /// Returns the same as [`read`] without a tag if the node is current, and that wouldn't fail or find nothing.
@@ -164,7 +164,7 @@ pub(crate) fn read_at_once(
 ) -> Option<Arc<Configuration>> {
     let is_at_once = admitted.standing() == Standing::Current && may(app, admitted, Action::Read, key);
     let found = is_at_once.then(|| app.registry.configurations().visible(key, reader))?;
-    found.inspect(|_| misses::note_read(app, admitted, key, Asker { address, app: "" }, true))
+    found.inspect(|_| app.state().alarms.misses.note_read(key, Asker { address, app: "" }, admitted.user(), true))
 }
 
 /// Returns the current text of a key, whatever variants it has.

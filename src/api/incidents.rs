@@ -1,115 +1,16 @@
-//! Notices when a service needs an operator, because it is down, unstable or reduced.
-//!
-//! ```text
-//!  commit -> setbacks -> board: look -> the sights of all members -> board: compare -> suspects -> journal
-//! ```
-//!
-//! The `board` has all rules, and this file gives it the time, the peers and the journal. Its state is kept in memos of
-//! the journal, so it outlasts a restart. The form *down* is an *outage*, and has that kind in the journal.
-//!
-//! Each member decides for itself, but first asks the others what they see: they may have the subscribers, or know that
-//! the process has died. Members adopt each other's outages and dismissals, so all have the same entries for them.
-//! A member is *settled* when it has been in touch with most others for 30 s. Until then it begins no incident, and the
-//! settled members know better what has happened.
+//! The use cases of incidents. Their rules are in `alarms::incidents`.
 
-mod board;
-mod failures;
 pub(crate) mod metrics;
-mod series;
-mod shortfall;
-mod suspects;
-#[cfg(test)]
-mod tests;
-mod troubles;
-mod watch;
 
 use std::cmp::Reverse;
-use std::collections::HashMap;
-use std::fmt;
-use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
-use std::sync::atomic::Ordering::Relaxed;
-use std::time::{Duration, Instant};
 
-use parking_lot::Mutex;
-
-use super::fitness::Trouble;
 use super::journal::may_see;
-use super::survey::{self, Question};
-use super::{Admitted, App, misses};
+use super::{Admitted, App};
+use crate::alarms::incidents::{self, all};
+pub(crate) use crate::alarms::incidents::{Form, Incident};
 use crate::auth::access::{Names, READ, READ_NAMESPACE};
-use crate::commit::date_ms;
-use crate::error::{Error, Result, one_line};
-use crate::journal::Journal;
-use crate::model::address::ip_of;
-use crate::model::journal::{Suspect, Why};
-use crate::model::member::State;
-use crate::model::{ServiceKey, is_app_name};
-use crate::os::task::spawn_blocking;
-use board::{Board, News, Now, TOPICS};
-pub(crate) use watch::Sight;
-use watch::{Phase, Subscribers};
-
-const TICK: Duration = Duration::from_millis(500);
-/// Members compare their boards once in this many ticks, and also whenever an outage is due.
-const COMPARE_TICKS: u64 = 4;
-/// Subscribers are named for at most this many services, because each service needs a search of all subscribers.
-const NAMED_SERVICES: usize = 20;
-
-/// The incidents of a node.
-#[derive(Default)]
-pub(crate) struct Incidents {
-    board: Mutex<Board>,
-    is_settled: AtomicBool,
-}
-
-/// What is wrong with a service.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Form {
-    /// It has no usable instance. That becomes an outage if it lasts.
-    Down { is_outage: bool },
-    /// Its instances crash again and again, or its subscribers lose the last one again and again.
-    Unstable { times: usize, has_crashed: bool },
-    /// It has too few instances. `size` is its stated minimum, or what it had before half of them crashed.
-    Reduced { usable: usize, size: usize, is_stated: bool },
-}
-
-impl fmt::Display for Form {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Down { .. } => write!(f, "down"),
-            Self::Unstable { times, has_crashed: true } => write!(f, "unstable with {times} crashes"),
-            Self::Unstable { times, .. } => write!(f, "unstable with {times} losses of its only usable instance"),
-            Self::Reduced { usable, size, is_stated: true } => {
-                write!(f, "reduced to {usable} of {size} needed instances")
-            }
-            Self::Reduced { usable, size, .. } => write!(f, "reduced from {size} instances to {usable}"),
-        }
-    }
-}
-
-/// A service that is in trouble at present.
-pub(crate) struct Incident {
-    pub(crate) service: ServiceKey,
-    pub(crate) form: Form,
-    /// When it began, in Unix ms.
-    pub(crate) since_ms: u64,
-    /// The instance that has failed then, and why. A service can be below its minimum without one.
-    pub(crate) ended: Option<(String, Why)>,
-    pub(crate) subscribers: Subscribers,
-    pub(crate) suspects: Vec<Suspect>,
-}
-
-/// Whether this member misses the clients of most others, so that their instances expire here although they live.
-fn is_apart(app: &App) -> bool {
-    let (members, trouble) = (app.members.all(), app.unfit().map(|unfit| unfit.trouble));
-    matches!(trouble, Some(Trouble::CutOff | Trouble::Refused | Trouble::Unreached))
-        || members.iter().filter(|member| member.state != State::Up).count() * 2 > members.len()
-}
-
-fn all(app: &App) -> Vec<Incident> {
-    app.state().incidents.board.lock().incidents(&app.registry, date_ms())
-}
+use crate::error::Result;
+use crate::model::ServiceKey;
 
 /// Returns the incidents that the caller may see, and the outages that are about to begin. Services for which somebody
 /// waits come first, then those that are down, and then the latest.
@@ -129,126 +30,8 @@ pub(crate) fn current(app: &App, admitted: &Admitted) -> Vec<Incident> {
     incidents
 }
 
-/// Ends the incident of a service although it is not well. The other members follow within seconds.
+/// Ends the incident of a service in the name of the caller.
 pub(crate) fn dismiss(app: &App, admitted: &Admitted, key: &ServiceKey) -> Result<()> {
-    let (journal, mut board) = (app.journal()?, app.state().incidents.board.lock());
-    let author = admitted.author(app);
-    let (user, address) = (admitted.user().map(|user| user.to_string()), author.map(|by| by.address.to_string()));
-    let news = board.dismiss(key, &Phase::Dismissed { at_ms: date_ms(), user, address });
-    publish(journal, &board, news.ok_or_else(|| Error::Input(format!("{} has no outage", key.name)))?);
-    Ok(())
-}
-
-/// Says what this node sees of the given services, and of those that have an incident here.
-pub(super) fn sights(app: &App, keys: &[ServiceKey]) -> Vec<Sight> {
-    let incidents = &app.state().incidents;
-    let mut sights = incidents.board.lock().sights(&app.registry, keys, incidents.is_settled.load(Relaxed));
-    let (counts, mut named): (HashMap<ServiceKey, usize>, _) = (app.push.counts().into_iter().collect(), 0);
-    for Sight { service: key, subscribers, waiting, watch, series, listened, .. } in &mut sights {
-        *subscribers = counts.get(key).copied().unwrap_or_default();
-        named += usize::from(*subscribers > 0);
-        if *subscribers > 0 && named <= NAMED_SERVICES {
-            let all = app.push.subscribers(&key.namespace, key.group(), key.plain_name()).into_iter();
-            waiting.extend(
-                all.filter(|one| one.service == *key.name)
-                    .take(watch::NAMED_SUBSCRIBERS)
-                    .map(|one| if is_app_name(&one.app) { format!("{:.60} ({})", one.app, one.ip) } else { one.ip }),
-            );
-        }
-        let crashed = series.iter().flat_map(|series| series.failures().chain(series.first()));
-        let lost = crashed.map(|crash| &crash.instance).chain(watch.iter().map(|watch| &watch.loss.instance));
-        let addresses = lost.filter_map(|instance| ip_of(instance.rsplit_once(':')?.0));
-        listened.extend(addresses.flat_map(|address| app.push.listeners().changed_keys_at(address.to_canonical())));
-    }
-    sights
-}
-
-/// Reads the memos. It also lets the listeners that come back after the start count for the latest publications.
-async fn restore(app: &App, journal: &Journal) -> troubles::Troubles {
-    let (stored, open, changes) = journal
-        .ask_until_answered(|database| {
-            let [watches, series] = TOPICS.map(|topic| database.memos(topic));
-            let changes = database.deliberate_changes(date_ms().saturating_sub(suspects::SPAN_MS)).unwrap_or_default();
-            Ok(([watches?, series?], database.memos(troubles::TOPIC)?, changes))
-        })
-        .await;
-    *app.state().incidents.board.lock() = Board::restored(app.state().journal_settings.clone(), &app.registry, stored);
-    for key in changes.iter().rev().filter_map(|change| change.subject.configuration()) {
-        app.push.listeners().note_audience(&key);
-    }
-    troubles::Troubles::new(open)
-}
-
-/// Watches for incidents, and for troubles of the node, until it stops.
-pub(crate) async fn run(app: Arc<App>) {
-    let Ok(journal) = app.journal() else { return };
-    let (mut troubles, grace_ms) = (restore(&app, journal).await, app.state().journal_settings.outage_ms);
-    let (mut apart_ms, mut last_date) = (app.clock.now_ms(), (date_ms(), Instant::now()));
-    let incidents = &app.state().incidents;
-    for tick in 0_u64.. {
-        tokio::time::sleep(TICK).await;
-        let is_apart = is_apart(&app);
-        if is_apart {
-            apart_ms = app.clock.now_ms();
-        }
-        // After a start or a separation, clients get the same time to come back.
-        let now = Now { ms: date_ms(), is_settled: app.clock.now_ms() >= apart_ms + grace_ms, is_apart };
-        discount_jump(&app, std::mem::replace(&mut last_date, (now.ms, Instant::now())), now.ms);
-        incidents.board.lock().mutes.clone_from(&app.state().notifications.settings.read().mutes);
-        let was_settled = incidents.is_settled.swap(now.is_settled, Relaxed);
-        let (looking, wants_all) = (app.clone(), tick % COMPARE_TICKS == 0 || now.is_settled != was_settled);
-        let look = move || look(&looking, now, wants_all).unwrap_or_default();
-        // An idle node keeps no thread for this.
-        let is_idle = !journal.may_have_setbacks() && incidents.board.lock().is_empty();
-        let keys = if is_idle { Vec::new() } else { spawn_blocking(look).await.unwrap_or_default() };
-        if !keys.is_empty() || (wants_all && !was_settled && app.is_member()) {
-            let (replies, app) = (survey::ask_peers(&app, Question::Outages(keys)).await, app.clone());
-            // A panic has been logged, and the next tick tries again.
-            let _ = spawn_blocking(move || compare(&app, replies.join(&app).sights, now)).await;
-        }
-        if tick % (suspects::SPAN_MS / TICK.as_millis() as u64) == 0 {
-            app.push.listeners().age_audience();
-        }
-        troubles.look(&app, journal, grace_ms);
-    }
-}
-
-/// Tells the board if the date has jumped since its last reading.
-fn discount_jump(app: &App, (last_ms, read): (u64, Instant), now_ms: u64) {
-    let jump_ms = now_ms.wrapping_sub(last_ms + read.elapsed().as_millis() as u64).cast_signed();
-    if Duration::from_millis(jump_ms.unsigned_abs()) > TICK {
-        app.state().incidents.board.lock().shift(jump_ms);
-    }
-}
-
-/// Returns the services that have to be compared with the other members.
-fn look(app: &App, now: Now, wants_all: bool) -> Result<Vec<ServiceKey>> {
-    let journal = app.journal()?;
-    let (setbacks, mut board) = (journal.take_setbacks(), app.state().incidents.board.lock());
-    let news = board.look(&app.registry, setbacks, now);
-    // A milder form may follow an outage, and then belongs into the same message.
-    let keys = board.to_compare(now, wants_all || !news.entries.is_empty());
-    publish(journal, &board, news);
-    Ok(keys)
-}
-
-fn compare(app: &App, sights: Vec<Sight>, now: Now) -> Result<()> {
-    let (journal, board) = (app.journal()?, &app.state().incidents.board);
-    let mut news = board.lock().compare(&app.registry, sights, now);
-    let from_ms = board.lock().suspects_from_ms(&news);
-    // The journal may take seconds, so the board isn't locked meanwhile. An alarm without suspects beats none.
-    let changes = from_ms.and_then(|ms| journal.read(move |database| database.deliberate_changes(ms)).ok());
-    misses::explain_outages(app, &mut news.entries);
-    let mut board = board.lock();
-    board.name_suspects(&mut news, &changes.unwrap_or_default());
-    publish(journal, &board, news);
-    Ok(())
-}
-
-fn publish(journal: &Journal, board: &Board, news: News) {
-    for entry in &news.entries {
-        tracing::warn!("{}", one_line(&entry.to_string()));
-    }
-    let memos = board.memos(&news);
-    journal.record(news.entries, memos);
+    let address = admitted.author(app).map(|by| by.address.to_string());
+    incidents::dismiss(app, key, admitted.user().map(|user| user.to_string()), address)
 }

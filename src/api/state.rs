@@ -12,13 +12,11 @@ use super::backups::Backups;
 use super::configurations;
 use super::current::Rounds;
 use super::fitness::Unfit;
-use super::incidents::Incidents;
-use super::misses::Misses;
-use super::notifications::Notifications;
 use super::owner::recovery::Roll;
 use super::room::{Disks, GivenWay};
 use super::survey::MAX_SURVEYS;
 use super::survey::clients::Connections;
+use crate::alarms::Alarms;
 use crate::journal::Journal;
 use crate::model::fault::Faults;
 use crate::net::work_queue::{WorkQueue, spare_threads};
@@ -56,9 +54,7 @@ pub(crate) struct NodeState {
     /// This stays empty in an `App` that another program has built.
     pub(super) journal: OnceLock<Journal>,
     pub(crate) journal_settings: JournalSettings,
-    pub(super) incidents: Incidents,
-    pub(super) misses: Misses,
-    pub(crate) notifications: Notifications,
+    pub(crate) alarms: Alarms,
     pub(crate) backups: Backups,
     pub(crate) faults: Arc<Faults>,
     /// This stays empty on a node without an owner.
@@ -73,8 +69,8 @@ impl NodeState {
     }
 
     pub(crate) fn new(config: &Config, added: Option<&AddedSettings>) -> Arc<Self> {
-        let notifications = Notifications::default();
-        *notifications.settings.write() = added.map(|added| added.notify.clone()).unwrap_or_default();
+        let alarms = Alarms::default();
+        *alarms.notifications.settings.write() = added.map(|added| added.notify.clone()).unwrap_or_default();
         Arc::new(Self {
             store_settings: config.store.clone(),
             queue_len: config.commit.queue_len,
@@ -98,9 +94,7 @@ impl NodeState {
             ),
             journal: OnceLock::new(),
             journal_settings: added.map(|added| added.journal.clone()).unwrap_or_default(),
-            incidents: Incidents::default(),
-            misses: Misses::default(),
-            notifications,
+            alarms,
             backups: Backups::new(config.data_dir.clone()),
             faults: Arc::default(),
             roll: OnceLock::new(),

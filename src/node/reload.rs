@@ -119,7 +119,7 @@ impl Reload {
         let http = &new.http;
         self.app.live.set(http.cors_allow_origins.clone(), http.max_body_bytes, http.max_peer_body_bytes);
         self.app.push.set_allow_client_ip(new.push_allow_client_ip.clone());
-        *self.app.state().notifications.settings.write() = new.added.notify.clone();
+        *self.app.state().alarms.notifications.settings.write() = new.added.notify.clone();
         self.server.set_limits(listener::limits(&new));
         self.grpc_server.set_limits(grpc::limits(&new));
         self.config.take_live(new)?;

@@ -13,7 +13,8 @@ use super::grpc::{self, GrpcServer};
 use super::lookup::{self, MemberLookup};
 use super::reload::{Reload, Reloader};
 use super::{Controls, Parts, accounts, backups, consensus, downtime, late_list, listener, restore, token_keys};
-use crate::api::{App, SwitchLookup, age, configurations, fitness, incidents, misses, notifications, room};
+use crate::alarms;
+use crate::api::{App, SwitchLookup, age, configurations, fitness, incidents, room};
 use crate::error::{Error, Result};
 use crate::http::actuator::MetricsServer;
 use crate::http::router::Router;
@@ -142,9 +143,9 @@ fn start_tasks(config: &Parsed, app: &Arc<App>) -> Result<()> {
     age::start(app)?;
     tokio::spawn(erased(configurations::prune::run(app.clone(), restore::data_dir(config))));
     tokio::spawn(erased(downtime::judge(app.clone(), config.restore.max_downtime_ms)));
-    tokio::spawn(erased(incidents::run(app.clone())));
-    tokio::spawn(erased(misses::run(app.clone())));
-    tokio::spawn(erased(notifications::run(app.clone())));
+    tokio::spawn(erased(alarms::incidents::run(app.clone())));
+    tokio::spawn(erased(alarms::misses::run(app.clone())));
+    tokio::spawn(erased(alarms::notifications::run(app.clone())));
     app.console.restart.serve(restore::wall_now_ms());
     if let Some(cluster) = &app.cluster {
         cluster.serve();

@@ -74,7 +74,7 @@ pub(crate) fn page(app: &App, admitted: Option<&Admitted>) -> String {
 }
 
 fn show_journal(app: &App, page: &mut Page) {
-    let (journal, notifications) = (journal::condition(app), &app.state().notifications);
+    let (journal, notifications) = (journal::condition(app), &app.state().alarms.notifications);
     page.gauge("nacre_journal_bytes", "Size of the journal.").count(&[], journal.bytes);
     page.gauge("nacre_journal_limit_bytes", "The journal's size limit in force.").count(&[], journal.limit_bytes);
     page.gauge("nacre_journal_healthy", "Whether the journal can be written.")

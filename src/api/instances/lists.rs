@@ -8,7 +8,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::meant::{Choice, Place, Search, key_at, listed, meant};
-use crate::api::misses::{self, Asker};
+use crate::api::misses::Asker;
 use crate::api::{Admitted, App};
 use crate::error::Result;
 use crate::model::{Instance, ServiceKey};
@@ -52,7 +52,7 @@ pub(crate) fn wanted<'a>(
 ) -> Option<Arc<Service>> {
     let found = app.registry.service(namespace, name);
     if found.as_ref().is_none_or(|service| service.is_empty()) {
-        misses::note_service(app, admitted, &ServiceKey::new(namespace, name), asker());
+        app.state().alarms.misses.note_service(&ServiceKey::new(namespace, name), asker(), admitted.user());
     }
     found
 }

@@ -6,12 +6,12 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::clients::{self, Connection, Visible};
+use crate::alarms::incidents::{self, Sight};
+use crate::alarms::notifications::{Progress, Token};
 use crate::api::App;
 use crate::api::balance::Load;
 use crate::api::clients::Wanted;
 use crate::api::configurations::listen::{self, Listening};
-use crate::api::incidents::{self, Sight};
-use crate::api::notifications::{Progress, Token};
 use crate::model::check::FailedCheck;
 use crate::model::client::{Client, ClientId};
 use crate::model::configuration::Key;
@@ -93,7 +93,7 @@ impl Question {
             Self::WantedClients(wanted) => report.wanted_clients = wanted.on_this_node(app).into_iter().collect(),
             Self::Load => report.load = Some(Load::of(app)),
             Self::Outages(keys) => report.sights = incidents::sights(app, keys),
-            Self::Deliveries(tokens) => report.deliveries = app.state().notifications.progress(tokens),
+            Self::Deliveries(tokens) => report.deliveries = app.state().alarms.notifications.progress(tokens),
             Self::Listeners(key) => report.listeners = listen::describe(app, Some(key), None),
             Self::ListenersOfAll(keys) => {
                 report.listeners = keys.iter().flat_map(|key| listen::describe(app, Some(key), None)).collect();

@@ -20,8 +20,7 @@ use std::time::Duration;
 use parking_lot::{Mutex, RwLock};
 use serde::{Deserialize, Serialize};
 
-use super::App;
-use super::survey::{self, Question};
+use super::Node;
 use crate::commit::date_ms;
 use crate::error::Result;
 use crate::journal::{Filter, Journal, MAX_PAGE, Memo, Visible};
@@ -49,15 +48,15 @@ const LOOK_BACK: i64 = 1_000;
 pub(crate) struct Notifications {
     pub(crate) settings: RwLock<NotifySettings>,
     outbox: Mutex<Outbox>,
-    pub(super) delivered: AtomicU64,
-    pub(super) failed: AtomicU64,
+    pub(crate) delivered: AtomicU64,
+    pub(crate) failed: AtomicU64,
     /// Why the last attempt has failed.
     failure: Mutex<Option<String>>,
     unmatched: Mutex<Vec<Unmatched>>,
 }
 
 impl Notifications {
-    pub(super) fn waiting(&self) -> u64 {
+    pub(crate) fn waiting(&self) -> u64 {
         self.outbox.lock().len() as u64
     }
 
@@ -70,7 +69,7 @@ impl Notifications {
     }
 
     /// Says how far this member has come with each of the entries that another one asks about.
-    pub(super) fn progress(&self, tokens: &[Token]) -> Vec<Progress> {
+    pub(crate) fn progress(&self, tokens: &[Token]) -> Vec<Progress> {
         self.outbox.lock().progress(tokens)
     }
 }
@@ -83,8 +82,8 @@ struct Cursor {
     since_ms: u64,
 }
 
-struct Sender<'a> {
-    app: &'a Arc<App>,
+struct Sender<'a, N> {
+    node: &'a N,
     journal: &'a Journal,
     shared: &'a Notifications,
     /// How far the journal has been read. It is `None` while notifications are off.
@@ -93,21 +92,21 @@ struct Sender<'a> {
 }
 
 /// Sends notifications until the node stops.
-pub(crate) async fn run(app: Arc<App>) {
-    let Ok(journal) = app.journal() else { return };
+pub(crate) async fn run(node: Arc<impl Node>) {
+    let Ok(journal) = node.journal() else { return };
     let (stored, delivered) =
         journal.ask_until_answered(|database| Ok((database.memo(TOPIC, "cursor")?, database.memos(DELIVERED)?))).await;
-    let (shared, stored) = (&app.state().notifications, stored.and_then(|json| serde_json::from_str(&json).ok()));
+    let (shared, stored) = (&node.alarms().notifications, stored.and_then(|json| serde_json::from_str(&json).ok()));
     shared.outbox.lock().remember(delivered.iter().filter_map(|(json, _)| serde_json::from_str(json).ok()));
-    let mut sender = Sender { app: &app, journal, shared, read: stored, stored };
-    let (mut off_ms, mut last) = (app.console.restart.started_ms, NotifySettings::default());
+    let mut sender = Sender { node: &*node, journal, shared, read: stored, stored };
+    let (mut off_ms, mut last) = (node.started_ms(), NotifySettings::default());
     for tick in 0_u64.. {
         let settings = shared.settings.read().clone();
         if std::mem::replace(&mut last, settings.clone()) != settings {
             shared.outbox.lock().forget_failures();
         }
         if tick % MATCH_TICKS == 0 {
-            unmatched::check(&app, &settings);
+            unmatched::check(&*node, &settings);
         }
         if settings.url.is_empty() {
             (sender.read, off_ms, *shared.failure.lock()) = (None, date_ms(), None);
@@ -137,7 +136,7 @@ fn keep_chosen(entries: &mut Vec<Entry>, namespaces: &[String], labels: &Labels)
     }
 }
 
-impl Sender<'_> {
+impl<N: Node> Sender<'_, N> {
     /// Moves new entries from the journal to the outbox.
     async fn read_on(&mut self, settings: &NotifySettings, off_ms: u64) -> Result<()> {
         let last_id = self.journal.condition().last_id;
@@ -148,8 +147,8 @@ impl Sender<'_> {
             let filter = Filter { kinds: settings.kinds.clone(), after, from_ms, size: MAX_PAGE, ..Filter::default() };
             let visible: Visible = Box::new(|_| true);
             let mut page = self.journal.ask(move |database| database.page(&filter, &visible)).await?;
-            keep_chosen(&mut page.entries, &settings.namespaces, &self.app.registry.settings().labels());
-            self.shared.outbox.lock().add(page.entries, self.app.clock.now_ms());
+            keep_chosen(&mut page.entries, &settings.namespaces, &self.node.registry().settings().labels());
+            self.shared.outbox.lock().add(page.entries, self.node.awake_ms());
             cursor.id = page.last;
             if page.last >= last_id {
                 break;
@@ -160,10 +159,10 @@ impl Sender<'_> {
 
     /// Sends one message, if one is due and no other member sends it.
     async fn deliver(&mut self, settings: NotifySettings) {
-        let (app, shared) = (self.app, self.shared);
-        let Some(tokens) = shared.outbox.lock().due(app.clock.now_ms()) else { return };
-        let replies = survey::ask_peers(app, Question::Deliveries(tokens)).await;
-        let (peers, own) = (replies.deliveries(), app.members.own().address());
+        let (node, shared) = (self.node, self.shared);
+        let Some(tokens) = shared.outbox.lock().due(node.awake_ms()) else { return };
+        let peers = node.ask_progress(tokens).await;
+        let own = node.address();
         let peers: Vec<_> = peers.into_iter().map(|(address, progress)| (*address < *own, progress)).collect();
         let entries = shared.outbox.lock().claim(&peers);
         if entries.is_empty() {
@@ -171,11 +170,11 @@ impl Sender<'_> {
             return;
         }
         let telling = shared.outbox.lock().telling();
-        let notification = Notification { node: own, entries, telling, labels: app.registry.settings().labels() };
+        let notification = Notification { node: own, entries, telling, labels: node.registry().settings().labels() };
         let sent = spawn_blocking(move || webhook::send(&settings, &notification)).await;
         let stopping = |_| Err(Failure { reason: "the node is stopping".into(), obstacle: Obstacle::Receiver });
         let failure = sent.unwrap_or_else(stopping).err();
-        let is_done = shared.outbox.lock().finish(failure.as_ref().map(|one| one.obstacle), app.clock.now_ms());
+        let is_done = shared.outbox.lock().finish(failure.as_ref().map(|one| one.obstacle), node.awake_ms());
         if let Some(Failure { reason, .. }) = &failure {
             let next = if is_done { "a notice has taken its place" } else { "will be sent again" };
             tracing::warn!("a notification could not be delivered, and {next}: {reason}");

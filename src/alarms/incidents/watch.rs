@@ -256,7 +256,7 @@ impl Watch {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::incidents::tests::sight;
+    use crate::alarms::incidents::tests::sight;
     use crate::model::journal::Crash;
 
     fn watch(at_ms: u64, cause: Why, phase: Phase) -> Watch {

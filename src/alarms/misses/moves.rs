@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use super::{DAY_MS, KEPT_MS};
-use crate::api::App;
+use crate::alarms::Node;
 use crate::error::Result;
 use crate::model::address::with_port;
 use crate::model::journal::{Action, Entry, Kind, Subject};
@@ -18,15 +18,15 @@ const OVERLAP_MS: u64 = 60_000;
 const TOGETHER_MS: u64 = 3_000;
 
 /// Returns the latest entries about the instances of a service, the newest first.
-pub(super) fn past(app: &App, service: &Subject) -> Result<Vec<Entry>> {
+pub(super) fn past(node: &impl Node, service: &Subject) -> Result<Vec<Entry>> {
     let instances = Subject { kind: Kind::Instance, ..service.clone() };
-    app.journal()?.read(move |database| database.latest_about(&instances))
+    node.journal()?.read(move |database| database.latest_about(&instances))
 }
 
 /// Returns the one of the `near` services to which the provider with the past `old` has moved.
-pub(super) fn destination<'n>(app: &App, old: &[Entry], near: &[&'n Subject]) -> Result<Option<&'n Subject>> {
+pub(super) fn destination<'n>(node: &impl Node, old: &[Entry], near: &[&'n Subject]) -> Result<Option<&'n Subject>> {
     for found in near {
-        if is_move(old, &past(app, found)?, &addresses(&app.registry, found)) {
+        if is_move(old, &past(node, found)?, &addresses(node.registry(), found)) {
             return Ok(Some(found));
         }
     }

@@ -1,6 +1,6 @@
 //! Warns of namespaces in the settings that don't exist, because a typo or a new name would silence all alarms.
 
-use crate::api::{App, namespaces};
+use crate::alarms::Node;
 use crate::error::one_line;
 use crate::model::pattern;
 use crate::settings::NotifySettings;
@@ -13,21 +13,21 @@ pub(crate) struct Unmatched {
 }
 
 /// Compares the settings with the namespaces, and logs what has become unmatched since the last time.
-pub(super) fn check(app: &App, settings: &NotifySettings) {
-    let found = find(app, settings);
-    let known = std::mem::replace(&mut *app.state().notifications.unmatched.lock(), found.clone());
+pub(super) fn check(node: &impl Node, settings: &NotifySettings) {
+    let found = find(node, settings);
+    let known = std::mem::replace(&mut *node.alarms().notifications.unmatched.lock(), found.clone());
     for Unmatched { property, namespace } in found.iter().filter(|one| !known.contains(one)) {
         tracing::warn!("{property} names {}, but no namespace has this name or id at present", one_line(namespace));
     }
 }
 
-fn find(app: &App, settings: &NotifySettings) -> Vec<Unmatched> {
+fn find(node: &impl Node, settings: &NotifySettings) -> Vec<Unmatched> {
     if settings.namespaces.is_empty() && settings.mutes.namespaces().next().is_none() {
         return Vec::new();
     }
-    let labels = app.registry.settings().labels();
-    let with_services = app.registry.namespaces();
-    let with_configurations = namespaces::with_configurations(app);
+    let labels = node.registry().settings().labels();
+    let with_services = node.registry().namespaces();
+    let with_configurations = node.registry().configurations().counts();
     let mut existing: Vec<&str> = labels.ids().flat_map(|id| labels.spellings(id)).collect();
     existing.extend(with_services.iter().map(|namespace| &**namespace.name()));
     existing.extend(with_configurations.keys().map(|id| &**id));

@@ -1,0 +1,122 @@
+//! Shows this node to the module `alarms`: its parts, its peers, and the conditions that are troubles.
+
+use std::sync::Arc;
+
+use super::fitness::Trouble;
+use super::survey::{self, Question};
+use super::{App, backups};
+use crate::alarms::incidents::Sight;
+use crate::alarms::notifications::{Progress, Token};
+use crate::alarms::troubles::Finding;
+use crate::alarms::{Alarms, Node};
+use crate::commit::clock_error_s;
+use crate::error::Result;
+use crate::journal::Journal;
+use crate::model::ServiceKey;
+use crate::model::member::State;
+use crate::os::task::spawn_blocking;
+use crate::push::Push;
+use crate::registry::Registry;
+use crate::settings::JournalSettings;
+use crate::store::budget::{Fullness, NO_COMPACTION, with_advice};
+
+/// The texts are a trouble when they take this share of the quota, in percent.
+const QUOTA_PERCENT: usize = 90;
+
+/// Returns what is wrong at present, if anything.
+type Condition = fn(&App) -> Option<String>;
+
+/// The name of each trouble, how many times as long as an outage it has to last, and its condition.
+const TROUBLES: [(&str, u64, Condition); 8] = [
+    ("unfit", 1, |app| {
+        Some(of_node(app, &app.unfit().map(|unfit| unfit.trouble.to_string()).or(app.cluster_trouble())?))
+    }),
+    ("leader", 1, |app| (!app.consensus.as_ref()?.has_leader()).then(|| "the cluster has no leader".to_owned())),
+    ("member", 10, down),
+    ("clock", 1, wrong_clock),
+    ("disk", 0, |app| {
+        (app.commit.budget().fullness() != Fullness::Fits).then(|| of_node(app, &with_advice(NO_COMPACTION)))
+    }),
+    ("backup", 0, |app| Some(of_node(app, &backups::timer(app)?.trouble()?))),
+    ("quota", 1, |app| {
+        let is_tight = app.registry.configurations().usage().text_bytes() > app.quota().bytes / 100 * QUOTA_PERCENT;
+        is_tight.then(|| format!("the configurations take more than {QUOTA_PERCENT} % of their quota"))
+    }),
+    ("doubt", 1, |app| {
+        app.registry.configurations().doubt_us().map(|_| "configurations may have been lost".to_owned())
+    }),
+];
+
+fn of_node(app: &App, text: &str) -> String {
+    format!("{}: {text}", app.members.own().address())
+}
+
+fn wrong_clock(app: &App) -> Option<String> {
+    let error_s = clock_error_s()?;
+    let (seconds, direction) = (error_s.unsigned_abs(), if error_s > 0 { "ahead of" } else { "behind" });
+    Some(of_node(app, &format!("the clock is {seconds} s {direction} most members, so this one uses their dates")))
+}
+
+fn down(app: &App) -> Option<String> {
+    let down: Vec<_> =
+        app.members.others().iter().filter(|peer| peer.state == State::Down).map(|peer| peer.address()).collect();
+    (!down.is_empty()).then(|| format!("no answer from {}", down.join(", ")))
+}
+
+impl Node for App {
+    fn alarms(&self) -> &Alarms {
+        &self.state().alarms
+    }
+
+    fn rules(&self) -> &JournalSettings {
+        &self.state().journal_settings
+    }
+
+    fn registry(&self) -> &Registry {
+        &self.registry
+    }
+
+    fn push(&self) -> &Push {
+        &self.push
+    }
+
+    fn journal(&self) -> Result<&Journal> {
+        App::journal(self)
+    }
+
+    fn awake_ms(&self) -> u64 {
+        self.clock.now_ms()
+    }
+
+    fn started_ms(&self) -> u64 {
+        self.console.restart.started_ms
+    }
+
+    fn address(&self) -> String {
+        self.members.own().address()
+    }
+
+    fn is_member(&self) -> bool {
+        App::is_member(self)
+    }
+
+    fn is_apart(&self) -> bool {
+        let members = self.members.all();
+        matches!(self.unfit().map(|unfit| unfit.trouble), Some(Trouble::CutOff | Trouble::Refused | Trouble::Unreached))
+            || members.iter().filter(|member| member.state != State::Up).count() * 2 > members.len()
+    }
+
+    fn findings(&self) -> Vec<Finding> {
+        TROUBLES.map(|(name, times, condition)| Finding { name, times, found: condition(self) }).into()
+    }
+
+    async fn ask_sights(self: &Arc<Self>, keys: Vec<ServiceKey>) -> Vec<Sight> {
+        let replies = survey::ask_peers(self, Question::Outages(keys)).await;
+        let app = Arc::clone(self);
+        spawn_blocking(move || replies.join(&app).sights).await.unwrap_or_default()
+    }
+
+    async fn ask_progress(&self, tokens: Vec<Token>) -> Vec<(Arc<str>, Vec<Progress>)> {
+        survey::ask_peers(self, Question::Deliveries(tokens)).await.deliveries()
+    }
+}
