@@ -278,11 +278,15 @@ impl Database {
         self.all(&sql, [signed(from_ms), MAX_DELIBERATE], entry)
     }
 
-    /// Returns the latest few entries about exactly this subject.
-    pub(crate) fn latest_about(&self, Subject { kind, namespace, group, name }: &Subject) -> Result<Vec<Entry>> {
+    /// Returns the latest `limit` entries about exactly this subject.
+    pub(crate) fn latest_about(
+        &self,
+        Subject { kind, namespace, group, name }: &Subject,
+        limit: i64,
+    ) -> Result<Vec<Entry>> {
         let sql = "SELECT entries.id FROM subjects CROSS JOIN entries ON subject = subjects.id \
-            WHERE (namespace, name, group_name, kind) = (?, ?, ?, ?) ORDER BY time_ms DESC LIMIT 20";
-        let ids: Vec<i64> = self.all(sql, [namespace, name, group, kind.word()], |row| row.get(0))?;
+            WHERE (namespace, name, group_name, kind) = (?, ?, ?, ?) ORDER BY time_ms DESC LIMIT ?";
+        let ids: Vec<i64> = self.all(sql, params![namespace, name, group, kind.word(), limit], |row| row.get(0))?;
         ids.into_iter().filter_map(|id| self.entry(id).transpose()).collect()
     }
 
