@@ -2,6 +2,7 @@
 //!
 //! ```text
 //!  commit -> setbacks -> board: look -> the sights of all members -> board: compare -> suspects -> journal
+//!  subscribers, minimums -> demands --^
 //! ```
 //!
 //! The `board` has all rules, and this file gives it the time, the peers and the journal. Its state is kept in memos of
@@ -13,9 +14,11 @@
 //! settled members know better what has happened.
 
 mod board;
+mod demands;
 mod failures;
 mod series;
 mod shortfall;
+mod stays;
 mod suspects;
 #[cfg(test)]
 mod tests;
@@ -38,13 +41,16 @@ use crate::model::address::ip_of;
 use crate::model::journal::{Suspect, Why};
 use crate::model::{ServiceKey, is_app_name};
 use crate::os::task::spawn_blocking;
-use board::{Board, News, Now, TOPICS};
+use board::{Board, JOB_TIMES, News, Now, TOPICS};
+use stays::{Stays, WEEK_MS};
 pub(crate) use watch::Sight;
 use watch::{Phase, Subscribers};
 
 const TICK: Duration = Duration::from_millis(500);
 /// Members compare their boards once in this many ticks, and also whenever an outage is due.
 const COMPARE_TICKS: u64 = 4;
+/// The demands are checked this many times in the wait before an outage.
+const DEMAND_CHECKS: u64 = 6;
 /// Subscribers are named for at most this many services, because each service needs a search of all subscribers.
 const NAMED_SERVICES: usize = 20;
 
@@ -53,6 +59,8 @@ const NAMED_SERVICES: usize = 20;
 pub(crate) struct Incidents {
     board: Mutex<Board>,
     is_settled: AtomicBool,
+    /// Whether a member has asked about an empty service that has no watch here. That member may have an outage for it.
+    is_prompted: AtomicBool,
 }
 
 /// What is wrong with a service.
@@ -60,7 +68,7 @@ pub(crate) struct Incidents {
 pub(crate) enum Form {
     /// It has no usable instance. That becomes an outage if it lasts.
     Down { is_outage: bool },
-    /// Its instances crash again and again, or its subscribers lose the last one again and again.
+    /// Its instances crash again and again, or it loses the last one again and again.
     Unstable { times: usize, has_crashed: bool },
     /// It has too few instances. `size` is its stated minimum, or what it had before half of them crashed.
     Reduced { usable: usize, size: usize, is_stated: bool },
@@ -86,7 +94,7 @@ pub(crate) struct Incident {
     pub(crate) form: Form,
     /// When it began, in Unix ms.
     pub(crate) since_ms: u64,
-    /// The instance that has failed then, and why. A service can be below its minimum without one.
+    /// The instance that has failed then, and why. A service can be down or below its minimum without one.
     pub(crate) ended: Option<(String, Why)>,
     pub(crate) subscribers: Subscribers,
     pub(crate) suspects: Vec<Suspect>,
@@ -100,7 +108,7 @@ pub(crate) fn all(node: &impl Node) -> Vec<Incident> {
 /// Ends the incident of a service although it is not well. The other members follow within seconds.
 pub(crate) fn dismiss(node: &impl Node, key: &ServiceKey, user: Option<String>, address: Option<String>) -> Result<()> {
     let (journal, mut board) = (node.journal()?, node.alarms().incidents.board.lock());
-    let news = board.dismiss(key, &Phase::Dismissed { at_ms: date_ms(), user, address });
+    let news = board.dismiss(node.registry(), key, &Phase::Dismissed { at_ms: date_ms(), user, address });
     publish(journal, &board, news.ok_or_else(|| Error::Input(format!("{} has no outage", key.name)))?);
     Ok(())
 }
@@ -126,19 +134,34 @@ pub(crate) fn sights(node: &impl Node, keys: &[ServiceKey]) -> Vec<Sight> {
         let addresses = lost.filter_map(|instance| ip_of(instance.rsplit_once(':')?.0));
         listened.extend(addresses.flat_map(|address| node.push().listeners().changed_keys_at(address.to_canonical())));
     }
+    for sight in sights.iter_mut().filter(|sight| !sight.has_usable && sight.watch.is_none()) {
+        incidents.is_prompted.store(true, Relaxed);
+        let Ok(stays) = read_stays(node, sight.service.clone()) else { break };
+        sight.week = stays.week(JOB_TIMES * node.rules().outage_ms);
+    }
     sights
+}
+
+/// Reads the last week of a service from the journal. This may take seconds, so the board must not be locked.
+fn read_stays(node: &impl Node, key: ServiceKey) -> Result<Stays> {
+    let now_ms = date_ms();
+    node.journal()?
+        .read(move |database| database.timeline(&key, now_ms.saturating_sub(WEEK_MS), now_ms))
+        .map(Stays::from)
 }
 
 /// Reads the memos. It also lets the listeners that come back after the start count for the latest publications.
 async fn restore(node: &impl Node, journal: &Journal) -> troubles::Troubles {
     let (stored, open, changes) = journal
         .ask_until_answered(|database| {
-            let [watches, series] = TOPICS.map(|topic| database.memos(topic));
+            let [watches, series, written_off] = TOPICS.map(|topic| database.memos(topic));
             let changes = database.deliberate_changes(date_ms().saturating_sub(suspects::SPAN_MS)).unwrap_or_default();
-            Ok(([watches?, series?], database.memos(troubles::TOPIC)?, changes))
+            Ok(([watches?, series?, written_off?], database.memos(troubles::TOPIC)?, changes))
         })
         .await;
-    *node.alarms().incidents.board.lock() = Board::restored(node.rules().clone(), node.registry(), stored);
+    let (board, news) = Board::restored(node.rules().clone(), node.registry(), stored, date_ms());
+    publish(journal, &board, news);
+    *node.alarms().incidents.board.lock() = board;
     for key in changes.iter().rev().filter_map(|change| change.subject.configuration()) {
         node.push().listeners().note_audience(&key);
     }
@@ -151,6 +174,7 @@ pub(crate) async fn run(node: Arc<impl Node>) {
     let (mut troubles, grace_ms) = (restore(&*node, journal).await, node.rules().outage_ms);
     let (mut apart_ms, mut last_date) = (node.awake_ms(), (date_ms(), Instant::now()));
     let incidents = &node.alarms().incidents;
+    let demand_ticks = (grace_ms / DEMAND_CHECKS).div_ceil(TICK.as_millis() as u64).max(1);
     for tick in 0_u64.. {
         tokio::time::sleep(TICK).await;
         let is_apart = node.is_apart();
@@ -163,11 +187,14 @@ pub(crate) async fn run(node: Arc<impl Node>) {
         incidents.board.lock().mutes.clone_from(&node.alarms().notifications.settings.read().mutes);
         let was_settled = incidents.is_settled.swap(now.is_settled, Relaxed);
         let (looking, wants_all) = (node.clone(), tick % COMPARE_TICKS == 0 || now.is_settled != was_settled);
-        let look = move || look(&*looking, now, wants_all).unwrap_or_default();
+        let checks_demands = tick % demand_ticks == 0;
+        let look = move || look(&*looking, now, wants_all, checks_demands).unwrap_or_default();
         // An idle node keeps no thread for this.
-        let is_idle = !journal.may_have_setbacks() && incidents.board.lock().is_empty();
+        let may_have_demands = checks_demands && node.push().subscription_count() + node.push().streams().count() > 0;
+        let is_idle = !may_have_demands && !journal.may_have_setbacks() && incidents.board.lock().is_empty();
         let keys = if is_idle { Vec::new() } else { spawn_blocking(look).await.unwrap_or_default() };
-        if !keys.is_empty() || (wants_all && !was_settled && node.is_member()) {
+        let may_lack_outage = wants_all && (incidents.is_prompted.swap(false, Relaxed) || !was_settled);
+        if !keys.is_empty() || (may_lack_outage && node.is_member()) {
             let sights = node.ask_sights(keys).await;
             let node = node.clone();
             // A panic has been logged, and the next tick tries again.
@@ -189,12 +216,21 @@ fn discount_jump(node: &impl Node, (last_ms, read): (u64, Instant), now_ms: u64)
 }
 
 /// Returns the services that have to be compared with the other members.
-fn look(node: &impl Node, now: Now, wants_all: bool) -> Result<Vec<ServiceKey>> {
+fn look(node: &impl Node, now: Now, wants_all: bool, checks_demands: bool) -> Result<Vec<ServiceKey>> {
     let journal = node.journal()?;
-    let (setbacks, mut board) = (journal.take_setbacks(), node.alarms().incidents.board.lock());
+    let board = &node.alarms().incidents.board;
+    let unexamined = board.lock().unexamined(now.ms);
+    for key in unexamined {
+        let Ok(stays) = read_stays(node, key.clone()) else { break };
+        board.lock().examine(&key, &stays);
+    }
+    let subscribed = checks_demands.then(|| node.push().counts().into_iter().map(|(key, _)| key).collect());
+    let setbacks = journal.take_setbacks();
+    let mut board = board.lock();
     let news = board.look(node.registry(), setbacks, now);
+    let demanded = subscribed.map(|keys| board.check_demands(node.registry(), keys, now)).unwrap_or_default();
     // A milder form may follow an outage, and then belongs into the same message.
-    let keys = board.to_compare(now, wants_all || !news.entries.is_empty());
+    let keys = board.to_compare(&demanded, now, wants_all || !news.entries.is_empty());
     publish(journal, &board, news);
     Ok(keys)
 }

@@ -143,7 +143,7 @@ impl Why {
     /// Returns the cause as the end of a sentence.
     pub(crate) fn explained(self) -> &'static str {
         match self {
-            Self::Request => "on request",
+            Self::Request => "it was deregistered or drained",
             Self::Beat => "a heartbeat came",
             Self::Silence => "its client was silent",
             Self::Death => "its process has ended",

@@ -4,10 +4,14 @@
 //! one incident of them:
 //! - An outage stays open until an instance has been usable for a while, and much longer if the service is unstable.
 //! - While there is an outage, no milder form begins or ends.
+//!
+//! A watch begins with the loss of the last usable instance, or with one of the [`Demands`].
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
+use super::demands::{Demands, PATIENCE_TIMES};
 use super::series::{Series, Supply};
+use super::stays::Stays;
 use super::watch::{Ending, Phase, Sight, Watch};
 use super::{Form, Incident, suspects};
 use crate::journal::Memo;
@@ -19,14 +23,16 @@ use crate::model::mutes::Mutes;
 use crate::registry::Registry;
 use crate::settings::JournalSettings;
 
-/// The topics of the memos that hold the watches and the series.
-pub(super) const TOPICS: [&str; 2] = ["outage", "crashes"];
+/// The topics of the memos that hold the watches, the series and the write-offs.
+pub(super) const TOPICS: [&str; 3] = ["outage", "crashes", "written-off"];
 /// At most this many services are watched. From half of that on, a service that was emptied in order gets no watch.
 const MAX_WATCHES: usize = 20_000;
 /// One comparison is about no more services than this.
 const MAX_COMPARED: usize = 2_000;
+/// One look examines the stays of no more services than this.
+const MAX_EXAMINED: usize = 20;
 /// The instance of a job lives for less than this many times the wait before an outage.
-const JOB_TIMES: u64 = 20;
+pub(super) const JOB_TIMES: u64 = 20;
 /// Failures that are this many ms before the latest one have no suspects.
 const RELATED_MS: u64 = 3_600_000;
 /// For this many ms after a setback, a member asks the others for their failures.
@@ -46,8 +52,10 @@ pub(super) struct Now {
 #[derive(Default)]
 pub(super) struct News {
     pub(super) entries: Vec<Entry>,
-    /// The services whose memos are outdated.
+    /// The services whose watch or series has changed.
     changed: BTreeSet<ServiceKey>,
+    /// The services whose write-off has begun or ended.
+    written_off: BTreeSet<ServiceKey>,
     /// For each service whose incident has begun, the keys that its lost instances have listened to.
     listened: HashMap<ServiceKey, BTreeSet<Key>>,
 }
@@ -57,6 +65,7 @@ pub(super) struct Board {
     rules: JournalSettings,
     watches: HashMap<ServiceKey, Watch>,
     series: HashMap<ServiceKey, Series>,
+    demands: Demands,
     /// The services that state a minimum. They can fall below it without a setback, so each look counts their instances.
     with_minimum: HashSet<ServiceKey>,
     pub(super) mutes: Mutes,
@@ -76,41 +85,54 @@ fn supply(registry: &Registry, key: &ServiceKey) -> Supply {
     Supply { usable: usable(registry, key), minimum: minimum(registry, key) }
 }
 
+fn memo(topic: &'static str, service: &ServiceKey, value: Option<&impl serde::Serialize>) -> Memo {
+    let key = serde_json::to_string(service).unwrap_or_default();
+    Memo { topic, key, value: value.and_then(|value| serde_json::to_string(value).ok()) }
+}
+
 impl Board {
-    /// Begins with the memos of the two [`TOPICS`].
+    /// Begins with the memos of the [`TOPICS`].
     pub(super) fn restored(
         rules: JournalSettings,
         registry: &Registry,
-        [watches, series]: [Vec<(String, String)>; 2],
-    ) -> Self {
+        [watches, series, written_off]: [Vec<(String, String)>; 3],
+        now_ms: u64,
+    ) -> (Self, News) {
         let watches = watches.iter().filter_map(|(_, json)| serde_json::from_str::<Watch>(json).ok());
         let series = series.iter().filter_map(|(_, json)| serde_json::from_str::<Series>(json).ok());
         let with_minimum = registry.services().into_iter().filter(|service| service.settings().minimum() > 0);
-        Self {
+        let (over, watches): (Vec<_>, Vec<_>) =
+            watches.partition(|watch| watch.is_of_shutdown(now_ms, PATIENCE_TIMES * rules.outage_ms));
+        let board = Self {
             rules,
+            demands: Demands::restored(&written_off),
             with_minimum: with_minimum.map(|service| service.key().clone()).collect(),
-            watches: watches.map(|watch| (watch.loss.service.clone(), Watch { is_hearsay: true, ..watch })).collect(),
+            watches: watches
+                .into_iter()
+                .map(|watch| (watch.loss.service.clone(), Watch { is_hearsay: true, ..watch }))
+                .collect(),
             series: series.map(|series| (series.service.clone(), series)).collect(),
             mutes: Mutes::default(),
             labels: registry.settings().labels(),
-        }
+        };
+        (board, News { changed: over.into_iter().map(|watch| watch.loss.service).collect(), ..News::default() })
     }
 
     pub(super) fn memos(&self, news: &News) -> Vec<Memo> {
         let mut memos = Vec::new();
+        let [of_watches, of_series, of_write_offs] = TOPICS;
         for service in &news.changed {
-            let series = self.series.get(service).filter(|series| series.has_substance());
-            let values = [self.watches.get(service).map(serde_json::to_string), series.map(serde_json::to_string)];
-            for (topic, value) in TOPICS.into_iter().zip(values) {
-                let key = serde_json::to_string(service).unwrap_or_default();
-                memos.push(Memo { topic, key, value: value.and_then(Result::ok) });
-            }
+            memos.push(memo(of_watches, service, self.watches.get(service)));
+            memos.push(memo(of_series, service, self.series.get(service).filter(|series| series.has_substance())));
+        }
+        for service in &news.written_off {
+            memos.push(memo(of_write_offs, service, self.demands.written_off_ms.get(service)));
         }
         memos
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.watches.is_empty() && self.series.is_empty() && self.with_minimum.is_empty()
+        self.services().chain(&self.with_minimum).chain(self.demands.services()).next().is_none()
     }
 
     fn services(&self) -> impl Iterator<Item = &ServiceKey> {
@@ -137,6 +159,7 @@ impl Board {
             watch.back_ms = watch.back_ms.map(|ms| ms.saturating_add_signed(jump_ms));
         }
         self.series.values_mut().for_each(|series| series.shift(jump_ms));
+        self.demands.shift(jump_ms);
     }
 
     /// Takes in the latest `setbacks`, and ends what is over.
@@ -144,7 +167,11 @@ impl Board {
         self.labels = registry.settings().labels();
         let mut news = News::default();
         for (key, setback) in setbacks {
+            if setback.loss.is_some() && self.demands.note_usable(&key) {
+                news.written_off.insert(key.clone());
+            }
             if setback.is_deleted {
+                self.write_off(registry, &key, now.ms, &mut news);
                 self.close(&key, now.ms, Ending::Deleted, &mut news);
             } else if setback.states_minimum {
                 self.with_minimum.insert(key);
@@ -156,11 +183,59 @@ impl Board {
         for key in self.services().cloned().collect::<Vec<_>>() {
             if self.is_muted(&key) {
                 self.close(&key, now.ms, Ending::Muted, &mut news);
-            } else if self.review(&key, supply(registry, &key), now, &mut news.entries) {
+            } else if self.review(registry, &key, now, &mut news) {
                 news.changed.insert(key);
             }
         }
+        if !news.written_off.is_empty() {
+            news.written_off.extend(self.demands.forget(&self.with_minimum, now.ms));
+        }
         news
+    }
+
+    /// Takes in which services have subscribers on this member. Returns those that the members have to compare.
+    pub(super) fn check_demands(
+        &mut self,
+        registry: &Registry,
+        mut asked: Vec<ServiceKey>,
+        now: Now,
+    ) -> Vec<ServiceKey> {
+        asked.extend(self.with_minimum.iter().cloned());
+        let is_lacking = |key: &&ServiceKey| {
+            let is_served = registry.find_service(key).is_some_and(|service| service.has_usable());
+            !(is_served || now.is_apart || self.watches.contains_key(key) || self.is_muted(key))
+        };
+        let lacking = asked.iter().chain(self.demands.services()).filter(is_lacking).cloned().collect();
+        self.demands.update(&lacking, asked, now.ms, self.rules.outage_ms)
+    }
+
+    /// Keeps an empty service from being wanted until it has been usable again.
+    fn write_off(&mut self, registry: &Registry, key: &ServiceKey, at_ms: u64, news: &mut News) {
+        if usable(registry, key) == 0 {
+            self.demands.written_off_ms.insert(key.clone(), at_ms);
+            news.written_off.insert(key.clone());
+        }
+    }
+
+    /// Returns when the incident of a service was dismissed.
+    fn dismissed_ms(&self, key: &ServiceKey) -> Option<u64> {
+        let phases = [self.watches.get(key).map(|one| &one.phase), self.series.get(key).map(|one| &one.phase)];
+        match phases.into_iter().flatten().max()? {
+            Phase::Dismissed { at_ms, .. } => Some(*at_ms),
+            Phase::Waiting | Phase::Open { .. } => None,
+        }
+    }
+
+    /// Returns some services whose stays the caller has to pass to [`examine`](Self::examine).
+    pub(super) fn unexamined(&self, now_ms: u64) -> Vec<ServiceKey> {
+        let found = self.series.values().filter(|series| series.is_unexamined(now_ms, &self.rules));
+        found.take(MAX_EXAMINED).map(|series| series.service.clone()).collect()
+    }
+
+    pub(super) fn examine(&mut self, key: &ServiceKey, stays: &Stays) {
+        if let Some(series) = self.series.get_mut(key) {
+            series.examine(stays);
+        }
     }
 
     /// Gives each service that is below its minimum a series.
@@ -203,14 +278,19 @@ impl Board {
     }
 
     /// Ends the watch and the series of a service if they are over. Returns whether its memos have changed.
-    fn review(&mut self, key: &ServiceKey, supply: Supply, now: Now, entries: &mut Vec<Entry>) -> bool {
+    fn review(&mut self, registry: &Registry, key: &ServiceKey, now: Now, news: &mut News) -> bool {
         let before = self.state_of(key);
+        if self.has_outage(key) && self.watches.get(key).is_some_and(|watch| watch.is_outdated(now.ms)) {
+            self.write_off(registry, key, now.ms, news);
+        }
+        let supply = supply(registry, key);
+        let entries = &mut news.entries;
         let rules = &self.rules;
         if let Some(series) = self.series.get_mut(key) {
             series.update(supply, self.watches.contains_key(key), now.ms, rules);
         }
         if let Some(watch) = self.watches.get_mut(key) {
-            watch.is_job &= supply.minimum == 0;
+            watch.has_minimum = supply.minimum > 0;
             watch.back_ms = (supply.usable > 0).then(|| watch.back_ms.unwrap_or(now.ms));
             let calm_ms = match watch.phase {
                 Phase::Waiting => 0,
@@ -244,11 +324,12 @@ impl Board {
         self.state_of(key) != before
     }
 
-    /// Returns the services that have to be compared with the other members: those whose outage is due, or all that
-    /// may change.
-    pub(super) fn to_compare(&self, now: Now, wants_all: bool) -> Vec<ServiceKey> {
-        let is_due =
-            |key| now.is_settled && self.watches.get(key).is_some_and(|one| one.is_due(now.ms, self.rules.outage_ms));
+    /// Returns the services that have to be compared with the other members: those whose watch is new or due, the
+    /// `demanded` ones, and if the caller `wants_all`, all that may change.
+    pub(super) fn to_compare(&self, demanded: &[ServiceKey], now: Now, wants_all: bool) -> Vec<ServiceKey> {
+        let is_urgent =
+            |one: &Watch| one.was_awaited.is_none() || (now.is_settled && one.is_due(now.ms, self.rules.outage_ms));
+        let is_due = |key| self.watches.get(key).is_some_and(is_urgent);
         let is_lively = |one: &Series| {
             let may_begin = one.phase == Phase::Waiting && one.form(now.ms, &self.rules).is_some();
             now.ms.abs_diff(one.stirred_ms) < STIRRED_MS || one.is_open() || may_begin
@@ -256,18 +337,22 @@ impl Board {
         let may_change = |key| self.watches.contains_key(key) || self.series.get(key).is_some_and(is_lively);
         let mut keys: Vec<_> = self.services().filter(|key| is_due(*key) || (wants_all && may_change(*key))).collect();
         keys.sort_by_cached_key(|key| (!is_due(*key), self.is_open(key), *key));
-        keys.into_iter().take(MAX_COMPARED).cloned().collect()
+        keys.into_iter().chain(demanded).take(MAX_COMPARED).cloned().collect()
     }
 
     /// Says what this member sees of the `asked` services, and of those that have an incident here. The caller adds
-    /// subscribers and listeners.
+    /// subscribers, listeners and the last week.
     pub(super) fn sights(&self, registry: &Registry, asked: &[ServiceKey], is_settled: bool) -> Vec<Sight> {
         let open = self.services().filter(|key| self.is_open(key)).take(MAX_COMPARED);
         let keys: BTreeSet<&ServiceKey> = asked.iter().take(MAX_COMPARED).chain(open).collect();
-        let sight = |key: &ServiceKey| {
-            let (watch, series) = (self.watches.get(key).cloned(), self.series.get(key).cloned());
-            let (has_usable, (subscribers, waiting, listened)) = (usable(registry, key) > 0, Default::default());
-            Sight { service: key.clone(), is_settled, has_usable, subscribers, waiting, watch, series, listened }
+        let sight = |key: &ServiceKey| Sight {
+            is_settled,
+            has_usable: usable(registry, key) > 0,
+            watch: self.watches.get(key).cloned(),
+            series: self.series.get(key).cloned(),
+            demanded_ms: self.demands.since_ms(key),
+            written_off_ms: self.demands.written_off_ms.get(key).copied(),
+            ..Sight::new(key.clone())
         };
         keys.into_iter().map(sight).collect()
     }
@@ -280,8 +365,15 @@ impl Board {
         }
         for (key, sights) in by_service {
             let (before, known) = (self.state_of(&key), news.entries.len());
-            if !now.is_settled {
-                self.catch_up(&key, &sights, usable(registry, &key), now.ms);
+            let dismissed_ms = self.dismissed_ms(&key);
+            let had_watch = self.watches.contains_key(&key);
+            self.catch_up(&key, &sights, usable(registry, &key), now);
+            if now.is_settled && !had_watch {
+                // An adopted watch waits for the next comparison, in which all members count their subscribers.
+                if self.watches.contains_key(&key) {
+                    continue;
+                }
+                self.compare_demand(&key, &sights, now.ms, &mut news);
             }
             if let Some(watch) = self.watches.get_mut(&key) {
                 let is_due = now.is_settled && watch.is_due(now.ms, self.rules.outage_ms);
@@ -296,6 +388,9 @@ impl Board {
             if let Some(series) = self.series.get_mut(&key) {
                 news.entries.extend(series.compare(&sights, now.is_settled && !has_outage, now.ms, &self.rules));
             }
+            if let Some(at_ms) = self.dismissed_ms(&key).filter(|ms| Some(*ms) > dismissed_ms) {
+                self.write_off(registry, &key, at_ms, &mut news);
+            }
             if news.entries.iter().skip(known).any(|entry| entry.action == Action::Began) {
                 news.listened.insert(key.clone(), sights.into_iter().flat_map(|sight| sight.listened).collect());
             }
@@ -306,20 +401,37 @@ impl Board {
         news
     }
 
+    /// Gives a service a watch if it has been wanted for long enough.
+    fn compare_demand(&mut self, key: &ServiceKey, sights: &[Sight], now_ms: u64, news: &mut News) {
+        let before = self.demands.written_off_ms.get(key).copied();
+        let since_ms = self.demands.compare(key, sights, self.with_minimum.contains(key), now_ms, self.rules.outage_ms);
+        if let Some(since_ms) = since_ms.filter(|_| self.watches.len() < MAX_WATCHES) {
+            self.watches.insert(key.clone(), Watch::of_demand(key.clone(), since_ms));
+        }
+        if self.demands.written_off_ms.get(key).copied() != before {
+            news.written_off.insert(key.clone());
+        }
+    }
+
     /// Returns the parts of a service's memos that a look or a comparison can change.
     fn state_of(&self, key: &ServiceKey) -> impl PartialEq + use<> {
-        let watch = self.watches.get(key).map(|one| (one.loss.clone(), one.phase.clone(), one.is_job));
+        let watch = self.watches.get(key).map(|one| (one.loss.clone(), one.phase.clone(), one.is_job, one.was_awaited));
         (watch, self.series.get(key).filter(|one| one.has_substance()).map(Series::state))
     }
 
-    /// Takes over an incident that began while this member was away. It may never have known the service.
-    fn catch_up(&mut self, key: &ServiceKey, sights: &[Sight], usable: usize, now_ms: u64) {
+    /// Takes over an incident that began while this member was away, or from a demand on another member. This one may
+    /// never have known the service.
+    fn catch_up(&mut self, key: &ServiceKey, sights: &[Sight], usable: usize, now: Now) {
         let open = sights.iter().flat_map(|sight| &sight.watch).find(|watch| watch.is_open() && !watch.is_hearsay);
-        if let Some(open) = open.filter(|open| !open.is_outdated(now_ms) && usable == 0) {
+        if let Some(open) = open.filter(|open| !open.is_outdated(now.ms) && usable == 0)
+            && (!now.is_settled || open.ended().is_none())
+            && self.demands.written_off_ms.get(key) < Some(&open.loss.at_ms)
+        {
             self.watches.entry(key.clone()).or_insert_with(|| Watch::new(open.loss.clone(), true));
         }
         let mut settled = sights.iter().filter(|sight| sight.is_settled).flat_map(|sight| &sight.series);
         if let Some(open) = settled.find(|series| series.is_open())
+            && !now.is_settled
             && self.series.get(key).is_none_or(|own| own.phase == Phase::Waiting)
         {
             self.series.insert(key.clone(), open.as_hearsay());
@@ -362,13 +474,14 @@ impl Board {
     }
 
     /// Moves the incident of a service to the phase `dismissed`. Returns `None` if it has none.
-    pub(super) fn dismiss(&mut self, key: &ServiceKey, dismissed: &Phase) -> Option<News> {
+    pub(super) fn dismiss(&mut self, registry: &Registry, key: &ServiceKey, dismissed: &Phase) -> Option<News> {
         if !self.watches.contains_key(key) && self.series.get(key)?.phase == Phase::Waiting {
             return None;
         }
         let mut news = News { changed: [key.clone()].into(), ..News::default() };
         news.entries.extend(self.watches.get_mut(key).and_then(|watch| watch.enter(dismissed.clone())));
         news.entries.extend(self.series.get_mut(key).and_then(|series| series.dismiss(dismissed)));
+        self.write_off(registry, key, self.dismissed_ms(key)?, &mut news);
         Some(news)
     }
 
@@ -395,14 +508,7 @@ impl Board {
             }
             let form = Form::Down { is_outage: down?.is_open() };
             let Watch { loss, subscribers, suspects, .. } = down?.clone();
-            Some(Incident {
-                service,
-                form,
-                since_ms: loss.at_ms,
-                ended: Some((loss.instance, loss.cause)),
-                subscribers,
-                suspects,
-            })
+            Some(Incident { service, form, since_ms: loss.at_ms, ended: down?.ended(), subscribers, suspects })
         };
         self.services().filter_map(incident).collect()
     }

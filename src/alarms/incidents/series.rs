@@ -2,7 +2,7 @@
 //!
 //! | form | evidence |
 //! |---|---|
-//! | unstable | three recent crashes, or three recent *blackouts*: losses of the last usable instance under subscribers |
+//! | unstable | three recent crashes, or three recent *blackouts*: losses of the last usable instance under subscribers or a minimum |
 //! | reduced | half of the instances have crashed and are missing, or there are fewer than the service's minimum |
 //!
 //! Crashes and blackouts are *failures*. Only the member that held a connection may know of one. So members take over each
@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use super::Form;
 use super::failures::{Failures, MAX_FAILURES};
 use super::shortfall::Shortfall;
+use super::stays::{Deploy, Stays};
 use super::watch::{Ending, LONGEST_MS, Phase, Sight, Subscribers};
 use crate::model::ServiceKey;
 use crate::model::journal::{Action, Crash, Entry, Kind, Loss, Subject, Suspect};
@@ -199,14 +200,18 @@ impl Series {
         let Supply { usable, minimum } = supply;
         if std::mem::replace(&mut self.supply, supply) != supply {
             self.steady_ms = now_ms;
+            self.shortfall.iter_mut().for_each(|shortfall| shortfall.deploy = None);
         }
         self.is_job &= minimum == 0;
         self.crashes.keep_recent(now_ms, rules.unstable_ms);
         self.blackouts.keep_recent(now_ms, rules.unstable_ms);
         let is_calm = !self.has_failures();
         self.unstable.take_if(|_| is_calm);
+        let is_at_rest = is_calm && usable > 0 && now_ms.abs_diff(self.steady_ms) >= rules.unstable_ms;
+        self.shortfall
+            .take_if(|one| one.deploy == Some(Deploy::Yes) || (is_at_rest && one.deploy == Some(Deploy::Maybe)));
         if let Some(shortfall) = &mut self.shortfall {
-            if is_calm && usable > 0 && now_ms.abs_diff(self.steady_ms) >= rules.unstable_ms {
+            if is_at_rest {
                 shortfall.carry_over(usable);
             }
             shortfall.update(usable, now_ms);
@@ -215,6 +220,20 @@ impl Series {
         self.below_ms = (usable < minimum).then(|| self.below_ms.unwrap_or(now_ms));
         let is_whole = self.short_ms().is_none() && (usable > 0 || !is_watched);
         self.whole_ms = is_whole.then(|| self.whole_ms.unwrap_or(now_ms));
+    }
+
+    /// Whether it is time to ask if a deploy has replaced the missing instances. The answer has to come before the
+    /// service counts as reduced.
+    pub(super) fn is_unexamined(&self, now_ms: u64, rules: &JournalSettings) -> bool {
+        let is_new = |one: &Shortfall| one.deploy.is_none() && now_ms.abs_diff(one.first.at_ms) < LONGEST_MS;
+        let is_steady = now_ms.abs_diff(self.steady_ms) >= rules.reduced_ms / 4;
+        self.supply.usable > 0 && is_steady && self.shortfall.as_ref().is_some_and(is_new)
+    }
+
+    pub(super) fn examine(&mut self, stays: &Stays) {
+        if let Some(shortfall) = &mut self.shortfall {
+            shortfall.deploy = Some(stays.deploy(shortfall.first.at_ms));
+        }
     }
 
     /// Forgets the recent failures, but not the instances that are missing.
@@ -295,7 +314,7 @@ impl Series {
         let others = || sights.iter().filter(|sight| sight.is_settled).filter_map(|sight| sight.series.as_ref());
         self.is_job &= others().all(|other| other.is_job);
         for loss in std::mem::take(&mut self.losses) {
-            if self.subscribers.count > 0 {
+            if self.subscribers.count > 0 || self.supply.minimum > 0 {
                 self.add_blackout(&loss, false);
             }
         }

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::stays::Deploy;
 use crate::model::journal::Crash;
 
 /// The crashes since a service last had its size.
@@ -15,16 +16,20 @@ pub(super) struct Shortfall {
     carried: usize,
     /// Since when half of the instances have been missing, in Unix ms.
     pub(super) halved_ms: Option<u64>,
+    /// This is `None` until the stays of the service have been examined.
+    #[serde(skip)]
+    pub(super) deploy: Option<Deploy>,
 }
 
 impl Shortfall {
     pub(super) fn new(first: Crash) -> Self {
-        Self { first, size: 0, crashes: 0, carried: 0, halved_ms: None }
+        Self { first, size: 0, crashes: 0, carried: 0, halved_ms: None, deploy: None }
     }
 
     pub(super) fn add(&mut self, crash: &Crash) {
         self.size = self.size.max(crash.size);
         self.crashes += 1;
+        self.deploy = None;
     }
 
     pub(super) fn missing(&self, usable: usize) -> usize {

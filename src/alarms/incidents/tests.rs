@@ -1,7 +1,10 @@
 //! Plays stories of one service through the real commands, feed and board, on a simulated clock.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod properties;
 
+use std::collections::BTreeMap;
+
+use super::stays::Stay;
 use super::*;
 use crate::commit::direct::carry_out_into;
 use crate::commit::feed::Feed;
@@ -19,20 +22,6 @@ fn service() -> ServiceKey {
     ServiceKey::new("prod", "G@@pay")
 }
 
-/// Returns what a settled member sees of a service that has no usable instance and no subscribers.
-pub(super) fn sight(service: ServiceKey) -> Sight {
-    Sight {
-        service,
-        is_settled: true,
-        has_usable: false,
-        subscribers: 0,
-        waiting: Vec::new(),
-        watch: None,
-        series: None,
-        listened: BTreeSet::new(),
-    }
-}
-
 #[derive(Default)]
 struct Node {
     registry: Registry,
@@ -40,6 +29,8 @@ struct Node {
     board: Board,
     memos: BTreeMap<(&'static str, String), String>,
     changes: Vec<Entry>,
+    /// These stand in for the past lists of the journal, each with the port of its instance.
+    stays: Vec<(i32, Stay)>,
     subscribers: usize,
     is_apart: bool,
     seconds: u64,
@@ -59,6 +50,29 @@ impl Node {
         carry_out_into(&self.feed, &self.registry, command, self.now().ms).outcome.unwrap();
     }
 
+    fn record_stays(&mut self) {
+        let now_ms = self.now().ms;
+        let slots = self.registry.find_service(&service()).map(|found| found.slots()).unwrap_or_default();
+        let mut ports: Vec<_> = slots.iter().map(|slot| slot.port()).collect();
+        for (port, stay) in self.stays.iter_mut().filter(|(_, stay)| stay.to_ms.is_none()) {
+            stay.to_ms = (!ports.contains(port)).then_some(now_ms);
+            ports.retain(|other| other != port);
+        }
+        self.stays
+            .extend(ports.into_iter().map(|port| (port, Stay { from_ms: now_ms, to_ms: None, is_ephemeral: true })));
+    }
+
+    fn stays(&self) -> Stays {
+        let to_ms = self.now().ms;
+        let from_ms = to_ms - WEEK_MS;
+        let recent = self.stays.iter().filter(|(_, stay)| stay.to_ms.is_none_or(|ms| ms > from_ms));
+        Stays {
+            from_ms,
+            to_ms,
+            all: recent.map(|(_, stay)| Stay { from_ms: stay.from_ms.max(from_ms), ..*stay }).collect(),
+        }
+    }
+
     fn publish(&mut self, news: News) {
         for memo in self.board.memos(&news) {
             match memo.value {
@@ -74,15 +88,20 @@ impl Node {
     fn sights(&self, keys: &[ServiceKey]) -> Vec<Sight> {
         let listened = || [Key::new("prod", "G", "pay.yaml").unwrap()].into();
         let sights = self.board.sights(&self.registry, keys, self.now().is_settled).into_iter();
-        sights.map(|sight| Sight { subscribers: self.subscribers, listened: listened(), ..sight }).collect()
+        let week = self.stays().week(JOB_TIMES * 30_000);
+        sights.map(|sight| Sight { week, subscribers: self.subscribers, listened: listened(), ..sight }).collect()
     }
 
     fn tick(&mut self, peer: Option<&Node>) {
         self.unsettled_s = if self.is_apart { self.seconds } else { self.unsettled_s };
         let now = self.now();
+        for key in self.board.unexamined(now.ms) {
+            self.board.examine(&key, &self.stays());
+        }
         let news = self.board.look(&self.registry, self.feed.take_setbacks(), now);
         self.publish(news);
-        let keys = self.board.to_compare(now, true);
+        let demanded = self.board.check_demands(&self.registry, vec![service(); self.subscribers], now);
+        let keys = self.board.to_compare(&demanded, now, true);
         let sights = [&*self].into_iter().chain(peer).flat_map(|node| node.sights(&keys)).collect();
         let mut news = self.board.compare(&self.registry, sights, now);
         self.board.name_suspects(&mut news, &self.changes);
@@ -130,6 +149,8 @@ impl Node {
             "wait" => (0..what.parse().unwrap()).for_each(|_: u64| self.tick(None)),
             "skip" => self.seconds += what.parse::<u64>().unwrap(),
             "subscribe" => self.subscribers += 1,
+            "unsubscribe" => self.subscribers -= 1,
+            "create" => self.run(Command::CreateService(service(), ServiceSettings::default())),
             "mute" => self.board.mutes = Mutes::parse(what).unwrap(),
             "cut" | "join" => self.is_apart = verb == "cut",
             "publish" => {
@@ -137,9 +158,11 @@ impl Node {
                 self.changes.insert(0, Entry::new(self.now().ms, subject, Action::Updated));
             }
             "dismiss" => {
-                let news = self
-                    .board
-                    .dismiss(&service(), &Phase::Dismissed { at_ms: self.now().ms, user: None, address: None });
+                let news = self.board.dismiss(
+                    &self.registry,
+                    &service(),
+                    &Phase::Dismissed { at_ms: self.now().ms, user: None, address: None },
+                );
                 self.publish(news.unwrap());
             }
             "jump" => {
@@ -149,12 +172,15 @@ impl Node {
             "restart" => {
                 let of = |topic| self.memos.iter().filter(move |(key, _)| key.0 == topic);
                 let stored = TOPICS.map(|topic| of(topic).map(|(key, value)| (key.1.clone(), value.clone())).collect());
-                self.board = Board::restored(JournalSettings::default(), &self.registry, stored);
+                let (board, news) = Board::restored(JournalSettings::default(), &self.registry, stored, self.now().ms);
+                self.board = board;
+                self.publish(news);
                 (self.feed, self.unsettled_s) = (Feed::default(), self.seconds);
                 self.registry.begin(self.now().ms);
             }
             _ => panic!("unknown step {step}"),
         }
+        self.record_stays();
     }
 }
 
@@ -168,13 +194,15 @@ fn each_story_has_its_messages() {
             (0..times.parse().unwrap()).flat_map(|_: u32| steps.split(", ")).for_each(|step| node.step(step));
         }
         node.step("wait 700");
+        node.subscribers = 0;
+        node.step("wait 30");
         // Missing instances and a minimum are remembered for as long as their service exists.
         if story.contains("\n# It is remembered.") {
             assert!(!node.board.is_empty(), "{story}");
             node.step("delete");
-            node.step("wait 1");
+            node.step("wait 30");
         }
-        let is_clean = node.board.is_empty() && node.memos.is_empty();
+        let is_clean = node.board.is_empty() && node.memos.keys().all(|(topic, _)| *topic == "written-off");
         if !is_clean || !story.lines().filter_map(|line| line.strip_prefix("> ")).eq(&node.told) {
             faults.push(format!("{story}\ntold: {:#?}, nothing is left: {is_clean}", node.told));
         }
@@ -236,11 +264,39 @@ fn a_quick_crash_loop_counts_in_full_although_each_run_connects_to_another_membe
     let sights = [0, 3_000, 6_000].map(|at_ms| {
         let mut series = series::Series::new(service(), at_ms);
         series.witness(&Crash { at_ms, instance: "h:1".into(), cause: Why::Death, size: 2, is_belated: false });
-        Sight { series: Some(series), ..sight(service()) }
+        Sight { series: Some(series), ..Sight::new(service()) }
     });
     let (mut own, rules) = (sights[0].series.clone().unwrap(), JournalSettings::default());
     for now_ms in [7_000, 9_000] {
         own.compare(&sights, true, now_ms, &rules);
         assert_eq!(own.form(now_ms, &rules), Some(Form::Unstable { times: 3, has_crashed: true }));
+    }
+}
+
+#[test]
+fn a_new_member_reports_a_service_that_only_its_peer_remembers_although_the_subscriber_moves() {
+    let [mut old, mut new] = [Node::default(), Node::default()];
+    old.play_with(&mut new, ["start 1", "wait 0"], 700);
+    old.play_with(&mut new, ["stop 1", "wait 0"], 300);
+    old.play_with(&mut new, ["wait 0", "subscribe"], 200);
+    old.play_with(&mut new, ["subscribe", "unsubscribe"], 900);
+    let began = |at| format!("{at} outage began: no usable instance for at least 300 s, subscribers: 1");
+    assert_eq!([old.told, new.told], [[began(1302)], [began(1300)]]);
+}
+
+#[test]
+fn a_member_that_was_away_learns_of_a_write_off_and_of_its_end() {
+    for ending in ["dismiss", "delete", "skip 86400"] {
+        let [mut one, mut away] = [Node::default(), Node::default()];
+        one.play_with(&mut away, ["start 1", "start 1"], 700);
+        ["kill 1", "wait 60", ending, "wait 1", "skip 86400", "wait 1"].into_iter().for_each(|step| one.step(step));
+        away.seconds = one.seconds;
+        one.play_with(&mut away, ["wait 0", "restart, stop 1, subscribe"], 700);
+        // It also keeps quiet while the peer is away in turn.
+        away.step("wait 700");
+        assert_eq!((one.told.len(), away.told.len()), (2, 0), "{ending}: {:?}", away.told);
+        ["start 1", "wait 660", "stop 1", "wait 40"].into_iter().for_each(|step| one.step(step));
+        one.play_with(&mut away, ["wait 0", "restart"], 700);
+        assert_eq!((one.told.len(), away.told.len()), (3, 1), "{ending}");
     }
 }

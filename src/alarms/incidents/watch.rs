@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use super::series::Series;
+use super::stays::Week;
 use crate::model::ServiceKey;
 use crate::model::configuration::Key;
 use crate::model::journal::{Action, Entry, Kind, Loss, Subject, Suspect, Why};
@@ -18,7 +19,7 @@ const NOTICED_MS: u64 = 3_000;
 /// At most this many subscribers of a service are named.
 pub(super) const NAMED_SUBSCRIBERS: usize = 3;
 
-/// A service that has lost its last usable instance.
+/// A service that has lost its last usable instance, or is [wanted](super::demands) without one.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Watch {
     pub(crate) loss: Loss,
@@ -28,6 +29,11 @@ pub(crate) struct Watch {
     /// Whether the service is a job, which only has an outage if somebody subscribes.
     #[serde(default)]
     pub(super) is_job: bool,
+    /// Whether the service had subscribers or a minimum at the last comparison. It is `None` before the first one.
+    #[serde(default)]
+    pub(super) was_awaited: Option<bool>,
+    #[serde(skip)]
+    pub(super) has_minimum: bool,
     #[serde(default)]
     pub(super) suspects: Vec<Suspect>,
     /// Since when an instance has been usable again, in Unix ms. A restart begins this time anew.
@@ -107,6 +113,32 @@ pub(crate) struct Sight {
     /// The changed configurations that the addresses of the lost instances have listened to on this member.
     #[serde(default)]
     pub(super) listened: BTreeSet<Key>,
+    /// This is only read for a service that has neither a usable instance nor a watch.
+    #[serde(default)]
+    pub(super) week: Week,
+    #[serde(default)]
+    pub(super) demanded_ms: Option<u64>,
+    #[serde(default)]
+    pub(super) written_off_ms: Option<u64>,
+}
+
+impl Sight {
+    /// Returns what a settled member sees of a service of which it knows nothing.
+    pub(super) fn new(service: ServiceKey) -> Self {
+        Self {
+            service,
+            is_settled: true,
+            has_usable: false,
+            subscribers: 0,
+            waiting: Vec::new(),
+            watch: None,
+            series: None,
+            listened: BTreeSet::new(),
+            week: Week::default(),
+            demanded_ms: None,
+            written_off_ms: None,
+        }
+    }
 }
 
 impl Watch {
@@ -117,11 +149,35 @@ impl Watch {
             phase: Phase::Waiting,
             is_hearsay,
             is_job: false,
+            was_awaited: None,
+            has_minimum: false,
             suspects,
             back_ms: None,
             subscribers,
             jumped_ms: 0,
         }
+    }
+
+    /// Returns the watch of a service that has been wanted since `at_ms`. Its loss names no instance, because stored
+    /// watches and those of earlier releases have no other place for the service and the time.
+    pub(super) fn of_demand(service: ServiceKey, at_ms: u64) -> Self {
+        Self::new(Loss { service, at_ms, instance: String::new(), cause: Why::Empty, is_orderly: false }, false)
+    }
+
+    /// Returns the last usable instance and why it has ended, unless the watch comes from a demand.
+    pub(super) fn ended(&self) -> Option<(String, Why)> {
+        (!self.loss.instance.is_empty()).then(|| (self.loss.instance.clone(), self.loss.cause))
+    }
+
+    /// Whether a restored watch stems from an orderly shutdown of the service and its subscribers. Those that subscribe
+    /// now are starting, and the service gets the longer time of a demand to start too.
+    pub(super) fn is_of_shutdown(&self, now_ms: u64, patience_ms: u64) -> bool {
+        let is_over = self.was_awaited == Some(false) || self.age_ms(now_ms) >= patience_ms;
+        self.phase == Phase::Waiting && self.loss.is_orderly && is_over
+    }
+
+    fn is_awaited(&self) -> bool {
+        self.has_minimum || self.subscribers.count > 0
     }
 
     /// Returns how many ms have really passed between the loss and the date `now_ms`.
@@ -143,7 +199,7 @@ impl Watch {
     /// Whether this is an outage, or will be one unless an instance comes back.
     pub(super) fn is_alarming(&self) -> bool {
         let is_expected = self.loss.is_orderly || self.is_job;
-        self.is_open() || (self.phase == Phase::Waiting && (!is_expected || self.subscribers.count > 0))
+        self.is_open() || (self.phase == Phase::Waiting && (!is_expected || self.is_awaited()))
     }
 
     pub(super) fn is_due(&self, now_ms: u64, grace_ms: u64) -> bool {
@@ -164,8 +220,10 @@ impl Watch {
         let entry = match (&self.phase, &phase) {
             (Phase::Waiting, Phase::Open { at_ms }) => {
                 let seconds = self.age_ms(*at_ms) / 1_000;
-                let detail = format!("no usable instance for {seconds} s, subscribers: {}", self.subscribers.count);
-                let (instance, cause) = (Some(self.loss.instance.clone()), Some(self.loss.cause));
+                let (instance, cause) = self.ended().unzip();
+                let bound = if instance.is_some() { "" } else { "at least " };
+                let detail =
+                    format!("no usable instance for {bound}{seconds} s, subscribers: {}", self.subscribers.count);
                 Some(Entry { instance, cause, detail, ..self.entry(*at_ms, Action::Began) })
             }
             (Phase::Open { .. }, Phase::Dismissed { at_ms, user, address }) => {
@@ -187,6 +245,7 @@ impl Watch {
     /// to watch any more.
     pub(super) fn compare(&mut self, sights: &[Sight], now_ms: u64, is_due: bool, entries: &mut Vec<Entry>) -> bool {
         self.subscribers = Subscribers::of(sights);
+        self.was_awaited = Some(self.is_awaited());
         if sights.iter().any(|sight| sight.has_usable) {
             return true;
         }
@@ -256,7 +315,6 @@ impl Watch {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::alarms::incidents::tests::sight;
     use crate::model::journal::Crash;
 
     fn watch(at_ms: u64, cause: Why, phase: Phase) -> Watch {
@@ -297,8 +355,8 @@ mod tests {
             cases.into_iter().enumerate()
         {
             let (service, mut entries) = (own.loss.service.clone(), Vec::new());
-            let theirs = Sight { has_usable, subscribers, watch, ..sight(service.clone()) };
-            let mine = Sight { watch: Some(own.clone()), ..sight(service) };
+            let theirs = Sight { has_usable, subscribers, watch, ..Sight::new(service.clone()) };
+            let mine = Sight { watch: Some(own.clone()), ..Sight::new(service) };
             let is_kept = own.compare(&[mine, theirs], 130_000, is_due, &mut entries);
             let found: Vec<_> = entries.iter().map(|entry| (entry.action, entry.reference.unwrap() / 1_000)).collect();
             assert_eq!((is_kept, found), (stays, expected), "case {number}");
@@ -311,7 +369,7 @@ mod tests {
             let (mut own, mut entries) = (watch(100_000, Why::Peer, Phase::Waiting), Vec::new());
             let service = own.loss.service.clone();
             let series = Some(Series::new(service.clone(), 100_000));
-            let mine = Sight { watch: Some(own.clone()), series, ..sight(service) };
+            let mine = Sight { watch: Some(own.clone()), series, ..Sight::new(service) };
             let mut theirs = mine.clone();
             if let Some((series, cause)) = theirs.series.as_mut().zip(cause) {
                 series.witness(&Crash {

@@ -56,11 +56,9 @@ pub(crate) fn page(app: &App, admitted: Option<&Admitted>) -> String {
     });
     for_each("nacre_service_subscribers", "Subscribers of the service on this node.", |one| one.subscribers);
     for_each("nacre_service_outage", "Whether the service has an outage.", |one| (one.incident == Some(OUTAGE)).into());
-    for_each(
-        "nacre_service_unstable",
-        "Whether instances crash, or subscribers lose the last one, again and again.",
-        |one| matches!(one.incident, Some(Form::Unstable { .. })).into(),
-    );
+    for_each("nacre_service_unstable", "Whether instances crash, or the last one is lost, again and again.", |one| {
+        matches!(one.incident, Some(Form::Unstable { .. })).into()
+    });
     for_each(
         "nacre_service_reduced",
         "Whether the service is below its minimum, or half of its instances have crashed.",

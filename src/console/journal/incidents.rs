@@ -31,6 +31,7 @@ pub(in crate::console) fn row(view: &View, incident: &Incident) -> Markup {
     let (own, Incident { service: key, form, since_ms, ended, subscribers, suspects }) = (words::of(view), incident);
     let age = duration(view.words, view.app.wall_now_ms().saturating_sub(*since_ms));
     let (state, which) = match *form {
+        Form::Down { .. } if ended.is_none() => (own.wanted_since.to_owned(), ""),
         Form::Down { .. } => (own.unusable_since.to_owned(), own.last_instance),
         Form::Unstable { times, has_crashed } => {
             (fill(if has_crashed { own.crashing_since } else { own.vanishing_since }, &[&times]), own.first_instance)

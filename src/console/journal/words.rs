@@ -67,7 +67,7 @@ words! {
     requested: "requested" / "被请求";
 
     // Causes
-    by_request: "on request" / "由请求触发";
+    by_request: "it was deregistered or drained" / "已注销或下线";
     by_beat: "heartbeat received" / "收到心跳";
     by_silence: "its client was silent" / "客户端无心跳";
     by_death: "its process has ended" / "进程已退出";
@@ -98,6 +98,7 @@ words! {
     suspect: "Suspect, {} earlier:" / "可疑变更（{}前）：";
     published: "published" / "已发布";
     unusable_since: "No usable instance since" / "无可用实例，开始于";
+    wanted_since: "No usable instance, but needed since" / "无可用实例，等待开始于";
     last_instance: "The last one was" / "最后一个实例：";
     waiting: "Subscribers waiting: {}" / "等待中的订阅者：{}";
     dismiss: "Dismiss" / "忽略";

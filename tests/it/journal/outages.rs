@@ -93,8 +93,7 @@ fn an_outage_is_shown_and_sent_once_and_outlasts_a_restart() {
     for service in ["retired", "needed"] {
         server.register(service, "10.0.0.1", 80, KEEP);
     }
-    let subscription = "/v1/ns/instance/list?serviceName=needed&udpPort=9&clientIP=127.0.0.1&app=shop";
-    assert_eq!(server.ask_with("GET", subscription, &[("User-Agent", "Nacos-Java-Client:v1.4.2")]).status, 200);
+    subscribe(&server, "needed");
     for service in ["retired", "needed"] {
         server.change("DELETE", &format!("/v1/ns/instance?serviceName={service}&ip=10.0.0.1&port=80"));
     }
@@ -245,8 +244,8 @@ fn suspects_outlast_a_restart_and_need_the_right_to_read_them() {
 #[test]
 fn a_cluster_tells_once_of_a_service_below_its_minimum_in_a_namespace_that_is_chosen_by_name() {
     let receiver = Receiver::start();
-    let chosen =
-        "nacre.notify.namespaces=Shop\nnacre.incidents.mute=Shop/muted\nnacre.notify.console-url=http://c/nacos";
+    let chosen = "nacre.notify.namespaces=Shop\nnacre.incidents.mute=Shop/muted\nnacre.notify.console-url=http://c/nacos\n\
+         nacre.notify.kinds=incident";
     let trio = Trio::start(&format!("{}nacre.incidents.reduced-ms=2000\n{chosen}", receiver.properties(2_000)));
     let server = &trio.servers[0];
     server.change("POST", "/v1/console/namespaces?customNamespaceId=7f&namespaceName=Shop");
@@ -278,4 +277,64 @@ fn a_message_says_that_the_provider_has_left_the_chosen_namespace() {
     receiver.wait_for("outage stock began");
     let text = receiver.requests.lock().unwrap()[0].0["text"].to_string();
     assert!(text.contains("its provider seems to have moved to service public/DEFAULT_GROUP/stock"), "{text}");
+}
+
+fn subscribe(server: &Server, service: &str) {
+    let route = format!("/v1/ns/instance/list?serviceName={service}&udpPort=9&clientIP=127.0.0.1&app=shop");
+    assert_eq!(server.ask_with("GET", &route, &[("User-Agent", "Nacos-Java-Client:v1.4.2")]).status, 200);
+}
+
+/// Lets a service have two instances, so that it is no job, and deregisters them.
+fn run_and_shut_down(server: &Server, service: &str) {
+    [1, 2].into_iter().for_each(|port| server.register(service, "10.0.0.1", port, KEEP));
+    wait_for_lines(server, &format!("kind=instance&serviceName={service}"), "action", &["registered"; 2]);
+    for port in [1, 2] {
+        server.change("DELETE", &format!("/v1/ns/instance?serviceName={service}&ip=10.0.0.1&port={port}"));
+    }
+}
+
+/// Keeps subscribing to the `services` until the journal has this many entries about outages.
+fn subscribe_until(server: &Server, services: &[&str], count: usize) {
+    wait_for_count(3 * PATIENCE, "outages", count, || {
+        services.iter().for_each(|service| subscribe(server, service));
+        entries(server, "kind=outage").len()
+    });
+}
+
+#[test]
+fn a_service_that_is_missing_after_a_restart_is_down_unless_it_was_dismissed() {
+    let mut server = Server::configured(&[], "nacre.journal.outage-ms=1000");
+    run_and_shut_down(&server, "missing");
+    subscribe(&server, "dismissed");
+    run_and_shut_down(&server, "dismissed");
+    subscribe_until(&server, &["dismissed"], 1);
+    server.change("DELETE", "/v1/journal/outage?serviceName=dismissed");
+    subscribe_until(&server, &[], 2);
+    server.kill9();
+    server.restart();
+    subscribe_until(&server, &["unknown", "dismissed", "missing"], 3);
+    wait_for_lines(&server, "kind=outage", "name action", &["dismissed began", "dismissed dismissed", "missing began"]);
+    assert!(server.fetch("/").text().contains("No usable instance, but needed since"));
+}
+
+#[test]
+fn all_members_take_over_the_outage_that_one_has_found_by_the_state() {
+    let receiver = Receiver::start();
+    let trio = Trio::start(&(receiver.properties(1_000) + "nacre.notify.kinds=outage"));
+    run_and_shut_down(&trio.servers[0], "missing");
+    // When a later loss has become an outage, the members have dropped the first one.
+    register_dying_pair(&trio.servers[0], "later", DYING);
+    receiver.wait_for("outage later began");
+    subscribe_until(&trio.servers[1], &["missing"], 2);
+    receiver.wait_for("outage missing began");
+    let wait_for_all = |actions: &[&str]| {
+        trio.servers
+            .iter()
+            .for_each(|server| wait_for_lines(server, "kind=outage&serviceName=missing", "action", actions));
+    };
+    wait_for_all(&["began"]);
+    trio.servers[2].change("DELETE", "/v1/journal/outage?serviceName=missing");
+    wait_for_all(&["began", "dismissed"]);
+    receiver.wait_for("outage missing dismissed");
+    assert_eq!(receiver.taken().concat(), ["outage later began", "outage missing began", "outage missing dismissed"]);
 }
