@@ -185,9 +185,9 @@ fn store_tools_import_inspect_verify_compact_and_export() {
         stdout(&output).to_owned()
     };
     let nacos = nacos_data(home.path());
-    assert!(done(&["import", "data", nacos.to_str().unwrap()]).contains("1 persistent instances"));
+    assert!(done(&["import", "data", nacos.to_str().unwrap()]).contains("1 persistent instance"));
     assert!(refusal(&run(&["import", "data", nacos.to_str().unwrap()]), 1).contains("--merge"));
-    assert!(done(&["inspect", "--home", "."]).contains("1 services in 1 namespaces"));
+    assert!(done(&["inspect", "--home", "."]).contains("1 service in 1 namespace"));
     let shown: serde_json::Value = serde_json::from_str(&done(&["inspect", "data", "--json"])).unwrap();
     assert_eq!((&shown["rows"], &shown["kinds"]["persistentInstances"]), (&2.into(), &1.into()));
     assert!(done(&["verify", "data"]).contains("sound, 2 rows"));

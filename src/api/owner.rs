@@ -18,6 +18,7 @@ use crate::error::{Error, Refusal, Result};
 use crate::model::command::{Command, Patch};
 use crate::model::configuration::{Condition, Key, Kind};
 use crate::model::lifetime::Lifetime;
+use crate::model::plural::counted;
 use crate::model::tie::full_name;
 use crate::model::{
     DEFAULT_CLUSTER, DEFAULT_GROUP, DEFAULT_NAMESPACE, GROUP_SEPARATOR, InstanceKey, Metadata, ServiceKey,
@@ -191,13 +192,13 @@ pub(crate) async fn expect(app: &App, asked: &Asked) -> Result<Vec<Found>> {
         return Err(Error::Refused(format!(
             "{} has {}, not {count}: {instead}",
             named(&key),
-            many(usable, "usable instance")
+            counted(usable, "usable instance")
         )));
     }
     if let Some(wanted @ 1..) = asked.subscribers {
         let there = survey::ask_peers(app, Question::Subscribers(key.clone())).await.join(app).subscribers.len();
         if there < wanted {
-            return Err(Error::Refused(format!("{} has {}, not {wanted}", named(&key), many(there, "subscriber"))));
+            return Err(Error::Refused(format!("{} has {}, not {wanted}", named(&key), counted(there, "subscriber"))));
         }
     }
     found.retain(|one| one.lack().is_empty());
@@ -232,10 +233,6 @@ fn other_services(app: &App, key: &ServiceKey) -> String {
 
 fn named(key: &ServiceKey) -> String {
     full_name(&key.namespace, key.group(), key.plain_name())
-}
-
-fn many(count: usize, what: &str) -> String {
-    format!("{count} {what}{}", if count == 1 { "" } else { "s" })
 }
 
 fn listed(names: impl ExactSizeIterator<Item = String>) -> String {

@@ -75,26 +75,32 @@ impl RowKind {
 
     /// Returns the name that is printed for people.
     pub(crate) fn name(self) -> &'static str {
-        match self {
-            RowKind::EphemeralInstances => "ephemeral instances",
-            RowKind::PersistentInstances => "persistent instances",
-            RowKind::Services => "service settings",
-            RowKind::Clusters => "cluster settings",
-            RowKind::Switches => "switches",
-            RowKind::Namespaces => "namespaces",
-            RowKind::Users => "users",
-            RowKind::Roles => "roles",
-            RowKind::Permissions => "permissions",
-            RowKind::RaftPosition => "positions in the Raft log",
-            RowKind::Subscriptions => "subscriptions",
-            RowKind::Configurations => "configurations",
-            RowKind::BetaTexts => "beta texts",
-            RowKind::Revisions => "entries of the history",
-            RowKind::TextPieces => "pieces of texts",
-            RowKind::Doubt => "notes that configurations may be lost",
-            RowKind::ChangeSets => "change sets",
-            RowKind::Variants => "texts by tag or labels",
-        }
+        self.name_for(0)
+    }
+
+    /// Returns the name that follows this number.
+    pub(crate) fn name_for(self, count: u64) -> &'static str {
+        let [one, many] = match self {
+            RowKind::EphemeralInstances => ["ephemeral instance", "ephemeral instances"],
+            RowKind::PersistentInstances => ["persistent instance", "persistent instances"],
+            RowKind::Services => ["set of service settings", "service settings"],
+            RowKind::Clusters => ["set of cluster settings", "cluster settings"],
+            RowKind::Switches => ["set of switches", "switches"],
+            RowKind::Namespaces => ["namespace", "namespaces"],
+            RowKind::Users => ["user", "users"],
+            RowKind::Roles => ["role", "roles"],
+            RowKind::Permissions => ["permission", "permissions"],
+            RowKind::RaftPosition => ["position in the Raft log", "positions in the Raft log"],
+            RowKind::Subscriptions => ["subscription", "subscriptions"],
+            RowKind::Configurations => ["configuration", "configurations"],
+            RowKind::BetaTexts => ["beta text", "beta texts"],
+            RowKind::Revisions => ["entry of the history", "entries of the history"],
+            RowKind::TextPieces => ["piece of texts", "pieces of texts"],
+            RowKind::Doubt => ["note that configurations may be lost", "notes that configurations may be lost"],
+            RowKind::ChangeSets => ["change set", "change sets"],
+            RowKind::Variants => ["text by tag or labels", "texts by tag or labels"],
+        };
+        if count == 1 { one } else { many }
     }
 
     /// Whether Raft replicates rows of this kind, so that they are part of its snapshots.

@@ -20,6 +20,7 @@ use crate::model::fact::{Stamp, Version};
 use crate::model::kind::RowKind;
 use crate::model::overrides::Entry;
 use crate::model::parts::Parts;
+use crate::model::plural::counted;
 use crate::model::{ClusterKey, ClusterSettings, Instance, InstanceKey, Metadata, Row, ServiceKey, ServiceSettings};
 use crate::registry::{check_cluster_name, check_storable_name};
 use crate::store::tools::{nacos_cluster, nacos_instance, nacos_service};
@@ -62,7 +63,7 @@ pub(super) fn copy(
                 add_instances(harvest, &key, &service.instances, &clients, version);
             }
             Err(why) => {
-                let name = format!("{} with its {} instances", name_of(&key), summary.instance_count);
+                let name = format!("{} with its {}", name_of(&key), counted(summary.instance_count, "instance"));
                 harvest.leave_out(RowKind::Services, &name, &why);
             }
         }

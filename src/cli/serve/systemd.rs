@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 
 use crate::api::App;
+use crate::model::plural::counted;
 use crate::os::systemd::{self, Notice};
 use crate::store::Progress;
 
@@ -57,7 +58,7 @@ pub(super) fn stopping(drain: Duration) {
 pub(super) fn status(app: &App) -> String {
     let (services, instances) = (app.registry.service_count(), app.registry.instance_count());
     let unready = app.unready().map(|reason| format!("; not ready: {reason}")).unwrap_or_default();
-    format!("{services} services, {instances} instances{unready}")
+    format!("{}, {}{unready}", counted(services, "service"), counted(instances, "instance"))
 }
 
 /// Keeps systemd informed while the node reads its stored data. As long as this value exists, the start timeout is

@@ -6,6 +6,7 @@ use std::path::Path;
 use super::reading::{Rows, check_sound, wall_now_ms};
 use super::{Bytes, Job, reading, rescue};
 use crate::error::{Error, Result};
+use crate::model::plural::counted;
 use crate::store::budget::on_disk;
 use crate::store::datadir::DataDir;
 use crate::store::datadir::layout::RAFT_LOG;
@@ -99,6 +100,12 @@ pub(super) fn rewrite(job: &Job<'_>, mut store: Store, rows: Rows, dir: &Path, o
 
 impl fmt::Display for Compacted {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "{} rows: {} before, {} after", self.rows, Bytes(self.before_bytes), Bytes(self.after_bytes))
+        writeln!(
+            f,
+            "{}: {} before, {} after",
+            counted(self.rows, "row"),
+            Bytes(self.before_bytes),
+            Bytes(self.after_bytes)
+        )
     }
 }

@@ -10,6 +10,7 @@ use super::reading::{self, PROGRESS_EVERY, Rows, check_sound};
 use super::{Job, behind};
 use crate::error::{Error, Result};
 use crate::model::configuration::{Record, RecordKey};
+use crate::model::plural::counted;
 use crate::model::{Row, format};
 use crate::store::datadir::DataDir;
 use crate::store::datadir::layout::TOKEN_KEY;
@@ -119,7 +120,7 @@ fn write_file(path: &Path, write: impl FnOnce(&mut dyn Write) -> io::Result<()>)
 
 impl fmt::Display for Exported {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "exported {} rows to {}", self.rows, self.to.display())?;
+        writeln!(f, "exported {} to {}", counted(self.rows, "row"), self.to.display())?;
         self.behind.iter().try_for_each(|note| writeln!(f, "{note}"))?;
         if let Some(error) = &self.missing_key {
             writeln!(f, "{MISSING_KEY}: {error}")?;

@@ -15,6 +15,7 @@ use super::{Job, nacos};
 use crate::error::{Error, Result, one_line};
 use crate::model::Row;
 use crate::model::kind::RowKind;
+use crate::model::plural::counted;
 use crate::store::datadir::DataDir;
 use crate::store::datadir::layout::{LOCK, RAFT_LOG, TOKEN_KEY};
 use crate::store::wal::{self, Wal};
@@ -226,8 +227,14 @@ fn check_member(job: &Job<'_>, changes: u64) -> Result<()> {
 impl fmt::Display for Imported {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let came: u64 = self.kinds.values().sum();
-        writeln!(f, "imported {came} rows from {}; the store now has {} rows", self.from.display(), self.rows)?;
-        self.kinds.iter().try_for_each(|(kind, rows)| writeln!(f, "  {rows} {}", kind.name()))?;
+        writeln!(
+            f,
+            "imported {} from {}; the store now has {}",
+            counted(came, "row"),
+            self.from.display(),
+            counted(self.rows, "row")
+        )?;
+        self.kinds.iter().try_for_each(|(kind, rows)| writeln!(f, "  {rows} {}", kind.name_for(*rows)))?;
         self.changes.iter().chain(&self.behind).try_for_each(|line| writeln!(f, "{line}"))?;
         if self.kept_own_key {
             writeln!(f, "the folder keeps its own key, so tokens of the exported node are not valid here")?;

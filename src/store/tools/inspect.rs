@@ -12,6 +12,7 @@ use super::kind::Counts;
 use super::reading::wall_now_ms;
 use super::{Bytes, Job, reading};
 use crate::error::Result;
+use crate::model::plural::counted;
 use crate::model::{RowKey, ServiceKey};
 use crate::store::codec;
 use crate::store::datadir::DataDir;
@@ -124,7 +125,7 @@ impl fmt::Display for Inspection {
         for NamedSize { name, bytes } in &self.generations {
             writeln!(f, "generation   {name}: {}", Bytes(*bytes))?;
         }
-        writeln!(f, "live rows    {} in {} rows", Bytes(self.live_bytes), self.rows)?;
+        writeln!(f, "live rows    {} in {}", Bytes(self.live_bytes), counted(self.rows, "row"))?;
         writeln!(f, "last batch   {}", self.sequence)?;
         if let Some(WallTime { utc, .. }) = &self.last_alive {
             writeln!(f, "last alive   {utc} ({} s ago)", self.not_alive_for_ms.unwrap_or_default() / 1000)?;
@@ -133,7 +134,7 @@ impl fmt::Display for Inspection {
         for NamedSize { name, bytes } in &self.aside {
             writeln!(f, "moved aside  {name}: {}", Bytes(*bytes))?;
         }
-        writeln!(f, "holds        {} services in {} namespaces", self.services, self.namespaces)?;
-        self.kinds.iter().try_for_each(|(kind, rows)| writeln!(f, "             {rows} {}", kind.name()))
+        writeln!(f, "holds        {} in {}", counted(self.services, "service"), counted(self.namespaces, "namespace"))?;
+        self.kinds.iter().try_for_each(|(kind, rows)| writeln!(f, "             {rows} {}", kind.name_for(*rows)))
     }
 }

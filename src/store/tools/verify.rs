@@ -8,6 +8,7 @@ use serde::Serialize;
 use super::texts::TextCheck;
 use super::{Job, incoming, reading};
 use crate::error::{Error, Result, one_line};
+use crate::model::plural::counted;
 use crate::store::format1;
 use crate::store::wal::reader::LostBatches;
 
@@ -119,9 +120,9 @@ impl fmt::Display for Verdict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (dir, rows) = (self.dir.display(), self.rows);
         if self.sound {
-            writeln!(f, "{dir}: sound, {rows} rows")?;
+            writeln!(f, "{dir}: sound, {}", counted(rows, "row"))?;
         } else {
-            writeln!(f, "{dir}: damaged, {rows} rows can be restored")?;
+            writeln!(f, "{dir}: damaged, {} can be restored", counted(rows, "row"))?;
         }
         self.damage.iter().chain(&self.behind).try_for_each(|line| writeln!(f, "  {line}"))
     }
