@@ -24,6 +24,7 @@ pub mod load;
 pub(crate) mod loadgen;
 mod man;
 pub mod migrate;
+mod namespaces;
 pub(crate) mod notify;
 mod reader;
 pub(crate) mod serve;

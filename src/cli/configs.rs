@@ -8,25 +8,22 @@ pub(crate) mod flags;
 mod pull;
 mod screen;
 mod server;
+mod sources;
 mod wait;
 
 use std::io;
 
 use serde_json::json;
 
-use crate::cli::configs::flags::{ChangeFlags, ConfigsCommand, ConfigsFlags, SourceFlags};
+use crate::cli::configs::flags::{ChangeFlags, ConfigsCommand, ConfigsFlags};
 use crate::cli::exit::Verdict;
 use crate::error::{Error, Refusal, Result};
-use crate::import;
 use crate::model::DEFAULT_NAMESPACE;
 use crate::wire::archive::layout;
 use crate::wire::change_set::{Action, Listed, Options, Origin, Plan, Request};
-use crate::wire::source::{Choice, Reach, Source};
+use crate::wire::source::{Choice, Source};
 use screen::Screen;
 use server::Server;
-
-/// A source that begins like this is a namespace of the server.
-const NAMESPACE_PREFIX: &str = "namespace:";
 
 /// Runs a subcommand. The verdict is bad if `check` or `diff` finds something, if somebody declines or overtakes an
 /// apply, or if listeners stay behind.
@@ -37,18 +34,12 @@ pub fn run(flags: &ConfigsFlags) -> Result<Verdict> {
     let mut screen = Screen::new(flags.json, flags.has_colours(crate::os::process::shows_colours(&io::stdout())));
     let options = Options { diffs: !flags.no_texts, ..Options::default() };
     match &flags.command {
-        ConfigsCommand::Check(source) => {
-            let choice = choice_of(flags, source)?;
-            let source = match namespace_in(source)? {
-                Some(from) => Server::of(flags)?.source(from, &choice)?,
-                None => read(source, &choice)?,
-            };
-            check::run(source, &mut screen)
-        }
+        ConfigsCommand::Check(source) => check::run(sources::to_check(flags, source)?, &mut screen),
         ConfigsCommand::Diff { source, prune, no_gitignore } => {
             let options = Options { prune: *prune, read_only: true, ..options };
-            let mut request = request_of(flags, source, options, !no_gitignore)?;
-            let plan = Server::of(flags)?.plan(&mut request)?;
+            let server = connect(flags, &mut screen).map_err(|error| sources::first_error(flags, source, error))?;
+            let mut request = sources::request(&server, flags, source, options, !no_gitignore)?;
+            let plan = server.plan(&mut request)?;
             screen.plan(&plan);
             let (verdict, refusals) = (verdict_of(plan.changes_nothing()), check_refusals(&plan));
             screen.result(plan, false, json!({}));
@@ -56,80 +47,57 @@ pub fn run(flags: &ConfigsFlags) -> Result<Verdict> {
         }
         ConfigsCommand::Apply { source, prune, no_gitignore, no_check, change } => {
             let options = Options { prune: *prune, strict: !no_check, ..options };
-            let request = request_of(flags, source, options, !no_gitignore)?;
-            apply(flags, request, change, &mut screen)
+            let server = connect(flags, &mut screen).map_err(|error| sources::first_error(flags, source, error))?;
+            let request = sources::request(&server, flags, source, options, !no_gitignore)?;
+            apply(&server, flags, request, change, &mut screen)
         }
         ConfigsCommand::Undo { number, only, force, change } => {
-            let choice = Choice { namespace: flags.namespace.clone(), only: only.clone(), ..Choice::default() };
+            let server = connect(flags, &mut screen)?;
+            let namespace = flags.namespace.as_deref().map(|text| server.id_in_change_sets(text)).transpose()?;
+            let choice = Choice { namespace, only: server.patterns_with_ids(only)?, ..Choice::default() };
             let request = Request::new(Origin::Undo(*number), choice, Options { force: *force, ..options });
-            apply(flags, request, change, &mut screen)
+            apply(&server, flags, request, change, &mut screen)
         }
         ConfigsCommand::Pull { folder, only, prune } => {
             let folder = pull::Folder::open(folder)?;
-            let namespace = flags.namespace.as_deref().or(folder.namespace()).unwrap_or(DEFAULT_NAMESPACE);
-            let choice =
-                Choice { namespace: Some(namespace.to_owned()), only: only.clone(), ..Choice::default() }.checked()?;
-            let mut source = Server::of(flags)?.source(namespace, &choice)?;
+            let server = connect(flags, &mut screen)?;
+            let namespace =
+                server.id_of(flags.namespace.as_deref().or(folder.namespace()).unwrap_or(DEFAULT_NAMESPACE))?;
+            let choice = Choice {
+                namespace: Some(namespace.clone()),
+                only: server.patterns_with_ids(only)?,
+                ..Choice::default()
+            }
+            .checked()?;
+            let mut source = match server.source(&namespace, &choice) {
+                // An empty namespace can begin a folder. It never empties one, because the server may be the wrong one.
+                Err(Error::Input(_)) if server.namespaces.is_empty(&namespace) && !folder.has_items() => {
+                    Source::default()
+                }
+                source => source?,
+            };
             if flags.namespace.is_none() && folder.has_empty_manifest() {
                 source.note_gap(layout::EMPTY_MANIFEST);
             }
             pull::run(&source, &folder, (&choice, *prune), flags.yes, &mut screen)
         }
         ConfigsCommand::Log => {
-            let sets: Vec<Listed> = Server::of(flags)?.change_sets(flags.namespace.as_deref())?;
+            let server = connect(flags, &mut screen)?;
+            let namespace = flags.namespace.as_deref().map(|text| server.id_in_change_sets(text)).transpose()?;
+            let sets: Vec<Listed> = server.change_sets(namespace.as_deref())?;
             screen.change_sets(&sets);
             Ok(Verdict::Good)
         }
     }
 }
 
+/// Logs in to the server, and gives the screen its names of namespaces.
+fn connect(flags: &ConfigsFlags, screen: &mut Screen) -> Result<Server> {
+    Server::of(flags).inspect(|server| screen.namespaces = server.namespaces.clone())
+}
+
 fn verdict_of(is_good: bool) -> Verdict {
     if is_good { Verdict::Good } else { Verdict::Bad }
-}
-
-fn choice_of(flags: &ConfigsFlags, source: &SourceFlags) -> Result<Choice> {
-    let SourceFlags { only, group, from_namespace, dialect, .. } = source.clone();
-    Choice { namespace: flags.namespace.clone(), from_namespace, group, only, dialect, is_preload: false }.checked()
-}
-
-/// Returns the namespace of the server that the source names, if it is one.
-fn namespace_in(flags: &SourceFlags) -> Result<Option<&str>> {
-    let namespace = flags.source.to_str().and_then(|source| source.strip_prefix(NAMESPACE_PREFIX));
-    if namespace.is_some() && (flags.from_namespace.is_some() || flags.group.is_some()) {
-        return Err(Error::Input(format!(
-            "--from-namespace and --group don't go with {NAMESPACE_PREFIX}; --only chooses"
-        )));
-    }
-    Ok(namespace)
-}
-
-/// Reads a file, a folder or another server.
-fn read(flags: &SourceFlags, choice: &Choice) -> Result<Source> {
-    let is_url = |source: &&str| source.starts_with("http://") || source.starts_with("https://");
-    let Some(url) = flags.source.to_str().filter(is_url) else { return import::of_path(&flags.source, choice) };
-    let from = choice.from_namespace.as_deref().or(choice.namespace.as_deref()).unwrap_or(DEFAULT_NAMESPACE);
-    let source = Server::other(url, flags)?.source(from, choice)?;
-    let namespace = Some(choice.namespace.clone().unwrap_or_else(|| from.to_owned()));
-    source.aim(&Choice { namespace, from_namespace: None, ..choice.clone() })
-}
-
-fn request_of(flags: &ConfigsFlags, source: &SourceFlags, options: Options, heeds_git: bool) -> Result<Request> {
-    let choice = choice_of(flags, source)?;
-    let origin = match namespace_in(source)? {
-        Some(from) => Origin::Namespace(from.to_owned()),
-        None => {
-            // What the server doesn't need is not sent, because release 0.2 would refuse it.
-            let mut source = read(source, &choice)?;
-            source.of_applications.clear();
-            source.past.clear();
-            source.reach.git.retain(|_| heeds_git);
-            if !options.prune {
-                source.reach = Reach { ignores_all: source.reach.ignores_all, ..Reach::default() };
-            }
-            Origin::Texts(source.into())
-        }
-    };
-    Ok(Request::new(origin, Choice { dialect: None, ..choice }, options))
 }
 
 fn check_refusals(plan: &Plan) -> Result<()> {
@@ -139,9 +107,14 @@ fn check_refusals(plan: &Plan) -> Result<()> {
     Err(Error::Input(format!("nothing was applied: {first}{more}")))
 }
 
-fn apply(flags: &ConfigsFlags, mut request: Request, change: &ChangeFlags, screen: &mut Screen) -> Result<Verdict> {
+fn apply(
+    server: &Server,
+    flags: &ConfigsFlags,
+    mut request: Request,
+    change: &ChangeFlags,
+    screen: &mut Screen,
+) -> Result<Verdict> {
     request.options.message.clone_from(&change.message);
-    let server = Server::of(flags)?;
     let mut plan = server.plan(&mut request)?;
     screen.asks(!flags.yes && !plan.changes_nothing());
     screen.plan(&plan);
@@ -155,7 +128,7 @@ fn apply(flags: &ConfigsFlags, mut request: Request, change: &ChangeFlags, scree
         screen.result(plan, false, json!({}));
         return Ok(Verdict::Bad);
     }
-    let watch = change.wait.then(|| wait::Watch::begin(&server, &plan)).transpose()?;
+    let watch = change.wait.then(|| wait::Watch::begin(server, &plan)).transpose()?;
     if changes {
         request.options.seen = Some(plan.entries.iter().map(|entry| entry.token.clone()).collect());
         match server.apply(&request) {

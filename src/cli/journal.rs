@@ -13,10 +13,12 @@ use jiff::Zoned;
 
 use crate::cli::exit::Verdict;
 use crate::cli::journal::flags::JournalFlags;
+use crate::cli::namespaces::Namespaces;
 use crate::error::{Error, Result, one_line};
 use crate::journal::{Filter, MAX_PAGE, Past};
 use crate::model::address::with_port;
 use crate::model::journal::{Entry, Kind};
+use crate::model::plural::counted;
 use crate::model::{DEFAULT_GROUP, DEFAULT_NAMESPACE, GROUP_SEPARATOR, ServiceKey};
 use source::Source;
 
@@ -42,9 +44,8 @@ pub fn run(flags: &JournalFlags, out: &mut dyn Write, remarks: &mut dyn Write) -
     if kinds.is_empty() && name.is_some() {
         kinds = [&Kind::OF_SERVICES[..], &[Kind::Miss]].concat();
     }
-    let filter = Filter {
+    let mut filter = Filter {
         kinds,
-        namespace: flags.namespace.clone(),
         group: group.map(str::to_owned),
         exact_name: name.map(str::to_owned),
         name: flags.name.clone(),
@@ -60,11 +61,15 @@ pub fn run(flags: &JournalFlags, out: &mut dyn Write, remarks: &mut dyn Write) -
     if filter.from_ms.zip(filter.to_ms).is_some_and(|(from_ms, to_ms)| from_ms > to_ms) || name == Some("") {
         return Err(Error::Input("--since must not be later than --until, and --service must not be empty".into()));
     }
-    let mut printer = Printer { source: Source::of(flags)?, is_json: flags.json, out, remarks };
+    let source = Source::of(flags)?;
+    let namespaces = source.namespaces();
+    filter.namespace =
+        flags.namespace.as_ref().map(|text| namespaces.id_of(text, || source.has_entries_in(text))).transpose()?;
+    let mut printer = Printer { source, namespaces, is_json: flags.json, out, remarks };
     let printed = match at_ms {
         Some(at_ms) => {
             let name = [group.unwrap_or(DEFAULT_GROUP), GROUP_SEPARATOR, name.unwrap_or_default()].concat();
-            printer.list(&ServiceKey::new(flags.namespace.as_deref().unwrap_or(DEFAULT_NAMESPACE), &name), at_ms)
+            printer.list(&ServiceKey::new(filter.namespace.as_deref().unwrap_or(DEFAULT_NAMESPACE), &name), at_ms)
         }
         None => {
             let limit = flags.limit.unwrap_or(if flags.since.is_some() { usize::MAX } else { DEFAULT_LIMIT });
@@ -99,6 +104,7 @@ impl From<io::Error> for Stop {
 
 struct Printer<'p> {
     source: Source,
+    namespaces: Namespaces,
     is_json: bool,
     out: &'p mut dyn Write,
     remarks: &'p mut dyn Write,
@@ -156,6 +162,8 @@ impl Printer<'_> {
         if self.is_json {
             return writeln!(self.out, "{}", serde_json::to_string(entry)?);
         }
+        let mut entry = entry.clone();
+        entry.subjects_mut().for_each(|subject| subject.namespace = self.namespaces.shown(&subject.namespace));
         writeln!(self.out, "{}  {}", time::shown(entry.time_ms), one_line(&entry.to_string()))
     }
 
@@ -171,8 +179,8 @@ impl Printer<'_> {
         if self.is_json {
             return Ok(Verdict::Good);
         }
-        let (name, count) = (one_line(&format!("{}/{}", key.namespace, key.name)), hosts.len() + disabled.len());
-        writeln!(self.out, "{name} at {}: {count} instance{}", time::shown(at_ms), if count == 1 { "" } else { "s" })?;
+        let name = one_line(&format!("{}/{}", self.namespaces.shown(&key.namespace), key.name));
+        writeln!(self.out, "{name} at {}: {}", time::shown(at_ms), counted(hosts.len() + disabled.len(), "instance"))?;
         for host in hosts.iter().chain(disabled) {
             let state = if !host.enabled {
                 "drained"

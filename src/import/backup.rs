@@ -49,7 +49,7 @@ pub(super) fn read(file: impl Read, choice: &Choice) -> Result<Source> {
         return Err(Error::Input("there are no configurations in this backup".into()));
     }
     // A backup may be far larger than a source, so only the chosen texts are unpacked. The others only show their names.
-    let meant = choice.among(&texts.iter().map(|(key, _)| key.namespace()).collect::<BTreeSet<_>>())?;
+    let meant = choice.among(&source, &texts.iter().map(|(key, _)| key.namespace()).collect::<BTreeSet<_>>())?;
     let piece = |text: &Text, index| match rows.get(&RowKey::Configuration(RecordKey::Piece(text.id, index as u32))) {
         Some(Row::Configuration(_, Some(Record::Piece(piece)))) => Some(piece.clone()),
         _ => None,

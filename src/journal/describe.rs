@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, HashMap};
 use rusqlite::Result;
 use serde_json::{Value, json};
 
+use super::backlog::Step;
 use super::database::{Database, damage};
 use super::detail::Detail;
 use super::look::{Look, Place};
@@ -16,6 +17,8 @@ use crate::commit::feed::Deed;
 use crate::model::address::{ip_text, with_port};
 use crate::model::configuration::{Operation, Record, RecordKey, Signature};
 use crate::model::journal::{Action, Entry, Kind, Subject, Why};
+use crate::model::labels::Labels;
+use crate::model::plural::counted;
 use crate::model::restart::RestoreReport;
 use crate::model::settings::{Setting, SettingKey, Switches};
 use crate::model::{
@@ -35,7 +38,7 @@ pub(super) fn start(at_ms: u64, restored: &RestoreReport, registry: &Registry) -
     let detail = if restored.created {
         format!("nacre {version} with a new store")
     } else {
-        format!("nacre {version} has restored {instances} instances of {services} services")
+        format!("nacre {version} has restored {} of {}", counted(instances, "instance"), counted(services, "service"))
     };
     let started = Entry { detail, ..Entry::new(at_ms, Subject::named(Kind::Node, ""), Action::Started) };
     let damage =
@@ -301,6 +304,25 @@ fn of_configuration(key: &RecordKey, record: Option<&Record>, at_ms: u64, deed: 
 }
 
 impl Database {
+    /// Returns the names of the namespaces, for a reader that has only the journal.
+    pub(crate) fn labels(&self) -> Result<Labels> {
+        let mut all: HashMap<_, _> =
+            self.memos(SUMMARIES)?.into_iter().map(|(key, value)| (key, Some(value))).collect();
+        for step in self.unapplied().iter().flat_map(|backlog| &backlog.steps) {
+            if let Step::Memo { topic, key, value } = step
+                && topic == SUMMARIES
+            {
+                all.insert(key.clone(), value.clone());
+            }
+        }
+        let label = |(key, value): (String, Option<String>)| {
+            let (subject, _): (Subject, String) = serde_json::from_str(&key).ok()?;
+            let name = serde_json::from_str::<Summary>(&value?).ok()?.remove("name")?;
+            (subject.kind == Kind::Namespace).then_some((subject.namespace, name))
+        };
+        Ok(all.into_iter().filter_map(label).collect())
+    }
+
     /// Adds the entry for a row that is no instance. `had_service` says whether its service was there, stored or not.
     pub(super) fn note_row(&mut self, row: &Row, had_service: bool, at_ms: u64, deed: &Deed) -> Result<()> {
         if let Row::Configuration(key, record) = row {

@@ -43,6 +43,22 @@ impl Labels {
         self.name(id).filter(|name| !self.is_created(name)).into_iter().chain([id])
     }
 
+    /// Returns the ids of the namespaces with this name, in order. There are none if it is the id of a created one.
+    pub(crate) fn named(&self, name: &str) -> Vec<&str> {
+        let mut ids: Vec<_> = self.ids().filter(|id| self.name(id) == Some(name) && !self.is_created(name)).collect();
+        ids.sort_unstable();
+        ids
+    }
+
+    /// Returns the id that a name or an id stands for. The error says that several namespaces have this name.
+    pub(crate) fn id_of<'a>(&'a self, text: &'a str) -> Result<&'a str, String> {
+        match self.named(text).as_slice() {
+            [] => Ok(text),
+            [id] => Ok(id),
+            ids => Err(format!("several namespaces have the name {text}; give one of their ids: {}", ids.join(", "))),
+        }
+    }
+
     /// Returns the name of a namespace, or its id if it has none. A remark is added if that could mean another one.
     pub(crate) fn shown(&self, id: &str) -> String {
         match self.name(id) {

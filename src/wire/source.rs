@@ -16,6 +16,7 @@ use super::syntax;
 use crate::error::{Error, Result};
 use crate::model::command::LabelText;
 use crate::model::configuration::{Content, Dialect, Key, Kind, Text, detail};
+use crate::model::labels::Labels;
 use crate::model::pattern::matches;
 use crate::model::{DEFAULT_NAMESPACE, Metadata};
 use ignored::GitFile;
@@ -140,7 +141,9 @@ pub(crate) fn plain(text: &str) -> Cow<'_, str> {
 impl Choice {
     /// Checks the choice, and gives its namespaces their usual spelling.
     pub(crate) fn checked(mut self) -> Result<Self> {
-        for namespace in self.namespace.iter_mut().chain(&mut self.from_namespace) {
+        // The namespace of a source may be given by its name, which is any text.
+        let from = self.from_namespace.as_mut().filter(|text| Key::namespace_of(text).is_ok());
+        for namespace in self.namespace.iter_mut().chain(from) {
             let illegal = |_| Error::Input(format!("{namespace} can't be the id of a namespace"));
             *namespace = Key::namespace_of(namespace).map_err(illegal)?.to_owned();
         }
@@ -173,13 +176,21 @@ impl Choice {
     }
 
     /// Returns the only namespace of a source that is meant, or `None` for all. `present` are those that it has.
-    pub(crate) fn among<'s>(&self, present: &BTreeSet<&'s str>) -> Result<Option<&'s str>> {
-        let listed = || present.iter().take(20).copied().collect::<Vec<_>>().join(", ");
+    pub(crate) fn among<'s>(&self, source: &Source, present: &BTreeSet<&'s str>) -> Result<Option<&'s str>> {
+        let labels: Labels = source.labels.iter().map(|(id, label)| (&**id, &*label.name)).collect();
+        let both = |id: &&str| {
+            labels.name(id).filter(|name| name != id).map_or((*id).to_owned(), |name| format!("{id} ({name})"))
+        };
+        let listed = || present.iter().take(20).map(both).collect::<Vec<_>>().join(", ");
+        let find = |text: &str| match present.get(text) {
+            Some(id) => Ok(Some(*id)),
+            None => labels.id_of(text).map(|id| present.get(id).copied()).map_err(Error::Input),
+        };
         match (self.from_namespace.as_deref(), self.namespace.as_deref()) {
             (Some(_), _) if present.is_empty() => {
                 Err(Error::Input("the source has no namespaces to choose from".into()))
             }
-            (Some(from), _) => present.get(from).copied().map(Some).ok_or_else(|| {
+            (Some(from), _) => find(from)?.map(Some).ok_or_else(|| {
                 Error::Input(format!("the source has no configurations in the namespace {from}, only in {}", listed()))
             }),
             (None, Some(target)) if present.len() > 1 => present.get(target).copied().map(Some).ok_or_else(|| {
@@ -325,7 +336,7 @@ impl Source {
         }
         let choice = &Choice { namespace: choice.namespace.clone().or(self.home.clone()), ..choice.clone() };
         let present: BTreeSet<&str> = self.texts.iter().filter_map(|one| one.namespace.as_deref()).collect();
-        let meant = choice.among(&present)?.map(str::to_owned);
+        let meant = choice.among(&self, &present)?.map(str::to_owned);
         self.reach.namespaces = match choice.namespace.as_ref().or(meant.as_ref()) {
             Some(only) => [only.clone()].into(),
             None if present.is_empty() => [DEFAULT_NAMESPACE.to_owned()].into(),

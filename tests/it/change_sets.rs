@@ -1,6 +1,7 @@
 //! Tests of `nacre configs` against real nodes: plans, applies and undos.
 
 mod cluster;
+mod names;
 mod owners;
 mod preload;
 mod readers;

@@ -39,8 +39,8 @@ pub struct ConfigsFlags {
     /// Password of the user. When it is given in the environment, other users of this machine can't see it
     #[arg(long, global = true, value_name = "TEXT", env = "NACRE_PASSWORD", hide_env_values = true)]
     pub(crate) password: Option<String>,
-    /// Namespace on the server [default: that of the folder or those of the source, or else public]
-    #[arg(long, short = 'n', global = true, value_name = "ID", value_parser = filled)]
+    /// Name or id of the namespace on the server [default: that of the folder or those of the source, or else public]
+    #[arg(long, short = 'n', global = true, value_name = "NAME", value_parser = filled)]
     pub(crate) namespace: Option<String>,
     /// Ask no question
     #[arg(long, short, global = true)]
@@ -125,7 +125,7 @@ pub(crate) enum ConfigsCommand {
 /// Where the wanted texts come from.
 #[derive(Debug, Clone, clap::Args)]
 pub(crate) struct SourceFlags {
-    /// A folder with files GROUP/DATAID, a ZIP file, an SQL dump, a backup, namespace:ID, or the URL of another server
+    /// A folder with files GROUP/DATAID, a ZIP file, an SQL dump, a backup, namespace:NAME, or the URL of another server
     pub(crate) source: PathBuf,
     /// Only the configurations that match: DATAID, GROUP/DATAID or NAMESPACE/GROUP/DATAID, where * is any text.
     /// May be repeated
@@ -135,7 +135,7 @@ pub(crate) struct SourceFlags {
     #[arg(long, value_name = "NAME")]
     pub(crate) group: Option<String>,
     /// Take only this namespace of a dump, a backup or another server [default for a server: --namespace]
-    #[arg(long, value_name = "ID", value_parser = filled)]
+    #[arg(long, value_name = "NAME", value_parser = filled)]
     pub(crate) from_namespace: Option<String>,
     /// How to read an SQL dump: in `mysql` a backslash begins an escape, and in `standard` it doesn't [default: as the
     /// dump shows]

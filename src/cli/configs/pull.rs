@@ -47,6 +47,10 @@ impl<'p> Folder<'p> {
         self.manifest.namespace()
     }
 
+    pub(super) fn has_items(&self) -> bool {
+        self.manifest.has_items()
+    }
+
     pub(super) fn has_empty_manifest(&self) -> bool {
         self.manifest_bytes.is_some() && self.manifest.is_empty()
     }
@@ -59,7 +63,7 @@ pub(super) fn run(
     yes: bool,
     screen: &mut Screen,
 ) -> Result<Verdict> {
-    if source.texts.is_empty() {
+    if source.texts.is_empty() && !choice.only.is_empty() {
         return Err(Error::Input("no configuration of the namespace is chosen; check the patterns of --only".into()));
     }
     if prune {
@@ -85,6 +89,7 @@ pub(super) fn run(
         screen.marked('~', MANIFEST_FILE);
     }
     if let Some((own, other)) = earlier.namespace().zip(choice.namespace.as_deref()).filter(|(a, b)| a != b) {
+        let [own, other] = [own, other].map(|id| screen.namespaces.shown(id));
         screen.remark(&format!("the folder has been that of the namespace {own}, and these texts are from {other}"));
     }
     for path in &manifest.newly_ignored {
@@ -115,6 +120,9 @@ pub(super) fn run(
     let (new, changed, unchanged) =
         (work.new.len(), work.changed.len(), pulled.len() - work.new.len() - work.changed.len());
     screen.line(&format!("Pulled: {new} new, {changed} changed, {} removed, {unchanged} unchanged.", removed.len()));
+    if pulled.is_empty() {
+        screen.remark("the namespace is empty; add a file GROUP/DATAID for each configuration, and apply the folder");
+    }
     screen.json(
         &json!({ "written": true, "new": new, "changed": changed, "removed": removed.len(), "unchanged": unchanged }),
     );

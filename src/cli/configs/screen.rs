@@ -4,10 +4,12 @@
 //! character of a name or a text reaches the terminal.
 
 use std::io::{self, BufRead, Write};
+use std::rc::Rc;
 
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use crate::cli::namespaces::Namespaces;
 use crate::error::{Error, Result, one_line};
 use crate::wire::change_set::{Action, Entry, Field, Listed, Plan, Spared};
 
@@ -26,6 +28,7 @@ const ACTIONS: [(Action, &str, char); 5] = [
 ];
 
 pub(super) struct Screen {
+    pub(super) namespaces: Rc<Namespaces>,
     is_json: bool,
     has_colours: bool,
     /// Whether a question will follow. Somebody has to see what it is about, even if the result is JSON.
@@ -34,7 +37,7 @@ pub(super) struct Screen {
 
 impl Screen {
     pub(super) fn new(is_json: bool, has_colours: bool) -> Self {
-        Self { is_json, has_colours, will_ask: false }
+        Self { namespaces: Rc::default(), is_json, has_colours, will_ask: false }
     }
 
     pub(super) fn asks(&mut self, will_ask: bool) {
@@ -94,7 +97,7 @@ impl Screen {
         plan.new_namespaces.iter().for_each(|id| self.marked('+', &format!("namespace {id}")));
         plan.entries.iter().filter(|entry| entry.action != Action::Unchanged).for_each(|entry| self.entry(entry));
         for Spared { namespace, group, data_id, reason } in &plan.spared {
-            self.line(&format!("= {namespace}/{group}/{data_id} is spared: {reason}"));
+            self.line(&format!("= {}/{group}/{data_id} is spared: {reason}", self.namespaces.shown(namespace)));
         }
         let shown = ACTIONS.iter().filter(|(action, ..)| *action != Action::Refused || plan.count(*action) > 0);
         let counts: Vec<String> = shown.map(|(action, word, _)| format!("{} {word}", plan.count(*action))).collect();
@@ -103,7 +106,7 @@ impl Screen {
 
     fn entry(&self, entry: &Entry) {
         let mark = ACTIONS.iter().find(|(action, ..)| *action == entry.action).map_or(' ', |(.., mark)| *mark);
-        self.marked(mark, &entry.name());
+        self.marked(mark, &format!("{}/{}/{}", self.namespaces.shown(&entry.namespace), entry.group, entry.data_id));
         entry.refusal().iter().for_each(|refusal| self.coloured(RED, &format!("  refused: {refusal}")));
         entry.warnings.iter().for_each(|warning| self.coloured(YELLOW, &format!("  warning: {warning}")));
         for Field { name, before, after } in &entry.fields {
@@ -152,7 +155,8 @@ impl Screen {
             let time = time.to_zoned(jiff::tz::TimeZone::system()).strftime("%Y-%m-%d %H:%M:%S").to_string();
             let (author, undoes) =
                 (user.as_ref().unwrap_or(address), undoes.map(|undone| format!("undoes {undone}  ")));
-            let (namespaces, undoes) = (namespaces.join(","), undoes.unwrap_or_default());
+            let namespaces = namespaces.iter().map(|id| self.namespaces.shown(id)).collect::<Vec<_>>().join(",");
+            let undoes = undoes.unwrap_or_default();
             self.line(
                 format!("{number}  {time}  {author}  {namespaces}  +{new} ~{changed} -{removed}  {undoes}{message}")
                     .trim_end(),

@@ -1,14 +1,17 @@
 //! Sends the requests of `nacre configs` to a server.
 
+use std::rc::Rc;
 use std::time::Duration;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde_json::Value;
 
 use super::flags::{ConfigsFlags, SourceFlags};
 use crate::cli::client::{Client, Login, Reply};
 use crate::cli::endpoint::{Endpoint, Fault, encoded};
 use crate::cli::migrate;
+use crate::cli::namespaces::Namespaces;
 use crate::error::{Error, Result};
 use crate::wire::change_set::{Audience, Listed, Plan, Request, WRONG_JSON};
 use crate::wire::json;
@@ -21,6 +24,7 @@ const USUAL_BODY_BYTES: usize = 48 << 20;
 const MAYBE_APPLIED: &str = "the change set may have been applied all the same; `nacre configs log` shows it then";
 
 pub(super) struct Server {
+    pub(super) namespaces: Rc<Namespaces>,
     client: Client,
     url: String,
     login: Option<Login>,
@@ -48,7 +52,39 @@ impl Server {
         let login = Login::named(user_flag, user.as_deref(), password.as_deref())?;
         let client = Client::find(Endpoint::parse(flag, url, true)?, login.clone(), TIMEOUT)?;
         client.log_in()?;
-        Ok(Self { client, url: url.to_owned(), login, user_flag })
+        Ok(Self { namespaces: Namespaces::ask(&client).into(), client, url: url.to_owned(), login, user_flag })
+    }
+
+    /// Returns the id of the namespace with this name or id.
+    pub(super) fn id_of(&self, text: &str) -> Result<String> {
+        self.namespaces.id_of(text, || self.has_configurations(text))
+    }
+
+    /// Whether the user may read a configuration in the namespace with this id.
+    pub(super) fn has_configurations(&self, id: &str) -> Result<bool> {
+        let search =
+            format!("/v1/cs/configs?search=accurate&dataId=&group=&pageNo=1&pageSize=1&tenant={}", encoded(id));
+        match self.client.get(&search)? {
+            Ok(reply) if reply.is_denied() || reply.is_bad_request() || lacks_route(&reply) => Ok(false),
+            reply => self.read(reply).map(|page: Value| page.get("totalCount").and_then(Value::as_u64) > Some(0)),
+        }
+    }
+
+    /// Like [`id_of`](Self::id_of), for the commands about the past. An emptied namespace may still have change sets.
+    pub(super) fn id_in_change_sets(&self, text: &str) -> Result<String> {
+        let has_it = |set: &Listed| set.namespaces.iter().any(|id| id == text);
+        self.namespaces.id_of(text, || Ok(self.has_configurations(text)? || self.change_sets(None)?.iter().any(has_it)))
+    }
+
+    /// Adds a pattern with the id for each one that begins with the name of a namespace.
+    pub(super) fn patterns_with_ids(&self, only: &[String]) -> Result<Vec<String>> {
+        let mut all = only.to_vec();
+        for (text, rest) in only.iter().map(|pattern| patterns::split(pattern)).filter(|(text, _)| !text.contains('*'))
+        {
+            let id = self.id_of(text)?;
+            all.extend((id != text).then(|| format!("{id}/{rest}")));
+        }
+        Ok(all)
     }
 
     /// Asks for the plan. If the server is too old for all of the `request`, that is reduced to what it can do.

@@ -37,7 +37,7 @@ pub struct JournalFlags {
     /// Data folder of the node [default: HOME/data]
     #[arg(long, value_name = "DIR")]
     pub(crate) data_dir: Option<PathBuf>,
-    /// Only entries in this namespace [default: all; with --at: public]
+    /// Only entries in the namespace with this name or id [default: all; with --at: public]
     #[arg(long, value_name = "ID")]
     pub(crate) namespace: Option<String>,
     /// Only entries in this group [default: all; with --at: DEFAULT_GROUP]

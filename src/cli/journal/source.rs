@@ -8,9 +8,11 @@ use serde::de::DeserializeOwned;
 use super::flags::JournalFlags;
 use crate::cli::client::{Client, Login};
 use crate::cli::endpoint::Endpoint;
+use crate::cli::namespaces::Namespaces;
 use crate::error::{Error, Result};
 use crate::journal::{Database, Filter, Page, Past, Visible};
 use crate::model::ServiceKey;
+use crate::model::journal::Kind;
 use crate::settings::Config;
 
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -33,6 +35,25 @@ impl Source {
         let client = Client::find(Endpoint::parse("--server", server, true)?, login, TIMEOUT)?;
         client.log_in()?;
         Ok(Self::Node(Box::new(client)))
+    }
+
+    /// If the journal can't be read, the next query says why.
+    pub(super) fn namespaces(&self) -> Namespaces {
+        match self {
+            Self::Node(client) => Namespaces::ask(client),
+            Self::Folder(dir) => Namespaces::new(
+                Database::open_to_read(dir).ok().and_then(|database| database.labels().ok()).unwrap_or_default(),
+            ),
+        }
+    }
+
+    /// Whether anything has existed under this id of a namespace. A miss doesn't show that.
+    pub(super) fn has_entries_in(&self, id: &str) -> Result<bool> {
+        let kinds = vec![Kind::Instance, Kind::Service, Kind::Configuration, Kind::Namespace];
+        Ok(!self
+            .page(&Filter { kinds, namespace: Some(id.to_owned()), size: 1, ..Filter::default() })?
+            .entries
+            .is_empty())
     }
 
     pub(super) fn page(&self, filter: &Filter) -> Result<Page> {

@@ -42,6 +42,10 @@ impl Earlier {
         self.manifest.namespace.is_some() || !self.manifest.ignore.is_empty()
     }
 
+    pub(crate) fn has_items(&self) -> bool {
+        !self.manifest.items.is_empty()
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.manifest.is_empty
     }
@@ -118,7 +122,7 @@ impl Earlier {
         let ignore = self.manifest.ignore.iter().cloned().chain(added).collect();
         let text = manifest::write_whole(&Manifest { namespace, ignore, items, is_empty: false });
         let without_comments = manifest::write_whole(&self.manifest);
-        if text == without_comments {
+        if text == without_comments && !self.is_empty() {
             return Ok(Renewed { text: self.text.clone(), loses: false, newly_ignored });
         }
         let lines: BTreeSet<&str> = text.lines().chain(without_comments.lines()).collect();

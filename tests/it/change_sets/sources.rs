@@ -23,7 +23,8 @@ fn a_dump_brings_its_namespaces_or_goes_to_the_one_that_is_named() {
     let dump = folder.file("dump.sql");
     let other = Server::start(&["--preload", folder.path()]);
     create_namespace(&server, "prod");
-    configs(&server, &["apply", &dump, "--yes", "--namespace", "prod"]).is(2, &["dev, public", "--from-namespace"]);
+    configs(&server, &["apply", &dump, "--yes", "--namespace", "prod"])
+        .is(2, &["dev (Development), public", "--from-namespace"]);
     configs(&server, &["apply", &dump, "--yes", "--namespace", "prod", "--from-namespace", "dev"]).is(0, &["1 new"]);
     assert_eq!(["prod/G/shop.yml", "dev/G/shop.yml"].map(|key| text(&server, key)), [Some("name: test".into()), None]);
     configs(&server, &["apply", &dump, "--yes"]).is(0, &["+ namespace dev", "not taken over: operator"]);

@@ -10,6 +10,7 @@ use serde_json::Value;
 use crate::cli::drill::flags::WatchFlags;
 use crate::cli::endpoint::encoded;
 use crate::cli::loadgen::report::secrets::{HIDDEN, is_secret, without_secrets};
+use crate::cli::namespaces::Namespaces;
 use crate::cli::reader::catalog::{self, Summary};
 use crate::cli::reader::{Found, Generation, Reader, member, text};
 use crate::error::{Error, Result};
@@ -59,7 +60,10 @@ impl Inventory {
     pub(super) fn take(source: &Reader<'_>, watch: &WatchFlags) -> Result<Self> {
         let namespaces = match watch.only_namespace.as_deref() {
             Some("") => BTreeSet::from([DEFAULT_NAMESPACE.to_owned()]),
-            Some(namespace) => BTreeSet::from([namespace.to_owned()]),
+            Some(text) => {
+                let is_id = || Ok(all_namespaces(source)?.contains(text));
+                BTreeSet::from([Namespaces::ask(&source.client).id_of(text, is_id)?])
+            }
             None => all_namespaces(source)?,
         };
         let mut summaries: Vec<Summary> = catalog::list(source, &namespaces)?.into_iter().map(|(one, _)| one).collect();

@@ -1,0 +1,69 @@
+//! Lets the user of a command call a namespace by its name, while requests and files have its id.
+//!
+//! An id wins over a name, also the id of a namespace that is only in use. So what a script gives keeps its meaning. For
+//! the same reason, lines only have names on a terminal, or after the user has given one.
+
+use std::cell::Cell;
+use std::io::{self, IsTerminal, Write};
+
+use serde_json::Value;
+
+use super::client::Client;
+use crate::error::{Error, Result, one_line};
+use crate::model::DEFAULT_NAMESPACE;
+use crate::model::labels::Labels;
+
+/// The namespaces of one server.
+#[derive(Default)]
+pub(super) struct Namespaces {
+    labels: Labels,
+    /// The ids of those that have no configurations.
+    empty: Vec<String>,
+    shows_names: Cell<bool>,
+}
+
+impl Namespaces {
+    pub(super) fn new(labels: Labels) -> Self {
+        Self { labels, empty: Vec::new(), shows_names: io::stdout().is_terminal().into() }
+    }
+
+    /// Asks nacre or Nacos. If the server doesn't tell, ids still work.
+    pub(super) fn ask(client: &Client) -> Self {
+        let mut routes = ["/v1/console/namespaces", "/v3/admin/core/namespace/list"].into_iter();
+        let list = routes.find_map(|route| client.get(route).ok()?.ok()?.json()?.get("data")?.as_array().cloned());
+        Self::of_list(&list.unwrap_or_default())
+    }
+
+    fn of_list(list: &[Value]) -> Self {
+        let text = |one: &Value, name| Some(one.get(name)?.as_str()?.to_owned()).filter(|text| !text.is_empty());
+        let id = |one| text(one, "namespace").unwrap_or_else(|| DEFAULT_NAMESPACE.to_owned());
+        let empty = list.iter().filter(|one| one.get("configCount").and_then(Value::as_u64) == Some(0));
+        let labels = list.iter().map(|one| (id(one), text(one, "namespaceShowName").unwrap_or_default()));
+        Self { empty: empty.map(id).collect(), ..Self::new(labels.collect()) }
+    }
+
+    /// Returns the id that `text` stands for. If it is a name, `is_id` has to say whether it is in use as an id too.
+    pub(super) fn id_of(&self, text: &str, is_id: impl FnOnce() -> Result<bool>) -> Result<String> {
+        let named = self.labels.named(text);
+        if named.is_empty() {
+            return Ok(text.to_owned());
+        }
+        if is_id()? {
+            let remark =
+                format!("{text} is taken as an id; for the namespace with this name, give {}", named.join(" or "));
+            let _ = writeln!(io::stderr(), "nacre: {}", one_line(&remark));
+            return Ok(text.to_owned());
+        }
+        self.shows_names.set(true);
+        self.labels.id_of(text).map(str::to_owned).map_err(Error::Input)
+    }
+
+    /// Whether the namespace exists, and has no configurations.
+    pub(super) fn is_empty(&self, id: &str) -> bool {
+        self.empty.iter().any(|one| one == id)
+    }
+
+    pub(super) fn shown(&self, id: &str) -> String {
+        if self.shows_names.get() { self.labels.shown(id) } else { id.to_owned() }
+    }
+}
