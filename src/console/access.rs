@@ -167,7 +167,12 @@ fn permissions(view: &View) -> Accounts {
         html! {
             tr id=(element_id(&["permission", role, resource, action])) {
                 td.long { (role) }
-                td.long { code { (resource) } }
+                td.long {
+                    code { (resource) }
+                    @if let Some((id, _)) = resource.split_once(':').filter(|(id, _)| view.labels.shown(id) != *id) {
+                        " " span.mark { (view.labels.shown(id)) }
+                    }
+                }
                 td { (action_text(words, action)) }
                 td.act { @if may_change(view) {
                     form data-api="DELETE v1/auth/permissions" {
@@ -229,7 +234,8 @@ fn resources(view: &View) -> Vec<(String, String)> {
     let mut keys = configurations::stored::everywhere(view);
     keys.sort_by_key(|key| key.namespace() != view.namespace);
     for key in keys.iter().take(MAX_OFFERED) {
-        all.push((format!("{}:{}:config/{}", key.tenant(), key.group(), key.data_id()), key.to_string()));
+        let name = format!("{}/{}/{}", view.labels.shown(key.namespace()), key.group(), key.data_id());
+        all.push((format!("{}:{}:config/{}", key.tenant(), key.group(), key.data_id()), name));
     }
     all
 }

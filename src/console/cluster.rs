@@ -16,6 +16,7 @@ use super::words::fill;
 use crate::api::members::{GroupState, group_state, owners, waiting_changes};
 use crate::http::console::NACOS_VERSION;
 use crate::model::member::{Member, State};
+use crate::model::pattern::Part;
 use crate::wire::member;
 
 /// From this number of members on, the page has a search field.
@@ -128,7 +129,7 @@ fn member_list(view: &View, group: Option<&GroupState>, members: &[Member]) -> M
     let params = view.params();
     let can_search = members.len() >= MANY_MEMBERS;
     let filter = params.given("filter").filter(|_| can_search).unwrap_or_default();
-    let shown: Vec<&Member> = members.iter().filter(|one| one.address().contains(filter)).collect();
+    let shown: Vec<&Member> = members.iter().filter(|one| Part::new(filter).is_in(&one.address())).collect();
     let owned = count_owned(view);
     html! {
         @if can_search {

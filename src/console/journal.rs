@@ -1,5 +1,6 @@
 //! Draws the journal: the page of all changes, and the box with the latest ones on the overview.
 
+mod details;
 pub(super) mod incidents;
 mod lines;
 pub(super) mod misses;
@@ -20,6 +21,7 @@ use crate::auth::access::ADMIN;
 use crate::error::Result;
 use crate::http;
 use crate::model::journal::Kind;
+use crate::model::pattern::Part;
 
 const PAGE_SIZE: usize = 50;
 /// The box on the overview shows at most this many lines.
@@ -47,7 +49,16 @@ pub(super) fn draw(view: &View) -> Content {
     let (words, own, params) = (view.words, words::of(view), view.params());
     // `namespaceId` is that of the whole console, but this page begins with all namespaces.
     let namespace = params.given("in").map(str::to_owned);
-    let filter = http::journal::filter(&params).map(|filter| Filter { namespace, size: PAGE_SIZE, ..filter });
+    let [name_part, user_part] = ["name", "user"].map(|name| Part::new(params.optional(name, "")));
+    let filter = http::journal::filter(&params).map(|filter| Filter {
+        namespace,
+        name: None,
+        user: None,
+        name_part,
+        user_part,
+        size: PAGE_SIZE,
+        ..filter
+    });
     let Filter { from_ms, to_ms, .. } = filter.clone().unwrap_or_default();
     let option = |name, value: &str, text: &str| html! { option value=(value) selected[params.given(name) == Some(value)] { (text) } };
     let fields = html! {

@@ -18,6 +18,7 @@ use super::{Content, by_address, configurations};
 use crate::api::incidents::Form;
 use crate::api::records::summary::{ServiceSummary, Trouble};
 use crate::auth::access::READ;
+use crate::model::pattern::Part;
 use crate::model::{DEFAULT_GROUP, Metadata};
 
 /// A service in the list.
@@ -48,11 +49,11 @@ pub(super) fn draw(view: &View) -> Content {
     let all: Vec<_> =
         all.map(|summary| Line { summary, incident: forms.get(summary.service.key()).copied() }).collect();
     let instances: usize = all.iter().map(|line| line.summary.counts.instances).sum();
-    let contains = |text: &str, part: &str| text.to_lowercase().contains(&part.to_lowercase());
+    let [of_name, of_group] = [name, group].map(Part::new);
     let mut named = all.clone();
     named.retain(|Line { summary, .. }| {
         let key = summary.service.key();
-        contains(key.plain_name(), name) && contains(key.group(), group)
+        of_name.is_in(key.plain_name()) && of_group.is_in(key.group())
     });
     // By default, the list leaves out services without instances, unless they are down. But somebody who searches
     // for a name also wants to find such a service.
@@ -212,10 +213,11 @@ fn new_service(view: &View) -> Markup {
 /// message links to them.
 fn nothing_found(view: &View, is_empty: bool, sought: &str) -> Markup {
     let (words, summaries) = (view.words, view.summaries());
+    let part = Part::new(sought);
     let mut other_namespaces: Vec<&str> = summaries
         .iter()
         .map(|summary| summary.service.key())
-        .filter(|key| !sought.is_empty() && *key.namespace != *view.namespace && key.plain_name().contains(sought))
+        .filter(|key| !sought.is_empty() && *key.namespace != *view.namespace && part.is_in(key.plain_name()))
         .filter(|key| view.may_for(READ, key))
         .map(|key| &*key.namespace)
         .collect();

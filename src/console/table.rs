@@ -121,7 +121,10 @@ pub(super) fn filters(view: &View, names: &[&str], fields: Markup) -> Markup {
 /// Draws the text field of a [filter form](filters) in which the user enters a part of a name or an address.
 pub(super) fn search_field(view: &View, name: &str, size: usize, label: &str) -> Markup {
     let params = view.params();
-    html! { input type="search" name=(name) size=(size) value=(params.given(name).unwrap_or_default()) aria-label=(label) placeholder=(label); }
+    html! {
+        input type="search" name=(name) size=(size) value=(params.given(name).unwrap_or_default()) aria-label=(label)
+            placeholder=(label) title=(view.words.pattern_hint);
+    }
 }
 
 /// Draws a table. Where the window is too narrow, only the table scrolls sideways and not the whole page.

@@ -106,7 +106,7 @@ words! {
     // The journal
     journal: "Journal" / "事件记录";
     timeline: "Timeline" / "时间线";
-    instance_count: "{} instances" / "{} 个实例";
+    instance_count: "{} {instance|instances}" / "{} 个实例";
     updated: "updated" / "已更新";
     turned_unhealthy: "unhealthy" / "不健康";
     created: "created" / "已创建";
@@ -115,18 +115,18 @@ words! {
     restart: "Restart & store" / "重启与存储";
     milliseconds: "ms" / "毫秒";
     sentence: "{}." / "{}。";
-    brought_back: "The last restart brought all {} instances back in {}." / "上次重启用 {1} 恢复了全部 {0} 个实例。";
-    back_with_all: "Back, with all {} instances" / "已恢复，全部 {} 个实例都在";
+    brought_back: "The last restart brought {its|all} {} {instance|instances} back in {}." / "上次重启用 {1} 恢复了全部 {0} 个实例。";
+    back_with_all: "Back, with {its|all} {} {instance|instances}" / "已恢复，全部 {} 个实例都在";
     back_whole: "Back after {}, with nothing lost" / "{}后恢复，没有丢失任何数据";
-    restored_all: "All {} instances of {} services were restored before the first request was served." / "在处理第一个请求之前，已恢复 {1} 个服务的全部 {0} 个实例。";
+    restored_all: "{The|All} {} {instance|instances} of {} {service|services} came back before the first request was served." / "在处理第一个请求之前，已恢复 {1} 个服务的全部 {0} 个实例。";
     nobody_registers: "No client has had to register again." / "尚无客户端需要重新注册。";
     first_start: "First start: nothing to bring back" / "首次启动：没有需要恢复的数据";
     first_start_effect: "From now on every change is stored. The next restart brings all of them back." / "从现在起，每次变更都会存储，下次重启时全部恢复。";
     from_peer: "The data came from {}" / "数据来自 {}";
     from_peer_effect: "This server had none of its own, so it took over those of another server before it served clients." / "此节点没有自己的数据，因此在为客户端服务之前从其他节点获取。";
     back_damaged: "Back after {}, but the store was damaged" / "{}后恢复，但存储已损坏";
-    back_with_losses: "Back after {}, but {} rows were damaged" / "{}后恢复，但有 {} 行数据损坏";
-    restored_rest: "{} instances of {} services could be restored." / "已恢复 {1} 个服务的 {0} 个实例。";
+    back_with_losses: "Back after {}, but {} {row was|rows were} damaged" / "{}后恢复，但有 {} 行数据损坏";
+    restored_rest: "{} {instance|instances} of {} {service|services} could be restored." / "已恢复 {1} 个服务的 {0} 个实例。";
     damage_kept: "The damaged files are kept in" / "损坏的文件保存在";
     damage_verify: "To see what is wrong with them:" / "查看损坏详情：";
     back_incomplete: "Back after {}, but the store had failed before" / "{}后恢复，但此前存储已出现故障";
@@ -140,11 +140,11 @@ words! {
     last_alive: "last seen alive" / "最后存活时间";
     later: "{} later" / "{}后";
     process_started: "process started" / "进程启动";
-    rows_restored: "{} rows restored and verified" / "恢复并校验 {} 行";
+    rows_restored: "{} {row|rows} restored and verified" / "恢复并校验 {} 行";
     ready: "ready for requests" / "开始接受请求";
     since_restart: "Since the restart" / "重启以来";
     beating_again: "Sending heartbeats again" / "已恢复心跳";
-    heard_of: "{} of {} instances" / "{1} 个实例中的 {0} 个";
+    heard_of: "{} of {} {instance|instances}" / "{1} 个实例中的 {0} 个";
     died_meanwhile: "Gone during the downtime" / "停机期间离开";
     show_them: "Show them" / "查看";
     registered_again: "Clients that had to register again" / "需要重新注册的客户端";
@@ -173,7 +173,7 @@ words! {
     quota_in_force: "Quota in force" / "生效的配额";
     limited_by_disk: "limited by a disk" / "受磁盘限制";
     given_way: "Evicted or refused" / "已清理或拒绝";
-    given_way_counts: "{} entries of the history, {} publications, {} registrations" / "{} 条历史记录，{} 次发布，{} 次注册";
+    given_way_counts: "{} {entry|entries} of the history, {} {publication|publications}, {} {registration|registrations}" / "{} 条历史记录，{} 次发布，{} 次注册";
     compacted_at: "compacted at {}" / "达到 {} 时压缩";
     batching: "Batching" / "批量写入";
     rows_per_batch: "{} rows per batch" / "每批 {} 行";
@@ -187,13 +187,14 @@ words! {
 
     // Services
     services: "Services" / "服务列表";
-    services_in: "{} services with {} instances in the namespace {}" / "命名空间 {2} 中有 {0} 个服务、{1} 个实例";
+    services_in: "{} {service|services} with {} {instance|instances} in the namespace {}" / "命名空间 {2} 中有 {0} 个服务、{1} 个实例";
     service: "Service" / "服务名";
     group: "Group" / "分组名称";
     healthy: "Healthy" / "健康实例";
     clusters: "Clusters" / "集群数目";
     subscribers: "Subscribers" / "订阅者";
     last_change: "Last change" / "最近变更";
+    pattern_hint: "Any part, in any letter case. * matches any text." / "匹配任意部分，不区分大小写。* 表示任意内容。";
     name_contains: "Name contains" / "服务名包含";
     filter_state: "Filter by state" / "按状态过滤";
     active: "Active" / "有实例";
@@ -209,7 +210,7 @@ words! {
     also_in: "It is in other namespaces:" / "其他命名空间中有：";
     remove_filters: "Show all services" / "查看全部服务";
     instances_at: "Instances at {}" / "地址为 {} 的实例";
-    instances_found: "{} instances in {} services" / "{1} 个服务中的 {0} 个实例";
+    instances_found: "{} {instance|instances} in {} {service|services}" / "{1} 个服务中的 {0} 个实例";
     no_instance_there: "No instance has this address." / "没有此地址的实例。";
 
     new_service: "New service" / "创建服务";
@@ -337,7 +338,7 @@ words! {
     delete: "Delete" / "删除";
     delete_more: "Delete …" / "删除……";
     delete_service: "Delete {}" / "删除 {}";
-    delete_effect: "It has {} instances. Those of Nacos 2.x and 3.x clients that keep a connection stay registered, and the service stays with them. The settings and all other instances are deleted. Running clients of 1.x register again with their next heartbeat." / "此服务有 {} 个实例。Nacos 2.x 和 3.x 客户端通过连接注册的临时实例会保留，服务也随之保留。服务设置和其他实例将被删除。仍在运行的 1.x 客户端会在下次心跳时重新注册。";
+    delete_effect: "It has {} {instance|instances}. Those of Nacos 2.x and 3.x clients that keep a connection stay registered, and the service stays with them. The settings and all other instances are deleted. Running clients of 1.x register again with their next heartbeat." / "此服务有 {} 个实例。Nacos 2.x 和 3.x 客户端通过连接注册的临时实例会保留，服务也随之保留。服务设置和其他实例将被删除。仍在运行的 1.x 客户端会在下次心跳时重新注册。";
     delete_empty: "It has no instances." / "此服务没有实例。";
     edit_service: "Settings of the service" / "服务设置";
     edit_cluster: "Cluster {}" / "集群 {}";
@@ -401,13 +402,13 @@ words! {
 
     // Cluster
     members: "Cluster" / "节点列表";
-    members_followed: "{} members. Changes to conf/cluster.conf take effect within a second." / "{} 个节点。修改 conf/cluster.conf 后一秒内生效。";
+    members_followed: "{} {member|members}. Changes to conf/cluster.conf take effect within a second." / "{} 个节点。修改 conf/cluster.conf 后一秒内生效。";
     this_node: "this node" / "本节点";
     is_nacos: "Nacos" / "Nacos";
     leader: "Leader" / "Leader 节点";
     term: "term {}" / "任期 {}";
     tolerated: "Failures tolerated" / "可容忍故障";
-    of_members: "of {} members" / "/ {} 个节点";
+    of_members: "of {} {member|members}" / "/ {} 个节点";
     tolerated_when_up: "{} when all are up" / "全部在线时为 {}";
     raft_log: "Raft log" / "Raft 日志";
     entries: "entries" / "条";
@@ -496,14 +497,20 @@ words! {
 pub(super) type Text = fn(&Words) -> &'static str;
 
 /// Replaces each `{}` in `text` by the next value. When a translation needs the values in another order, it contains
-/// their indexes, such as `{1}`.
+/// their indexes, such as `{1}`. `{row|rows}` takes the form that fits the value before it, or else the first value.
 pub(super) fn fill(text: &str, values: &[&dyn Display]) -> String {
     let mut filled = String::new();
-    let (mut rest, mut next) = (text, 0);
+    let (mut rest, mut next) = (text, 0_usize);
     while let Some((before, (place, after))) =
         rest.split_once('{').and_then(|(before, from)| Some((before, from.split_once('}')?)))
     {
         filled.push_str(before);
+        if let Some((one, many)) = place.split_once('|') {
+            let is_one = values.get(next.saturating_sub(1)).is_some_and(|value| value.to_string() == "1");
+            filled.push_str(if is_one { one } else { many });
+            rest = after;
+            continue;
+        }
         let at = place.parse().unwrap_or(next);
         if let Some(value) = values.get(at) {
             filled.push_str(&value.to_string());
@@ -521,6 +528,7 @@ mod tests {
     fn values_are_inserted_in_order_or_by_index() {
         assert_eq!(fill("{} of {} up", &[&1, &"three"]), "1 of three up");
         assert_eq!(fill("{1} 个中 {0} 个", &[&1, &3]), "3 个中 1 个");
+        assert_eq!(fill("{its|all} {} {row|rows} of {} {user|users}", &[&2, &1]), "all 2 rows of 1 user");
         assert_eq!(fill("nothing", &[]), "nothing");
     }
 }

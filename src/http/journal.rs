@@ -69,6 +69,7 @@ pub(crate) fn filter(params: &Params<'_>) -> Result<Filter> {
         before,
         after,
         size,
+        ..Filter::default()
     })
 }
 

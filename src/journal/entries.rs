@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use super::backlog::Step;
 use super::database::{Database, VERSION_WITH_MORE_KINDS, damage, signed, unsigned};
 use crate::model::journal::{Action, Entry, Kind, Subject, Why};
+use crate::model::pattern::Part;
 
 /// The largest number of entries on one page.
 pub(crate) const MAX_PAGE: usize = 1_000;
@@ -46,6 +47,9 @@ pub(crate) struct Filter {
     /// A part of the name, in any case.
     pub(crate) name: Option<String>,
     pub(crate) user: Option<String>,
+    /// What the filters of the console ask of the name and the user.
+    pub(crate) name_part: Part,
+    pub(crate) user_part: Part,
     /// The first and the last time, in Unix ms.
     pub(crate) from_ms: Option<u64>,
     pub(crate) to_ms: Option<u64>,
@@ -138,6 +142,8 @@ impl Search<'_> {
         }
         Ok((kinds.is_empty() || kinds.iter().any(|wanted| wanted.word() == kind))
             && self.part.as_ref().is_none_or(|part| name.to_lowercase().contains(part))
+            && self.filter.name_part.is_in(name)
+            && self.filter.user_part.is_in(text(row, 5)?)
             && (self.visible)(&subject(row)?))
     }
 

@@ -1,7 +1,7 @@
 // Tests the editor for configurations: publishing, exact bytes, syntax warnings, conflicts and variants.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { accessibilityFaults } from "./browser.mjs";
+import { WIDE, accessibilityFaults } from "./browser.mjs";
 import { Configurations, changedLines, expectRefusals } from "./configurations.mjs";
 import { useConsole } from "./console.mjs";
 import { HOSTILE } from "./data.mjs";
@@ -207,9 +207,9 @@ test("a rule shows whom it would reach, and one click promotes its variant", asy
   })();
   const rule = tab.getByRole("dialog").getByLabel(/^Rule/);
   await publishFor(tab, "new", "Clients with labels", /^Rule/, "zone=a");
-  await tab.getByText("It would reach none of the 1 listeners.").waitFor();
+  await tab.getByText("It would reach 0 of 1 listener.").waitFor();
   await rule.fill("zone=a||ClientIp=127.0.0.1");
-  await tab.getByText("It would reach 1 of 1 listeners: 127.0.0.1 (web-shop)").waitFor();
+  await tab.getByText("It would reach 1 of 1 listener: 127.0.0.1 (web-shop)").waitFor();
   await publish(tab, "Publish as variant");
   await tab.locator("#variants").getByText("1 of 1").waitFor();
   await tab.getByRole("button", { name: "Promote" }).click();
@@ -230,4 +230,51 @@ test("a variant is not replaced unseen", async (t) => {
   assert.equal(await api().read("taken"), "theirs");
   await publish(tab, "Publish as variant");
   assert.equal(await api().read("taken"), "old");
+});
+
+test("Tab indents the selected lines and changes no other byte, and Escape leaves the editor", async (t) => {
+  const tab = await edit(t, "steps.yaml", "\uFEFFa: 1\r\n\nb: 2\n    c: 3\n");
+  await press(tab, "Shift+ArrowDown", "Shift+ArrowDown", "Shift+ArrowDown", "Tab", "ArrowRight", "Shift+Tab", "Control+End", "Tab");
+  await tab.keyboard.type("d: 4");
+  // The first Escape only closes the search.
+  await press(tab, "Control+f", "Escape", "Control+a", "Escape");
+  assert.equal(await tab.evaluate(() => document.activeElement.id), "fills");
+  await review(tab);
+  await publish(tab);
+  assert.equal(await api().read("steps.yaml"), "\uFEFF  a: 1\r\n\n  b: 2\n  c: 3\n  d: 4");
+  await textOf(tab).press("Tab");
+  assert.equal(await textOf(tab).evaluate((content) => content.matches(":focus")), false, "Tab leaves a text that is only shown");
+});
+
+test("the editor fills the window, also after a refresh, until Escape is pressed outside of the text", async (t) => {
+  const tab = await edit(t, "tabs.xml", "<a>\n\t<b/>\n</a>\n");
+  await tab.getByRole("button", { name: "Full window" }).click();
+  await tab.evaluate(() => new Promise((resolve) => document.addEventListener("refreshed", resolve)));
+  const { x, y, width, height } = await tab.locator(".text").boundingBox();
+  assert.ok(x === 0 && y <= 1 && width === WIDE.width && height > WIDE.height - 60, `${[x, y, width, height]}`);
+  assert.deepEqual(await accessibilityFaults(tab), []);
+  await press(tab, "Tab", "Escape", "Escape");
+  await tab.getByLabel("Format").waitFor();
+  await tab.getByRole("button", { name: "Full window" }).click();
+  await review(tab);
+  await publish(tab);
+  assert.equal(await api().read("tabs.xml"), "\t<a>\n\t<b/>\n</a>\n");
+});
+
+test("the review names the namespace, and the choice of a diff side by side is remembered", async (t) => {
+  await console.server.call("POST", "console/namespaces", { customNamespaceId: "7c1f", namespaceName: "shop-prod" });
+  await api().publish({ dataId: "sides.yaml", tenant: "7c1f" }, "a: 1\nb: 2\n");
+  const tab = await console.open(t, "editor?dataId=sides.yaml&namespaceId=7c1f");
+  await paste(tab, "a: 1\nb: 3\nc: 4\n");
+  await review(tab);
+  await tab.getByText("shop-prod / DEFAULT_GROUP / sides.yaml").waitFor();
+  await tab.getByRole("button", { name: "Side by side" }).click();
+  const sides = async () => (await tab.locator(".paired td.line").allTextContents()).join("|"), expected = "a: 1|a: 1|b: 2|b: 3||c: 4";
+  assert.equal(await sides(), expected);
+  assert.deepEqual(await accessibilityFaults(tab), []);
+  await publish(tab);
+  await tab.getByRole("link", { name: /^History/ }).click();
+  await becomes(sides, expected);
+  await tab.getByRole("button", { name: "Side by side", pressed: true }).click();
+  assert.deepEqual(await changedLines(tab), ["−b: 2", "+b: 3", "+c: 4"]);
 });

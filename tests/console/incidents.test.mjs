@@ -103,3 +103,23 @@ test("a miss says who has asked and what to change, until the name exists", asyn
   await register(server, "orders", 1, 600000);
   await tab.locator("#misses").waitFor({ state: "hidden" });
 });
+
+test("on a phone, the entries of an incident need no scrolling, and in Chinese they have no English word", async (t) => {
+  const server = await console.startAnother([], QUICK);
+  await server.call("POST", "ns/service", { serviceName: "pay", metadata: "nacre.min-instances=1" });
+  const options = { root: server.url, language: "zh", viewport: NARROW };
+  const timeline = await console.open(t, "service?serviceName=pay&part=timeline", options);
+  await timeline.getByText("无可用实例，等待开始于").waitFor();
+  await register(server, "pay", 1, 600000);
+  await server.call("PATCH", "ns/instance", { serviceName: "pay", ip: "127.0.0.1", port: 1, weight: 2 });
+  await server.call("GET", "ns/instance/list", { serviceName: "pay", groupName: "G" });
+  const journal = await console.open(t, "journal", options);
+  await journal.getByText("未找到，但存在服务").waitFor();
+  for (const tab of [timeline, journal]) {
+    await tab.getByText("可用实例：1，至少需要：1").waitFor();
+    const cells = tab.locator("#entries td");
+    assert.ok(await cells.evaluateAll((all) => Math.max(...all.map((cell) => cell.getBoundingClientRect().right))) <= NARROW.width);
+    const names = /pay|nacre(\.min-instances)?|public|DEFAULT_GROUP|spring\.\S+/g;
+    assert.doesNotMatch((await cells.allTextContents()).join(" ").replace(names, ""), /[a-z]/i);
+  }
+});

@@ -12,6 +12,7 @@ use crate::api::{Admitted, App};
 use crate::auth::access::{Access, Action, Names, may_look_into};
 use crate::error::{Error, Result};
 use crate::model::configuration::{Configuration, Content, Key, Kind, detail};
+use crate::model::pattern::Part;
 
 /// The length of the longest pattern in bytes.
 const MAX_PATTERN_BYTES: usize = 1024;
@@ -30,6 +31,8 @@ pub(crate) struct Query {
     pub(crate) is_blurred: bool,
     /// A pattern for the whole text.
     pub(crate) text: String,
+    /// What the filter of the console asks of the text.
+    pub(crate) text_part: Part,
     pub(crate) app: String,
     /// Tags with commas, of which a configuration must have one.
     pub(crate) tags: String,
@@ -63,7 +66,9 @@ pub(crate) fn search(app: &App, admitted: &Admitted, query: &Query) -> Result<Ve
         }
         // A text that damage has left incomplete must not end the search.
         let has = |text: &Regex| texts::unpack(app, &content.text, Form::Plain).is_ok_and(|all| text.is_match(&all));
-        if text.as_ref().is_none_or(has) {
+        let has_part =
+            |part: &Part| part.matches_all() || texts::string(app, &content.text).is_ok_and(|all| part.is_in(&all));
+        if text.as_ref().is_none_or(has) && has_part(&query.text_part) {
             found.push((key, configuration));
         }
     }

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::api::App;
 use crate::api::balance::{Destination, Open};
+use crate::model::pattern::Part;
 use crate::model::tie::Tie;
 use crate::model::{InstanceKey, ServiceKey};
 
@@ -99,8 +100,8 @@ impl Connection {
         has_services.then_some(self)
     }
 
-    fn contains(&self, lowercase: &str) -> bool {
-        let has = |text: &str| text.to_lowercase().contains(lowercase);
+    fn contains(&self, part: &Part) -> bool {
+        let has = |text: &str| part.is_in(text);
         has(&self.app)
             || has(&self.agent)
             || has(&self.address.to_string())
@@ -114,7 +115,7 @@ impl Connection {
 
 /// Returns the clients whose application, library, address or visible services contain `filter`.
 pub(super) fn matching(app: &App, visible: &Visible, filter: &str) -> Vec<Connection> {
-    let filter = filter.to_lowercase();
+    let filter = Part::new(filter);
     select(app, LISTED_SERVICES, |client| client.within(visible).filter(|client| client.contains(&filter)))
 }
 

@@ -13,6 +13,7 @@ use crate::console::widgets::{DATE_AND_TIME, Severity, element_id, number, size,
 use crate::console::words::fill;
 use crate::console::{Content, landing};
 use crate::model::configuration::{self, detail};
+use crate::model::pattern::Part;
 
 pub(super) const PART: &str = "compare";
 
@@ -72,8 +73,8 @@ pub(super) fn draw(view: &View) -> Content {
         Ok(compared) => compared.unwrap_or_default(),
         Err(error) => return refusal(view, &error),
     };
-    let part = params.optional("dataId", "").to_lowercase();
-    pairs.retain(|pair| pair.iter().flatten().any(|(key, _)| key.data_id().to_lowercase().contains(&part)));
+    let part = Part::new(params.optional("dataId", ""));
+    pairs.retain(|pair| pair.iter().flatten().any(|(key, _)| part.is_in(key.data_id())));
     let may_clone = |other: &&str| transfer::targets(view).iter().any(|(id, _)| id == other);
     let fields = html! {
         select name="with" aria-label=(own.compare_with) {

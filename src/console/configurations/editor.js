@@ -20,7 +20,7 @@ const LOOK = {
   ".cm-specialChar": { color: "var(--bad)" },
   ".cm-fault": { backgroundColor: "var(--warn-wash)", boxShadow: "inset 3px 0 var(--warn-fill)" },
   ".cm-panels": { color: "var(--text)", backgroundColor: "var(--well)", borderColor: "var(--line)", zIndex: 4 },
-  ".cm-panels-top": { top: "52px !important" },
+  ".cm-panels-top": { top: "var(--covered, 52px) !important" },
   ".cm-textfield, .cm-button": { font: "inherit", color: "inherit", background: "var(--card)", border: "1px solid var(--edge)", borderRadius: "6px" },
   ".cm-panel.cm-search [name=close]": { color: "inherit", fontSize: "18px" },
   ".cm-searchMatch": { backgroundColor: "var(--link-wash)", outline: "1px solid var(--link)" },
@@ -56,6 +56,20 @@ function breakLine({ state, dispatch }) {
   return true;
 }
 
+/** Adds one step of indentation to the selected lines, or removes one. A BOM stays in front. */
+function indent({ state, dispatch }, step, isRemoved) {
+  const { from, to } = state.selection.main, edits = [];
+  const last = state.doc.lineAt(Math.max(from, to - 1)).number;
+  for (let number = state.doc.lineAt(from).number; number <= last; number++) {
+    const line = state.doc.line(number), [, mark, present] = line.text.match(/^(\uFEFF?)(\t| {0,2})/), start = line.from + mark.length;
+    if (isRemoved) edits.push({ from: start, to: start + present.length });
+    else if (line.length || from === to) edits.push({ from: start, insert: step });
+  }
+  const changes = state.changes(edits);
+  dispatch({ changes, selection: state.selection.map(changes, 1), scrollIntoView: true, userEvent: "input.indent" });
+  return true;
+}
+
 function mostFrequent(ends) {
   const counts = { "\n": 0, "\r\n": 0, "\r": 0 };
   for (const end of ends) counts[end]++;
@@ -65,15 +79,23 @@ function mostFrequent(ends) {
 export class Editor {
   #cm; #view; #original; #ends; #changes; #language; #fault; #type; #highlighted;
 
-  /** Replaces the content of `host` by an editor. `cm` is the module of CodeMirror. Without `onChange`, the text is read-only. */
-  constructor(cm, host, { text, type, label, phrases, onChange }) {
+  /**
+   * Replaces the content of `host` by an editor. `cm` is the module of CodeMirror. Without `onChange`, the text is read-only.
+   * With it, Tab indents, so `onLeave` has to move the focus when the user presses Escape.
+   */
+  constructor(cm, host, { text, type, label, phrases, onChange, onLeave }) {
     const { EditorState, EditorView } = cm;
     this.#cm = cm;
     this.#language = new cm.Compartment();
     this.#fault = new cm.Compartment();
+    const step = () => this.#type !== "yaml" && /^\t/m.test(text) ? "\t" : "  "; // YAML forbids tabs.
+    const editingKeys = !onChange ? [] : [
+      { key: "Tab", run: (view) => indent(view, step(), false), shift: (view) => indent(view, step(), true) },
+      { key: "Escape", run: () => { onLeave(); return true; } },
+    ];
     const extensions = [
       cm.lineNumbers(), cm.highlightSpecialChars(), cm.history(), cm.search({ top: true }), cm.syntaxHighlighting(colours(cm)),
-      cm.keymap.of([{ key: "Enter", run: breakLine, shift: breakLine }, ...cm.defaultKeymap, ...cm.historyKeymap, ...cm.searchKeymap]),
+      cm.keymap.of([{ key: "Enter", run: breakLine, shift: breakLine }, ...cm.searchKeymap, ...editingKeys, ...cm.defaultKeymap, ...cm.historyKeymap]),
       EditorView.lineWrapping, EditorView.theme(LOOK), EditorView.contentAttributes.of({ "aria-label": label }),
       EditorView.scrollMargins.of(() => ({ top: 100, bottom: 70 })), // The bars of the page cover these parts of the window.
       EditorState.readOnly.of(!onChange), EditorState.phrases.of(phrases), this.#language.of([]), this.#fault.of([]),
@@ -153,6 +175,10 @@ export class Editor {
 
   goTo(number) {
     this.#view.dispatch({ selection: { anchor: this.#line(number).from }, scrollIntoView: true });
+    this.#view.focus();
+  }
+
+  focus() {
     this.#view.focus();
   }
 

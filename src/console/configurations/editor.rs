@@ -42,6 +42,8 @@ pub(in crate::console) fn draw(view: &View) -> Content {
             div.text {}
             noscript { p.note { (own.needs_script) } }
             footer {
+                button #fills type="button" aria-pressed="false" { (own.full_window) }
+                small.keys { (own.editor_keys) }
                 p.note.bad #meanwhile role="status" hidden { (own.meanwhile) }
                 p.note #syntax role="status" hidden {}
                 span.end { a.button href=(back) { (view.words.cancel) } button.main disabled { (own.review) } }

@@ -6,6 +6,7 @@ use super::{href_of, stored, words};
 use crate::console::view::View;
 use crate::console::widgets::{Severity, badge, number};
 use crate::console::words::fill;
+use crate::model::pattern::Part;
 
 /// At most this many configurations are named.
 const MAX_SHOWN: usize = 10;
@@ -15,9 +16,10 @@ pub(in crate::console) fn draw(view: &View, sought: &str) -> Markup {
     if sought.is_empty() {
         return html! {};
     }
-    let (own, part) = (words::of(view), sought.to_lowercase());
+    let own = words::of(view);
+    let part = Part::new(sought);
     let mut found = stored::everywhere(view);
-    found.retain(|key| key.data_id().to_lowercase().contains(&part));
+    found.retain(|key| part.is_in(key.data_id()));
     found.sort_by_key(|key| key.namespace() != view.namespace);
     let here = found.partition_point(|key| key.namespace() == view.namespace);
     html! {

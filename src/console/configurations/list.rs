@@ -11,9 +11,10 @@ use crate::console::view::View;
 use crate::console::widgets::{DATE_AND_TIME, PLUS, Severity, badge, element_id, icon, number, size, time};
 use crate::console::words::fill;
 use crate::model::configuration::{Configuration, Key, detail};
+use crate::model::pattern::Part;
 
 /// The URL parameters that filter the list. The access log hides the value of a parameter named `content`.
-const FILTERS: [&str; 3] = ["dataId", "group", "content"];
+const FILTERS: [&str; 5] = ["dataId", "group", detail::APP, detail::TAGS, "content"];
 
 pub(in crate::console) fn draw(view: &View) -> Content {
     match view.params().optional("part", "") {
@@ -38,7 +39,7 @@ pub(super) fn tabs(view: &View, open: &str) -> Markup {
 
 fn list(view: &View) -> Content {
     let (words, own, params) = (view.words, words::of(view), view.params());
-    let [data_id, group, content] = FILTERS.map(|name| params.optional(name, ""));
+    let [data_id, group, app, tags, content] = FILTERS.map(|name| params.optional(name, ""));
     let all = match stored::containing(view, "") {
         Ok(all) => all,
         Err(error) => return refusal(view, &error),
@@ -46,17 +47,26 @@ fn list(view: &View) -> Content {
     let total = all.len();
     let found = if content.is_empty() { Ok(all) } else { stored::containing(view, content) };
     let (fault, mut rows) = (found.as_ref().err().map(ToString::to_string), found.unwrap_or_default());
-    let contains = |name: &str, part: &str| part.is_empty() || name.to_lowercase().contains(&part.to_lowercase());
-    let fits = |key: &Key| contains(key.data_id(), data_id) && contains(key.group(), group);
-    rows.retain(|(key, _)| fits(key));
+    let [of_id, of_group, of_app] = [data_id, group, app].map(Part::new);
+    let of_tags: Vec<_> = split_tags(tags).map(Part::new).collect();
+    let fits = |key: &Key| of_id.is_in(key.data_id()) && of_group.is_in(key.group());
+    rows.retain(|(key, one)| {
+        let [app, tags] = [detail::APP, detail::TAGS].map(|name| one.content.detail(name).unwrap_or_default());
+        // As in Nacos, one of several tags is enough.
+        let has_tag = of_tags.is_empty() || split_tags(tags).any(|tag| of_tags.iter().any(|part| part.is_in(tag)));
+        fits(key) && of_app.is_in(app) && has_tag
+    });
+    let is_by_key = [app, tags, content].iter().all(|filter| filter.is_empty());
     let sorting = Sorting::read(view, "name");
     sort(&mut rows, &sorting);
     let (shown, footer) = paginate(view, &rows);
     let may_create = stored::may_write_in(view, &view.namespace);
     let fields = html! {
-        (search_field(view, "dataId", 26, own.data_id_contains))
+        (search_field(view, "dataId", 22, own.data_id_contains))
         (search_field(view, "group", 16, words.group))
-        (search_field(view, "content", 26, own.text_contains))
+        (search_field(view, detail::APP, 14, words.application))
+        (search_field(view, detail::TAGS, 14, own.tags))
+        (search_field(view, "content", 22, own.text_contains))
         noscript { button { (words.show) } }
     };
     let main = html! {
@@ -73,7 +83,7 @@ fn list(view: &View) -> Content {
         (tabs(view, ""))
         (filters(view, &FILTERS, fields))
         @if let Some(fault) = fault { p.note.bad #fault { (fault) } }
-        @if shown.is_empty() && group.is_empty() && content.is_empty() { (found::draw(view, data_id)) }
+        @if shown.is_empty() && group.is_empty() && is_by_key { (found::draw(view, data_id)) }
         // A search in the texts unpacks all of them, so it isn't repeated every two seconds.
         section.card.configurations #list data-still[!content.is_empty()] {
             @if shown.is_empty() { (nothing_found(view, total == 0)) }
@@ -88,10 +98,14 @@ fn list(view: &View) -> Content {
                 footer { (footer) }
             }
         }
-        @if content.is_empty() { (deleted(view, &stored::deleted(view, fits))) }
+        @if is_by_key { (deleted(view, &stored::deleted(view, fits))) }
         (transfer::list_dialogs(view, may_create))
     };
     Content::new(words.configurations, main)
+}
+
+fn split_tags(text: &str) -> impl Iterator<Item = &str> {
+    text.split(',').map(str::trim).filter(|tag| !tag.is_empty())
 }
 
 /// Sorts by the chosen column. Rows with equal values stay in the order of their keys.
@@ -129,6 +143,7 @@ fn row(view: &View, key: &Key, Configuration { content, modified, .. }: &Configu
             td.long {
                 a href=(href(view, "configuration", key, &[])) { (key.data_id()) }
                 @for name in api::configurations::variants::names(&view.app, key) { " " (badge(Severity::Warn, &name)) }
+                @for tag in split_tags(content.detail(detail::TAGS).unwrap_or_default()) { " " (badge(Severity::Idle, tag)) }
                 @if let Some(description) = content.detail(detail::DESCRIPTION) { small { (description) } }
             }
             td { small { (key.group()) } }

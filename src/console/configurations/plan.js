@@ -1,6 +1,6 @@
 // The script for imports, clones and undos. It asks the node for a plan, shows it, and applies exactly what it has shown.
 /* global call, parameters, refresh, say, senders, NOTICE_MS -- defined by console.js */
-const { diffRow, element, fill, show, words } = await import(document.querySelector("#texts").src);
+const { element, fill, nameOf, show, switchableDiff, words } = await import(document.querySelector("#texts").src);
 
 /** A request may have 48 MiB, and base64 makes a file a third larger. */
 const MAX_FILE_BYTES = 35 << 20;
@@ -39,12 +39,9 @@ function diffTable(diff) {
       [old, fresh] = [next, nextFresh];
     }
   }
-  const table = element("table", "", element("tbody", "", ...rows.map(diffRow)));
-  return element("div", "diff", table, lines.length > MAX_ROWS ? element("p", "", fill(words.firstRows, MAX_ROWS)) : "");
+  const { button, table } = switchableDiff(rows);
+  return element("div", "diff", button, table, lines.length > MAX_ROWS ? element("p", "", fill(words.firstRows, MAX_ROWS)) : "");
 }
-
-/** Returns what people call a namespace. The menu has the names. */
-const nameOf = (id) => [...document.querySelectorAll("form.namespace option")].find(({ value }) => value === id)?.text ?? id;
 
 /** Draws an entry. Its diff stands below the warnings, and is drawn when the entry is opened. */
 function drawEntry({ namespace, group, dataId, action, place, reason, warnings = [], fields = [], diff }, isOpen) {

@@ -9,6 +9,7 @@ use crate::console::view::View;
 use crate::error::Result;
 use crate::http::params::Params;
 use crate::model::configuration::{Configuration, Key, Revision};
+use crate::model::pattern::Part;
 use crate::model::{DEFAULT_GROUP, DEFAULT_NAMESPACE};
 
 /// The list links to at most this many deleted configurations.
@@ -61,8 +62,12 @@ pub(super) fn key_in(params: &Params<'_>) -> Result<Key> {
 
 /// Returns the configurations of the namespace whose text contains `part`, in the order of their keys.
 pub(super) fn containing(view: &View, part: &str) -> Result<Vec<Found>> {
-    let text = if part.is_empty() { String::new() } else { format!("*{part}*") };
-    search::search(&view.app, view.admitted()?, &Query { tenant: view.namespace.clone(), text, ..Query::default() })
+    let text_part = Part::new(part);
+    search::search(
+        &view.app,
+        view.admitted()?,
+        &Query { tenant: view.namespace.clone(), text_part, ..Query::default() },
+    )
 }
 
 /// Returns the keys that the user may read, in all namespaces. A node that serves no configurations has none.

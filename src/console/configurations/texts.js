@@ -3,6 +3,7 @@
 // page as text nodes only.
 /* global call, ours, parameters, say, senders, NOTICE_MS -- defined by console.js */
 const JOB_MS = 5_000, TYPING_MS = 400, CHARS_PER_MS = 2_000, MAX_TEXT_BYTES = 8 << 20, MAX_NAMES = 10, DOWNLOAD_MS = 60_000;
+const SPLIT_COOKIE = "nacre-side-by-side", YEAR_S = 31_536_000;
 const CONFIGS = "v1/cs/configs", VARIANTS = "v1/cs/variants";
 /** No text has this MD5, so compare-and-set with it can only create a configuration. */
 const NO_TEXT = "0".repeat(32);
@@ -10,7 +11,15 @@ const NO_TEXT = "0".repeat(32);
 const links = document.querySelector("#texts").dataset, phrases = JSON.parse(links.phrases);
 export const words = JSON.parse(links.words);
 const link = (name) => new URL(links[name], location.href).href;
-export const fill = (text, ...values) => text.replace(/{}/g, () => values.shift());
+
+/** Replaces each `{}` by the next value, and each `{row|rows}` by the form that fits the value before it. */
+export function fill(text, ...values) {
+  let last;
+  return text.replace(/{(?:(\w+)\|(\w+))?}/g, (_, one, many) => one ? (last === 1 ? one : many) : (last = values.shift()));
+}
+
+/** Returns what people call a namespace. The menu has the names. */
+export const nameOf = (id) => [...document.querySelectorAll("form.namespace option")].find(({ value }) => value === id)?.text ?? id;
 
 export function element(name, className, ...children) {
   const made = Object.assign(document.createElement(name), className ? { className } : {});
@@ -79,7 +88,7 @@ const visible = (text) => text.replace(/[^\P{Cc}\t]|[\uFEFF\u200B\u2028-\u202E\u
   return code < 32 ? String.fromCharCode(0x2400 + code) : `‹U+${code.toString(16).toUpperCase().padStart(4, "0")}›`;
 });
 
-export function diffRow({ kind, old = "", fresh = "", parts, end, count, remark }) {
+function diffRow({ kind, old = "", fresh = "", parts, end, count, remark }) {
   if (kind === "gap") return element("tr", kind, Object.assign(element("td", "", remark ?? fill(words.sameLines, count)), { colSpan: 4 }));
   const [first, middle, last] = parts.map(visible);
   const text = element("td", "line", first, middle && element(kind === "added" ? "ins" : "del", "", middle), last);
@@ -105,13 +114,37 @@ function sideBySide(rows) {
   return pairs.map(([left, right]) => left?.kind === "gap" ? diffRow(left) : element("tr", "", ...half(left, 0), ...half(right, 1)));
 }
 
+function diffTable(rows, isSplit) {
+  return element("table", isSplit ? "paired" : "", element("tbody", "", ...(isSplit ? sideBySide(rows) : rows.map(diffRow))));
+}
+
+let prefersSplit = document.cookie.split("; ").includes(`${SPLIT_COOKIE}=true`);
+
+/** Returns a table of differences, and the button that switches all such tables between one column and two. */
+export function switchableDiff(rows) {
+  const button = Object.assign(element("button", "small layout", words.sideBySide), { type: "button" }), holder = element("div");
+  button.redraw = () => {
+    button.ariaPressed = String(prefersSplit);
+    holder.replaceChildren(diffTable(rows, prefersSplit));
+  };
+  button.onclick = () => {
+    prefersSplit = !prefersSplit;
+    document.cookie = `${SPLIT_COOKIE}=${prefersSplit}; max-age=${YEAR_S}; samesite=lax`;
+    for (const one of document.querySelectorAll(".diff .layout")) one.redraw();
+  };
+  button.redraw();
+  return { button, table: holder };
+}
+
 /** Returns the elements that show how the text `after` differs from `before`. */
 async function differences(before, after, isSplit = false) {
   if (before === after) return [element("p", "", words.sameText)];
   const { refusal, rows, isCut, added, removed } = await compare({ before, after });
   if (refusal) return [element("p", "", `${words.notCompared} ${words[refusal]}`)];
-  const table = element("table", "", element("tbody", "", ...(isSplit ? sideBySide(rows) : rows.map(diffRow))));
-  return [isSplit ? "" : element("p", "", fill(words.totals, added, removed)), table, isCut ? element("p", "", fill(words.firstRows, rows.length)) : ""];
+  const remark = isCut ? element("p", "", fill(words.firstRows, rows.length)) : "";
+  if (isSplit) return [diffTable(rows, true), remark];
+  const { button, table } = switchableDiff(rows);
+  return [button, element("p", "", fill(words.totals, added, removed)), table, remark];
 }
 
 // ---- Texts that a page shows ---------------------------------------------------------------------------------------
@@ -181,7 +214,12 @@ class Draft {
       this.#startDetails = { encryptedDataKey: "", ...other.details };
     }
     const text = (other ?? base)?.content ?? "";
-    this.#editor = await openEditor(form.querySelector(".text"), { text, type: type.value, onChange: () => this.#checkSoon() });
+    const fills = form.querySelector("#fills"), handlers = { onChange: () => this.#checkSoon(), onLeave: () => fills.focus() };
+    this.#editor = await openEditor(form.querySelector(".text"), { text, type: type.value, ...handlers });
+    // The class is on the body, because a refresh resets the attributes of the form.
+    const fillWindow = (isFull) => { fills.ariaPressed = String(document.body.classList.toggle("full", isFull)); };
+    fills.addEventListener("click", () => { fillWindow(fills.ariaPressed !== "true"); this.#editor.focus(); });
+    form.addEventListener("keydown", ({ key, target }) => { if (key === "Escape" && !target.closest(".text")) fillWindow(false); });
     const setType = () => { this.#editor.type = type.value; this.#checkSoon(); };
     const followName = () => {
       const ending = dataId.value.match(/\.(\w+)$/)?.[1].toLowerCase().replace(/^yml$/, "yaml");
@@ -241,7 +279,8 @@ class Draft {
     this.#base = now;
     this.#noticeOthers();
     const [warning, elements] = await Promise.all([this.#check(), differences(now?.content ?? "", text)]);
-    part("#reviewed").textContent = ["tenant", "group", "dataId"].map((name) => this.#form.elements[name].value).join(" / ");
+    const { tenant, group, dataId } = this.#form.elements;
+    part("#reviewed").textContent = [nameOf(tenant.value), group.value, dataId.value].join(" / ");
     show(part("#conflict"), this.#conflict);
     show(part("#broken"), warning);
     show(part("[role=alert]"), "");
@@ -356,7 +395,7 @@ senders.export = senders["export-all"] = async (form) => {
   const answer = await fetch(`${CONFIGS}?${fields}`, { headers: ours });
   if (!answer.ok) throw { message: (await answer.text()).replace(/^caused: |;$/g, "") || answer.statusText };
   const href = URL.createObjectURL(await answer.blob());
-  Object.assign(element("a"), { href, download: `configurations-${fields.get("tenant")}-${new Date().toISOString().slice(0, 10)}.zip` }).click();
+  Object.assign(element("a"), { href, download: `configurations-${nameOf(fields.get("tenant"))}-${new Date().toISOString().slice(0, 10)}.zip` }).click();
   setTimeout(URL.revokeObjectURL, DOWNLOAD_MS, href);
   form.closest("dialog").close();
 };

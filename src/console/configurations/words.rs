@@ -173,6 +173,8 @@ words! {
     tags_hint: "separated by commas" / "用逗号分隔";
     meanwhile: "Somebody else has changed this configuration meanwhile." / "其他人已在此期间修改了此配置。";
     review: "Review and publish …" / "比较并发布……";
+    full_window: "Full window" / "全屏";
+    editor_keys: "Tab indents. Esc leaves the editor." / "Tab 缩进，Esc 离开编辑器。";
     review_title: "Review the changes" / "确认变更";
     publish: "Publish" / "发布";
 }
@@ -187,6 +189,7 @@ const SCRIPT: &[[&str; 3]] = &[
     ["notCompared", "The texts were not compared.", "未比较内容。"],
     ["tooSlow", "It would take too long.", "耗时过长。"],
     ["sameText", "The texts are the same.", "内容相同。"],
+    ["sideBySide", "Side by side", "并排对比"],
     ["sameLines", "Unchanged lines: {}", "{} 行未变更"],
     ["totals", "Lines added: {}, removed: {}", "新增 {} 行，删除 {} 行"],
     ["firstRows", "Only the first {} rows are shown.", "仅显示前 {} 行。"],
@@ -221,8 +224,8 @@ const SCRIPT: &[[&str; 3]] = &[
     ["publish", "Publish", "发布"],
     ["publishVariant", "Publish as variant", "灰度发布"],
     ["noRule", "Say which clients get the variant.", "请指定灰度范围。"],
-    ["reaches", "It would reach {} of {} listeners: {}", "将影响 {} 个监听者（共 {} 个）：{}"],
-    ["reachesNobody", "It would reach none of the {} listeners.", "不会影响现有的 {} 个监听者。"],
+    ["reaches", "It would reach {} of {} {listener|listeners}: {}", "将影响 {} 个监听者（共 {} 个）：{}"],
+    ["reachesNobody", "It would reach 0 of {} {listener|listeners}.", "不会影响现有的 {} 个监听者。"],
     ["reachIsPartial", "These members have not answered: {}", "以下节点未响应：{}"],
     ["replace", "Publish anyway", "仍然发布"],
     ["ticked", "Ticked ({}): {}", "已选 {} 个：{}"],

@@ -2,6 +2,7 @@
 
 use maud::{Markup, html};
 
+use super::details;
 use super::words::{self, Words};
 use crate::api::journal;
 use crate::console::table;
@@ -88,7 +89,7 @@ fn name(view: &View, entry: &Entry) -> Markup {
         in_namespace(&subject.namespace, "configuration", &params) + "#compared"
     });
     html! {
-        @match of_service.or(of_text) { Some(href) => a href=(href) { (subject.name) }, None => (subject.name) }
+        @match of_service.or(of_text) { Some(href) => a href=(href) { (subject.name) }, None => (details::name(view, subject)) }
         @if !subject.namespace.is_empty() && (subject.namespace != view.namespace || subject.name.is_empty()) {
             " " (badge(Severity::Idle, &view.labels.shown(&subject.namespace)))
         }
@@ -106,16 +107,27 @@ pub(super) fn suspects(view: &View, suspects: &[Suspect]) -> Markup {
                 @if let Some(instance) = &change.instance { code { (instance) } " " }
                 @if change.is_publication() { (own.published) } @else { (verb(own, change).1) }
                 @if let Some(user) = &change.user { " " (fill(own.by_user, &[user])) }
-                @if !change.detail.is_empty() { " (" (change.detail) ")" }
+                @if !change.detail.is_empty() { " (" (details::of(view, change)) ")" }
             }
         }
     }
 }
 
+/// Draws where the provider of an outage has moved, if it has.
+fn destination(view: &View, entry: &Entry) -> Markup {
+    html! {
+        @if let Some(to) = entry.moved_to() {
+            br; small { (words::of(view).moved_to) " " (view.labels.shown(&to.namespace)) "/" (to.group) "/" (to.name) }
+        }
+    }
+}
+
 /// Returns the cause, unless it goes without saying, and the detail.
-fn remark(own: &Words, entry: &Entry) -> String {
-    let parts = entry.notable_cause().map(|why| cause(own, why)).into_iter().chain([entry.detail.as_str()]);
-    parts.filter(|part| !part.is_empty()).collect::<Vec<_>>().join(", ")
+fn remark(view: &View, entry: &Entry) -> String {
+    let own = words::of(view);
+    let detail = details::of(view, entry);
+    let parts = entry.notable_cause().map(|why| cause(own, why)).into_iter().chain([detail.as_str()]);
+    parts.filter(|part| !part.is_empty()).collect::<Vec<_>>().join(own.comma)
 }
 
 pub(super) fn table(view: &View, entries: &[Entry]) -> Markup {
@@ -130,7 +142,7 @@ pub(super) fn table(view: &View, entries: &[Entry]) -> Markup {
                 td { (action(own, entry)) }
                 td.long {
                     @if let Some(instance) = &entry.instance { code { (instance) } " " }
-                    small { (remark(own, entry)) } (suspects(view, &entry.hints.suspects))
+                    small { (remark(view, entry)) } (destination(view, entry)) (suspects(view, &entry.hints.suspects))
                 }
                 td.long {
                     @if let Some(user) = &entry.user { (fill(own.by_user, &[user])) " " }
@@ -167,7 +179,7 @@ pub(super) fn list(view: &View, entries: &[Entry], max_lines: usize) -> Markup {
                                 (Some(_), count) => { " " (fill(view.words.instance_count, &[&number(count)])) },
                                 (None, _) => {},
                             }
-                            " " small { (remark(own, newest)) }
+                            " " small { (remark(view, newest)) }
                             @if let Some(user) = &newest.user { " " small { (fill(own.by_user, &[user])) } }
                         }
                     }

@@ -2,7 +2,7 @@
 
 use maud::{Markup, html};
 
-use super::{lines, words};
+use super::{details, lines, words};
 use crate::api::misses;
 use crate::console::view::{View, in_namespace};
 use crate::console::widgets::time;
@@ -41,7 +41,7 @@ fn row(view: &View, entry: &Entry, near: &Subject) -> Markup {
                     @if let Some(user) = &entry.user { " (" (user) ")" }
                     " · " (time(entry.time_ms, "%H:%M:%S"))
                 }
-                br; small { (entry.detail) }
+                br; small { (details::of(view, entry)) }
             }
             td.act { a href=(href) { (own.exists_instead) } }
         }

@@ -23,6 +23,8 @@ words! {
     details: "Details" / "详情";
     author: "Author" / "来源";
     by_user: "by {}" / "操作人：{}";
+    comma: ", " / "，";
+    moved_to: "Its provider seems to have moved to" / "提供者似乎已迁移到";
     no_entries: "No entry matches." / "没有符合条件的记录。";
     kept_from: "The journal only reaches back to" / "事件记录最早只到";
     newest: "Newest" / "最新";

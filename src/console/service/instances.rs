@@ -16,6 +16,7 @@ use crate::console::view::View;
 use crate::console::widgets::{PLUS, Severity, badge, duration, element_id, icon, number, status};
 use crate::console::words::{Words, fill};
 use crate::console::{instance, online};
+use crate::model::pattern::Part;
 use crate::model::{HealthChecker, Instance, Metadata};
 
 /// Metadata whose names begin with this prefix, such as `preserved.heart.beat.interval`, are instructions of the client
@@ -38,10 +39,11 @@ pub(super) fn draw(view: &View, service: &Arc<Service>) -> Markup {
     let params = view.params();
     let (cluster, filter) = (params.given("cluster"), params.given("filter").unwrap_or_default());
     let all = service.view().instances();
+    let part = Part::new(filter);
     let mut rows: Vec<&Row> = all
         .iter()
         .filter(|(slot, _)| cluster.is_none_or(|cluster| **slot.cluster() == *cluster))
-        .filter(|(slot, instance)| matches(filter, slot, instance))
+        .filter(|(slot, instance)| slot.is_at(filter) || matches(&part, slot, instance))
         .collect();
     rows.sort_by_cached_key(|(slot, instance)| {
         let is_fine = !instance.enabled || instance.healthy;
@@ -51,7 +53,8 @@ pub(super) fn draw(view: &View, service: &Arc<Service>) -> Markup {
     let has_cluster_list = service.clusters().len() > MAX_CLUSTER_LINKS;
     let filter_names: &[&str] = if has_cluster_list { &["filter", "cluster"] } else { &["filter"] };
     let filter_field = html! {
-        input type="search" name="filter" size="26" value=(filter) aria-label=(words.filter) placeholder=(words.filter_hint);
+        input type="search" name="filter" size="26" value=(filter) aria-label=(words.filter) placeholder=(words.filter_hint)
+            title=(words.pattern_hint);
     };
     let heads = html! {
         @if view.may_write() { (online::select_all(words)) }
@@ -108,12 +111,10 @@ fn cluster_choice(view: &View, service: &Service, all: &[Row], current: &str) ->
 }
 
 /// Returns true if `filter` is a part of the address, or of a metadata pair in the form `name=value`.
-fn matches(filter: &str, slot: &Slot, instance: &Instance) -> bool {
-    let is_pair = |(name, value): (&str, &str)| format!("{name}={value}").contains(filter);
+fn matches(filter: &Part, slot: &Slot, instance: &Instance) -> bool {
+    let is_pair = |(name, value): (&str, &str)| filter.is_in(&format!("{name}={value}"));
     let address = format!("{}:{}", slot.ip(), slot.port());
-    address.contains(filter)
-        || slot.is_at(filter)
-        || instance.metadata.as_ref().is_some_and(|metadata| metadata.iter().any(is_pair))
+    filter.is_in(&address) || instance.metadata.as_ref().is_some_and(|metadata| metadata.iter().any(is_pair))
 }
 
 fn row(view: &View, service: &Service, slot: &Slot, instance: &Instance) -> Markup {

@@ -33,6 +33,7 @@ pub(in crate::http) fn query_named(call: &Call<'_>, names: [&str; 5], is_blurred
         app: text("appName"),
         tags: text(tags),
         kinds: text(kinds),
+        ..Query::default()
     }
 }
 

@@ -1,0 +1,249 @@
+//! Translates the details of entries into Chinese.
+//!
+//! The journal stores a detail as English text, which the API returns and earlier releases have written too. So this
+//! module matches the text with templates. In an English template, `{}` is a value that stays as it is, and `{~}` is a text
+//! that is translated in turn. The first template that matches counts. Other texts, such as errors of the operating
+//! system, stay English.
+
+use std::fmt::Display;
+
+use crate::console::view::View;
+use crate::console::words::fill;
+use crate::model::journal::{Entry, Kind, Subject};
+
+/// Templates in English and Chinese.
+type Table = &'static [(&'static str, &'static str)];
+
+/// What `alarms::incidents` writes.
+const INCIDENTS: Table = &[
+    ("{~}, subscribers: {}", "{}，订阅者：{}"),
+    ("no usable instance for at least {} s", "至少 {} 秒没有可用实例"),
+    ("no usable instance for {} s", "{} 秒没有可用实例"),
+    ("an instance is usable again after {} s", "{} 秒后恢复了可用实例"),
+    ("{~} in the last {} s", "最近 {1} 秒内{0}"),
+    ("{~} in the last {} h", "最近 {1} 小时内{0}"),
+    ("unstable with {} crashes", "异常退出 {} 次，状态不稳定"),
+    ("unstable with {} losses of its only usable instance", "有 {} 次失去唯一的可用实例，状态不稳定"),
+    ("reduced to {} of {} needed instances", "只有 {} 个可用实例，至少需要 {} 个"),
+    ("reduced from {} instances to {}", "实例从 {} 个减少到 {} 个"),
+    ("no more crashes, usable instances: {}", "不再异常退出，可用实例：{}"),
+    ("usable instances: {}, needed: {}", "可用实例：{}，至少需要：{}"),
+    ("the service was deleted", "服务已删除"),
+    ("the service is muted", "服务已静默"),
+];
+
+/// What `alarms::misses` writes.
+const MISSES: Table = &[
+    ("by {}, not found, but {~}", "应用 {} 未找到该名称，但{}"),
+    ("not found, but {~}", "未找到，但{}"),
+    ("{~} exists; {~}", "存在{}；{}"),
+    ("{~} exists", "存在{}"),
+    ("service {}", "服务 {}"),
+    ("configuration {}", "配置 {}"),
+    (
+        "the provider seems to have moved there; if that was not meant, it needs {~}",
+        "提供者似乎已迁移到那里；如非本意，提供者需要设置 {}",
+    ),
+    ("the provider needs the id of the namespace: {~}", "提供者应使用命名空间 ID：{}"),
+    ("its publisher needs the id of the namespace: {}", "发布者应使用命名空间 ID：{}"),
+    ("the client uses the default namespace", "客户端使用的是默认命名空间"),
+    ("no namespace with the id {} has been created", "尚未创建 ID 为 {} 的命名空间"),
+    ("{~}, and {~}", "{}，并{}"),
+    ("set {~} (the id of the namespace, not its name)", "设置 {}（命名空间的 ID，而不是名称）"),
+    ("set {} or {~}", "设置 {}，或{}"),
+    ("set {}", "设置 {}"),
+    ("name {} in spring.config.import", "在 spring.config.import 中指定 {}"),
+    ("ask for {}, or change its spring.application.name", "改为请求 {}，或修改其 spring.application.name"),
+    ("{~} and spring.{~}", "{} 和 spring.{}"),
+    ("{}= (empty)", "{}=（留空）"),
+];
+
+/// The starts, evictions and troubles of a node.
+const NODE: Table = &[
+    ("nacre {} with a new store", "nacre {}，使用新建的存储"),
+    ("nacre {} has restored {} instance{} of {} service{}", "nacre {0} 恢复了 {3} 个服务的 {1} 个实例"),
+    ("the store was damaged: {}", "存储已损坏：{}"),
+    ("{~} erased by {~}", "已清除：{}，原因：{}"),
+    ("1 entry", "1 条记录"),
+    ("its copy of the present lists", "当前实例列表的副本"),
+    ("new entries, because the disk has no room for {}", "磁盘空间达不到 {}，需要为新记录腾出空间"),
+    ("the limit of {} bytes for a journal in memory", "内存中的事件记录最多 {} 字节"),
+    ("{} entries were dropped while {} could not be written", "{1} 无法写入期间丢弃了 {0} 条记录"),
+    ("{} ends {} s before the store, so entries may be missing", "{} 比存储早 {} 秒结束，可能缺少记录"),
+    ("the journal is kept in memory, because {} can't be written: {}", "{} 无法写入，事件记录暂存于内存：{}"),
+    ("a new journal was begun, because the old one can't be used: {}", "原有事件记录不可用，已新建：{}"),
+    ("the store takes no writes: {~}", "存储无法写入：{}"),
+    ("the Raft log can't be written: {}", "Raft 日志无法写入：{}"),
+    ("changes make no progress; the disk may hang", "变更没有进展，磁盘可能无响应"),
+    ("this member is behind the others in the Raft log", "此节点的 Raft 日志落后于其他节点"),
+    (
+        "the other members refuse this one; check their member lists, DNS and the server identity",
+        "其他节点拒绝此节点，请检查节点列表、DNS 和节点身份",
+    ),
+    (
+        "most listed members are of another cluster than this data folder; check it, and DNS",
+        "多数节点与此数据目录不属于同一集群，请检查数据目录和 DNS",
+    ),
+    ("most members don't answer this one", "多数节点没有响应此节点"),
+    ("the other members can't reach this one", "其他节点无法访问此节点"),
+    ("this member is not in touch with the others yet", "此节点尚未与其他节点取得联系"),
+    (
+        "the cluster can't store agreed data, because writes fail on the disks of {}",
+        "{} 的磁盘写入失败，集群无法保存持久化数据",
+    ),
+    ("the cluster has no leader", "集群没有主节点"),
+    ("no answer from {}", "{} 没有响应"),
+    (
+        "the clock is {} s ahead of most members, so this one uses their dates",
+        "时钟比多数节点快 {} 秒，已改用它们的时间",
+    ),
+    ("the clock is {} s behind most members, so this one uses their dates", "时钟比多数节点慢 {} 秒，已改用它们的时间"),
+    ("there is no space left for a compaction", "没有足够的空间进行压缩"),
+    ("the backup to {} has failed: {}", "备份到 {} 失败：{}"),
+    ("the backup to {} is overdue", "到 {} 的备份已逾期"),
+    ("the configurations take more than {} % of their quota", "配置已占用配额的 {} % 以上"),
+    ("configurations may have been lost", "配置可能已丢失"),
+    ("{}: {~}", "{}: {}"),
+    (
+        "{~}; free some space, make the disk larger, or stop the node and run {}",
+        "{}；请释放空间、扩容磁盘，或停止节点后运行 {}",
+    ),
+    ("{} bytes of journal{}", "journal{1} 的 {0} 字节"),
+    ("{} entries", "{} 条记录"),
+];
+
+/// The names of troubles, and of the parts of a node.
+const NAMES: Table = &[
+    ("unfit", "状态异常"),
+    ("leader", "主节点"),
+    ("member", "集群成员"),
+    ("clock", "时钟"),
+    ("disk", "磁盘"),
+    ("backup", "备份"),
+    ("quota", "配额"),
+    ("doubt", "疑似数据丢失"),
+    ("store", "存储"),
+    ("journal", "事件记录"),
+    ("history", "历史版本"),
+];
+
+/// These and the following are the fields that a change names.
+const OF_INSTANCE: Table = &[("metadata.{}", "元数据.{}"), ("weight: {}", "权重：{}")];
+
+const OF_SERVICE: Table = &[
+    ("metadata.{}", "元数据.{}"),
+    ("protectThreshold: {}", "保护阈值：{}"),
+    ("selector: {}", "选择器：{}"),
+    ("cluster {}", "集群 {}"),
+    ("checker: {}", "检查类型：{}"),
+    ("checkPort: {}", "检查端口：{}"),
+    ("useInstancePort: {}", "使用实例端口：{}"),
+    ("path: {}", "检查路径：{}"),
+    ("code: {}", "期望状态码：{}"),
+    ("user: {}", "用户：{}"),
+    ("cmd: {}", "检查语句：{}"),
+    ("headers", "请求头"),
+    ("password", "密码"),
+];
+
+const OF_NAMESPACE: Table = &[("name: {}", "名称：{}"), ("description: {}", "描述：{}")];
+
+const OF_ACCOUNT: Table =
+    &[("password", "密码"), ("role {}", "角色 {}"), ("permission {} for {}", "对 {1} 的 {0} 权限")];
+
+/// Returns the detail of an entry in the language of the page.
+pub(super) fn of(view: &View, entry: &Entry) -> String {
+    if view.words.code == "zh" { in_chinese(entry.subject.kind, &entry.detail) } else { entry.detail.clone() }
+}
+
+/// Returns the name of a subject. It is only translated if the node has chosen it.
+pub(super) fn name(view: &View, Subject { kind, name, .. }: &Subject) -> String {
+    if view.words.code == "zh" && matches!(kind, Kind::Node | Kind::Trouble) {
+        translate(NAMES, name)
+    } else {
+        name.clone()
+    }
+}
+
+fn in_chinese(kind: Kind, detail: &str) -> String {
+    let fields = |table| detail.split(", ").map(|field| translate(table, field)).collect::<Vec<_>>().join(", ");
+    match kind {
+        Kind::Outage | Kind::Incident => translate(INCIDENTS, detail),
+        Kind::Miss => translate(MISSES, detail),
+        Kind::Node | Kind::Trouble => translate(NODE, detail),
+        Kind::Account => translate(OF_ACCOUNT, detail),
+        Kind::Instance => fields(OF_INSTANCE),
+        Kind::Service => fields(OF_SERVICE),
+        Kind::Namespace => fields(OF_NAMESPACE),
+        // These only have the names of variants and switches.
+        Kind::Configuration | Kind::Switch => detail.to_owned(),
+    }
+}
+
+fn translate(table: Table, text: &str) -> String {
+    let Some((places, chinese)) = table.iter().find_map(|(english, chinese)| Some((places(english, text)?, chinese)))
+    else {
+        return text.to_owned();
+    };
+    let value = |(mark, value): (&str, &str)| if mark == "~" { translate(table, value) } else { value.to_owned() };
+    let values: Vec<_> = places.into_iter().map(value).collect();
+    fill(chinese, &values.iter().map(|value| value as &dyn Display).collect::<Vec<_>>())
+}
+
+/// Returns the mark and the value of each place of a template, if it matches the whole text.
+fn places<'a>(template: &'a str, text: &'a str) -> Option<Vec<(&'a str, &'a str)>> {
+    let mut parts = template.split('{').peekable();
+    let mut rest = text.strip_prefix(parts.next()?)?;
+    let mut places = Vec::new();
+    while let Some(part) = parts.next() {
+        let (mark, literal) = part.split_once('}')?;
+        let value;
+        (value, rest) =
+            if parts.peek().is_some() { rest.split_once(literal)? } else { (rest.strip_suffix(literal)?, "") };
+        places.push((mark, value));
+    }
+    rest.is_empty().then_some(places)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_words_of_the_node_are_translated_and_those_of_users_stay() {
+        for (kind, english, chinese) in [
+            (
+                Kind::Node,
+                "nacre 0.4.0 has restored 1 instances of 2 services",
+                "nacre 0.4.0 恢复了 2 个服务的 1 个实例",
+            ),
+            (Kind::Node, "nacre 0.5.0 has restored 2 instances of 1 service", "nacre 0.5.0 恢复了 1 个服务的 2 个实例"),
+            (Kind::Node, "7 entries erased by a=1", "已清除：7 条记录，原因：a=1"),
+            (Kind::Trouble, "h:1: the backup to /b has failed: no space", "h:1: 备份到 /b 失败：no space"),
+            (Kind::Trouble, "something new", "something new"),
+            (
+                Kind::Instance,
+                "metadata.weight: {}, password, weight: 1 → 2",
+                "元数据.weight: {}, password, 权重：1 → 2",
+            ),
+            (
+                Kind::Miss,
+                "by cart, not found, but service a/G/s exists; set g=G",
+                "应用 cart 未找到该名称，但存在服务 a/G/s；设置 g=G",
+            ),
+            (Kind::Configuration, "password", "password"),
+        ] {
+            assert_eq!(in_chinese(kind, english), chinese);
+        }
+    }
+
+    #[test]
+    fn no_template_hides_a_later_one() {
+        for table in [INCIDENTS, MISSES, NODE, OF_SERVICE] {
+            for (english, chinese) in table {
+                let sevens = [&7 as &dyn Display; 5];
+                assert_eq!(translate(table, &fill(english, &sevens)), fill(chinese, &sevens));
+            }
+        }
+    }
+}
