@@ -234,7 +234,7 @@ impl Board {
 
     pub(super) fn examine(&mut self, key: &ServiceKey, stays: &Stays) {
         if let Some(series) = self.series.get_mut(key) {
-            series.examine(stays);
+            series.examine(stays, &self.rules);
         }
     }
 

@@ -230,9 +230,9 @@ impl Series {
         self.supply.usable > 0 && is_steady && self.shortfall.as_ref().is_some_and(is_new)
     }
 
-    pub(super) fn examine(&mut self, stays: &Stays) {
+    pub(super) fn examine(&mut self, stays: &Stays, rules: &JournalSettings) {
         if let Some(shortfall) = &mut self.shortfall {
-            shortfall.deploy = Some(stays.deploy(shortfall.first.at_ms));
+            shortfall.deploy = Some(stays.deploy(shortfall.first.at_ms, rules.outage_ms));
         }
     }
 

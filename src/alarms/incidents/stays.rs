@@ -87,8 +87,9 @@ impl Stays {
     }
 
     /// Judges the crashes from `crashed_ms` on. In a deploy, all that remain are newer than all that have ended, and are
-    /// at least as many as the service usually had before them.
-    pub(super) fn deploy(&self, crashed_ms: u64) -> Deploy {
+    /// at least as many as the service usually had before them. All that come in the first `start_ms` of a service are one
+    /// generation.
+    pub(super) fn deploy(&self, crashed_ms: u64, start_ms: u64) -> Deploy {
         let remaining = || self.all.iter().filter(|stay| stay.to_ms.is_none());
         let last_old = self.all.iter().rfind(|stay| stay.to_ms.is_some_and(|ms| ms + SAME_LOSS_MS >= crashed_ms));
         let Some(((oldest, last_old), first_new)) = self.all.first().zip(last_old).zip(remaining().next()) else {
@@ -97,7 +98,8 @@ impl Stays {
         let came_ms = first_new.from_ms;
         let known_ms = came_ms.saturating_sub(oldest.from_ms);
         let is_short_of = |span_ms: u64| remaining().count() < self.usual(came_ms, span_ms.min(known_ms));
-        if !(last_old.from_ms + TOGETHER_MS..crashed_ms).contains(&came_ms)
+        if known_ms < start_ms
+            || !(last_old.from_ms + TOGETHER_MS..crashed_ms).contains(&came_ms)
             || is_short_of(HOUR_MS)
             || is_short_of(LONGEST_MS)
         {
