@@ -2,6 +2,8 @@
 
 use std::fmt::Display;
 
+use crate::model::plural;
+
 /// Defines the type [`Words`] and one value of it for each language, from lines in the form `name: "English" /
 /// "Chinese";`. A text without a translation doesn't compile.
 macro_rules! words {
@@ -506,7 +508,7 @@ pub(super) fn fill(text: &str, values: &[&dyn Display]) -> String {
     {
         filled.push_str(before);
         if let Some((one, many)) = place.split_once('|') {
-            let is_one = values.get(next.saturating_sub(1)).is_some_and(|value| value.to_string() == "1");
+            let is_one = values.get(next.saturating_sub(1)).is_some_and(plural::is_one);
             filled.push_str(if is_one { one } else { many });
             rest = after;
             continue;

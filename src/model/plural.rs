@@ -4,6 +4,10 @@ use std::fmt::Display;
 
 /// Returns a number with its noun, such as `1 call` or `2 calls`.
 pub(crate) fn counted(count: impl Display, noun: &str) -> String {
-    let count = count.to_string();
-    format!("{count} {noun}{}", if count == "1" { "" } else { "s" })
+    format!("{count} {noun}{}", if is_one(&count) { "" } else { "s" })
+}
+
+/// Whether a number needs the singular. It may be printed already, with its digits in groups.
+pub(crate) fn is_one(count: impl Display) -> bool {
+    count.to_string().parse() == Ok(1_u8)
 }

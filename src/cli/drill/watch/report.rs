@@ -12,6 +12,7 @@ use crate::cli::exit::Verdict;
 use crate::cli::loadgen::report::chart::{Chart, Lane, lane_chart, lane_text};
 use crate::cli::loadgen::report::{Report, Section, Table, grouped};
 use crate::error::Result;
+use crate::model::plural;
 
 /// The chart shows at most this many services of a round, beginning with the worst. The tables have all of them.
 const LANES: usize = 12;
@@ -233,7 +234,7 @@ fn faults(probe: &ProbeFigures) -> String {
 
 /// Returns a number with its noun, such as `1 call` or `2 calls`.
 fn counted(count: usize, noun: &str) -> String {
-    format!("{} {noun}{}", grouped(count as f64), if count == 1 { "" } else { "s" })
+    plural::counted(grouped(count as f64), noun)
 }
 
 fn span(ms: u64) -> String {
