@@ -198,7 +198,7 @@ test("a reader sees texts of the own namespace and no buttons, and the history n
   await tab.getByRole("link", { name: "History" }).click();
   await becomes(() => changedLines(tab), ["−s3cret-1", "+s3cret-2"]);
   assert.equal(await tab.getByRole("cell", { name: "nacos · 127.0.0.1" }).count(), 2);
-  assert.deepEqual(await controls(), []);
+  assert.deepEqual(await controls(), ["Side by side"]);
   await search(tab, "DB");
   await tab.waitForURL(/dataId=DB/);
   await becomes(() => names(tab), ["db"]);

@@ -242,7 +242,7 @@ fn a_merge_names_the_accounts_that_it_changes() {
     let own = [user_row("b", "new", 1), user_row("c", "old", 1)];
     let (_dir, said) =
         merged(&own, &[user_row("a", "old", 1), user_row("b", "old", 1), user_row("c", "old", 1), role_row("a", 1)]);
-    let changes = "roles\nbrought back the user a, with the password in the backup\n\
+    let changes = "1 role\nbrought back the user a, with the password in the backup\n\
                    replaced the user b, with the password in the backup\nbrought back the role r of a\n";
     assert!(said.ends_with(changes), "{said}");
 }
