@@ -49,7 +49,7 @@ use watch::{Phase, Subscribers};
 const TICK: Duration = Duration::from_millis(500);
 /// Members compare their boards once in this many ticks, and also whenever an outage is due.
 const COMPARE_TICKS: u64 = 4;
-/// The demands are checked this many times in the wait before an outage.
+/// The node looks for empty services with subscribers this many times within `outage_ms`, so every 5 s by default.
 const DEMAND_CHECKS: u64 = 6;
 /// Subscribers are named for at most this many services, because each service needs a search of all subscribers.
 const NAMED_SERVICES: usize = 20;
@@ -60,6 +60,7 @@ pub(crate) struct Incidents {
     board: Mutex<Board>,
     is_settled: AtomicBool,
     /// Whether a member has asked about an empty service that has no watch here. That member may have an outage for it.
+    /// So this one asks back, because an answer has all open outages.
     is_prompted: AtomicBool,
 }
 

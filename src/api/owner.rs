@@ -139,6 +139,7 @@ pub(crate) async fn register(app: &App, given: Given) -> Result<()> {
 }
 
 /// Lets a command that replaces an instance of the owner keep its lifetime, because no client sends beats for it.
+/// This does nothing on a node without an owner, which has no roll.
 pub(super) fn keep_lifetime(app: &App, command: &mut Command) {
     if app.state().roll.get().is_some()
         && let Command::Register(key, instance) | Command::Replace(key, instance, _) = command

@@ -1,7 +1,7 @@
 //! Lets the user of a command call a namespace by its name, while requests and files have its id.
 //!
-//! An id wins over a name, also the id of a namespace that is only in use. So what a script gives keeps its meaning. For
-//! the same reason, lines only have names on a terminal, or after the user has given one.
+//! An id wins over a name, even if nobody has created its namespace and clients merely use it. So the flags of a script
+//! keep their meaning. Scripts may also read the output, so it only has names on a terminal, or if the user has given one.
 
 use std::cell::Cell;
 use std::io::{self, IsTerminal, Write};

@@ -91,7 +91,7 @@ fn memo(topic: &'static str, service: &ServiceKey, value: Option<&impl serde::Se
 }
 
 impl Board {
-    /// Begins with the memos of the [`TOPICS`].
+    /// Begins with the memos of the [`TOPICS`]. Publish the news, which remove the memos of an orderly shutdown.
     pub(super) fn restored(
         rules: JournalSettings,
         registry: &Registry,
@@ -423,6 +423,8 @@ impl Board {
     /// never have known the service.
     fn catch_up(&mut self, key: &ServiceKey, sights: &[Sight], usable: usize, now: Now) {
         let open = sights.iter().flat_map(|sight| &sight.watch).find(|watch| watch.is_open() && !watch.is_hearsay);
+        // A settled member sees every loss itself, so it only adopts outages that have none. After a write-off here, the
+        // other member is about to end its outage too.
         if let Some(open) = open.filter(|open| !open.is_outdated(now.ms) && usable == 0)
             && (!now.is_settled || open.ended().is_none())
             && self.demands.written_off_ms.get(key) < Some(&open.loss.at_ms)

@@ -116,8 +116,10 @@ pub(crate) struct Sight {
     /// This is only read for a service that has neither a usable instance nor a watch.
     #[serde(default)]
     pub(super) week: Week,
+    /// Since when the member has had a [demand](super::demands) for the service, in Unix ms.
     #[serde(default)]
     pub(super) demanded_ms: Option<u64>,
+    /// When a dismissal, a deletion or a day of outage has made the service unwanted, in Unix ms.
     #[serde(default)]
     pub(super) written_off_ms: Option<u64>,
 }
@@ -158,8 +160,8 @@ impl Watch {
         }
     }
 
-    /// Returns the watch of a service that has been wanted since `at_ms`. Its loss names no instance, because stored
-    /// watches and those of earlier releases have no other place for the service and the time.
+    /// Returns the watch of a service that has been wanted since `at_ms`. No instance was lost then, but the released
+    /// form of a watch needs a [`Loss`]. So this one has an empty name for its instance.
     pub(super) fn of_demand(service: ServiceKey, at_ms: u64) -> Self {
         Self::new(Loss { service, at_ms, instance: String::new(), cause: Why::Empty, is_orderly: false }, false)
     }

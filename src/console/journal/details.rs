@@ -127,7 +127,7 @@ const NAMES: Table = &[
     ("history", "历史版本"),
 ];
 
-/// These and the following are the fields that a change names.
+/// The tables `OF_…` have the fields that the entry of a change lists, as in `weight: 1 → 2`.
 const OF_INSTANCE: Table = &[("metadata.{}", "元数据.{}"), ("weight: {}", "权重：{}")];
 
 const OF_SERVICE: Table = &[
