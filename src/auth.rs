@@ -9,6 +9,7 @@
 
 pub mod access;
 mod checks;
+pub(crate) mod confirmed;
 pub(crate) mod filler;
 pub(crate) mod keyring;
 pub(crate) mod lockout;
@@ -30,6 +31,7 @@ use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;
 
 use crate::error::{Error, Result};
+use crate::model::account::outsider::credential;
 use crate::net::work_queue::WorkQueue;
 use crate::registry::Settings;
 use filler::Fillers;
@@ -65,17 +67,33 @@ pub(crate) struct Login {
     /// The stored hash at the time of the proof. Its salt also tells a later user of the same name apart. It is `None`
     /// if the user doesn't exist.
     password_hash: Option<Arc<str>>,
+    /// When the proof ends even on an open connection, in seconds since 1970. This is for the session of an outsider,
+    /// because a provider doesn't tell who has left.
+    ends_s: Option<u64>,
 }
 
 impl Login {
     /// Returns the login of `user` with the password that the user has now.
     pub(crate) fn of(settings: &Settings, user: &str) -> Self {
-        Self { user: user.into(), password_hash: settings.user(user).map(|user| user.password_hash.into()) }
+        let password_hash = settings.user(user).map(|user| credential(&user.password_hash).into());
+        Self { user: user.into(), password_hash, ends_s: None }
+    }
+
+    /// Returns the login of `user` with this stored hash.
+    pub(crate) fn with(user: &str, stored: &str) -> Self {
+        Self { user: user.into(), password_hash: Some(credential(stored).into()), ends_s: None }
     }
 
     /// Whether the user still has the same password.
     pub(crate) fn is_current(&self, settings: &Settings) -> bool {
-        *self == Self::of(settings, &self.user)
+        let stored = settings.user(&self.user);
+        self.password_hash.as_deref() == stored.as_ref().map(|user| credential(&user.password_hash))
+            && self.ends_s.is_none_or(|ends_s| now_s() < ends_s)
+    }
+
+    /// Returns the text by which a token names this login's password.
+    pub(crate) fn digest(&self) -> String {
+        self.password_hash.as_deref().map(digest).unwrap_or_default()
     }
 }
 
@@ -264,7 +282,8 @@ impl Auth {
             Err(TokenError::Invalid) => policy.keyring.read_bound(token, now_s())?,
             read => read?,
         };
-        let login = Login::of(settings, &claims.user);
+        let ends = claims.password.is_some() && settings.outsider(&claims.user).is_some();
+        let login = Login { ends_s: ends.then_some(claims.expires_s), ..Login::of(settings, &claims.user) };
         let is_void = match (password, &login.password_hash) {
             (None, _) => false,
             // Releases up to 0.4.0 accept a filler password, and a session of the console would be renewed for ever.

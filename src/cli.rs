@@ -163,6 +163,7 @@ pub fn run() -> ExitCode {
         Command::Bench { flags, lightness } => exit::code(bench::run_with(&flags, &lightness)),
         Command::Init { home } => init::command(home),
         Command::Store { flags, scratch } => store::command(&flags.command, scratch.as_deref()),
+        Command::User(UserFlags { command: UserCommand::Try(flags) }) => user::trial::run(&flags),
         Command::User(UserFlags { command: UserCommand::Passwd { user, stdin, home } }) => {
             user::passwd(&user, stdin, home)
         }

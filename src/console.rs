@@ -211,7 +211,7 @@ fn frame(view: &View, content: &Content) -> String {
         (DOCTYPE)
         html lang=(words.code) data-theme=[view.theme] data-started=(view.console().restart.started_ms)
             data-away=(words.no_answer) data-restored=(restart::notice(view)) {
-            (head(&content.title))
+            (head(&content.title, ""))
             body {
                 a.skip href="#main" { (words.skip) }
                 (top(view))
@@ -227,15 +227,16 @@ fn frame(view: &View, content: &Content) -> String {
     page.into_string()
 }
 
-fn head(title: &str) -> Markup {
+/// `root` leads from the address of the page to that of the console.
+fn head(title: &str, root: &str) -> Markup {
     html! {
         head {
             meta charset="utf-8";
             meta name="viewport" content="width=device-width";
             title { (title) " · nacre" }
-            link rel="icon" href=(assets::ICON.link());
-            link rel="stylesheet" href=(assets::STYLE.link());
-            script defer src=(assets::SCRIPT.link()) {}
+            link rel="icon" href={ (root) (assets::ICON.link()) };
+            link rel="stylesheet" href={ (root) (assets::STYLE.link()) };
+            script defer src={ (root) (assets::SCRIPT.link()) } {}
         }
     }
 }

@@ -85,6 +85,12 @@ pub mod backup {}
 #[doc = include_str!("guide/logins.md")]
 pub mod logins {}
 
+/// Logins through a directory or an identity provider.
+///
+#[doc = include_str!("guide/links.md")]
+#[doc = include_str!("guide/directories.md")]
+pub mod directories {}
+
 /// Encrypting the connections of clients with TLS.
 ///
 #[doc = include_str!("guide/links.md")]

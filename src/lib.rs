@@ -155,6 +155,8 @@
 /// | [`import`] | reads the folders, archives, SQL dumps and backups from which change sets are made |
 /// | [`net`] | listeners, proxies, TLS, connections, and the memory and threads that they share |
 /// | [`auth`] | tokens, passwords and rights |
+/// | [`outside`] | asks a directory (LDAP) or an identity provider (OpenID Connect) who somebody is |
+/// | [`outbound`] | the proxies and the trusted certificates for connections to other servers |
 /// | [`api`] | admits each request, and has one function for each use case; it knows no transport |
 /// | [`http`] | translates the HTTP APIs of Nacos to the use cases |
 /// | [`grpc`] | translates the gRPC API of Nacos 2.x and 3.x to the use cases |
@@ -229,6 +231,8 @@ pub mod net;
 #[cfg_attr(not(internals), doc(hidden))]
 pub mod node;
 mod os;
+mod outbound;
+mod outside;
 #[cfg_attr(not(internals), doc(hidden))]
 pub mod push;
 #[cfg_attr(not(internals), doc(hidden))]

@@ -16,4 +16,5 @@ mod greeting;
 pub(crate) mod proxy;
 pub mod server;
 pub mod tls;
+pub(crate) mod turns;
 pub mod work_queue;

@@ -29,6 +29,7 @@ mod log;
 mod members;
 mod metrics;
 mod names;
+pub(crate) mod outside;
 mod parsed;
 mod predecessor;
 mod properties;
@@ -195,6 +196,8 @@ impl Config {
         }
         let data_dir = data_dir(&mut sources, &home, &server.data_dir)?;
         sources.warnings.extend(predecessor::warnings(&home, &data_dir, Path::new(predecessor::IMAGE_HOME)));
+        let auth = AuthSettings::read(&mut sources, &data_dir)?;
+        outside::OutsideSettings::read(&mut sources, &home)?;
         Ok(Self {
             port,
             grpc_port: server.grpc_port,
@@ -206,7 +209,7 @@ impl Config {
             named_by,
             address_server,
             context_path: server.context_path,
-            auth: AuthSettings::read(&mut sources, &data_dir)?,
+            auth,
             data_dir,
             log: LogSettings::read(&mut sources, &home)?,
             cluster: ClusterSettings::read(&mut sources)?,
@@ -229,6 +232,12 @@ impl Config {
     /// Reads the configuration of the node with this home folder, for a command that works on its files.
     pub(crate) fn of_home(home: Option<PathBuf>) -> Result<Self> {
         Self::load(&Flags { home, ..Flags::default() }, environment())
+    }
+
+    /// Like [`Config::of_home`], but with logins for people. The node may get them from a flag, which no command sees.
+    pub(crate) fn of_home_with_logins(home: Option<PathBuf>) -> Result<Self> {
+        let switches = [auth::CONSOLE_KEY, auth::ADMIN_KEY].map(|key| (key.to_owned(), "true".to_owned()));
+        Self::load_with(&Flags { home, ..Flags::default() }, &switches, environment())
     }
 
     /// Adopts new values from `later`, a configuration that was read while the node runs. Properties that need a

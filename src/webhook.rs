@@ -2,7 +2,6 @@
 //!
 //! The URL of a chat's robot is a secret, so no message of this module contains it.
 
-mod client;
 mod message;
 mod refusal;
 
@@ -16,6 +15,7 @@ use serde_json::Value;
 
 use crate::error::{Error, Result, one_line};
 use crate::model::journal::{Action, Entry, Kind, Subject};
+use crate::outbound;
 use crate::settings::{AddedSettings, Config, NotifySettings, Receiver};
 pub(crate) use message::{Notification, Telling};
 pub(crate) use refusal::Obstacle;
@@ -64,7 +64,8 @@ pub(crate) fn send(settings: &NotifySettings, notification: &Notification) -> Re
         Failure { reason: shown(&cause.to_string(), settings), obstacle: Obstacle::Receiver }
     };
     let message = message::of(settings, notification, now_ms());
-    let clients = client::to(&settings.url, |name| std::env::var(name).ok()).map_err(|error| failed(&*error))?;
+    let clients =
+        outbound::http::to(&settings.url, |name| std::env::var(name).ok()).map_err(|error| failed(&*error))?;
     let mut attempts = clients.iter().map(|client| {
         let mut request =
             client.post(&message.url).timeout(TIMEOUT).header(CONTENT_TYPE, "application/json; charset=utf-8");

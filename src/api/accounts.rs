@@ -1,24 +1,29 @@
 //! The use cases of logins, users, roles and permissions (`spec/auth.md` 2 and 6).
 
+pub(crate) mod directory;
+pub(crate) mod outsiders;
+pub(crate) mod provider;
+
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use crate::api::{self, Admitted, App};
 use crate::auth::access::{self, is_admin};
 use crate::auth::keyring::{OWN, Offer};
 use crate::auth::password::{self, Attempt, Verdict};
 use crate::auth::token::Claims;
-use crate::auth::{Auth, Login, digest, filler, now_s};
+use crate::auth::{Auth, Login, filler, now_s};
 use crate::error::{Error, Result};
-use crate::model::account::{ADMIN_USER, AccountChange, DEFAULT_PASSWORD, PasswordHash};
+use crate::model::account::{self, ADMIN_USER, AccountChange, DEFAULT_PASSWORD, PasswordHash};
 use crate::model::command::Command;
 use crate::model::settings::User;
 
 /// The path at which members exchange the keys that they lend each other.
 pub(crate) const KEYS_PATH: &str = "/v1/core/cluster/token-keys";
 /// The maximum length of the name of a user or role, in characters.
-pub const MAX_NAME_CHARS: usize = 50;
+pub const MAX_NAME_CHARS: usize = account::MAX_NAME_CHARS;
 /// The maximum length of a password, in characters. bcrypt ignores everything after the first 72 bytes, but longer
 /// passwords are accepted all the same.
 const MAX_PASSWORD_CHARS: usize = 512;
@@ -32,15 +37,39 @@ const DEFAULT_PASSWORD_HASH: &str = "$2a$10$HUiYEolj8ZytcTeEm5wuKOlZQ9TLdaUpjXyU
 /// The lifetime in seconds of a token that grants nothing. Its client soon logs in again, and so gets a real token as
 /// soon as there is one for it.
 const STAND_IN_TTL_S: u64 = 10;
+/// A client that needs no login waits this long for a directory. It would give up after 3 s.
+const STAND_IN_WAIT: Duration = Duration::from_millis(2_500);
 
 /// The role, the pattern and the actions of a permission.
 pub(crate) type Permission = (Arc<str>, Arc<str>, Arc<str>);
 
 /// The result of a successful login.
 pub(crate) struct Issued {
+    pub(crate) user: Arc<str>,
     pub(crate) token: String,
     pub(crate) ttl_s: u64,
     pub(crate) is_admin: bool,
+}
+
+/// Who has logged in, and for how many seconds that may count. An outsider's name differs from the typed one.
+pub(crate) struct Proof {
+    pub(crate) login: Login,
+    pub(crate) ttl_s: u64,
+}
+
+/// A [`Verdict`] with the user whom it is about.
+pub(crate) enum Checked {
+    Right(Proof),
+    Wrong,
+    Wait(u64),
+}
+
+/// What a password is checked for.
+#[derive(Clone, Copy)]
+pub(crate) enum Purpose {
+    Token,
+    /// It admits one request, so a recent answer of a directory will do.
+    Request,
 }
 
 /// Returns all users, in the order in which they were created.
@@ -48,9 +77,11 @@ pub(crate) fn users(app: &App) -> Vec<(Arc<str>, User)> {
     app.registry.settings().users()
 }
 
-/// Returns all pairs of a role and a user who has it.
+/// Returns all pairs of a role and a user who has it, those from groups last.
 pub(crate) fn roles(app: &App) -> Vec<(Arc<str>, Arc<str>)> {
-    app.registry.settings().roles()
+    let granted = app.registry.settings().roles();
+    let of_groups = outsiders::roles(app).into_iter().filter(|pair| !granted.contains(pair)).collect();
+    [granted, of_groups].concat()
 }
 
 pub(crate) fn roles_of(app: &App, user: &str) -> Vec<Arc<str>> {
@@ -69,6 +100,11 @@ pub(crate) fn has_permission(app: &App, admitted: &Admitted, role: &str, resourc
 
 pub(crate) fn is_administrator(app: &App, user: &str) -> bool {
     is_admin(app.registry.settings(), user)
+}
+
+/// See [`access::is_stranger`].
+pub(crate) fn is_stranger(app: &App, user: &str) -> bool {
+    access::is_stranger(app.registry.settings(), user)
 }
 
 /// Whether `user` may read at least one service in `namespace`.
@@ -100,13 +136,46 @@ pub(crate) fn accept_key(app: &App, offer: Offer) -> Result<()> {
     Ok(())
 }
 
-/// Checks whether a password is the right one for a user, and logs a successful login with the `address` of its client.
-pub(crate) async fn check_password(app: &Arc<App>, attempt: &Attempt, address: IpAddr) -> Result<Verdict> {
-    let verdict = verdict_on(app, attempt).await?;
-    if verdict == Verdict::Right && app.auth.has_logins() {
-        app.auth.trace.note(&attempt.user, address, is_administrator(app, &attempt.user), app.clock.now_ms());
+/// Checks a password, and logs a successful login with the `address` of its client. As in Nacos, a local user comes
+/// first, and then a person of that name in the directory.
+pub(crate) async fn check_password(
+    app: &Arc<App>,
+    attempt: &Attempt,
+    address: IpAddr,
+    purpose: Purpose,
+) -> Result<Checked> {
+    if outsiders::is_outsider(app, &attempt.user) {
+        return Ok(Checked::Wrong);
     }
-    Ok(verdict)
+    let directory = outsiders::servers(app).directory;
+    let is_local = attempt.stored_hash.is_some();
+    let local = if is_local || directory.is_none() { verdict_on(app, attempt).await? } else { Verdict::Wrong };
+    let checked = match (local, directory) {
+        (Verdict::Right, _) => {
+            // The token names the password that was checked, which may have changed since.
+            let login = Login::with(&attempt.user, attempt.stored_hash.as_deref().unwrap_or_default());
+            Checked::Right(Proof { login, ttl_s: app.auth.policy().tokens.ttl_s() })
+        }
+        (Verdict::Wait(wait_s), _) => Checked::Wait(wait_s),
+        (Verdict::Wrong, None) => Checked::Wrong,
+        (Verdict::Wrong, Some(directory)) => {
+            match Box::pin(directory::check(app, directory, attempt, address, purpose)).await {
+                // A local user's typing error has nothing to do with an outage.
+                Err(_) if is_local && !directory::has_user(app, &attempt.user) => Checked::Wrong,
+                checked => checked?,
+            }
+        }
+    };
+    if let Checked::Right(proof) = &checked {
+        note_login(app, &proof.login.user, address);
+    }
+    Ok(checked)
+}
+
+fn note_login(app: &App, user: &str, address: IpAddr) {
+    if app.auth.has_logins() {
+        app.auth.trace.note(user, address, is_administrator(app, user), app.clock.now_ms());
+    }
 }
 
 /// If the result isn't known from an earlier check, this waits for a free thread that compares the password with the
@@ -137,18 +206,35 @@ async fn verdict_on(app: &Arc<App>, attempt: &Attempt) -> Result<Verdict> {
     }
 }
 
-/// Issues a token for an `attempt` whose password is right, or which [needs no check](gets_stand_in).
-pub(crate) fn token(app: &App, attempt: &Attempt) -> Result<Issued> {
+pub(crate) fn token(app: &App, Proof { login, ttl_s }: Proof) -> Result<Issued> {
+    let token = app.auth.policy().tokens.issue_bound(&login.user, login.digest(), now_s().saturating_add(ttl_s))?;
+    Ok(Issued { token, ttl_s, is_admin: is_administrator(app, &login.user), user: login.user })
+}
+
+/// Issues a token that grants nothing, also after logins have been switched on, because no password has an empty digest.
+pub(crate) fn stand_in(app: &App, attempt: &Attempt) -> Result<Issued> {
     let tokens = &app.auth.policy().tokens;
-    let checked = attempt.stored_hash.as_deref().filter(|_| app.auth.has_logins());
     // Without logins, only the default login gets the usual lifetime, as in Nacos.
     let is_default = attempt.user == ADMIN_USER && attempt.password == DEFAULT_PASSWORD && has_default_user(app);
-    let ttl_s = if checked.is_some() || is_default { tokens.ttl_s() } else { STAND_IN_TTL_S };
-    // The token names the password that was checked, which may have changed since. No password has an empty digest, so
-    // any other token grants nothing, also after logins have been switched on.
-    let password = checked.map(digest).unwrap_or_default();
-    let token = tokens.issue_bound(&attempt.user, password, now_s().saturating_add(ttl_s))?;
-    Ok(Issued { token, ttl_s, is_admin: is_default || is_admin(app.registry.settings(), &attempt.user) })
+    let ttl_s = if is_default { tokens.ttl_s() } else { STAND_IN_TTL_S };
+    let token = tokens.issue_bound(&attempt.user, String::new(), now_s().saturating_add(ttl_s))?;
+    Ok(Issued {
+        user: attempt.user.as_str().into(),
+        token,
+        ttl_s,
+        is_admin: is_default || is_administrator(app, &attempt.user),
+    })
+}
+
+/// Issues a token for an attempt that [gets one anyway](gets_stand_in), but which the directory may know. Returns `None`
+/// if the directory refuses one of this node's users.
+pub(crate) async fn token_or_stand_in(app: &Arc<App>, attempt: &Attempt, address: IpAddr) -> Result<Option<Issued>> {
+    let checked = tokio::time::timeout(STAND_IN_WAIT, check_password(app, attempt, address, Purpose::Token)).await;
+    match checked {
+        Ok(Ok(Checked::Right(proof))) => token(app, proof).map(Some),
+        Ok(Ok(_)) if directory::has_user(app, &attempt.user) => Ok(None),
+        _ => stand_in(app, attempt).map(Some),
+    }
 }
 
 /// Whether `attempt` gets a token without a check of its password, because some clients don't start after a failed login.
@@ -180,6 +266,7 @@ pub(crate) fn stored_hash(app: &App, user: &str) -> Option<String> {
 pub(crate) async fn create_user(app: &App, admitted: &Admitted, user: Arc<str>, password: String) -> Result<()> {
     check_text("username", &user, MAX_NAME_CHARS)?;
     check_text("password", &password, MAX_PASSWORD_CHARS)?;
+    outsiders::check_new_password(app, &user, admitted.user().map(|caller| &**caller))?;
     filler::check_new_password(&user, &password)?;
     if app.registry.settings().user(&user).is_some() {
         return Err(Error::Input(format!("user '{user}' already exist!")));
@@ -198,6 +285,7 @@ pub(crate) async fn set_password(app: &App, admitted: &Admitted, user: Arc<str>,
         return Err(Error::Denied("only an admin may set the password of another user".into()));
     }
     check_text("newPassword", &password, MAX_PASSWORD_CHARS)?;
+    outsiders::check_new_password(app, &user, admitted.user().map(|caller| &**caller))?;
     filler::check_new_password(&user, &password)?;
     if !admitted.vouch(settings.user(&user).is_some())? {
         return Err(Error::Input(format!("user {user} not exist!")));
@@ -214,6 +302,7 @@ async fn hashed(app: &App, admitted: &Admitted, password: String) -> Result<Pass
 
 /// Deletes a user who is no admin, together with the user's roles.
 pub(crate) async fn delete_user(app: &App, admitted: &Admitted, user: Arc<str>) -> Result<()> {
+    outsiders::keep_roles(app, admitted, &user, None).await?;
     change(app, admitted, AccountChange::DeleteUser { user }).await
 }
 
@@ -225,6 +314,14 @@ pub(crate) async fn grant(app: &App, admitted: &Admitted, role: Arc<str>, user: 
 
 /// Takes a role away from one user, or from all.
 pub(crate) async fn revoke(app: &App, admitted: &Admitted, role: Arc<str>, user: Option<Arc<str>>) -> Result<()> {
+    if let Some(user) = &user {
+        if outsiders::is_from_group(app, &role, user) {
+            return Err(Error::Input(format!(
+                "{user} has the role {role} from a group; take the person out of that group"
+            )));
+        }
+        outsiders::keep_roles(app, admitted, user, Some(&role)).await?;
+    }
     change(app, admitted, AccountChange::Revoke { role, user }).await
 }
 
@@ -234,6 +331,7 @@ pub(crate) async fn permit(app: &App, admitted: &Admitted, (role, resource, acti
     if !ACTIONS.contains(&&*action) {
         return Err(Error::Input("action must be r, w or rw".into()));
     }
+    outsiders::prepare_role(app, admitted, &role).await?;
     change(app, admitted, AccountChange::Permit { role, resource, action }).await
 }
 
@@ -249,8 +347,7 @@ async fn change(app: &App, admitted: &Admitted, change: AccountChange) -> Result
 /// Checks the name or the password of a new account. Fails if the text is blank, too long or contains a control
 /// character. `what` is the name of the parameter for the error message.
 fn check_text(what: &str, text: &str, max_chars: usize) -> Result<()> {
-    let is_valid = !text.trim().is_empty() && text.chars().count() <= max_chars && !text.contains(char::is_control);
-    if is_valid {
+    if account::is_usable(text, max_chars) {
         return Ok(());
     }
     Err(Error::Input(format!("{what} must have 1 to {max_chars} characters, none of them a control character")))

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::accounts::directory;
 use super::fitness::Trouble;
 use super::survey::{self, Question};
 use super::{App, backups};
@@ -27,7 +28,7 @@ const QUOTA_PERCENT: usize = 90;
 type Condition = fn(&App) -> Option<String>;
 
 /// The name of each trouble, how many times as long as an outage it has to last, and its condition.
-const TROUBLES: [(&str, u64, Condition); 8] = [
+const TROUBLES: [(&str, u64, Condition); 9] = [
     ("unfit", 1, |app| {
         Some(of_node(app, &app.unfit().map(|unfit| unfit.trouble.to_string()).or(app.cluster_trouble())?))
     }),
@@ -38,6 +39,9 @@ const TROUBLES: [(&str, u64, Condition); 8] = [
         (app.commit.budget().fullness() != Fullness::Fits).then(|| of_node(app, &with_advice(NO_COMPACTION)))
     }),
     ("backup", 0, |app| Some(of_node(app, &backups::timer(app)?.trouble()?))),
+    ("directory", 1, |app| {
+        Some(of_node(app, &format!("the directory can't be asked: {}", directory::outage(app)?.reason)))
+    }),
     ("quota", 1, |app| {
         let is_tight = app.registry.configurations().usage().text_bytes() > app.quota().bytes / 100 * QUOTA_PERCENT;
         is_tight.then(|| format!("the configurations take more than {QUOTA_PERCENT} % of their quota"))

@@ -8,6 +8,7 @@ use ipnet::IpNet;
 use parking_lot::RwLock;
 use tokio::sync::Semaphore;
 
+use super::accounts::outsiders;
 use super::backups::Backups;
 use super::configurations;
 use super::current::Rounds;
@@ -54,6 +55,7 @@ pub(crate) struct NodeState {
     /// This stays empty in an `App` that another program has built.
     pub(super) journal: OnceLock<Journal>,
     pub(crate) journal_settings: JournalSettings,
+    pub(crate) outsiders: outsiders::Shared,
     pub(crate) alarms: Alarms,
     pub(crate) backups: Backups,
     pub(crate) faults: Arc<Faults>,
@@ -94,6 +96,7 @@ impl NodeState {
             ),
             journal: OnceLock::new(),
             journal_settings: added.map(|added| added.journal.clone()).unwrap_or_default(),
+            outsiders: outsiders::Shared::default(),
             alarms,
             backups: Backups::new(config.data_dir.clone()),
             faults: Arc::default(),

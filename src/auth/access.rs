@@ -142,6 +142,7 @@ impl Access {
             return Err(Refusal::Forbidden("existing user".into()));
         }
         let (action, resource) = match self {
+            Access::LoggedIn if is_stranger(settings, user) => return Err(Refusal::Forbidden("any permission".into())),
             Access::Open | Access::LoggedIn | Access::Own => return Ok(()),
             Access::Peer => return Err(Refusal::Forbidden("member of the cluster".into())),
             _ if is_admin(settings, user) => return Ok(()),
@@ -176,6 +177,17 @@ impl Access {
 /// Whether `user` has the admin role.
 pub fn is_admin(settings: &Settings, user: &str) -> bool {
     settings.roles_of(user).iter().any(|role| **role == *ADMIN_ROLE)
+}
+
+/// Whether a role allows anything.
+pub(crate) fn has_rights(settings: &Settings, role: &str) -> bool {
+    role == ADMIN_ROLE || settings.any_permission(role, |_, _| true)
+}
+
+/// Whether `user` is an outsider without any right. Everybody in a company may be able to log in, so that alone opens no
+/// page.
+pub(crate) fn is_stranger(settings: &Settings, user: &str) -> bool {
+    settings.outsider(user).is_some() && !settings.roles_of(user).iter().any(|role| has_rights(settings, role))
 }
 
 /// Whether `user` has permission to read at least one service in `namespace`.

@@ -164,7 +164,7 @@ impl Passwords {
     /// Returns the digest under which the result of a login is remembered. The digest also depends on the bcrypt hash
     /// that is stored for the user. When the user gets a new password, the bcrypt hash changes, so the old results are
     /// no longer found.
-    fn digest_of(&self, attempt: &Attempt, source: Option<Source>) -> u64 {
+    pub(crate) fn digest_of(&self, attempt: &Attempt, source: Option<Source>) -> u64 {
         let stored_hash = attempt.stored_hash.as_deref().unwrap_or(UNKNOWN_USER_HASH);
         let source = source.map(|source| format!("{source:?}")).unwrap_or_default();
         let mut digest = self.digest.clone();

@@ -78,7 +78,12 @@ impl Tokens {
     /// Issues a token for `user`. `now_s` is the current time in seconds since 1970. In a token for the web console,
     /// `password` is a digest of the user's stored password hash. In all other tokens, it is `None`.
     pub fn issue(&self, user: &str, password: Option<String>, now_s: u64) -> Result<String> {
-        self.sign(&Content { sub: user.to_owned(), exp: now_s.saturating_add(self.ttl_s), pwd: password, pwh: None })
+        self.issue_until(user, password, now_s.saturating_add(self.ttl_s))
+    }
+
+    /// Like [`issue`](Self::issue), for a token that ends at `expires_s`.
+    pub(crate) fn issue_until(&self, user: &str, password: Option<String>, expires_s: u64) -> Result<String> {
+        self.sign(&Content { sub: user.to_owned(), exp: expires_s, pwd: password, pwh: None })
     }
 
     /// Issues a token of the login API. It ends at `expires_s`, or when the user no longer has the password with this

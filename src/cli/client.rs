@@ -22,6 +22,7 @@ use serde_json::Value;
 
 use super::endpoint::{DEFAULT_CONTEXT, Endpoint, Fault, MAX_BODY_BYTES, encoded, tls};
 use crate::error::{Error, Result};
+use crate::outbound;
 
 /// The routes at which a server says its version without a login. Nacos 3 only has the second one.
 const STATES: [&str; 2] = ["/v1/console/server/state", "/v3/admin/core/state"];
@@ -298,7 +299,7 @@ struct Connections {
 
 impl Connections {
     fn to(endpoint: &Endpoint, address: SocketAddr) -> Result<Self> {
-        let tls = if endpoint.uses_tls { tls::config()? } else { tls::trusting_nobody()? };
+        let tls = if endpoint.uses_tls { outbound::tls::trusting(&[])? } else { outbound::tls::trusting_nobody()? };
         let keeping = |idle_connections| {
             let builder = reqwest::blocking::Client::builder()
                 .tls_backend_preconfigured(tls.clone())

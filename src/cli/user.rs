@@ -1,12 +1,19 @@
-//! Carries out `nacre user`, which sets a new password for a user who can't log in any more.
+//! Carries out `nacre user`, which sets a new password for a user who can't log in any more, or tries a login.
+
+pub(super) mod trial;
 
 use std::io::{self, Write as _};
 use std::path::PathBuf;
 use std::process::ExitCode;
 
 use super::exit::{FAILED, MISCONFIGURED, fail, print};
+use crate::error::Result;
+use crate::model::account::is_ldap_user;
 use crate::node;
+use crate::registry::Settings;
+use crate::settings::outside::OutsideSettings;
 use crate::settings::{self, Config};
+use crate::store::tools;
 
 /// Text below the help of `nacre user passwd`.
 const EXAMPLES: &str = "\
@@ -41,10 +48,15 @@ pub enum UserCommand {
         #[arg(long, value_name = "DIR")]
         home: Option<PathBuf>,
     },
+    /// Try a login through LDAP or OpenID Connect, and print each step
+    Try(trial::TryFlags),
 }
 
 /// Runs `nacre user passwd`, which sets a new password for `user`.
 pub(super) fn passwd(user: &str, stdin: bool, home: Option<PathBuf>) -> ExitCode {
+    if is_outsider(user, home.clone()).unwrap_or_default() {
+        return fail(FAILED, &format!("{user} logs in through LDAP or OpenID Connect, and has no password here"));
+    }
     let config = match Config::of_home(home) {
         Ok(config) => config,
         Err(error) => return fail(MISCONFIGURED, error.message()),
@@ -60,4 +72,14 @@ pub(super) fn passwd(user: &str, stdin: bool, home: Option<PathBuf>) -> ExitCode
         }),
         Err(error) => fail(FAILED, error.message()),
     }
+}
+
+/// Whether the node would refuse a password for `user`.
+fn is_outsider(user: &str, home: Option<PathBuf>) -> Result<bool> {
+    let config = Config::of_home_with_logins(home)?;
+    let outside = OutsideSettings::of(&config)?;
+    if is_ldap_user(user) {
+        return Ok(outside.ldap.is_some());
+    }
+    Ok(outside.oidc.is_some() && Settings::of(tools::settings(&config.data_dir)?).outsider(user).is_some())
 }

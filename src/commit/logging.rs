@@ -7,6 +7,7 @@
 
 use super::resolve::Step;
 use crate::model::account::AccountChange;
+use crate::model::account::outsider::Outsider;
 use crate::model::command::{Cause, Command, LabelChange, Switch, SwitchChange};
 use crate::model::configuration::RecordKey;
 use crate::model::{Row, ServiceKey};
@@ -167,6 +168,11 @@ fn namespace_line(change: &LabelChange) -> String {
 fn account_line(change: &AccountChange) -> String {
     match change {
         AccountChange::FirstAdmin { user, .. } => format!("the first admin, {user}, was made"),
+        AccountChange::AddUser { user, hash } | AccountChange::SetPassword { user, hash }
+            if let Some(outsider) = Outsider::read(&hash.0) =>
+        {
+            format!("user {user} has these roles from groups: {}", outsider.shown_roles())
+        }
         AccountChange::AddUser { user, .. } => format!("user {user} was added"),
         AccountChange::SetPassword { user, .. } => format!("user {user} has another password"),
         AccountChange::DeleteUser { user } => format!("user {user} was deleted"),

@@ -17,7 +17,7 @@ use super::widgets::{Severity, badge, element_id};
 use super::words::{Words, fill};
 use super::{Content, configurations};
 use crate::api;
-use crate::api::accounts::MAX_NAME_CHARS;
+use crate::api::accounts::{MAX_NAME_CHARS, outsiders};
 use crate::auth::access::WRITE_ACCOUNTS;
 use crate::model::DEFAULT_NAMESPACE;
 use crate::model::account::ADMIN_ROLE;
@@ -77,15 +77,19 @@ fn users(view: &View) -> Accounts {
     let words = view.words;
     let row = |(name, _): &(Arc<str>, User)| {
         let values = field_values([("username", &**name)]);
+        let stays =
+            api::accounts::is_administrator(&view.app, name) && !outsiders::is_from_group(&view.app, ADMIN_ROLE, name);
         html! {
             tr id=(element_id(&["user", name])) {
                 td.long { (name) }
                 td { @for role in api::accounts::roles_of(&view.app, name) { (badge(Severity::Idle, &role)) " " } }
                 td.act { @if may_change(view) {
-                    @if api::accounts::is_administrator(&view.app, name) { small { (words.admin_stays) } " " } @else {
+                    @if stays { small { (words.admin_stays) } " " } @else {
                         button.small type="button" data-opens="delete" data-fills=(values) { (words.delete_more) } " "
                     }
-                    button.small type="button" data-opens="password" data-fills=(values) { (words.new_password) }
+                    @if outsiders::may_get_password(&view.app, name, view.user.as_deref()) {
+                        button.small type="button" data-opens="password" data-fills=(values) { (words.new_password) }
+                    } @else { small { (words.no_password) } }
                 } }
             }
         }
@@ -127,7 +131,8 @@ fn roles(view: &View) -> Accounts {
                 td.long { (role) }
                 td.long { (user) }
                 td.act { @if may_change(view) {
-                    @if **role == *ADMIN_ROLE { small { (words.admin_role_stays) } } @else {
+                    @if outsiders::is_from_group(&view.app, role, user) { small { (words.from_group) } }
+                    @else if **role == *ADMIN_ROLE { small { (words.admin_role_stays) } } @else {
                         button.small type="button" data-opens="unbind" data-fills=(values) { (words.unbind_more) }
                     }
                 } }
@@ -257,10 +262,11 @@ fn resource_rule() -> String {
     forms.join("|")
 }
 
-/// Suggests the roles that at least one user has, for an input field. The role of the administrators is left out,
+/// Suggests the roles that users have or groups give, for an input field. The role of the administrators is left out,
 /// because it includes every permission and the API can't grant it.
 fn role_suggestions(view: &View) -> Markup {
     let mut roles: Vec<Arc<str>> = api::accounts::roles(&view.app).into_iter().map(|(role, _)| role).collect();
+    roles.extend(outsiders::roles_of_groups(&view.app));
     roles.retain(|role| **role != *ADMIN_ROLE);
     roles.sort();
     roles.dedup();

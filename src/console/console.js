@@ -57,8 +57,8 @@ async function refresh() {
   const address = location.href, number = ++asked;
   const answer = await fetch(address, { headers: ours });
   const page = new DOMParser().parseFromString(await answer.text(), "text/html");
-  const isLogin = (one) => one.body.classList.contains("login");
-  if (isLogin(page) !== isLogin(document)) return location.reload(); // The user has logged in or out.
+  const login = ({ body }) => body.classList.contains("login") && (body.dataset.user ?? "");
+  if (login(page) !== login(document)) return location.reload(); // The user has logged in or out.
   if (!page.documentElement.dataset.started) throw new Error("a proxy answers");
   if (address !== location.href || number !== asked) return; // A later request is under way, so this answer is outdated.
   localize(page);

@@ -10,7 +10,9 @@ use super::form::{Dialog, field};
 use super::view::View;
 use super::words::fill;
 use super::{Content, Status, assets, head, landing, redirect, requested_page};
-use crate::error::Result;
+use crate::api::accounts::{self, outsiders};
+use crate::error::{Error, Result};
+use crate::http::auth::oidc::{self, TO_CONSOLE};
 use crate::http::call::{Call, Step};
 use crate::http::reply::Reply;
 
@@ -25,8 +27,9 @@ pub fn refused(call: &Call<'_>, refusal: Reply) -> Result<Step> {
     }
     let mut view = View::of(call, requested_page(call).path);
     view.user = call.app.auth.user(call);
-    if view.user.is_none() {
-        return Ok(Step::Answer(Reply::page(form(&view))));
+    let Some(user) = &view.user else { return Ok(Step::Answer(Reply::page(form(&view)))) };
+    if accounts::is_stranger(call.app, user) {
+        return Ok(Step::Answer(without_role(&view, user)));
     }
     Ok(Step::Draw(Box::new(move || {
         if let Some(reply) = landing::redirect(&view) {
@@ -42,34 +45,82 @@ pub fn redirect_to_overview(call: &Call<'_>) -> Result<Step> {
     Ok(Step::Answer(redirect(call).unwrap_or_else(|| Reply::redirect("./"))))
 }
 
+/// Answers one half of a login at an identity provider. A failure becomes a page that says why.
+pub(super) fn at_provider(
+    call: &Call<'_>,
+    half: Result<impl Future<Output = Result<Reply>> + Send + 'static>,
+) -> Result<Step> {
+    let view = View::of(call, "./");
+    let address = call.peer;
+    Ok(Step::Wait(Box::pin(async move {
+        let error = match async { half?.await }.await {
+            Ok(reply) => return Ok(Step::Answer(reply)),
+            Err(error) => error,
+        };
+        oidc::note_failure(address, &error);
+        let card = html! {
+            section.card {
+                (brand(TO_CONSOLE))
+                p.note.bad { (view.words.login_failed) }
+                p lang="en" { (error.message()) }
+                a.button.main href=(TO_CONSOLE) { (view.words.back_to_login) }
+            }
+        };
+        Ok(Step::Answer(Reply::failed_page(&error, bare(&view, TO_CONSOLE, &card))))
+    })))
+}
+
+fn without_role(view: &View, user: &str) -> Reply {
+    let card = html! {
+        form.card data-api="POST logout" {
+            (brand(""))
+            p { (fill(view.words.no_role, &[&user])) }
+            p.note.bad role="alert" hidden {}
+            button.main { (view.words.log_out) }
+        }
+    };
+    Reply::failed_page(&Error::Denied(view.words.not_allowed.into()), bare(view, "", &card))
+}
+
 /// Renders the login form. Its method is `post`, so that the password doesn't appear in the address when JavaScript is
-/// off.
+/// off. The way to a provider is a link, because the content security policy keeps forms on this node.
 fn form(view: &View) -> String {
     let words = view.words;
+    let provider = oidc::link(&view.app, &view.here(&[]));
+    let has_directory = outsiders::servers(&view.app).directory.is_some();
+    let card = html! {
+        form.card method="post" action="login" data-api="POST login"
+            data-denied=(words.wrong_password) data-waits=(words.locked_out) {
+            (brand(""))
+            @if let Some(link) = &provider { a.button.main href=(link) { (words.log_in_at_provider) } }
+            p.note.bad role="alert" hidden {}
+            label.field {
+                span { (words.user) }
+                input name="username" autocomplete="username" autocapitalize="none" spellcheck="false" required autofocus;
+            }
+            label.field {
+                span { (words.password) }
+                input name="password" type="password" autocomplete="current-password" required;
+            }
+            button.main { (words.log_in) }
+            small { (if has_directory { words.directory_password } else { words.first_password }) }
+            noscript { p.note { (words.needs_script) } }
+        }
+    };
+    bare(view, "", &card)
+}
+
+fn brand(root: &str) -> Markup {
+    html! { h1.brand { img src={ (root) (assets::ICON.link()) } width="24" height="24" alt=""; "nacre" } }
+}
+
+/// Renders a page with nothing but `card`. `root` leads from its address to that of the console.
+fn bare(view: &View, root: &str, card: &Markup) -> String {
     let page = html! {
         (DOCTYPE)
-        html lang=(words.code) data-theme=[view.theme] {
-            (head(words.log_in))
-            body.login {
-                main {
-                    form.card method="post" action="login" data-api="POST login"
-                        data-denied=(words.wrong_password) data-waits=(words.locked_out) {
-                        h1.brand { img src=(assets::ICON.link()) width="24" height="24" alt=""; "nacre" }
-                        p.note.bad role="alert" hidden {}
-                        label.field {
-                            span { (words.user) }
-                            input name="username" autocomplete="username" autocapitalize="none" spellcheck="false" required autofocus;
-                        }
-                        label.field {
-                            span { (words.password) }
-                            input name="password" type="password" autocomplete="current-password" required;
-                        }
-                        button.main { (words.log_in) }
-                        small { (words.first_password) }
-                        noscript { p.note { (words.needs_script) } }
-                    }
-                }
-            }
+        html lang=(view.words.code) data-theme=[view.theme] {
+            (head(view.words.log_in, root))
+            body.login data-user=[&view.user] { main { (card) } }
         }
     };
     page.into_string()
@@ -98,6 +149,10 @@ pub(super) fn button(view: &View) -> Markup {
 pub(super) fn dialog(view: &View) -> Markup {
     let words = view.words;
     let Some(user) = &view.user else { return html! {} };
+    if outsiders::is_outsider(&view.app, user) {
+        let fields = html! { p { (words.password_is_outside) } };
+        return Dialog::new("user", html! { (user) }, "POST logout", fields, words.log_out).draw(view);
+    }
     let fields = html! {
         (user_name(user))
         (new_password(view, "newPassword"))

@@ -6,6 +6,7 @@ use super::{assets, configurations, login};
 use crate::api::App;
 use crate::api::traffic::Traffic;
 use crate::auth::access::{Access, LOGGED_IN, OPEN, READ, READ_ACCOUNTS, READ_NAMESPACE};
+use crate::http::auth::oidc;
 use crate::http::backup;
 use crate::http::router::Router;
 use crate::http::routes::{self, Route, get};
@@ -43,6 +44,8 @@ fn table() -> Vec<Route> {
         get("/parsers.min.js", |_| assets::PARSERS.answer(), OPEN),
         get("/icon.svg", assets::icon, OPEN),
         get("/login", login::redirect_to_overview, OPEN),
+        get("/v1/auth/oidc/login", |call| login::at_provider(call, oidc::begin(call)), OPEN),
+        get("/v1/auth/oidc/callback", |call| login::at_provider(call, oidc::finish(call)), OPEN).agreed_if_possible(),
         get("/logout", login::redirect_to_overview, OPEN),
     ]
 }

@@ -361,6 +361,14 @@ words! {
     wrong_password: "That is not the password of this user." / "用户名或密码错误。";
     locked_out: "Too many failed logins. Try again in {} s." / "登录失败次数过多，请在 {} 秒后重试。";
     first_password: "The first start prints the password of the user nacos." / "用户 nacos 的初始密码在首次启动时打印。";
+    directory_password: "Use your name in the directory (LDAP), or a local user." / "请使用 LDAP 目录中的账号或本地用户。";
+    log_in_at_provider: "Single sign-on" / "单点登录";
+    login_failed: "The login has failed." / "登录失败。";
+    back_to_login: "Back to the login" / "返回登录页";
+    no_role: "You are logged in as {}, but have no role with a permission. Ask an admin for one." / "您已登录为 {}，但没有任何带权限的角色，请联系管理员。";
+    password_is_outside: "Your directory or identity provider keeps your password." / "您的密码由 LDAP 目录或身份提供方管理。";
+    no_password: "No password here" / "无本地密码";
+    from_group: "From a group" / "来自用户组";
     needs_script: "The login needs JavaScript." / "登录需要启用 JavaScript。";
     not_allowed: "You may not see this page" / "没有权限查看此页面";
     not_allowed_hint: "The user {} lacks the permission for it. An admin can grant it." / "用户 {} 没有相应权限，可由管理员授予。";

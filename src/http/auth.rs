@@ -4,6 +4,7 @@
 pub mod access;
 mod forms;
 pub mod login;
+pub(crate) mod oidc;
 pub mod peer;
 pub mod permissions;
 pub mod roles;
@@ -21,13 +22,14 @@ use super::call::{Call, Caller};
 use super::cors::{self, ACCESS_TOKEN};
 use super::params::Params;
 use super::reply::Reply;
+use crate::api::accounts::{Checked, Purpose};
 use crate::api::admit::{Admitted, Credentials, Denial, Need};
 use crate::api::current::{self, Standing};
 use crate::api::{self, App, accounts};
 use crate::auth::Area;
 use crate::auth::access::{Access, Refusal};
 use crate::auth::lockout::Source;
-use crate::auth::password::{Attempt, Verdict};
+use crate::auth::password::Attempt;
 #[doc(hidden)]
 pub use crate::auth::{Auth, Options, password, token};
 use crate::error::Result;
@@ -113,13 +115,11 @@ async fn try_password(
     let Some((user, password)) = password_of(call).filter(|_| decision == Err(Denial::NoLogin)) else {
         return Ok(decision);
     };
-    match accounts::check_password(call.app, &call.app.auth.attempt(call, &user, &password), call.peer).await {
-        Ok(Verdict::Right) => {
-            let login = accounts::login(call.app, &user);
-            Ok(admit_with(call, access, || Credentials::Login(login)))
-        }
-        Ok(Verdict::Wrong) => Ok(decision),
-        Ok(Verdict::Wait(wait_s)) => Err(logged(call, Reply::locked_out(wait_s))),
+    let attempt = call.app.auth.attempt(call, &user, &password);
+    match accounts::check_password(call.app, &attempt, call.peer, Purpose::Request).await {
+        Ok(Checked::Right(proof)) => Ok(admit_with(call, access, || Credentials::Login(proof.login))),
+        Ok(Checked::Wrong) => Ok(decision),
+        Ok(Checked::Wait(wait_s)) => Err(logged(call, Reply::locked_out(wait_s))),
         Err(error) => Err(logged(call, Reply::error(&error))),
     }
 }

@@ -451,7 +451,11 @@ impl Reply {
             None => drop(headers.remove(CONTENT_TYPE)),
         }
         for (name, value) in self.headers {
-            headers.insert(name, value);
+            if name == SET_COOKIE {
+                headers.append(name, value);
+            } else {
+                headers.insert(name, value);
+            }
         }
         response
     }

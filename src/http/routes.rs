@@ -169,7 +169,7 @@ impl Route {
         self.heartbeats == Heartbeats::All
     }
 
-    fn agreed_if_possible(self) -> Self {
+    pub(crate) fn agreed_if_possible(self) -> Self {
         Self { is_agreed: true, is_always_answered: true, ..self }
     }
 

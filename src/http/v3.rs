@@ -21,6 +21,7 @@ use super::paging::ListPage;
 use super::reply::{Failure, Reply};
 use super::v2::instance::ADDRESS;
 use super::{cs, v2};
+use crate::api::accounts::outsiders;
 use crate::api::configurations::texts::Form;
 use crate::api::instances::lists::ListForm;
 use crate::auth::Area;
@@ -77,7 +78,7 @@ pub(super) fn state(call: &Call<'_>) -> Result<Step> {
         "startup_mode": startup_mode(call),
         "function_mode": call.app.function_mode,
         "auth_enabled": call.app.auth.guards(Area::Admin).to_string(),
-        "auth_system_type": "nacos",
+        "auth_system_type": outsiders::system_type(call.app),
     });
     v2::answer(state.to_string().as_bytes())
 }

@@ -14,6 +14,7 @@ use super::database::{Database, damage};
 use super::detail::Detail;
 use super::look::{Look, Place};
 use crate::commit::feed::Deed;
+use crate::model::account::outsider::Outsider;
 use crate::model::address::{ip_text, with_port};
 use crate::model::configuration::{Operation, Record, RecordKey, Signature};
 use crate::model::journal::{Action, Entry, Kind, Subject, Why};
@@ -269,7 +270,10 @@ fn of_setting(setting: &Setting) -> Summary {
     summary(match setting {
         Setting::Switches(switches) => printed(switches),
         Setting::Namespace(namespace) => json!({ "name": namespace.name, "description": namespace.description }),
-        Setting::User(user) => json!({ "password": trace_of(&user.password_hash) }),
+        Setting::User(user) => match Outsider::read(&user.password_hash) {
+            Some(outsider) => json!({ "roles": outsider.shown_roles() }),
+            None => json!({ "password": trace_of(&user.password_hash) }),
+        },
         Setting::Role(_) | Setting::Permission(_) | Setting::RaftPosition(_) => json!({}),
     })
 }

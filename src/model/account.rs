@@ -1,5 +1,7 @@
 //! Defines the commands that change user accounts, roles and permissions (`spec/auth.md` 4 and 6).
 
+pub(crate) mod outsider;
+
 use std::fmt;
 use std::sync::Arc;
 
@@ -17,7 +19,19 @@ pub(crate) const DEFAULT_PASSWORD: &str = "nacos";
 
 /// Whether this is a name that Nacos gives to a person of a directory.
 pub(crate) fn is_ldap_user(user: &str) -> bool {
-    user.starts_with("LDAP_")
+    user.starts_with(outsider::LDAP_PREFIX)
+}
+
+/// The maximum length of the name of a local user or of a role, in characters.
+pub(crate) const MAX_NAME_CHARS: usize = 50;
+
+/// Whether a text is not blank, not too long, and without a control character.
+pub(crate) fn is_usable(text: &str, max_chars: usize) -> bool {
+    !text.trim().is_empty() && text.chars().count() <= max_chars && !text.contains(char::is_control)
+}
+
+pub(crate) fn is_role_name(text: &str) -> bool {
+    is_usable(text, MAX_NAME_CHARS)
 }
 
 /// A bcrypt hash of a password. Its `Debug` output hides the hash, so that logging a command can't reveal it.

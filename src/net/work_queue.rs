@@ -12,14 +12,13 @@
 //! Any number of requests may wait before they enter the queue. Each of them occupies a connection, and the number of
 //! connections is limited.
 
-use std::collections::HashMap;
 use std::net::IpAddr;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 
-use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::connections::network_of;
+use super::turns::Turns;
 use crate::error::{Error, Result};
 use crate::os::task::spawn_blocking;
 
@@ -31,7 +30,7 @@ const MAX_THREADS: usize = 4;
 pub struct WorkQueue {
     /// One semaphore for each client network with open requests. It has a single permit, which a request needs to enter
     /// the queue for slow work. So each network has at most one request in the queue.
-    turns: Mutex<HashMap<IpAddr, Weak<Semaphore>>>,
+    turns: Turns<IpAddr>,
     /// Limits how many requests may be in the queue. This includes the requests whose work is already running.
     places: Arc<Semaphore>,
     /// Limits how many pieces of work may run at the same time. There is one permit for each thread.
@@ -52,7 +51,7 @@ impl WorkQueue {
     /// for a thread. `refusal` is the error message when the queue is full.
     pub fn new(threads: usize, max_waiting: usize, refusal: &'static str) -> Self {
         let (places, threads) = (Semaphore::new(threads + max_waiting), Semaphore::new(threads));
-        Self { turns: Mutex::default(), places: Arc::new(places), threads: Arc::new(threads), refusal }
+        Self { turns: Turns::default(), places: Arc::new(places), threads: Arc::new(threads), refusal }
     }
 
     /// Runs `work` for `client` on another thread and returns its result. Fails with [`Error::Limit`] if the queue is
@@ -61,7 +60,7 @@ impl WorkQueue {
     /// Work that has begun is always finished, even if the client closes its connection. Until then, other work of the
     /// same client has to wait.
     pub async fn run<T: Send + 'static>(&self, client: IpAddr, work: impl FnOnce() -> T + Send + 'static) -> Result<T> {
-        let turn = permit(self.turn_of(client)).await?;
+        let turn = permit(self.turns.of(network_of(client))).await?;
         let place = self.places.clone().try_acquire_owned().map_err(|_| Error::Limit(self.refusal.into()))?;
         let thread = permit(self.threads.clone()).await?;
         let work = move || {
@@ -72,29 +71,13 @@ impl WorkQueue {
         };
         spawn_blocking(work).await.map_err(|_| stopping())
     }
-
-    fn turn_of(&self, client: IpAddr) -> Arc<Semaphore> {
-        let network = network_of(client);
-        let mut turns = self.turns.lock();
-        if let Some(turn) = turns.get(&network).and_then(Weak::upgrade) {
-            return turn;
-        }
-        // The map has one entry for each client network. Before the map has to grow, remove the entries of networks
-        // that have no more open requests.
-        if turns.len() == turns.capacity() {
-            turns.retain(|_, turn| turn.strong_count() > 0);
-        }
-        let turn = Arc::new(Semaphore::new(1));
-        turns.insert(network, Arc::downgrade(&turn));
-        turn
-    }
 }
 
-async fn permit(semaphore: Arc<Semaphore>) -> Result<OwnedSemaphorePermit> {
+pub(crate) async fn permit(semaphore: Arc<Semaphore>) -> Result<OwnedSemaphorePermit> {
     semaphore.acquire_owned().await.map_err(|_| stopping())
 }
 
-fn stopping() -> Error {
+pub(crate) fn stopping() -> Error {
     Error::Unavailable("this node is stopping".into())
 }
 
@@ -148,6 +131,6 @@ mod tests {
         for last in 0..=255 {
             assert_eq!(queue.run(client(last), || ()).await, Ok(()));
         }
-        assert!(queue.turns.lock().len() < 10);
+        assert!(queue.turns.0.lock().len() < 10);
     }
 }

@@ -12,6 +12,7 @@ use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 
 use super::{new_password, token_keys};
 use crate::api::App;
+use crate::api::accounts::outsiders::Servers;
 use crate::auth::{Area, Auth, Options, password};
 use crate::error::{Error, Result, with_remedy};
 use crate::model::account::{ADMIN_ROLE, ADMIN_USER, AccountChange, DEFAULT_PASSWORD};
@@ -19,6 +20,7 @@ use crate::model::command::Command;
 use crate::model::encoding;
 use crate::os::rights;
 use crate::settings::Parsed;
+use crate::settings::outside::OutsideSettings;
 use crate::settings::{Config, Secret};
 use crate::store::datadir::DataDir;
 use crate::store::datadir::layout::TOKEN_KEY;
@@ -41,6 +43,11 @@ pub(super) fn auth(config: &Parsed) -> Result<Auth> {
     // A member serves logins before it can change a password.
     auth.bars_default_password.store(replacement(config).is_some(), Ordering::Release);
     Ok(auth)
+}
+
+/// Prepares the directory and the identity provider that the settings name.
+pub(super) fn servers(config: &Config) -> Result<Servers> {
+    Servers::of(&OutsideSettings::of(config)?).map_err(|error| Error::Setup(error.message().to_owned()))
 }
 
 /// Returns the areas that need logins even if clients don't.

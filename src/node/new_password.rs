@@ -12,6 +12,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use super::accounts;
 use crate::api::App;
+use crate::api::accounts::outsiders;
 use crate::auth::{filler, password};
 use crate::error::{Error, Result};
 use crate::model::account::{ADMIN_USER, AccountChange, PasswordHash};
@@ -80,6 +81,11 @@ pub(super) async fn apply(config: &Parsed, app: &App) {
             Err(error) => return tracing::error!(%error, "the password of nacre user passwd can't be stored yet"),
         };
         match read(&path) {
+            Ok(Some(AccountChange::SetPassword { user, .. }))
+                if let Err(error) = outsiders::check_new_password(app, &user, None) =>
+            {
+                tracing::error!(%error, "the password that nacre user passwd has set can't be used");
+            }
             Ok(Some(change)) => match app.run(Command::Account(change)).await {
                 Ok(_) => tracing::info!("the password that nacre user passwd has set is now valid"),
                 Err(error) if error.is_refusal() => {

@@ -88,14 +88,18 @@ impl Reload {
         let read = move || {
             let config = Parsed::new(read()?)?;
             let auth = accounts::options(&config)?;
-            Ok((config, auth))
+            let servers = accounts::servers(&config)?;
+            Ok((config, auth, servers))
         };
         let read = spawn_blocking(read).await;
-        let (new, auth) = read.unwrap_or_else(|_| Err(Error::Setup("reading the configuration panicked".into())))?;
+        let (new, auth, servers) =
+            read.unwrap_or_else(|_| Err(Error::Setup("reading the configuration panicked".into())))?;
         for warning in &new.warnings {
             tracing::warn!("{warning}");
         }
         let found = settings::diff(&self.config, &new);
+        // The trusted certificates may be new even if no property is.
+        *self.app.state().outsiders.servers.write() = servers;
         if found.live.is_empty() {
             new_password::apply(&new, &self.app).await;
             return Ok(found);

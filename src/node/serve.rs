@@ -14,6 +14,7 @@ use super::lookup::{self, MemberLookup};
 use super::reload::{Reload, Reloader};
 use super::{Controls, Parts, accounts, backups, consensus, downtime, late_list, listener, restore, token_keys};
 use crate::alarms;
+use crate::api::accounts::directory;
 use crate::api::{App, SwitchLookup, age, configurations, fitness, incidents, room};
 use crate::error::{Error, Result};
 use crate::http::actuator::MetricsServer;
@@ -143,6 +144,7 @@ fn start_tasks(config: &Parsed, app: &Arc<App>) -> Result<()> {
     age::start(app)?;
     tokio::spawn(erased(configurations::prune::run(app.clone(), restore::data_dir(config))));
     tokio::spawn(erased(downtime::judge(app.clone(), config.restore.max_downtime_ms)));
+    tokio::spawn(erased(directory::review(app.clone())));
     tokio::spawn(erased(alarms::incidents::run(app.clone())));
     tokio::spawn(erased(alarms::misses::run(app.clone())));
     tokio::spawn(erased(alarms::notifications::run(app.clone())));

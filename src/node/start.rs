@@ -133,6 +133,7 @@ impl Parts {
         let restart = restore::finish(config, &registry, &audience.push, &started.restored, started_ms);
         audience.health.note_all(&registry);
         let state = NodeState::with_journal(config, journal.clone());
+        *state.outsiders.servers.write() = accounts::servers(config)?;
         let console = Arc::new(Console::with_state(restart, audience.console.clone(), started.stats, state.clone()));
         let shared = SharedState { registry, members, commit: started.commit, clock };
         Ok(Restored { shared, audience, console, state, auth: accounts::auth(config)? })

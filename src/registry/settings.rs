@@ -12,6 +12,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use parking_lot::RwLock;
 
 use crate::model::Row;
+use crate::model::account::outsider::{LDAP_PREFIX, OIDC_PREFIX, Outsider};
 use crate::model::kind::RowKind;
 use crate::model::labels::Labels;
 use crate::model::settings::{Namespace, Setting, SettingKey, Switches, User};
@@ -27,6 +28,13 @@ pub struct Settings {
 }
 
 impl Settings {
+    /// Returns the settings that a tool has read from a store.
+    pub(crate) fn of(stored: Vec<(SettingKey, Arc<Setting>)>) -> Self {
+        let settings = Self::default();
+        stored.into_iter().for_each(|(key, setting)| settings.apply(key, Some(setting)));
+        settings
+    }
+
     /// Returns the switches (settings for the whole cluster) that are in force.
     pub fn switches(&self) -> Arc<Switches> {
         self.switches.read().clone()
@@ -113,8 +121,25 @@ impl Settings {
         all.into_iter().map(|(_, triple)| triple).collect()
     }
 
-    /// The names of the roles that a user has, in alphabetical order.
+    /// Finds the record of a user from a directory or an identity provider.
+    pub(crate) fn outsider(&self, user: &str) -> Option<Outsider> {
+        let has_prefix = user.starts_with(LDAP_PREFIX) || user.starts_with(OIDC_PREFIX);
+        has_prefix.then(|| Outsider::read(&self.user(user)?.password_hash))?
+    }
+
+    /// The names of the roles that a user has, from an admin or from groups, in alphabetical order.
     pub fn roles_of(&self, user: &str) -> Vec<Arc<str>> {
+        let mut roles = self.granted_to(user);
+        let Some(outsider) = self.outsider(user) else { return roles };
+        let Some(of_groups) = outsider.roles else { return Vec::new() };
+        roles.extend(of_groups.into_iter().map(Arc::from));
+        roles.sort();
+        roles.dedup();
+        roles
+    }
+
+    /// The roles that an admin has granted to a user.
+    pub(crate) fn granted_to(&self, user: &str) -> Vec<Arc<str>> {
         let first = SettingKey::Role { role: "".into(), user: "".into() };
         let stored = self.stored.read();
         let roles = stored.range(first..).map_while(|(key, _)| match key {

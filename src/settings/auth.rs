@@ -66,7 +66,8 @@ settings! {
     /// [`AuthSettings`].
     pub(super) struct AuthProperties {
         enabled: bool = live(ENABLED_KEY, "false"), boolean;
-        system_type: String = key(TYPE_KEY, "nacos"), text;
+        /// The module `outside` reads this.
+        _system_type: String = live(TYPE_KEY, "nacos"), text;
         token_key: String = secret(TOKEN_KEY), text;
         token_ttl_s: u64 = live(TTL_KEY, "18000"), whole(1, MAX_TTL_S);
         /// This property of Nacos has no effect here. In Nacos, it allows a cache for users. In nacre, a changed user
@@ -122,9 +123,6 @@ impl AuthSettings {
             sources.warnings.push(format!("{open} still needs no login; set {key}=true as well"));
         }
         let has_logins = auth.enabled || console || admin;
-        if has_logins && !auth.system_type.eq_ignore_ascii_case("nacos") {
-            return Err(sources.refuse(TYPE_KEY, "nacos, because there is no other type"));
-        }
         let is_unset = |key| *sources.source(key) == Source::Default;
         if !has_logins && is_unset(CONSOLE_KEY) && SIGNS_OF_NACOS_3.iter().any(|name| sources.has(name)) {
             sources.warnings.push(format!(

@@ -38,7 +38,8 @@ pub(super) const FOREIGN: &str = "db. spring. management. logging. server.tomcat
 /// Beginnings of the names that sound like logins, but are known to change nothing about them.
 pub(super) const HARMLESS_LOGINS: &str = "nacos.security.ignore.urls nacos.core.auth.plugin.nacos.token.cache.enable \
     nacos.plugin.auth.nacos.token.cache.enable nacos.core.auth.nacos.anonymous.ai.enabled \
-    nacos.plugin.auth.nacos.anonymous.ai.enabled nacos.plugin.datasource.db.";
+    nacos.plugin.auth.nacos.anonymous.ai.enabled nacos.plugin.datasource.db. nacos.core.auth.ldap.ignore.partial \
+    nacos.plugin.auth.ldap.ignore-partial nacos.plugin.auth.oidc.jwks-cache nacos.core.auth.plugin.oidc.jwks-cache";
 /// Words that show a name below `nacos.` to be about logins.
 const OF_LOGINS: &str = "auth login token secur secret password identity permission rbac jwt ldap oidc anonymous \
     credential visibility";
@@ -62,11 +63,22 @@ pub(super) struct Expectation {
     pub(super) advice: &'static str,
 }
 
-pub(super) const EXPECTATIONS: [Expectation; 14] = [
+pub(super) const EXPECTATIONS: [Expectation; 16] = [
     Expectation {
-        names: "nacos.core.auth.ldap. nacos.plugin.auth.ldap. nacos.core.auth.plugin.oidc. nacos.plugin.auth.oidc.",
-        harmless: &[],
-        advice: "nacre only knows its own users, and asks no LDAP or OIDC server",
+        names: "nacos.plugin.auth.oidc.authorization nacos.core.auth.plugin.oidc.authorization",
+        harmless: &["5000"],
+        advice: "nacre asks no other server about rights; its own roles and permissions decide",
+    },
+    Expectation {
+        names: "nacos.plugin.auth.oidc.strict nacos.core.auth.plugin.oidc.strict nacos.plugin.auth.oidc.token-validation \
+                nacos.core.auth.plugin.oidc.token-validation",
+        harmless: &["true", "jwt"],
+        advice: "nacre always checks the signature, the nonce and the audience of an ID token",
+    },
+    Expectation {
+        names: "nacos.plugin.auth.oidc.auto-create nacos.core.auth.plugin.oidc.auto-create",
+        harmless: &["true"],
+        advice: "the first login stores a user, who sees nothing without a role",
     },
     Expectation {
         names: "server.ssl.client-auth nacos.remote.server.rpc.tls.mutualAuth",

@@ -105,7 +105,7 @@ fn url(text: &str) -> Result<String, String> {
     url.map(String::from).ok_or_else(|| "a URL that begins with http:// or https://, or empty".to_owned())
 }
 
-fn console_url(text: &str) -> Result<String, String> {
+pub(super) fn console_url(text: &str) -> Result<String, String> {
     /// A longer link would crowd out the text of a message.
     const MAX_BYTES: usize = 200;
     let url = url(text)?;

@@ -15,6 +15,7 @@ use super::groups::{
 use super::journal::{JournalSettings, NotifySettings};
 use super::log::LogProperties;
 use super::metrics::MetricsSettings;
+use super::outside::{LdapSettings, OidcSettings, TrustProperties};
 use super::tls::{MemberTlsProperties, TlsProperties};
 
 /// Properties of earlier releases that have no effect, each with the reason. They are accepted with a warning, so that
@@ -73,6 +74,9 @@ pub fn keys() -> impl Iterator<Item = &'static Key> {
         BackupSettings::KEYS,
         AuthProperties::KEYS,
         GuardSettings::KEYS,
+        LdapSettings::KEYS,
+        OidcSettings::KEYS,
+        TrustProperties::KEYS,
         LogProperties::KEYS,
         ClusterSettings::KEYS,
         StoreSettings::KEYS,

@@ -7,13 +7,13 @@ use super::auth::{
     TYPE_KEY,
 };
 use super::keys::keys;
-use super::{CONTEXT_PATH_KEY, MEMBERS_KEY};
+use super::{CONTEXT_PATH_KEY, MEMBERS_KEY, outside};
 
 pub(super) const TOKEN_KEY_OF_3_3: &str = "nacos.plugin.auth.nacos.token.secret.key";
 
 /// All names of the properties that have several. If one place sets two of them, the first counts, as in the versions of
 /// Nacos that know the later name. Only of good keys for tokens, the one with the earliest name counts.
-const SYNONYMS: [&[&str]; 7] = [
+const SYNONYMS: [&[&str]; 21] = [
     &["server.port", "nacos.server.main.port"],
     &[CONTEXT_PATH_KEY, "nacos.server.contextPath"],
     &["server.max-http-request-header-size", "server.max-http-header-size"],
@@ -21,6 +21,20 @@ const SYNONYMS: [&[&str]; 7] = [
     &["nacos.plugin.auth.nacos.token.expire.seconds", "nacos.core.auth.plugin.nacos.token.expire.seconds", TTL_KEY],
     &["nacos.plugin.auth.nacos.caching.enabled", CACHING_KEY],
     &["nacos.plugin.auth.type", TYPE_KEY],
+    &["nacos.plugin.auth.ldap.url", outside::URL_KEY],
+    &["nacos.plugin.auth.ldap.base-dn", outside::BASE_KEY],
+    &["nacos.plugin.auth.ldap.user-dn", outside::READER_KEY],
+    &["nacos.plugin.auth.ldap.password", outside::PASSWORD_KEY],
+    &["nacos.plugin.auth.ldap.timeout", outside::TIMEOUT_KEY],
+    &["nacos.plugin.auth.ldap.filter-prefix", outside::ATTRIBUTE_KEY],
+    &["nacos.plugin.auth.ldap.case-sensitive", outside::CASE_KEY],
+    &[outside::ISSUER_KEY, "nacos.core.auth.plugin.oidc.issuer-uri"],
+    &[outside::CLIENT_KEY, "nacos.core.auth.plugin.oidc.client-id"],
+    &[outside::SECRET_KEY, "nacos.core.auth.plugin.oidc.client-secret"],
+    &[outside::SCOPE_KEY, "nacos.core.auth.plugin.oidc.scope"],
+    &[outside::NAME_CLAIM_KEY, "nacos.core.auth.plugin.oidc.username-claim"],
+    &[outside::ROLES_CLAIM_KEY, "nacos.core.auth.plugin.oidc.roles-claim"],
+    &[outside::ADMIN_VALUE_KEY, "nacos.core.auth.plugin.oidc.admin-role"],
 ];
 
 /// Variables with options for Java, whose `-Dname=value` and `--name=value` set properties.

@@ -14,7 +14,7 @@ use std::path::Path;
 use super::auth::{LOGIN_SWITCHES, TOKEN_KEY};
 use super::keys::{Key, keys};
 use super::names::{self, JAVA_OPTIONS, VARIABLES, canonical};
-use super::{CONTEXT_PATH_KEY, Flags, Secret, properties, token_key, value};
+use super::{CONTEXT_PATH_KEY, Flags, Secret, outside, properties, token_key, value};
 use crate::error::{Error, Result};
 
 /// Maximum number of references such as `${name}` that are replaced in one value. A value with more of them probably
@@ -62,6 +62,10 @@ pub struct Setting {
 }
 
 impl Setting {
+    fn unset(key: &'static Key) -> Self {
+        Self { key, source: Source::Default, text: Secret(key.default.to_owned()), name: key.name }
+    }
+
     /// Returns the text of the value, or `(hidden)` if it is secret.
     pub fn value(&self) -> &str {
         let is_secret = self.key.is_secret || self.has_swallowed_secret();
@@ -176,7 +180,7 @@ impl Sources {
         let known: HashSet<String> = names::all().map(canonical).collect();
         let mut last_lines: HashMap<String, usize> = HashMap::new();
         for property in &properties {
-            let (name, line) = (canonical(&property.name), property.line);
+            let (name, line) = (canonical(outside::meant(&property.name, &property.value)), property.line);
             if let Some(before) = last_lines.insert(name.clone(), line).filter(|_| known.contains(&name)) {
                 let (name, path) = (value::shown(&property.name), path.display());
                 self.warnings
@@ -185,7 +189,7 @@ impl Sources {
         }
         for property in &properties {
             // Lines without any letter or digit of ASCII all have the same canonical name, but repeat no property.
-            let name = canonical(&property.name);
+            let name = canonical(outside::meant(&property.name, &property.value));
             if name.is_empty() || last_lines.get(&name) == Some(&property.line) {
                 let source = Source::File(path.display().to_string(), property.line);
                 self.add(&property.name, &property.value, source, Layer::File);
@@ -197,7 +201,7 @@ impl Sources {
     /// Adds a value. A blank one is ignored unless it comes from the file.
     fn add(&mut self, name: &str, text: &str, source: Source, layer: Layer) {
         if !text.trim().is_empty() || layer == Layer::File {
-            self.by_name.entry(canonical(name)).or_default().push(self.given.len());
+            self.by_name.entry(canonical(outside::meant(name, text))).or_default().push(self.given.len());
             self.given.push(Given { name: name.to_owned(), text: text.trim().to_owned(), source, layer });
         }
     }
@@ -252,13 +256,31 @@ impl Sources {
         Ok(value)
     }
 
+    /// Leaves these properties at their defaults, and warns of other values, which count under a `condition` only.
+    pub(super) fn pass_over(&mut self, keys: &'static [Key], condition: &str) {
+        for key in keys {
+            let given = names::of(key.name).into_iter().flat_map(|name| self.named(name));
+            let other = given.filter(|given| !given.text.is_empty() && given.text != key.default);
+            let warnings: Vec<_> = other
+                .map(|given| format!("{} ({}) has no effect {condition}", value::shown(&given.name), given.source))
+                .collect();
+            self.warnings.extend(warnings);
+            self.settings.push(Setting::unset(key));
+        }
+    }
+
+    /// Returns the value of a property that has been read.
+    pub(super) fn text(&self, name: &str) -> &str {
+        self.settings.iter().find(|setting| setting.key.name == name).map_or("", |found| &found.text.0)
+    }
+
     /// Finds the value that wins, and warns of other values whose authors may believe that they count.
     fn find(&mut self, key: &'static Key) -> Result<Setting> {
         let mut found = self.candidates(key);
         let is_own_key_first = key.name == TOKEN_KEY && prefer_earlier_name(&mut found);
         let mut found = found.into_iter();
         let Some((layer, setting)) = found.next() else {
-            return Ok(Setting { key, source: Source::Default, text: Secret(key.default.to_owned()), name: key.name });
+            return Ok(Setting::unset(key));
         };
         let setting = setting?;
         let switches_off = LOGIN_SWITCHES.contains(&key.name) && value::boolean(&setting.text.0) == Ok(false);

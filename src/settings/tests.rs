@@ -1,5 +1,6 @@
 mod auth;
 mod cluster;
+mod outside;
 mod tls;
 
 use std::collections::BTreeSet;

@@ -71,18 +71,23 @@ impl MemberTlsSettings {
 
     fn read(sources: &mut Sources, home: &Path, own: &TlsSettings) -> Result<Self> {
         let MemberTlsProperties { trust, is_required } = MemberTlsProperties::read(sources)?;
-        let usable = |all: Vec<CertificateDer<'static>>| {
-            let (_, unusable) = RootCertStore::empty().add_parsable_certificates(all.iter().cloned());
-            if unusable == 0 { Ok(all) } else { Err("a PEM file with certificates, but one is damaged".to_owned()) }
-        };
         let trusted = match trust.as_str() {
             "" if is_required => Err("a PEM file, because nacre.cluster.tls.required is true".to_owned()),
             "" => Ok(Vec::new()),
             _ if own.certificate.is_none() => Err(format!("blank, unless {CERTIFICATE_KEY} is set")),
-            file => read_chain(&home.join(path(file))).and_then(usable),
+            file => read_trusted(home, file),
         };
         Ok(Self { trusted: trusted.map_err(|allowed| sources.refuse(TRUST_KEY, &allowed))?, is_required })
     }
+}
+
+pub(super) type Certificates = Vec<CertificateDer<'static>>;
+
+/// Reads a file with certificates to trust. A relative path begins at the folder `home`.
+pub(super) fn read_trusted(home: &Path, file: &str) -> Result<Certificates, String> {
+    let all = read_chain(&home.join(path(file)))?;
+    let (_, unusable) = RootCertStore::empty().add_parsable_certificates(all.iter().cloned());
+    if unusable == 0 { Ok(all) } else { Err("a PEM file with certificates, but one is damaged".to_owned()) }
 }
 
 /// Reads all properties about TLS and the files that they name. A relative path begins at the folder `home`.

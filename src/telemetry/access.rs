@@ -27,7 +27,7 @@ use tracing_appender::non_blocking::NonBlocking;
 use super::writer::ACCESS;
 
 /// Names of query parameters with a token, which never contains a `&`.
-const TOKENS: &[&str] = &["accessToken", "access_token", "token"];
+const TOKENS: &[&str] = &["accessToken", "access_token", "token", "code"];
 /// Names of query parameters with a secret that may contain any character. `content` is the text of a configuration,
 /// which often contains passwords. A pattern to look for in texts is `content` in the console, `config_detail` up to
 /// Nacos 2.x, and `configDetail` in 3.x.

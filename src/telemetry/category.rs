@@ -21,7 +21,17 @@ pub(super) const LOGS: &[(&str, &[&str])] = &[
     ("naming-raft", &["nacre::consensus", "openraft"]),
     ("protocol-distro", &["nacre::cluster::core", "nacre::cluster::driver"]),
     ("nacos-cluster", &["nacre::cluster"]),
-    ("core-auth", &["nacre::auth", "nacre::api::admit", "nacre::http::auth", "nacre::node::accounts", ACCOUNTS]),
+    (
+        "core-auth",
+        &[
+            "nacre::auth",
+            "nacre::api::accounts",
+            "nacre::api::admit",
+            "nacre::http::auth",
+            "nacre::node::accounts",
+            ACCOUNTS,
+        ],
+    ),
 ];
 
 /// `tracing` target of the log lines about changed instances.

@@ -15,9 +15,8 @@ use crate::model::{ClusterSettings, ServiceKey, ServiceSettings};
 
 /// The fields of the state that are the same on every node. Most are settings of Nacos that mean nothing here, and have
 /// their default values.
-const FIXED_STATE: [(&str, &str); 17] = [
+const FIXED_STATE: [(&str, &str); 16] = [
     ("version", "2.5.1"),
-    ("auth_system_type", "nacos"),
     ("auth_admin_request", "false"),
     ("console_ui_enabled", "true"),
     ("datasource_platform", ""),
@@ -40,6 +39,7 @@ pub(crate) struct State<'a> {
     pub(crate) startup_mode: &'a str,
     pub(crate) function_mode: Option<&'a str>,
     pub(crate) port: u16,
+    pub(crate) system_type: &'a str,
     pub(crate) has_logins: bool,
     pub(crate) has_login_page: bool,
     pub(crate) history_days: u64,
@@ -50,6 +50,7 @@ pub(crate) fn state(state: &State<'_>) -> Vec<u8> {
     let own = [
         ("startup_mode", state.startup_mode.to_owned()),
         ("server_port", state.port.to_string()),
+        ("auth_system_type", state.system_type.to_owned()),
         ("auth_enabled", state.has_logins.to_string()),
         ("login_page_enabled", state.has_login_page.to_string()),
         ("config_retention_days", state.history_days.to_string()),

@@ -81,7 +81,7 @@ fn the_names_of_nacos_3_3_work() {
     assert_warns(&config, &["is ignored"]);
     assert_eq!(config.auth.token_key.unwrap().0, [8; 32]);
     assert!(load(&format!("{file}{PUBLIC_KEY}"), &[]).unwrap_err().contains("everybody knows"));
-    assert!(load(&format!("{ON}nacos.plugin.auth.type=oidc"), &[]).unwrap_err().contains("no other type"));
+    assert!(load(&format!("{ON}nacos.plugin.auth.type=oidc"), &[]).unwrap_err().contains("oidc.issuer-uri"));
     assert_warns(&load("nacos.plugin.datasource-dialect.type=mysql", &[]).unwrap(), &["reads no database"]);
 }
 

@@ -102,6 +102,7 @@ const NODE: Table = &[
     ("the backup to {} has failed: {}", "备份到 {} 失败：{}"),
     ("the backup to {} is overdue", "到 {} 的备份已逾期"),
     ("the configurations take more than {} % of their quota", "配置已占用配额的 {} % 以上"),
+    ("the directory can't be asked: {}", "无法查询 LDAP 目录：{}"),
     ("configurations may have been lost", "配置可能已丢失"),
     ("{}: {~}", "{}: {}"),
     (
@@ -120,6 +121,7 @@ const NAMES: Table = &[
     ("clock", "时钟"),
     ("disk", "磁盘"),
     ("backup", "备份"),
+    ("directory", "LDAP 目录"),
     ("quota", "配额"),
     ("doubt", "疑似数据丢失"),
     ("store", "存储"),
@@ -148,8 +150,13 @@ const OF_SERVICE: Table = &[
 
 const OF_NAMESPACE: Table = &[("name: {}", "名称：{}"), ("description: {}", "描述：{}")];
 
-const OF_ACCOUNT: Table =
-    &[("password", "密码"), ("role {}", "角色 {}"), ("permission {} for {}", "对 {1} 的 {0} 权限")];
+const OF_ACCOUNT: Table = &[
+    ("password", "密码"),
+    ("password, {~}", "密码, {}"),
+    ("roles: {}", "用户组的角色：{}"),
+    ("role {}", "角色 {}"),
+    ("permission {} for {}", "对 {1} 的 {0} 权限"),
+];
 
 /// Returns the detail of an entry in the language of the page.
 pub(super) fn of(view: &View, entry: &Entry) -> String {

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use crate::api::App;
-use crate::api::accounts::{self, Issued};
+use crate::api::accounts::{self, Checked, Issued, Proof, Purpose, outsiders};
 use crate::api::admit::Denial;
 use crate::api::current::Standing;
-use crate::auth::password::{Attempt, Verdict};
+use crate::auth::password::Attempt;
 use crate::error::{Error, Result};
 use crate::http::call::{Call, Step};
 use crate::http::reply::Reply;
@@ -29,13 +29,21 @@ struct LoginAnswer<'a> {
 pub fn login(call: &Call<'_>) -> Result<Step> {
     let attempt = attempt(call)?;
     if accounts::gets_stand_in(call.app, &attempt) {
-        return token_answer(call.app, &attempt).map(Step::Answer);
+        if outsiders::servers(call.app).directory.is_none() {
+            return token_answer(accounts::stand_in(call.app, &attempt)?).map(Step::Answer);
+        }
+        let app = Arc::clone(call.app);
+        let address = call.peer;
+        return Ok(Step::Wait(Box::pin(async move {
+            let issued = accounts::token_or_stand_in(&app, &attempt, address).await?;
+            token_answer(issued.ok_or(Denial::NoLogin)?).map(Step::Answer)
+        })));
     }
     // The client asks another member. The console has a login of its own, because operators need this member's pages.
     if call.admitted()?.standing() == Standing::Behind {
         return Err(Standing::Behind.refusal());
     }
-    check_login(call, attempt, token_answer)
+    check_login(call, attempt, |app, proof| token_answer(accounts::token(app, proof)?))
 }
 
 /// Reads the user name and the password of a login.
@@ -48,20 +56,20 @@ pub(super) fn attempt(call: &Call<'_>) -> Result<Attempt> {
 pub(super) fn check_login(
     call: &Call<'_>,
     attempt: Attempt,
-    succeed: impl FnOnce(&App, &Attempt) -> Result<Reply> + Send + 'static,
+    succeed: impl FnOnce(&App, Proof) -> Result<Reply> + Send + 'static,
 ) -> Result<Step> {
     let (app, currency) = (Arc::clone(call.app), call.admitted()?.require_current());
     let address = call.peer;
     Ok(Step::Wait(Box::pin(async move {
         let user = &attempt.user;
-        match accounts::check_password(&app, &attempt, address).await? {
-            Verdict::Right => Ok(Step::Answer(succeed(&app, &attempt)?)),
-            Verdict::Wrong => {
+        match accounts::check_password(&app, &attempt, address, Purpose::Token).await? {
+            Checked::Right(proof) => Ok(Step::Answer(succeed(&app, proof)?)),
+            Checked::Wrong => {
                 tracing::info!(user, %address, "a login failed: the password is wrong or the user doesn't exist");
                 // A member that is not current may lack the user or the new password.
                 currency.and(Err(Denial::NoLogin.into()))
             }
-            Verdict::Wait(wait_s) => {
+            Checked::Wait(wait_s) => {
                 tracing::info!(user, %address, wait_s, "a login was refused after too many wrong passwords");
                 Ok(Step::Answer(Reply::locked_out(wait_s)))
             }
@@ -69,10 +77,8 @@ pub(super) fn check_login(
     })))
 }
 
-fn token_answer(app: &App, attempt: &Attempt) -> Result<Reply> {
-    let Issued { token, ttl_s, is_admin } = accounts::token(app, attempt)?;
-    let answer =
-        LoginAnswer { access_token: &token, token_ttl: ttl_s, global_admin: is_admin, username: &attempt.user };
+fn token_answer(Issued { user, token, ttl_s, is_admin }: Issued) -> Result<Reply> {
+    let answer = LoginAnswer { access_token: &token, token_ttl: ttl_s, global_admin: is_admin, username: &user };
     let body = serde_json::to_vec(&answer).map_err(|e| Error::Refused(e.to_string()))?;
     Ok(Reply::json(body).with_bearer(&token))
 }

@@ -10,14 +10,15 @@
 //!
 //! The token is renewed while its user looks at pages. A thief could therefore use a stolen token for ever. To prevent
 //! this, the token contains a digest of the user's password hash, and the session ends as soon as the password changes.
+//! The session of an outsider is never renewed, because only a login asks their directory or provider.
 
 use hyper::header::{COOKIE, HOST, HeaderMap, HeaderName, HeaderValue, ORIGIN};
 use hyper::http::uri::Authority;
 
 use super::login::{attempt, check_login};
 use crate::api::App;
-use crate::api::accounts;
-use crate::auth::{digest, now_s};
+use crate::api::accounts::{self, Proof, outsiders};
+use crate::auth::now_s;
 use crate::error::{Error, Result};
 use crate::http::call::{Call, Step};
 use crate::http::cors;
@@ -30,19 +31,14 @@ pub(in crate::http) const FORWARDED_PROTO: HeaderName = HeaderName::from_static(
 /// API.
 pub fn login(call: &Call<'_>) -> Result<Step> {
     require_console(call)?;
-    let cookie = SessionCookie::of(call);
-    check_login(call, attempt(call)?, move |app, attempt| {
-        // The user may have got a new password since the check. So the session is bound to the password that was
-        // checked, not to the current one.
-        let password = attempt.stored_hash.as_deref().map(digest);
-        Ok(Reply::ok().with_cookie(issue(app, &attempt.user, password, &cookie)?))
-    })
+    let cookie = Cookie::of_session(call);
+    check_login(call, attempt(call)?, move |app, proof| Ok(Reply::ok().with_cookie(begin(app, &proof, &cookie)?)))
 }
 
 /// Handles `POST logout`: ends a session of the web console. The answer tells the browser to delete the cookie.
 pub fn logout(call: &Call<'_>) -> Result<Step> {
     require_console(call)?;
-    Ok(Step::Answer(Reply::ok().with_cookie(SessionCookie::of(call).set("", 0)?)))
+    Ok(Step::Answer(Reply::ok().with_cookie(Cookie::of_session(call).set("", 0)?)))
 }
 
 /// Refuses a request that doesn't come from the script of the web console. Otherwise another website could log the user
@@ -56,11 +52,12 @@ fn require_console(call: &Call<'_>) -> Result<()> {
 ///
 /// Only tokens of the web console are renewed. A token of the login API ends at the time that it names.
 pub fn renewed(call: &Call<'_>) -> Option<HeaderValue> {
-    let user = call.caller.user()?;
+    let user = call.caller.user().filter(|user| !outsiders::is_outsider(call.app, user))?;
     let claims = accounts::read_token(call.app, token(call)?)?;
-    let is_old = claims.expires_s.saturating_sub(now_s()) < call.app.auth.policy().tokens.ttl_s() / 2;
+    let ttl_s = call.app.auth.policy().tokens.ttl_s();
+    let is_old = claims.expires_s.saturating_sub(now_s()) < ttl_s / 2;
     let password = claims.password.filter(|_| is_old && claims.user == **user)?;
-    issue(call.app, user, Some(password), &SessionCookie::of(call)).ok()
+    issue(call.app, user, password, ttl_s, &Cookie::of_session(call)).ok()
 }
 
 /// Returns the token in the session cookie. Returns `None` if the request has no session cookie, or if the cookie
@@ -84,10 +81,13 @@ pub fn cookie<'h>(headers: &'h HeaderMap, name: &str) -> Option<&'h str> {
     pairs.find(|(known, _)| *known == name).map(|(_, value)| value)
 }
 
-fn issue(app: &App, user: &str, password: Option<String>, cookie: &SessionCookie) -> Result<HeaderValue> {
-    let policy = app.auth.policy();
-    let token = policy.tokens.issue(user, password, now_s())?;
-    cookie.set(&token, policy.tokens.ttl_s())
+/// Returns the cookie of a new session.
+pub(super) fn begin(app: &App, proof: &Proof, cookie: &Cookie) -> Result<HeaderValue> {
+    issue(app, &proof.login.user, proof.login.digest(), proof.ttl_s, cookie)
+}
+
+fn issue(app: &App, user: &str, password: String, ttl_s: u64, cookie: &Cookie) -> Result<HeaderValue> {
+    cookie.set(&app.auth.policy().tokens.issue_until(user, Some(password), now_s().saturating_add(ttl_s))?, ttl_s)
 }
 
 /// Returns the name of the session cookie. The name contains the port in the address bar of the browser, because
@@ -98,24 +98,25 @@ fn cookie_name(call: &Call<'_>) -> String {
     format!("nacre-{}", host.and_then(|host| host.port_u16()).unwrap_or(call.app.port))
 }
 
-/// The name and the attributes of the session cookie for one browser.
-struct SessionCookie {
-    name: String,
+/// The name and the attributes of a cookie for one browser.
+pub(super) struct Cookie {
+    pub(super) name: String,
     /// Whether the browser may only send the cookie over `https`.
-    is_secure: bool,
+    pub(super) is_secure: bool,
+    /// Without a path, the browser takes that of the request as the user sees it, which a proxy may have changed.
+    pub(super) path: Option<String>,
 }
 
-impl SessionCookie {
-    fn of(call: &Call<'_>) -> Self {
-        Self { name: cookie_name(call), is_secure: is_https(call.headers) }
+impl Cookie {
+    pub(super) fn of_session(call: &Call<'_>) -> Self {
+        Self { name: cookie_name(call), is_secure: is_https(call.headers), path: None }
     }
 
-    /// Returns the header that makes the browser store `token` for `ttl_s` seconds. A proxy may show the console under
-    /// another path than this node. So the header doesn't name a path, and the browser uses the path that the user
-    /// sees.
-    fn set(&self, token: &str, ttl_s: u64) -> Result<HeaderValue> {
+    /// Returns the header that makes the browser store `token` for `ttl_s` seconds.
+    pub(super) fn set(&self, token: &str, ttl_s: u64) -> Result<HeaderValue> {
+        let path = self.path.as_ref().map(|path| format!("; Path={path}")).unwrap_or_default();
         let secure = if self.is_secure { "; Secure" } else { "" };
-        let text = format!("{}={token}; Max-Age={ttl_s}; HttpOnly; SameSite=Lax{secure}", self.name);
+        let text = format!("{}={token}; Max-Age={ttl_s}; HttpOnly; SameSite=Lax{secure}{path}", self.name);
         let mut value = HeaderValue::try_from(text).map_err(|error| Error::Refused(error.to_string()))?;
         value.set_sensitive(true);
         Ok(value)

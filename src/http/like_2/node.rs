@@ -1,5 +1,6 @@
 //! Handles the requests about the node itself in which Nacos 2 differs.
 
+use crate::api::accounts::outsiders;
 use crate::api::clients::{self, Wanted, Which};
 use crate::api::services;
 use crate::auth::Area;
@@ -21,6 +22,7 @@ pub(in crate::http) fn state(call: &Call<'_>) -> Result<Step> {
         function_mode: app.function_mode.as_deref(),
         port: app.port,
         has_logins: app.auth.is_enabled(),
+        system_type: outsiders::system_type(app),
         has_login_page: app.auth.guards(Area::Console),
         history_days: app.state().configurations.settings.history_days,
     }))

@@ -70,10 +70,9 @@ fn an_identity_is_a_header_and_a_value_of_ones_own() {
 }
 
 #[test]
-fn only_the_one_kind_is_taken_and_agents_are_never_trusted() {
+fn only_known_types_are_taken_and_agents_are_never_trusted() {
     assert!(
-        refused(&format!("{ON}nacos.core.auth.system.type=ldap"))
-            .ends_with("must be nacos, because there is no other type")
+        refused(&format!("{ON}nacos.core.auth.system.type=saml")).ends_with("must be nacos, ldap, oidc, or ldap,oidc")
     );
     assert!(load("nacos.core.auth.system.type=ldap").is_ok());
     let config = load("nacos.core.auth.enable.userAgentAuthWhite=true").unwrap();

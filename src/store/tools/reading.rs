@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use super::Job;
 use super::kind::{Counts, count};
 use crate::error::{Error, Result};
-use crate::model::settings::SettingKey;
+use crate::model::settings::{Setting, SettingKey};
 use crate::model::{Row, RowKey};
 use crate::store::datadir::DataDir;
 use crate::store::datadir::lock::Lock;
@@ -118,8 +119,13 @@ pub(crate) fn stored_rows(job: &Job<'_>) -> Result<Vec<Row>> {
 
 /// Whether the store in `dir` has a user with this name.
 pub(crate) fn has_user(dir: &Path, name: &str) -> Result<bool> {
-    let content = read(&Job { dir: dir.to_owned(), progress: &|_, _, _| {} })?;
-    Ok(content.rows.0.contains_key(&RowKey::Setting(SettingKey::User(name.into()))))
+    Ok(settings(dir)?.iter().any(|(key, _)| matches!(key, SettingKey::User(user) if **user == *name)))
+}
+
+/// Returns the stored settings, such as users and roles.
+pub(crate) fn settings(dir: &Path) -> Result<Vec<(SettingKey, Arc<Setting>)>> {
+    let rows = read(&Job { dir: dir.to_owned(), progress: &|_, _, _| {} })?.rows.0.into_values();
+    Ok(rows.filter_map(|row| if let Row::Setting(key, setting) = row { Some((key, setting?)) } else { None }).collect())
 }
 
 /// Fails when the store has any `damage`.

@@ -9,8 +9,9 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::ServerName;
 
 use super::Fault;
-use crate::cli::endpoint::tls::{self, fault_of};
+use crate::cli::endpoint::tls::fault_of;
 use crate::error::{Error, Result};
+use crate::outbound;
 
 /// The name of HTTP/1.1 in a TLS handshake.
 pub(super) const HTTP_1: &[u8] = b"http/1.1";
@@ -35,7 +36,7 @@ impl Tls {
     pub(super) fn new(host: &str) -> Result<Self> {
         let name = ServerName::try_from(host.to_owned());
         let name = name.map_err(|_| Error::Input(format!("{host} is no name that a certificate can have")))?;
-        Ok(Self { connector: TlsConnector::from(Arc::new(tls::config()?)), name })
+        Ok(Self { connector: TlsConnector::from(Arc::new(outbound::tls::trusting(&[])?)), name })
     }
 }
 

@@ -2,6 +2,7 @@ use hyper::Method;
 
 use super::*;
 use crate::api::accounts::stored_hash;
+use crate::auth::digest;
 use crate::http::call::Caller;
 use crate::http::routes::ROUTES;
 use crate::http::world::{BROWSER, Client, World, options};
@@ -123,7 +124,7 @@ fn the_cookie_is_named_after_the_port_that_the_browser_knows() {
         let cookie = format!("{name}=t");
         with_get(&world, "/", &[(HOST, host), (COOKIE, &cookie)], |call| {
             assert_eq!(token(call), Some("t"), "{host}");
-            let set = SessionCookie::of(call).set("t", 1).unwrap();
+            let set = Cookie::of_session(call).set("t", 1).unwrap();
             assert!(set.to_str().unwrap().starts_with(&cookie), "{host}: {set:?}");
         });
     }

@@ -1,4 +1,4 @@
-//! Builds the HTTP clients for a receiver. They follow no redirect.
+//! Builds the HTTP clients for a receiver of notifications or an identity provider. They follow no redirect.
 //!
 //! A proxy that curl would use is the only way. Programs disagree about `HTTP_PROXY` in capitals and about the variable of
 //! the other scheme, and so do the releases 0.2 and 0.3. With only one of those, a message has two ways.
@@ -16,7 +16,7 @@ use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 use crate::model::{pattern, release};
 
 /// Returns a client for each way to `url`, in the order in which they are tried. `variable` reads the environment.
-pub(super) fn to(url: &str, variable: impl Fn(&str) -> Option<String>) -> Result<Vec<Client>, Box<dyn Error>> {
+pub(crate) fn to(url: &str, variable: impl Fn(&str) -> Option<String>) -> Result<Vec<Client>, Box<dyn Error>> {
     let url = Url::parse(url)?;
     let (ways, mut roots) = (ways(&url, variable)?, RootCertStore::empty());
     if url.scheme() == "https" || ways.iter().any(Option::is_some) {
@@ -26,17 +26,23 @@ pub(super) fn to(url: &str, variable: impl Fn(&str) -> Option<String>) -> Result
         .with_safe_default_protocol_versions()?
         .with_root_certificates(roots)
         .with_no_client_auth();
-    let client = |way: Option<Proxy>| {
-        let builder = Client::builder()
-            .tls_backend_preconfigured(tls.clone())
-            .redirect(Policy::none())
-            .user_agent(format!("nacre/{}", release::VERSION));
-        match way {
-            Some(proxy) => builder.proxy(proxy).build(),
-            None => builder.no_proxy().build(),
-        }
-    };
-    Ok(ways.into_iter().map(client).collect::<Result<_, _>>()?)
+    Ok(ways.into_iter().map(|way| client(way, tls.clone())).collect::<Result<_, _>>()?)
+}
+
+/// Returns a client for the first way to `url`, for requests that must not be repeated.
+pub(crate) fn likeliest(url: &Url, tls: ClientConfig) -> Result<Client, Box<dyn Error>> {
+    Ok(client(ways(url, |name| std::env::var(name).ok())?.into_iter().next().flatten(), tls)?)
+}
+
+fn client(way: Option<Proxy>, tls: ClientConfig) -> reqwest::Result<Client> {
+    let builder = Client::builder()
+        .tls_backend_preconfigured(tls)
+        .redirect(Policy::none())
+        .user_agent(format!("nacre/{}", release::VERSION));
+    match way {
+        Some(proxy) => builder.proxy(proxy).build(),
+        None => builder.no_proxy().build(),
+    }
 }
 
 /// Returns the ways to `url` in the order in which they are tried. `None` is the direct one.

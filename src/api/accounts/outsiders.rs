@@ -1,0 +1,197 @@
+//! Keeps the users for whom a directory or an identity provider vouches (`model::account::outsider`).
+//!
+//! A login only writes if its user is new or has other groups than before. So known people also log in at a member
+//! without a majority, or on a full disk.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use parking_lot::RwLock;
+
+use super::{change, directory, provider};
+use crate::api::configurations::preload;
+use crate::api::{Admitted, App, current};
+use crate::auth::{Login, digest, password};
+use crate::error::{Error, Result};
+use crate::model::account::outsider::{OIDC_PREFIX, Outsider};
+use crate::model::account::{ADMIN_ROLE, AccountChange, is_ldap_user, is_role_name};
+use crate::outside::directory::Directory;
+use crate::outside::provider::Provider;
+use crate::settings::outside::OutsideSettings;
+
+/// A role only exists while a user holds it. This user holds those of groups, so that their permissions don't depend on
+/// who has logged in. Nobody can log in as this user.
+const HOLDER: &str = "(groups)";
+/// Another member may store the same user at the same time, so a write is tried this often.
+const TRIES: usize = 3;
+
+/// What a node needs for logins from outside.
+#[derive(Default)]
+pub(crate) struct Shared {
+    pub(crate) servers: RwLock<Servers>,
+    pub(super) of_directory: directory::Shared,
+    pub(super) of_provider: provider::Shared,
+}
+
+/// The servers that the settings name.
+#[derive(Default, Clone)]
+pub(crate) struct Servers {
+    pub(crate) directory: Option<Arc<Directory>>,
+    pub(crate) provider: Option<Arc<Provider>>,
+}
+
+impl Servers {
+    /// This blocks while it reads the system's certificates.
+    pub(crate) fn of(settings: &OutsideSettings) -> Result<Self> {
+        Ok(Self { directory: Directory::of(settings)?.map(Arc::new), provider: Provider::of(settings)?.map(Arc::new) })
+    }
+
+    /// Returns the roles that the settings give to groups.
+    fn roles(&self) -> impl Iterator<Item = &str> {
+        let of_directory = self.directory.iter().flat_map(|directory| &directory.settings.roles);
+        of_directory.chain(self.provider.iter().flat_map(|provider| &provider.settings.roles)).map(|pair| &*pair.role)
+    }
+}
+
+pub(crate) fn servers(app: &App) -> Servers {
+    app.state().outsiders.servers.read().clone()
+}
+
+/// Returns the type of logins in the words of Nacos.
+pub(crate) fn system_type(app: &App) -> &'static str {
+    match servers(app) {
+        Servers { directory: Some(_), .. } => "ldap",
+        Servers { provider: Some(_), .. } => "oidc",
+        Servers { .. } => "nacos",
+    }
+}
+
+/// Whether only a directory or a provider can log this user in. That includes those from a Nacos with LDAP.
+pub(crate) fn is_outsider(app: &App, user: &str) -> bool {
+    app.registry.settings().outsider(user).is_some() || is_ldap_user(user) && servers(app).directory.is_some()
+}
+
+/// Whether `caller` may give a password to `user`. Outsiders get none, because it would outlast their leaving. Only when
+/// their server is no longer in the settings can somebody else make them local users.
+pub(crate) fn may_get_password(app: &App, user: &str, caller: Option<&str>) -> bool {
+    let servers = servers(app);
+    let is_asked = is_ldap_user(user) && servers.directory.is_some()
+        || user.starts_with(OIDC_PREFIX) && servers.provider.is_some();
+    match app.registry.settings().user(user) {
+        None => !is_asked,
+        Some(stored) if user == HOLDER => Outsider::read(&stored.password_hash).is_none(),
+        Some(_) => !is_outsider(app, user) || !is_asked && caller != Some(user),
+    }
+}
+
+pub(crate) fn check_new_password(app: &App, user: &str, caller: Option<&str>) -> Result<()> {
+    if may_get_password(app, user, caller) {
+        return Ok(());
+    }
+    Err(Error::Input(format!("{user} is a name for logins through LDAP or OpenID Connect, so it has no password here")))
+}
+
+/// Returns all pairs of a role and an outsider who has it from a group.
+pub(super) fn roles(app: &App) -> Vec<(Arc<str>, Arc<str>)> {
+    let mut pairs = Vec::new();
+    for (name, _) in app.registry.settings().users() {
+        let roles = app.registry.settings().outsider(&name).and_then(|record| record.roles);
+        pairs.extend(roles.into_iter().flatten().map(|role| (role.into(), name.clone())));
+    }
+    pairs
+}
+
+/// Returns the roles that groups give or have given.
+pub(crate) fn roles_of_groups(app: &App) -> BTreeSet<Arc<str>> {
+    roles(app).into_iter().map(|(role, _)| role).chain(servers(app).roles().map(Arc::from)).collect()
+}
+
+/// Whether `user` has `role` only from a group.
+pub(crate) fn is_from_group(app: &App, role: &str, user: &str) -> bool {
+    let settings = app.registry.settings();
+    let roles = settings.outsider(user).and_then(|record| record.roles);
+    roles.is_some_and(|roles| roles.contains(role)) && !settings.granted_to(user).contains(&role.into())
+}
+
+/// Lets a role that groups can give exist before it gets a permission.
+pub(super) async fn prepare_role(app: &App, admitted: &Admitted, role: &Arc<str>) -> Result<()> {
+    let gives_any = servers(app).provider.is_some_and(|provider| provider.settings.roles.is_empty());
+    let is_held = || app.registry.settings().roles().iter().any(|(held, _)| held == role);
+    if (gives_any && is_role_name(role) || roles_of_groups(app).contains(role)) && !is_held() {
+        hold(app, admitted, role).await?;
+    }
+    Ok(())
+}
+
+/// Keeps the permissions of the roles of groups, before `user` loses one role or all.
+pub(super) async fn keep_roles(app: &App, admitted: &Admitted, user: &str, only: Option<&str>) -> Result<()> {
+    let of_groups = roles_of_groups(app);
+    for role in app.registry.settings().granted_to(user) {
+        if user != HOLDER && of_groups.contains(&role) && only.is_none_or(|only| *only == *role) {
+            hold(app, admitted, &role).await?;
+        }
+    }
+    Ok(())
+}
+
+async fn hold(app: &App, admitted: &Admitted, role: &Arc<str>) -> Result<()> {
+    if **role == *ADMIN_ROLE {
+        return Ok(());
+    } else if app.registry.settings().user(HOLDER).is_some() && may_get_password(app, HOLDER, None) {
+        return Err(Error::Input(format!("the name {HOLDER} is needed for the roles of groups; delete that user")));
+    }
+    store(app, admitted, || HOLDER.to_owned(), "", Some(BTreeSet::new())).await?;
+    change(app, admitted, AccountChange::Grant { role: role.clone(), user: HOLDER.into() }).await
+}
+
+/// Returns the author of what a login from this address stores.
+pub(super) fn author(kind: &'static str, address: IpAddr) -> Admitted {
+    Admitted::of_node(kind).at(address)
+}
+
+/// Makes sure that the user whom `choose` names has this record, and returns the user's login.
+pub(super) async fn store(
+    app: &App,
+    author: &Admitted,
+    choose: impl Fn() -> String,
+    subject: &str,
+    roles: Option<BTreeSet<String>>,
+) -> Result<Login> {
+    let mut tries = 0;
+    loop {
+        let user: Arc<str> = choose().into();
+        let stored = app.registry.settings().user(&user).map(|user| user.password_hash);
+        let known = stored.as_deref().and_then(Outsider::read);
+        let salt = match (&known, &stored) {
+            (Some(known), _) => known.salt.clone(),
+            // Two members that take over a user of Nacos at once must agree, or one would end the other's token.
+            (None, Some(hash)) => digest(hash),
+            (None, None) => digest(&format!("{:?}", password::random::<16>()?)),
+        };
+        let hash = Outsider { salt, subject: subject.to_owned(), roles: roles.clone() }.stored();
+        let login = Login::with(&user, &hash.0);
+        let wanted = match stored {
+            Some(stored) if stored == hash.0 => return Ok(login),
+            Some(_) => AccountChange::SetPassword { user, hash },
+            None => AccountChange::AddUser { user, hash },
+        };
+        // A cluster with a user would no longer count as new.
+        if let Some(reason) = preload::obstacle(app) {
+            return Err(Error::Unavailable(reason));
+        }
+        let loses_nothing = known.and_then(|known| Some(known.roles?.is_subset(roles.as_ref()?))) == Some(true);
+        tries += 1;
+        match change(app, author, wanted).await {
+            Ok(()) => return Ok(login),
+            Err(Error::Input(_)) if tries < TRIES && current::is_current(app).await => {}
+            Err(error) if loses_nothing => {
+                tracing::warn!(user = &*login.user, %error, "new roles from groups can't be stored yet");
+                return Ok(login);
+            }
+            Err(error) => {
+                return Err(Error::Unavailable(format!("{} can't be stored: {}", login.user, error.message())));
+            }
+        }
+    }
+}

@@ -1,0 +1,83 @@
+//! Reads a person's name and roles from the claims of an identity provider.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+
+use super::{Cause, Failure, Person, Trail, listed};
+use crate::auth::digest;
+use crate::model::account::{ADMIN_ROLE, is_role_name};
+use crate::settings::outside::{OidcSettings, ROLES_CLAIM_KEY, SCOPE_KEY, USUAL_ROLES_CLAIM};
+
+/// Each request of a user looks at all of their roles.
+const MAX_ROLES: usize = 256;
+
+/// Returns a claim, unless it is blank or no text.
+pub(super) fn text<'c>(claims: &'c Value, name: &str) -> Option<&'c str> {
+    find(claims, name)?.as_str().filter(|text| !text.trim().is_empty())
+}
+
+/// Returns one text, those of a list, or the keys of an object.
+pub(super) fn texts(value: &Value) -> Vec<&str> {
+    match value {
+        Value::Array(items) => items.iter().filter_map(Value::as_str).collect(),
+        Value::Object(fields) => fields.keys().map(String::as_str).collect(),
+        other => other.as_str().into_iter().collect(),
+    }
+}
+
+/// Finds a claim by a path such as `realm_access.roles`. The names in it may have dots themselves.
+fn find<'c>(claims: &'c Value, path: &str) -> Option<&'c Value> {
+    let below = |(name, value): (&String, &'c Value)| find(value, path.strip_prefix(name)?.strip_prefix('.')?);
+    claims.get(path).or_else(|| claims.as_object()?.iter().find_map(below))
+}
+
+/// Whether both the name and the roles are where the settings expect them first.
+pub(super) fn are_complete(claims: &Value, settings: &OidcSettings) -> bool {
+    text(claims, &settings.name_claim).is_some() && find(claims, &settings.roles_claim).is_some()
+}
+
+pub(super) fn person(claims: &Value, settings: &OidcSettings, trail: &mut Trail) -> Result<Person, Failure> {
+    trail.push(("claims", listed(texts(claims))));
+    let name = [&settings.name_claim, "email", "sub"].into_iter().find_map(|claim| text(claims, claim));
+    let values = groups(claims, settings, trail);
+    let mut roles: BTreeSet<&str> = if settings.roles.is_empty() {
+        values
+            .iter()
+            .copied()
+            .filter(|value| is_role_name(value) && ![ADMIN_ROLE, &settings.admin_value].contains(value))
+            .collect()
+    } else {
+        settings.roles.iter().filter(|pair| values.contains(&&*pair.group)).map(|pair| &*pair.role).collect()
+    };
+    roles.extend(values.contains(&&*settings.admin_value).then_some(ADMIN_ROLE));
+    if roles.len() > MAX_ROLES {
+        let reason = format!("the provider names more than {MAX_ROLES} roles");
+        return Err(Cause::Refused.at("roles", reason, "choose those that count in nacre.auth.oidc.roles"));
+    }
+    Ok(Person {
+        name: name.unwrap_or_default().trim().replace(char::is_control, "_"),
+        subject: digest(&["iss", "sub"].map(|claim| text(claims, claim).unwrap_or_default()).join(" ")),
+        roles: roles.into_iter().map(str::to_owned).collect(),
+    })
+}
+
+/// Returns the values that can give roles. Unless the operator has chosen a claim, the places of Keycloak count too, and
+/// `groups` if there is nothing else.
+fn groups<'c>(claims: &'c Value, settings: &OidcSettings, trail: &mut Trail) -> Vec<&'c str> {
+    let of_client = format!("resource_access.{}.roles", settings.client);
+    let mut paths = vec![&*settings.roles_claim];
+    if settings.roles_claim == USUAL_ROLES_CLAIM {
+        paths.extend(["realm_access.roles", &of_client]);
+        if paths.iter().all(|path| find(claims, path).is_none()) {
+            paths.push("groups");
+        }
+    }
+    let values: Vec<&str> = paths.iter().filter_map(|path| find(claims, path)).flat_map(texts).collect();
+    let remedy = format!("let the provider add roles to the ID token, or check {ROLES_CLAIM_KEY} and {SCOPE_KEY}");
+    trail.push((
+        "groups",
+        if values.is_empty() { format!("none in {}; {remedy}", paths.join(", ")) } else { listed(&values) },
+    ));
+    values
+}
