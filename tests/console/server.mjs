@@ -22,13 +22,13 @@ export async function startServer(flags = [], variables = {}) {
   throw new Error(`the server does not start:\n${await readFile(join(home, "server.log"), "utf8")}`);
 }
 
-/** Starts a cluster with this number of nodes. */
-export async function startCluster(size) {
+/** Starts a cluster with this number of nodes. Each gets the environment `variables`. */
+export async function startCluster(size, variables = {}) {
   const first = 20_000 + Math.floor(Math.random() * 10_000);
   const ports = Array.from({ length: size }, (_, number) => first + number);
   const flags = ports.flatMap((port) => ["--member", `${HOST}:${port}`]);
   const home = () => mkdtemp(join(tmpdir(), "nacre-console-"));
-  const servers = await Promise.all(ports.map(async (port) => new Server(await home(), port, flags)));
+  const servers = await Promise.all(ports.map(async (port) => new Server(await home(), port, flags, variables)));
   const started = await Promise.all(servers.map((server) => server.start()));
   if (!started.every(Boolean)) throw new Error("a port is taken");
   const ask = async ({ url }) => (await fetch(`${url}v1/core/cluster/settled`)).text();

@@ -28,6 +28,7 @@ WEIGHTS = {
     "systems *": 1,
     # These run Chromium.
     "console *": 1,
+    "logins *": 1,
     # These run the stories of three releases at once, each with several JVMs.
     "upgrade cluster": 2,
     "upgrade single": 2,
@@ -53,8 +54,8 @@ def items(part: str) -> list[str]:
     """Returns all items of a part that is a script. Each is an argument of that script, and becomes a job."""
     if part == "interop":
         return sorted(story.parent.name for story in Path("tests/interop").glob("*/story") if os.access(story, os.X_OK))
-    if part == "console":
-        return sorted(map(str, Path("tests/console").glob("*.test.mjs")))
+    if part in ("console", "logins"):
+        return sorted(map(str, Path("tests", part).glob("*.test.mjs")))
     if part == "guides":
         guides = sorted(Path("src/guide").glob("*.md"))
         return ["README.md", *(str(guide) for guide in guides if has_commands(guide.read_text()))]
