@@ -356,7 +356,8 @@ impl Database {
         let (before, after) = (known.or(unstored).or(default.clone()), item.summary.or(default));
         let (action, fields) = match (&before, &after) {
             _ if before == after => return Ok(()),
-            (None, Some(after)) if item.subject.kind != Kind::Account => (Action::Created, difference(&none, after)),
+            // Of a new account, only the roles from groups are worth showing.
+            (None, Some(after)) if item.subject.kind != Kind::Account || after.contains_key("roles") => (Action::Created, difference(&none, after)),
             (None, _) => (Action::Created, String::new()),
             (Some(_), None) => (Action::Removed, String::new()),
             (Some(before), Some(after)) => (Action::Updated, difference(before, after)),

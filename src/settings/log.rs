@@ -100,12 +100,13 @@ impl LogSettings {
     /// at most warnings and errors.
     ///
     /// If `level` is `warn` or `info`, the Raft library `openraft` logs nothing. Otherwise it would repeat a warning
-    /// for every message to a member that is down. nacre itself reports such a member once.
+    /// for every message to a member that is down. nacre itself reports such a member once. The same goes for
+    /// `ldap3`, and for `rustls`, which would warn of every odd handshake.
     pub fn filter(level: &str) -> String {
         match level {
             "off" | "error" => level.to_owned(),
             "debug" | "trace" => format!("warn,nacre={level}"),
-            _ => format!("warn,openraft=off,nacre={level}"),
+            _ => format!("warn,ldap3=off,openraft=off,rustls=off,nacre={level}"),
         }
     }
 }

@@ -13,12 +13,15 @@ const TTL_S = 120;
 
 function startWorker(t, node, version) {
   const built = `${process.env.JAVA_CLIENTS}-${version}`;
+  // On two cores, the configuration client of 3.0.3 never renews a token, also that of a local user.
   const child = spawn(process.env.JAVA, [
-    "-XX:TieredStopAtLevel=1", `-Duser.home=${node.home}/${version}`, `-Dnacos.server.grpc.port.offset=${node.grpcPort - node.port}`,
+    "-XX:ActiveProcessorCount=4", "-XX:TieredStopAtLevel=1", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
+    `-Duser.home=${node.home}/${version}`, `-Dnacos.server.grpc.port.offset=${node.grpcPort - node.port}`,
     "-cp", `${built}/classes:${readFileSync(`${built}/classpath`, "utf8")}`, "nacre.interop.Worker", node.address, "bob", "secret-of-bob",
-  ], { stdio: ["ignore", "pipe", "ignore"] });
+  ], { stdio: ["ignore", "pipe", "pipe"] });
   t.signal.addEventListener("abort", () => child.kill("SIGKILL"));
-  const worker = { child, printed: "" };
+  const worker = { child, version, printed: "", logged: "" };
+  child.stderr.on("data", (text) => (worker.logged += text));
   child.stdout.on("data", (text) => (worker.printed += text));
   return worker;
 }
@@ -28,7 +31,7 @@ test("Java clients log in through LDAP, and keep working while it hangs and whil
   const node = await startNode(t, { ...directory.properties, [TTL]: TTL_S });
   await permit(node, "shop");
   const workers = [];
-  for (const version of ["1.4.8", "3.0.3"]) {
+  for (const version of ["1.4.8", "2.5.1", "3.0.3"]) {
     workers.push(startWorker(t, node, version));
     await becomes(() => workers.at(-1).printed.includes("ok\n"), true);
   }
@@ -36,12 +39,12 @@ test("Java clients log in through LDAP, and keep working while it hangs and whil
     await directory[fault]();
     await sleep((TTL_S + 5) * 1_000);
     for (const worker of workers) {
-      assert.equal(worker.child.exitCode, null, `${fault}: ${worker.printed.slice(-500)}`);
+      assert.equal(worker.child.exitCode, null, `${worker.version}, ${fault}: ${worker.printed.replaceAll("ok\n", "")}${worker.logged}`);
       worker.printed = "";
       await becomes(() => worker.printed.includes("ok\n"), true);
     }
   }
   await directory.start();
   directory.remove("bob");
-  await becomes(() => workers.map(({ child }) => child.exitCode), [1, 1]);
+  await becomes(() => workers.map(({ child }) => child.exitCode), [1, 1, 1]);
 });

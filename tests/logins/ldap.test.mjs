@@ -27,6 +27,7 @@ test("groups give roles, and a person never becomes the local user of that name"
     assert.deepEqual([login.username, login.globalAdmin, await reads(node, login)], [`LDAP_${name}`, isAdmin, reading]);
     assert.equal((await send(node, "GET ../v2/console/namespace/list", { username: name, password: `secret-of-${name}` })).status, reading);
   }
+  await becomes(async () => JSON.stringify(await asAdmin(node, "GET journal", { kind: "account" })).includes("[ROLE_ADMIN shop]"), true);
   assert.equal((await logIn(node, "ANN ", "secret-of-ann")).username, "LDAP_ann");
   assert.equal((await logIn(node, "nacos", ADMIN_PASSWORD)).username, "nacos");
 });
@@ -118,6 +119,7 @@ for (const fault of ["stop", "hang"]) {
     await directory[fault]();
     const short = await logIn(node, "bob", "newer");
     assert.deepEqual([short.tokenTtl, await reads(node, short), await reads(node, earlier)], [300, 200, 200]);
+    assert.equal((await send(node, "GET ns/instance/list", { serviceName: "a", username: "bob", password: "newer" })).status, 200);
     const others = Promise.all([status(node, "bob"), ...Array.from({ length: 100 }, (_, n) => status(node, n % 2 ? "ann" : `u${n}`, `guess-${n}`))]);
     assert.deepEqual([await status(node, "nacos", ADMIN_PASSWORD), await status(node, "nacos", "typo")], [200, 403]);
     assert.deepEqual(new Set(await others), new Set([503]));
