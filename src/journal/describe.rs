@@ -357,7 +357,9 @@ impl Database {
         let (action, fields) = match (&before, &after) {
             _ if before == after => return Ok(()),
             // Of a new account, only the roles from groups are worth showing.
-            (None, Some(after)) if item.subject.kind != Kind::Account || after.contains_key("roles") => (Action::Created, difference(&none, after)),
+            (None, Some(after)) if item.subject.kind != Kind::Account || after.contains_key("roles") => {
+                (Action::Created, difference(&none, after))
+            }
             (None, _) => (Action::Created, String::new()),
             (Some(_), None) => (Action::Removed, String::new()),
             (Some(before), Some(after)) => (Action::Updated, difference(before, after)),

@@ -6,6 +6,7 @@ mod growth;
 mod holes;
 mod needs;
 mod outages;
+mod outsiders;
 mod routes;
 mod transports;
 mod users;

@@ -188,6 +188,8 @@ const STATED: &[(&str, &str, Access)] = &[
     ("GET", "/v3/admin/core/namespace*", LOGGED_IN),
     ("POST PUT DELETE", "/v3/admin/core/namespace", ADMIN),
     // Users, roles and permissions.
+    ("GET", "/v1/auth/oidc/login", OPEN),
+    ("GET", "/v1/auth/oidc/callback", OPEN),
     ("POST", "/v1/auth/login", OPEN),
     ("POST", "/v1/auth/users/login", OPEN),
     ("POST", "/v3/auth/user/login", OPEN),
