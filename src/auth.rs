@@ -282,8 +282,9 @@ impl Auth {
             Err(TokenError::Invalid) => policy.keyring.read_bound(token, now_s())?,
             read => read?,
         };
-        let ends = claims.password.is_some() && settings.outsider(&claims.user).is_some();
-        let login = Login { ends_s: ends.then_some(claims.expires_s), ..Login::of(settings, &claims.user) };
+        let is_outside_session = claims.password.is_some() && settings.outsider(&claims.user).is_some();
+        let login =
+            Login { ends_s: is_outside_session.then_some(claims.expires_s), ..Login::of(settings, &claims.user) };
         let is_void = match (password, &login.password_hash) {
             (None, _) => false,
             // Releases up to 0.4.0 accept a filler password, and a session of the console would be renewed for ever.

@@ -51,7 +51,8 @@ pub(crate) struct Issued {
     pub(crate) is_admin: bool,
 }
 
-/// Who has logged in, and for how many seconds that may count. An outsider's name differs from the typed one.
+/// Who has logged in, and for how many seconds that may count. For a person of a directory, the user is
+/// `LDAP_NAME`, and not the name that was typed.
 pub(crate) struct Proof {
     pub(crate) login: Login,
     pub(crate) ttl_s: u64,
@@ -102,9 +103,9 @@ pub(crate) fn is_administrator(app: &App, user: &str) -> bool {
     is_admin(app.registry.settings(), user)
 }
 
-/// See [`access::is_stranger`].
-pub(crate) fn is_stranger(app: &App, user: &str) -> bool {
-    access::is_stranger(app.registry.settings(), user)
+/// See [`access::is_outsider_without_rights`].
+pub(crate) fn is_outsider_without_rights(app: &App, user: &str) -> bool {
+    access::is_outsider_without_rights(app.registry.settings(), user)
 }
 
 /// Whether `user` may read at least one service in `namespace`.

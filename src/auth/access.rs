@@ -142,7 +142,9 @@ impl Access {
             return Err(Refusal::Forbidden("existing user".into()));
         }
         let (action, resource) = match self {
-            Access::LoggedIn if is_stranger(settings, user) => return Err(Refusal::Forbidden("any permission".into())),
+            Access::LoggedIn if is_outsider_without_rights(settings, user) => {
+                return Err(Refusal::Forbidden("any permission".into()));
+            }
             Access::Open | Access::LoggedIn | Access::Own => return Ok(()),
             Access::Peer => return Err(Refusal::Forbidden("member of the cluster".into())),
             _ if is_admin(settings, user) => return Ok(()),
@@ -186,7 +188,7 @@ pub(crate) fn has_rights(settings: &Settings, role: &str) -> bool {
 
 /// Whether `user` is an outsider without any right. Everybody in a company may be able to log in, so that alone opens no
 /// page.
-pub(crate) fn is_stranger(settings: &Settings, user: &str) -> bool {
+pub(crate) fn is_outsider_without_rights(settings: &Settings, user: &str) -> bool {
     settings.outsider(user).is_some() && !settings.roles_of(user).iter().any(|role| has_rights(settings, role))
 }
 

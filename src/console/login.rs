@@ -28,7 +28,7 @@ pub fn refused(call: &Call<'_>, refusal: Reply) -> Result<Step> {
     let mut view = View::of(call, requested_page(call).path);
     view.user = call.app.auth.user(call);
     let Some(user) = &view.user else { return Ok(Step::Answer(Reply::page(form(&view)))) };
-    if accounts::is_stranger(call.app, user) {
+    if accounts::is_outsider_without_rights(call.app, user) {
         return Ok(Step::Answer(without_role(&view, user)));
     }
     Ok(Step::Draw(Box::new(move || {

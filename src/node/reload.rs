@@ -98,9 +98,9 @@ impl Reload {
             tracing::warn!("{warning}");
         }
         let found = settings::diff(&self.config, &new);
-        // The trusted certificates may be new even if no property is.
-        *self.app.state().outsiders.servers.write() = servers;
         if found.live.is_empty() {
+            // The trusted certificates may be new even if no property is.
+            *self.app.state().outsiders.servers.write() = servers;
             new_password::apply(&new, &self.app).await;
             return Ok(found);
         }
@@ -109,6 +109,7 @@ impl Reload {
         accounts::ensure_admin(&new, &self.app).await?;
         telemetry::levels::set_filter(&new.log.filter)?;
         self.app.auth.replace_with_areas(auth, &accounts::areas(&new))?;
+        *self.app.state().outsiders.servers.write() = servers;
         token_keys::follow_settings(&new, &self.app.auth);
         accounts::warn_if_unused(&self.app);
         self.app.live.set_hosts(new.added.guards.hosts.clone());

@@ -76,12 +76,12 @@ pub(crate) fn is_outsider(app: &App, user: &str) -> bool {
 /// their server is no longer in the settings can somebody else make them local users.
 pub(crate) fn may_get_password(app: &App, user: &str, caller: Option<&str>) -> bool {
     let servers = servers(app);
-    let is_asked = is_ldap_user(user) && servers.directory.is_some()
+    let has_server = is_ldap_user(user) && servers.directory.is_some()
         || user.starts_with(OIDC_PREFIX) && servers.provider.is_some();
     match app.registry.settings().user(user) {
-        None => !is_asked,
+        None => !has_server,
         Some(stored) if user == HOLDER => Outsider::read(&stored.password_hash).is_none(),
-        Some(_) => !is_outsider(app, user) || !is_asked && caller != Some(user),
+        Some(_) => !is_outsider(app, user) || !has_server && caller != Some(user),
     }
 }
 
@@ -135,6 +135,7 @@ pub(super) async fn keep_roles(app: &App, admitted: &Admitted, user: &str, only:
     Ok(())
 }
 
+/// Grants a role to [`HOLDER`], and creates that user if necessary.
 async fn hold(app: &App, admitted: &Admitted, role: &Arc<str>) -> Result<()> {
     if **role == *ADMIN_ROLE {
         return Ok(());
@@ -163,6 +164,10 @@ pub(super) async fn store(
         let user: Arc<str> = choose().into();
         let stored = app.registry.settings().user(&user).map(|user| user.password_hash);
         let known = stored.as_deref().and_then(Outsider::read);
+        // Somebody else may have taken the name since it was chosen, and that user must not be overwritten.
+        if stored.is_some() && known.as_ref().map_or("", |known| &known.subject) != subject {
+            return Err(Error::Unavailable(format!("the name {user} has just been taken; log in again")));
+        }
         let salt = match (&known, &stored) {
             (Some(known), _) => known.salt.clone(),
             // Two members that take over a user of Nacos at once must agree, or one would end the other's token.
@@ -176,7 +181,7 @@ pub(super) async fn store(
             Some(_) => AccountChange::SetPassword { user, hash },
             None => AccountChange::AddUser { user, hash },
         };
-        // A cluster with a user would no longer count as new.
+        // `--preload` only fills a cluster without data, so no user may be stored before it has done so.
         if let Some(reason) = preload::obstacle(app) {
             return Err(Error::Unavailable(reason));
         }
