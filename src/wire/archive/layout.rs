@@ -55,11 +55,8 @@ fn arrange<F>(
     read: impl Fn(F) -> Result<Vec<u8>>,
 ) -> Result<Source> {
     files.sort_by(|(a, _), (b, _)| a.cmp(b));
-    let mut take = |name: &str| {
-        let file = files.iter().position(|(path, _)| path == name).map(|at| files.remove(at).1);
-        file.map(|file| text_of(name, read(file)?, false)).transpose()
-    };
-    let (manifest_text, apps) = (take(MANIFEST)?, take(OLD_MANIFEST)?.unwrap_or_default());
+    let manifest_text = take_text(&mut files, MANIFEST, &read)?;
+    let apps = take_text(&mut files, OLD_MANIFEST, &read)?.unwrap_or_default();
     let paths: Vec<&str> = files.iter().map(|(path, _)| &**path).collect();
     let Frame { mut source, items, protection, is_pulled } =
         Frame::of(manifest_text.as_deref(), &paths, choice, is_export)?;
@@ -69,6 +66,7 @@ fn arrange<F>(
     let (mut bytes, mut ignored_files, mut left_out, mut found) = (0, 0, Vec::new(), Vec::new());
     let grouped = items.grouped(&paths);
     let loose = Loose::of(choice, &paths, &grouped, is_pulled);
+    let mut git_files_read = Ok(());
     for (path, file) in files {
         let loose_group = loose.group_of(&path);
         let item = match items.take(&path, loose_group).map_or_else(|| unlisted(&path, loose_group), Ok) {
@@ -77,7 +75,7 @@ fn arrange<F>(
                 source.reach.spared.extend(possible_keys(&path, loose_group));
                 let (group, name) = path.split_once('/').unwrap_or((loose_group.unwrap_or_default(), &path));
                 if name == GitFile::NAME {
-                    add_git_file(&mut source, &path, read(file));
+                    git_files_read = git_files_read.and(add_git_file(&mut source, &path, read(file)));
                 } else if let Some(why) = why.filter(|_| !ignored.has(group, name)) {
                     left_out.push(format!("{path} is left out, because {why}"));
                 }
@@ -105,16 +103,18 @@ fn arrange<F>(
             }
             one => one?,
         };
-        source.remarks.extend(is_guess.then(|| format!("{path} goes to {DEFAULT_GROUP}; an apply needs --group")));
         bytes += one.text.len();
         source::check_size(source.texts.len() + 1, bytes)?;
         one.details.extend(app.map(|app| (detail::APP.to_owned(), (*app).to_owned())));
         // An application has written this text, so a mistake in its syntax must not stop an apply.
         source.texts.push(Wanted { is_unchecked: one.is_unchecked || is_only_created, is_only_created, ..one });
     }
-    if found.is_empty() {
-        let example = left_out.first().map(|remark| format!(" ({remark})")).unwrap_or_default();
-        return Err(Error::Input(format!("{NO_CONFIGURATIONS}{example}")));
+    source.reach.git.extend(outer);
+    ignored::discount_generated(&mut source.reach.git, &found);
+    let withheld = loose.withhold_ignored(&mut source, git_files_read);
+    left_out.extend_from_slice(&withheld);
+    if found.len() == withheld.len() {
+        return Err(no_configurations(&left_out));
     }
     let is_listed = |item: &Item| [&ignored, &of_applications].iter().any(|list| list.has(&item.group, &item.data_id));
     for (path, _) in items.rest().filter(|(_, item)| !is_listed(item)) {
@@ -122,11 +122,19 @@ fn arrange<F>(
         // A system that ignores case has one file for two such keys.
         source.reach.spared.extend(spellings.contains(&files::folded(&path)).then_some(path));
     }
-    source.reach.git.extend(outer);
-    ignored::discount_generated(&mut source.reach.git, &found);
     source.reach.ignores_all = ignored_files > 0 && source.texts.iter().all(|one| one.is_only_created);
-    add_remarks(&mut source, choice, ignored_files, left_out);
+    add_remarks(&mut source, choice, loose, ignored_files, left_out);
     Ok(source)
+}
+
+/// Takes the file with this name out of `files`, and returns its text.
+fn take_text<F>(
+    files: &mut Vec<(String, F)>,
+    name: &str,
+    read: impl Fn(F) -> Result<Vec<u8>>,
+) -> Result<Option<String>> {
+    let file = files.iter().position(|(path, _)| path == name).map(|at| files.remove(at).1);
+    file.map(|file| text_of(name, read(file)?, false)).transpose()
 }
 
 /// What the manifest of a source says, before any text is read.
@@ -179,7 +187,10 @@ fn wanted(path: &str, item: Item, bytes: Vec<u8>, is_export: bool) -> Result<Wan
     Ok(Wanted { group, data_id, text, kind, details, ..file })
 }
 
-fn add_remarks(source: &mut Source, choice: &Choice, ignored_files: usize, left_out: Vec<String>) {
+fn add_remarks(source: &mut Source, choice: &Choice, loose: Loose<'_>, ignored_files: usize, left_out: Vec<String>) {
+    for guess in source.texts.iter().filter(|one| loose.guesses(&one.place)) {
+        source.remarks.push(format!("{} goes to {DEFAULT_GROUP}; an apply needs --group", guess.place));
+    }
     let most = if choice.is_preload { usize::MAX } else { MAX_REMARKS };
     let more = left_out.len().saturating_sub(most);
     let remarks = &mut source.remarks;
@@ -201,17 +212,21 @@ fn possible_keys(path: &str, loose_group: Option<&str>) -> Vec<String> {
     keys.iter().map(|names| names.join("/")).collect()
 }
 
-fn add_git_file(source: &mut Source, path: &str, bytes: Result<Vec<u8>>) {
+fn add_git_file(source: &mut Source, path: &str, bytes: Result<Vec<u8>>) -> Result<()> {
+    let bytes = bytes.inspect_err(|error| source.reach.gap = Some(error.message().to_owned()))?;
     let below = path.trim_end_matches(GitFile::NAME).to_owned();
-    match bytes {
-        Ok(bytes) => source.reach.git.push(GitFile { below, ..GitFile::of(&bytes) }),
-        Err(error) => source.reach.gap = Some(error.message().to_owned()),
-    }
+    source.reach.git.push(GitFile { below, ..GitFile::of(&bytes) });
+    Ok(())
 }
 
-/// The beginning of the error for a source without any configuration.
-const NO_CONFIGURATIONS: &str = "there are no configurations. A folder or a ZIP file needs a file \
-    GROUP/DATAID for each, such as DEFAULT_GROUP/shop.yaml, and loose files need --group";
+/// Returns the error for a source without any configuration. `left_out` are the remarks on its files.
+fn no_configurations(left_out: &[String]) -> Error {
+    let example = left_out.first().map(|remark| format!(" ({remark})")).unwrap_or_default();
+    Error::Input(format!(
+        "there are no configurations. A folder or a ZIP file needs a file GROUP/DATAID for each, such as \
+         DEFAULT_GROUP/shop.yaml, and loose files need --group{example}"
+    ))
+}
 
 /// The items of a manifest that have not found their file yet, by the path of that file.
 struct Items(HashMap<String, Item>);

@@ -10,7 +10,8 @@ use crate::error::{Error, Result};
 use crate::model::DEFAULT_GROUP;
 use crate::model::configuration::Kind;
 use crate::model::pattern::matches;
-use crate::wire::source::{Choice, Wanted};
+use crate::wire::source::ignored::Git;
+use crate::wire::source::{Choice, Source, Wanted};
 
 /// Patterns for the names of scripts, in lower case.
 const SCRIPTS: &str = "*.sh *.bat *.cmd *.ps1 *.py makefile dockerfile jenkinsfile justfile";
@@ -71,6 +72,22 @@ impl<'a> Loose<'a> {
             Self::ByEnding => Kind::of_file(path) != Kind::Text && !is_among(OF_PROJECTS),
         }
     }
+
+    /// Takes the guessed files that git ignores out of `source`, because they may be secrets, and returns a remark for
+    /// each. All guesses go if the patterns are unknown. A flat folder is a group, and git has no say within a group.
+    pub(super) fn withhold_ignored(self, source: &mut Source, git_files_read: Result<()>) -> Vec<String> {
+        if !matches!(self, Self::AllButScripts | Self::ByEnding) {
+            return Vec::new();
+        }
+        let git = git_files_read.and_then(|()| Git::new(&source.reach.git));
+        let why = match &git {
+            Ok(_) => "git ignores it".to_owned(),
+            Err(error) => format!("git may ignore it: {error}"),
+        };
+        let is_taken_by_git = |path: &str| git.as_ref().is_ok_and(|git| !git.ignores(path));
+        let withheld = source.texts.extract_if(.., |one| self.guesses(&one.place) && !is_taken_by_git(&one.place));
+        withheld.map(|one| format!("{} is left out, because {why}", one.place)).collect()
+    }
 }
 
 /// Fails if a server would refuse the text of a loose file. `grouped` are the paths of the files in groups.
@@ -88,18 +105,23 @@ pub(super) fn check(one: Wanted, grouped: &HashSet<String>) -> Result<Wanted> {
 mod tests {
     use super::*;
     use crate::wire::archive::{MANIFEST, layout, manifest};
-    use crate::wire::source::Source;
 
     /// Reads a folder with these files, whose names are separated by commas. The manifest is that of a pull.
     fn preloaded(paths: &str) -> Result<Source> {
+        preloaded_with_git(paths, Ok(""))
+    }
+
+    /// `patterns` is the result of reading the folder's `.gitignore`.
+    fn preloaded_with_git(paths: &str, patterns: Result<&str>) -> Result<Source> {
         let content = |path| match path {
             MANIFEST => (manifest::write_whole(&manifest::Manifest::default()) + "ignore: [own.yml]").into_bytes(),
             "logo.png" | "gbk.yml" => vec![0xc5, 0xe4],
             "blank.yml" => Vec::new(),
             _ => b"1".to_vec(),
         };
-        let files = paths.split(',').map(|path| (path.to_owned(), content(path))).collect();
-        layout::of_files(files, (&Choice { is_preload: true, ..Choice::default() }, Vec::new()), Ok)
+        let mut files: Vec<_> = paths.split(',').map(|path| (path.to_owned(), Ok(content(path)))).collect();
+        files.push((".gitignore".into(), patterns.map(Vec::from)));
+        layout::of_files(files, (&Choice { is_preload: true, ..Choice::default() }, Vec::new()), |bytes| bytes)
     }
 
     #[test]
@@ -128,6 +150,32 @@ mod tests {
                 assert!(is_named, "{path}: {:?}", source.remarks);
             }
         }
+    }
+
+    #[test]
+    fn a_preload_guesses_no_file_that_git_ignores_unless_it_ignores_the_whole_folder() {
+        let too_many = "other\n".repeat(20_000);
+        for (patterns, taken) in [
+            (Ok("/secret.yml"), "G/a,b.yml"),
+            (Ok("*.yml\n!b.yml"), "G/a,b.yml"),
+            (Ok("/*\n!/G"), "G/a"),
+            (Ok("G/"), "G/a,b.yml,secret.yml"),
+            (Ok("*"), "G/a,b.yml,secret.yml"),
+            (Ok("*\nsecret.*"), "G/a,b.yml"),
+            (Ok(&too_many), "G/a"),
+            (Err(Error::Input("unreadable".into())), "G/a"),
+        ] {
+            for paths in ["G/a,b.yml,secret.yml", ".metadata.yml,G/a,b.yml,secret.yml"] {
+                let source = preloaded_with_git(paths, patterns.clone()).unwrap();
+                let places: Vec<_> = source.texts.iter().map(|one| &*one.place).collect();
+                assert_eq!(places.join(","), taken, "{patterns:?}");
+                let fate = if taken.contains("secret") { "goes to" } else { "is left out, because git" };
+                let remarks: Vec<_> = source.remarks.iter().filter_map(|one| one.strip_prefix("secret.yml ")).collect();
+                assert!(matches!(remarks[..], [remark] if remark.starts_with(fate)), "{remarks:?}");
+            }
+        }
+        assert_eq!(preloaded_with_git("a.yml,local.yml,local", Ok("local*")).unwrap().texts.len(), 3);
+        assert!(preloaded_with_git("dump.sql,secret.yml", Ok("secret.yml")).is_err());
     }
 
     #[test]

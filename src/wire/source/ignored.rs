@@ -90,7 +90,7 @@ impl<'a> Git<'a> {
         let is_deep = files.iter().any(|file| file.above.len() > MAX_PATH_BYTES);
         if bytes > MAX_GIT_BYTES || files.len() > MAX_GIT_FILES || is_deep {
             let limits = format!("{MAX_GIT_FILES} files .gitignore with {} KiB of patterns", MAX_GIT_BYTES >> 10);
-            return Err(Error::Input(format!("a source that prunes may have {limits}")));
+            return Err(Error::Input(format!("a source may have {limits}")));
         }
         let mut all = Vec::new();
         for file in files {

@@ -79,3 +79,16 @@ fn a_folder_of_people_is_preloaded_as_it_is_applied_and_names_no_new_namespace()
     folder.write(".metadata.yml", "namespace: prdo");
     configs(&applied, &["apply", folder.path(), "--yes"]).is(2, &["there is no namespace prdo"]);
 }
+
+#[test]
+fn a_preload_from_an_ignored_folder_only_leaves_out_the_loose_file_that_git_names() {
+    for whole in ["out/", "/out/*", "out/**"] {
+        let folder = Folder::of(&[("out/G/a", "1"), ("out/shop.yaml", "a: 1"), ("out/secrets.yaml", "a: 2")]);
+        folder.write(".gitignore", whole);
+        folder.write(".git/info/exclude", "secrets.*");
+        let server = Server::start(&["--preload", &folder.file("out")]);
+        let keys = ["/G/a", "/DEFAULT_GROUP/shop.yaml", "/DEFAULT_GROUP/secrets.yaml"];
+        assert_eq!(keys.map(|key| text(&server, key).is_some()), [true, true, false], "{whole}");
+        server.wait_for_output("secrets.yaml is left out, because git ignores it");
+    }
+}
