@@ -2,7 +2,8 @@
 //! `encoding` names their charset.
 //!
 //! Nacos ignores such a label, so some clients label their UTF-8 as GBK. But the GBK of many Chinese words is valid UTF-8
-//! too. Read as that, it gives two-byte characters at random, most of which no common language has.
+//! too. Read as that, it gives two-byte characters at random, most of which no common language has. In turn, the UTF-8
+//! of most texts with such characters gives some rare Chinese ones if it is read as GBK.
 
 use std::collections::HashSet;
 use std::sync::LazyLock;
@@ -16,6 +17,12 @@ static COMMON: LazyLock<HashSet<char>> = LazyLock::new(|| {
     let pages = (1250..=1258).filter_map(|page| Encoding::for_label(format!("windows-{page}").as_bytes()));
     pages.map(|page| page.decode_without_bom_handling(&bytes).0).collect::<String>().chars().collect()
 });
+
+/// Whether the UTF-8 of `one` is also a character of GB 2312, the part of GBK with the everyday characters. The basic
+/// sets of Big5, EUC-JP and EUC-KR have the same bound for such a second byte.
+fn has_bytes_of_basic_character(one: char) -> bool {
+    matches!(one.encode_utf8(&mut [0; 4]).as_bytes(), [_, 0xa1..=0xfe])
+}
 
 /// A charset, by which bytes are decoded to text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -62,7 +69,7 @@ impl Charset {
         let Charset::Other(encoding) = self else { return false };
         let mut wide = texts.clone().flat_map(str::chars).filter(|one| !one.is_ascii());
         [GBK, GB18030, BIG5, EUC_JP, EUC_KR].contains(&encoding)
-            && wide.clone().all(|one| one.len_utf8() == 2)
+            && wide.clone().all(has_bytes_of_basic_character)
             && wide.any(|one| !COMMON.contains(&one))
             && texts.all(|text| !encoding.decode_without_bom_handling(text.as_bytes()).1)
     }

@@ -146,6 +146,10 @@ fn a_short_text_is_read_as_it_was_written() {
         ("系统", gbk, "GB18030"),
         ("치", encoding_rs::EUC_KR, "EUC-KR"),
         ("系统 Zürich Łódź Привет Αθήνα שלום مرحبا 25°C 好hǎo", utf8, "GBK"),
+        ("București Țară cumpărăturișiîn Azərbaycan Қазақстан Հայաստան ĉiuĵaŭde hǎo", utf8, "GBK"),
+        ("București", utf8, "GB18030"),
+        ("București", utf8, "Big5"),
+        ("București ĉiuĵaŭde", utf8, "EUC-KR"),
         ("București", utf8, "ISO-8859-1"),
         ("București", utf8, "EUC-JP"),
     ] {
