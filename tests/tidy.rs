@@ -21,6 +21,8 @@ mod conf;
 mod data_folder;
 #[path = "tidy/error_texts.rs"]
 mod error_texts;
+#[path = "tidy/log_targets.rs"]
+mod log_targets;
 #[path = "tidy/manual.rs"]
 mod manual;
 #[path = "tidy/permissions.rs"]
@@ -59,7 +61,7 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
     ("backup", &["store", "commit", "consensus"]),
     ("outbound", &[]),
     ("webhook", &["settings", "outbound"]),
-    ("alarms", &["settings", "registry", "commit", "push", "journal", "webhook"]),
+    ("alarms", &["settings", "telemetry::targets", "registry", "commit", "push", "journal", "webhook"]),
     ("import", &["wire", "store::tools"]),
     ("net", &["settings", "cluster::members", "cluster::tls"]),
     ("auth", &["net", "registry"]),

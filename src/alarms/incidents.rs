@@ -41,6 +41,7 @@ use crate::model::address::ip_of;
 use crate::model::journal::{Suspect, Why};
 use crate::model::{ServiceKey, is_app_name};
 use crate::os::task::spawn_blocking;
+use crate::telemetry::targets;
 use board::{Board, JOB_TIMES, News, Now, TOPICS};
 use stays::{Stays, WEEK_MS};
 pub(crate) use watch::Sight;
@@ -251,7 +252,7 @@ fn compare(node: &impl Node, sights: Vec<Sight>, now: Now) -> Result<()> {
 
 fn publish(journal: &Journal, board: &Board, news: News) {
     for entry in &news.entries {
-        tracing::warn!("{}", one_line(&entry.to_string()));
+        tracing::warn!(target: targets::INCIDENTS, "{}", one_line(&entry.to_string()));
     }
     let memos = board.memos(&news);
     journal.record(news.entries, memos);

@@ -35,6 +35,7 @@ use crate::model::configuration::Key;
 use crate::model::journal::{Action, Entry, Kind, Subject};
 use crate::os::task::spawn_blocking;
 use crate::registry::Registry;
+use crate::telemetry::targets;
 pub(crate) use inbox::Asker;
 use inbox::{Asked, Forms, Inbox, MAX_ASKED};
 use search::Search;
@@ -225,7 +226,10 @@ impl Day {
             && self.counts.values().sum::<usize>() < MAX_PAIRS;
         if !has_room && !std::mem::replace(&mut self.has_warned, true) {
             let address = asked.address.map(|address| address.to_canonical().to_string());
-            tracing::warn!(address, "there are too many misses, so the journal leaves some out today");
+            tracing::warn!(
+                target: targets::MISSES,
+                address, "there are too many misses, so the journal leaves some out today"
+            );
         }
         has_room
     }

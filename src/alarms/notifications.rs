@@ -28,6 +28,7 @@ use crate::model::journal::Entry;
 use crate::model::labels::Labels;
 use crate::os::task::spawn_blocking;
 use crate::settings::NotifySettings;
+use crate::telemetry::targets;
 use crate::webhook::{self, Failure, Notification, Obstacle};
 use outbox::Outbox;
 pub(crate) use outbox::{Progress, Token};
@@ -113,7 +114,7 @@ pub(crate) async fn run(node: Arc<impl Node>) {
             shared.outbox.lock().clear();
         } else {
             if let Err(error) = sender.read_on(&settings, off_ms).await {
-                tracing::debug!(%error, "the journal is read for notifications later");
+                tracing::debug!(target: targets::NOTIFICATIONS, %error, "the journal is read for notifications later");
             }
             sender.deliver(settings).await;
         }
@@ -177,7 +178,10 @@ impl<N: Node> Sender<'_, N> {
         let is_done = shared.outbox.lock().finish(failure.as_ref().map(|one| one.obstacle), node.awake_ms());
         if let Some(Failure { reason, .. }) = &failure {
             let next = if is_done { "a notice has taken its place" } else { "will be sent again" };
-            tracing::warn!("a notification could not be delivered, and {next}: {reason}");
+            tracing::warn!(
+                target: targets::NOTIFICATIONS,
+                "a notification could not be delivered, and {next}: {reason}"
+            );
         }
         (if failure.is_some() { &shared.failed } else { &shared.delivered }).fetch_add(1, Relaxed);
         *shared.failure.lock() = failure.filter(|_| !is_done).map(|failure| failure.reason);

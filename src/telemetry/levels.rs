@@ -11,6 +11,7 @@ use tracing_subscriber::filter::LevelFilter;
 use tracing_subscriber::{EnvFilter, Registry, reload};
 
 use super::category::{LOGS, MAIN};
+use super::targets::resolve_aliases;
 use crate::error::{Error, Result, one_line};
 
 /// The loggers whose level the API can change, each with the name of its log file. `PUT ns/operator/log` changes the
@@ -133,7 +134,7 @@ struct State {
 impl State {
     fn parse(&self) -> Result<EnvFilter> {
         let set = self.set.iter().map(|(target, level)| format!(",{target}={level}"));
-        let directives = self.filter.clone() + &set.collect::<String>();
+        let directives = resolve_aliases(&self.filter) + &set.collect::<String>();
         EnvFilter::builder().parse(directives).map_err(|fault| {
             let (filter, fault) = (one_line(&self.filter), one_line(&fault.to_string()));
             Error::Setup(format!("RUST_LOG={filter}: must be such as info or info,nacre::store=debug ({fault})"))

@@ -123,6 +123,34 @@ fn the_level_counts_for_us_and_libraries_are_quieter() {
 }
 
 #[test]
+fn a_filter_may_name_a_target_or_its_alias() {
+    let log = || {
+        tracing::warn!(target: targets::INCIDENTS, "<down>");
+        tracing::warn!(target: targets::NOTIFICATIONS, "<undelivered>");
+        tracing::warn!(target: "nacre::api::admit", "<other>");
+    };
+    for (filter, expected) in [
+        ("error,nacre::api=warn", [1, 1, 1]),
+        ("error,nacre::alarms=warn", [1, 1, 0]),
+        ("nacre::alarms", [1, 1, 0]),
+        ("nacre::alarms=warn,nacre::api=warn", [1, 1, 1]),
+        ("nacre::alarms=warn,nacre::api=off", [1, 1, 0]),
+        ("nacre::api::outages=warn", [1, 0, 0]),
+        ("nacre::alarms::incidents=off,nacre::alarms=warn", [0, 1, 0]),
+        ("nacre::api::incidents=off,nacre::alarms=warn", [0, 1, 0]),
+        ("nacre=info,nacre::alarms=error", [0, 0, 1]),
+        ("nacre=info,nacre::api=error", [0, 0, 0]),
+    ] {
+        let lines = logged(filter, TEXT, log);
+        assert_eq!(
+            ["<down>", "<undelivered>", "<other>"].map(|word| lines.matches(word).count()),
+            expected,
+            "{filter}"
+        );
+    }
+}
+
+#[test]
 fn levels_change_while_logging_and_the_longest_target_counts() {
     let (subscriber, levels, lines) = without_files(&LogSettings::filter("info"), TEXT, &unlimited()).unwrap();
     let logged = || {

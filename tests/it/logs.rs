@@ -231,3 +231,18 @@ fn a_filter_finds_the_lines_of_the_program_below_the_released_module() {
     let lines = ["Nacos started successfully", "nacre::node::signals: SIGTERM", "nacre::node: stopped"];
     assert!(lines.iter().all(|line| server.log().contains(line)), "{}", server.log());
 }
+
+#[test]
+fn the_filters_of_all_releases_find_an_outage() {
+    for target in ["nacre::api", "nacre::api::outages", "nacre::alarms"] {
+        let mut server = Server::stopped(&[], |_| {});
+        server.set_variable("RUST_LOG", &format!("error,nacre::node=info,{target}=warn"));
+        server.configure("nacre.journal.outage-ms=1000");
+        server.restart();
+        server.change("POST", "/v1/ns/service?serviceName=orders&metadata=nacre.min-instances=1");
+        let brief = "preserved.heart.beat.interval=500,preserved.heart.beat.timeout=1000";
+        server.change("POST", &format!("/v1/ns/instance?serviceName=orders&ip=127.0.0.1&port=1&metadata={brief}"));
+        server.wait_for_output("nacre::api::incidents: outage");
+        wait_for_line(&server, "naming-server", &["outage", "orders"]);
+    }
+}

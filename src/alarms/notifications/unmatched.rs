@@ -4,6 +4,7 @@ use crate::alarms::Node;
 use crate::error::one_line;
 use crate::model::pattern;
 use crate::settings::NotifySettings;
+use crate::telemetry::targets;
 
 /// A namespace in a property that is neither created nor in use.
 #[derive(Clone, PartialEq)]
@@ -17,7 +18,10 @@ pub(super) fn check(node: &impl Node, settings: &NotifySettings) {
     let found = find(node, settings);
     let known = std::mem::replace(&mut *node.alarms().notifications.unmatched.lock(), found.clone());
     for Unmatched { property, namespace } in found.iter().filter(|one| !known.contains(one)) {
-        tracing::warn!("{property} names {}, but no namespace has this name or id at present", one_line(namespace));
+        tracing::warn!(
+            target: targets::UNMATCHED,
+            "{property} names {}, but no namespace has this name or id at present", one_line(namespace)
+        );
     }
 }
 

@@ -1,0 +1,35 @@
+//! Keeps the log filters of all releases working where these have given one line different `tracing` targets.
+//!
+//! Such a line has one target, and the others are its *aliases*. A directive of a filter that matches an alias also
+//! applies to the target.
+
+pub(crate) const INCIDENTS: &str = "nacre::api::incidents";
+pub(crate) const MISSES: &str = "nacre::api::misses";
+pub(crate) const NOTIFICATIONS: &str = "nacre::api::notifications";
+pub(crate) const UNMATCHED: &str = "nacre::api::notifications::unmatched";
+
+/// Each alias with its target.
+const ALIASES: [(&str, &str); 5] = [
+    ("nacre::api::outages", INCIDENTS),
+    ("nacre::alarms::incidents", INCIDENTS),
+    ("nacre::alarms::misses", MISSES),
+    ("nacre::alarms::notifications", NOTIFICATIONS),
+    ("nacre::alarms::notifications::unmatched", UNMATCHED),
+];
+
+/// Returns `filter` together with the directives that its aliases stand for.
+pub(super) fn resolve_aliases(filter: &str) -> String {
+    let mut directives: Vec<_> =
+        filter.split(',').map(|one| one.split_at(one.find(['=', '[']).unwrap_or(one.len()))).collect();
+    // The last directive for a target wins, so the most specific one has to come last.
+    directives.sort_by_key(|(prefix, _)| prefix.len());
+    let mut resolved = String::new();
+    for (prefix, rest) in directives {
+        for (alias, target) in ALIASES {
+            if alias.starts_with(prefix) && !target.starts_with(prefix) {
+                resolved.extend([target, rest, ","]);
+            }
+        }
+    }
+    resolved + filter
+}
