@@ -26,6 +26,8 @@ use source::Source;
 const DEFAULT_LIMIT: usize = 50;
 /// `--follow` asks this often.
 const FOLLOW_PAUSE: Duration = Duration::from_millis(300);
+/// An entry of these kinds shows that something has existed in its namespace.
+const KINDS_OF_DATA: [Kind; 4] = [Kind::Instance, Kind::Service, Kind::Configuration, Kind::Namespace];
 
 /// Prints what `flags` ask for to `out`, and remarks to `remarks`. The verdict is bad if the journal doesn't know the
 /// time that was asked for.
@@ -63,8 +65,11 @@ pub fn run(flags: &JournalFlags, out: &mut dyn Write, remarks: &mut dyn Write) -
     }
     let source = Source::of(flags)?;
     let namespaces = source.namespaces();
-    filter.namespace =
-        flags.namespace.as_ref().map(|text| namespaces.id_of(text, || source.has_entries_in(text))).transpose()?;
+    if let Some(text) = &flags.namespace {
+        // A failed lookup doesn't make a name an id, unless the name would be refused.
+        let kinds: &[Kind] = if namespaces.is_ambiguous(text) { &[] } else { &KINDS_OF_DATA };
+        filter.namespace = Some(namespaces.id_of(text, || source.has_entries_in(text, kinds))?);
+    }
     let mut printer = Printer { source, namespaces, is_json: flags.json, out, remarks };
     let printed = match at_ms {
         Some(at_ms) => {
@@ -73,7 +78,10 @@ pub fn run(flags: &JournalFlags, out: &mut dyn Write, remarks: &mut dyn Write) -
         }
         None => {
             let limit = flags.limit.unwrap_or(if flags.since.is_some() { usize::MAX } else { DEFAULT_LIMIT });
-            printer.entries(filter, limit, flags.follow)
+            // If a client sends the name of a namespace in place of its id, the entry is under that name.
+            let mut filters = vec![Filter { namespace: flags.namespace.clone(), ..filter.clone() }, filter];
+            filters.dedup_by(|a, b| a.namespace == b.namespace);
+            printer.entries(filters, limit, flags.follow)
         }
     };
     match printed {
@@ -111,42 +119,37 @@ struct Printer<'p> {
 }
 
 impl Printer<'_> {
-    /// Prints the latest entries with the newest last, as a log has them.
-    fn entries(&mut self, mut filter: Filter, limit: usize, follows: bool) -> Result<Verdict, Stop> {
-        filter.size = limit.clamp(1, MAX_PAGE);
-        let mut page = self.source.page(&filter)?;
-        let (last, kept_from_ms, mut entries) = (page.last, page.kept_from_ms, std::mem::take(&mut page.entries));
-        while entries.len() < limit && page.next.is_some() {
-            page = self.source.page(&Filter { before: page.next, ..filter.clone() })?;
-            entries.append(&mut page.entries);
+    /// Prints the latest entries that pass one of `filters` with the newest last, as a log has them.
+    fn entries(&mut self, mut filters: Vec<Filter>, limit: usize, follows: bool) -> Result<Verdict, Stop> {
+        let mut entries = Vec::new();
+        let mut kept_from_ms = 0;
+        for filter in &mut filters {
+            let page = self.source.latest(filter, limit)?;
+            entries.extend(page.entries);
+            kept_from_ms = page.kept_from_ms;
+            filter.after = Some(page.last);
         }
-        entries.iter().take(limit).rev().try_for_each(|entry| self.entry(entry))?;
+        entries.sort_by_key(|entry| (entry.time_ms, entry.id));
+        entries.iter().skip(entries.len().saturating_sub(limit)).try_for_each(|entry| self.entry(entry))?;
         let is_too_early = |ms: Option<u64>| ms.is_some_and(|ms| ms < kept_from_ms);
-        if is_too_early(filter.from_ms) || is_too_early(filter.to_ms) {
+        let ends_too_early = filters.iter().any(|filter| is_too_early(filter.to_ms));
+        if ends_too_early || filters.iter().any(|filter| is_too_early(filter.from_ms)) {
             writeln!(self.remarks, "nacre: the journal is only complete from {}", time::shown(kept_from_ms))?;
         }
-        if follows {
-            self.follow(Filter { after: Some(last), size: MAX_PAGE, ..filter })
-        } else {
-            Ok(if is_too_early(filter.to_ms) { Verdict::Bad } else { Verdict::Good })
-        }
+        if follows { self.follow(filters) } else { Ok(if ends_too_early { Verdict::Bad } else { Verdict::Good }) }
     }
 
     /// Prints new entries until the process is ended. It waits for a node that restarts.
-    fn follow(&mut self, mut filter: Filter) -> Result<Verdict, Stop> {
+    fn follow(&mut self, mut filters: Vec<Filter>) -> Result<Verdict, Stop> {
         let mut is_away = false;
         loop {
             self.out.flush()?;
-            match self.source.page(&filter) {
-                Ok(page) => {
-                    page.entries.iter().try_for_each(|entry| self.entry(entry))?;
-                    // A journal that ends earlier than before has been begun anew.
-                    let last = if Some(page.last) < filter.after { 0 } else { page.last };
-                    is_away = false;
-                    if filter.after.replace(last) != Some(last) && page.entries.len() == MAX_PAGE {
-                        continue;
-                    }
-                }
+            let mut entries = Vec::new();
+            let read = filters.iter_mut().try_for_each(|filter| self.source.advance(filter, &mut entries));
+            entries.sort_by_key(|entry| entry.id);
+            entries.iter().try_for_each(|entry| self.entry(entry))?;
+            match read {
+                Ok(()) => is_away = false,
                 Err(Error::Unavailable(reason)) if !is_away => {
                     is_away = true;
                     writeln!(self.remarks, "nacre: waiting: {}", one_line(&reason))?;
@@ -154,7 +157,9 @@ impl Printer<'_> {
                 Err(Error::Unavailable(_)) => {}
                 Err(error) => return Err(error.into()),
             }
-            std::thread::sleep(FOLLOW_PAUSE);
+            if entries.len() < MAX_PAGE {
+                std::thread::sleep(FOLLOW_PAUSE);
+            }
         }
     }
 

@@ -58,6 +58,11 @@ impl Namespaces {
         self.labels.id_of(text).map(str::to_owned).map_err(Error::Input)
     }
 
+    /// Whether several namespaces have this name.
+    pub(super) fn is_ambiguous(&self, name: &str) -> bool {
+        self.labels.named(name).len() > 1
+    }
+
     /// Whether the namespace exists, and has no configurations.
     pub(super) fn is_empty(&self, id: &str) -> bool {
         self.empty.iter().any(|one| one == id)

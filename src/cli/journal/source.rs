@@ -10,9 +10,9 @@ use crate::cli::client::{Client, Login};
 use crate::cli::endpoint::Endpoint;
 use crate::cli::namespaces::Namespaces;
 use crate::error::{Error, Result};
-use crate::journal::{Database, Filter, Page, Past, Visible};
+use crate::journal::{Database, Filter, MAX_PAGE, Page, Past, Visible};
 use crate::model::ServiceKey;
-use crate::model::journal::Kind;
+use crate::model::journal::{Entry, Kind};
 use crate::settings::Config;
 
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -47,16 +47,34 @@ impl Source {
         }
     }
 
-    /// Whether anything has existed under this id of a namespace. A miss doesn't show that.
-    pub(super) fn has_entries_in(&self, id: &str) -> Result<bool> {
-        let kinds = vec![Kind::Instance, Kind::Service, Kind::Configuration, Kind::Namespace];
-        Ok(!self
-            .page(&Filter { kinds, namespace: Some(id.to_owned()), size: 1, ..Filter::default() })?
-            .entries
-            .is_empty())
+    /// Whether this id of a namespace has entries of these kinds. An empty list allows all.
+    pub(super) fn has_entries_in(&self, id: &str, kinds: &[Kind]) -> Result<bool> {
+        let filter = Filter { kinds: kinds.to_vec(), namespace: Some(id.to_owned()), ..Filter::default() };
+        Ok(!self.latest(&filter, 1)?.entries.is_empty())
     }
 
-    pub(super) fn page(&self, filter: &Filter) -> Result<Page> {
+    /// Returns the first page, extended by further ones until it has at least `count` entries.
+    pub(super) fn latest(&self, filter: &Filter, count: usize) -> Result<Page> {
+        let size = count.clamp(1, MAX_PAGE);
+        let mut page = self.page(&Filter { size, ..filter.clone() })?;
+        while page.entries.len() < count && page.next.is_some() {
+            let earlier = self.page(&Filter { size, before: page.next, ..filter.clone() })?;
+            page.entries.extend(earlier.entries);
+            page.next = earlier.next;
+        }
+        Ok(page)
+    }
+
+    /// Adds the page that follows `filter.after` to `entries`, and moves the filter past it.
+    pub(super) fn advance(&self, filter: &mut Filter, entries: &mut Vec<Entry>) -> Result<()> {
+        let page = self.page(&Filter { size: MAX_PAGE, ..filter.clone() })?;
+        entries.extend(page.entries);
+        // A journal that ends earlier than before has been begun anew.
+        filter.after = Some(if Some(page.last) < filter.after { 0 } else { page.last });
+        Ok(())
+    }
+
+    fn page(&self, filter: &Filter) -> Result<Page> {
         let everything: Visible = Box::new(|_| true);
         let kinds: Vec<_> = filter.kinds.iter().map(|kind| kind.word()).collect();
         let params = [

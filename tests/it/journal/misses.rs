@@ -1,10 +1,13 @@
 //! Tests what the journal says about requests for names that are nearly right.
 
+use std::fs::{self, File};
+
 use super::{KEEP, PATIENCE, entries, lines, run, wait_for_lines};
 use crate::auth::{PROPERTIES, Site};
+use crate::program::nacre;
 use crate::requests::Requests;
 use crate::server::Server;
-use crate::wait::wait_until;
+use crate::wait::{wait_for_value, wait_until};
 
 /// Returns the address at which a service or a configuration is made or read. `name` is such as `ns dev/G/orders`.
 fn target(name: &str, is_read: bool) -> String {
@@ -102,5 +105,50 @@ fn an_outage_says_where_its_provider_has_moved_to_those_who_may_read_that() {
     for (token, count) in [(&site.admin, 1), (&ann, 0)] {
         let text = site.by(token, "GET", "/v1/journal?kind=outage").text();
         assert_eq!((text.matches("\"near\"").count(), text.matches("public").count()), (count, count), "{text}");
+    }
+}
+
+#[test]
+fn the_command_finds_the_entries_of_a_namespace_and_the_misses_under_its_name() {
+    let mut server = Server::start(&[]);
+    let address = server.address().to_string();
+    let home = server.home().display().to_string();
+    let listed = |printed: &str| {
+        let entries = printed.lines().filter_map(|line| serde_json::from_str::<serde_json::Value>(line).ok());
+        entries.map(|entry| format!("{}/{}", entry["namespaceId"], entry["name"]).replace('"', "")).collect::<Vec<_>>()
+    };
+    let command = ["journal", "--json", "--kind", "miss,configuration", "--namespace"];
+    let found = |flags: &[&str]| listed(&run(&[&command, flags].concat()).is(0, &[]).out);
+    server.change("POST", "/v1/console/namespaces?customNamespaceId=7f&namespaceName=dev");
+    server.change("POST", &target("cs 7f/G/a", false));
+    let output = server.home().join("followed");
+    let mut follower = nacre();
+    follower.args(command).args(["dev", "--follow", "--server", &address]).stdout(File::create(&output).unwrap());
+    let _follower = Follower(follower.spawn().unwrap());
+    let followed = || listed(&fs::read_to_string(&output).unwrap());
+    let all = ["7f/a", "dev/a", "7f/b"];
+    wait_for_value(PATIENCE, "the first entry", &all[..1], followed);
+    server.fetch(&target("cs dev/G/a", true));
+    wait_for_value(PATIENCE, "the miss", &all[..2], followed);
+    server.change("POST", &target("cs /G/other", false));
+    server.change("POST", &target("cs 7f/G/b", false));
+    wait_for_value(PATIENCE, "all entries", &all[..], followed);
+
+    assert_eq!(found(&["dev", "--server", &address]), all);
+    assert_eq!(found(&["dev", "--server", &address, "--limit", "2"]), all[1..]);
+    assert_eq!(found(&["7f", "--server", &address]), ["7f/a", "7f/b"]);
+    assert!(server.term().success());
+    assert_eq!(found(&["dev", "--home", &home]), all);
+    server.restart();
+    server.change("POST", "/v1/console/namespaces?customNamespaceId=8a&namespaceName=dev");
+    assert_eq!(found(&["dev", "--server", &server.address().to_string()]), ["dev/a"]);
+}
+
+/// A process of `nacre journal --follow` that ends with its test.
+struct Follower(std::process::Child);
+
+impl Drop for Follower {
+    fn drop(&mut self) {
+        let _ = self.0.kill().and_then(|()| self.0.wait());
     }
 }
