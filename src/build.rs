@@ -1,7 +1,7 @@
 //! The build script. It finds out from which commit the program is built, for `model::release`.
 //!
 //! The variable `SOURCE_COMMIT` names the commit where git can't, as in the build of an image. With neither, the commit
-//! is `unknown`.
+//! is `unknown`. A debug build doesn't ask git, because every commit would then rebuild the crate and all of its tests.
 
 #![allow(clippy::print_stdout, reason = "cargo reads the instructions of a build script from standard output")]
 
@@ -16,9 +16,6 @@ const DIGITS: usize = 7;
 
 fn main() -> Result<(), String> {
     println!("cargo::rerun-if-env-changed=SOURCE_COMMIT");
-    for path in SOURCES {
-        println!("cargo::rerun-if-changed={path}");
-    }
     let commit = match env::var("SOURCE_COMMIT") {
         Ok(given) if !given.is_empty() => {
             shorten(&given).ok_or(format!("SOURCE_COMMIT={given} is not the hash of a commit"))?.to_owned()
@@ -36,6 +33,12 @@ fn shorten(hash: &str) -> Option<&str> {
 
 /// Returns the commit that git has checked out, and has cargo run this script again when it changes.
 fn checked_out() -> Option<String> {
+    if env::var("PROFILE").is_ok_and(|profile| profile == "debug") {
+        return None;
+    }
+    for path in SOURCES {
+        println!("cargo::rerun-if-changed={path}");
+    }
     // Sources that were unpacked inside of another repository must not take the commit of that one.
     if !Path::new(".git").exists() {
         return None;

@@ -52,12 +52,14 @@ fn the_build_script_names_a_commit_only_if_the_sources_come_from_it() {
     let (script, outer) = (folder.path().join("script"), folder.path().join("outer"));
     let source = concat!(env!("CARGO_MANIFEST_DIR"), "/src/build.rs");
     succeed(Command::new("rustc").args(["--edition=2024", source, "-o"]).arg(&script));
-    let build = |folder: &Path, variables: &[(&str, &str)]| {
+    let instructions = |folder: &Path, variables: &[(&str, &str)]| {
         let mut command = Command::new(&script);
-        command.current_dir(folder).env_remove("SOURCE_COMMIT").envs(variables.iter().copied());
-        let output = command.output().expect("the script starts");
-        let text = String::from_utf8_lossy(&output.stdout);
-        text.split_once("BUILT_FROM_COMMIT=").map(|(_, commit)| commit.trim().to_owned())
+        command.current_dir(folder).env_remove("SOURCE_COMMIT").env("PROFILE", "release");
+        let output = command.envs(variables.iter().copied()).output().expect("the script starts");
+        String::from_utf8_lossy(&output.stdout).into_owned()
+    };
+    let build = |folder: &Path, variables: &[(&str, &str)]| {
+        instructions(folder, variables).split_once("BUILT_FROM_COMMIT=").map(|(_, commit)| commit.trim().to_owned())
     };
     let git = |line: &str| {
         let settings = "-c user.name=test -c user.email=test@example.com -c commit.gpgsign=false";
@@ -77,6 +79,10 @@ fn the_build_script_names_a_commit_only_if_the_sources_come_from_it() {
     assert_eq!(build(&outer, &[("PATH", "/missing")]).unwrap(), "unknown");
     assert_eq!(build(&inner, &[("SOURCE_COMMIT", "0123456789abcdef")]).unwrap(), "0123456");
     assert_eq!(build(&inner, &[("SOURCE_COMMIT", "the main branch")]), None);
+
+    let watches_no_file = "cargo::rerun-if-env-changed=SOURCE_COMMIT\ncargo::rustc-env=BUILT_FROM_COMMIT=unknown\n";
+    assert_eq!(instructions(&outer, &[("PROFILE", "debug")]), watches_no_file);
+    assert_eq!(build(&outer, &[("PROFILE", "debug"), ("SOURCE_COMMIT", "0123456")]).unwrap(), "0123456");
 
     fs::write(outer.join("Cargo.toml"), "second").unwrap();
     assert_eq!(build(&outer, &[]).unwrap(), format!("{commit}-modified"));
