@@ -51,6 +51,9 @@ struct Expected {
     /// The entries in the journal of the first node. They are recorded from 0.3.0 on.
     #[serde(default)]
     journal: Vec<Value>,
+    /// The tokens of outside users, by their names in the directory. They are recorded from 0.5.0 on.
+    #[serde(default)]
+    outsiders: BTreeMap<String, String>,
 }
 
 /// One step of the story in `tests/upgrade/overrides.py`.
@@ -276,6 +279,26 @@ fn a_journal_keeps_its_entries_and_its_lists() {
         assert_eq!(entries("kind=trouble"), Value::Array(Vec::new()));
     });
     assert!(checked.count() >= 2);
+}
+
+#[test]
+fn outside_users_keep_their_tokens_and_roles() {
+    let with_outsiders: Vec<_> = archives("killed").filter(|archive| !archive.expected.outsiders.is_empty()).collect();
+    assert!(!with_outsiders.is_empty());
+    for archive in with_outsiders {
+        let mut server = Server::stopped(&[], |home| archive.copy_data(0, home));
+        let directory = "nacos.core.auth.system.type=ldap\nnacos.core.auth.ldap.url=ldap://127.0.0.1:1";
+        server.configure(&(archive.properties(YEAR_MS) + directory));
+        server.restart();
+        let targets = [
+            "/nacos/v1/auth/users/search?username=a",
+            "/nacos/v1/ns/instance/list?namespaceId=late&serviceName=orders",
+        ];
+        for (user, allowed) in [("ann", [true, true]), ("bob", [false, true]), ("eve", [false, false])] {
+            let token = &archive.expected.outsiders[user];
+            assert_eq!(targets.map(|target| reread(&server, token, target).is_ok()), allowed, "{user}");
+        }
+    }
 }
 
 #[test]

@@ -15,9 +15,9 @@ Each archive contains these files:
     backups/                 the last timed backup of the first node, from 0.3.0 on; it may lack the namespace `last`
     paused-backups/          a backup of its earlier series, from 0.4.0 on
     application.properties   the settings of the nodes
-    expected.json            the first node's answers and journal, passwords, a token, and steps of overrides.py
+    expected.json            the first node's answers and journal, passwords, tokens, and steps of overrides.py
 
-The token is valid for ten years and the history of configurations is kept for a hundred, which is the most that a node
+A token is valid for ten years and the history of configurations is kept for a hundred, which is the most that a node
 allows. All keys and passwords exist only for tests.
 """
 
@@ -34,6 +34,7 @@ from pathlib import Path
 
 import content
 import java
+import outsiders
 import overrides
 import side_files
 from content import EARLY, EPHEMERAL, LATE, NAMESPACES
@@ -81,10 +82,14 @@ def fill(release, program, nodes, stack):
     content.create_instances(first, EARLY, EPHEMERAL)
     content.subscribe(first, EARLY)
     if len(nodes) == 1:
+        if release.has_outsiders():
+            side_files.register_at_the_reused_port(first, "former")
         first.stop()
         subprocess.run([program, "store", "compact", first.data], check=True)
         start(nodes, program)
         content.beat(first, EARLY)
+        if release.has_outsiders():
+            side_files.cause_a_takeover(first)
     content.create_instances(first, LATE, EPHEMERAL)
     content.set_health(nodes)
     content.let_an_instance_expire(first)
@@ -125,6 +130,8 @@ def fill(release, program, nodes, stack):
     of_level_5 = [use(first) for use in uses_of_level_5] + (content.vary(first) if release.level >= 5 else [])
     time.sleep(SETTLE_S)
     expected = {"token": first.token, "logins": content.logins(), "steps": steps}
+    if release.has_outsiders():
+        expected["outsiders"] = outsiders.log_in(first)
     if release.has_side_files():
         side_files.wait_for_ages(first)
         if release.has_backlog():
@@ -145,10 +152,10 @@ def without_owner(entry):
     return entry
 
 
-def make(release, program, name):
+def make(release, program, name, directory_properties):
     ports, properties = (PORTS, CLUSTER_PROPERTIES) if name == "cluster" else (PORTS[:1], PROPERTIES)
     # The archive lacks the password property. Otherwise a node that has lost the user would create it again.
-    unrecorded = f"nacre.auth.admin.password={content.ADMIN_PASSWORD}\n"
+    unrecorded = f"nacre.auth.admin.password={content.ADMIN_PASSWORD}\n{directory_properties}"
     if release.has_side_files():
         unrecorded += side_files.PROPERTIES
     with temporary_nodes(ports, properties + unrecorded) as nodes:
@@ -194,8 +201,9 @@ def main():
     flags = parser.parse_args()
     program = known[flags.commit].program() if flags.commit else flags.unreleased.resolve()
     release = known[flags.commit] if flags.commit else unreleased(program)
-    for name in ("stopped", "killed", "cluster"):
-        make(release, program, name)
+    with outsiders.directory() if release.has_outsiders() else contextlib.nullcontext("") as properties:
+        for name in ("stopped", "killed", "cluster"):
+            make(release, program, name, properties)
 
 
 if __name__ == "__main__":

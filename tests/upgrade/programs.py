@@ -43,6 +43,10 @@ class Release(NamedTuple):
         """Whether it is 0.4.0 or later, with a journal's backlog, minimums of instances and paused backup series."""
         return self.has_side_files() and self.commit != "506a8ca"
 
+    def has_outsiders(self):
+        """Whether it is 0.5.0 or later, with outside users and the file `presumed-dead`."""
+        return self.has_backlog() and self.commit != "70c3d18"
+
     def works_beside_later_releases(self):
         return self.level >= 2
 

@@ -22,7 +22,7 @@ from urllib.parse import urlencode
 from nodes import LIMIT_S, Failure, Node, eventually, free_ports, start, target, temporary_nodes, that, wait_up
 from programs import ROOT, releases
 
-OF_0_2, OF_0_3, OF_0_4 = "136ca71", "506a8ca", "70c3d18"
+OF_0_2, OF_0_3, OF_0_4, OF_0_5 = "136ca71", "506a8ca", "70c3d18", "b7c709f"
 # A node has written a miss after this time.
 MISS_S = 5
 SCRIPTS = []
@@ -88,8 +88,8 @@ def publish(node, name, agent="curl", **more):
     node.send("POST", target("cs/configs", **{"dataId": name, "group": "G", "content": "a: 1", **more}), agent)
 
 
-def create_namespace(node, name):
-    node.call("POST", "console/namespaces", customNamespaceId=name, namespaceName=name)
+def create_namespace(node, name, own_id=None):
+    node.call("POST", "console/namespaces", customNamespaceId=own_id or name, namespaceName=name)
 
 
 def texts(node, tenant=""):
@@ -409,10 +409,9 @@ def diff_and_prune_without_gitignore(desk):
     return [[desk.configs(node, *line.split()) for line in lines], texts(node)]
 
 
-@script(since=OF_0_4)
-def own_a_node(desk):
-    """Writes each verb to a node that begins with a hold."""
-    command = [desk.program, "--owned", "--hold-registrations", "--home", desk.folder]
+def owned(desk, *flags):
+    """Returns the process of an owned node, the node, and a function that returns its answer to a line."""
+    command = [desk.program, "--owned", *flags, "--home", desk.folder]
     streams = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.DEVNULL}
     process = desk.stack.enter_context(subprocess.Popen(command, env={}, text=True, **streams))
     # A node ignores a verb that it doesn't know, so the wait for its answer needs an end.
@@ -421,9 +420,20 @@ def own_a_node(desk):
     desk.stack.callback(limit.cancel)
     node = Node(desk.folder, json.loads(process.stdout.readline())["port"], "")
 
-    def tell(line):
+    def ask(line):
         print(line, file=process.stdin, flush=True)
-        answer = json.loads(process.stdout.readline())
+        return json.loads(process.stdout.readline())
+
+    return process, node, ask
+
+
+@script(since=OF_0_4)
+def own_a_node(desk):
+    """Writes each verb to a node that begins with a hold."""
+    process, node, ask = owned(desk, "--hold-registrations")
+
+    def tell(line):
+        answer = ask(line)
         return [line, answer["ok"], [(one["ip"], one["port"]) for one in answer.get("instances", [])]]
 
     def register():
@@ -451,6 +461,38 @@ def let_a_cluster_forget(desk):
         node.run([*node.process.args, "--forget-instances", "--peers-forget-too"], {})
     wait_up(nodes)
     return [(node.hosts("orders"), texts(node)) for node in nodes]
+
+
+@script(since=OF_0_5)
+def wait_for_a_recovery(desk):
+    _, node, ask = owned(desk)
+    instance = {"serviceName": "orders", "ip": "127.0.0.1", "port": 1}
+    node.call("POST", "ns/instance", **instance)
+    recovered = f"recovered {json.dumps(ask('ties'))}"
+    seen = [ask(line)["ok"] for line in ["fail", "heal", recovered]]
+    node.call("PUT", "ns/instance/beat", **instance)
+    eventually(lambda: that(ask(recovered)["ok"], "the client is not back"))
+    return seen + [ask(line)["ok"] for line in ['connected {"role":"provider","name":"orders"}', "roll-call"]]
+
+
+@script(since=OF_0_5)
+def call_a_namespace_by_its_name(desk):
+    node = desk.node()
+    create_namespace(node, "dev", "7f")
+    pulled = desk.configs(node, "pull", "shop", "-n", "dev")
+    desk.write({"shop/G/a": "1"})
+    applied = desk.configs(node, "apply", "shop", "-n", "dev", "--yes")
+    done = desk.run("journal", "--server", f"127.0.0.1:{node.port}", "--namespace", "dev", "--json")
+    return [pulled, applied, texts(node, "7f"), [json.loads(line)["kind"] for line in done.stdout.splitlines()]]
+
+
+@script(since=OF_0_5)
+def try_a_login_without_a_directory(desk):
+    unconfigured = desk.run("user", "try", "bob").returncode
+    url = f"nacos.core.auth.ldap.url=ldap://127.0.0.1:{free_ports(1)[0]}"
+    desk.write({"conf/application.properties": f"nacos.core.auth.system.type=ldap\n{url}"})
+    done = desk.run("user", "try", "bob", "--home", ".")
+    return [unconfigured, done.returncode, "FAILED" in done.stdout]
 
 
 def scripts_of(release):

@@ -2,7 +2,8 @@
 
 These are a journal of version 2, the ages of the history, timed backups with the file that names their series, and the
 note of an orderly stop about unhealthy instances. From 0.4.0 on, there are also the journal's backlog, the incident of
-a service below its minimum, and a paused series of backups.
+a service below its minimum, and a paused series of backups. From 0.5.0 on, a single node notes which instances it
+presumes dead.
 """
 
 import json
@@ -75,6 +76,17 @@ def check_backlog(node):
 
 def leave_one_unhealthy(node):
     instance_calls(node, "unwell", EPHEMERAL)("POST", "ns/instance", port=1, healthy=False, metadata=LASTING)
+
+
+def register_at_the_reused_port(node, service):
+    node.call("POST", "ns/instance", namespaceId="reused", serviceName=service, ip="127.0.0.1", port=77, metadata=LASTING)
+
+
+def cause_a_takeover(node):
+    """The node has restored the instance of `former`, and presumes it dead once another service has its port."""
+    that(node.hosts("former", "reused"), "the instance is not restored")
+    register_at_the_reused_port(node, "newcomer")
+    eventually(lambda: that(any((node.data / "presumed-dead").read_bytes()), "no instance is presumed dead"))
 
 
 def wait_for_ages(node):

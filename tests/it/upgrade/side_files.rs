@@ -1,6 +1,7 @@
 //! Opens what releases from 0.3.0 on keep beside their store: a journal of version 2, the ages of the history, timed
 //! backups, and the note about unhealthy instances. From 0.4.0 on, the journal of a killed node has its last entries in
-//! its backlog, and a series of backups is paused. `tests/upgrade/side_files.py` lets a node write these files.
+//! its backlog, and a series of backups is paused. From 0.5.0 on, a single node has the file `presumed-dead`.
+//! `tests/upgrade/side_files.py` lets a node write these files.
 
 use std::fs;
 use std::os::unix::fs::MetadataExt;
@@ -8,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
-use super::{ARCHIVES, Archive, LIMIT, YEAR_MS, archives, reread, write_new};
+use super::{ARCHIVES, Archive, LIMIT, YEAR_MS, archives, replay, reread, write_new};
 use crate::cluster::trio::Trio;
 use crate::files::contents;
 use crate::server::Server;
@@ -95,6 +96,23 @@ fn an_instance_that_was_unhealthy_at_an_orderly_stop_stays_so() {
         let server = archive.start(YEAR_MS, |home| archive.copy_data(0, home));
         let target = "/nacos/v1/ns/instance?namespaceId=unwell&serviceName=orders&clusterName=c-1&ip=127.0.0.1&port=1";
         assert_eq!(reread(&server, &archive.expected.token, target).unwrap()["healthy"], false);
+    }
+}
+
+#[test]
+fn an_instance_that_was_presumed_dead_is_not_offered_until_it_beats() {
+    let mut archives = with_side_files(&SINGLE_NODES);
+    archives.retain(|archive| archive.data(0).join("presumed-dead").exists());
+    assert!(!archives.is_empty());
+    for archive in archives {
+        let server = archive.start(YEAR_MS, |home| archive.copy_data(0, home));
+        let token = &archive.expected.token;
+        let query = "namespaceId=reused&serviceName=former&ip=127.0.0.1&port=77";
+        let host =
+            || reread(&server, token, &format!("/nacos/v1/ns/instance/list?{query}")).unwrap()["hosts"].get(0).cloned();
+        assert_eq!(host(), None);
+        replay(&server, token, "PUT", &format!("/nacos/v1/ns/instance/beat?{query}")).unwrap();
+        wait_for_condition(LIMIT, "the instance is offered", || host().is_some());
     }
 }
 
