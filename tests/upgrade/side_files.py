@@ -78,8 +78,9 @@ def leave_one_unhealthy(node):
     instance_calls(node, "unwell", EPHEMERAL)("POST", "ns/instance", port=1, healthy=False, metadata=LASTING)
 
 
-def register_at_the_reused_port(node, service):
-    node.call("POST", "ns/instance", namespaceId="reused", serviceName=service, ip="127.0.0.1", port=77, metadata=LASTING)
+def register_at_the_reused_port(node, name):
+    service = {"namespaceId": "reused", "serviceName": name}
+    node.call("POST", "ns/instance", **service, ip="127.0.0.1", port=77, metadata=LASTING)
 
 
 def cause_a_takeover(node):
