@@ -31,7 +31,8 @@ fn shorten(hash: &str) -> Option<&str> {
     hash.get(..DIGITS).filter(|_| hash.bytes().all(|byte| byte.is_ascii_hexdigit()))
 }
 
-/// Returns the commit that git has checked out, and has cargo run this script again when it changes.
+/// Returns the commit that git has checked out, and has cargo run this script again when it changes. A debug
+/// build gets `None`, and watches no file.
 fn checked_out() -> Option<String> {
     if env::var("PROFILE").is_ok_and(|profile| profile == "debug") {
         return None;

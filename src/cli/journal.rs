@@ -66,7 +66,8 @@ pub fn run(flags: &JournalFlags, out: &mut dyn Write, remarks: &mut dyn Write) -
     let source = Source::of(flags)?;
     let namespaces = source.namespaces();
     if let Some(text) = &flags.namespace {
-        // A failed lookup doesn't make a name an id, unless the name would be refused.
+        // A name counts as an id if data have existed under it. If several namespaces share the name, any entry is
+        // enough, because refusing the name would hide the failed lookups under it.
         let kinds: &[Kind] = if namespaces.is_ambiguous(text) { &[] } else { &KINDS_OF_DATA };
         filter.namespace = Some(namespaces.id_of(text, || source.has_entries_in(text, kinds))?);
     }

@@ -1,7 +1,7 @@
-//! Keeps the log filters of all releases working where these have given one line different `tracing` targets.
+//! Defines the `tracing` targets of the alarms, and lets log filters use the targets of other releases for them.
 //!
-//! Such a line has one target, and the others are its *aliases*. A directive of a filter that matches an alias also
-//! applies to the target.
+//! Those other targets are *aliases*. For example, the filter `nacre::alarms=warn` matches the alias
+//! `nacre::alarms::incidents`, so it also applies to the lines with the target `nacre::api::incidents`.
 
 pub(crate) const INCIDENTS: &str = "nacre::api::incidents";
 pub(crate) const MISSES: &str = "nacre::api::misses";

@@ -18,8 +18,8 @@ static COMMON: LazyLock<HashSet<char>> = LazyLock::new(|| {
     pages.map(|page| page.decode_without_bom_handling(&bytes).0).collect::<String>().chars().collect()
 });
 
-/// Whether the UTF-8 of `one` is also a character of GB 2312, the part of GBK with the everyday characters. The basic
-/// sets of Big5, EUC-JP and EUC-KR have the same bound for such a second byte.
+/// Whether the UTF-8 of `one` is also a character of GB 2312, the part of GBK with the everyday characters. Those have
+/// two bytes, and the second is at least A1. The same test serves for Big5, EUC-JP and EUC-KR.
 fn has_bytes_of_basic_character(one: char) -> bool {
     matches!(one.encode_utf8(&mut [0; 4]).as_bytes(), [_, 0xa1..=0xfe])
 }

@@ -73,8 +73,11 @@ impl<'a> Loose<'a> {
         }
     }
 
-    /// Takes the guessed files that git ignores out of `source`, because they may be secrets, and returns a remark for
-    /// each. All guesses go if the patterns are unknown. A flat folder is a group, and git has no say within a group.
+    /// Takes the loose files that git ignores out of `source`, because they may be secrets, and returns a remark for each.
+    /// If a `.gitignore` is unreadable or too large, every loose file counts as ignored.
+    ///
+    /// Nothing is taken out if the user has named a group, or if the folder has only loose files. These files are then
+    /// clearly meant as configurations, like those in the folder of a group.
     pub(super) fn withhold_ignored(self, source: &mut Source, git_files_read: Result<()>) -> Vec<String> {
         if !matches!(self, Self::AllButScripts | Self::ByEnding) {
             return Vec::new();
