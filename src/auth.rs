@@ -10,6 +10,7 @@
 pub mod access;
 mod checks;
 pub(crate) mod confirmed;
+mod digests;
 pub(crate) mod filler;
 pub(crate) mod keyring;
 pub(crate) mod lockout;
@@ -82,6 +83,11 @@ impl Login {
     /// Returns the login of `user` with this stored hash.
     pub(crate) fn with(user: &str, stored: &str) -> Self {
         Self { user: user.into(), password_hash: Some(credential(stored).into()), ends_s: None }
+    }
+
+    /// Returns a login that names no password. Its digest is empty, so its token is never accepted.
+    pub(crate) fn unproven(user: &str) -> Self {
+        Self { user: user.into(), password_hash: None, ends_s: None }
     }
 
     /// Whether the user still has the same password.

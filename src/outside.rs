@@ -9,6 +9,7 @@ pub(crate) mod directory;
 pub(crate) mod flow;
 mod id_token;
 pub(crate) mod provider;
+pub(crate) mod records;
 pub(crate) mod user_names;
 
 use std::collections::BTreeSet;
@@ -28,7 +29,7 @@ const MAX_REASON_CHARS: usize = 400;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Person {
     pub(crate) name: String,
-    /// What stays if the person gets another name at a provider. It is empty for a directory.
+    /// The digest of what tells this person from a later one of the same name: a provider's `sub`, or an entry's id.
     pub(crate) subject: String,
     pub(crate) roles: BTreeSet<String>,
 }

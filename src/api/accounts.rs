@@ -37,25 +37,28 @@ const DEFAULT_PASSWORD_HASH: &str = "$2a$10$HUiYEolj8ZytcTeEm5wuKOlZQ9TLdaUpjXyU
 /// The lifetime in seconds of a token that grants nothing. Its client soon logs in again, and so gets a real token as
 /// soon as there is one for it.
 const STAND_IN_TTL_S: u64 = 10;
-/// A client that needs no login waits this long for a directory. It would give up after 3 s.
-const STAND_IN_WAIT: Duration = Duration::from_millis(2_500);
+/// A client that gets a token in any case waits at most this long for a directory. It would give up after 3 s.
+const CLIENT_PATIENCE: Duration = Duration::from_millis(2_500);
 
 /// The role, the pattern and the actions of a permission.
 pub(crate) type Permission = (Arc<str>, Arc<str>, Arc<str>);
-
-/// The result of a successful login.
-pub(crate) struct Issued {
-    pub(crate) user: Arc<str>,
-    pub(crate) token: String,
-    pub(crate) ttl_s: u64,
-    pub(crate) is_admin: bool,
-}
 
 /// Who has logged in, and for how many seconds that may count. For a person of a directory, the user is
 /// `LDAP_NAME`, and not the name that was typed.
 pub(crate) struct Proof {
     pub(crate) login: Login,
     pub(crate) ttl_s: u64,
+    pub(crate) is_admin: bool,
+}
+
+impl Proof {
+    fn of(app: &App, login: Login) -> Self {
+        Self { ttl_s: app.auth.policy().tokens.ttl_s(), is_admin: is_administrator(app, &login.user), login }
+    }
+
+    pub(crate) fn token(&self, app: &App) -> Result<String> {
+        app.auth.policy().tokens.issue_bound(&self.login.user, self.login.digest(), now_s().saturating_add(self.ttl_s))
+    }
 }
 
 /// A [`Verdict`] with the user whom it is about.
@@ -66,9 +69,11 @@ pub(crate) enum Checked {
 }
 
 /// What a password is checked for.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Purpose {
     Token,
+    /// It begins a session of the console.
+    Session,
     /// It admits one request, so a recent answer of a directory will do.
     Request,
 }
@@ -137,14 +142,25 @@ pub(crate) fn accept_key(app: &App, offer: Offer) -> Result<()> {
     Ok(())
 }
 
+/// Decides about a name and a password. Every login by password goes through here.
+pub(crate) async fn log_in(app: &Arc<App>, attempt: &Attempt, address: IpAddr, purpose: Purpose) -> Result<Checked> {
+    let check = check_password(app, attempt, address, purpose);
+    if purpose != Purpose::Token || !gets_stand_in(app, attempt) {
+        return check.await;
+    }
+    // No local user has this name, but the people of a directory get their real answers.
+    if outsiders::servers(app).directory.is_some()
+        && let Ok(Ok(checked)) = tokio::time::timeout(CLIENT_PATIENCE, check).await
+        && (matches!(checked, Checked::Right(_)) || !directory::users_named(app, &attempt.user).is_empty())
+    {
+        return Ok(checked);
+    }
+    Ok(Checked::Right(stand_in(app, attempt)))
+}
+
 /// Checks a password, and logs a successful login with the `address` of its client. As in Nacos, a local user comes
 /// first, and then a person of that name in the directory.
-pub(crate) async fn check_password(
-    app: &Arc<App>,
-    attempt: &Attempt,
-    address: IpAddr,
-    purpose: Purpose,
-) -> Result<Checked> {
+async fn check_password(app: &Arc<App>, attempt: &Attempt, address: IpAddr, purpose: Purpose) -> Result<Checked> {
     if outsiders::is_outsider(app, &attempt.user) {
         return Ok(Checked::Wrong);
     }
@@ -155,14 +171,14 @@ pub(crate) async fn check_password(
         (Verdict::Right, _) => {
             // The token names the password that was checked, which may have changed since.
             let login = Login::with(&attempt.user, attempt.stored_hash.as_deref().unwrap_or_default());
-            Checked::Right(Proof { login, ttl_s: app.auth.policy().tokens.ttl_s() })
+            Checked::Right(Proof::of(app, login))
         }
         (Verdict::Wait(wait_s), _) => Checked::Wait(wait_s),
         (Verdict::Wrong, None) => Checked::Wrong,
         (Verdict::Wrong, Some(directory)) => {
             match Box::pin(directory::check(app, directory, attempt, address, purpose)).await {
                 // A local user's typing error has nothing to do with an outage.
-                Err(_) if is_local && !directory::has_user(app, &attempt.user) => Checked::Wrong,
+                Err(_) if is_local && directory::users_named(app, &attempt.user).is_empty() => Checked::Wrong,
                 checked => checked?,
             }
         }
@@ -207,35 +223,12 @@ async fn verdict_on(app: &Arc<App>, attempt: &Attempt) -> Result<Verdict> {
     }
 }
 
-pub(crate) fn token(app: &App, Proof { login, ttl_s }: Proof) -> Result<Issued> {
-    let token = app.auth.policy().tokens.issue_bound(&login.user, login.digest(), now_s().saturating_add(ttl_s))?;
-    Ok(Issued { token, ttl_s, is_admin: is_administrator(app, &login.user), user: login.user })
-}
-
-/// Issues a token that grants nothing, also after logins have been switched on, because no password has an empty digest.
-pub(crate) fn stand_in(app: &App, attempt: &Attempt) -> Result<Issued> {
-    let tokens = &app.auth.policy().tokens;
+/// Returns the proof for a token that grants nothing, also after logins have been switched on.
+fn stand_in(app: &App, attempt: &Attempt) -> Proof {
+    let proof = Proof::of(app, Login::unproven(&attempt.user));
     // Without logins, only the default login gets the usual lifetime, as in Nacos.
     let is_default = attempt.user == ADMIN_USER && attempt.password == DEFAULT_PASSWORD && has_default_user(app);
-    let ttl_s = if is_default { tokens.ttl_s() } else { STAND_IN_TTL_S };
-    let token = tokens.issue_bound(&attempt.user, String::new(), now_s().saturating_add(ttl_s))?;
-    Ok(Issued {
-        user: attempt.user.as_str().into(),
-        token,
-        ttl_s,
-        is_admin: is_default || is_administrator(app, &attempt.user),
-    })
-}
-
-/// Issues a token for an attempt that [gets one anyway](gets_stand_in), but which the directory may know. Returns `None`
-/// if the directory refuses one of this node's users.
-pub(crate) async fn token_or_stand_in(app: &Arc<App>, attempt: &Attempt, address: IpAddr) -> Result<Option<Issued>> {
-    let checked = tokio::time::timeout(STAND_IN_WAIT, check_password(app, attempt, address, Purpose::Token)).await;
-    match checked {
-        Ok(Ok(Checked::Right(proof))) => token(app, proof).map(Some),
-        Ok(Ok(_)) if directory::has_user(app, &attempt.user) => Ok(None),
-        _ => stand_in(app, attempt).map(Some),
-    }
+    if is_default { Proof { is_admin: true, ..proof } } else { Proof { ttl_s: STAND_IN_TTL_S, ..proof } }
 }
 
 /// Whether `attempt` gets a token without a check of its password, because some clients don't start after a failed login.

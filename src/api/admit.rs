@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use super::App;
+use super::accounts::directory::review;
 use super::current::{self, Standing};
 use super::fitness::Trouble;
 use super::forwarding::Forwarded;
@@ -374,6 +375,7 @@ fn decide<'r>(
     {
         if let Refusal::Forbidden(needed) = &refusal {
             on_missing_right(&login.user, needed);
+            review::note_refusal(app, &login.user);
         }
         return Err(Denial::Rights(refusal));
     }

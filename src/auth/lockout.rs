@@ -1,7 +1,11 @@
 //! Slows down clients that guess passwords. Nacos has no such limit, but `spec/auth.md` 2 asks for one.
 //!
 //! Wrong guesses are counted for each pair of a user name and a source (the network of the client). A pair may make ten
-//! guesses at once, and then one every 30 s.
+//! guesses at once, and then one every 30 s. This rule is the same for local users and for those of a directory.
+//!
+//! A password that the source has sent before is no new guess. So a client that repeats an outdated password doesn't lock
+//! out others in its network, and an attacker can't lock out a user who has logged in from the same network. But that
+//! attacker can go on guessing, because the right password is always accepted. So users need strong passwords.
 //!
 //! There is deliberately no count for a user alone or for an address alone. An attacker could use up such a count on
 //! purpose, and so lock out the user everywhere or all clients at that address. Wrong guesses for users that don't
@@ -14,6 +18,8 @@ use std::net::IpAddr;
 use foldhash::quality::RandomState;
 use parking_lot::Mutex;
 
+use super::digests::DigestSet;
+use super::password::Verdict;
 use crate::net::connections::network_of;
 
 /// How many wrong passwords a client may try for one user before it has to wait.
@@ -49,6 +55,16 @@ impl Source {
     }
 }
 
+/// A name and a password from one source.
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub(crate) struct Guess {
+    /// The name, in the form that all its spellings share.
+    pub(crate) user: String,
+    /// The keyed digest of the password.
+    pub(crate) digest: u64,
+    pub(crate) source: Source,
+}
+
 /// Counts the recent wrong passwords for each pair of a user name and a source (the network of a client).
 ///
 /// Each pair is a leaky bucket: every wrong password raises its count by one, and the count falls by one every
@@ -61,12 +77,41 @@ pub(crate) struct Lockout {
     /// Hashes the pairs of a user name and a [`Source`]. The seed is random, so an attacker can't choose a user name
     /// whose hash equals that of another pair.
     hasher: RandomState,
+    /// The hashes of the guesses that were right when they were last checked.
+    right: DigestSet,
+    /// The hashes of the guesses that have been counted as wrong.
+    wrong: DigestSet,
 }
 
 impl Lockout {
+    /// Returns the last result of a repeated guess, or the wait for a new one. `None` allows a check of a new one.
+    pub(super) fn verdict(&self, guess: &Guess, now_ms: u64) -> Option<Verdict> {
+        let hash = self.hasher.hash_one(guess);
+        if self.right.contains(hash) {
+            Some(Verdict::Right)
+        } else if self.wrong.contains(hash) {
+            Some(Verdict::Wrong)
+        } else {
+            self.wait_s(&guess.user, guess.source, now_ms).map(Verdict::Wait)
+        }
+    }
+
+    /// Notes the result of a check.
+    pub(super) fn note(&self, guess: &Guess, is_right: bool, now_ms: u64) {
+        let hash = self.hasher.hash_one(guess);
+        if is_right {
+            return self.right.insert(hash);
+        }
+        self.right.remove(hash);
+        if !self.wrong.contains(hash) {
+            self.wrong.insert(hash);
+            self.count_failure(&guess.user, guess.source, now_ms);
+        }
+    }
+
     /// Returns how many seconds the client has to wait before it may try another password for `user`. Returns `None` if
     /// the client doesn't have to wait.
-    pub(crate) fn wait_s(&self, user: &str, source: Source, now_ms: u64) -> Option<u64> {
+    fn wait_s(&self, user: &str, source: Source, now_ms: u64) -> Option<u64> {
         let empty_at_ms = *self.empty_at_ms.lock().get(&self.hasher.hash_one((user, source)))?;
         // The count of wrong passwords falls by one every `GUESS_INTERVAL_MS`, and reaches 0 at `empty_at_ms`. At
         // `room_at_ms` it has fallen to `MAX_GUESSES - 1`, so the client may try again.
@@ -77,7 +122,7 @@ impl Lockout {
 
     /// Counts one more wrong password for `user` from `source`. The count falls by one every `GUESS_INTERVAL_MS`. So
     /// each wrong password postpones the time at which the count is 0 by this interval.
-    pub(crate) fn count_failure(&self, user: &str, source: Source, now_ms: u64) {
+    fn count_failure(&self, user: &str, source: Source, now_ms: u64) {
         let mut empty_at_ms = self.empty_at_ms.lock();
         let at = empty_at_ms.entry(self.hasher.hash_one((user, source))).or_default();
         *at = (*at).max(now_ms) + GUESS_INTERVAL_MS;

@@ -1,24 +1,10 @@
 //! Checks passwords against their bcrypt hashes, which are stored in the same format as in Nacos.
 //!
 //! Comparing a password with a bcrypt hash takes about 50 ms of processor time, and some clients send their password
-//! with every request. So earlier results are remembered. These rules are tried in order, and the first one that
-//! applies decides. The *source* is the network that a request comes from:
-//!
-//! 1. The user logged in with this password from this source before: accept it.
-//! 2. The same password was wrong from this source before: reject it.
-//! 3. The source has made too many wrong guesses for this user: make it wait.
-//! 4. The user logged in with this password from any other source before: accept it.
-//! 5. Otherwise compare the password with the hash, or wait for an equal comparison. A wrong password counts as a guess.
-//!
-//! Rule 1 comes before rule 3, so an attacker can't lock out a user who has logged in from the same network. But the
-//! attacker can go on guessing this user's password without waiting, because the right one is always accepted. So users
-//! need strong passwords.
-//!
-//! A client may repeat an outdated password for ever. Because of rule 2 this counts as one guess only, so the client
-//! doesn't lock out others in its network.
+//! with every request. So earlier results are remembered. A password is only compared if `lockout` has no
+//! verdict on it, and if its user has not logged in with it from anywhere else. Equal comparisons run only once.
 
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use bcrypt::Version;
 use hmac::{Hmac, KeyInit, Mac};
@@ -26,7 +12,8 @@ use sha2::Sha256;
 use tokio::sync::OnceCell;
 
 use super::checks::SharedChecks;
-use super::lockout::{Lockout, Source};
+use super::digests::DigestSet;
+use super::lockout::{Guess, Lockout, Source};
 use crate::error::{Error, Result};
 use crate::model::account::{DEFAULT_PASSWORD, PasswordHash};
 
@@ -36,9 +23,6 @@ const COST: u32 = 10;
 /// compared with this hash. So the answer takes the same time as for an existing user, and doesn't reveal which users
 /// exist.
 const UNKNOWN_USER_HASH: &str = "$2a$10$i83W.Uum4GLRGiObLkWvwO.1q/PxfKHcRp8d0rwQ00FnOYpWLrXJS";
-/// The number of digests that a [`DigestSet`] can hold. Each digest stands for one checked password and takes 8 bytes,
-/// so a set takes 256 KiB.
-const SET_SLOTS: usize = 1 << 15;
 
 /// The result of a password check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -76,12 +60,6 @@ pub struct Passwords {
     /// Remembers successful logins. Each is stored as a hash of the user name and the password. When the same user name
     /// and password arrive again from any network, the slow comparison with the bcrypt hash is not necessary.
     right: DigestSet,
-    /// Remembers successful logins together with the network of the client. The same login from the same network is
-    /// accepted even after too many wrong passwords.
-    right_from_source: DigestSet,
-    /// Remembers logins with a wrong password together with the network of the client. The same login from the same
-    /// network is refused without the slow comparison with the bcrypt hash.
-    wrong_from_source: DigestSet,
     /// Computes the digests. Its secret key is random and never leaves this process, so nobody can find out a password
     /// from a stolen digest.
     digest: Hmac<Sha256>,
@@ -93,37 +71,19 @@ impl Passwords {
     pub fn new() -> Result<Self> {
         let key = random::<32>()?;
         let digest = Hmac::new_from_slice(&key).map_err(|_| Error::Setup("no HMAC".into()))?;
-        Ok(Self {
-            lockout: Lockout::default(),
-            right: DigestSet::new(),
-            right_from_source: DigestSet::new(),
-            wrong_from_source: DigestSet::new(),
-            digest,
-            shared: SharedChecks::default(),
-        })
+        Ok(Self { lockout: Lockout::default(), right: DigestSet::default(), digest, shared: SharedChecks::default() })
     }
 
     /// Decides about `attempt` without computing a bcrypt hash, if possible. This works if the result for the same
-    /// password is remembered, or if there were too many wrong passwords (rules 1 to 4 of the [module](self)).
-    /// Otherwise returns `None`.
+    /// password is remembered, or if there were too many wrong passwords. Otherwise returns `None`.
     pub fn recall(&self, attempt: &Attempt, now_ms: u64) -> Option<Verdict> {
-        let from_source = self.digest_of(attempt, Some(attempt.source));
-        if self.right_from_source.contains(from_source) {
-            return Some(Verdict::Right);
+        let guess = self.guess(attempt);
+        match self.lockout.verdict(&guess, now_ms) {
+            Some(Verdict::Wait(_)) if attempt.is_logged_in => {}
+            Some(verdict) => return Some(verdict),
+            None => {}
         }
-        if self.wrong_from_source.contains(from_source) {
-            return Some(Verdict::Wrong);
-        }
-        if !attempt.is_logged_in
-            && let Some(wait_s) = self.lockout.wait_s(&attempt.user, attempt.source, now_ms)
-        {
-            return Some(Verdict::Wait(wait_s));
-        }
-        if self.right.contains(self.digest_of(attempt, None)) {
-            self.right_from_source.insert(from_source);
-            return Some(Verdict::Right);
-        }
-        None
+        self.right.contains(guess.digest).then(|| self.remember(attempt, true, now_ms))
     }
 
     /// Decides whether the password of `attempt` is right. If no earlier result is remembered, the password is compared
@@ -140,7 +100,7 @@ impl Passwords {
 
     /// Returns the place where the attempts that are equal to this one share whether their password is right.
     pub(crate) fn shared_result(&self, attempt: &Attempt) -> Arc<OnceCell<bool>> {
-        self.shared.result_of(self.digest_of(attempt, None), attempt.is_logged_in)
+        self.shared.result_of(self.guess(attempt).digest, attempt.is_logged_in)
     }
 
     /// Decides about `attempt` with the result of an equal one.
@@ -150,59 +110,32 @@ impl Passwords {
     }
 
     fn remember(&self, attempt: &Attempt, is_right: bool, now_ms: u64) -> Verdict {
-        let from_source = self.digest_of(attempt, Some(attempt.source));
-        if is_right {
-            self.right.insert(self.digest_of(attempt, None));
-            self.right_from_source.insert(from_source);
-            return Verdict::Right;
+        let guess = self.guess(attempt);
+        self.lockout.note(&guess, is_right, now_ms);
+        if !is_right {
+            return Verdict::Wrong;
         }
-        self.wrong_from_source.insert(from_source);
-        self.lockout.count_failure(&attempt.user, attempt.source, now_ms);
-        Verdict::Wrong
+        self.right.insert(guess.digest);
+        Verdict::Right
     }
 
-    /// Returns the digest under which the result of a login is remembered. The digest also depends on the bcrypt hash
-    /// that is stored for the user. When the user gets a new password, the bcrypt hash changes, so the old results are
-    /// no longer found.
-    pub(crate) fn digest_of(&self, attempt: &Attempt, source: Option<Source>) -> u64 {
+    /// The digest also depends on the stored bcrypt hash. So when the user gets a new password, the old results are no
+    /// longer found.
+    fn guess(&self, attempt: &Attempt) -> Guess {
         let stored_hash = attempt.stored_hash.as_deref().unwrap_or(UNKNOWN_USER_HASH);
-        let source = source.map(|source| format!("{source:?}")).unwrap_or_default();
+        let digest = self.digest_of(&[stored_hash, &attempt.user, &attempt.password]);
+        Guess { user: attempt.user.clone(), digest, source: attempt.source }
+    }
+
+    /// Returns the digest under which a password is remembered.
+    pub(crate) fn digest_of(&self, parts: &[&str]) -> u64 {
         let mut digest = self.digest.clone();
-        for part in [stored_hash, &attempt.user, &attempt.password, &source] {
+        for part in parts {
             digest.update(&(part.len() as u64).to_le_bytes());
             digest.update(part.as_bytes());
         }
         let digest: [u8; 32] = digest.finalize().into_bytes().into();
         digest.first_chunk().map_or(0, |first| u64::from_le_bytes(*first))
-    }
-}
-
-/// Remembers checked passwords as digests, in a table of fixed size. Each digest has one possible slot, and overwrites
-/// an older digest in the same slot. So the table can't grow, however many passwords clients send. A password whose
-/// digest was overwritten is compared with its bcrypt hash again.
-///
-/// The table is only created for the first digest, because most nodes have no logins.
-struct DigestSet(OnceLock<Box<[AtomicU64]>>);
-
-impl DigestSet {
-    fn new() -> Self {
-        Self(OnceLock::new())
-    }
-
-    fn slot(&self, digest: u64) -> Option<&AtomicU64> {
-        self.0.get()?.get(digest as usize % SET_SLOTS)
-    }
-
-    fn contains(&self, digest: u64) -> bool {
-        // An empty slot holds 0.
-        digest != 0 && self.slot(digest).is_some_and(|slot| slot.load(Ordering::Relaxed) == digest)
-    }
-
-    fn insert(&self, digest: u64) {
-        self.0.get_or_init(|| (0..SET_SLOTS).map(|_| AtomicU64::new(0)).collect());
-        if let Some(slot) = self.slot(digest) {
-            slot.store(digest, Ordering::Relaxed);
-        }
     }
 }
 

@@ -116,7 +116,7 @@ async fn try_password(
         return Ok(decision);
     };
     let attempt = call.app.auth.attempt(call, &user, &password);
-    match accounts::check_password(call.app, &attempt, call.peer, Purpose::Request).await {
+    match accounts::log_in(call.app, &attempt, call.peer, Purpose::Request).await {
         Ok(Checked::Right(proof)) => Ok(admit_with(call, access, || Credentials::Login(proof.login))),
         Ok(Checked::Wrong) => Ok(decision),
         Ok(Checked::Wait(wait_s)) => Err(logged(call, Reply::locked_out(wait_s))),

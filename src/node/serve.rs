@@ -144,7 +144,7 @@ fn start_tasks(config: &Parsed, app: &Arc<App>) -> Result<()> {
     age::start(app)?;
     tokio::spawn(erased(configurations::prune::run(app.clone(), restore::data_dir(config))));
     tokio::spawn(erased(downtime::judge(app.clone(), config.restore.max_downtime_ms)));
-    tokio::spawn(erased(directory::review(app.clone())));
+    tokio::spawn(erased(directory::review::run(app.clone())));
     tokio::spawn(erased(alarms::incidents::run(app.clone())));
     tokio::spawn(erased(alarms::misses::run(app.clone())));
     tokio::spawn(erased(alarms::notifications::run(app.clone())));

@@ -1,6 +1,7 @@
 //! Chooses the stored user for a person from outside. It is never a local user.
 
 use super::Person;
+use super::directory::folded;
 use crate::model::account::MAX_NAME_CHARS;
 use crate::model::account::outsider::{LDAP_PREFIX, OIDC_PREFIX};
 use crate::registry::Settings;
@@ -8,11 +9,12 @@ use crate::registry::Settings;
 /// A name that is taken or too long ends with this many characters of the subject.
 const SUFFIX_CHARS: usize = 8;
 
-/// Returns the user with the name in the person's entry. Nacos has stored names as they were `typed`, so a user of that
-/// spelling wins if an admin has given it roles.
+/// Returns the user with the name in the person's entry. Nacos has stored names as they were `typed`, so a user with that
+/// spelling of the same name wins if an admin has given it roles.
 pub(crate) fn of_directory(settings: &Settings, typed: &str, person: &Person) -> String {
-    let typed = format!("{LDAP_PREFIX}{typed}");
-    if settings.granted_to(&typed).is_empty() { format!("{LDAP_PREFIX}{}", person.name) } else { typed }
+    let as_typed = format!("{LDAP_PREFIX}{typed}");
+    let is_own = folded(typed) == folded(&person.name) && !settings.granted_to(&as_typed).is_empty();
+    if is_own { as_typed } else { format!("{LDAP_PREFIX}{}", person.name) }
 }
 
 /// Returns the user with the person's subject, or a free name. People may choose their names at a provider, so a name

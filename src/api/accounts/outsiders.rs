@@ -142,7 +142,7 @@ async fn hold(app: &App, admitted: &Admitted, role: &Arc<str>) -> Result<()> {
     } else if app.registry.settings().user(HOLDER).is_some() && may_get_password(app, HOLDER, None) {
         return Err(Error::Input(format!("the name {HOLDER} is needed for the roles of groups; delete that user")));
     }
-    store(app, admitted, || HOLDER.to_owned(), "", Some(BTreeSet::new())).await?;
+    store(app, admitted, || HOLDER.to_owned(), "", |record| record).await?;
     change(app, admitted, AccountChange::Grant { role: role.clone(), user: HOLDER.into() }).await
 }
 
@@ -151,13 +151,14 @@ pub(super) fn author(kind: &'static str, address: IpAddr) -> Admitted {
     Admitted::of_node(kind).at(address)
 }
 
-/// Makes sure that the user whom `choose` names has this record, and returns the user's login.
+/// Makes sure that the user whom `choose` names has the record that `update` makes of the present one, and returns the
+/// user's login. A new user begins without roles.
 pub(super) async fn store(
     app: &App,
     author: &Admitted,
     choose: impl Fn() -> String,
     subject: &str,
-    roles: Option<BTreeSet<String>>,
+    update: impl Fn(Outsider) -> Outsider,
 ) -> Result<Login> {
     let mut tries = 0;
     loop {
@@ -168,13 +169,19 @@ pub(super) async fn store(
         if stored.is_some() && known.as_ref().map_or("", |known| &known.subject) != subject {
             return Err(Error::Unavailable(format!("the name {user} has just been taken; log in again")));
         }
-        let salt = match (&known, &stored) {
-            (Some(known), _) => known.salt.clone(),
-            // Two members that take over a user of Nacos at once must agree, or one would end the other's token.
-            (None, Some(hash)) => digest(hash),
-            (None, None) => digest(&format!("{:?}", password::random::<16>()?)),
+        let new = |seed: &str| Outsider {
+            salt: digest(seed),
+            subject: subject.to_owned(),
+            roles: Some(BTreeSet::new()),
+            entry: None,
         };
-        let hash = Outsider { salt, subject: subject.to_owned(), roles: roles.clone() }.stored();
+        let record = update(match (&known, &stored) {
+            (Some(known), _) => known.clone(),
+            // Two members that take over a user of Nacos at once must agree, or one would end the other's token.
+            (None, Some(hash)) => new(hash),
+            (None, None) => new(&format!("{:?}", password::random::<16>()?)),
+        });
+        let hash = record.stored();
         let login = Login::with(&user, &hash.0);
         let wanted = match stored {
             Some(stored) if stored == hash.0 => return Ok(login),
@@ -185,7 +192,7 @@ pub(super) async fn store(
         if let Some(reason) = preload::obstacle(app) {
             return Err(Error::Unavailable(reason));
         }
-        let loses_nothing = known.and_then(|known| Some(known.roles?.is_subset(roles.as_ref()?))) == Some(true);
+        let loses_nothing = known.is_some_and(|known| known.loses_nothing_in(&record));
         tries += 1;
         match change(app, author, wanted).await {
             Ok(()) => return Ok(login),

@@ -11,6 +11,7 @@ use super::outsiders::{self, author, servers};
 use super::{Proof, note_login};
 use crate::api::App;
 use crate::error::{Error, Result};
+use crate::model::account::outsider::Outsider;
 use crate::net::work_queue::WorkQueue;
 use crate::outside::flow::Flow;
 use crate::outside::provider::{Callback, Provider};
@@ -53,13 +54,13 @@ pub(crate) async fn finish(app: &App, flow: Flow, callback: Callback, address: I
     let (person, trail) = call(app, address, move |provider, trail| provider.finish(&flow, &callback, trail)).await?;
     use_up(app, state)?;
     let choose = || user_names::of_provider(app.registry.settings(), &person);
-    let roles = Some(person.roles.clone());
-    let login = outsiders::store(app, &author("OIDC", address), choose, &person.subject, roles).await?;
+    let update = |record| Outsider { roles: Some(person.roles.clone()), ..record };
+    let login = outsiders::store(app, &author("OIDC", address), choose, &person.subject, update).await?;
     if let Some((step, result)) = trail.last().filter(|_| person.roles.is_empty()) {
         tracing::info!(user = &*login.user, step, result, "the provider gives this user no role");
     }
     note_login(app, &login.user, address);
-    Ok(Proof { login, ttl_s: app.auth.policy().tokens.ttl_s() })
+    Ok(Proof::of(app, login))
 }
 
 fn use_up(app: &App, state: String) -> Result<()> {

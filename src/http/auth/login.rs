@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use crate::api::App;
-use crate::api::accounts::{self, Checked, Issued, Proof, Purpose, outsiders};
+use crate::api::accounts::{self, Checked, Proof, Purpose};
 use crate::api::admit::Denial;
 use crate::api::current::Standing;
 use crate::auth::password::Attempt;
@@ -28,22 +28,11 @@ struct LoginAnswer<'a> {
 /// user of the token.
 pub fn login(call: &Call<'_>) -> Result<Step> {
     let attempt = attempt(call)?;
-    if accounts::gets_stand_in(call.app, &attempt) {
-        if outsiders::servers(call.app).directory.is_none() {
-            return token_answer(accounts::stand_in(call.app, &attempt)?).map(Step::Answer);
-        }
-        let app = Arc::clone(call.app);
-        let address = call.peer;
-        return Ok(Step::Wait(Box::pin(async move {
-            let issued = accounts::token_or_stand_in(&app, &attempt, address).await?;
-            token_answer(issued.ok_or(Denial::NoLogin)?).map(Step::Answer)
-        })));
-    }
     // The client asks another member. The console has a login of its own, because operators need this member's pages.
-    if call.admitted()?.standing() == Standing::Behind {
+    if call.admitted()?.standing() == Standing::Behind && !accounts::gets_stand_in(call.app, &attempt) {
         return Err(Standing::Behind.refusal());
     }
-    check_login(call, attempt, |app, proof| token_answer(accounts::token(app, proof)?))
+    check_login(call, attempt, Purpose::Token, token_answer)
 }
 
 /// Reads the user name and the password of a login.
@@ -56,13 +45,14 @@ pub(super) fn attempt(call: &Call<'_>) -> Result<Attempt> {
 pub(super) fn check_login(
     call: &Call<'_>,
     attempt: Attempt,
+    purpose: Purpose,
     succeed: impl FnOnce(&App, Proof) -> Result<Reply> + Send + 'static,
 ) -> Result<Step> {
     let (app, currency) = (Arc::clone(call.app), call.admitted()?.require_current());
     let address = call.peer;
     Ok(Step::Wait(Box::pin(async move {
         let user = &attempt.user;
-        match accounts::check_password(&app, &attempt, address, Purpose::Token).await? {
+        match accounts::log_in(&app, &attempt, address, purpose).await? {
             Checked::Right(proof) => Ok(Step::Answer(succeed(&app, proof)?)),
             Checked::Wrong => {
                 tracing::info!(user, %address, "a login failed: the password is wrong or the user doesn't exist");
@@ -77,8 +67,10 @@ pub(super) fn check_login(
     })))
 }
 
-fn token_answer(Issued { user, token, ttl_s, is_admin }: Issued) -> Result<Reply> {
-    let answer = LoginAnswer { access_token: &token, token_ttl: ttl_s, global_admin: is_admin, username: &user };
+fn token_answer(app: &App, proof: Proof) -> Result<Reply> {
+    let token = proof.token(app)?;
+    let Proof { login, ttl_s, is_admin } = proof;
+    let answer = LoginAnswer { access_token: &token, token_ttl: ttl_s, global_admin: is_admin, username: &login.user };
     let body = serde_json::to_vec(&answer).map_err(|e| Error::Refused(e.to_string()))?;
     Ok(Reply::json(body).with_bearer(&token))
 }

@@ -17,7 +17,7 @@ use hyper::http::uri::Authority;
 
 use super::login::{attempt, check_login};
 use crate::api::App;
-use crate::api::accounts::{self, Proof, outsiders};
+use crate::api::accounts::{self, Proof, Purpose, outsiders};
 use crate::auth::now_s;
 use crate::error::{Error, Result};
 use crate::http::call::{Call, Step};
@@ -32,7 +32,9 @@ pub(in crate::http) const FORWARDED_PROTO: HeaderName = HeaderName::from_static(
 pub fn login(call: &Call<'_>) -> Result<Step> {
     require_console(call)?;
     let cookie = Cookie::of_session(call);
-    check_login(call, attempt(call)?, move |app, proof| Ok(Reply::ok().with_cookie(begin(app, &proof, &cookie)?)))
+    check_login(call, attempt(call)?, Purpose::Session, move |app, proof| {
+        Ok(Reply::ok().with_cookie(begin(app, &proof, &cookie)?))
+    })
 }
 
 /// Handles `POST logout`: ends a session of the web console. The answer tells the browser to delete the cookie.
