@@ -283,9 +283,19 @@ impl Auth {
 
     /// Verifies `token`. Tokens of Nacos and of earlier releases name no password, so they count until they expire.
     pub(crate) fn read_token(&self, settings: &Settings, token: &str) -> Result<(Claims, Login), TokenError> {
+        self.read_token_at(settings, token, now_s())
+    }
+
+    /// Like [`read_token`](Self::read_token), but accepts a token that had not expired at `at_s`.
+    pub(crate) fn read_token_at(
+        &self,
+        settings: &Settings,
+        token: &str,
+        at_s: u64,
+    ) -> Result<(Claims, Login), TokenError> {
         let policy = self.policy();
-        let (claims, password) = match policy.tokens.read_bound(token, now_s()) {
-            Err(TokenError::Invalid) => policy.keyring.read_bound(token, now_s())?,
+        let (claims, password) = match policy.tokens.read_bound(token, at_s) {
+            Err(TokenError::Invalid) => policy.keyring.read_bound(token, at_s)?,
             read => read?,
         };
         let is_outside_session = claims.password.is_some() && settings.outsider(&claims.user).is_some();

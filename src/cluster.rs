@@ -192,7 +192,13 @@ impl Cluster {
     /// Asks the peers for their pulses. This function never returns.
     pub(crate) async fn watch_links(self: Arc<Self>) {
         let (registry, clock) = (self.registry.clone(), self.clock.clone());
-        let note = move |address: &str, result| registry.note_pulse(ownership::hash(address), result, clock.now_ms());
+        let peers = self.peers.clone();
+        let note = move |address: &str, result| {
+            registry.note_pulse(ownership::hash(address), result, clock.now_ms());
+            if let Some(links::Link::Answers(pulse)) = peers.links.get(address) {
+                registry.hearing().unchecked.note_pulse(&pulse.unchecked, clock.now_ms());
+            }
+        };
         self.peers.clone().watch_links(Arc::new(note)).await;
     }
 

@@ -45,6 +45,7 @@ mod settings;
 mod slot;
 mod spellings;
 mod subscriptions;
+pub(crate) mod unchecked;
 mod unlisted;
 
 pub use change::{Before, Change};

@@ -41,6 +41,8 @@ pub(crate) struct Pulse {
     pub(crate) shared: Option<Vec<u64>>,
     /// Whether it has instances whose clients it has not heard since its start. Such a pulse renews nothing.
     pub(crate) awaits_clients: bool,
+    /// The heartbeats that it could not check lately (`registry::unchecked`).
+    pub(crate) unchecked: Vec<(u64, u64)>,
 }
 
 /// The result of the latest question to a peer.

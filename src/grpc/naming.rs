@@ -3,20 +3,23 @@
 use std::sync::Arc;
 
 use super::Grpc;
+use super::client::Client;
 use super::decode::SHORT_BYTES;
 use super::frames::Message;
 use super::payload::Payload;
 use super::requests::{Call, Refusal};
+use crate::api::accounts::directory::claim::Claim;
 use crate::api::instances::connected::{Done, Link};
 use crate::api::instances::lists::{self, ListForm};
-use crate::api::instances::{self, Dialect, Request};
+use crate::api::instances::{self, Dialect, Request, Search, beats};
 use crate::api::services;
 use crate::error::{Error, Result};
 use crate::model::command::Patch;
 use crate::model::{InstanceKey, ServiceKey};
 use crate::push::streams::Topic;
 use crate::wire::filter::Filter;
-use crate::wire::grpc::{InstanceRecord, success, with_service_info};
+use crate::wire::grpc::head::Head;
+use crate::wire::grpc::{self as messages, InstanceRecord, success, with_service_info};
 use crate::wire::json::Fields;
 
 /// The largest number of services on one page of a list.
@@ -67,6 +70,22 @@ impl Grpc {
         let (call, of_each) = (&*call, service.clone());
         let requests = records.into_iter().map(move |record| request_of(call, of_each.clone(), record, true));
         in_time(self.instances.register(&call.admitted, call.link(), (service, requests), memory).await?)
+    }
+
+    /// Takes a registration with an expired token for an unchecked heartbeat. A client that has connected again repeats
+    /// its registrations every few seconds until they succeed.
+    pub(super) async fn pause_timeouts(&self, client: &Client, payload: &Payload, head: &Head) {
+        let claim = Claim::ExpiredToken(payload.header("accessToken").unwrap_or_default());
+        if matches!(&*head.request.action, "registerInstance" | "batchRegisterInstance")
+            && let Some(service) = claim.on(&self.app, head.request.service())
+            && let Ok(bytes) = head.decoded_bytes("")
+            && let Ok((request, _memory)) = self.decode_request(client, payload, bytes, messages::Request::read).await
+        {
+            for record in request.instance.iter().chain(request.instances.iter().flatten()) {
+                let key = key_of(request.service(), record, true);
+                beats::pause(&self.app, &service, (&key.cluster, &key.ip, key.port), Search::InCluster);
+            }
+        }
     }
 
     /// Answers with the instances of a service.

@@ -16,6 +16,7 @@ use crate::api;
 use crate::api::admit::{self, Admitted, Credentials, Denial, Need};
 use crate::auth::Area;
 use crate::auth::access::{Access, LOGGED_IN, Names, READ, READ_GROUP, Target, WRITE};
+use crate::auth::token::TokenError;
 use crate::error::{self, Error};
 use crate::model::client::ClientId;
 use crate::model::watch::Kind;
@@ -229,6 +230,10 @@ impl Grpc {
             || matches!(kind, QUERY | LISTEN | PUBLISH | REMOVE | "PersistentInstanceRequest" | "ServiceListRequest");
         let decide = || self.admit(access, payload, request);
         let admitted = match decide() {
+            Err(denial @ Denial::Token(TokenError::Expired)) => {
+                Box::pin(self.pause_timeouts(client, payload, head)).await;
+                return Err(denial.into());
+            }
             decision if !admit::needs_leader(&self.app, &decision, is_agreed) => decision?,
             _ => Box::pin(admit::as_current(&self.app, decide)).await??,
         };

@@ -86,12 +86,13 @@ impl Registry {
     /// Collects what this node knows about the client of a listed instance.
     pub(crate) fn signs(&self, service: &Service, slot: &Slot, now_ms: u64) -> Signs {
         let member = slot.with(member_of);
+        let hash = || digest::of_pair(service.number(), slot.address());
         Signs {
             member,
             is_held: member.is_some() && self.held.contains(&slot.key(service.key())),
-            is_shared: member.is_some() && self.leases.is_shared(|| digest::of_pair(service.number(), slot.address())),
+            is_shared: member.is_some() && self.leases.is_shared(hash),
             heard_ms: service.heard_ms(slot),
-            silent_from_ms: self.silent_from_ms(service, slot),
+            silent_from_ms: self.hearing.unchecked.paused_until_ms(hash, self.silent_from_ms(service, slot)),
             cut_since_ms: self.hearing.cut_since_ms(now_ms),
         }
     }

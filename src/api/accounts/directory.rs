@@ -8,6 +8,7 @@
 //! one answer: whoever has waited takes over an answer or an outage that has come in meanwhile. A question runs in a task
 //! of its own, so it ends even if its client has left with a fallback (`auth::confirmed`).
 
+pub(crate) mod claim;
 pub(crate) mod review;
 
 use std::net::IpAddr;

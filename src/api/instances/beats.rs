@@ -6,12 +6,13 @@
 use std::sync::Arc;
 
 use super::meant::{Choice, Place, Search, key_at, listed};
+use crate::api::accounts::directory::claim::Pausable;
 use crate::api::owner::recovery;
 use crate::api::{self, Admitted, App};
 use crate::error::Result;
 use crate::model::command::Command;
 use crate::model::{InstanceKey, ServiceKey};
-use crate::registry::{Arrival, Registry, Service, Slot};
+use crate::registry::{Arrival, Registry, Service, Slot, digest};
 
 /// The instance of a heartbeat that has been recorded.
 pub(crate) struct Heard {
@@ -63,6 +64,15 @@ pub(crate) fn beat(
     recovery::note_instance(app, || slot.key(service.key()));
     let to_heal = heals.then(|| slot.key(service.key()));
     Some(Heard { slot, to_heal })
+}
+
+/// Pauses the timeout of the instance that an unchecked heartbeat names, and changes nothing else.
+pub(crate) fn pause(app: &App, Pausable(key): &Pausable, place: Place<'_>, search: Search) {
+    if let Some(service) = app.registry.find_service(key)
+        && let Some(slot) = target(&app.registry, &service, place, search)
+    {
+        app.registry.hearing().unchecked.note(digest::of_key(&slot.key(key)), app.clock.now_ms());
+    }
 }
 
 /// Makes an instance healthy again after its heartbeat. [`beat`] leaves this out, so that it never waits.

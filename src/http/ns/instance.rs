@@ -14,6 +14,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use hyper::Method;
 
+use crate::api::accounts::directory::claim::Claim;
 use crate::api::instances::lists::{self, Slot};
 use crate::api::instances::{self, Dialect, Request, Verb, beats::Heard};
 use crate::api::services::{self, check_format};
@@ -21,6 +22,7 @@ use crate::error::{Error, Result};
 use crate::http::call::{Call, RequestedService, Step, missing};
 use crate::http::change::ok;
 use crate::http::reply::Reply;
+use crate::http::routes::Executor;
 use crate::model::command::Patch;
 use crate::model::{DEFAULT_CLUSTER, DEFAULT_NAMESPACE, Instance, InstanceKey, ServiceKey};
 use crate::push::list::host;
@@ -271,6 +273,17 @@ pub(in crate::http) fn hear<'c>(
     let BeatTarget { named, ip, port, cluster, .. } = beat_target(call, service).ok()?;
     let admitted = call.admitted().ok()?;
     instances::beats::hear(call.app, &admitted, (named.namespace, &named.name), (&cluster, &ip, port), call.search())
+}
+
+/// Lets a refused request pause a timeout if it is a heartbeat, see [`instances::beats::pause`].
+pub(in crate::http) fn pause(call: &Call<'_>, claim: Claim<'_>) {
+    if call.is_beat()
+        && let Executor::Owner(service) | Executor::OwnerIfEphemeral(service) = call.route.executor
+        && let Ok(BeatTarget { named, ip, port, cluster, .. }) = beat_target(call, service)
+        && let Some(service) = claim.on(call.app, named.key())
+    {
+        instances::beats::pause(call.app, &service, (&cluster, &ip, port), call.search());
+    }
 }
 
 /// Returns the time between two heartbeats in ms, for instances whose metadata set no other time. An operator can
