@@ -61,6 +61,8 @@ pub(crate) enum Area {
     Console = 4,
 }
 
+pub(crate) const ALL_AREAS: u8 = Area::Clients as u8 | Area::Admin as u8 | Area::Console as u8;
+
 /// A user who has proven their identity. The proof lasts as long as the user has the same password.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Login {
@@ -245,12 +247,17 @@ impl Auth {
 
     /// Whether `area` needs logins.
     pub(crate) fn guards(&self, area: Area) -> bool {
-        self.guarded.load(Ordering::Acquire) & area as u8 != 0
+        self.guarded() & area as u8 != 0
     }
 
     /// Whether any area needs logins.
     pub(crate) fn has_logins(&self) -> bool {
-        self.guarded.load(Ordering::Acquire) != 0
+        self.guarded() != 0
+    }
+
+    /// Returns the set of the [areas](Area) that need logins.
+    pub(crate) fn guarded(&self) -> u8 {
+        self.guarded.load(Ordering::Acquire)
     }
 
     pub(crate) fn policy(&self) -> Arc<Policy> {
@@ -315,7 +322,7 @@ impl Auth {
 
 /// Returns the set of the areas that need logins.
 fn guarded(options: &Options, areas: &[Area]) -> u8 {
-    if options.enabled { u8::MAX } else { areas.iter().fold(0, |set, area| set | *area as u8) }
+    if options.enabled { ALL_AREAS } else { areas.iter().fold(0, |set, area| set | *area as u8) }
 }
 
 /// Returns the text by which a token names a stored password hash without revealing it.

@@ -14,7 +14,7 @@
 //! No other module reads the environment or the files in `conf/`.
 
 mod advice;
-mod auth;
+pub(crate) mod auth;
 mod backup;
 mod cluster;
 mod diff;

@@ -1,6 +1,7 @@
 //! The use cases of logins, users, roles and permissions (`spec/auth.md` 2 and 6).
 
 pub(crate) mod directory;
+pub(crate) mod lapse;
 pub(crate) mod outsiders;
 pub(crate) mod provider;
 

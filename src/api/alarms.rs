@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::accounts::directory;
+use super::accounts::{directory, lapse};
 use super::fitness::Trouble;
 use super::survey::{self, Question};
 use super::{App, backups};
@@ -28,7 +28,7 @@ const QUOTA_PERCENT: usize = 90;
 type Condition = fn(&App) -> Option<String>;
 
 /// The name of each trouble, how many times as long as an outage it has to last, and its condition.
-const TROUBLES: [(&str, u64, Condition); 9] = [
+const TROUBLES: [(&str, u64, Condition); 10] = [
     ("unfit", 1, |app| {
         Some(of_node(app, &app.unfit().map(|unfit| unfit.trouble.to_string()).or(app.cluster_trouble())?))
     }),
@@ -42,6 +42,7 @@ const TROUBLES: [(&str, u64, Condition); 9] = [
     ("directory", 1, |app| {
         Some(of_node(app, &format!("the directory can't be asked: {}", directory::outage(app)?.reason)))
     }),
+    ("authentication", 1, |app| Some(of_node(app, &lapse::trouble(app)?))),
     ("quota", 1, |app| {
         let is_tight = app.registry.configurations().usage().text_bytes() > app.quota().bytes / 100 * QUOTA_PERCENT;
         is_tight.then(|| format!("the configurations take more than {QUOTA_PERCENT} % of their quota"))

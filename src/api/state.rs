@@ -8,6 +8,7 @@ use ipnet::IpNet;
 use parking_lot::RwLock;
 use tokio::sync::Semaphore;
 
+use super::accounts::lapse::Lapse;
 use super::accounts::outsiders;
 use super::backups::Backups;
 use super::configurations;
@@ -56,6 +57,7 @@ pub(crate) struct NodeState {
     pub(super) journal: OnceLock<Journal>,
     pub(crate) journal_settings: JournalSettings,
     pub(crate) outsiders: outsiders::Shared,
+    pub(super) lapse: RwLock<Lapse>,
     pub(crate) alarms: Alarms,
     pub(crate) backups: Backups,
     pub(crate) faults: Arc<Faults>,
@@ -97,6 +99,7 @@ impl NodeState {
             journal: OnceLock::new(),
             journal_settings: added.map(|added| added.journal.clone()).unwrap_or_default(),
             outsiders: outsiders::Shared::default(),
+            lapse: RwLock::default(),
             alarms,
             backups: Backups::new(config.data_dir.clone()),
             faults: Arc::default(),

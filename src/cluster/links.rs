@@ -41,6 +41,8 @@ pub(crate) struct Pulse {
     pub(crate) shared: Option<Vec<u64>>,
     /// Whether it has instances whose clients it has not heard since its start. Such a pulse renews nothing.
     pub(crate) awaits_clients: bool,
+    /// The set of its areas that need a login (`auth::Area`). Releases before 0.6.0 don't send it.
+    pub(crate) guarded: Option<u8>,
     /// The heartbeats that it could not check lately (`registry::unchecked`).
     pub(crate) unchecked: Vec<(u64, u64)>,
 }
@@ -115,6 +117,11 @@ impl Links {
         self.links.read().values().filter_map(Link::pulse).any(|pulse| pulse.applied.is_some() && !pulse.is_unled)
     }
 
+    /// Returns the addresses of the peers whose links pass `test`.
+    pub(crate) fn peers_where(&self, test: impl Fn(&Link) -> bool) -> Vec<String> {
+        self.links.read().iter().filter(|(_, link)| test(link)).map(|(address, _)| address.clone()).collect()
+    }
+
     /// Returns what the system clocks of the answering peers show now, in Unix ms.
     pub(crate) fn clocks_ms(&self) -> Vec<u64> {
         self.clocks
@@ -126,12 +133,7 @@ impl Links {
 
     /// Returns the peers that answer with a pulse.
     pub(crate) fn reached(&self) -> Vec<String> {
-        self.links
-            .read()
-            .iter()
-            .filter(|(_, link)| link.pulse().is_some())
-            .map(|(address, _)| address.clone())
-            .collect()
+        self.peers_where(|link| link.pulse().is_some())
     }
 
     /// Returns the member through which messages to `to` have to go, or `None` for the direct way.

@@ -14,9 +14,11 @@ use super::view::View;
 use super::widgets::{Severity, copy_button, duration, number, status};
 use super::words::fill;
 use crate::api::members::{GroupState, group_state, owners, waiting_changes};
+use crate::auth::Area;
 use crate::http::console::NACOS_VERSION;
 use crate::model::member::{Member, State};
 use crate::model::pattern::Part;
+use crate::settings::auth::{ADMIN_KEY, CONSOLE_KEY, ENABLED_KEY};
 use crate::wire::member;
 
 /// From this number of members on, the page has a search field.
@@ -201,7 +203,12 @@ fn extension_guide(view: &View) -> Markup {
     let (app, words) = (&view.app, view.words);
     let own = app.members.own().address();
     let members = format!("{own}\nsecond-server:8848\nthird-server:8848\n");
-    let secrets = "nacos.core.auth.default.token.secret.key=\n\
+    let switches = [(Area::Clients, ENABLED_KEY), (Area::Console, CONSOLE_KEY), (Area::Admin, ADMIN_KEY)];
+    let switched_on = switches.iter().filter(|(area, _)| app.auth.guards(*area));
+    // The first switch includes the other two.
+    let needed = switched_on.take(if app.auth.is_enabled() { 1 } else { 2 });
+    let mut properties: String = needed.map(|(_, key)| format!("{key}=true\n")).collect();
+    properties += "nacos.core.auth.default.token.secret.key=\n\
                    nacos.core.auth.server.identity.key=\n\
                    nacos.core.auth.server.identity.value=\n";
     html! {
@@ -212,8 +219,8 @@ fn extension_guide(view: &View) -> Markup {
                 ol.steps {
                     li { (words.step_stop) }
                     li { (words.step_list) " " code { "conf/cluster.conf" } (copyable(view, &members)) }
-                    @if app.auth.is_enabled() {
-                        li { (words.step_secrets) " " code { "conf/application.properties" } (copyable(view, secrets)) }
+                    @if app.auth.has_logins() {
+                        li { (words.step_secrets) " " code { "conf/application.properties" } (copyable(view, &properties)) }
                     }
                     li { (words.step_start) }
                     li { (words.step_clients) }

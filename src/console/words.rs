@@ -43,8 +43,8 @@ words! {
     not_ready: "Clients are not served yet:" / "尚未向客户端提供服务：";
     members_down: "Servers that don't answer:" / "无响应的节点：";
     auth_off: "Authentication is off." / "未开启鉴权。";
-    clients_open: "Applications can read and change instances and configurations without a login. To require one:" / "应用无需登录即可读取和修改实例与配置。如需登录：";
-    auth_off_effect: "Anyone who can reach this port can change the registry and read configurations. To turn it on:" / "任何能访问此端口的人都可以修改注册信息和读取配置。开启方法：";
+    clients_open: "Applications can read, change and delete instances and configurations without a login, and so can anyone who reaches this port. To require one:" / "应用以及任何能访问此端口的人无需登录即可读取、修改和删除实例与配置。如需登录：";
+    auth_off_effect: "Anyone who can reach this port can read, change and delete all instances, services, configurations and namespaces, and change this server's settings. To turn it on:" / "任何能访问此端口的人都可以读取、修改和删除所有实例、服务、配置和命名空间，并修改此服务器的设置。开启方法：";
     configuration_count: "Configurations" / "配置数";
     configurations: "Configurations" / "配置列表";
 
@@ -447,7 +447,7 @@ words! {
     make_three_why: "A cluster of three goes on when one server fails. What this server knows is kept." / "三个节点中有一个故障时，集群仍可继续工作。本服务器的数据会保留。";
     step_stop: "Stop this server." / "停止本服务器。";
     step_list: "Write all three addresses into this file, the same on every server:" / "在每台服务器的此文件中写入相同的三个地址：";
-    step_secrets: "Give all three the same token key and the same server identity:" / "为三台服务器配置相同的 token 密钥和服务器身份：";
+    step_secrets: "Switch authentication on for all three, with the same token key and the same server identity:" / "为三台服务器都开启鉴权，并配置相同的 token 密钥和服务器身份：";
     step_start: "Start this server, and two others with empty data folders. They answer as soon as they have the data." / "启动本服务器，以及两台数据目录为空的服务器。它们取得数据后即开始服务。";
     step_clients: "Give your clients all three addresses." / "将三个地址都配置到客户端。";
     copied: "Copied" / "已复制";

@@ -62,8 +62,8 @@ pub(super) fn warn_if_unused(app: &App) {
     if users > 0 && !app.auth.has_logins() {
         tracing::warn!(
             users,
-            "this node has users, but logins are off, so everybody may change the registry; start it with --auth or set \
-             nacos.core.auth.enabled=true"
+            "this node has users, but logins are off, so everybody may change the registry and all configurations; \
+             start it with --auth or set nacos.core.auth.enabled=true"
         );
     }
 }

@@ -14,6 +14,7 @@ use super::lookup::MemberLookup;
 use super::{accounts, grpc, listener, new_password, tls, token_keys};
 use crate::api::App;
 use crate::api::SwitchLookup;
+use crate::api::accounts::lapse;
 use crate::error::{Error, Result};
 use crate::net::server::Server;
 use crate::os::task::spawn_blocking;
@@ -101,6 +102,8 @@ impl Reload {
         if found.live.is_empty() {
             // The trusted certificates may be new even if no property is.
             *self.app.state().outsiders.servers.write() = servers;
+            // An explicit `false` is no change of a value, but it ends a lapse.
+            lapse::follow(&self.app, &new);
             new_password::apply(&new, &self.app).await;
             return Ok(found);
         }
@@ -112,6 +115,7 @@ impl Reload {
         *self.app.state().outsiders.servers.write() = servers;
         token_keys::follow_settings(&new, &self.app.auth);
         accounts::warn_if_unused(&self.app);
+        lapse::follow(&self.app, &new);
         self.app.live.set_hosts(new.added.guards.hosts.clone());
         if let Some(cluster) = &self.app.cluster {
             cluster.peers().set_identity(accounts::identity(&new))?;

@@ -14,7 +14,7 @@ use super::lookup::{self, MemberLookup};
 use super::reload::{Reload, Reloader};
 use super::{Controls, Parts, accounts, backups, consensus, downtime, late_list, listener, restore, token_keys};
 use crate::alarms;
-use crate::api::accounts::directory;
+use crate::api::accounts::{directory, lapse};
 use crate::api::{App, SwitchLookup, age, configurations, fitness, incidents, room};
 use crate::error::{Error, Result};
 use crate::http::actuator::MetricsServer;
@@ -210,6 +210,7 @@ fn announce(listener: &TcpListener, app: &App, config: &Config) {
     tracing::info!("the console is at {scheme}://{host}{}/ (logins: {logins}; TLS: {tls})", app.context);
     lookup::log_members(&app.members);
     accounts::warn_if_unused(app);
+    lapse::follow(app, config);
     if app.state().store_settings.durability == settings::Durability::Off {
         tracing::warn!("the durability is off, so configurations are not kept when this node stops");
     } else {
@@ -219,7 +220,10 @@ fn announce(listener: &TcpListener, app: &App, config: &Config) {
         return;
     }
     if !address.starts_with("127.") && !address.starts_with("[::1]") {
-        tracing::warn!("authentication is off, so everybody who can reach this address can change the registry");
+        tracing::warn!(
+            "authentication is off, so everybody who can reach this address can change the registry, and read, change and \
+             delete configurations"
+        );
     }
 }
 

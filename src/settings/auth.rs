@@ -18,9 +18,9 @@ use crate::model::account::KEY_FILE;
 /// Name of the property that contains the key for signing login tokens.
 pub const TOKEN_KEY: &str = "nacos.core.auth.default.token.secret.key";
 pub(super) const TTL_KEY: &str = "nacos.core.auth.default.token.expire.seconds";
-pub(super) const ENABLED_KEY: &str = "nacos.core.auth.enabled";
-pub(super) const CONSOLE_KEY: &str = "nacos.core.auth.console.enabled";
-pub(super) const ADMIN_KEY: &str = "nacos.core.auth.admin.enabled";
+pub(crate) const ENABLED_KEY: &str = "nacos.core.auth.enabled";
+pub(crate) const CONSOLE_KEY: &str = "nacos.core.auth.console.enabled";
+pub(crate) const ADMIN_KEY: &str = "nacos.core.auth.admin.enabled";
 pub(super) const TYPE_KEY: &str = "nacos.core.auth.system.type";
 pub(super) const CACHING_KEY: &str = "nacos.core.auth.caching.enabled";
 pub(super) const HEADER_KEY: &str = "nacos.core.auth.server.identity.key";
@@ -157,6 +157,11 @@ impl AuthSettings {
 }
 
 impl Config {
+    /// Whether somebody has given this property a value, even if that equals its default.
+    pub(crate) fn is_set(&self, key: &str) -> bool {
+        self.settings.iter().any(|setting| setting.key.name == key && setting.source != Source::Default)
+    }
+
     /// Returns a good key for tokens that is set, although the node goes on signing with its own.
     pub(crate) fn unused_token_key(&self) -> Option<Vec<u8>> {
         let Secret(text) = &self.settings.iter().find(|setting| setting.key.name == TOKEN_KEY)?.text;

@@ -103,6 +103,14 @@ const NODE: Table = &[
     ("the backup to {} is overdue", "到 {} 的备份已逾期"),
     ("the configurations take more than {} % of their quota", "配置已占用配额的 {} % 以上"),
     ("the directory can't be asked: {}", "无法查询 LDAP 目录：{}"),
+    (
+        "authentication is off, but was on before; switch it on, or set {}",
+        "鉴权未开启，但此前曾开启；请开启鉴权，或设置 {}",
+    ),
+    (
+        "authentication is off, but is on at {}; switch it on, or set {}",
+        "鉴权未开启，但 {} 已开启；请开启鉴权，或设置 {}",
+    ),
     ("configurations may have been lost", "配置可能已丢失"),
     ("{}: {~}", "{}: {}"),
     (
@@ -122,6 +130,7 @@ const NAMES: Table = &[
     ("disk", "磁盘"),
     ("backup", "备份"),
     ("directory", "LDAP 目录"),
+    ("authentication", "鉴权"),
     ("quota", "配额"),
     ("doubt", "疑似数据丢失"),
     ("store", "存储"),
