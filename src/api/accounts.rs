@@ -16,8 +16,9 @@ use crate::auth::keyring::{OWN, Offer};
 use crate::auth::password::{self, Attempt, Verdict};
 use crate::auth::token::Claims;
 use crate::auth::{Auth, Login, filler, now_s};
+use crate::cluster::links::Link;
 use crate::error::{Error, Result};
-use crate::model::account::{self, ADMIN_USER, AccountChange, DEFAULT_PASSWORD, PasswordHash};
+use crate::model::account::{self, ADMIN_ROLE, ADMIN_USER, AccountChange, DEFAULT_PASSWORD, PasswordHash};
 use crate::model::command::Command;
 use crate::model::settings::User;
 
@@ -107,6 +108,11 @@ pub(crate) fn has_permission(app: &App, admitted: &Admitted, role: &str, resourc
 
 pub(crate) fn is_administrator(app: &App, user: &str) -> bool {
     is_admin(app.registry.settings(), user)
+}
+
+/// Whether `user` can neither be deleted nor lose the admin role.
+pub(crate) fn is_permanent_admin(app: &App, user: &str) -> bool {
+    app.registry.settings().is_permanent_admin(user)
 }
 
 /// See [`access::is_outsider_without_rights`].
@@ -295,8 +301,9 @@ async fn hashed(app: &App, admitted: &Admitted, password: String) -> Result<Pass
     app.state().slow_answers.run(client, move || password::hash(&password)).await?
 }
 
-/// Deletes a user who is no admin, together with the user's roles.
+/// Deletes a user who is no permanent admin, together with the user's roles.
 pub(crate) async fn delete_user(app: &App, admitted: &Admitted, user: Arc<str>) -> Result<()> {
+    check_demotion(app, &user)?;
     outsiders::keep_roles(app, admitted, &user, None).await?;
     change(app, admitted, AccountChange::DeleteUser { user }).await
 }
@@ -315,9 +322,24 @@ pub(crate) async fn revoke(app: &App, admitted: &Admitted, role: Arc<str>, user:
                 "{user} has the role {role} from a group; take the person out of that group"
             )));
         }
+        if *role == *ADMIN_ROLE {
+            check_demotion(app, user)?;
+        }
         outsiders::keep_roles(app, admitted, user, Some(&role)).await?;
     }
     change(app, admitted, AccountChange::Revoke { role, user }).await
+}
+
+/// Fails if `user` would stay an admin at a member of an earlier release, which refuses to demote any admin.
+fn check_demotion(app: &App, user: &str) -> Result<()> {
+    let is_earlier = |link: &Link| link.pulse().is_some_and(|pulse| pulse.guarded.is_none());
+    if app.registry.settings().is_granted_admin(user)
+        && !is_permanent_admin(app, user)
+        && let Some(peer) = app.cluster.as_ref().and_then(|cluster| cluster.peers().links.peers_where(is_earlier).pop())
+    {
+        return Err(Error::Input(format!("{user} would stay an admin at {peer}; upgrade that member to 0.6.0 first")));
+    }
+    Ok(())
 }
 
 /// Adds a permission to a role.

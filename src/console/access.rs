@@ -77,8 +77,7 @@ fn users(view: &View) -> Accounts {
     let words = view.words;
     let row = |(name, _): &(Arc<str>, User)| {
         let values = field_values([("username", &**name)]);
-        let stays =
-            api::accounts::is_administrator(&view.app, name) && !outsiders::is_from_group(&view.app, ADMIN_ROLE, name);
+        let stays = api::accounts::is_permanent_admin(&view.app, name);
         html! {
             tr id=(element_id(&["user", name])) {
                 td.long { (name) }
@@ -132,7 +131,9 @@ fn roles(view: &View) -> Accounts {
                 td.long { (user) }
                 td.act { @if may_change(view) {
                     @if outsiders::is_from_group(&view.app, role, user) { small { (words.from_group) } }
-                    @else if **role == *ADMIN_ROLE { small { (words.admin_role_stays) } } @else {
+                    @else if **role == *ADMIN_ROLE && api::accounts::is_permanent_admin(&view.app, user) {
+                        small { (words.admin_role_stays) }
+                    } @else {
                         button.small type="button" data-opens="unbind" data-fills=(values) { (words.unbind_more) }
                     }
                 } }

@@ -71,7 +71,7 @@ pub enum AccountChange {
         /// Hash of the new password.
         hash: PasswordHash,
     },
-    /// Deletes a user and takes away the user's roles. An administrator can't be deleted. Deleting an unknown user
+    /// Deletes a user and takes away the user's roles. A local admin can't be deleted. Deleting an unknown user
     /// changes nothing and is not an error.
     DeleteUser {
         /// Name of the user to delete.
@@ -85,7 +85,7 @@ pub enum AccountChange {
         user: Arc<str>,
     },
     /// Takes a role away from one user or from all users. When nobody has the role any more, its permissions are
-    /// deleted too. The admin role can't be taken away.
+    /// deleted too. The admin role can only be taken from a user of a directory or an identity provider.
     Revoke {
         /// Name of the role.
         role: Arc<str>,

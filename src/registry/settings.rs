@@ -13,6 +13,7 @@ use parking_lot::RwLock;
 
 use crate::model::Row;
 use crate::model::account::outsider::{LDAP_PREFIX, OIDC_PREFIX, Outsider};
+use crate::model::account::{ADMIN_ROLE, is_ldap_user};
 use crate::model::kind::RowKind;
 use crate::model::labels::Labels;
 use crate::model::settings::{Namespace, Setting, SettingKey, Switches, User};
@@ -136,6 +137,19 @@ impl Settings {
         roles.sort();
         roles.dedup();
         roles
+    }
+
+    /// Whether `user` has been granted the admin role and must keep it. A person from outside may leave, so they can
+    /// lose it unless they are its last holder.
+    pub(crate) fn is_permanent_admin(&self, user: &str) -> bool {
+        let is_from_outside = is_ldap_user(user) || self.outsider(user).is_some();
+        let has_other = || self.roles().iter().any(|(role, holder)| **role == *ADMIN_ROLE && **holder != *user);
+        self.is_granted_admin(user) && !(is_from_outside && has_other())
+    }
+
+    /// Whether `user` has the admin role by itself, and not from a group.
+    pub(crate) fn is_granted_admin(&self, user: &str) -> bool {
+        self.granted_to(user).contains(&ADMIN_ROLE.into())
     }
 
     /// The roles that an admin has granted to a user.

@@ -70,7 +70,7 @@ fn set_password(settings: &Settings, user: &str, hash: &PasswordHash) -> Result<
 fn delete_user(settings: &Settings, user: &str) -> Result<Resolved> {
     let held: Vec<Arc<str>> =
         settings.roles().into_iter().filter(|(_, holder)| **holder == *user).map(|(role, _)| role).collect();
-    if held.iter().any(|role| **role == *ADMIN_ROLE) {
+    if settings.is_permanent_admin(user) {
         return Err(Error::Input(format!("cannot delete admin: {user}")));
     }
     let mut changed = vec![removal(SettingKey::User(user.into()))];
@@ -98,7 +98,8 @@ fn grant(settings: &Settings, role: &str, user: &str) -> Result<Resolved> {
 }
 
 fn revoke(settings: &Settings, role: &str, user: Option<&str>) -> Result<Resolved> {
-    if role == ADMIN_ROLE {
+    let may_lose_it = |user| settings.is_granted_admin(user) && !settings.is_permanent_admin(user);
+    if role == ADMIN_ROLE && !user.is_some_and(may_lose_it) {
         return Err(Error::Input(format!("role '{role}' is not permitted to delete!")));
     }
     Resolved::rows(revocations(settings, role, user))
