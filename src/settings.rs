@@ -22,6 +22,7 @@ pub(crate) mod flags;
 #[cfg(test)]
 pub(crate) mod generated;
 mod groups;
+mod guessed;
 mod ignored;
 mod journal;
 mod keys;

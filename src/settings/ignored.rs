@@ -14,7 +14,7 @@ use std::path::Path;
 use super::keys::{RETIRED, keys};
 use super::names::{self, JAVA_OPTIONS, VARIABLES, canonical, nearest};
 use super::sources::{Source, Sources};
-use super::value;
+use super::{guessed, value};
 use crate::error::{Error, Result};
 
 /// Prefix of the properties that only nacre has.
@@ -51,6 +51,9 @@ const MEANT_FOR_NACOS: &str = "NACOS_ SERVER_SSL_ SPRING_DATASOURCE_PLATFORM SPR
     IGNORED_INTERFACES USE_ONLY_SITE_INTERFACES";
 /// Parts of the variables that Kubernetes sets for each Service.
 const SERVICE_LINKS: [&str; 5] = ["_SERVICE_HOST", "_SERVICE_PORT", "_TCP", "_UDP", "_SCTP"];
+/// The variables that flags, commands and kits read. They are no properties.
+const OF_COMMANDS: &str = "NACRE_PRELOAD NACRE_PRELOAD_NAMESPACE NACRE_PRELOAD_GROUP NACRE_PRELOAD_DIALECT NACRE_SERVER \
+    NACRE_USERNAME NACRE_PASSWORD NACRE_FROM_PASSWORD NACRE_PROGRAM";
 /// Words in the names of variables that are meant to protect the node.
 const PROTECTING: [&str; 6] = ["auth", "tls", "ssl", "secur", "password", "token"];
 
@@ -234,6 +237,9 @@ impl Report {
                 self.warnings.push(format!("{source} is ignored; options for Java only count in JAVA_OPT"));
             }
             if !is_meant_for_nacos(written) {
+                let advice = advice_on_guess(written).filter(|_| !self.referenced.contains(&canonical(written)));
+                self.warnings
+                    .extend(advice.map(|advice| format!("environment variable {name} has no effect: {advice}")));
                 return Ok(());
             }
         } else if let Source::File(..) = source {
@@ -269,8 +275,7 @@ impl Report {
         }
         let variables = VARIABLES.iter().map(|variable| variable.name).filter(|_| is_variable);
         let (nearest, distance) = nearest(&name, names::all().chain(variables));
-        let protects = PROTECTING.iter().any(|word| canonical(&name).contains(word));
-        if distance > MAX_TYPING_ERRORS && !is_about_logins && (is_foreign || (is_variable && !protects)) {
+        if distance > MAX_TYPING_ERRORS && !is_about_logins && (is_foreign || (is_variable && !protects(&name))) {
             self.unused.push(name);
             return;
         }
@@ -309,6 +314,25 @@ fn is_meant_for_nacos(name: &str) -> bool {
     begins_with_any(name, MEANT_FOR_NACOS) && !is_link && !is_read
 }
 
+fn protects(name: &str) -> bool {
+    PROTECTING.iter().any(|word| canonical(name).contains(word))
+}
+
+/// Returns the advice for a variable that looks like a setting of nacre or of r-nacos, but is none.
+fn advice_on_guess(name: &str) -> Option<String> {
+    let name = name.to_ascii_uppercase();
+    let is_of_rnacos = name.starts_with("RNACOS_");
+    let has_other_use =
+        SERVICE_LINKS.iter().any(|part| name.contains(part)) || OF_COMMANDS.split_whitespace().any(|read| read == name);
+    if has_other_use || !(is_of_rnacos || name.starts_with("NACRE_")) {
+        return None;
+    }
+    match guessed::meant(&name) {
+        Some(key) => Some(format!("the setting is {} ({key})", key.to_ascii_uppercase().replace(['.', '-'], "_"))),
+        None => (is_of_rnacos || protects(&name)).then(|| "nacre has no such setting; --check-config lists all".into()),
+    }
+}
+
 fn nearest_own(name: &str) -> (&'static str, usize) {
     nearest(name, names::all().filter(|known| known.starts_with(OWN_PREFIX)))
 }
@@ -323,7 +347,10 @@ fn check_own_property(name: &str, source: &Source) -> Result<()> {
     }
     Err(Error::Setup(match nearest_own(name) {
         (_, 0) => format!("{name} ({source}): an ASCII = must follow the name"),
-        (nearest, _) => format!("{name} ({source}): no such property, did you mean {nearest}?"),
+        (nearest, distance) => {
+            let meant = guessed::meant(name).filter(|_| distance > MAX_TYPING_ERRORS).unwrap_or(nearest);
+            format!("{name} ({source}): no such property, did you mean {meant}?")
+        }
     }))
 }
 

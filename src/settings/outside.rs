@@ -12,6 +12,7 @@ use super::auth::{LOGIN_SWITCHES, TYPE_KEY};
 use super::journal::console_url;
 use super::keys::{keys, live, secret, settings};
 use super::names::canonical;
+use super::properties::Property;
 use super::sources::{Source, Sources};
 use super::tls::{Certificates, read_trusted};
 use super::value::{boolean, optional, parts, text, whole};
@@ -166,6 +167,15 @@ impl LdapSettings {
 /// differ in case, which a variable doesn't show, so the value tells them apart.
 pub(super) fn meant<'n>(name: &'n str, value: &str) -> &'n str {
     if value.contains("{0}") && canonical(name) == canonical(READER_KEY) { PATTERN_KEY } else { name }
+}
+
+/// Removes a `userdn` that is no pattern from a file that has a `userDn` too, and returns a warning if it has done so.
+pub(super) fn drop_second_account(file: &mut Vec<Property>) -> Option<String> {
+    let is_account = |line: &Property, name: &str| line.name == name && meant(name, &line.value) == name;
+    let account = file.iter().rfind(|line| is_account(line, READER_KEY) && !line.value.is_empty())?.line;
+    let other = READER_KEY.to_lowercase();
+    let line = file.extract_if(.., |line| is_account(line, &other)).last()?.line;
+    Some(format!("{other} (line {line}) is ignored, as in Nacos; the account is {READER_KEY} (line {account})"))
 }
 
 /// Whether a connection to this URL leaves the machine without TLS.

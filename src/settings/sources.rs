@@ -176,7 +176,8 @@ impl Sources {
     /// Adds the values of the properties file. Does nothing if the file doesn't exist.
     pub(super) fn add_file(&mut self, path: &Path) -> Result<()> {
         let bytes = properties::read_file(path)?.unwrap_or_default();
-        let properties = properties::parse(&bytes, path, &mut self.warnings)?;
+        let mut properties = properties::parse(&bytes, path, &mut self.warnings)?;
+        self.warnings.extend(outside::drop_second_account(&mut properties));
         let known: HashSet<String> = names::all().map(canonical).collect();
         let mut last_lines: HashMap<String, usize> = HashMap::new();
         for property in &properties {
