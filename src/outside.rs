@@ -37,6 +37,9 @@ pub(crate) struct Person {
 /// The steps that have succeeded, each with its name and its result.
 pub(crate) type Trail = Vec<(&'static str, String)>;
 
+/// The name of a step that a node logs as a warning.
+pub(crate) const WARNING: &str = "warning";
+
 /// What a failure means for a login.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Cause {

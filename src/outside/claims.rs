@@ -4,10 +4,12 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::{Cause, Failure, Person, Trail, listed};
+use super::{Cause, Failure, Person, Trail, WARNING, listed};
 use crate::auth::digest;
 use crate::model::account::{ADMIN_ROLE, is_role_name};
-use crate::settings::outside::{OidcSettings, ROLES_CLAIM_KEY, SCOPE_KEY, USUAL_ROLES_CLAIM};
+use crate::settings::outside::{
+    ADMIN_VALUE_KEY, OidcSettings, ROLES_CLAIM_KEY, SCOPE_KEY, USUAL_ADMIN_VALUE, USUAL_ROLES_CLAIM,
+};
 
 /// Each request of a user looks at all of their roles.
 const MAX_ROLES: usize = 256;
@@ -65,6 +67,10 @@ pub(super) fn person(claims: &Value, settings: &OidcSettings, trail: &mut Trail)
 /// Returns the values that can give roles. Unless the operator has chosen a claim, the places of Keycloak count too, and
 /// `groups` if there is nothing else.
 fn groups<'c>(claims: &'c Value, settings: &OidcSettings, trail: &mut Trail) -> Vec<&'c str> {
+    if settings.roles_claim == "email" && is_false(claims, "email_verified") {
+        trail.push(("groups", "none, because email_verified is false; verify the address at the provider".to_owned()));
+        return Vec::new();
+    }
     let of_client = format!("resource_access.{}.roles", settings.client);
     let mut paths = vec![&*settings.roles_claim];
     if settings.roles_claim == USUAL_ROLES_CLAIM {
@@ -73,11 +79,36 @@ fn groups<'c>(claims: &'c Value, settings: &OidcSettings, trail: &mut Trail) -> 
             paths.push("groups");
         }
     }
-    let values: Vec<&str> = paths.iter().filter_map(|path| find(claims, path)).flat_map(texts).collect();
-    let remedy = format!("let the provider add roles to the ID token, or check {ROLES_CLAIM_KEY} and {SCOPE_KEY}");
-    trail.push((
-        "groups",
-        if values.is_empty() { format!("none in {}; {remedy}", paths.join(", ")) } else { listed(&values) },
-    ));
+    let values: Vec<&str> = paths.iter().filter_map(|path| find(claims, path)).flat_map(group_names).collect();
+    let is_by_default = settings.roles_claim == USUAL_ROLES_CLAIM && settings.admin_value == USUAL_ADMIN_VALUE;
+    if is_by_default && paths.contains(&"groups") && values.contains(&USUAL_ADMIN_VALUE) {
+        let remedy =
+            format!("if people can name groups, change {ADMIN_VALUE_KEY}; if not, set {ROLES_CLAIM_KEY}=groups");
+        trail.push((WARNING, format!("the group {USUAL_ADMIN_VALUE} makes this person an admin; {remedy}")));
+    }
+    let none = || format!("none in {}; {}", paths.join(", "), remedy_for_no_groups(claims));
+    trail.push(("groups", if values.is_empty() { none() } else { listed(&values) }));
     values
+}
+
+/// Like [`texts`], but a list may also have objects with a `name`, as Casdoor sends them.
+fn group_names(value: &Value) -> Vec<&str> {
+    let enabled = value.as_array().into_iter().flatten().filter(|item| !is_false(item, "isEnabled"));
+    texts(value).into_iter().chain(enabled.filter_map(|item| text(item, "name"))).collect()
+}
+
+/// Whether a field says `false`. Some providers send that as a text.
+fn is_false(object: &Value, name: &str) -> bool {
+    object.get(name).is_some_and(|value| value == false || value == "false")
+}
+
+fn remedy_for_no_groups(claims: &Value) -> String {
+    if ["_claim_names.groups", "hasgroups"].iter().any(|sign| find(claims, sign).is_some()) {
+        return "the person has too many groups for a token; in Entra ID, use app roles, or send only the groups assigned \
+                to the application"
+            .to_owned();
+    }
+    format!(
+        "let the provider add roles to the ID token, or check {ROLES_CLAIM_KEY}; Dex needs the scope groups in {SCOPE_KEY}"
+    )
 }

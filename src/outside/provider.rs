@@ -35,6 +35,16 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_ANSWER_BYTES: u64 = 1 << 20;
 /// Anybody can begin a login, so the discovery is not repeated within this time.
 const DISCOVERY_LIFE: Duration = Duration::from_mins(1);
+/// The name of the step in which the provider checks nacre's ID and secret.
+const CLIENT: &str = "client";
+/// A code or a secret that no provider has issued.
+const MADE_UP: &str = "nacre-user-try";
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum SecretIn {
+    Header,
+    Form,
+}
 
 /// One identity provider.
 pub(crate) struct Provider {
@@ -100,14 +110,24 @@ impl Provider {
         Ok(url.into())
     }
 
-    /// Tries what needs no person. A provider checks the client before the code, so a made-up code tests the secret.
+    /// Tries what needs no person. Most providers check the client before the code, so a made-up code tests the secret.
     pub(crate) fn check(&self, flow: &Flow, trail: &mut Trail) -> Result<(), Failure> {
         let discovery = self.discover(trail)?;
         trail.push(("keys", format!("{} at {}", self.keys(&discovery)?.len(), discovery.jwks_uri)));
-        match self.exchange(&discovery, flow, "nacre-user-try") {
-            Err(failure) if failure.cause == Cause::Outage => return Err(failure),
-            _ => trail.push(("client", format!("{} is not refused", self.settings.client))),
+        let attempt = |secret| self.exchange(&discovery, flow, MADE_UP, secret).err();
+        if let Some(failure) = attempt(self.secret()).filter(|failure| failure.cause == Cause::Outage) {
+            return Err(failure);
         }
+        // Casdoor checks the code first. That shows when a wrong secret isn't refused either.
+        let is_checked =
+            self.secret().is_none() || attempt(Some(MADE_UP)).is_some_and(|failure| failure.step == CLIENT);
+        let result = match is_checked {
+            true => format!("{} is not refused", self.settings.client),
+            false => {
+                "the secret is not checked, because this provider needs a login for that; use --browser".to_owned()
+            }
+        };
+        trail.push((CLIENT, result));
         Ok(())
     }
 
@@ -127,7 +147,7 @@ impl Provider {
                 format_args!("check {ISSUER_KEY}"),
             ));
         }
-        let tokens = self.exchange(&discovery, flow, &callback.code)?;
+        let tokens = self.exchange(&discovery, flow, &callback.code, self.secret())?;
         let token = text(&tokens, "id_token").ok_or_else(|| {
             Cause::Outage.at("code", "the provider has sent no ID token", "allow the scope openid for this client")
         })?;
@@ -191,18 +211,39 @@ impl Provider {
         })
     }
 
-    /// Exchanges a code for tokens.
-    fn exchange(&self, discovery: &Discovery, flow: &Flow, code: &str) -> Result<Value, Failure> {
-        let client = &*self.settings.client;
-        let secret = self.settings.secret.as_ref().map(|Secret(secret)| &**secret);
+    fn secret(&self) -> Option<&str> {
+        self.settings.secret.as_ref().map(|Secret(secret)| &**secret)
+    }
+
+    /// Exchanges a code for tokens. A provider may announce two places for the secret, and allow only one for this
+    /// client. So if it refuses the client, the other place is tried.
+    fn exchange(&self, discovery: &Discovery, flow: &Flow, code: &str, secret: Option<&str>) -> Result<Value, Failure> {
         let methods = discovery.token_endpoint_auth_methods_supported.as_deref();
-        let has_basic = methods.is_none_or(|methods| methods.iter().any(|method| method == "client_secret_basic"));
+        let offers = |wanted: &str| methods.is_none_or(|methods| methods.iter().any(|method| method == wanted));
+        if secret.is_some() && offers("client_secret_basic") {
+            match self.post_code(discovery, flow, code, secret, SecretIn::Header) {
+                Err(failure) if failure.step == CLIENT && offers("client_secret_post") => {}
+                answer => return answer,
+            }
+        }
+        self.post_code(discovery, flow, code, secret, SecretIn::Form)
+    }
+
+    fn post_code(
+        &self,
+        discovery: &Discovery,
+        flow: &Flow,
+        code: &str,
+        secret: Option<&str>,
+        place: SecretIn,
+    ) -> Result<Value, Failure> {
+        let client = &*self.settings.client;
         let mut form = Serializer::new(String::new());
         form.extend_pairs([("grant_type", "authorization_code"), ("code", code)]);
         form.extend_pairs([("redirect_uri", flow.callback()), ("code_verifier", flow.verifier())]);
         let encoded = |text: &str| byte_serialize(text.as_bytes()).collect::<String>();
         let (status, answer) = self.call("code", Method::POST, &discovery.token_endpoint, |mut request| {
-            if let Some(secret) = secret.filter(|_| has_basic) {
+            if let Some(secret) = secret.filter(|_| place == SecretIn::Header) {
                 request = request.basic_auth(encoded(client), Some(encoded(secret)));
             } else {
                 form.append_pair("client_id", client).extend_pairs(secret.map(|secret| ("client_secret", secret)));
@@ -218,7 +259,7 @@ impl Provider {
         let reason = format!("the provider has answered with status {status}: {}", said.trim());
         Err(if status == 401 || ["invalid_client", "unauthorized_client"].contains(&error) {
             let remedy = format!("check {CLIENT_KEY} and {SECRET_KEY}, and that the client may use the code flow");
-            Cause::Outage.at("client", reason, remedy)
+            Cause::Outage.at(CLIENT, reason, remedy)
         } else if status >= 500 || error.is_empty() {
             Cause::Outage.at("code", reason, "look into the provider's log")
         } else {

@@ -18,7 +18,7 @@ use super::tls::{Certificates, read_trusted};
 use super::value::{boolean, optional, parts, text, whole};
 use super::{Config, Secret};
 use crate::error::Result;
-use crate::model::account::is_role_name;
+use crate::model::account::{ADMIN_ROLE, is_role_name};
 
 pub(crate) const URL_KEY: &str = "nacos.core.auth.ldap.url";
 pub(crate) const BASE_KEY: &str = "nacos.core.auth.ldap.basedc";
@@ -38,9 +38,10 @@ pub(crate) const SECRET_KEY: &str = "nacos.plugin.auth.oidc.client-secret";
 pub(crate) const SCOPE_KEY: &str = "nacos.plugin.auth.oidc.scope";
 pub(super) const NAME_CLAIM_KEY: &str = "nacos.plugin.auth.oidc.username-claim";
 pub(crate) const ROLES_CLAIM_KEY: &str = "nacos.plugin.auth.oidc.roles-claim";
-pub(super) const ADMIN_VALUE_KEY: &str = "nacos.plugin.auth.oidc.admin-role";
+pub(crate) const ADMIN_VALUE_KEY: &str = "nacos.plugin.auth.oidc.admin-role";
 pub(crate) const CONSOLE_URL_KEY: &str = "nacre.auth.oidc.console-url";
 pub(crate) const USUAL_ROLES_CLAIM: &str = "roles";
+pub(crate) const USUAL_ADMIN_VALUE: &str = "nacos-admin";
 const GROUP_FILTER: &str = "(|(member={dn})(uniqueMember={dn})(memberUid={name}))";
 
 /// A role, and a group whose members get it.
@@ -83,7 +84,7 @@ settings! {
         pub(crate) name_claim: String = live(NAME_CLAIM_KEY, "preferred_username"), text;
         pub(crate) roles_claim: String = live(ROLES_CLAIM_KEY, USUAL_ROLES_CLAIM), text;
         /// The value of that claim that makes an admin.
-        pub(crate) admin_value: String = live(ADMIN_VALUE_KEY, "nacos-admin"), text;
+        pub(crate) admin_value: String = live(ADMIN_VALUE_KEY, USUAL_ADMIN_VALUE), text;
         /// If this is empty, the values of the claim are names of roles.
         pub(crate) roles: Vec<GroupRole> = live("nacre.auth.oidc.roles", ""), roles;
         /// The address of the console as browsers see it. It ends with a slash.
@@ -131,10 +132,7 @@ impl OutsideSettings {
             sources.pass_over(LdapSettings::KEYS, &unless("ldap"));
         }
         if parts(&types).any(|one| one == "oidc") {
-            let oidc = all.oidc.insert(OidcSettings::read(sources)?);
-            if is_exposed(&oidc.issuer) {
-                sources.warnings.push(format!("{ISSUER_KEY} has no https, so the network can forge logins"));
-            }
+            all.oidc.insert(OidcSettings::read(sources)?).warn(sources);
         } else {
             sources.pass_over(OidcSettings::KEYS, &unless("oidc"));
         }
@@ -144,6 +142,22 @@ impl OutsideSettings {
             all.trusted = read_trusted(home, &file).map_err(|allowed| sources.refuse(TRUST_KEY, &allowed))?;
         }
         Ok(all)
+    }
+}
+
+impl OidcSettings {
+    fn warn(&self, sources: &mut Sources) {
+        if is_exposed(&self.issuer) {
+            sources.warnings.push(format!("{ISSUER_KEY} has no https, so the network can forge logins"));
+        }
+        let has_own_groups = !self.roles.is_empty() || self.roles_claim != USUAL_ROLES_CLAIM;
+        let is_listed = self.roles.iter().any(|pair| pair.role == ADMIN_ROLE && pair.group == self.admin_value);
+        if has_own_groups && !is_listed && *sources.source(ADMIN_VALUE_KEY) == Source::Default {
+            sources.warnings.push(format!(
+                "whoever has a group {USUAL_ADMIN_VALUE} at the provider becomes an admin; name your own group of \
+                 admins in {ADMIN_VALUE_KEY}"
+            ));
+        }
     }
 }
 

@@ -15,7 +15,7 @@ use crate::model::account::outsider::Outsider;
 use crate::net::work_queue::WorkQueue;
 use crate::outside::flow::Flow;
 use crate::outside::provider::{Callback, Provider};
-use crate::outside::{Cause, Failure, Trail, user_names};
+use crate::outside::{Cause, Failure, Trail, WARNING, user_names};
 
 const THREADS: usize = 4;
 const MAX_WAITING: usize = 64;
@@ -58,6 +58,9 @@ pub(crate) async fn finish(app: &App, flow: Flow, callback: Callback, address: I
     let login = outsiders::store(app, &author("OIDC", address), choose, &person.subject, update).await?;
     if let Some((step, result)) = trail.last().filter(|_| person.roles.is_empty()) {
         tracing::info!(user = &*login.user, step, result, "the provider gives this user no role");
+    }
+    for (_, warning) in trail.iter().filter(|(step, _)| *step == WARNING) {
+        tracing::warn!(user = &*login.user, "{warning}");
     }
     note_login(app, &login.user, address);
     Ok(Proof::of(app, login))
