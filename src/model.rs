@@ -33,6 +33,7 @@ pub(crate) mod mutes;
 pub(crate) mod overrides;
 pub mod parts;
 pub(crate) mod pattern;
+pub(crate) mod pem;
 pub(crate) mod plural;
 pub mod release;
 pub mod restart;

@@ -17,9 +17,10 @@ use std::error::Error;
 use std::fmt::{self, Display};
 use std::io;
 
-use tokio_rustls::rustls::{CertificateError, Error as TlsError};
+use tokio_rustls::rustls::{CertificateError, Error as TlsError, OtherError};
 
 use crate::error::one_line;
+use crate::outbound::tls::NotVersion3;
 use crate::settings::outside::TRUST_KEY;
 
 /// At most this many characters of a reason are kept, because it may repeat another server's text.
@@ -81,8 +82,17 @@ impl Failure {
         }
         let remedy = match error.downcast_ref() {
             Some(TlsError::InvalidCertificate(fault)) => match fault {
+                CertificateError::Other(OtherError(other)) if other.is::<NotVersion3>() => {
+                    error = &NotVersion3;
+                    "give the server a new certificate: add -extfile FILE to openssl x509 -req, with the line \
+                     subjectAltName=DNS:HOST in FILE"
+                        .to_owned()
+                }
+                CertificateError::NotValidForNameContext { presented, .. } if presented.is_empty() => {
+                    format!("give the server a certificate with a subjectAltName; its CN only counts with {TRUST_KEY}")
+                }
                 CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. } => {
-                    "use a host name that the certificate has as a subjectAltName".to_owned()
+                    "use a host name that the certificate is valid for".to_owned()
                 }
                 CertificateError::ExpiredContext { .. } | CertificateError::NotValidYetContext { .. } => {
                     "renew the server's certificate, and check this machine's clock".to_owned()

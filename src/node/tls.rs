@@ -76,13 +76,15 @@ pub(super) fn remind(settings: &TlsSettings) {
 pub(super) async fn renew(config: &mut Parsed, app: &App, http: &Server, grpc: &Server) -> Result<()> {
     let (settings, home) = (config.settings.clone(), config.home.clone());
     let read = spawn_blocking(move || read_tls_again(&settings, &home)).await;
-    let (mut own, between) = read.unwrap_or_else(|_| Err(Error::Setup("reading the certificate panicked".into())))?;
+    let (mut own, between, warnings) =
+        read.unwrap_or_else(|_| Err(Error::Setup("reading the certificate panicked".into())))?;
     // What this member trusts is renewed even if its own certificate has expired.
     let fault = own.untimely().inspect(|_| own = config.tls.clone());
     if (&own, &between) != (&config.tls, &config.member_tls) {
         apply((&own, &between), app, http, grpc)?;
         (config.tls, config.member_tls) = (own, between);
         tracing::info!("the renewed certificate is now in use");
+        warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
     }
     fault.map_or(Ok(()), |fault| Err(Error::Setup(fault)))
 }

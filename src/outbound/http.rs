@@ -20,7 +20,7 @@ pub(crate) fn to(url: &str, variable: impl Fn(&str) -> Option<String>) -> Result
     let url = Url::parse(url)?;
     let (ways, mut roots) = (ways(&url, variable)?, RootCertStore::empty());
     if url.scheme() == "https" || ways.iter().any(Option::is_some) {
-        roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+        roots.add_parsable_certificates(super::tls::of_machine().certs);
     }
     let tls = ClientConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))
         .with_safe_default_protocol_versions()?

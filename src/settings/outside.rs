@@ -139,7 +139,8 @@ impl OutsideSettings {
         if all.ldap.is_none() && all.oidc.is_none() {
             sources.pass_over(TrustProperties::KEYS, &unless("ldap or oidc"));
         } else if let Some(file) = Some(TrustProperties::read(sources)?.file).filter(|file| !file.is_empty()) {
-            all.trusted = read_trusted(home, &file).map_err(|allowed| sources.refuse(TRUST_KEY, &allowed))?;
+            all.trusted =
+                read_trusted(sources, TRUST_KEY, home, &file).map_err(|allowed| sources.refuse(TRUST_KEY, &allowed))?;
         }
         Ok(all)
     }

@@ -19,11 +19,10 @@ use tokio_rustls::rustls::{CertificateError, Error as TlsError, InconsistentKeys
 
 use super::Config;
 use super::keys::{live, settings};
-use super::properties::MAX_FILE_BYTES;
 use super::sources::{Setting, Sources};
 use super::value::{self, boolean};
 use crate::error::Result;
-use crate::model::encoding;
+use crate::model;
 
 /// The property with the file of the certificate.
 pub(super) const CERTIFICATE_KEY: &str = "server.ssl.certificate";
@@ -75,7 +74,7 @@ impl MemberTlsSettings {
             "" if is_required => Err("a PEM file, because nacre.cluster.tls.required is true".to_owned()),
             "" => Ok(Vec::new()),
             _ if own.certificate.is_none() => Err(format!("blank, unless {CERTIFICATE_KEY} is set")),
-            file => read_trusted(home, file),
+            file => read_trusted(sources, TRUST_KEY, home, file),
         };
         Ok(Self { trusted: trusted.map_err(|allowed| sources.refuse(TRUST_KEY, &allowed))?, is_required })
     }
@@ -84,8 +83,8 @@ impl MemberTlsSettings {
 pub(super) type Certificates = Vec<CertificateDer<'static>>;
 
 /// Reads a file with certificates to trust. A relative path begins at the folder `home`.
-pub(super) fn read_trusted(home: &Path, file: &str) -> Result<Certificates, String> {
-    let all = read_chain(&home.join(path(file)))?;
+pub(super) fn read_trusted(sources: &mut Sources, key: &str, home: &Path, file: &str) -> Result<Certificates, String> {
+    let all = read_chain(sources, key, &home.join(path(file)))?;
     let (_, unusable) = RootCertStore::empty().add_parsable_certificates(all.iter().cloned());
     if unusable == 0 { Ok(all) } else { Err("a PEM file with certificates, but one is damaged".to_owned()) }
 }
@@ -96,9 +95,11 @@ pub(super) fn read(sources: &mut Sources, home: &Path) -> Result<(TlsSettings, M
     MemberTlsSettings::read(sources, home, &own).map(|members| (own, members))
 }
 
-/// Reads the files that the `settings` of a running node name.
-pub(crate) fn read_again(settings: &[Setting], home: &Path) -> Result<(TlsSettings, MemberTlsSettings)> {
-    read(&mut Sources::of(settings), home)
+/// Reads the files that the `settings` of a running node name, and also returns the warnings about them.
+pub(crate) fn read_again(settings: &[Setting], home: &Path) -> Result<(TlsSettings, MemberTlsSettings, Vec<String>)> {
+    let mut sources = Sources::of(settings);
+    let (own, members) = read(&mut sources, home)?;
+    Ok((own, members, sources.warnings))
 }
 
 /// Whether clients can or must use TLS.
@@ -162,13 +163,13 @@ impl TlsSettings {
         }
         let chain = match certificate.as_str() {
             "" => Err("a PEM file, because other properties about TLS are set".to_owned()),
-            file => read_chain(&home.join(path(file))),
+            file => read_chain(sources, CERTIFICATE_KEY, &home.join(path(file))),
         };
         let chain = chain.map_err(|allowed| sources.refuse(CERTIFICATE_KEY, &allowed))?;
         let key = match private_key.as_str() {
             "" => Err("the PEM file with the private key of the certificate".to_owned()),
             file => read_pem(&home.join(path(file)))
-                .and_then(|pem| PrivateKeyDer::from_pem_slice(&pem))
+                .and_then(|pem| PrivateKeyDer::from_pem_slice(pem.as_bytes()))
                 .map_err(|error| format!("a PEM file with a private key without a password, but {}", fault(&error))),
         };
         let key = key.map_err(|allowed| sources.refuse(PRIVATE_KEY_KEY, &allowed))?;
@@ -193,17 +194,23 @@ fn path(text: &str) -> &str {
 }
 
 /// Reads all certificates of a file. The error text says what is expected, and what is wrong with this file.
-fn read_chain(file: &Path) -> Result<Vec<CertificateDer<'static>>, String> {
-    let chain = read_pem(file).and_then(|pem| CertificateDer::pem_slice_iter(&pem).collect::<Result<Vec<_>, _>>());
-    let chain = chain.and_then(|chain| if chain.is_empty() { Err(pem::Error::NoItemsFound) } else { Ok(chain) });
-    chain.map_err(|error| format!("a PEM file with a certificate, but {}", fault(&error)))
+fn read_chain(sources: &mut Sources, key: &str, file: &Path) -> Result<Certificates, String> {
+    let explain = |error| format!("a PEM file with a certificate, but {}", fault(&error));
+    let text = read_pem(file).map_err(explain)?;
+    let chain = CertificateDer::pem_slice_iter(text.as_bytes()).collect::<Result<Vec<_>, _>>().map_err(explain)?;
+    let meant = model::pem::count_certificates(&text);
+    if chain.len() < meant {
+        sources.warnings.push(format!(
+            "only {} of the {meant} certificates in {key} can be read; each must stand between the lines \
+             -----BEGIN CERTIFICATE----- and -----END CERTIFICATE-----",
+            chain.len()
+        ));
+    }
+    if chain.is_empty() { Err(explain(pem::Error::NoItemsFound)) } else { Ok(chain) }
 }
 
-/// Reads a PEM file without the spaces around its lines, which it gets when it is copied from a web page or from YAML.
-fn read_pem(file: &Path) -> Result<Vec<u8>, pem::Error> {
-    let bytes = File::open(file).and_then(|file| encoding::read(file, MAX_FILE_BYTES)).map_err(pem::Error::Io)?;
-    let text = String::from_utf8_lossy(&bytes).replace('\u{feff}', "");
-    Ok(text.split(['\n', '\r']).map(str::trim).collect::<Vec<_>>().join("\n").into_bytes())
+fn read_pem(file: &Path) -> Result<String, pem::Error> {
+    File::open(file).and_then(model::pem::read).map_err(pem::Error::Io)
 }
 
 fn fault(error: &pem::Error) -> String {
