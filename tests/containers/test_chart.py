@@ -23,6 +23,16 @@ class Chart(unittest.TestCase):
     def test_the_manifest_is_made_from_the_chart(self):
         self.assertEqual((ROOT / "conf/kubernetes.yaml").read_text(), run("conf/render-manifest"))
 
+    def test_the_notes_warn_of_outer_ports_that_need_no_login(self):
+        for values, warns in [
+            ("service.type=ClusterIP", False),
+            ("service.type=LoadBalancer", True),
+            ("service.type=NodePort,auth.existingSecret=a,auth.mode=people", True),
+            ("service.type=LoadBalancer,auth.existingSecret=a", False),
+        ]:
+            notes = run("helm", "install", "nacre", "conf/chart", "--dry-run=client", "--set", values)
+            self.assertEqual("WARNING: service.type" in notes, warns, values)
+
     def test_wrong_values_are_refused_with_a_reason(self):
         for values, reason in [
             ("replicaCount=2", "one of 1, 3"),

@@ -4,6 +4,7 @@
 mod fleets;
 mod growth;
 mod holes;
+mod lapses;
 mod needs;
 mod outages;
 mod outsiders;

@@ -137,6 +137,7 @@ fn a_folder_that_is_written_anew_gets_all_that_it_had() {
         for name in [
             "token.key",
             "token.loans",
+            "authentication",
             "member-levels.json",
             "backup-series",
             "has-configurations",

@@ -5,19 +5,20 @@ import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { becomes } from "../console/until.mjs";
-import { TTL, permit, startNode } from "./nodes.mjs";
+import { TTL, healthyPorts, permit, restart, startNode } from "./nodes.mjs";
 import { startDirectory } from "./slapd.mjs";
 
 // A client looks at its token every 5 s, and may only renew it in the last 15th of its life.
 const TTL_S = 120;
+const VERSIONS = ["1.4.8", "2.5.1", "3.0.3"];
 
-function startWorker(t, node, version) {
+function startWorker(t, node, version, ...more) {
   const built = `${process.env.JAVA_CLIENTS}-${version}`;
   // On two cores, the configuration client of 3.0.3 never renews a token, also that of a local user.
   const child = spawn(process.env.JAVA, [
     "-XX:ActiveProcessorCount=4", "-XX:TieredStopAtLevel=1", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
     `-Duser.home=${node.home}/${version}`, `-Dnacos.server.grpc.port.offset=${node.grpcPort - node.port}`,
-    "-cp", `${built}/classes:${readFileSync(`${built}/classpath`, "utf8")}`, "nacre.interop.Worker", node.address, "bob", "secret-of-bob",
+    "-cp", `${built}/classes:${readFileSync(`${built}/classpath`, "utf8")}`, "nacre.interop.Worker", node.address, "bob", "secret-of-bob", ...more,
   ], { stdio: ["ignore", "pipe", "pipe"] });
   t.signal.addEventListener("abort", () => child.kill("SIGKILL"));
   const worker = { child, version, printed: "", logged: "" };
@@ -31,7 +32,7 @@ test("Java clients log in through LDAP, and keep working while it hangs and whil
   const node = await startNode(t, { ...directory.properties, [TTL]: TTL_S });
   await permit(node, "shop");
   const workers = [];
-  for (const version of ["1.4.8", "2.5.1", "3.0.3"]) {
+  for (const version of VERSIONS) {
     workers.push(startWorker(t, node, version));
     await becomes(() => workers.at(-1).printed.includes("ok\n"), true);
   }
@@ -47,4 +48,22 @@ test("Java clients log in through LDAP, and keep working while it hangs and whil
   await directory.start();
   directory.remove("bob");
   await becomes(() => workers.map(({ child }) => child.exitCode), [1, 1, 1]);
+});
+
+test("Java clients whose tokens have expired in an outage keep their instances over a restart of the node", async (t) => {
+  const directory = await startDirectory(t);
+  const properties = { ...directory.properties, [TTL]: 20 };
+  const node = await startNode(t, properties);
+  await permit(node, "shop");
+  for (const [index, version] of VERSIONS.entries()) {
+    startWorker(t, node, version, index + 1);
+    await becomes(async () => (await healthyPorts(node, "idle")).length, index + 1);
+  }
+  await directory.stop();
+  // The tokens expire after the first restart, so the clients connect without a valid one after the second.
+  for (const seconds of [25, 45]) {
+    await restart(node, properties);
+    await sleep(seconds * 1_000);
+    assert.deepEqual(await healthyPorts(node, "idle"), [1, 2, 3]);
+  }
 });

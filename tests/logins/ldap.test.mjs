@@ -1,10 +1,11 @@
 // Tests logins through a real directory.
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { mkdir, readFile, writeFile } from "node:fs/promises";
 import { test } from "node:test";
 import { assertUsable, openBrowser, openTab } from "../console/browser.mjs";
 import { becomes } from "../console/until.mjs";
-import { ADMIN_PASSWORD, TTL, asAdmin, logIn, logs, permit, reads, restart, send, startMembers, startNode, user } from "./nodes.mjs";
+import { ADMIN_PASSWORD, TTL, asAdmin, logIn, logs, permit, reads, restart, rolesOf, send, startMembers, startNode, user } from "./nodes.mjs";
 import { BASE, dnOf, groupOf, startDirectory } from "./slapd.mjs";
 
 const URL_KEY = "nacos.core.auth.ldap.url";
@@ -84,6 +85,52 @@ test("a leaver loses all rights without logging in again", async (t) => {
   await becomes(() => reads(node, logins[1]), 200);
 });
 
+test("memberUid names people by their uid, whatever they log in with", async (t) => {
+  const { node, directory } = await start(t, { "nacos.core.auth.ldap.filter.prefix": "commonName" });
+  directory.change(dnOf("joe"), "replace", "cn", "Joseph");
+  directory.apply(`dn: cn=joe,${BASE}\nobjectClass: person\nsn: x\nuserPassword: other`);
+  const logins = [await logIn(node, "joseph", "secret-of-joe"), await logIn(node, "joe", "other")];
+  assert.deepEqual(logins.map(({ username }) => username), ["LDAP_Joseph", "LDAP_joe"]);
+  assert.deepEqual(await Promise.all(logins.map((login) => reads(node, login))), [200, 403]);
+});
+
+test("a token follows its entry, gains nothing from the next holder of its name, and ends with that login", async (t) => {
+  const { node, directory } = await start(t);
+  const earlier = await logIn(node, "joe");
+  directory.apply(`dn: ${dnOf("joe")}\nchangetype: moddn\nnewrdn: uid=joe\ndeleteoldrdn: 0\nnewsuperior: ou=guests,${BASE}`);
+  assert.deepEqual([await status(node, "joe"), await reads(node, earlier)], [200, 200]);
+  directory.apply(`dn: ${dnOf("joe", "guests")}\nchangetype: delete`);
+  await restart(node, directory.properties);
+  await becomes(() => reads(node, earlier), 403);
+  directory.change(groupOf("admins"), "add", "member", dnOf("joe"));
+  directory.add("joe");
+  await becomes(() => rolesOf(node, "LDAP_joe"), ["shop"]);
+  const later = await logIn(node, "joe");
+  assert.deepEqual([later.globalAdmin, await reads(node, later), await reads(node, earlier)], [true, 200, 403]);
+});
+
+test("a directory that lets nobody search still checks passwords, unless a filter has to match", async (t) => {
+  const pattern = { "nacos.core.auth.ldap.password": "", "nacos.core.auth.ldap.userdn": dnOf("{0}") };
+  const { node, directory } = await start(t, pattern, { access: "access to * by anonymous auth by * none" });
+  assert.deepEqual([await status(node, "bob"), await status(node, "bob", "wrong")], [200, 403]);
+  const filtered = { ...directory.properties, ...pattern, "nacre.auth.ldap.user-filter": "(sn=x)" };
+  assert.match((await user(node, ["try", "bob", "--stdin"], filtered, () => "secret-of-bob")).text, /FAILED.*\nremedy.*own entry/);
+});
+
+test("nacre user try explains the layout of FreeIPA, a certificate of version 1, and a trust file in DER", async (t) => {
+  const { node, directory } = await start(t);
+  const tried = async (more) => (await user(node, ["try", "bob"], { ...directory.properties, ...more })).text;
+  directory.apply(`dn: cn=compat,${BASE}\nobjectClass: device\n\ndn: uid=bob,cn=compat,${BASE}\nobjectClass: account`);
+  assert.match(await tried({}), /remedy.*basedc=cn=accounts,dc=example,dc=org/);
+  const commands = "openssl req -x509v1 -key key -subj /CN=localhost -out pem || openssl x509 -new -key key -subj /CN=localhost -out pem";
+  execFileSync("sh", ["-c", `${commands}; openssl x509 -in pem -outform DER -out der`], { cwd: directory.folder, stdio: "pipe" });
+  await directory.stop();
+  await directory.start();
+  const trusting = (name) => tried({ [URL_KEY]: `ldaps://localhost:${directory.port + 1}`, "nacre.auth.tls.trust": `${directory.folder}/${name}` });
+  assert.match(await trusting("pem"), /version 1.*\nremedy.*-extfile/);
+  assert.match(await trusting("der"), /openssl x509 -inform DER/);
+});
+
 test("a user from Nacos keeps the roles, and has no local password while the directory is in use", async (t) => {
   const directory = await startDirectory(t);
   const node = await startNode(t, {});
@@ -135,6 +182,9 @@ test("while only people need logins, the directory is asked and applications sti
   assert.equal((await logIn(node, "ann")).globalAdmin, true);
   assert.equal(await status(node, "ann", "wrong"), 403);
   assert.equal((await logIn(node, "unknown")).tokenTtl, 10);
+  await logIn(node, "bob");
+  const guesses = await Promise.all(Array.from({ length: 11 }, (_, n) => status(node, "bob", `guess-${n}`)));
+  assert.deepEqual([guesses.sort(), await status(node, "bob")], [[...Array(10).fill(403), 429], 200]);
   directory.hang();
   const { tokenTtl, accessToken } = await logIn(node, "ann", "other");
   assert.deepEqual([tokenTtl, (await send(node, "GET auth/users/search", { accessToken, username: "a" })).status], [10, 403]);

@@ -51,6 +51,12 @@ export const asAdmin = async (node, request, parameters) =>
 
 export const permit = (node, role) => asAdmin(node, "POST auth/permissions", { role, resource: ":*:*", action: "rw" });
 
+export const rolesOf = async (node, username) =>
+  (await asAdmin(node, "GET auth/roles", { username, pageNo: 1, pageSize: 99 })).pageItems.map(({ role }) => role);
+
+export const healthyPorts = async (node, serviceName) =>
+  (await asAdmin(node, "GET ns/instance/list", { serviceName })).hosts.filter(({ healthy }) => healthy).map(({ port }) => port).sort();
+
 /** Returns the status with which the token of a login reads a service. */
 export const reads = async (node, { accessToken }) => (await send(node, "GET ns/instance/list", { serviceName: "a", accessToken })).status;
 

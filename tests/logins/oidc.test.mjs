@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { assertUsable, openBrowser, openTab } from "../console/browser.mjs";
 import { startProxy } from "../console/proxy.mjs";
 import { becomes } from "../console/until.mjs";
-import { asAdmin, logIn, logs, permit, reads, restart, startMembers, startNode, user } from "./nodes.mjs";
+import { asAdmin, logIn, logs, permit, reads, restart, rolesOf, startMembers, startNode, user } from "./nodes.mjs";
 import { Visitor, startProvider } from "./provider.mjs";
 import { certified } from "./slapd.mjs";
 
@@ -29,9 +29,6 @@ async function enter(node, account) {
   const accessToken = visitor.cookies[`nacre-${node.port}`];
   return { ...answer, accessToken, name: accessToken && decoded(accessToken.split(".")[1]).sub };
 }
-
-const rolesOf = async (node, username) =>
-  (await asAdmin(node, "GET auth/roles", { username, pageNo: 1, pageSize: 99 })).pageItems.map(({ role }) => role);
 
 for (const hasProxy of [false, true]) {
   test(`a browser logs in, arrives at its page and logs out${hasProxy ? ", behind a proxy with another path" : ""}`, async (t) => {
@@ -204,4 +201,31 @@ test("nacre user try goes up to the roles, or names the step that fails", async 
     assert.doesNotMatch(tried.text, /secret-of/);
     assert.equal(tried.code, code);
   }
+});
+
+test("the claims of other providers give their roles, or the log says what to do", async (t) => {
+  const { node, provider } = await start(t);
+  const byEmail = { "nacos.plugin.auth.oidc.roles-claim": "email", "nacre.auth.oidc.roles": "shop:joe@example.org" };
+  for (const [more, claims, roles, logged] of [
+    [{}, { roles: [{ name: "shop" }, { name: "old", isEnabled: false }] }, ["shop"], /logged in/],
+    [{}, { hasgroups: true }, [], /in Entra ID, use app roles/],
+    [{}, {}, [], /Dex needs the scope groups/],
+    [{}, { groups: ["nacos-admin"] }, ["ROLE_ADMIN"], /WARN.*makes this person an admin/],
+    [byEmail, { email: "joe@example.org", email_verified: true }, ["shop"], /WARN.*whoever has a group nacos-admin/],
+    [byEmail, { email: "joe@example.org", email_verified: false }, [], /email_verified is false/],
+  ]) {
+    await restart(node, { ...provider.properties, ...more });
+    provider.people.joe = claims;
+    assert.deepEqual(await rolesOf(node, (await enter(node, "joe")).name), roles);
+    await becomes(async () => logged.test(await logs(node)), true);
+  }
+});
+
+test("the secret goes where the provider wants it, and nacre user try says if it isn't checked", async (t) => {
+  const { node, provider } = await start(t);
+  provider.refusesBasic = true;
+  assert.equal((await enter(node, "bob")).name, "OIDC_bob");
+  provider.refusesBasic = false;
+  provider.tamper = (context) => Object.assign(context, { status: 400, body: { error: "invalid_grant" } });
+  assert.match((await user(node, ["try"], provider.properties)).text, /client +the secret is not checked.*--browser/);
 });

@@ -27,6 +27,8 @@ export async function startProvider(t, tls) {
     people: { ann: { roles: ["nacos-admin"] }, bob: { roles: ["shop"] } },
     /** Can change the answer to a code. */
     tamper: () => {},
+    /** Whether the client is registered for `client_secret_post` only. */
+    refusesBasic: false,
     stop: () => server.close().closeAllConnections(),
     /** Registers the console at this address, and signs with a new key from now on. */
     serve(console, algorithm = "RS256") {
@@ -36,10 +38,14 @@ export async function startProvider(t, tls) {
         enabledJWA: { idTokenSigningAlgValues: [algorithm] },
         jwks: { keys: [{ ...provider.key.export({ format: "jwk" }), kid: randomUUID() }] },
         pkce: { required: () => true },
-        claims: { profile: ["preferred_username", "roles", "groups", "realm_access"], email: ["email"] },
+        claims: { profile: ["preferred_username", "roles", "groups", "hasgroups", "realm_access"], email: ["email", "email_verified"] },
         findAccount: (_, sub) => ({ accountId: sub, claims: () => ({ sub, preferred_username: sub, ...provider.people[sub] }) }),
       });
       real.use(async (context, next) => {
+        if (provider.refusesBasic && context.get("authorization").startsWith("Basic")) {
+          Object.assign(context, { status: 401, body: { error: "invalid_client" } });
+          return;
+        }
         await next();
         if (context.path === "/token") provider.tamper(context);
       });

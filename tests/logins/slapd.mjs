@@ -14,7 +14,7 @@ export const groupOf = (name) => `cn=${name},ou=groups,${BASE}`;
 const unit = (name) => `dn: ou=${name},${BASE}\nobjectClass: organizationalUnit`;
 const person = (name, place) => `dn: ${dnOf(name, place)}\nobjectClass: inetOrgPerson\ncn: x\nsn: x\nuserPassword: secret-of-${name}`;
 const group = (name, members) => [`dn: ${groupOf(name)}\nobjectClass: groupOfNames`, ...members.map((one) => `member: ${dnOf(one)}`)].join("\n");
-const ENTRIES = [
+export const ENTRIES = [
   `dn: ${BASE}\nobjectClass: domain`,
   ...["people", "guests", "groups"].map(unit),
   ...["ann", "bob", "eve", "joe", "nacos", "twin", "o(b)*", "张三"].map((name) => person(name)),
@@ -33,13 +33,13 @@ export function certified() {
 }
 
 /** Starts a directory that ends with the test. Like many others, it takes an empty password for an anonymous bind. */
-export async function startDirectory(t, { hasTls = true } = {}) {
+export async function startDirectory(t, { hasTls = true, entries = ENTRIES, access = "" } = {}) {
   const { folder, certificate, key } = certified();
   writeFileSync(join(folder, "conf"), [
     ...["core", "cosine", "nis", "inetorgperson"].map((schema) => `include /etc/ldap/schema/${schema}.schema`),
     "modulepath /usr/lib/ldap", "moduleload back_mdb", "moduleload memberof", "allow bind_anon_dn",
     ...(hasTls ? [`TLSCertificateFile ${certificate}`, `TLSCertificateKeyFile ${key}`] : []),
-    "database mdb", `suffix ${BASE}`, `rootdn ${ROOT[2]}`, `rootpw ${ROOT[4]}`, `directory ${folder}`, "overlay memberof", "",
+    "database mdb", `suffix ${BASE}`, `rootdn ${ROOT[2]}`, `rootpw ${ROOT[4]}`, `directory ${folder}`, access, "overlay memberof", "",
   ].join("\n"));
   // Neither nodes nor outgoing connections take these ports, and files of tests that run at once get different ones.
   const port = 30_000 + (process.pid % 1_300) * 2;
@@ -47,6 +47,7 @@ export async function startDirectory(t, { hasTls = true } = {}) {
   let slapd;
   const directory = {
     port,
+    folder,
     certificate,
     properties: {
       "nacos.core.auth.system.type": "ldap",
@@ -68,6 +69,6 @@ export async function startDirectory(t, { hasTls = true } = {}) {
   };
   t.after(directory.stop);
   await directory.start();
-  directory.apply(ENTRIES.join("\n\n"));
+  directory.apply(entries.join("\n\n"));
   return directory;
 }

@@ -9,8 +9,13 @@ use crate::server::Server;
 
 #[test]
 fn stored_outsiders_keep_their_tokens_and_roles_while_the_directory_is_down() {
-    let tokens: BTreeMap<&str, &str> = serde_json::from_str(include_str!("outsiders/tokens.json")).unwrap();
-    let export = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/it/auth/outsiders/export.jsonl");
+    open("export.jsonl", include_str!("outsiders/tokens.json"));
+    open("export-with-ids.jsonl", include_str!("outsiders/tokens-with-ids.json"));
+}
+
+fn open(export: &str, tokens: &str) {
+    let tokens: BTreeMap<&str, &str> = serde_json::from_str(tokens).unwrap();
+    let export = format!("{}/tests/it/auth/outsiders/{export}", env!("CARGO_MANIFEST_DIR"));
     let mut server = Server::stopped(&[], |home| {
         succeed(nacre().args(["store", "import"]).arg(home.join("data")).arg(export));
     });

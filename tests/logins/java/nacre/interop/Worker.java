@@ -5,7 +5,10 @@ import com.alibaba.nacos.api.config.ConfigService;
 import com.alibaba.nacos.api.naming.NamingService;
 import java.util.Properties;
 
-/** Publishes and registers every second, and prints "ok" each time: Worker ADDRESS USER PASSWORD. A refusal ends it. */
+/**
+ * Publishes and registers every second, and prints "ok" each time: Worker ADDRESS USER PASSWORD [PORT]. A refusal ends it.
+ * With a port, it registers that one, and leaves the rest to the client library.
+ */
 public final class Worker {
     public static void main(String[] arguments) {
         Properties properties = new Properties();
@@ -14,6 +17,10 @@ public final class Worker {
         properties.put("password", arguments[2]);
         try {
             NamingService naming = NacosFactory.createNamingService(properties);
+            if (arguments.length > 3) {
+                naming.registerInstance("idle", "127.0.0.1", Integer.parseInt(arguments[3]));
+                Thread.currentThread().join();
+            }
             ConfigService configurations = NacosFactory.createConfigService(properties);
             for (int round = 0; configurations.publishConfig("worker", "DEFAULT_GROUP", "round " + round); round++) {
                 naming.registerInstance("worker", "127.0.0.1", 8080);
